@@ -49,7 +49,7 @@ type reader struct {
 	logger    *slog.Logger
 	requests  *semaphore.Weighted
 	damaged   chan event.PackID // packs that this node found damaged, for the leader
-	unindexed chan event.PackID // packs whose catalogs are missing or damaged, for the leader
+	unindexed chan event.PackID // the same for missing or damaged search index files; pack_search_index.go fills it
 	fetching  sync.WaitGroup
 
 	mu       sync.Mutex

@@ -100,7 +100,7 @@ func (c *Client) Replay(ctx context.Context, run event.RunID, epoch event.Epoch,
 type replay struct {
 	run      event.RunID
 	epoch    event.Epoch
-	log      *storedRun
+	log      *storedRun // reads the run's stored events. log.refresh reads the run's state again, into log.run
 	align    *alignment.Aligner
 	progress func(ReplayProgress)
 
@@ -252,6 +252,7 @@ func (r *replay) realign(ctx context.Context, why error) error {
 	if err := r.log.refresh(ctx); err != nil {
 		return err
 	}
+	// After an unknown outcome, the events that Again finds in the log count as appended, and not as matched.
 	return r.align.Again(ctx, errors.Is(why, ErrOutcomeUnknown))
 }
 

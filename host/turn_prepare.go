@@ -70,7 +70,8 @@ func (h *Host) prepare(run *heldRun, job task) (*process, json.RawMessage, error
 	if err := p.capabilities.CheckPrompt(prompt); err != nil {
 		return nil, nil, &failure{translation.CodeUnsupportedContent, err}
 	}
-	// The agent may not know the conversation so far. The prompt then includes it as a text.
+	// The agent may not know the conversation so far. The prompt then includes it as a text. After the agent's response,
+	// turn.go reads run.bringsHistory, and clears NeedsHistory in the record.
 	run.bringsHistory = stored.NeedsHistory
 	if run.bringsHistory {
 		prompt, err = withConversation(ctx, h.cfg.Client, run, prompt, job.agentGotInput)
@@ -119,6 +120,7 @@ func promptFor(run *heldRun, job task) (json.RawMessage, error) {
 // decisionIn returns the run's decision on the last interrupt of its turn. The error ErrCancelRequested means that the run must
 // end as cancelled.
 func decisionIn(run *heldRun) (json.RawMessage, error) {
+	// params is the agent's permission request that has raised the interrupt.
 	interrupt, params := run.scribe.Asked()
 	status, payload, ok := run.input.AnswerTo(interrupt)
 	if !ok {

@@ -223,7 +223,7 @@ func (d *document) setRoot(n *jsonNode) {
 func (d *document) find(path []string, strict bool) *jsonNode {
 	n := d.root
 	for _, token := range path {
-		n.parse()
+		n.parse() // a node stays raw JSON until this call, which sets n.obj or n.isArray
 		switch {
 		case n.obj != nil:
 			n = n.obj.get(token)

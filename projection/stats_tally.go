@@ -26,7 +26,7 @@ type Tally struct {
 type TalliedCall struct {
 	Name                string
 	Failed, Interrupted bool
-	Waiting             CallKey // 0 if the call has its result
+	Waiting             CallKey // the hash of the call's id, by which a later run's result finds it; 0 if it has its result
 	// LoggedMs is the time from the call's start to its result in the log, and RecordedMs the same according to the
 	// timestamps in the events. They are negative if there is no such time.
 	LoggedMs, RecordedMs int64

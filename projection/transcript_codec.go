@@ -29,7 +29,7 @@ func (t *transcriptFold) MarshalBinary() ([]byte, error) {
 	e.Uvarint(uint64(len(t.streaming)))
 	for _, key := range sortedKeys(t.streaming) {
 		e.Text(key)
-		e.Flag(t.streaming[key])
+		e.Flag(t.streaming[key]) // true: the call was started again, so its next arguments replace the old ones
 	}
 	e.uniqueIDs(&t.ids)
 	e.chunkStreams(&t.chunks)
@@ -106,7 +106,7 @@ func (e *encoder) message(m *message) {
 	e.Text(m.activityType)
 	e.Text(m.encrypted)
 	e.Text(m.subagent)
-	e.Flag(m.shared)
+	e.Flag(m.shared) // the message can be at several positions
 	e.metadata(&m.meta)
 }
 

@@ -30,7 +30,7 @@ func (l *lessor) remaining(name event.RunID, lock bool) (time.Duration, bool) {
 	if l.servedTerm != lt {
 		return 0, false
 	}
-	l.updateCore()
+	l.updateCore() // tells the core how much time has passed, and what was applied
 	if lock {
 		return l.core.RemainingLock(event.LockName(name))
 	}

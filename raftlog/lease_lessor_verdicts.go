@@ -124,7 +124,7 @@ func (l *lessor) awaitVerdict(lt *leaderTerm, verdict event.Command, qc queuedCo
 func (l *lessor) finishVerdicts(lt *leaderTerm, again time.Duration, verdicts ...event.Command) {
 	l.mu.Lock()
 	if l.servedTerm == lt { // otherwise the verdicts are from a leader term that the core no longer knows
-		l.updateCore()
+		l.updateCore() // tells the core what was applied since the last update
 		for _, v := range verdicts {
 			l.core.Answered(v, again)
 		}

@@ -213,6 +213,7 @@ func (p *progress) changed(o object) bool {
 	return known && size != o.size
 }
 
+// beginSurvey notes the next entry and the number of losses, so that recordSurvey can tell what has happened during the survey.
 func (p *progress) beginSurvey() surveyResult {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -16,6 +16,9 @@ import (
 
 // A user can send further messages while a run works. Each one becomes a run that is queued in the thread. This file has the
 // step with which the working run takes these runs, and so gets their messages.
+//
+// An inbox can race other steps, such as a sleep. The agent then cancels the loser's context. An inbox that has lost must take
+// nothing, or the messages would go unanswered. So the code pauses for settleFor (20 ms) to let that cancel come.
 
 // Input is the RunAgentInput of a run that an [Inbox] has taken.
 type Input struct {
@@ -65,14 +68,16 @@ func Inbox(ctx context.Context, name string, d time.Duration) ([]Input, error) {
 		if err := t.beginWait(begin, until); err != nil {
 			return record{}, err
 		}
-		// Check the inbox. If it is empty, park a wait, which blocks until the run's [waiter] sees a message or the end of the
-		// time. Then check again. The waiter ends no other wait until w.settle is called. In the first round, w is only a
-		// placeholder that is never parked. r.Step is set when takeInbox has stored the step's outcome.
+		// Check the inbox. If it is empty, t.park blocks until a message comes or the time is over. Then check again. r.Step is
+		// set when takeInbox has stored the step's outcome.
+		//
+		// One goroutine, the run's [waiter], wakes parked waits one at a time. w.settle lets it wake the next. In the first
+		// round, w is only a placeholder that was never parked, and w.settle does nothing.
 		for w := (&wait{message: true}); ; {
 			r, err := t.takeInbox(ctx, clock.now().UnixMilli() >= int64(until))
 			if r.Step != "" {
-				// The waiter needs the kind of the wait that has ended last, to detect a race: see [waiter.handOver]. It does not
-				// know of this one if the first check has succeeded.
+				// The waiter pauses before it wakes a wait of another kind than lastEndedWait, because the two may be in a race.
+				// It sets that field only for waits that it wakes itself, so it would miss an inbox whose first check succeeds.
 				t.outer.execution.openSteps.lastEndedWait.Store(w)
 			}
 			w.settle()
@@ -91,6 +96,7 @@ func Inbox(ctx context.Context, name string, d time.Duration) ([]Input, error) {
 // record only if last is true, which means that the time is over. Otherwise it returns the zero record.
 func (t stepCall) takeInbox(ctx context.Context, last bool) (record, error) {
 	x := t.outer.execution
+	// The inboxes of a run take turns, so that two of them do not read the same queued runs.
 	defer x.inboxLock.acquire()()
 	for rejected := []event.Event(nil); ; {
 		var inbox client.Inbox

@@ -143,7 +143,7 @@ func (s *scope) catchUpUnless(ended <-chan struct{}) error {
 		select {
 		case <-made:
 		case <-w.ctx.Done():
-		case <-s.expiry():
+		case <-s.expiry(): // the timeout of the step that this scope belongs to, or of one around it
 		case <-ended:
 			return s.stopped()
 		case <-time.After(s.execution.maxWaitFor(c)):
@@ -173,6 +173,7 @@ func Changed(ctx context.Context, name string) (bool, error) {
 	}
 	// The change is stored as a step. Step names end with the number of their use, and a change is used only once: "#1".
 	marker := stepCall{outer: s, local: changePrefix + escape(name) + "#1", mayRepeat: true}
+	// s.decide calls the function only once for each name, and gives later callers the same result.
 	return s.decide(marker.local, func() (bool, error) {
 		// No host has stored this change, but a stored step is still missing. So an earlier host has passed this point
 		// with the old code.

@@ -162,8 +162,9 @@ func (c *cancelCmd) cancelSelected(ctx context.Context, cl *client.Client, t *cl
 		fmt.Fprintf(t.Err, "%s: %d cancelled, %d had ended, %d refused.\n", cli.Plural(uint64(len(runs)), "run"), counts["cancelled"], counts["ended"], counts["refused"])
 	}
 	// Say how many interrupts stay pending. A dry run with --questions leaves this out, because it has just listed their runs.
-	// A cancelled run on a host (it has no Wait) may not have ended yet. When it ends, the interrupts that it has resumed are
-	// pending again. So reportInterrupts gets the runs on hosts, except children, and counts their interrupts, too.
+	//
+	// When a cancelled run ends, the interrupts that it has resumed are pending again. A run on a host (it has no Wait) may not
+	// have ended yet. So reportInterrupts gets these runs, except children, and counts their interrupts, too.
 	if !c.DryRun || !c.Questions {
 		c.reportInterrupts(ctx, cl, t, slices.DeleteFunc(runs, func(r event.Run) bool { return r.Wait != nil || r.CallerRunID != "" }))
 	}

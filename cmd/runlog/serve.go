@@ -197,6 +197,7 @@ func (c *serveCmd) config(ctx context.Context) (cfg server.Config, err error) {
 	if err := cmp.Or(c.checkValues(), c.checkCombination(members), c.checkAddresses()); err != nil {
 		return cfg, err
 	}
+	// advertise fills in c.AdvertiseHTTP and c.AdvertiseRaft, if no flags have set them.
 	if err := c.advertise(ctx, members); err != nil {
 		return cfg, err
 	}

@@ -69,6 +69,7 @@ const (
 )
 
 // Count has the slots of all agents. The zero value is empty. Only [Count.Move] changes its numbers.
+// A [Gate] (gate.go) reads these counts, and the agents' leaves and lenders, to decide which runs may get a slot.
 type Count struct {
 	// Level is that of the cluster. It selects the rules of a [Gate].
 	Level event.Level

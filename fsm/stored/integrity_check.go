@@ -25,6 +25,7 @@ type integrityChecker struct {
 
 	forked map[StreamID]bool // logs that forks read
 
+	// These fields count what was found. At the end, Prove compares them with the stored counts.
 	names, threads, streams nameChecksum
 	ownRetention            uint64 // ended runs with a retention of their own
 	archive                 archiveCounts
@@ -42,6 +43,7 @@ func (st *Store) Prove(read func(bytes int) error) (Report, error) {
 			return err
 		}
 		p.report = Report{ClusterID: mt.ClusterID, Index: mt.Index, Term: mt.Term, StateHash: fmt.Sprintf("%016x", mt.StateHash), Names: mt.Names}
+		// replicated lists the kinds of keys that an export carries, in key order. A key's first byte is its kind.
 		for _, kind := range replicated {
 			if kind == KeySegment {
 				continue // read log by log

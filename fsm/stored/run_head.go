@@ -12,7 +12,7 @@ import (
 
 // LogHead is what Apply keeps of a log of records, whether a run's or a plain stream's.
 type LogHead struct {
-	SID       StreamID
+	SID       StreamID // the log's internal id, which is never reused
 	Tail      event.Offset
 	Chain     uint64 // rolling hash over the log's own records: see [chainNext]
 	Bytes     uint64 // of the records, encoded

@@ -218,7 +218,8 @@ func (s *Subscription) View() *event.Subscription {
 	return v
 }
 
-// Subscriptions has all subscriptions, in order of id. Keys is nil until the first subscription is created.
+// Subscriptions has all subscriptions, in order of id. Keys has the secrets that sign webhooks and authenticate tokens. It is nil
+// until the first subscription is created.
 type Subscriptions struct {
 	List []*Subscription
 	Keys *event.SigningKeys

@@ -266,6 +266,7 @@ func (f *fixedValues) inherit(interrupted *event.Run) {
 		f.values.Priority = ""
 	}
 	if interrupted != nil {
+		// Where a grant fixes a field of the metadata, the interrupted run's value wins, if it has one.
 		f.values.Metadata = keepMetadata(f.values.Metadata, f.fromGrants.Metadata, interrupted.Metadata)
 	}
 }

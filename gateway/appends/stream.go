@@ -275,12 +275,14 @@ func (s *stream) submit(texts []rawLine, number int) {
 		}
 		if err == nil {
 			ctx := s.c.Request.Context()
+			// Append writes nothing. It checks the caller's grants, and sets the epoch that a grant prescribes.
 			err = access.Of(ctx).Append(ctx, &l.Batch)
 		}
 		if err != nil {
 			s.reject(l, err)
 			continue
 		}
+		// s.propose (propose_with_approval_check.go) first compares such a line with its thread, to check an approval.
 		l.needsReview = s.api.NeedsReview != nil && s.api.NeedsReview(s.ctx, &l.Append)
 		// Only a long line has l.free, which releases its buffer. If the budget for reading ahead is used up, l.freeAhead stays
 		// nil, and the line counts with its full size.

@@ -84,6 +84,7 @@ func (api *API) getRun(c *gin.Context) error {
 	if err := api.awaitEnd(c, id, at); err != nil {
 		return err
 	}
+	// Folds.Value responds with the JSON of the function's result. A large result counts against the node's memory budget.
 	return api.Folds.Value(c, http.StatusOK, func(ctx context.Context) (any, error) {
 		var run event.Run
 		// If the run or the offset is not found, Prove lets this node catch up with the leader, and reads again.
@@ -277,7 +278,7 @@ func (api *API) deleteRun(c *gin.Context) error {
 	if err != nil {
 		return err
 	}
-	access.Audited(c, string(id))
+	access.Audited(c, string(id)) // the audit log records this request even if it succeeds
 	if _, err := api.Log.Write(c, event.DeleteRun{Run: id}); err != nil {
 		return err
 	}

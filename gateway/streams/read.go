@@ -169,7 +169,7 @@ func (r *reads) writeMessages(c *gin.Context, head *event.Stream, from event.Off
 		size += len("[]") + max(0, len(page.Messages)-1)
 	}
 	c.Writer.Header()["Content-Length"] = []string{strconv.Itoa(size)}
-	defer flow.RestoreDeadline(c)
+	defer flow.RestoreDeadline(c) // removes the deadline that the writes set, which could end the connection's next request
 	c.Writer.WriteHeader(http.StatusOK)
 	// The messages are the first and the last part of the response.
 	_ = r.writePart(c, head, page.Messages, true, true) // the client may be gone

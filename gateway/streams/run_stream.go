@@ -33,6 +33,8 @@ type RunStreams interface {
 // runStream is the stream runs/<id>. It is the run with that id, which the native API serves too. So a client of Durable
 // Streams can create, write, read and delete a run. The protocol knows no leases, so they use extra headers such as
 // Run-Epoch and Run-Holder.
+//
+// It implements [stream]. The uint64 that create, append and delete return is the log index at which the write was applied.
 type runStream struct {
 	*runStreams
 	id  event.RunID

@@ -132,7 +132,8 @@ func (r *Reader) started(raw json.RawMessage) Input {
 	var in Input
 	_ = json.Unmarshal(raw, &in) // a run without input has no prompt
 	r.noInput = absent(raw)
-	// Keep the earlier prompt for a run without input, and for a run that resumes an interrupt without naming a prompt.
+	// ForwardedProps.ACP names the client's session/prompt request that the run executes. Keep the earlier prompt for a run
+	// without input, and for a run that resumes an interrupt without naming a prompt.
 	if !r.noInput && (in.ForwardedProps.ACP != nil || len(in.Resume) == 0) {
 		r.prompt = in.ForwardedProps.ACP
 	}

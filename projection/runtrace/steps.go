@@ -14,6 +14,9 @@ import (
 //
 // A step's name is a path, such as "plan#1/tool:CALL#1". Its last part, without the number, is the label. A record with "begin"
 // starts an attempt, and one with "step", "retry" or "cancelled" ends it.
+//
+// In the [Builder], b.id is the span of the whole run, and b.hosts has one entry for each epoch. b.texts collects what
+// spans show as content. It is nil if they show none, and its methods then do nothing.
 
 // steps has what the step records say.
 type steps struct {
@@ -146,6 +149,7 @@ func (b *Builder) endAttempt(r event.Record, name string, content []byte) {
 	if a == nil || a.outcome != nil {
 		return
 	}
+	// popOutput returns the messages and calls since the last end of a step. They count as this attempt's output.
 	a.outcome, a.end, a.output = content, r.Time, b.texts.popOutput()
 	// The start record of a quick step is stored together with its result.
 	a.start = min(a.start, r.Time-event.Time(numberOf(scan.Member(content, "tookMs"))))

@@ -18,7 +18,7 @@ type calls struct {
 type call struct {
 	id, name   string
 	start, end event.Time
-	hasStep    bool
+	hasStep    bool // a step runs the call; steps.go sets it
 	failed     bool
 	arguments  joinedDeltas
 	result     []byte // JSON
@@ -62,7 +62,7 @@ func (b *Builder) addCallEvent(r event.Record, kind string) {
 		c.start = r.Time
 		b.describeFrom(c, r.Raw, kind)
 		if kind == "TOOL_CALL_END" && !isWithdrawal(r.Raw) {
-			b.texts.recordCall(c)
+			b.texts.recordCall(c) // the call becomes part of the output of the next step that ends
 		}
 		return
 	}

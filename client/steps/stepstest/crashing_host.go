@@ -147,7 +147,7 @@ func (w *work) Called(s probe.Step) {
 	from, t := findCaller(), w.host.trial
 	t.change(func() {
 		w.calls[s.Name] = &call{Step: s, line: from.line, number: t.changes, open: true}
-		t.keys = append(t.keys, s.Key)
+		t.keys = append(t.keys, s.Key) // the trial masks these keys in its result, so that trials can be compared
 		// If neither the agent's goroutine nor that of a step has called it, the user's code has started a goroutine. The run's
 		// messages then have no fixed order.
 		t.parallel[w.run.RunID] = t.parallel[w.run.RunID] || !from.inAgent && !from.inStep

@@ -115,7 +115,7 @@ func (p *forgetStep) names(from []byte) (next []byte, err error) {
 			p.wake = min(p.wake, at)
 			return true, nil
 		}
-		// The tombstone is due, but something may still need the id. So the next pass must begin within the time searchAgain.
+		// The tombstone is due, but something may still need the id. So the next pass must begin within searchAgain (10 minutes).
 		dueSeen++
 		free, err := p.isFree(id)
 		if p.wake = min(p.wake, p.meta.Now+event.Time(searchAgain.Milliseconds())); free {
@@ -138,6 +138,7 @@ func (p *forgetStep) isFree(id event.RunID) (free bool, err error) {
 		if !due {
 			return err
 		}
+		// A host may still repeat the call that has created this child. Without the id, the child would run a second time.
 		needed, err := state.MayBeCalledAgain(p.state, id, n.SID)
 		free = !needed && err == nil
 		return err

@@ -93,6 +93,7 @@ func (l *lister) listByIDs(s *state.State, among map[event.RunID]event.Epoch) er
 
 // takeSnapshot copies the changed runs and opens a view of Badger under one lock. It also chooses the list to iterate over.
 func (l *lister) takeSnapshot(s *state.State, q *event.RunQuery, few fewRuns) error {
+	// s.Lookup holds the state's shared lock while it calls the function.
 	return s.Lookup(func() error {
 		overlays := s.Overlays()
 		// The overlays are sorted newest first. Go backwards, so that a newer change replaces an older one.

@@ -103,6 +103,7 @@ func (s *quickstartRun) assignRoles(ctx context.Context, nodes []supervise.Node)
 // electionTime is how long the demonstration waits for a new leader.
 const electionTime = 15 * time.Second
 
+// play prints the roles and streams the run. report and verify (quickstart_report.go) then print and check the results.
 func (s *quickstartRun) play(ctx context.Context) error {
 	for _, n := range s.all {
 		role := ""

@@ -57,8 +57,10 @@ func (e *Examination) Cluster(ctx context.Context, levelIfSilent Level) {
 	disagreementLevel := Problem
 	if e.Starting != "" {
 		disagreementLevel = Warning // the faults of other nodes must not keep this one from starting
+		// That node gives no view yet, so check that it fits the cluster that responds.
 		e.node.compare(r, &best.Cluster)
 	}
+	// Views reports where the nodes disagree with the best view.
 	Views(r, views, &best.Cluster, disagreementLevel)
 	// Servers that the user has not named (e.Implied) need not respond.
 	if !e.Implied {
