@@ -95,6 +95,7 @@ func (l *appendStreams) open() {
 // run opens a stream and stays until it has ended.
 func (l *appendStreams) run() {
 	st := newAppendStream()
+	// st.run returns when the stream has ended. It calls the last argument once the stream has proved to be usable.
 	err := st.run(l.s, l.singleLatency, func() { l.usable.Store(st) })
 	l.usable.CompareAndSwap(st, nil)
 	st.close(err)
@@ -130,6 +131,7 @@ func (l *appendStreams) attempt(ctx context.Context, b *event.Batch, timeout tim
 	if !ok {
 		return nil, nil
 	}
+	// send returns nil if the stream is retired, or has maxInFlight appends without a response.
 	pending := st.send(fields)
 	if pending == nil {
 		return nil, nil
@@ -193,7 +195,8 @@ type lineResponse struct {
 	Problem json.RawMessage `json:"problem"`
 }
 
-// outcome returns what a single request with the same response would return.
+// outcome returns what a single request with the same response would return. A waiter is an append that was given to a stream.
+// A failure is ambiguous if the append may have been carried out.
 func (w *waiter) outcome() (*response, *failure) {
 	if w.err != nil {
 		return nil, &failure{err: w.err, ambiguous: w.sent}

@@ -69,6 +69,7 @@ type blockedWrite struct {
 // isFinal reports whether a proxy has rejected this write for blockedAfter, while the client's other requests have
 // succeeded. The rejection is then about this write, and is no outage.
 func (b blockedWrite) isFinal(s *servers) bool {
+	// Each successful response of a node extends s.successes (http_attempt.go).
 	return b.rejections != nil && b.rejections.isLong() && s.successes.isLong()
 }
 

@@ -135,6 +135,7 @@ func sharedParameters(shared *SharedRows) string {
 
 // describe returns the section of a route.
 func (d *document) describe(op route, shared *SharedRows) string {
+	// own are the rows that only this route has. names are its shared parameters, without those that most routes have.
 	own, names := shared.Split(op.parameters)
 	text := fmt.Sprintf("### %s\n\n%s\n\n", Text(op.title), Text(op.Summary+" "+op.Description))
 	text += Table([]string{"parameter", "in", "type", "meaning"}, own)

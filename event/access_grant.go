@@ -104,6 +104,7 @@ func ParseGrants(raw []byte) ([]Grant, error) {
 	if _, err := d.Token(); !errors.Is(err, io.EOF) {
 		return nil, errors.New("must be one array of grants")
 	}
+	// checkUnsetRuns rejects a null in runs, which the decoder cannot tell from a missing field.
 	return grants, cmp.Or(checkUnsetRuns(raw), CheckGrants(grants))
 }
 

@@ -3,7 +3,7 @@ package event
 import "encoding/json"
 
 // This file has the [Dispatch], the scheduler's state of one run, and the types of its fields: agent, concurrency limit,
-// position in the thread's queue, and what the run waits for.
+// position in the thread's queue, and what the run waits for. With these, runs serve as the jobs of a job queue.
 
 // AgentName says which hosts may get a run. It has the same form as a [RunID].
 type AgentName string

@@ -228,6 +228,7 @@ func (t *turn) awaitBackgroundEnd() error {
 		t.mu.Lock()
 		hasUnfinishedCall := t.run.busy()
 		ending := t.mustEndBackground(agentIsSilent && !hasUnfinishedCall)
+		// Once agentFinished is set, the turn raises no more interrupts.
 		t.agentFinished = ending
 		t.mu.Unlock()
 		if ending {
@@ -252,6 +253,7 @@ func (t *turn) awaitBackgroundEnd() error {
 
 // mustEndBackground reports whether a background turn must end now. The caller holds t.mu.
 func (t *turn) mustEndBackground(agentIsIdle bool) bool {
+	// stopped: the agent was asked to end the turn. closed: the turn takes no more runs.
 	if t.stopped || t.closed {
 		return true
 	}

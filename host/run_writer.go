@@ -194,6 +194,7 @@ func (r *runWriter) skipFirstSeq() {
 // makes this safe.
 func (r *runWriter) append(batch []event.Event) error {
 	for {
+		// If a proxy rejects the batch, the appender can use up a sequence number. It then raises r.producer.Seq itself.
 		_, err := r.appender.Append(r.ctx, r.c, event.Batch{Run: r.run.RunID, Epoch: &r.run.Epoch, Producer: &r.producer, Events: batch})
 		var invalid *event.InvalidEvent
 		var refusal event.Refusal

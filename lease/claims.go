@@ -130,8 +130,10 @@ func (cs *Claims) endWaitsOfLeftHosts(agent event.AgentName) {
 // Leave ends a claim, and returns its picks.
 func (cs *Claims) Leave(w *Waiter) []event.Pick {
 	if len(w.picks) > 0 {
+		// This numbers a host at its first run, so that callers of [Claims.Unclaimed] see that a new host has begun to work.
 		cs.windowPauses.recordFirstRun(w.present)
 	}
+	// The host counts as alive for one more lease time.
 	cs.windowPauses.depart(w.present, ms(w.claim.LeaseMs))
 	w.present = nil
 	cs.stopWaiting(w)
@@ -176,7 +178,8 @@ func (cs *Claims) Reserve(c *event.CreateRun, keysChanged uint64) (chosen *Waite
 	return chosen
 }
 
-// Settle ends the reservations of a claim. If over is false, the claim waits again at its old position in the queue.
+// Settle ends the reservations of a claim. over says that the claim ends, for example because it has got a new run. Otherwise
+// it waits again at its old position in the queue.
 func (cs *Claims) Settle(w *Waiter, over bool) {
 	w.reserved = 0
 	if over {
@@ -226,6 +229,7 @@ func (cs *Claims) forget(w *Waiter) {
 // assign gives the runs that have become ready to the waiting claims. A host that is paused or cut off can still have a
 // waiting claim. So assign makes two passes. Only the second one returns a run to the holder whose lease on it has expired.
 func (cs *Claims) assign() {
+	// readyRuns marks an agent as dirty when a claim can get one of its runs that it could not get before.
 	for agent := range cs.readyRuns.dirtyAgents {
 		for _, allowSameHolder := range [...]bool{false, true} {
 			if queue := cs.waiting[agent]; queue != nil {

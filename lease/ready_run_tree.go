@@ -13,7 +13,9 @@ import (
 //   - A cohort is a group of ready runs that need a slot in the same concurrency limit (concurrency_limits.go).
 //   - A suspect is a run whose host has died, perhaps because of it. To find out, the leader "separates" suspects: it gives
 //     each host only few of them at once (crash_loop.go).
-//   - The reach of a claim says which runs it can get. Here only its threads matter: one thread, or all with a prefix.
+//   - The reach of a claim says which runs it can get. Here only its field Threads matters: one thread's id, or a prefix.
+//
+// The trees are nested. An agent has a tree of tenants, a tenant has one of runs and cohorts, and a cohort has one of runs.
 
 // rank is the position of a run or a tenant in the order in which claims get them. The lowest comes first. The fields are
 // compared from top to bottom.

@@ -18,6 +18,9 @@ import (
 // Messages, calls, steps and subagents are spans: they have a start and an end event. A stream is a message or call that comes
 // as *_CHUNK events instead. Each agent or subagent has at most one open stream.
 //
+// The field client mirrors what is open in the client, and its method apply records an event that is sent there. The field
+// streams has the streams that are open in the run, which can differ.
+//
 // The private methods get the current event as f, an [eventFields]. To correct the event, they build new JSON and call f.parse
 // with it. So the caller's f changes, too.
 type Joined struct {
@@ -129,6 +132,7 @@ func (j *Joined) pairUp(f *eventFields) [][]byte {
 			return j.substitute(f)
 		}
 	case event.TypeStepStarted, event.TypeStepFinished, event.TypeSubagentStarted, event.TypeSubagentFinished, event.TypeSubagentError:
+		// This call also corrects f if the event names the wrong agent.
 		if !client.admitStepOrSubagent(f) {
 			return j.substitute(f)
 		}

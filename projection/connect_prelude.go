@@ -8,8 +8,9 @@ import (
 // A client can join a run in the middle of a text or a tool call. It would reject the next event, because it has not seen the
 // start. This file builds the events that such a client gets first.
 //
-// A span is something that has a start event and is not closed yet: a text, reasoning, tool call, step or subagent. A chunk
-// stream is a text, reasoning or call that is written with *_CHUNK events, of which only the first needs an id.
+// A span is something that has a start event and is not closed yet: a text, reasoning, tool call, step or subagent. Only a
+// subagent stays among the open spans after its end. A chunk stream is a text, reasoning or call that is written with *_CHUNK
+// events, of which only the first needs an id.
 
 // Prelude returns events that bring a standard AG-UI client to the state of a transcript and a state fold. After them,
 // the rest of the run can be sent unchanged: the client's verifier accepts it, and the client ends up with the messages

@@ -11,7 +11,7 @@ import (
 // It contains no text, so it stays small for runs of any length. The web UI draws a run's timeline from it.
 //
 // ids makes message ids unique, as in the transcript. chunks assigns each *_CHUNK event to its message. A [moment] is the offset
-// and the time of an event.
+// and the time of an event. Ids are JSON strings, and byID has them decoded (keyOf).
 type outlineFold struct {
 	ids        uniqueIDs
 	chunks     chunkStreams

@@ -10,14 +10,16 @@ import (
 // omits whole groups. A [messageGroup] is one message, followed by the results of its tool calls.
 //
 // Some content is pinned, which means that it is sent even above the limit: the files of the newest user message, and the
-// reasoning of the newest group. Pinned content is taken out of its group before the texts are cut, and the files are put back
-// afterwards. Files also have a separate budget in bytes.
+// reasoning of the newest group. Pinned content is taken out of its group before the texts are cut. Only its size stays, in
+// pinnedChars, and the files are put back afterwards. Files also have a separate budget in bytes.
 //
 // A prompt is normally made from the transcript. But a model's reply can also be stored as the model has sent it, with its
 // reasoning ([export.Answer]). The prompt then has this original instead of the transcript's messages: the reply is "restored".
 
 // fitPrompt returns the groups that a prompt keeps. replies are the replies that the prompt can restore.
 func (p Packing) fitPrompt(groups []messageGroup, replies []export.Answer) []messageGroup {
+	// [Packing.fit] does the shortening, with the sizes that its first argument measures. A providerWriter measures the messages
+	// as text in the provider's format. A promptSizer also counts reasoning, and has an estimate for each binary file.
 	w := providerWriter(p.Format)
 	if !p.Weighed {
 		return p.fit(w, groups)
@@ -40,7 +42,7 @@ func (p Packing) fitPrompt(groups []messageGroup, replies []export.Answer) []mes
 // reasoning that restored replies add to the prompt. One reply can span several groups. Its last group gets all its reasoning,
 // because keeping that group can restore the whole reply.
 func (p Packing) withSentReasoning(groups []messageGroup, replies []export.Answer) []messageGroup {
-	// lastGroups has a key for each restored reply. The backward walk sets its value at the first group of that reply that it meets.
+	// lastGroups has a key for each restored reply. Its value is nil until the backward walk reaches the reply's last group.
 	out, lastGroups := slices.Clone(groups), make(map[string]*messageGroup, len(replies))
 	for _, a := range replies {
 		lastGroups[a.MessageID] = nil
@@ -117,9 +119,9 @@ func (g messageGroup) withFiles() messageGroup {
 
 // withinFileBudget replaces the oldest files by short texts that name them, until the other files fit into [maxFileBytes].
 //
-// It never replaces the files of the newest user message. Nor does it replace the files that would stay if the conversation were
-// shortened to the same limit without the rules of this file, as an envelope is. Some providers accept more than the budget, and
-// their chats must not lose these files.
+// It never replaces the files of the newest user message. Nor does it replace the files that the older rules would keep, which
+// apply without [Packing.Weighed]. Some providers accept more than the budget, and their chats must not lose these files. all
+// has the groups before the prompt was shortened.
 func (p Packing) withinFileBudget(s promptSizer, kept, all []messageGroup) []messageGroup {
 	excess := total(kept, s.fileBytes) - maxFileBytes
 	if excess <= 0 {

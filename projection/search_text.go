@@ -200,7 +200,8 @@ func (m *message) roleName() string {
 	return roleNames[m.role]
 }
 
-// appendTexts appends the decoded texts of the message and of its calls.
+// appendTexts appends the decoded texts of the message and of its calls. They are stored as JSON: keyBytes decodes a string
+// with its quotes, and scan.Text one without them.
 func (m *message) appendTexts(texts [][]byte) [][]byte {
 	from := len(texts)
 	texts = m.appendContentTexts(texts)

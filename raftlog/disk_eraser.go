@@ -34,7 +34,7 @@ const (
 // this Config.EraseAfter after a deletion, or at once on request. Each node has its own, and nothing of it is replicated.
 //
 // A node does not remember what an earlier process has erased, because that can have been another version. So it erases
-// once after each start.
+// once after each start: erased begins at zero, and the state's Deletions is zero only if the state was opened empty.
 type eraser struct {
 	state interface {
 		Applied() uint64

@@ -137,6 +137,7 @@ func (n *Node) AskLeader(ctx context.Context, request []byte) ([]byte, error) {
 		if err == nil {
 			return reply.Body, nil
 		}
+		// pause waits briefly for a change of the leader. It fails if ctx has ended, or the node closes.
 		if n.leadership.pause(ctx, changed) != nil {
 			return nil, fmt.Errorf("%w: %w", ErrUnavailable, err)
 		}

@@ -69,7 +69,7 @@ func (c *committer) forward(g *group) {
 // commandsToForward returns the commands that were proposed on this node, and their positions. The other commands are not
 // forwarded, and get their outcome here:
 //
-//   - a command from another node, which retries it itself, and a withdrawn one, which is nil;
+//   - a command from another node, which retries it itself, and one that its caller has taken back, which is nil;
 //   - a command above the cluster's level, the version of the rules that all members support. An older leader would accept a
 //     kind that it does not know, and every node of that version would stop at the entry.
 func (g *group) commandsToForward(level event.Level) (commands [][]byte, positions []int) {
@@ -115,7 +115,8 @@ func (c *committer) callLeader(leader raft.ServerAddress, method string, args, r
 
 var errAbandoned = errors.New("no response, and another node is the leader now")
 
-// awaitCall waits for the result of a call to the leader. It gives up an election timeout after another node became the leader.
+// awaitCall waits for the result of a call to the leader. It gives up an election timeout after another node became the leader,
+// or when this node closes and stops waiting for open work (c.abort).
 func (c *committer) awaitCall(leader raft.ServerAddress, result chan error) error {
 	var grace <-chan time.Time
 	for {

@@ -25,7 +25,7 @@ const requestBytes = 1 << 30
 type s3 struct {
 	core   minio.Core
 	bucket string
-	// uploads has the ids of the multipart uploads that Put is writing now.
+	// uploads has the ids of the multipart uploads that Put is writing now, so that DropUnfinished spares them.
 	uploads sync.Map
 }
 

@@ -91,7 +91,7 @@ func (r record) event() event.Event {
 	return encode(recordEvent{"RAW", event.StepRecordSource, r})
 }
 
-// withCode puts the code of a refusal before its text.
+// withCode puts the code of a refusal before its text. Callers use it for an error that they store as the failure of a step.
 func withCode(err error) error {
 	if refusal, ok := errors.AsType[event.Refusal](err); ok {
 		return fmt.Errorf("%s: %w", refusal.Code(), refusal)

@@ -68,6 +68,7 @@ func (c *hostCmd) Run(ctx context.Context, t *cli.Terminal) error {
 		if err != nil {
 			return err
 		}
+		// The agent writes its log into a pipe, which is copied to t.Err until finish is called.
 		agentLog, finish, err := pipeTo(t.Err)
 		if err != nil {
 			return err

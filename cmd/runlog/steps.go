@@ -76,6 +76,7 @@ func retryNames(ctx context.Context, cl *client.Client, run event.Run, steps []e
 		steps = append(tree.Steps, steps...)
 	}
 	for _, s := range steps {
+		// CanCutAt is false for inner steps, and for those that a client package makes for its own bookkeeping.
 		if name := cli.OneLine(s.Name); earlier.CanCutAt(s.Name) && !slices.Contains(names, name) {
 			names = append(names, name)
 		}

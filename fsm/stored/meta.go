@@ -24,7 +24,7 @@ type Meta struct {
 	ClusterID   string
 	Names       uint64 // how many run ids are in use, also by deleted runs
 	NameSum     Fingerprint
-	Runs        uint64       // how many heads exist
+	Runs        uint64       // how many runs have a head that is not deleted
 	LockEpoch   event.Epoch  // the last one given to any lock
 	Streams     nameChecksum // of the names of plain streams
 	// Uptime counts the milliseconds during which the cluster had a leader. Unlike Now, it never follows a

@@ -125,6 +125,7 @@ func (o *OpenRuns) recordActivity(t *OpenThread, at event.Time) {
 // countCalled changes the number of a thread's open runs with a caller, and moves the thread into or out of RecentRoots. The thread
 // can return at the front: only the end of a run lowers the number, and that end is the latest activity of all threads.
 func (o *OpenRuns) countCalled(t *OpenThread, change int) {
+	// The threads of the callers above t count the child, too.
 	o.Calls.count(t.ID, change)
 	switch t.called += change; {
 	case t.called == 0:
@@ -159,6 +160,7 @@ func (o *OpenRuns) update(e *OpenRun, r *Run) {
 	// values, before they get it with the new ones.
 	if e.lease != r.Lease || e.dispatch != r.Dispatch {
 		o.limits.remove(e)
+		// count moves the run to a state in the slots of its agent. With Absent, it does not count there.
 		o.count(e, places.Absent)
 		wasChild := e.Caller() != ""
 		e.lease, e.dispatch = r.Lease, r.Dispatch

@@ -17,7 +17,8 @@ import (
 	"github.com/runlog/runlog/gateway/response"
 )
 
-// This file reads request bodies into pooled buffers, within limits for their size, their memory and their time.
+// This file reads request bodies into pooled buffers, within limits for their size, their memory and their time. It also checks
+// the size of the events that were parsed from a body ([CheckBatch]).
 
 // Body is a request's body with a buffer for its response. The memory is reused.
 type Body struct {

@@ -69,6 +69,7 @@ func (api *API) create(c *gin.Context, o *request.Object, key string) (res event
 	ctx := c.Request.Context()
 	cmd, err := api.parseCreate(c.Request, o, key)
 	if err == nil {
+		// With the time of the caller's clock, Apply can correct a startAt that was computed from a clock that is behind.
 		err = api.addCallerClock(c, cmd)
 	}
 	if err != nil {
@@ -107,6 +108,7 @@ func (api *API) respondWithRun(c *gin.Context, res event.Result, report retryRep
 	}
 	// Folds.Value writes the function's result as JSON. It counts a large run against the memory budget of responses.
 	return api.Folds.Value(c, status, func(ctx context.Context) (any, error) {
+		// Written returns the run of the result. It reads an ended run again, to get the values of its terminal event.
 		run, err := api.State.Written(ctx, res)
 		if err != nil {
 			return nil, err // only the read of a run that had ended before can fail, so the command has changed nothing
@@ -133,6 +135,7 @@ func (api *API) parseCreate(r *http.Request, o *request.Object, key string) (_ *
 	input := o.Raw("input", gjson.Result.IsObject, "an object")
 	// With retries: true, the holder says that it can continue the retry of a failed run.
 	cmd.KnowsRetries = o.Flag("retries", false) && cmd.Holder != ""
+	// parseDispatch reads the fields that say which hosts get the run, and when, such as agent, onBusy and startAt.
 	parseDispatch(o, cmd, started, api.Reader.Clock().Now)
 	if key == "" {
 		// A key in the body would be ignored silently, so point the client to the header.
@@ -185,8 +188,9 @@ func (api *API) completeIDs(ctx context.Context, cmd *event.CreateRun, key strin
 	return nil
 }
 
-// start builds the RUN_STARTED of a request. If its input resumes an interrupt of an independent job, the run gets a parent:
-// see returnToJob. RUN_STARTED names the parent, so it is then built a second time.
+// start builds the RUN_STARTED of a request. A thread can have independent jobs, each on a branch of its own. If the input
+// resumes an interrupt of one, returnToJob makes that job's newest run the parent. RUN_STARTED names the parent, so it is then
+// built a second time.
 func (api *API) start(ctx context.Context, cmd *event.CreateRun, input, metadata []byte) (*event.Event, error) {
 	started, err := startedWith(cmd, input, metadata)
 	if err != nil {

@@ -33,8 +33,8 @@ const (
 // receiver. There are two kinds:
 //
 //   - A wake for streams says that they have new messages. The receiver acknowledges them in its response, or with a callback.
-//   - A wake for ready runs says that runs need a host (ready_run_wakes.go). The receiver can be that host, such as a serverless
-//     function. Its request, an "invocation", then stays open while the host works.
+//   - A wake for ready runs says that runs need a host (ready_run_wakes.go). Its subscription has Config.Ready. The receiver can
+//     be that host, such as a serverless function. Its request, an "invocation", then stays open while the host works.
 //
 // A new leader sends unfinished wakes again. So a receiver gets each wake at least once, and recognises it by its generation.
 // Followers keep the retry schedule of failing receivers, so that a new leader does not send to them more often.
@@ -272,6 +272,7 @@ func (w *Webhooks) propose(ctx context.Context, cmd event.Command) {
 
 // send sends the webhook and reads the response.
 func (w *Webhooks) send(ctx context.Context, s event.Subscription) (result wakeResponse, err error) {
+	// targets has the addresses to which webhooks may go, so that a subscriber cannot reach the internal network.
 	if err := w.targets.checkURL(s.Config.URL); err != nil {
 		return result, err // it was allowed when the subscription was created, with other settings
 	}

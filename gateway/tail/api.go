@@ -40,6 +40,9 @@ type Reader interface {
 }
 
 // API serves the events of runs: stored events, and new ones as they arrive. All exported fields but the last are required.
+//
+// State makes a read wait until this node is fresh enough. Folds limits the work and the memory of computed responses, and Live
+// has the limits of live responses. In buffers, the tails of one run share its newest events.
 type API struct {
 	Reader Reader
 	State  *replica.State

@@ -129,8 +129,9 @@ func (api *API) appendEarlierSteps(ctx context.Context, b []byte, run *event.Run
 	return append(b, steps...), err
 }
 
-// AnswerStepRecords responds with the page of step records that build returns. The page should end after maxBytes. Hosts
-// use these routes to ask whether they may write step records. So the response is an error until the cluster accepts them.
+// AnswerStepRecords responds with the page of step records that build returns. The page should end after maxBytes. The routes
+// for a run's step tree and for a thread's records use it, too. Hosts use these routes to ask whether they may write step
+// records. So the response is an error until the cluster accepts them.
 func (api *API) AnswerStepRecords(c *gin.Context, build func(ctx context.Context, maxBytes int) ([]byte, error)) error {
 	ctx := c.Request.Context()
 	if err := api.requireSteps(ctx); err != nil {

@@ -68,6 +68,7 @@ func (c *Conn) read(in io.Reader, other io.Writer) error {
 		if err != nil {
 			return err
 		}
+		// The agent's tools share its output, so other text can stand beside a message in one line. rest is that text.
 		messages, rest, err := split(line)
 		if len(bytes.TrimSpace(rest)) > 0 {
 			_, _ = other.Write(rest) // a log that is lost must not end the connection

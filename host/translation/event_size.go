@@ -84,6 +84,7 @@ func Reduce(e event.Event) (_ event.Event, ok bool) {
 			return event.Event{Raw: encode(fields)}, true
 		}
 	}
+	// This placeholder has the source "runlog", by which the check above recognises it.
 	return omitted(kind, reason), true
 }
 

@@ -57,6 +57,7 @@ func (jr *journalReader) addStepRecord(e event.Record) {
 		return
 	}
 	if id, isTool := callOf(r.name); isTool {
+		// tool_steps.go needs these to tell real tools from other steps, and continued_steps.go to fetch a tool's result.
 		r.callInRun, r.resultOffset = jr.madeCalls[id], jr.results[id]
 	}
 	jr.records = append(jr.records, r)
@@ -91,7 +92,7 @@ func (r *record) isForgotten(lastRetry map[string]event.Offset) bool {
 // "charge" fails and the run ends, "charge" runs again. If the agent has gone on with "send-invoice", the failure stays.
 //
 // It also marks the cancels that such a failure or a cancelled tool has caused, because a step whose cancel is replayed never
-// returns.
+// returns. In both passes, within reports whether a step around the named one is in a set.
 func (j *journal) markUndone() {
 	unhandled, cancelledTools := j.undoUnhandledFailures()
 	failedScopes := map[string]bool{}

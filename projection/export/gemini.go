@@ -118,6 +118,7 @@ func geminiReads(mime string) bool {
 // that OpenAI's Chat Completions takes (chatAccepts), and inline data of a type that Gemini reads.
 func geminiAccepts(p part) bool {
 	if address := geminiAddress(p); address != "" {
+		// typeAt returns the declared MIME type, or guesses it from the address. It is "" for a document of an unknown type.
 		mime := p.typeAt(address)
 		return geminiReads(mime) || isTextType(mime) || mime == "" && p.kind == "document"
 	}

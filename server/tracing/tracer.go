@@ -122,7 +122,8 @@ func (t *Tracer) share(w raftlog.Traced) {
 
 func (t *Tracer) shareExported(next event.Offset) { t.share(raftlog.Traced{Exported: uint64(next)}) }
 
-// ExportRuns exports the runs that end, until Close. file stores the checkpoint. Call it at most once, before [Tracer.Wrap].
+// ExportRuns exports the runs that end, until Close. file stores the checkpoint. Call it at most once, before [Tracer.Wrap] adds
+// the tracer to the gateway.
 func (t *Tracer) ExportRuns(runs Runs, file string) error {
 	e, err := t.newExporter(runs)
 	if err != nil {

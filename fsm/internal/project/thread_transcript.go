@@ -40,6 +40,7 @@ func (rd *ProjectionReader) ThreadTranscript(ctx context.Context, id event.Threa
 	if t == nil {
 		return computeUncached()
 	}
+	// With lockedCtx, a wait for memory first stalls the lock.
 	lockedCtx := memory.OnWait(ctx, t.lock.stall)
 	// Wait until the memory budget has room for a response that is made from the cached transcript.
 	if err := t.reserve(lockedCtx); err != nil {
@@ -81,8 +82,9 @@ func (rd *ProjectionReader) deletedRuns(id event.ThreadID) (n uint64, err error)
 	return n, err
 }
 
-// startTranscript computes the transcript from the stored checkpoints, and puts it into t. deleted is what deletedRuns has
-// returned just before. t.at becomes the transcript's position, and t.begun says whether the run there has begun in the fold.
+// startTranscript computes the transcript, and puts it into t. It begins at a checkpoint, which is a stored state of the fold,
+// if there is one. deleted is what deletedRuns has returned just before. t.at becomes the transcript's position, and t.begun
+// says whether the run there has begun in the fold.
 func (rd *ProjectionReader) startTranscript(ctx context.Context, id event.ThreadID, t *threadTranscript, before event.ThreadCursor, deleted uint64) (err error) {
 	if t.fold, t.begun, err = rd.foldThreadTo(ctx, id, before); err != nil {
 		return err

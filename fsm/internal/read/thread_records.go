@@ -149,6 +149,7 @@ func (rd *ThreadReader) nextRun(ctx context.Context, id event.ThreadID, from eve
 	next := from
 	err := rd.state.Lookup(func() error {
 		t, err := rd.state.FindThread(id)
+		// t.Next is the position of the thread's next run, and futureOrdinal adds the current era.
 		next = futureOrdinal(rd.state, max(from.Place(), t.Next))
 		return err
 	})

@@ -17,7 +17,8 @@ import (
 // request from the leader. A "pull-wake" subscription appends an event to a wake stream, and a worker then claims the wake. Each
 // wake has a higher generation, which fences the consumers of earlier ones.
 //
-// What a rule writes to tx.effects goes into the state hash, which the nodes compare.
+// What a rule writes to tx.effects goes into the state hash, which the nodes compare. The value stored.Forgotten marks a
+// subscription or a link as deleted. Deadlines are in Uptime, the milliseconds during which the cluster had a leader.
 
 // subscribe creates a subscription or finds the existing one. owner is the key that creates it, or empty. position is that of the
 // command in its log entry, and becomes part of the subscription's internal id.
@@ -242,6 +243,7 @@ func claimWake(tx *transaction, c *event.ClaimWake) (event.Result, error) {
 	if s.Holder != "" {
 		return refuse(&event.WakeClaimed{Holder: s.Holder, Generation: s.Generation}), nil
 	}
+	// first is the first stream, by name, with messages that are not acknowledged.
 	first, ok := s.Pending()
 	if !ok {
 		return refuse(event.ErrNothingPending), nil

@@ -124,6 +124,7 @@ func (sc *scan) runs(ctx context.Context, may *event.Readable, f *event.RunFilte
 			if !w.slot(ctx, slot, last) {
 				return
 			}
+			// A slot's range begins behind After, so that id is the highest one of the next older slot.
 			last = slot.After
 		}
 	}
@@ -175,6 +176,7 @@ func (w *rowWalk) slot(ctx context.Context, slot *indexSlot, last event.SID) boo
 	if err != nil {
 		return w.fail(err)
 	}
+	// validity has compared the catalog with the state. unindexed are the slot's runs without a valid row, such as open ones.
 	unindexed, r := validity.unindexed, new(foundRun)
 	for i := cat.Len() - 1; i >= 0; i-- {
 		row := cat.Row(i)

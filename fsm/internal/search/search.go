@@ -23,9 +23,9 @@ import (
 // has one. A run "withdraws" a message if it removes it from transcripts, for example because a step runs again.
 
 // Search returns one page of the messages that contain the words of q, in the runs that the caller may read. The newest
-// run comes first. The page ends after [Settings.ScanTime] or after some requests to the archive, but never within a run for
-// these reasons. The result depends only on runs that the caller may read. If q.Cursor does not come from a search, the
-// error is [event.ErrBadCursor].
+// run comes first. The page ends early after [Settings.ScanTime] or after some requests to the archive, but only between two
+// runs. The result depends only on runs that the caller may read. If q.Cursor does not come from a search, the error is
+// [event.ErrBadCursor].
 func (f *Finder) Search(ctx context.Context, q event.SearchQuery, may event.Readable) (event.SearchPage, error) {
 	s := search{query: q, may: &may, page: event.SearchPage{Hits: []event.Hit{}}, earlier: make(map[stored.StreamID]*runMatches)}
 	if s.query.Limit = min(q.Limit, event.MaxSearchLimit); q.Limit <= 0 {
@@ -60,6 +60,7 @@ type search struct {
 
 func (s *search) run(ctx context.Context, from *searchCursor, deadline time.Time) error {
 	q, limit := &s.query, pageLimit{scan: s.scan, deadline: deadline}
+	// after is the stream id at which the scan begins. start finds it from the cursor, or from Until on the first page.
 	after, err := s.start(ctx, from)
 	if err != nil {
 		return err

@@ -20,8 +20,8 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// scenario runs one scenario of `runlog demo`. It starts hosts, follows one run at a time, and prints what the hosts report and
-// what the reader gets. Only one goroutine may use it.
+// scenario has the means with which `runlog demo` plays a scenario. It starts and kills hosts, follows one run at a time, and
+// prints what the hosts report and what the reader gets. Only one goroutine may use it.
 type scenario struct {
 	out    io.Writer
 	gutter *gutter // puts a bar before the lines that the reader sees
@@ -121,6 +121,7 @@ func (d *scenario) host(ctx context.Context, name string, r demoRun) (*demoHost,
 		args = append(args, "--next")
 	}
 	h := &demoHost{name: name, cmd: exec.Command(self, args...), did: map[string]hostReport{}, over: make(chan struct{})}
+	// Nothing is written to this pipe. The host notices by its end that the demo is gone.
 	stdin, err := h.cmd.StdinPipe()
 	if err != nil {
 		return nil, err
