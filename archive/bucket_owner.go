@@ -201,6 +201,7 @@ func (l *leader) checkInherited(ctx context.Context) error {
 
 // replaceOwner writes this leader's token to the owner object, which has the content found. The caller holds owner.lock.
 func (l *leader) replaceOwner(ctx context.Context, found []byte) error {
+	// confirmTerm fails unless this node is still the leader of its term.
 	if err := l.confirmTerm(ctx); err != nil {
 		return err
 	}

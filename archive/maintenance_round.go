@@ -63,6 +63,7 @@ func (r *rounds) run(ctx context.Context) {
 		err := r.work(ctx)
 		r.problems.record(ctx, jobRound, err)
 		if retryAt := retry.After(err); err != nil {
+			// A signal on retryRound ends the pause early.
 			pause(ctx, retryAt, r.retryRound)
 		}
 		// After an error, or if plan has asked for a second base, the loop works again without waiting. But only wait turns signals

@@ -195,6 +195,7 @@ func (h *Handle) write(ctx context.Context, b event.Batch) (Appended, error) {
 		// The batch is not stored. If a proxy has rejected it, the guard may have used up its sequence number with a placeholder,
 		// so that a delayed attempt cannot be stored any more (lookUpAppend). b.Producer.Seq is the next free number in any case.
 		h.unsettled, h.producer.Seq = nil, b.Producer.Seq
+		// If err says that this handle no longer holds the run, as after a takeover, the handle stops.
 		h.stopIfLost(err)
 		err = withoutUnknownOutcome(h.run.RunID, err)
 	case errors.Is(err, ErrOutcomeUnknown):

@@ -149,6 +149,7 @@ type kindInfo struct {
 	cost func(size int, decode func() Command) int
 
 	// repeatable reports whether the command can be proposed twice: see [Repeatable].
+	// Its functions, such as keyedCreation and numberedAppend, are in command_safe_to_retry.go.
 	repeatable func(Command) bool
 }
 

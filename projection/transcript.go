@@ -11,6 +11,7 @@ import (
 //
 // Ids and names are JSON strings with their quotes, and a key is the decoded text of an id. A message caches its hash, so each
 // change is preceded by [entry.beforeEdit], which clears the hash and returns the entry. On a nil entry, beforeEdit returns nil.
+// Of a parsed event f, f.get returns a field's JSON, f.body the text between its quotes, and f.key its key.
 type transcriptFold struct {
 	ids    uniqueIDs
 	chunks chunkStreams
@@ -235,6 +236,7 @@ func (t *transcriptFold) callResult(f *eventFields) {
 	if t.ids.ignoresResult(f) {
 		return
 	}
+	// e is the message to correct, or nil. If another message has the id, the returned id has a suffix.
 	id, e := t.conv.resolveID(string(f.get(fMessageID)), func(m *message) bool {
 		return m.role == roleTool && keyOf(m.toolCallID) == string(f.key(fToolCallID))
 	})

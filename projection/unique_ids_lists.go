@@ -16,6 +16,8 @@ import (
 //
 // A snapshot can have several turns. The current run's turn begins at the user's message to which the run replies: see [turnIDs].
 // A call or a message is "streamed" if the current run's own events have begun it.
+//
+// An [idRewriter] is a uniqueIDs that also collects the edits to one event. Its method set replaces an id in the event's JSON.
 
 // occurrences matches the occurrences of one id in a list to its uses in the conversation.
 type occurrences struct {
@@ -43,6 +45,7 @@ func (l listIDs) count(space idSpace, id string) {
 // can have marked some of the newest uses as missing instead ([occurrences.missingAtEnd]).
 func (l listIDs) next(n *uniqueIDs, space idSpace, id string) (string, bool) {
 	key := idKey{space, id}
+	// n.reused has the unique ids of an id with several uses, the oldest first.
 	at, uses := l[key], n.reused[key]
 	if at.seen == 0 {
 		// This is the first occurrence, so align the list with the conversation. uses is empty for an id with only one use.
@@ -158,6 +161,7 @@ func (r *idRewriter) list(raw []byte, snapshot bool) {
 		clear(r.results)
 		clear(r.turn.completed)
 		if !r.level15 { // the rules before [event.LevelSnapshotOrder] take the whole list as one turn
+			// separateTurns also adjusts l, so that only calls of the current turn are matched to streamed calls.
 			beginning = r.separateTurns(list, l)
 		}
 	}
@@ -166,6 +170,7 @@ func (r *idRewriter) list(raw []byte, snapshot bool) {
 		if i == beginning {
 			// The current turn begins here. If a streamed call still has no result, a listed result with its id belongs to it. So
 			// forget the calls of earlier turns that have this id.
+			// r.waiting returns the call without a result to which an id refers, or nil.
 			maps.DeleteFunc(listedCalls, func(id, _ string) bool { return r.turn.streamed[id] > 0 && r.waiting(id) != nil })
 		}
 		r.listCalls(m, l, listedCalls, snapshot)
@@ -218,6 +223,7 @@ func (r *idRewriter) listCalls(m listedMessage, l listIDs, listedCalls map[strin
 			call = r.addListedCall(id, m.uniqueID, snapshot)
 		}
 		if snapshot {
+			// A withdrawn call that a snapshot lists is no longer withdrawn.
 			r.restoreCall(call)
 		}
 		listedCalls[id] = call
@@ -241,6 +247,7 @@ func (r *idRewriter) listResult(m listedMessage, listedCalls map[string]string, 
 	if snapshot && !r.level15 && !m.older && r.calls[callID] != nil {
 		put(&r.turn.completed, hashID(callIDs, call), true)
 	}
+	// The call now has a result. r.results says to which call each tool message belongs.
 	r.recordResult(call)
 	r.set(m.resultOf, call)
 	put(&r.results, hashID(messageIDs, m.uniqueID), hashID(callIDs, call))

@@ -49,6 +49,7 @@ func (a *autopilot) run(ctx context.Context) {
 	for {
 		changed := a.leadership.changed.C()
 		a.memberList.update()
+		// leaderTerm is nil while this node is not the leader.
 		if a.leadership.leaderTerm.Load() == nil {
 			clear(caughtUp)
 		} else if err := a.reconcile(ctx, caughtUp); err != nil {
@@ -72,6 +73,7 @@ func (a *autopilot) reconcile(ctx context.Context, caughtUp map[string]int) erro
 		return err
 	}
 	defer unlock()
+	// If this node is the only member and has a new address, that address goes into Raft's configuration.
 	if err := a.members.storeOwnAddress(ctx); err != nil {
 		return err
 	}

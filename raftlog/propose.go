@@ -234,6 +234,7 @@ func (p *proposal) evaluate(ctx context.Context, o outcome) (r event.Result, fin
 }
 
 // rejectedForNow reports whether the leader rejected a command only temporarily.
+// A [RivalError] comes from a single node that takes no writes, because nodes of its bootstrap list are in another cluster.
 func rejectedForNow(err error) bool {
 	return errors.Is(err, ErrOverloaded) || errors.Is(err, ErrNoSpace) || errors.Is(err, ErrUpgrading) || errors.As(err, new(*RivalError))
 }

@@ -37,7 +37,7 @@ type hashCheck struct {
 	logger   *slog.Logger
 
 	latest      atomic.Pointer[hashComparison] // nil: no comparison yet
-	confirmedAt atomic.Uint64                  // the last log entry at which a majority had the same state as this node
+	confirmedAt atomic.Uint64                  // the last log entry at which a majority had this node's state, for a metric
 }
 
 // run compares until ctx ends, or until this state is found to be wrong.

@@ -33,7 +33,7 @@ type openSteps struct {
 	open      int
 	named     map[string]bool // the open steps. A call that only keeps the run on its host, such as History, has the name ""
 	enclosing int             // open steps whose function runs, and has an open step inside it
-	heldBack  int             // open steps that a drain does not let start
+	heldBack  int             // open steps that a drain does not let start. drain.go counts them
 	parked    waits           // open steps that wait
 	closed    bool            // no step can begin
 	// unusedResults estimates how many goroutines are busy between two steps. It rises when a step returns, and falls when a
@@ -129,6 +129,7 @@ func (s *scope) encloses() bool { return s.parent != nil && s.open > 0 && !s.don
 
 // end records that the function of a scope has returned or timed out. This ends its sleeps, inboxes and calls.
 func (a *openSteps) end(s *scope, failed bool) {
+	// If the function has failed, a step that it calls from now on is marked as late in its start record.
 	s.failed.Store(failed)
 	a.change(func() {
 		if s.encloses() {

@@ -58,6 +58,7 @@ func (wr *waiter) run() {
 		case <-x.openSteps.changed:
 		case <-timer.C:
 		case <-wr.poller.responded:
+			// The long poll has ended. Once it is forgotten, cover can begin the next one.
 			wr.poller.forgetRequest()
 		case <-drain:
 			drain = nil // a closed channel is always ready, so react only once
@@ -86,7 +87,7 @@ func (wr *waiter) perform(action waiterAction) bool {
 
 // waiterAction is what the waiter must do next.
 type waiterAction struct {
-	over        *wait          // end this wait
+	over        *wait          // end this wait. Its field until is the time of its timer
 	yields      bool           // give up the slots: the run only waits, and at least for one child
 	awaited     client.Awaited // the messages and children to ask for. If over is set, only those of the other waits
 	reviewAfter time.Duration  // review again after this time
@@ -160,6 +161,7 @@ func (wr *waiter) handOver(w *wait) {
 	if x.yielding.reacquire() != nil || !x.openSteps.unpark(w) {
 		return
 	}
+	// Closing over unblocks the step. It signals settled when it has stored its result, or has given up.
 	close(w.over)
 	<-w.settled
 }

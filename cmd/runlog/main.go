@@ -159,6 +159,7 @@ func run(ctx context.Context, args []string, t *cli.Terminal) int {
 		kong.BindTo(ctx, (*context.Context)(nil)),
 		kong.Bind(t, &cl),
 	)
+	// withHelpFlag turns "help COMMAND", and an empty command line, into a use of --help.
 	cmd, err := parser.Parse(withHelpFlag(args))
 	if exited >= 0 {
 		return exited // --help

@@ -31,6 +31,7 @@ func (st *Store) Export(ctx context.Context, w io.Writer, begin func(*Meta) erro
 // export implements Export. If read is not nil, export uses it to fetch the events of archived runs from the bucket, and writes
 // them instead of the pointers.
 func (st *Store) export(ctx context.Context, w io.Writer, begin func(*Meta) error, read BlockReader) error {
+	// ViewWhole opens a transaction, after it has waited for a write that is being made in several parts.
 	return st.ViewWhole(func(txn *badger.Txn) error {
 		mt, err := readMeta(txn)
 		if err == nil {

@@ -239,6 +239,7 @@ func Ended(ctx context.Context) error {
 }
 
 // recheck ends the request when its credential is no longer valid.
+// The checker's list of running requests calls it every [recheckEvery].
 func (s *session) recheck() {
 	if s.Err() != nil {
 		return // the request has ended

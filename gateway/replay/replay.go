@@ -131,6 +131,8 @@ func (api *API) postReplay(c *gin.Context) error {
 	defer r.responder.end()
 	if err := r.follow(ctx, body); err != nil {
 		body.abort()
+		// ending hides the content of step records in a divergence. If the replay differs only from the closing events with which
+		// the cluster has ended the run, it reports "run ended" instead.
 		return r.responder.fail(r.ending(ctx, err))
 	}
 	return r.responder.finish(r.result(ctx), r.index)
@@ -140,6 +142,7 @@ func (api *API) postReplay(c *gin.Context) error {
 // that finds all its events in the log and so appends nothing. If the run does not exist, the first append
 // creates it or is rejected.
 func (r *replay) admit(ctx context.Context) (event.ThreadID, error) {
+	// Freshen waits until this node has all writes that were acknowledged before.
 	if err := r.api.State.Freshen(ctx); err != nil {
 		return "", err
 	}
@@ -159,6 +162,7 @@ func (r *replay) admit(ctx context.Context) (event.ThreadID, error) {
 
 // follow reads the body to its end.
 func (r *replay) follow(ctx context.Context, body *body) error {
+	// progress sends a line about how far the replay has come, if the client wants such lines.
 	if err := r.responder.progress(r); err != nil {
 		return err
 	}

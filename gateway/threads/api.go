@@ -192,6 +192,7 @@ func (api *API) getThread(c *gin.Context) error {
 	return api.respondWithThread(c, r.id, sel, func(t *threadRead) ([]byte, error) {
 		for i := range t.Runs {
 			t.Runs[i].Open = nil // a list of runs omits the messages and calls that each has left open
+			// Show adds how long the run's lease still lasts.
 			api.Leases.Show(&t.Runs[i])
 		}
 		if t.ActiveRun != nil {
@@ -250,6 +251,7 @@ func (api *API) respondWithThread(c *gin.Context, id event.ThreadID, sel event.T
 func (api *API) sendThread(c *gin.Context, id event.ThreadID, sel event.ThreadQuery, build func(*threadRead) ([]byte, error), send func([]byte) error) error {
 	ctx := c.Request.Context()
 	var b []byte
+	// Answer builds the response within the limits for folds. The memory of b stays reserved until free is called.
 	free, err := api.Folds.Answer(ctx, func(ctx context.Context) ([]byte, error) {
 		var t threadRead
 		// If the read does not find a run, Prove lets this node catch up, and reads again.

@@ -9,6 +9,7 @@ import (
 )
 
 // This file builds and reads the input of a run. The input carries either an ACP prompt or a decision on an interrupt.
+// ACP is the Agent Client Protocol, which the host speaks with its agent. [object] builds JSON from pairs of a name and a value.
 
 // Input has the parts of a run's input (AG-UI's RunAgentInput) that the host reads.
 type Input struct {

@@ -208,4 +208,5 @@ func (s *Store) reap() error {
 	return nil
 }
 
+// castagnoli is for the CRC-32C of the files meta and state, which meta.go and sink.go compute.
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)

@@ -122,6 +122,7 @@ func (c *collector) upload(ctx context.Context, source *resource.Resource, spans
 			return err
 		}
 		return c.upload(ctx, source, spans[half:], rejected)
+	// errTooLarge wraps errRejected. So a single span that is too large is rejected here.
 	case errors.Is(err, errRejected):
 		rejected(spans, err)
 		return nil

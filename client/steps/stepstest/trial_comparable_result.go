@@ -79,6 +79,7 @@ func (t *trial) report(ctx context.Context, runs []event.Run) (*report, error) {
 			one.failure = err.Error()
 		}
 		r.runs = append(r.runs, one)
+		// t.thread() is the thread of the first run. The runs of all other threads are children.
 		if s.ThreadID == t.thread() {
 			r.last = one
 		}

@@ -15,6 +15,9 @@ import (
 // The transcript of a thread's newest branch is cached, so that each turn of a chat processes only the new events. A branch is
 // the runs that lead to one run, its head. The cached transcript ends at a cursor, and can only move forward. A cursor is a run's
 // ordinal, which is its position in the thread from 0, and an offset in that run.
+//
+// An entry of the cache is a [threadTranscript]. Its field fold is the transcript, or nil before it is computed. at is the cursor
+// at which it ends, and branch lists its runs. branch.head is the head's internal id (SID).
 
 // maxLaterRuns is how many runs after the head of a cached branch are read to continue it. It is above [event.MaxQueuedRuns], so
 // a thread with a full queue can still use the cache.
@@ -144,6 +147,7 @@ func (rd *ProjectionReader) continueBranch(ctx context.Context, t *threadTranscr
 		}
 		// A read from the archive is slow, so the readers that wait for the entry's lock then give up.
 		t.stallIfArchived(s)
+		// extend adds the run's events from t.at up to the offset to, and moves t.at there.
 		if err := t.extend(ctx, s, to); err != nil {
 			return false, err
 		}
@@ -169,6 +173,7 @@ func (b *cachedBranch) continuation(later []*state.RunRead, id event.RunID) []*s
 	}
 	// Go back from the run id through its predecessors.
 	chain, _ := branchTo(later, id)
+	// Drop the runs that are queued or were skipped, except the run id itself.
 	chain = runsInHistory(chain, id)
 	beginsAtCachedHead := len(chain) > 0 && chain[0] == later[0]
 	if !beginsAtCachedHead || !slices.IsSortedFunc(chain, byCreation) || !isCacheable(later, chain) {

@@ -45,6 +45,7 @@ type threadFolder struct {
 
 // foldRuns processes runs one after the other, the last one up to offset to. It starts from the nearest checkpoint.
 func (rd *ProjectionReader) foldRuns(ctx context.Context, runs []*state.RunRead, kind projection.Kind, to event.Offset) (projection.Fold, error) {
+	// Wait until the node's budget of memory has room for this fold.
 	if err := reserveFold(ctx, kind, to, runs...); err != nil {
 		return nil, err
 	}
@@ -165,6 +166,7 @@ func (f *threadFolder) checkpoint(i int, at event.Offset) {
 	for _, s := range f.runs[:i+1] {
 		lineage = append(lineage, s.Run.SID)
 	}
+	// Offer queues the write for the flusher. If too many tasks wait, it drops this one.
 	f.checkpoints.tasks.Offer(st, func() error {
 		// The task runs later. If a run was deleted or its local copy was dropped meanwhile, the checkpoints may have been
 		// removed already, and nothing would remove this one.

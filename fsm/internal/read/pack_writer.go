@@ -216,6 +216,7 @@ func (p *PackWriter) open(sid stored.StreamID) (src *state.RunRead, archived *st
 			pointer, err = stored.PointerWithoutCopy(v.Txn, sid)
 		}
 		if err == nil {
+			// Hold keeps the view open after this function, until src is closed.
 			src = &state.RunRead{Run: r, LogRead: state.LogRead{LogHead: r.LogHead, View: v.Hold(), ArchiveAccess: state.ArchiveAccess{Pointer: pointer}}}
 		}
 		return err

@@ -119,6 +119,7 @@ func (x *Indexer) sumThreads(ctx context.Context, r *rebuild) error {
 	if len(r.threads) == 0 {
 		return nil
 	}
+	// fromStart says that the summary must be computed from the thread's first run.
 	for thread, fromStart := range r.threads {
 		if _, err := r.sumThread(ctx, thread, fromStart); err != nil {
 			return err
@@ -235,6 +236,7 @@ func (x *Indexer) Erase(ctx context.Context) error {
 				dir.Replace([]*indexSlot{slot}, []*indexSlot{{After: slot.After, Last: slot.Last}})
 			}
 		}
+		// Sweep removes the files that belong to no slot any more.
 		return dir.Sweep()
 	})
 }

@@ -43,6 +43,7 @@ func (l *streamLookup) FindStream(name event.StreamName) (*stored.Stream, error)
 func (l *streamLookup) findStreamName(name event.StreamName) (stored.NameEntry, error) {
 	n, ok := l.memoryStreamName(name)
 	if !ok {
+		// StreamNames has the fingerprints of the names. A name that it lacks needs no read from Badger.
 		if !l.StreamNames.Has(stored.FingerprintOf(name)) {
 			return stored.NameEntry{}, event.ErrStreamNotFound
 		}
@@ -146,6 +147,7 @@ func (s *State) partsOf(logs []logRange, of *stored.Stream) streamRead {
 			log = &of.LogHead
 		}
 		part := streamPart{logs[i].first, s.OpenLog(log, s.View())}
+		// plain tells the read that the log's records are no events.
 		part.plain = !logs[i].ofRun
 		r.parts = append(r.parts, part)
 	}

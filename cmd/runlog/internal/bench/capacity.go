@@ -151,6 +151,7 @@ func (c *capacityCmd) steady(ctx context.Context, cl *client.Client, addr string
 		ops[i] = func() error {
 			sleep.For(ctx, time.Until(next))
 			next = next.Add(every)
+			// Each request gets a new text, because a repeated event would be compressed to almost nothing.
 			return conn.Do(randomizeDeltas(request))
 		}
 	}
@@ -164,6 +165,7 @@ func (c *capacityCmd) steady(ctx context.Context, cl *client.Client, addr string
 // readers follows one run on a follower, which gets ten events in a second.
 func (c *capacityCmd) readers(ctx context.Context, cl *client.Client, r roles) error {
 	prefix := benchPrefix()
+	// The call of steady below has one writer, which appends to this run.
 	if err := beginRun(ctx, cl, prefix+"-0"); err != nil {
 		return err
 	}

@@ -35,7 +35,7 @@ type runExtent struct {
 	id          string // as recorded; can be empty
 	first, last int    // positions of its events
 	// inside is the run that was open around this one when an event without a sign of its run was given to this one. Otherwise it
-	// is nil.
+	// is nil. The importer reports this guess to the user in a note.
 	inside *runExtent
 }
 

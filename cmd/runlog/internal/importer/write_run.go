@@ -54,6 +54,7 @@ func (l *runImport) run(ctx context.Context) error {
 		if origin, _ := event.ImportOf(run.Metadata); origin.Digest != l.origin.Digest || run.ThreadID != chosen.thread {
 			continue
 		}
+		// eventsAs writes the chosen ids into the events that start and end the run.
 		events := l.rec.eventsAs(chosen)
 		l.result.RunID, l.result.ThreadID = run.RunID, run.ThreadID
 		if !run.Ended {
