@@ -20,9 +20,9 @@ import (
 
 var errNotLeader = errors.New("this node is not the leader")
 
-// leader is the work on the archive during one Raft term. While the archive is on, it runs a session (leader_session.go), in
-// which it owns the cluster's folder and writes to it. The leader itself has what must outlast a session: the owner token, the
-// list of damaged packs, the requests of other nodes, and the problems and warnings for the status.
+// leader is the state of the archive's work during one Raft term. While the archive is on, it runs a session
+// (leader_session.go), which owns the cluster's folder and writes to it. The leader itself has what must outlast a session: the
+// owner token, the list of damaged packs, the requests of other nodes, and the problems and warnings for the status.
 //
 // "The setting" is the archive's replicated configuration, which an operator sends with `runlog cluster archive`. Its SetAt is
 // the log index of the last such command, so a new SetAt means that it was sent again.
@@ -99,6 +99,7 @@ func (l *leader) run(ctx context.Context) {
 		l.problems.clear()
 		// Begin at most one session in each ShipEvery (by default a second), unless the setting is sent again. Otherwise this
 		// loop could spin: a bucket that does not show the new owner object at once ends each session immediately.
+		// awaitUntil returns at the given time, or as soon as the condition is true.
 		l.awaitUntil(ctx, notBefore, func(s *fsm.ArchiveState) bool { return s.SetAt != setAt })
 	}
 }

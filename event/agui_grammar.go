@@ -9,6 +9,9 @@ import "fmt"
 // A [Span] is something that has begun and not ended, such as a message or a tool call. A lane is the agent or subagent that an
 // event comes from. A chunk stream is a span that consists of *_CHUNK events. It has no END event, so other events end it. A lane
 // has at most one open chunk stream.
+//
+// [Progress] has the list of a run's spans. Its method end removes a span, except a tool call that has no result yet. That stays
+// in the list, marked as Ended, until the result comes.
 
 // Rules contains the rules by which a run's grammar is checked.
 type Rules struct {

@@ -11,6 +11,8 @@ import (
 // CompressedAppend is the form that an [Append] with large events has in the log, from [LevelConversations] on. The node that
 // proposes it compresses these events, so that the other nodes need not. It is decompressed before any rule sees it.
 //
+// This file also has [Size] and [EntrySize], which tell the decompressed size of any command or entry.
+//
 // Callers pass in the compressor, because clients import this package and must not depend on one.
 type CompressedAppend struct {
 	batch Batch // the Raw of a compressed event is one frame of zstd

@@ -104,7 +104,8 @@ func (r *records) read(ctx context.Context, s *session) (record, error) {
 		return record{}, err
 	}
 	m := metadataOf(run)
-	// The origin never changes, so it is read only once.
+	// The origin never changes, so it is read only once. A session without one gets it now, unless the cluster still has older
+	// nodes. The record then comes from the plain metadata.
 	if s.stored.origin == nil {
 		o, err := r.originOrUpgrade(ctx, s.id, m)
 		if errors.Is(err, client.ErrUpgradePending) {

@@ -49,6 +49,7 @@ func (h *Host) prompt(agent *process, run *heldRun, prompt json.RawMessage) erro
 	t := h.newTurn(agent, run)
 	defer t.end()
 	// The updates that follow the response belong to the next turn, so the run is detached before the next message is read.
+	// detach stops the session's updates to its open run, and returns that run, or nil.
 	var runAtResponse atomic.Pointer[heldRun]
 	onResponse := func(json.RawMessage) { runAtResponse.Store(s.detach()) }
 	response, err := agent.Call(h.ctx, "session/prompt", map[string]any{"sessionId": t.nativeID, "prompt": prompt}, onResponse)

@@ -6,7 +6,8 @@ import "github.com/runlog/runlog/event"
 // claim could get it. An [offer] stands for one run. A slot is a unit of concurrency: an agent can have a maximum number of
 // slots, and so can a limit, which is a key that several runs share.
 //
-// The data on live hosts is in cs.windowPauses, because a live host also pauses the takeover windows of the runs that it claims.
+// The data on live hosts is in Claims.windowPauses, because a live host also pauses the takeover windows of the runs that it
+// claims.
 
 // Backlog describes the runs of one agent that a claim could get now, and its hosts.
 type Backlog struct {

@@ -101,6 +101,7 @@ func (t *toolsFold) apply(f *eventFields, now moment) {
 		t.leaveRun()
 		// A retry withdraws the calls that the failed run has left unfinished.
 		t.ids.withdrawLeftoverCalls(f, t.withdraw)
+		// The results of tools that the frontend has executed come in the messages of the input.
 		t.inputResults(scan.Member(f.get(fInput), "messages"), now)
 	// A CUSTOM event can bring messages from the run's inbox. They count like those of an input.
 	case event.TypeCustom:

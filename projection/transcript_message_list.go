@@ -8,6 +8,8 @@ import (
 // conversation is the array of a transcript's messages, as a linked list with indexes. AG-UI's published client ("the client")
 // searches its array for "the first message with this id", "the first message that owns this call" and "after the tool messages
 // that follow it". The indexes make these searches unnecessary. Their keys come from keyOf, which decodes an id's JSON string.
+//
+// An activity is a message that comes from ACTIVITY_* events, and is only for the frontend.
 type conversation struct {
 	head, tail    *entry
 	len           int

@@ -223,6 +223,7 @@ type memberReply struct {
 	status   *Status // nil: it did not respond
 	stranger bool    // another data directory responds with its id
 
+	// These are for clock_sync.go, which compares the clocks of the nodes.
 	at   time.Time     // when the status came
 	took time.Duration // since the request
 }

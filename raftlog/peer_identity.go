@@ -157,6 +157,7 @@ func (g *peerIdentity) checkResponse(remote *Greeting) error {
 
 // checkDialed checks the other end of a connection that this node has opened, for Raft or for the internal RPC.
 func (g *peerIdentity) checkDialed(addr raft.ServerAddress, c net.Conn, remote *Greeting) error {
+	// With TLS, the certificate must name the same node as the greeting.
 	if err := checkCertificate(c, remote); err != nil {
 		return err
 	}

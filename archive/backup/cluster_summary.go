@@ -29,6 +29,7 @@ const maxSearched = 1000
 
 // Summarize lists the backup of a cluster and reads its newest log objects.
 func Summarize(ctx context.Context, src Source) (s Summary, err error) {
+	// objects downloads the backup's objects from the bucket into a local directory.
 	objects, err := src.downloads()
 	if err != nil {
 		return s, err

@@ -61,7 +61,8 @@ func (d directory) Put(ctx context.Context, key string, r io.Reader) error {
 	return d.failed("write", key, d.write(ctx, key, r, func() error { return nil }))
 }
 
-// Swap implements [Store]. It is not atomic: it compares the old content directly before the rename.
+// Swap implements [Store]. It writes next only if the object still has the content old, or is missing and old is nil. It is
+// not atomic: it compares directly before the rename.
 func (d directory) Swap(ctx context.Context, key string, old, next []byte) error {
 	return d.failed("replace", key, d.write(ctx, key, bytes.NewReader(next), func() error {
 		found, err := os.ReadFile(d.path(key))

@@ -147,10 +147,11 @@ func replay(hostCtx context.Context, c *client.Client, config Config, agent Agen
 	run.Epoch, run.Tail, run.Lease, run.Open, run.Wait = run.Epoch+1, max(run.Tail, 2), &event.Lease{}, &event.Open{}, nil
 	ctx, stop := context.WithCancelCause(hostCtx)
 	x := newExecution(hostCtx, config, newRunWriter(ctx, readOnlyRun{ctx, c, run}, stop), nil)
-	x.isCheck = true
+	x.isCheck = true // no step may begin
 	defer x.close()
 	limit := time.AfterFunc(checkWithin, func() { stop(errTooSlow) })
 	defer limit.Stop()
+	// prepare reads what earlier hosts have stored.
 	if err := x.prepare(); err != nil {
 		return checkOutcome{}, err
 	}

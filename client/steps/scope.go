@@ -100,6 +100,7 @@ func (t stepCall) newScope() *scope {
 // continues one of a failed run (see [source]), the attempts and the outcome in that run count, too.
 func (s *scope) history(local string) stepHistory {
 	merged, inSource := s.execution.journal.history(s.prefix+local), s.source.histories.steps[s.source.inner(local).name]
+	// following adds up the attempts of both runs. Until this run begins one, the step is as the earlier run has left it.
 	merged = merged.following(inSource)
 	merged.outcome = cmp.Or(merged.outcome, inSource.outcome)
 	merged.cancelled = merged.cancelled || inSource.cancelled

@@ -89,6 +89,7 @@ func (h Host) Serve(ctx context.Context, c *client.Client, agent Agent) error {
 	// stops its own work.
 	cleanupCtx, end := h.timeDrain(ctx, &drainTasks, func() {})
 	defer end()
+	// During a drain, this keeps requests away from nodes that hang.
 	drainTasks.Go(func() { h.probeDuringDrain(cleanupCtx, c) })
 	s.cleanupCtx = cleanupCtx
 	defer s.leave()
@@ -332,6 +333,7 @@ func (s *serving) begin(ctx context.Context, claimed client.ClaimedRun) {
 		err := s.run(ctx, handle, runSlot, s.agent.execute)
 		switch {
 		case s.OnEnd != nil:
+			// isolated turns a panic in OnEnd into an error.
 			if broken := isolated(func() error { s.OnEnd(handle.Run(), err); return nil }); broken != nil {
 				s.Logger.ErrorContext(ctx, "runlog: OnEnd has not returned", "run", claimed.RunID, "error", broken)
 			}

@@ -95,7 +95,7 @@ func (b *Builder) Add(row Row, d Detail, texts iter.Seq[[]byte]) (err error) {
 	return nil
 }
 
-// addText adds the entries of b.text, until the size is above limit.
+// addText adds the entries of b.text, the normalised form of the text that Add is at, until the size is above limit.
 func (b *Builder) addText(run uint16, limit int64) error {
 	for from, to := range entries(b.text) {
 		b.addToList(b.listOf(b.text[from:to]), run)
@@ -135,7 +135,7 @@ func (b *Builder) addToList(list *[]uint16, run uint16) {
 	}
 }
 
-// step counts one entry, and calls pause after every pauseEvery entries.
+// step counts one entry in b.steps, and calls pause after every pauseEvery entries.
 func (b *Builder) step() error {
 	if b.steps++; b.steps%pauseEvery != 0 {
 		return nil

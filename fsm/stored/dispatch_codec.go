@@ -8,7 +8,7 @@ import (
 
 // This file has the stored form of an [event.Dispatch], the scheduler's part of a run's head, and the methods that read it.
 
-// encodeDispatch writes a part of the head.
+// encodeDispatch writes a part of the head. It leaves out GivenBack, Ending and Job.
 //
 // Layout, with the fields of [event.Dispatch] that explain each item:
 //
@@ -16,15 +16,17 @@ import (
 //   - Limit: key str, max uvarint
 //   - StartAt: varint
 //   - Await: until varint; u8 (0 nothing, 1 a message, 2 the end of a retry); calls flag
-//   - Place, its concurrency slot: u8 (0 taken, 1 yielded, 2 wanted, 3 left)
+//   - Place, its concurrency slot: u8. 0 taken; 1 yielded, while it only waits for children; 2 wanted back; 3 left, because
+//     its lease has expired while it had no slot
 //   - TakenBy, the run whose inbox has taken its messages: str
 //   - Caller: str
-//   - NewestChild, the order of its newest child: uvarint
-//   - Turn, its state in the thread's queue: u8 (0 come, 1 queued, 2 skipped, 3 passed)
-//   - NewestAsker, only if it is queued: the sid of the newest run whose interrupt was open at its creation
+//   - NewestChild, the [StreamID.Order] of its newest child: uvarint
+//   - Turn, its state in the thread's queue: u8. 0 its turn has come, or it was never queued; 1 queued; 2 skipped, as after a
+//     cancel in the queue; 3 it has ended without work, and the retry of an earlier run has passed it
+//   - NewestAsker, only if it is queued: the stream id of the newest run that had a pending interrupt when this run was created
 //   - Hosted, whether its first event was written under a later lease: flag
-//   - TakenOver, by a claim: u8 (0 no, 1 yes, 2 yes with counts). The counts are LateDeaths, Owed and Streak.Deaths, uvarint
-//     each, and Streak.Last, the time of the last takeover, varint
+//   - TakenOver, by a claim after a host's death: u8 (0 no, 1 yes, 2 yes with counts). The counts are more fields of
+//     [event.Suspicion]: LateDeaths, Owed and Streak.Deaths, uvarint each, and Streak.Last, the time of the last takeover, varint
 //   - HasSteps, whether it has step records: flag
 //   - Deaths, Strikes and AtOnce, the evidence that it crashes its hosts ([event.Suspicion]): uvarint each
 func encodeDispatch(e *Encoder, d *event.Dispatch) {

@@ -18,7 +18,8 @@ import (
 // range of keys, and reads such keys from Badger.
 
 // nameRange is one entry in a leaf of the [NameIndex]. It describes neighbouring keys of one kind: their number, the sum of their
-// hashes, and a Bloom filter.
+// hashes, and a Bloom filter. The filter can prove that a key is absent. The number and the sum show whether Badger has
+// returned all keys of the range.
 type nameRange struct {
 	rangeSum
 	added  uint32    // how many keys the filter has. A removed key stays in it

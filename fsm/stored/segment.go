@@ -188,7 +188,7 @@ type segment struct {
 	count         int
 	before, after uint64
 	records       []byte
-	compressed    []byte // the stored value without its checksum, if the records are compressed in it
+	compressed    []byte // the stored value without its checksum, if the records are compressed in it. A merge can reuse it
 }
 
 func (s *segment) end() event.Offset { return s.first + event.Offset(s.count) }

@@ -19,7 +19,7 @@ import (
 // threads whose id is not the name of a run need a key in this index.
 //
 // Each node builds its own index, and exports do not contain it. The index can contain threads that no longer exist, so the
-// caller must read the thread's head.
+// caller must read the thread's head, with [FindThread].
 
 // threadIDsMark is the key that says up to which thread the index is complete.
 var threadIDsMark = []byte{KeyThreadID}

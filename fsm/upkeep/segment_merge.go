@@ -104,6 +104,7 @@ func (m *mergeStep) add(s stored.StreamID) (done bool, err error) {
 		if r == nil || err != nil {
 			return true, err
 		}
+		// Step writes the run's next large segment. With the last one, the kind of the run's segments becomes KeyMerged.
 		if complete, err := m.progress.Step(m.view, &m.writer, r); !complete || err != nil {
 			return false, err
 		}

@@ -212,7 +212,8 @@ func (c *Caller) List(prefix string) (longest string, visible func(id string) bo
 }
 
 // RunPrefix returns the prefix for the id that the node generates for a new run. It is the tenant of the thread, or else
-// that of the caller. If the caller's grants cover only a longer prefix, it is that prefix.
+// that of the caller. If the caller's grants cover only a longer prefix, it is that prefix. A tenant is the part of an id up
+// to and including its first ":".
 func (c *Caller) RunPrefix(thread event.ThreadID) string {
 	if c == nil {
 		return ""

@@ -16,7 +16,8 @@ import (
 )
 
 // This file has the routes for credentials: who is calling (/v1/access), tickets (/v1/tickets) and keys (/v1/keys). A key is a
-// long-lived secret. A ticket is a short-lived JWT that a key has signed. Both have grants, which say what they allow.
+// long-lived secret. A ticket is a short-lived JWT that a key has signed. Both have grants, which say what they allow. A root
+// key is in the files of the nodes instead of the replicated state, and may do everything.
 
 // secured returns a handler that exists only with access control. So nobody can create a key before the cluster is
 // secure.

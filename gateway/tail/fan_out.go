@@ -21,6 +21,7 @@ import (
 // So each connection has two possible writers, which take turns. receiver.pause gives the connection to the fan-out.
 // receiver.C and receiver.resume give it back to the tail.
 type fanOut struct {
+	// buffer has the run's newest events, already in the form of the response.
 	buffer *sharedBuffer
 
 	mu        sync.Mutex
@@ -91,7 +92,7 @@ func (d *fanOut) run(ctx context.Context, watch flow.Watch, reader Reader, live 
 	for {
 		changed := watch.C()
 		round := round{reader: reader, buffer: d.buffer, version: watch.Version()}
-		// One pass gives each receiver at most one chunk. Repeat until none of them has more to get.
+		// One pass gives each receiver at most one chunk of its HTTP response. Repeat until none of them has more to get.
 		for more := true; more && ctx.Err() == nil; {
 			more = false
 			d.each(func(r *receiver) { more = round.deliver(ctx, r) || more })

@@ -79,6 +79,7 @@ func (api *API) getThreadEvents(c *gin.Context) error {
 		thread: r.id, fresh: replica.FreshnessOf(r.q),
 	}
 	follow := r.q.Flag("live", true)
+	// With ?attachmentMark=, attachments are filtered out of the events, and the reader fetches them separately.
 	mark := attachment.MarkOf(r.q, api.Threads.Roster)
 	if r.q.Has("after") {
 		if t.after, err = t.cursors.parse(r.q.Text("after")); err != nil {
@@ -98,6 +99,7 @@ func (api *API) getThreadEvents(c *gin.Context) error {
 		return r.q.Err
 	}
 	t.whole, t.readerCursor = t.after == event.ThreadCursor{}, t.after
+	// true selects server-sent events.
 	return api.Live.Serve(c, true, api.Threads.WatchThread(r.id), "thread", func(ctx context.Context, f *flow.Feed) error {
 		t.Feed, f.Finite, f.Filter = f, !follow, mark.Filter()
 		return t.run(ctx)
@@ -124,6 +126,7 @@ func (t *feed) run(ctx context.Context) error {
 	if _, err := t.sendPage(&first); err != nil {
 		return err
 	}
+	// Pump calls send until the feed ends. When nothing is new, it waits for a change of the thread, or ends a finite feed.
 	return t.Pump(ctx, !t.Finite, func() (flow.Next, error) { return t.send(ctx) })
 }
 

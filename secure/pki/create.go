@@ -15,8 +15,8 @@ import (
 )
 
 // [Create] reads the files of an earlier call, applies a [Request] to them, and writes all files again. The file ca.key has the
-// certificate authorities (CAs, "cas" in the code). The file operator.json ([operator]) has the list of nodes and the root key,
-// which is the operator's access key.
+// certificate authorities (CAs, "cas" in the code), of which the first one signs. The file operator.json ([operator]) has the
+// list of nodes and the root key, which is the operator's access key.
 //
 // To replace the CA or the root key takes three calls. Step 1 adds the new one, so that the nodes learn it. Step 2 puts it into
 // use. Step 3 removes the old one.

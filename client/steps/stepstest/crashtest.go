@@ -73,6 +73,7 @@ func TryCrashes(t testing.TB, newAgent func(Effect) steps.Agent, o Options) (poi
 	o.Concurrency, o.Timeout = cmp.Or(o.Concurrency, 8), cmp.Or(o.Timeout, 30*time.Second)
 	cluster := NewCluster(t)
 	defer cluster.Stop()
+	// All trials share the cluster's clock. The scheduler moves it over their waits, when all of them are idle.
 	c := &crashTest{Options: o, newAgent: newAgent, cluster: cluster, scheduler: newScheduler(cluster)}
 	if err := c.runUndisturbed(); err != nil {
 		return 0, err
@@ -176,6 +177,7 @@ func (c *crashTest) try(diesAt func(point) bool) (crashed bool, err error) {
 	if err != nil {
 		return false, err
 	}
+	// The key of an effect can be random. So a differing key counts only if the two undisturbed trials agree on it.
 	against := comparison{got: got, want: c.first, again: c.second, there: "without a crash"}
 	if got.crash == nil {
 		against.there = "in the first run"

@@ -11,7 +11,8 @@ import (
 )
 
 // RunReader returns the status and the events of runs, and lists runs. Each result shows this node's state at one
-// moment, which can be behind the committed state. It can be called from any goroutine.
+// moment, which can be behind the committed state. It can be called from any goroutine. A read that finds the stored state
+// damaged stops the state machine (StopIfDamaged).
 type RunReader struct {
 	state   *state.State
 	watches *state.Watches

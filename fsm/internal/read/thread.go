@@ -174,6 +174,7 @@ func (t *ThreadSnapshot) viewRuns(ctx context.Context, runs []*stored.Run, pendi
 		v := &views[i]
 		*v = *viewOf(t.state, r)
 		v.Open = nil
+		// Keep counts the bytes against the request's memory budget.
 		if err := memory.Keep(ctx, len(v.Metadata)); err != nil {
 			return nil, err
 		}

@@ -11,7 +11,7 @@ import (
 // pack, and forget packs that no run uses. An archived run has a pointer, which is its position in its pack.
 //
 // A pack is "stale" if it has outdated content, so that the leader must rewrite it. It is "retired" if no run points to it.
-// tx.effect and tx.effects add a change to the state hash, which the nodes compare.
+// tx.effect, tx.effects and archiveChanged add a change to the state hash, which the nodes compare.
 
 // setArchive changes the setting of the archive.
 func setArchive(tx *transaction, c *event.SetArchive) event.Result {
@@ -30,7 +30,8 @@ func setArchive(tx *transaction, c *event.SetArchive) event.Result {
 	return archiveChanged(tx)
 }
 
-// claimArchive records a token with which the leader will mark the bucket folder as this cluster's.
+// claimArchive records a token with which the leader will mark the bucket folder as this cluster's. c.Found is the token that
+// the folder has now, which must not be forgotten to make room for the new one.
 func claimArchive(tx *transaction, c *event.ClaimArchive) event.Result {
 	writableArchive(tx).Claim(c.Token, c.Found)
 	return archiveChanged(tx)
@@ -131,7 +132,8 @@ func moveRun(tx *transaction, pack event.PackID, packed *event.PackedRun, before
 	if err != nil {
 		return false, err
 	}
-	// The run is already archived, and moves from its old pack to the new one.
+	// The run is already archived, and moves from its old pack to the new one. leavePack makes the old one stale, and retires
+	// it if this was its last run.
 	if old != nil {
 		if old.Pack == pack || old.Chain != p.Chain || old.Tail() != p.Tail() {
 			return false, nil

@@ -11,7 +11,8 @@ import (
 // The rules for plain streams of the Durable Streams protocol, which have any messages instead of the events of a run.
 //
 // A stream is "overdue" if its TTL or its end time has passed. It is "gone" if it is deleted, but forks still read its messages.
-// A name can be used again after a deletion, and the generation tells these streams apart.
+// A name can be used again after a deletion, and the generation tells these streams apart. A fork is a stream that continues
+// another stream or a run, its source, from an offset. A TTL counts in Uptime, the time during which the cluster had a leader.
 
 const defaultContentType = "application/octet-stream"
 
@@ -99,6 +100,7 @@ func createNewStream(tx *transaction, position int, c *event.CreateStream) (even
 		TtlSeconds: c.TTLSeconds, ExpiresAt: c.ExpiresAt, Touched: tx.clocks().Uptime, CreateKey: c.Key,
 	}
 	if c.Fork != nil {
+		// branchOff sets s.Fork, and lets s inherit from its source.
 		if refusal, err := branchOff(tx, s, c.Fork); refusal != nil || err != nil {
 			return event.Result{Refusal: refusal}, err
 		}
@@ -113,7 +115,7 @@ func createNewStream(tx *transaction, position int, c *event.CreateStream) (even
 	for _, m := range c.Messages {
 		tx.changes.AddRecord(&s.LogHead, 0, tx.now, m)
 	}
-	streamChanged(tx, s)
+	streamChanged(tx, s) // adds s to the state hash, and wakes its readers
 	if err := notifySubscriptions(tx, s, 0); err != nil {
 		return event.Result{}, err
 	}

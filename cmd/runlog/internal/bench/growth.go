@@ -214,6 +214,7 @@ func (g *growth) measure(ctx context.Context, n int, d time.Duration) (growthPoi
 		ops[i] = func() error {
 			request := load.Request("POST", g.leader, eventsPath(targetRun(i, sent)), jsonHeader, body)
 			sent++
+			// Each append gets a new text, because a repeated one would compress to almost nothing.
 			return conn.Do(randomizeDeltas(request))
 		}
 	}

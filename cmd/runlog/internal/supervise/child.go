@@ -23,7 +23,7 @@ const (
 	stableAfter = 10 * time.Second
 )
 
-// child keeps one process running.
+// child keeps the process of one node running.
 type child struct {
 	node   Node
 	cfg    Config
@@ -209,7 +209,7 @@ func (c *child) release() {
 	}
 }
 
-// resetDeaths resets the count of unexpected ends.
+// resetDeaths resets the count of unexpected ends. The wait for the node calls it when the node is ready.
 func (c *child) resetDeaths() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
