@@ -27,7 +27,7 @@
 //	lease_state.go, deadline_heap.go      the deadlines of one run or lock, and their order
 //	renewals.go                           extending a lease
 //	next_verdict.go, due_verdicts.go      what happens at a deadline
-//	window_pause.go, window_extension.go  when a takeover window does not count, such as while a host for the run is alive
+//	takeover_window_pause.go, window_extension.go  when a takeover window does not count, such as while a host for the run is alive
 //	live_hosts.go, live_hosts_lookup.go   which hosts are alive, and which of them could claim a run
 //	claimable_runs.go, ready_runs.go      the runs that claims can get
 //	tenant_queues.go, ready_run_tree.go   their order, by agent and by tenant

@@ -13,7 +13,7 @@ import (
 )
 
 // This file is the caller's side of leases: any node sends renewals and queries to the lessor, the leader's loop that keeps all
-// leases in memory. It also has the RPC methods that receive these calls. lease_lessor_renewal.go extends the leases.
+// leases in memory. It also has the RPC methods that receive these calls. lease_renewal_on_leader.go extends the leases.
 
 // Renewal asks for a lease to last LeaseMs from now.
 type Renewal struct {

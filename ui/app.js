@@ -151,7 +151,7 @@ function decode(part) {
 /** @type {{[section: string]: () => Promise<{open: (frame: Frame) => unknown}>}} */
 const views = {
   "": () => import("./run-list.js"),
-  runs: () => (id ? import("./run/view-state.js") : import("./run-list.js")),
+  runs: () => (id ? import("./run/view-controller.js") : import("./run-list.js")),
   threads: () => (id ? import("./thread.js") : import("./thread-list.js")),
   interrupts: () => import("./interrupts/list.js"),
   agents: () => import("./agents.js"),

@@ -10,7 +10,7 @@ import (
 // This file removes the tombstones of deleted runs and threads, so that their ids can be used again: it "forgets" them. The
 // removals go into the [Overlay], and reach Badger with its flush.
 //
-// A run or a thread that gets such an id must be told from the forgotten one. So it must begin in a later cycle: see forget.go.
+// A run or a thread that gets such an id must be told from the forgotten one. So it must begin in a later cycle: see forget_due_times.go.
 
 // ForgetName frees the id of a deleted run.
 func ForgetName(o *Overlay, id event.RunID, n NameEntry) {

@@ -36,7 +36,7 @@ type Meta struct {
 	Retention retention
 	AheadMs   int64 // how far Now, the log's time, is ahead of the time of day: see [event.Clock]
 
-	// Forgetting is the state of the removal of deleted runs' ids: see forget.go.
+	// Forgetting is the state of the removal of deleted runs' ids: see forget_due_times.go.
 	Forgetting forgetting
 }
 

@@ -2,7 +2,7 @@
 // from this node's own state.
 //
 // api.go chooses the form of the response: one JSON page (page.go), or a tail that sends server-sent events or lines
-// (tail.go, tail_start.go, framing.go). A tail can begin with a snapshot instead of the earlier events (connect.go,
+// (tail.go, tail_response_start.go, framing.go). A tail can begin with a snapshot instead of the earlier events (connect.go,
 // connect_later_events.go). Only step_records.go returns the content of step records.
 //
 // Tails that wait at the end of the same run share their work (tail_sharing.go). One of them reads and encodes the new

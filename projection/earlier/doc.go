@@ -30,7 +30,7 @@
 //	steps_to_rerun.go        decides what runs again
 //	retry_undo_records.go    marks the records of these steps
 //	retry_affected_steps.go  lists the steps that run again, and those that stay by a guess
-//	retry_from_step.go       goes back to a step, with retry_timeline.go and retry_from_step_checks.go
+//	retry_from_step.go       goes back to a step, with retry_from_step_timeline.go and retry_from_step_checks.go
 //	retry_host_records.go    returns the records to the host
 //
 // Both cases use record_parsing.go, record_content.go and step_name_parsing.go.

@@ -5,7 +5,7 @@ import { exactClock, number } from "../text/format.js";
 import { importOf } from "./imported-times.js";
 import { timeline } from "./timeline.js";
 
-/** @import { RunView } from "./view-state.js" */
+/** @import { RunView } from "./view-controller.js" */
 
 /**
  * Draws the timeline and the slider. The number beside the slider is padded to a fixed width. Otherwise the slider

@@ -17,7 +17,7 @@ import { importOf } from "./imported-times.js";
 
 /** @import { Run, Step } from "../types.d.ts" */
 /** @import { Moment } from "./at-offset.js" */
-/** @import { RunView } from "./view-state.js" */
+/** @import { RunView } from "./view-controller.js" */
 
 /**
  * @param {RunView} view

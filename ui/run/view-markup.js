@@ -1,4 +1,4 @@
-// The layout of the run view, from its header down to the transcript and the panel. view-state.js has its state.
+// The layout of the run view, from its header down to the transcript and the panel. view-controller.js has its state.
 //
 // The view shows a "moment": the run with its messages and tool calls after a number of events. `view.at` is that
 // number, or null for the present. `view.data.X.want(key)` returns the last loaded value of X, and starts a request if
@@ -20,7 +20,7 @@ import { timelineAndSlider } from "./offset-slider.js";
 
 /** @import { Drawn, Interrupt } from "../types.d.ts" */
 /** @import { Moment } from "./at-offset.js" */
-/** @import { RunView } from "./view-state.js" */
+/** @import { RunView } from "./view-controller.js" */
 
 /** @param {RunView} view */
 export function runPage(view) {

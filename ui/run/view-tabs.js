@@ -8,7 +8,7 @@ import { jsonPanel, toolsPanel } from "./tab-panels.js";
 
 /** @import { Step } from "../types.d.ts" */
 /** @import { Moment } from "./at-offset.js" */
-/** @import { RunView } from "./view-state.js" */
+/** @import { RunView } from "./view-controller.js" */
 
 /**
  * Returns the chosen tab, and the tab whose content is in the panel. The panel never shows the transcript.

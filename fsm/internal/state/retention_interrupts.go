@@ -8,7 +8,7 @@ import (
 )
 
 // Retention keeps the runs that an interrupt needs, as long as the interrupt can still get a decision. This file finds these
-// interrupts. In retention_evidence.go, isEvidence says whether one of them needs a run: a run that resumes the interrupt
+// interrupts. In retention_approval_evidence.go, isEvidence says whether one of them needs a run: a run that resumes the interrupt
 // would read that run to learn what has been done already.
 //
 // In a [stored.Interrupt], Asked and AskedBy are the id and the internal id (SID) of the run that raised it. Answerer and Answered

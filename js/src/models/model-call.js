@@ -12,7 +12,7 @@ import { anthropic } from "./providers/anthropic.js";
 import { expectedCallsOf } from "./tools/expected-tool-calls.js";
 import { deliverFailure } from "./failed-model-call.js";
 import { LibraryResponse } from "./library-response.js";
-import { matcherOf } from "./model-call-matching.js";
+import { matcherOf } from "./stored-reply-matching.js";
 import { ModelError } from "./model-error.js";
 import { deliverReply } from "./reply-delivery.js";
 import { ReplyFetcher } from "./reply-fetcher.js";

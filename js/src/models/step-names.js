@@ -7,7 +7,7 @@
 //   C. the request without its times
 //   D. the whole request. The name leaves it out if it equals C
 //
-// model-call-matching.js uses them to find the stored reply for a request that has changed.
+// stored-reply-matching.js uses them to find the stored reply for a request that has changed.
 import { digest } from "../platform/digest.js";
 import { formsOf } from "./request-normalization.js";
 /** @import { ModelRequest } from "../types.js" */

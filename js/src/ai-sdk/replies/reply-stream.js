@@ -4,7 +4,7 @@
 // edit. The SDK changes the reply with each chunk, so the baseline must ignore that message while it streams.
 import { unlessAborted } from "../../platform/timers.js";
 import { addChunk } from "../transport/message-fingerprint.js";
-import { replyEvents } from "./reply-events.js";
+import { replyEvents } from "./reply-event-reader.js";
 import { ChunkTranslator } from "./to-ui-chunks.js";
 /** @import { ChatRequests, Request } from "../transport/chat-request-queue.js" */
 /** @import { MessageBaseline } from "../transport/edit-baseline.js" */

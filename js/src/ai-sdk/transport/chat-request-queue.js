@@ -19,7 +19,7 @@ import { MessageBaseline } from "./edit-baseline.js";
 import { MessageSender } from "./message-sender.js";
 import { unlessDown } from "../requests/outage-timeout.js";
 import { earlierChunks } from "../replies/parts-to-chunks.js";
-import { followTake } from "../replies/reply-events.js";
+import { followTake } from "../replies/reply-event-reader.js";
 import { newestReply } from "../replies/reply-lookup.js";
 import { openingChunks, replyChunks, streamOf } from "../replies/reply-stream.js";
 /** @import { Reply } from "../replies/reply-identity.js" */

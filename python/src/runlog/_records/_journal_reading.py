@@ -1,7 +1,7 @@
 """Reads the log of a run into a `Journal`, when a host has acquired the run.
 
-That takes two requests: one for the visible events (`_journal_events.py`), and one for the hidden step records. For a
-new run, the claim with which `serve` has got it (`held_run.claim`) can make both unnecessary.
+That takes two requests: one for the visible events (`_journal_event_reading.py`), and one for the hidden step records.
+For a new run, the claim with which `serve` has got it (`held_run.claim`) can make both unnecessary.
 
 The records come in three groups: `rows` of this run, those of the failed runs that it has `retried`, and those of
 `earlier` runs that have resumed the same interrupts.
@@ -12,7 +12,7 @@ from .._cluster._nodes import Nodes
 from .._cluster._step_record_reads import StepRecords, read_step_records
 from .._lease._held_run import HeldRun, lease_number_of
 from ._journal import Journal
-from ._journal_events import RunEvents, complete_from_events, read_run_events
+from ._journal_event_reading import RunEvents, complete_from_events, read_run_events
 from ._scope_history import TimedRecord, name_of, scope_of
 from ._steps_of_earlier_resumes import EarlierSteps
 

@@ -22,7 +22,7 @@ from ._effects import Effect
 from ._test_cluster import TestCluster, jump
 from ._trial import Trial
 from ._trial_diff import difference_of
-from ._trial_report import Report
+from ._trial_results import Report
 from ._trial_scheduler import Ending, TrialScheduler
 
 _Status = Literal["completed", "waiting", "failed", "cancelled"]

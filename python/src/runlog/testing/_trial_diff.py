@@ -12,7 +12,7 @@ import json
 from collections.abc import Collection
 from typing import Any, NamedTuple
 
-from ._trial_report import Report, RunReport
+from ._trial_results import Report, RunReport
 
 _MAX_CHARACTERS = 300  # of a value in a message
 _REPEATED = (

@@ -15,7 +15,7 @@ from .._run import Run
 from ._stuck_trials import describe_open_steps, why_stuck
 from ._test_cluster import LONGEST_SKIP, TestCluster, jump
 from ._trial import Trial
-from ._trial_report import Report, report_of
+from ._trial_results import Report, report_of
 
 Ending = Report | str
 """How a trial has ended: with its report, or with a message that says why its run does not end."""

@@ -19,7 +19,7 @@ from ..._steps._execution import Execution
 from .._state._state_store import StateStore
 from .._transcript._unsaved_replies import is_unsaved_reply
 from ._graph_input import is_same_reply, writing_run_of
-from ._worker_messages import is_from_worker
+from ._worker_message_filter import is_from_worker
 
 
 class _Reply(NamedTuple):

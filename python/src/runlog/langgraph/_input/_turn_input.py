@@ -25,7 +25,7 @@ from ._finished_tool_writes import keep_writes
 from ._graph_input import from_conversation, is_from_subagent, new_for_graph, without_known
 from ._missing_tool_results import close_calls_of_subgraphs, publish_missing_results, whole_conversation
 from ._stopped_reply_recovery import stopped_replies
-from ._worker_messages import is_from_worker, without_workers
+from ._worker_message_filter import is_from_worker, without_workers
 
 
 class Turn(NamedTuple):

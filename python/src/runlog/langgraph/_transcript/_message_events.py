@@ -20,7 +20,7 @@ from ..._api_types import JsonObject
 from ..._events import of_subagent
 from ..._lease._live_message import LiveMessage
 from ..._steps._execution import Execution
-from .._input._worker_messages import WORKER_METADATA
+from .._input._worker_message_filter import WORKER_METADATA
 from ._known_messages import KnownMessages
 from ._message_corrections import Correction
 from ._message_diff import Changes, NewMessage
