@@ -6,12 +6,12 @@ import { hasMessage, lastTurnOf } from "./turns.js";
 
 /**
  * Returns the run that already continues after the result at the end of a list, if there is one.
- * @param {List} list `sending` has the messages that the user is sending now, and `earlier` those before them.
- *   `shownRunId` is the last run that this tab has got
+ * @param {List} list `sending` has the user messages at its end, so it is empty if the list ends with a result. That
+ *   result is then the last of the `earlier` messages. `shownRunId` is the last run that this tab has got
  * @param {ThreadState} state `newest.logged` has the messages of the thread's newest branch
  */
 export function runWithResult({ sending, earlier, resume, shownRunId }, { thread, newest }) {
-  const [run] = thread.runs;
+  const [run] = thread.runs; // the newest one
   const { toolCallId } = earlier.at(-1) ?? {};
   const sendsOnlyResult = sending.length === 0 && !resume?.length && toolCallId;
   const hasMissedRun = shownRunId && run && run.runId !== shownRunId;

@@ -21,7 +21,7 @@ from ._cluster._levels import (
     Levels,
 )
 from ._cluster._nodes import Nodes
-from ._cluster._paginated_lists import time_of_date
+from ._cluster._run_filter import time_of_date
 from ._errors import RunlogError
 from ._events import without_none
 from ._option_names import check_names

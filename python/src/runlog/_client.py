@@ -47,7 +47,8 @@ from ._cluster._levels import (
     Levels,
 )
 from ._cluster._nodes import Nodes, logger
-from ._cluster._paginated_lists import Filter, Metadata, period_of, query_of, read_rows
+from ._cluster._paginated_lists import read_rows
+from ._cluster._run_filter import Filter, Metadata, period_of, query_of
 from ._cluster._run_reads import find_run, read_completed, read_events, read_unset_of_result
 from ._cluster._tenant import Tenant
 from ._cluster._thread_tail import follow_thread

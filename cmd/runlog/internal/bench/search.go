@@ -196,25 +196,31 @@ func (c *searchCmd) measure(ctx context.Context, s *searchedCluster, p *searchPo
 // measureIndexing compares the appends after a start without the index with those after a start with it. Afterwards the nodes
 // have their index again.
 func (c *searchCmd) measureIndexing(ctx context.Context, t *cli.Terminal, nodes []supervise.Node) (ratio float64, err error) {
-	var rates [2][]float64 // 0: after a start with the index; 1: after a start without it
-	appends := func(into *[]float64) error {
-		return c.withCluster(ctx, t, func(s *searchedCluster) error {
-			// Only in the pass with the index, search once first. benchPrefix is a random word that no run has.
-			if into == &rates[0] {
-				if _, err := searchAll(ctx, s.client, benchPrefix()); err != nil { // waits for the checks after a start
+	medianRate := func(hasIndex bool) (float64, error) {
+		var rates []float64
+		err := c.withCluster(ctx, t, func(s *searchedCluster) error {
+			// A node checks its index after a start, and a search waits for that. benchPrefix is a word that no run has.
+			if hasIndex {
+				if _, err := searchAll(ctx, s.client, benchPrefix()); err != nil {
 					return err
 				}
 			}
 			for range c.Rounds {
 				rate, err := c.appendRate(ctx, s.client, s.leader, 0)
-				if *into = append(*into, rate); err != nil {
+				if err != nil {
 					return err
 				}
+				rates = append(rates, rate)
 			}
 			return nil
 		})
+		if err != nil {
+			return 0, err
+		}
+		return median(rates), nil
 	}
-	if err := appends(&rates[0]); err != nil {
+	withIndex, err := medianRate(true)
+	if err != nil {
 		return 0, err
 	}
 	for _, n := range nodes {
@@ -224,10 +230,11 @@ func (c *searchCmd) measureIndexing(ctx context.Context, t *cli.Terminal, nodes 
 		}
 		defer func() { err = errors.Join(err, os.RemoveAll(indexDir(n)), os.Rename(savedIndex, indexDir(n))) }()
 	}
-	if err := appends(&rates[1]); err != nil {
+	withoutIndex, err := medianRate(false)
+	if err != nil {
 		return 0, err
 	}
-	return median(rates[1]) / median(rates[0]), nil
+	return withoutIndex / withIndex, nil
 }
 
 func (c *searchCmd) print(t *cli.Terminal, p *searchPoint) error {

@@ -2,6 +2,9 @@
 
 `call` waits for the child's end, and stores its result. A deferred child runs after this run has ended, so `defer` only
 stores whether the child was created. The request has an idempotency key, so a new host finds the same child.
+
+A pydantic model knows which of its fields were set, but its JSON has all of them. So an input and a result come with a
+list of their *unset* fields, and the receiver gets a model with the same `model_fields_set`.
 """
 
 import json
@@ -30,9 +33,9 @@ class ChildResult(NamedTuple):
 class ChildStep(WaitStepCall):
     """One call or deferred child. Some fields of its request need a minimum level (feature version) of the cluster."""
 
-    def __init__(self, execution: Execution, escaped: str, fields: JsonObject) -> None:
+    def __init__(self, execution: Execution, escaped_name: str, fields: JsonObject) -> None:
         self._fields = json.loads(to_text(fields))  # a copy, because the caller may change the input later
-        super().__init__(execution, escaped)
+        super().__init__(execution, escaped_name)
 
     async def _wait(self) -> JsonObject:
         # The key comes from the run and the name with which this step first began, so a retry of the run keeps it.

@@ -14,10 +14,10 @@ from ._execution import Execution
 from ._function_step import perform
 
 
-async def changed(execution: Execution, escaped: str) -> bool:
-    """Returns whether the caller takes the new path. `escaped` is the name of the change after `escape`."""
+async def changed(execution: Execution, escaped_name: str) -> bool:
+    """Returns whether the caller takes the new path. `escaped_name` is the name of the change after `escape`."""
     scopes = execution.scopes
-    marker = f"%changed:{escaped}"  # no step of the user has this name, because `escape` replaces a `%`
+    marker = f"%changed:{escaped_name}"  # no step of the user has this name, because `escape` replaces a `%`
     order = scopes.order()  # knows which recorded calls this host has not repeated yet
     choices = order.change_markers  # the earlier results of `changed` in this scope
 

@@ -46,12 +46,12 @@ class StepOptions:
 
 
 async def perform(
-    execution: Execution, escaped: str, fn: Callable[[Step], Any], options: StepOptions | None = None
+    execution: Execution, escaped_name: str, fn: Callable[[Step], Any], options: StepOptions | None = None
 ) -> Any:
-    """Runs or replays a step, and returns its result. `escaped` is its name after `escape`."""
+    """Runs or replays a step, and returns its result. `escaped_name` is its name after `escape`."""
     if not callable(fn):
         raise TypeError(f"a step needs a function that takes the step, not {type(fn).__name__}")
-    return await _FunctionStep(execution, escaped, fn, options or StepOptions()).run()
+    return await _FunctionStep(execution, escaped_name, fn, options or StepOptions()).run()
 
 
 class _AttemptEnd(NamedTuple):
@@ -62,8 +62,10 @@ class _AttemptEnd(NamedTuple):
 class _FunctionStep(StepCall):
     """Runs the function until an attempt has an outcome."""
 
-    def __init__(self, execution: Execution, escaped: str, fn: Callable[[Step], Any], options: StepOptions) -> None:
-        super().__init__(execution, escaped, options.recall, repeat=options.repeat, call_id=options.call_id)
+    def __init__(
+        self, execution: Execution, escaped_name: str, fn: Callable[[Step], Any], options: StepOptions
+    ) -> None:
+        super().__init__(execution, escaped_name, options.recall, repeat=options.repeat, call_id=options.call_id)
         self._fn, self._options = fn, options
         self._pause_exceptions = current_framework.get().pauses
         self._recorder: AttemptRecorder | None = None  # of the latest attempt

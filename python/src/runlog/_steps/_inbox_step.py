@@ -30,12 +30,12 @@ _MAX_YIELDS = 10  # an inbox lets other results go first, but it must not starve
 class InboxStep(WaitStepCall):
     """One call of the inbox."""
 
-    def __init__(self, execution: Execution, escaped: str, until: int | None, listens: bool) -> None:
-        """`escaped` is the step's name as records spell it. `until` is the deadline, or None if it does not wait.
+    def __init__(self, execution: Execution, escaped_name: str, until: int | None, listens: bool) -> None:
+        """`escaped_name` is the step's name as records spell it. `until` is the deadline, or None if it does not wait.
 
         With `listens`, the program promises to await the step even after a lost race.
         """
-        super().__init__(execution, escaped, until)
+        super().__init__(execution, escaped_name, until)
         self._has_lost_race: Callable[[], bool] = (lambda: False) if listens else race_of_caller()
         self._delayed_cancel: asyncio.CancelledError | None = None  # it arrived while the messages were being stored
         journal = execution.journal

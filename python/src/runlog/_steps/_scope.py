@@ -64,27 +64,27 @@ class Scopes:
         outer = self.attempt()
         return outer.raised if outer else self.agent_has_raised
 
-    def next_name(self, escaped: str) -> str:
+    def next_name(self, escaped_name: str) -> str:
         """Returns the name of the next step record with this name, such as `outer#1/inner#2`."""
-        outer, name = self.attempt(), self._prefix() + escaped
+        outer, name = self.attempt(), self._prefix() + escaped_name
         uses = outer.uses if outer else self._uses
         uses[name] += 1
         check_name(name, self._name_users)
         return f"{name}#{uses[name]}"
 
-    def count_of(self, escaped: str) -> int:
+    def count_of(self, escaped_name: str) -> int:
         """Returns how often this host has used a name in the caller's scope."""
         outer = self.attempt()
         uses = outer.uses if outer else self._uses
-        return uses[self._prefix() + escaped]
+        return uses[self._prefix() + escaped_name]
 
-    def is_next(self, escaped: str) -> bool:
+    def is_next(self, escaped_name: str) -> bool:
         """Returns whether a call of this step fits the log: it is recorded, or the scope's replay is over."""
-        return not self.order().has_unreplayed_steps or self.is_recorded(escaped)
+        return not self.order().has_unreplayed_steps or self.is_recorded(escaped_name)
 
-    def is_recorded(self, escaped: str) -> bool:
+    def is_recorded(self, escaped_name: str) -> bool:
         """Returns whether an earlier host has called the next step with a name in the caller's scope."""
-        numbered = f"{self._prefix()}{escaped}#{self.count_of(escaped) + 1}"
+        numbered = f"{self._prefix()}{escaped_name}#{self.count_of(escaped_name) + 1}"
         # An optional step is from a failed run that this run retries. The agent may call it, but need not.
         return numbered in self.order().recorded or self._journal.is_optional(numbered)
 

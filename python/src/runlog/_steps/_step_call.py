@@ -38,19 +38,19 @@ class StepCall(ABC):
     def __init__(
         self,
         execution: Execution,
-        escaped: str,
+        escaped_name: str,
         recall: Callable[[JsonObject], None] = lambda _: None,
         *,
         repeat: bool = True,
         call_id: str | None = None,
     ) -> None:
-        """`escaped` is the step's own name, as records spell it. Only a tool has a `call_id`: the id of its tool call.
+        """`escaped_name` is the step's own name, as records spell it. Only a tool has a `call_id`, that of its call.
 
         `recall` gets the step's last record if the step has ended on another host or in an earlier run.
         """
         scopes = execution.scopes
         self.execution = execution
-        self.name = scopes.next_name(escaped)
+        self.name = scopes.next_name(escaped_name)
         self.order = scopes.order()
         """Hands results to the calling code one at a time, in the order of the log."""
         self._outer = scopes.attempt()

@@ -19,9 +19,9 @@ from ._wait_surroundings import surroundings_of_caller
 class WaitStepCall(StepCall):
     """One call of a step that waits. `until` is its deadline, if it has one."""
 
-    def __init__(self, execution: Execution, escaped: str, until: int | None = None) -> None:
-        """`escaped` is the step's name, with `%`, `/` and `#` percent-encoded."""
-        super().__init__(execution, escaped)
+    def __init__(self, execution: Execution, escaped_name: str, until: int | None = None) -> None:
+        """`escaped_name` is the step's name, with `%`, `/` and `#` percent-encoded."""
+        super().__init__(execution, escaped_name)
         self._until = until
         # The steps and the parts of a framework, such as graph nodes, inside which this step is called. They decide
         # whether the host may release the run during the wait.

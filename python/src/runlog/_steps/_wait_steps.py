@@ -28,15 +28,16 @@ async def call_child(execution: Execution, name: str, fields: JsonObject) -> Chi
 
 
 async def take_inbox(
-    execution: Execution, escaped: str, wait: float = 0.0, *, listens: bool = False
+    execution: Execution, escaped_name: str, wait: float = 0.0, *, listens: bool = False
 ) -> list[JsonObject]:
     """Runs an inbox step that waits up to `wait` seconds, and returns the inputs that it takes.
 
-    `escaped` is its name after `escape`, so an integration can pass a name that no user step can have. An inbox takes
-    no messages if the agent seems to have stopped awaiting it, as after a lost race. With `listens`, it takes them.
+    `escaped_name` is its name after `escape`, so an integration can pass a name that no user step can have. An inbox
+    takes no messages if the agent seems to have stopped awaiting it, as after a lost race. With `listens`, it takes
+    them.
     """
     until = execution.held_run.clock.after(wait) if wait else None
-    inputs: list[JsonObject] = await InboxStep(execution, escaped, until, listens).run()
+    inputs: list[JsonObject] = await InboxStep(execution, escaped_name, until, listens).run()
     return inputs
 
 

@@ -9,6 +9,8 @@ three times in a row, and its host dies during the second time. On the new host:
 
 If the run brings decisions, its first invocation resumes the graph's interrupts instead of starting a turn. User
 messages that come with the decisions wait in `SteeringMessages` until it is the model's turn.
+
+The store writes each change of the graph's state as an *operation*. A *deferred* one waits for its next append.
 """
 
 import dataclasses
@@ -113,7 +115,7 @@ class Invocation:
         is_finished = self._name in begun and self._name != begun[-1]
 
         resumed = await self._read_resumed_interrupts(begun)
-        if not first_checkpoints and not await self._check_decisions(resumed):
+        if not begun and not await self._check_decisions(resumed):
             return await state_at(self._graph, self._thread_id)  # the run only closes outdated interrupts
         if resumed:
             if not is_finished:
@@ -187,7 +189,7 @@ class Invocation:
         """A read-only replay, which tests new code against a run's records, must reach the graph but not run it."""
         # This tells the replay that the agent has reached the graph in the log.
         self._execution.has_unreplayed_graph = False
-        await self._execution.stop_if_check_is_done()
+        await self._execution.stop_if_check_is_done()  # `Client.check` makes these replays
 
     async def _record_begin(self, new_message_ids: list[str], *, is_resuming: bool) -> None:
         """Records at which checkpoint this invocation begins, unless an earlier host has done so."""

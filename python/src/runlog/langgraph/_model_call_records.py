@@ -2,6 +2,9 @@
 
 These step records serve only for usage reports and the tree of steps. A new host never replays them, because it gets
 the replies from the graph's state.
+
+They cost no append of their own. A start record goes with the run's next append (`writer.defer`). An outcome waits in
+`store.model_calls` for the graph's next commit, and `store_rest` writes those that are left at the end.
 """
 
 import itertools
@@ -24,9 +27,9 @@ from ._namespaces import node_names
 from ._state._state_lineage import GRAPH_STEP
 from ._state._state_store import StateStore
 
-# The prefix of the step names of all model calls, also of those inside a tool. It keeps them apart from other steps.
-# When a failed run is retried, the server takes a step's failure as handled if another step has finished after it. A
-# model call must not have that effect.
+# The prefix of the step names of all model calls, also of those inside a tool. When a failed run is retried, the server
+# takes a step's failure as handled if another step of the same scope has finished after it. The prefix gives the model
+# calls a scope of their own, so they do not have that effect.
 _SCOPE = f"{GRAPH_STEP}:models#1/"
 _NODE_CHARS = 200  # how much of the node path a step name keeps
 _PREVIEW_CHARS = 2001  # one more than the server shows, so that it marks the cut
