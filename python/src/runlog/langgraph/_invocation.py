@@ -31,7 +31,7 @@ from ._input._missing_tool_results import whole_conversation
 from ._input._rejected_attachments import RejectedAttachments
 from ._input._steering import SteeringMessages
 from ._input._turn_input import TurnInput, has_messages, state_at
-from ._model_call_records import UsageRecorder
+from ._model_usage_records import UsageRecorder
 from ._namespaces import OUTERMOST, Graph, graphs_down_to
 from ._private_api import streaming_handler
 from ._resume._decision_consent import Decisions
