@@ -7,7 +7,7 @@ import { serializeEvent } from "../lease/append-size-limits.js";
 
 /**
  * Appends events, unless a host has done so with the same key. It returns:
- *   - "stored" if the run has events with this key, from this call or an earlier one.
+ *   - "stored" if this call has stored the events, or if the key was used before. A host tries each key only once.
  *   - The error code if the log rejects the events. They are then dropped.
  *   - undefined if it has not tried to append: `events` is empty, or this host only reads the run.
  * @param {Parts} parts the objects that all steps of the run share
