@@ -32,7 +32,7 @@ apps         programs   conformance  chromium
 copilotkit   programs   conformance  chromium
 agents       programs   conformance  ip namespaces
 archive      programs   conformance
-race         races      own
+race         named      own
 TABLE
 }
 
