@@ -118,10 +118,26 @@ func (m *Machine) useStore(st *stored.Store, res *stored.Resident) {
 func (m *Machine) Close() error {
 	m.indexer.Close()
 	m.flusher.stop()
-	defer m.watches.Wait() // without the lock, because the woken readers read the state
+	defer m.watches.Wait()
+	st := m.detachStore()
+	if st == nil {
+		return nil
+	}
+	// The store waits for the reads that have a view. They can still need the lock, so it must be free by now.
+	if !st.Compacted(closeTimeout) {
+		// The process then ends as if it were killed. All data is on disk, and the next start continues from there.
+		m.cfg.Logger.Warn("the state was not closed, because disk space is still being given back")
+		return nil
+	}
+	return st.Close()
+}
+
+// detachStore makes all later reads fail, and returns the store. It returns nil if the machine is closed already.
+func (m *Machine) detachStore() *stored.Store {
 	m.state.Mu.Lock()
 	defer m.state.Mu.Unlock()
-	if m.state.Store == nil {
+	st := m.state.Store
+	if st == nil {
 		return nil
 	}
 	m.state.StopLocked(state.ErrClosed)
@@ -129,16 +145,10 @@ func (m *Machine) Close() error {
 	m.applied.fail()
 	m.flushes.fail()
 	m.watches.WakeAll()
-	st := m.state.Store
 	m.state.Store = nil
 	// Latest is the view of Badger that all reads share. It ends when its last reader is done.
 	m.state.Latest.Retire()
-	if !st.Compacted(closeTimeout) {
-		// The process then ends as if it were killed. All data is on disk, and the next start continues from there.
-		m.cfg.Logger.Warn("the state was not closed, because disk space is still being given back")
-		return nil
-	}
-	return st.Close()
+	return st
 }
 
 // closeTimeout is how long Close waits for a compaction. A compaction can take minutes.

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/internal/state"
 	"github.com/runlog/runlog/fsm/stored"
 	"github.com/runlog/runlog/internal/test/await"
 )
@@ -46,7 +47,7 @@ func coldState(t *testing.T, log *slog.Logger) *machine {
 		batch(t, "ended", inThread("ended"), interruptedEnd("i")),
 		event.CreateRun{Run: "held", Thread: "t", Parent: "ended", Holder: "h", LeaseMs: 5000},
 		event.CreateRun{Run: "free", Thread: "u"},
-		&event.CreateStream{Name: "s", Messages: [][]byte{[]byte("1"), []byte("2"), []byte("3")}, TTLSeconds: ptr(int64(1))},
+		&event.CreateStream{Name: "s", Messages: [][]byte{[]byte("1"), []byte("2"), []byte("3")}, TTLSeconds: ptr(int64(3600))},
 		&event.CreateStream{Name: "f", Fork: &event.Fork{Source: "s"}},
 		&event.CreateStream{Name: "g", Fork: &event.Fork{Source: "ended", OfRun: true}},
 	} {
@@ -221,5 +222,31 @@ func TestReadDuringDeletion(t *testing.T) {
 		if err == nil && len(page.Messages) != len(messages) || err != nil && !errors.Is(err, event.ErrStreamNotFound) {
 			t.Fatalf("%d messages, %v", len(page.Messages), err)
 		}
+	}
+}
+
+// Many reads take the lock again while they have a view, for example to look up a run that a list has named.
+func TestCloseLetsAReadWithAViewEnd(t *testing.T) {
+	t.Parallel()
+	m := open(t, "")
+	var view *stored.View
+	if err := m.state.Locked(func() error { view = m.state.View(); return nil }); err != nil {
+		t.Fatal(err)
+	}
+	closed, failed := make(chan error, 1), make(chan error, 1)
+	go func() { closed <- m.Close() }()
+	go func() {
+		var err error
+		for err == nil {
+			err = m.state.Locked(func() error { return nil })
+		}
+		view.Close()
+		failed <- err
+	}()
+	if err := await.Receive(t, "the end of the read", failed); !errors.Is(err, state.ErrClosed) {
+		t.Errorf("the read has got %v", err)
+	}
+	if err := await.Receive(t, "the end of Close", closed); err != nil {
+		t.Error(err)
 	}
 }
