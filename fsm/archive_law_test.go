@@ -31,25 +31,29 @@ type archiveLaw struct {
 // TestArchiveChangesNoResult: whatever is archived, dropped, rewritten or restored, all commands and all reads have the
 // same results as without an archive, and the nodes have the same state.
 func TestArchiveChangesNoResult(t *testing.T) {
-	tier.Long(t)
+	tier.Large(t)
 	t.Parallel()
-	rapid.Check(t, func(t *rapid.T) {
-		packs := newPacksInMemory()
-		l := archiveLaw{packs: packs, leader: openWith(t, "", packs), follower: openWith(t, "", packs), plain: open(t, "")}
-		defer func() { l.leader.close(t); l.follower.close(t); l.plain.close(t) }()
-		l.do(t, event.LeaderStart{Term: 1, ClusterID: "c"}, event.RaiseLevel{Level: event.LevelCurrent})
-		l.do(t, rapid.SliceOfN(rapid.Custom(genArchivedCommand), 0, 4).Draw(t, "before the archive")...)
-		l.doArchive(t, event.SetArchive{Enabled: ptr(true), KeepLocalMs: ptr(int64(0))})
-		for range rapid.IntRange(4, 16).Draw(t, "steps") {
-			l.do(t, rapid.SliceOfN(rapid.Custom(genArchivedCommand), 1, 3).Draw(t, "commands")...)
-			l.step(t)
-		}
-		l.compare(t, l.leader, l.follower)
-		if a, b := l.leader.sums(t), l.follower.sums(t); a != b {
-			t.Fatalf("the nodes differ: %x, %x", a, b)
-		}
-		l.compareBackup(t)
-	})
+	// A read adds the time since its machine's last entry to the log's clock. On the real clock, a stream could expire for one
+	// machine and not yet for another.
+	rapid.Check(t, func(t *rapid.T) { rapid.SyncTest(t, checkArchiveLaw) })
+}
+
+func checkArchiveLaw(t *rapid.T) {
+	packs := newPacksInMemory()
+	l := archiveLaw{packs: packs, leader: openWith(t, "", packs), follower: openWith(t, "", packs), plain: open(t, "")}
+	defer func() { l.leader.close(t); l.follower.close(t); l.plain.close(t) }()
+	l.do(t, event.LeaderStart{Term: 1, ClusterID: "c"}, event.RaiseLevel{Level: event.LevelCurrent})
+	l.do(t, rapid.SliceOfN(rapid.Custom(genArchivedCommand), 0, 4).Draw(t, "before the archive")...)
+	l.doArchive(t, event.SetArchive{Enabled: ptr(true), KeepLocalMs: ptr(int64(0))})
+	for range rapid.IntRange(4, 16).Draw(t, "steps") {
+		l.do(t, rapid.SliceOfN(rapid.Custom(genArchivedCommand), 1, 3).Draw(t, "commands")...)
+		l.step(t)
+	}
+	l.compare(t, l.leader, l.follower)
+	if a, b := l.leader.sums(t), l.follower.sums(t); a != b {
+		t.Fatalf("the nodes differ: %x, %x", a, b)
+	}
+	l.compareBackup(t)
 }
 
 func genArchivedCommand(t *rapid.T) event.Command {
