@@ -129,7 +129,7 @@ func (e *eventWriter) event(name string, data []byte) {
 }
 
 func (e *eventWriter) comment() {
-	e.next = append(e.next, sse.Comment+"\n"...) // a relay passes nothing on before an empty line
+	e.next = append(e.next, sse.Comment...)
 	e.send()
 }
 

@@ -134,7 +134,7 @@ func (f *Feed) Open() error {
 	}
 	h["Content-Type"] = response.ContentTypeSSE
 	f.C.Writer.WriteHeader(http.StatusOK)
-	return f.Send([]byte(sse.Retry))
+	return f.Send([]byte(f.Framing().Retry()))
 }
 
 // Unbuffered tells nginx and similar proxies not to hold the response back until it ends.
@@ -142,13 +142,19 @@ func Unbuffered(h http.Header) { h["X-Accel-Buffering"] = unbuffered }
 
 var unbuffered = []string{"no"}
 
-// comment writes a line that readers ignore. It keeps proxies from closing an idle connection.
+// comment sends a heartbeat, if the form of the feed has one.
 func (f *Feed) comment() error {
 	if !f.SSE {
 		return nil
 	}
-	return f.Send([]byte(sse.Comment))
+	return f.SendHeartbeat()
 }
+
+// Framing returns the framing of server-sent events that this reader needs.
+func (w *Writer) Framing() sse.Framing { return sse.FramingFor(w.C.Request.Header) }
+
+// SendHeartbeat sends a comment in a stream of server-sent events. It keeps proxies from closing an idle connection.
+func (w *Writer) SendHeartbeat() error { return w.Send([]byte(w.Framing().Heartbeat())) }
 
 // Comment is a comment in a stream of server-sent events.
 const Comment = sse.Comment

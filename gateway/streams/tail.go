@@ -85,7 +85,7 @@ func (t *tail) open() error {
 func (t *tail) run(ctx context.Context) error {
 	window := time.NewTimer(t.reads.window)
 	defer window.Stop()
-	f := flow.Follower{Live: t.Live, Watch: t.watch, Until: window.C, Idle: func() error { return t.Send([]byte(sse.Comment)) }}
+	f := flow.Follower{Live: t.Live, Watch: t.watch, Until: window.C, Idle: t.SendHeartbeat}
 	return f.Follow(ctx, func() (flow.Next, error) {
 		page, err := t.pump(ctx)
 		switch {

@@ -32,11 +32,12 @@ type fanOut struct {
 
 // receiver is a tail at the end of its run. It is the tail's [flow.Watch].
 type receiver struct {
-	of     *fanOut
-	index  int // in fanOut.receivers
-	watch  flow.Watch
-	direct *flow.Direct // writes to the reader's connection without waiting
-	wake   chan struct{}
+	of        *fanOut
+	index     int // in fanOut.receivers
+	watch     flow.Watch
+	direct    *flow.Direct // writes to the reader's connection without waiting
+	wake      chan struct{}
+	heartbeat []byte // an HTTP chunk that keeps the idle connection open. Only server-sent events have one
 
 	mu    sync.Mutex
 	waits bool         // the fan-out may write to the reader
@@ -61,6 +62,9 @@ func (d *fanOut) add(t *tail, direct *flow.Direct) *receiver {
 		}(d.watch)
 	}
 	r := &receiver{of: d, index: len(d.receivers), watch: d.watch, direct: direct, wake: make(chan struct{}, 1), from: t.sel.from}
+	if t.SSE {
+		r.heartbeat = flow.AppendChunk(nil, []byte(t.Framing().Heartbeat()))
+	}
 	d.receivers = append(d.receivers, r)
 	return r
 }
@@ -82,11 +86,6 @@ func (d *fanOut) remove(r *receiver) {
 
 // run delivers until ctx is done.
 func (d *fanOut) run(ctx context.Context, watch flow.Watch, reader Reader, live *flow.Live) {
-	// idle is the heartbeat that keeps an idle connection open. It is nil if the format of the response has none.
-	var idle []byte
-	if text := d.buffer.frame.idle; text != "" {
-		idle = flow.AppendChunk(nil, []byte(text))
-	}
 	beat := time.NewTimer(live.Heartbeat)
 	defer beat.Stop()
 	for {
@@ -104,9 +103,11 @@ func (d *fanOut) run(ctx context.Context, watch flow.Watch, reader Reader, live 
 		select {
 		case <-changed:
 		case <-beat.C:
-			if idle != nil {
-				d.each(func(r *receiver) { r.write(idle, r.from) })
-			}
+			d.each(func(r *receiver) {
+				if r.heartbeat != nil {
+					r.write(r.heartbeat, r.from)
+				}
+			})
 			beat.Reset(live.Heartbeat)
 		case <-ctx.Done():
 			return

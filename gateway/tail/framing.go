@@ -13,16 +13,15 @@ type framer struct {
 	form   string // its name
 	append func(dst []byte, r *event.Record) []byte
 	end    string // the text after the event
-	idle   string // the text that keeps an idle connection open; "": there is none
 }
 
 // The forms of a stream of events. An envelope is a JSON object that wraps an event with its offset, epoch and time.
 var (
-	frameSSE      = framer{"sse", appendSSE, sse.End, sse.Comment}
-	frameNDJSON   = framer{"ndjson", appendNDJSON, "\n", ""}
-	frameEnvelope = framer{"envelope", appendEnvelopeLine, "}\n", ""}
+	frameSSE      = framer{"sse", appendSSE, sse.End}
+	frameNDJSON   = framer{"ndjson", appendNDJSON, "\n"}
+	frameEnvelope = framer{"envelope", appendEnvelopeLine, "}\n"}
 
-	frameSSEEnvelope = framer{"sse envelope", appendSSEEnvelope, "}" + sse.End, sse.Comment}
+	frameSSEEnvelope = framer{"sse envelope", appendSSEEnvelope, "}" + sse.End}
 )
 
 // around returns the text before and after a record's event, for an event that is too large to copy. It encodes the record

@@ -9,16 +9,8 @@ import (
 	"strconv"
 )
 
-// An empty line ends an event. This package writes one only after data, so Comment and Retry have none. Otherwise some readers
-// would yield an event without data: httpx-sse does so after a retry, and whenever an earlier event had an id.
-const (
-	// Comment is a line that readers ignore. It keeps proxies from closing an idle connection.
-	Comment = ":\n"
-	// Retry tells a browser to reconnect one second after a broken connection. It becomes a line of the next event.
-	Retry = "retry: 1000\n"
-	// End ends the data, and with it the event.
-	End = "\n\n"
-)
+// End ends the data, and with it the event.
+const End = "\n\n"
 
 // AppendID appends the id of an event. The id must not contain a line break.
 func AppendID(dst, id []byte) []byte {

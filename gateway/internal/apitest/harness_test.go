@@ -280,15 +280,18 @@ func (s *stream) next() (frame, error) {
 			if f == (frame{}) {
 				s.t.Error("an empty line that ends no event")
 			}
+			if f.data != "" && (f.comment || f.retry != "") {
+				s.t.Errorf("an event shares its block with a comment or a retry: %+v", f)
+			}
 			return f, nil
 		case name == "":
-			return frame{comment: true}, nil
+			f.comment = true
 		case name == "id":
 			f.id = strings.TrimPrefix(value, " ")
 		case name == "data":
 			f.data += strings.TrimPrefix(value, " ")
 		case name == "retry":
-			return frame{retry: strings.TrimPrefix(value, " ")}, nil
+			f.retry = strings.TrimPrefix(value, " ")
 		default:
 			s.t.Errorf("unexpected line %q", line)
 		}

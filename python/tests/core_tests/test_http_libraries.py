@@ -1,17 +1,33 @@
-"""Programs without the package read the events with requests or httpx-sse."""
+"""Programs read the events with requests, httpx-sse, or the package of an earlier release."""
 
 import json
+import os
+import re
+import subprocess
+import sys
 import uuid
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from functools import partial
+from pathlib import Path
 
 import httpx
 import pytest
 import requests
 from httpx_sse import connect_sse
 
-from cluster import Cluster
+from cluster import REPOSITORY, Cluster
 
 SSE = {"Accept": "text/event-stream"}
+ROUTES = [
+    "GET /v1/runs/{}/events",
+    "GET /v1/runs/{}/events?join=snapshot",
+    "GET /v1/threads/{}/events",
+    "POST /v1/threads/{}/connect",
+    "GET /v1/changes?prefix={}",
+    "GET /v1/stream/runs/{}?offset=-1&live=sse",
+]
+END = re.compile("RUN_FINISHED|completed")
 
 
 def start_run(cluster: Cluster, text: str) -> tuple[str, list[dict[str, str]]]:
@@ -45,23 +61,89 @@ def test_httpx_sse_yields_only_events(cluster: Cluster, path: str) -> None:
     assert all(received)
 
 
-def test_httpx_sse_yields_no_event_for_a_heartbeat(cluster: Cluster) -> None:
+class EndAfterAHeartbeat(httpx.SyncByteStream):
+    """Ends a run when its reader has got a heartbeat."""
+
+    def __init__(self, response: httpx.Response, cluster: Cluster, run_id: str) -> None:
+        assert isinstance(response.stream, httpx.SyncByteStream)
+        self._stream, self._cluster, self._run_id = response.stream, cluster, run_id
+
+    def __iter__(self) -> Iterator[bytes]:
+        for chunk in self._stream:
+            yield chunk
+            if chunk.startswith(b":"):
+                self._cluster.post(f"/v1/runs/{self._run_id}/events", [{"type": "RUN_FINISHED"}])
+
+    def close(self) -> None:
+        self._stream.close()
+
+
+def read_with_httpx_sse(cluster: Cluster, route: str) -> None:
+    run_id, _ = start_run(cluster, "Å")
+    with connect_sse(cluster.http, *route.format(run_id).split()) as source:
+        source.response.stream = EndAfterAHeartbeat(source.response, cluster, run_id)
+        assert any(END.search(str(event.json())) for event in source.iter_sse()), route
+
+
+def read_as_the_guide_does(cluster: Cluster, user_agent: str) -> None:
     run_id, events = start_run(cluster, "Å")
-    path = f"/v1/runs/{run_id}/events"
+    code = re.search(r"```python\n(import httpx\n.*?)```", (REPOSITORY / "docs/howto/http.md").read_text(), re.DOTALL)
+    assert code
 
-    class EndAfterAHeartbeat(httpx.SyncByteStream):
-        def __init__(self, stream: httpx.SyncByteStream) -> None:
-            self._stream = stream
+    def end_later(response: httpx.Response) -> None:
+        response.stream = EndAfterAHeartbeat(response, cluster, run_id)
 
-        def __iter__(self) -> Iterator[bytes]:
-            for chunk in self._stream:
-                yield chunk
-                if chunk.startswith(b":"):
-                    cluster.post(path, [{"type": "RUN_FINISHED"}])
+    client = partial(httpx.Client, headers={"User-Agent": user_agent}, event_hooks={"response": [end_later]})
+    program = code[1].replace("http://127.0.0.1:4438", cluster.urls[0]).replace("acme:job-17", run_id)
+    printed: list[object] = []
+    exec(program.replace("httpx.Client", "client_of_test"), {"client_of_test": client, "print": printed.append})
+    assert printed == [*events, {"type": "RUN_FINISHED"}]
 
-        def close(self) -> None:
-            self._stream.close()
 
-    with connect_sse(cluster.http, "GET", path) as source:
-        source.response.stream = EndAfterAHeartbeat(source.response.stream)
-        assert [event.json() for event in source.iter_sse()] == [*events, {"type": "RUN_FINISHED"}]
+READER_OF_A_PACKAGE = """
+import asyncio, sys, runlog
+
+async def main(run_id, url):
+    async with runlog.Client(url) as log:
+        async def first_end(events):
+            async for _, event in events:
+                if event["type"] == "RUN_FINISHED":
+                    return
+            sys.exit("the end is lost")
+        async def last_change():
+            async for change in log.changes(prefix=run_id, after=0):
+                if change["status"] == "completed":
+                    return
+        reads = asyncio.gather(first_end(log.tail(run_id)), first_end(log.follow(run_id)), last_change())
+        await log.run(run_id)
+        print("reading", flush=True)
+        await asyncio.wait_for(reads, 120)
+
+asyncio.run(main(*sys.argv[1:]))
+"""
+
+
+def read_with_a_release(cluster: Cluster, level: str, folder: Path) -> None:
+    subprocess.check_call([REPOSITORY / "scripts/old-source.sh", level, folder / level, "python/src"])
+    run_id, _ = start_run(cluster, "Å")
+    command = [sys.executable, "-c", READER_OF_A_PACKAGE, run_id, cluster.urls[0]]
+    env = os.environ | {"PYTHONPATH": str(folder / level / "python/src")}
+    with subprocess.Popen(command, env=env, stdout=subprocess.PIPE) as reader:
+        assert reader.stdout
+        assert reader.stdout.readline() == b"reading\n"
+        # This stream begins after those of the package, so its heartbeat comes after theirs.
+        with cluster.http.stream("GET", f"/v1/threads/{run_id}/events", headers=SSE) as response:
+            assert ":" in response.iter_lines()
+        cluster.post(f"/v1/runs/{run_id}/events", [{"type": "RUN_FINISHED"}])
+    assert reader.returncode == 0
+
+
+def test_readers_get_the_event_after_a_heartbeat(cluster: Cluster, tmp_path: Path) -> None:
+    with ThreadPoolExecutor(20) as threads:  # all wait for their heartbeats at the same time
+        reads = [
+            *(threads.submit(read_with_httpx_sse, cluster, route) for route in ROUTES),
+            *(threads.submit(read_as_the_guide_does, cluster, agent) for agent in ("python-httpx/0.28", "my-app")),
+            *(threads.submit(read_with_a_release, cluster, level, tmp_path) for level in ("15", "16")),
+        ]
+    for read in reads:
+        read.result()
