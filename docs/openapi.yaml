@@ -515,6 +515,32 @@ paths:
         "201": {$ref: "#/components/responses/Created"}
         "200": {$ref: "#/components/responses/Created"}
         default: {$ref: "#/components/responses/Problem"}
+  /v1/runs/{runId}/kept-failures:
+    parameters:
+      - $ref: "#/components/parameters/RunId"
+    get:
+      operationId: getKeptFailures
+      tags: [runs]
+      summary: The failed steps that this retry does not run again, because of a guess.
+      description: >-
+        A run that is no retry has none. 409 not_retryable says that the node cannot tell them any more, because the thread has
+        gone on after the retry, or because a run that the retry continues is deleted.
+      parameters:
+        - $ref: "#/components/parameters/MinToken"
+        - $ref: "#/components/parameters/MinOffset"
+        - $ref: "#/components/parameters/Consistency"
+      responses:
+        "200":
+          description: Only writers of the thread get names, up to 100. omitted counts the others.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [names, omitted]
+                properties:
+                  names: {type: array, items: {type: string}}
+                  omitted: {type: integer, format: int64}
+        default: {$ref: "#/components/responses/Problem"}
   /v1/changes:
     get:
       operationId: getChanges

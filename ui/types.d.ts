@@ -401,3 +401,9 @@ export interface Frame {
   /** Shows why the web UI cannot show its data. If the cause is temporary, what is shown stays. */
   fail(error: unknown): void;
 }
+
+/** The first names of some steps, and the number of the others. */
+export interface StepNames {
+  names: string[];
+  omitted: number;
+}

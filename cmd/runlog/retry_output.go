@@ -47,7 +47,8 @@ func (c *retryCmd) print(t *cli.Terminal, r retryResult) error {
 		text += "\n  passed " + cli.OneLine(string(id)) + ": send its message again, with a new key"
 	}
 	if r.Kept != nil {
-		text += "\n  " + keptLine(r.Kept, r.Retry)
+		text += "\n  " + keptLine(r.Kept, r.Retry) +
+			"\n  with --retry-kept, a step that has lost a race runs again, too: check that no fallback has done its work"
 	}
 	_, err := fmt.Fprintln(t.Out, text)
 	return err

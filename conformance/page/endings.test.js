@@ -1,8 +1,9 @@
 // @ts-check
-// Timeouts, deferred children and forced retries, in the web UI.
+// Timeouts, deferred children, forced retries and kept failures, in the web UI.
 import assert from "node:assert/strict";
 import { after, afterEach, test } from "node:test";
-import { accessible, api, applied, closePages, darkAndNarrow, open, post, stop, until } from "./stage.js";
+import { runlog } from "../../js/index.js";
+import { accessible, api, applied, closePages, cluster, darkAndNarrow, open, post, stop, until } from "./stage.js";
 
 after(stop);
 afterEach(closePages);
@@ -89,5 +90,51 @@ test("a run that has timed out says so, and so does a child whose interrupt has 
   await page.locator(".bar .pill", { hasText: "timed out" }).waitFor();
   await page.goto(`${url}/ui/runs/${encodeURIComponent(child.runId)}`);
   await page.getByText("Its interrupt has expired, so its call has failed.").waitFor();
+  assert.deepEqual(errors, []);
+});
+
+test("a retry that fails with an old error names its kept failures, and tries them again", async (t) => {
+  const log = runlog(cluster.urls);
+  t.after(() => log.close());
+  const items = ["a", "b", "<i>c"];
+  const provider = { isDown: true, waiting: 0, sent: /** @type {string[]} */ ([]) };
+  /** @param {string} item */
+  async function send(item) {
+    if (!provider.isDown) return void provider.sent.push(item);
+    provider.waiting++;
+    await until("all requests", () => provider.waiting === items.length);
+    throw new Error(`503 for ${item}`);
+  }
+  void log.serve(
+    async (run) => {
+      const paced = items.map(async (item, n) => {
+        await run.sleep(`pace ${item}`, 1 + 300 * n);
+        await run.step(`send ${item}`, () => send(item));
+      });
+      await Promise.allSettled(paced);
+      await Promise.all(paced.toReversed());
+    },
+    { agent: "paced", onEnd() {} },
+  );
+  const { runId } = await log.ask({}, { agent: "paced" });
+  await assert.rejects(log.result(runId));
+  provider.isDown = false;
+
+  const { page, errors } = await open(`/ui/runs/${runId}`);
+  await page.getByRole("button", { name: "Retry", exact: true }).click();
+  const kept = page.getByRole("region", { name: "Kept failures" });
+  await kept.getByText("This retry has kept 2 failures of an earlier run").waitFor();
+  assert.deepEqual((await kept.getByRole("listitem").allTextContents()).sort(), ["send a#1", "send b#1"]);
+  assert.deepEqual(provider.sent, ["<i>c"]);
+  await accessible(page);
+  await darkAndNarrow(page);
+
+  const again = kept.getByRole("button", { name: "Try them again…" });
+  page.once("dialog", (dialog) => void dialog.dismiss());
+  await again.click();
+  page.once("dialog", (dialog) => void (dialog.message().includes("lost a race") ? dialog.accept() : dialog.dismiss()));
+  await again.click();
+  await page.locator("section[data-status=completed]").waitFor();
+  assert.deepEqual(provider.sent.toSorted(), items.toSorted());
   assert.deepEqual(errors, []);
 });

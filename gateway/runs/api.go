@@ -71,6 +71,7 @@ func (api *API) Routes(route request.Router) {
 	route(http.MethodPatch, "/v1/runs/:runId", access.Run(event.MayWrite), api.patchRun)
 	route(http.MethodDelete, "/v1/runs/:runId", access.Run(event.MayDelete), api.deleteRun)
 	route(http.MethodPost, "/v1/runs/:runId/retry", access.Run(event.MayCreate), api.retryRun)
+	route(http.MethodGet, "/v1/runs/:runId/kept-failures", access.Run(event.MayRead), api.getKeptFailures)
 	route(http.MethodGet, "/v1/runs/:runId/usage", access.Run(event.MayRead), api.getUsage)
 	api.projectionRoutes(route)
 }
@@ -102,6 +103,28 @@ func (api *API) getRun(c *gin.Context) error {
 		}
 		return &run, err
 	})
+}
+
+// requestedRun returns the head of the run in the request's path, as fresh as the request demands.
+func (api *API) requestedRun(c *gin.Context) (run event.Run, err error) {
+	id, err := request.RunID(c)
+	if err != nil {
+		return run, err
+	}
+	q := request.NewQuery(c.Request)
+	fresh := replica.FreshnessOf(q)
+	if q.Err != nil {
+		return run, q.Err
+	}
+	ctx := c.Request.Context()
+	if err := api.State.Settle(ctx, id, fresh); err != nil {
+		return run, err
+	}
+	err = api.State.Prove(ctx, func() (err error) {
+		run, err = api.Reader.RunHead(ctx, id)
+		return err
+	})
+	return run, err
 }
 
 // awaitEnd waits until the run has ended, but only as long as the parameter waitMs allows.

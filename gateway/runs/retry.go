@@ -98,16 +98,22 @@ func (api *API) noteOfExisting(ctx context.Context, found event.Result, requeste
 	if err := api.State.Reach(ctx, found.Index); err != nil {
 		return note, err
 	}
-	// Read one record at offset 0: the RUN_STARTED, which has the note.
-	page, err := api.Reader.Records(ctx, found.Run.RunID, 0, 1, 1)
-	if err != nil {
+	if note, err = api.storedNote(ctx, found.Run.RunID); err != nil {
 		return note, err
 	}
-	note = event.RetryNoteOf(page.Records[0].Raw)
 	if requested.From != "" && requested.From != note.From || requested.RetryKept && !note.RetryKept {
 		return note, &event.NotRetryable{Reason: event.RetryMovedOn}
 	}
 	return note, nil
+}
+
+// storedNote returns the note in the RUN_STARTED of a retry.
+func (api *API) storedNote(ctx context.Context, retry event.RunID) (event.RetryNote, error) {
+	page, err := api.Reader.Records(ctx, retry, 0, 1, 1)
+	if err != nil {
+		return event.RetryNote{}, err
+	}
+	return event.RetryNoteOf(page.Records[0].Raw), nil
 }
 
 // retryReport is what the response to a retry has in addition to the run.
@@ -124,13 +130,8 @@ func reportOfRetry(planned, stored event.RetryNote, keptFailures []string, isWri
 	// keptFailures does not describe a stored retry that runs other steps again than the planned one would. ByCancel turns on
 	// newer rules for cancelled steps, so it can differ if the cluster was upgraded in between.
 	hasOtherPlan := stored.ByCancel != planned.ByCancel || stored.RetryKept != planned.RetryKept || stored.From != ""
-	switch {
-	case len(keptFailures) == 0, hasOtherPlan:
-	// This caller may learn only the number of the steps.
-	case !isWriter:
-		report.KeptFailures = &event.StepNames{Names: []string{}, Omitted: len(keptFailures)}
-	default:
-		report.KeptFailures = event.FirstSteps(keptFailures)
+	if len(keptFailures) > 0 && !hasOtherPlan {
+		report.KeptFailures = visibleSteps(keptFailures, isWriter)
 	}
 	return report
 }

@@ -8,37 +8,17 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/gateway/access"
-	"github.com/runlog/runlog/gateway/replica"
-	"github.com/runlog/runlog/gateway/request"
 	"github.com/runlog/runlog/gateway/response"
 	"github.com/runlog/runlog/projection"
 )
 
 // getUsage is GET /v1/runs/{runId}/usage. It returns the model tokens that a run and its descendants have used.
 func (api *API) getUsage(c *gin.Context) error {
-	id, err := request.RunID(c)
+	run, err := api.requestedRun(c)
 	if err != nil {
 		return err
 	}
-	q := request.NewQuery(c.Request)
-	fresh := replica.FreshnessOf(q)
-	if q.Err != nil {
-		return q.Err
-	}
-	ctx := c.Request.Context()
-	// Settle waits until this node is as fresh as the request demands. Prove repeats a read that has found no run, after this
-	// node has caught up with the leader.
-	if err := api.State.Settle(ctx, id, fresh); err != nil {
-		return err
-	}
-	var run event.Run
-	err = api.State.Prove(ctx, func() (err error) {
-		run, err = api.Reader.RunHead(ctx, id)
-		return err
-	})
-	if err != nil {
-		return err
-	}
+	ctx, id := c.Request.Context(), run.RunID
 	counter := usageCounter{reader: api.Reader, summaries: api.Summaries, seen: map[event.RunID]bool{id: true}}
 	// A writer of the run gets the sum of all children, because a host's token budget must miss none. Any other caller gets
 	// only the children that it may read. who.Run returns an error if the caller lacks the permission.

@@ -19,6 +19,8 @@ export const jobsLevel = 11;
 export const changesLevel = 12;
 /** The first level with retries from a step, and with the filters children and minDurationMs. */
 export const lifetimesLevel = 13;
+/** The first level with the option retryKept. */
+export const retryKeptLevel = 16;
 
 /** @type {Caller} the response of GET /v1/access. `open` means that the node has no access control */
 let caller = { open: true };

@@ -1,11 +1,12 @@
 // The buttons that continue a failed or lost run, or the link to the run that does so.
 import { html, nothing } from "../libraries/lit-html/lit-html.js";
-import { hasLevel, isUpgraded, lifetimesLevel, may } from "../api/permissions.js";
+import { hasLevel, isUpgraded, lifetimesLevel, may, retryKeptLevel } from "../api/permissions.js";
 import { LatestRequest } from "../api/latest-request.js";
 import { get, post, Problem, runPath } from "../api/request.js";
+import { keptFailuresPanel, keptFailuresWarning, loadKeptFailures } from "./kept-failures.js";
 import { withoutHashes } from "./step-names.js";
 
-/** @import { Frame, Run, Step } from "../types.d.ts" */
+/** @import { Frame, Run, Step, StepNames } from "../types.d.ts" */
 
 /** Why the cluster does not retry a run, and what to do, by the `reason` of its response. */
 const reasons = new Map([
@@ -46,6 +47,7 @@ export class RetryButton {
     this.threadId = threadId;
     /** Loads the run that retries this one. Its value is undefined until it is loaded, and null if there is none. */
     this.next = new LatestRequest((/** @type {string} */ _) => findRetry(runId, threadId), frame.draw, frame.fail);
+    this.kept = new LatestRequest(loadKeptFailures, frame.draw, frame.fail);
   }
 
   /** @param {Run} run as it is now */
@@ -61,6 +63,22 @@ export class RetryButton {
         @click=${() => this.#force()}>Retry with force…</button>`
       : html`<button class="primary" ?disabled=${this.#sending}
         title="Continues in a new run. Finished steps do not run again" @click=${() => this.#send({})}>Retry</button>`;
+  }
+
+  /**
+   * Draws the kept failures of a failed retry, with the button that tries them again.
+   * @param {Run} run as it is now
+   */
+  keptFailures(run) {
+    const kept = run.retryOf && run.status === "failed" && this.kept.want(run.runId);
+    if (!kept) return nothing;
+    const thread = { threadId: run.threadId };
+    if (!hasLevel(retryKeptLevel) || !may("create", thread) || !may("write", thread)) return keptFailuresPanel(kept);
+    return keptFailuresPanel(
+      kept,
+      html`<button class="danger" ?disabled=${this.#sending}
+      @click=${() => this.#retryKept(kept)}>Try them again…</button>`,
+    );
   }
 
   /**
@@ -97,8 +115,13 @@ export class RetryButton {
       await this.#send({ force: true });
   }
 
+  /** @param {StepNames} kept */
+  async #retryKept(kept) {
+    if (confirm(keptFailuresWarning(kept))) await this.#send({ retryKept: true });
+  }
+
   /**
-   * @param {{force?: true, from?: string}} options
+   * @param {{force?: true, from?: string, retryKept?: true}} options
    * @param {(name: string) => string} [label]
    */
   async #send(options, label = String) {
@@ -114,6 +137,10 @@ export class RetryButton {
       } else if (e.body?.again) {
         // The node has refused a retry from a step, and `again` lists the steps that would run again with force.
         if (confirm(rerunWarning(e, label))) await this.#send({ ...options, force: true });
+      } else if (options.retryKept && !options.force && riskOf(e)) {
+        // The button "Retry with force" would keep the failures again.
+        if (confirm(`${riskOf(e)}\n\nRetry the run ${this.runId} anyway?`))
+          await this.#send({ ...options, force: true });
       } else {
         this.#risk = riskOf(e);
         this.frame.notice(this.#risk || (reasons.get(e.body?.reason) ?? e.message));
@@ -139,7 +166,7 @@ function riskOf({ body }) {
  * @param {(name: string) => string} label
  */
 function rerunWarning(refusal, label) {
-  /** @type {{names: string[], omitted: number}} */
+  /** @type {StepNames} */
   const { names, omitted } = refusal.body?.again ?? {};
   return [
     ...(refusal.body?.reason === "cleaned_up" ? [riskOf(refusal)] : []),

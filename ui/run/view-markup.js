@@ -64,6 +64,7 @@ function causeAndStatus(view, moment) {
     failure !== undefined,
   );
   return html`${failure ? cause(failure, callsOfSteps(view), (name) => view.openStep(name)) : nothing}
+    ${view.at === null ? view.retry.keptFailures(view.run) : nothing}
     <div class="now">
       <p role="status" data-tone=${statusLine.tone}>${statusLine.text}</p>
       <p class="dim">${originLine(view, moment)}</p>

@@ -23,6 +23,33 @@ func TestARetryNamesTheFailuresThatItKeeps(t *testing.T) {
 	h.hasMovedOn("a", `{"retryKept":true}`)
 }
 
+func TestKeptFailuresCanBeReadLater(t *testing.T) {
+	t.Parallel()
+	for options, names := range map[string]string{
+		`{}`: `["fee#1"]`, `{"force":true}`: `["fee#1"]`, `{"retryKept":true}`: `[]`, `{"from":"poll#1","force":true}`: `[]`,
+	} {
+		h := start(t)
+		h.hostedTurn("a", "", twoFailures)
+		h.has(h.must(200, "GET", "/v1/runs/a/kept-failures", ""), "names", `[]`, "omitted", "0")
+		retry := h.must(201, "POST", "/v1/runs/a/retry", options).json(t, "runId").(string)
+		path := "/v1/runs/" + retry + "/kept-failures"
+		h.has(h.must(200, "GET", path, ""), "names", names, "omitted", "0")
+
+		h.append(retry, agentFailed)
+		h.has(h.must(200, "GET", path, ""), "names", names, "omitted", "0")
+	}
+}
+
+func TestKeptFailuresAreUnknownAfterTheNextRetry(t *testing.T) {
+	t.Parallel()
+	h := start(t)
+	h.hostedTurn("a", "", twoFailures)
+	retry := h.must(201, "POST", "/v1/runs/a/retry", "").json(t, "runId").(string)
+	h.append(retry, agentFailed)
+	h.must(201, "POST", "/v1/runs/"+retry+"/retry", "")
+	h.problem(409, "not_retryable", "GET", "/v1/runs/"+retry+"/kept-failures", "")
+}
+
 func TestARetryOfKeptFailuresKeepsNone(t *testing.T) {
 	t.Parallel()
 	h := start(t)
@@ -38,5 +65,9 @@ func TestKeptFailuresNeedWrite(t *testing.T) {
 	h.must(200, "POST", "/v1/runs/acme:r/events", userMessageIn("u", `"Q"`)+twoFailures, bearer(root.Text())...)
 	page := bearer(ticketOf(t, root, `[{"may":["read","create"],"prefix":"acme:"}]`))
 	h.must(403, "POST", "/v1/runs/acme:r/retry", `{"retryKept":true}`, page...)
-	h.has(h.must(201, "POST", "/v1/runs/acme:r/retry", "", page...), "keptFailures", `{"names":[],"omitted":1}`)
+	retry := h.must(201, "POST", "/v1/runs/acme:r/retry", "", page...)
+	h.has(retry, "keptFailures", `{"names":[],"omitted":1}`)
+	path := "/v1/runs/" + retry.json(t, "runId").(string) + "/kept-failures"
+	h.has(h.must(200, "GET", path, "", page...), "names", `[]`, "omitted", "1")
+	h.has(h.must(200, "GET", path, "", bearer(root.Text())...), "names", `["fee#1"]`, "omitted", "0")
 }

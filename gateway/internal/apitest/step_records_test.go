@@ -319,6 +319,7 @@ func (c *conformance) stepRecords() {
 	c.check(200, "POST", "/v1/runs/steps/events", records(`{"begin":"b#1","host":"h"}`, `{"step":"b#1","error":"no","stack":"s","usage":[{"model":"m"}]}`, `{"failure":{"name":"E","message":"no"}}`))
 	c.check(200, "GET", "/v1/runs/steps/steps", "")
 	c.check(200, "GET", "/v1/runs/steps/usage", "")
+	c.check(200, "GET", "/v1/runs/steps/kept-failures", "")
 	c.check(200, "GET", "/v1/runs/steps/first-input", "")
 	c.check(200, "GET", "/v1/threads/steps/records?limit=1", "")
 	c.check(200, "GET", "/v1/runs/steps/transcript?scope=branch", "")
