@@ -22,7 +22,7 @@ import (
 // and the binary that the tests of this tier share.
 func TestReadmeCurlLines(t *testing.T) {
 	t.Parallel()
-	const build = "go build -o bin/ ./cmd/runlog\n"
+	const build = "make -s build\n"
 	lines, ok := strings.CutPrefix(readmeBlock(t, "sh"), build)
 	if !ok {
 		t.Fatalf("the lines do not begin with %q", build)

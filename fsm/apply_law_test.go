@@ -18,7 +18,7 @@ import (
 
 // A follower gets the log without the commands that were refused. No reader can tell it from the leader.
 func TestRefusedCommandChangesNothing(t *testing.T) {
-	tier.Long(t)
+	tier.Large(t)
 	t.Parallel()
 	checkLogs(t, func(t *rapid.T, l *leader) {
 		m := l.follower("")
@@ -58,7 +58,7 @@ func endsWhatIsOver(m *machine, c event.Command, refusal error) bool {
 
 // A lessor that has heard each change knows the same as the lessor of a new leader, which reads the state.
 func TestLessorHearsOfEachChange(t *testing.T) {
-	tier.Long(t)
+	tier.Large(t)
 	t.Parallel()
 	learn := func(known map[event.RunID]event.LeaseView, views []event.LeaseView) {
 		for _, v := range views {
@@ -86,7 +86,7 @@ func TestLessorHearsOfEachChange(t *testing.T) {
 
 // A reader that waits is woken when its result changes.
 func TestReadersAreWoken(t *testing.T) {
-	tier.Long(t)
+	tier.Large(t)
 	t.Parallel()
 	checkLogs(t, func(t *rapid.T, l *leader) {
 		type seen struct {
@@ -124,7 +124,7 @@ func TestReadersAreWoken(t *testing.T) {
 
 // No timer would end such a wait, so the run would stay open for ever.
 func TestNoRunWaitsForWhatHasHappened(t *testing.T) {
-	tier.Long(t)
+	tier.Large(t)
 	t.Parallel()
 	checkLogs(t, func(t *rapid.T, l *leader) {
 		ctx, awaited := context.Background(), map[event.RunID][]event.CallID{}
@@ -167,7 +167,7 @@ func TestNoRunWaitsForWhatHasHappened(t *testing.T) {
 // An open call has an open run or a pending interrupt. Otherwise nothing could end it. The law takes only the claim that a call is
 // open from the rules of calls, and looks for the reason in what a reader of the thread sees.
 func TestOpenCallCanEnd(t *testing.T) {
-	tier.Long(t)
+	tier.Large(t)
 	t.Parallel()
 	checkLogs(t, func(t *rapid.T, l *leader) {
 		ctx, calls := context.Background(), []event.ThreadID{}

@@ -21,7 +21,7 @@ import (
 
 // A machine that gets all entries uncompressed has the same results and state. No rule keeps the memory of a decompressed event.
 func TestCompressionChangesNothing(t *testing.T) {
-	tier.Long(t)
+	tier.Large(t)
 	t.Parallel()
 	checkLogs(t, func(t *rapid.T, l *leader) {
 		m := l.follower("")

@@ -46,7 +46,7 @@ func TestEditsAreChanges(t *testing.T) {
 
 // No command can forget its change: each run that an entry creates, ends, patches or removes is named by one.
 func TestChangesNameWhatHasChanged(t *testing.T) {
-	tier.Long(t)
+	tier.Large(t)
 	t.Parallel()
 	checkLogs(t, func(t *rapid.T, l *leader) {
 		ctx, rows, next, level := context.Background(), map[event.RunID]string{}, event.Offset(0), event.Level(0)

@@ -48,7 +48,7 @@ func TestRestoreUsesNoOffsetAgain(t *testing.T) {
 // A reader of a thread has a cursor from a cluster that is lost. In the restored cluster, it gets an error or all new runs. A
 // cursor from before the backup always works.
 func TestCursorSkipsNoRunAfterRestore(t *testing.T) {
-	tier.Long(t)
+	tier.Large(t)
 	t.Parallel()
 	ctx := context.Background()
 	rapid.Check(t, func(t *rapid.T) {
@@ -120,7 +120,7 @@ func TestStepRecordsAfterAPurgeAndARestore(t *testing.T) {
 
 // Each cluster is restored from a backup of any earlier one. Its epochs and wakes are above all that were ever given out.
 func TestRestoreGivesNoNumberTwice(t *testing.T) {
-	tier.Long(t)
+	tier.Large(t)
 	t.Parallel()
 	const day = 24 * 60 * 60 * 1000
 	setUp := []event.Command{

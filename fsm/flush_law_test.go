@@ -39,7 +39,7 @@ func (m *machine) requireStateOf(t tb, l *leader) {
 }
 
 func TestStateIsTheSameWheneverFlushed(t *testing.T) {
-	tier.Long(t)
+	tier.Large(t)
 	t.Parallel()
 	checkLogs(t, func(t *rapid.T, l *leader) {
 		m := l.follower("")
@@ -55,7 +55,7 @@ func TestStateIsTheSameWheneverFlushed(t *testing.T) {
 
 // After a crash, Raft gives the follower the whole log again. Raft's own entries are part of it.
 func TestReplayAfterCrash(t *testing.T) {
-	tier.Long(t)
+	tier.Large(t)
 	t.Parallel()
 	dirs := tempDirs(t)
 	checkLogs(t, func(t *rapid.T, l *leader) {
@@ -87,7 +87,7 @@ func TestReplayAfterCrash(t *testing.T) {
 
 // The follower misses some entries, and gets a snapshot instead.
 func TestSnapshotAnywhere(t *testing.T) {
-	tier.Long(t)
+	tier.Large(t)
 	t.Parallel()
 	checkLogs(t, func(t *rapid.T, l *leader) {
 		m := l.follower("")
@@ -122,7 +122,7 @@ func drawIndexes(t *rapid.T, entries uint64, label string) (indexes []uint64) {
 
 // The follower writes its flushes a few keys at a time, and always clears its cache.
 func TestHalfAFlushIsNotSeen(t *testing.T) {
-	tier.Long(t)
+	tier.Large(t)
 	t.Parallel()
 	checkLogs(t, func(t *rapid.T, l *leader) {
 		m := l.follower("")

@@ -52,7 +52,7 @@ func pages[T any](t *rapid.T, read func(cursor string) ([]T, string, error)) (al
 
 // Filters give the same as a check of all runs and threads, whatever the index of labels has. It keeps nothing of deleted runs.
 func TestFiltersAgreeWithAScan(t *testing.T) {
-	tier.Long(t)
+	tier.Large(t)
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		m := openCurrent(t)

@@ -14,7 +14,7 @@ import (
 
 // TestListings: for every filter, the pages contain the same runs as a check of all runs.
 func TestListings(t *testing.T) {
-	tier.Long(t)
+	tier.Large(t)
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		m := openCurrent(t)

@@ -29,6 +29,7 @@ var seedsToRecord = flag.String("record", "", "seeds such as 1,2,3, whose logs T
 // TestReleasesAgree draws logs, and lets the state machine of each release apply them. This version must get the same hashes
 // and results.
 func TestReleasesAgree(t *testing.T) {
+	tier.Large(t)
 	seeds := tier.Seeds(40, 1000)
 	if *seedsToRecord != "" {
 		seeds = nil
@@ -39,6 +40,7 @@ func TestReleasesAgree(t *testing.T) {
 	for _, released := range release.Levels(t) {
 		commit := release.Commit(t, released)
 		t.Run(commit, func(t *testing.T) {
+			release.SkipUntested(t, released)
 			t.Parallel()
 			recorder, kept := buildRecorder(t, commit), new(bytes.Buffer)
 			for _, seed := range seeds {

@@ -225,7 +225,7 @@ func (m *machine) indexAll(t tb) {
 // TestRetentionLaw: for random histories, every node keeps the same runs as a simple model. It does not matter what was
 // flushed, restored or proposed twice.
 func TestRetentionLaw(t *testing.T) {
-	tier.Long(t)
+	tier.Large(t)
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		l := &retentionLaw{leader: open(t, ""), other: open(t, ""), now: 1_700_000_000_000}

@@ -223,7 +223,7 @@ func (m *model) append(c *event.AppendStream) (duplicate bool, err error) {
 // TestStreamsKeepToTheProtocol: for any operations on a few streams, in any order and with any flushes, the machine
 // gives the same results and has the same messages as the model. This also holds for a restored copy.
 func TestStreamsKeepToTheProtocol(t *testing.T) {
-	tier.Long(t)
+	tier.Large(t)
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		m := open(t, "")

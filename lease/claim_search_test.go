@@ -72,7 +72,7 @@ func (s *servings) arrive(all map[event.RunID]event.LeaseView, thread event.Thre
 }
 
 func TestClaimsGetRunsInFairOrder(t *testing.T) {
-	tier.Long(t)
+	tier.Large(t)
 	t.Parallel()
 	threads := rapid.SampledFrom([]event.ThreadID{"a:1", "a:x/1", "a:x/2", "a:y", "ab:1", "b:1", "b:2", "a", "ab", "c"})
 	reaches := rapid.SampledFrom([]event.Reach{

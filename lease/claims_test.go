@@ -211,7 +211,7 @@ func TestStartTimes(t *testing.T) {
 // One host restarts again and again, and new runs come all the time. A healthy run finishes only on a host without the
 // poison run.
 func TestDeathsCountOnlyAgainstThePoisonRun(t *testing.T) {
-	tier.Long(t)
+	tier.Large(t)
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		s, count := newStage(), rapid.IntRange(2, 300).Draw(t, "runs")

@@ -111,7 +111,7 @@ func TestSuspectsThatWaitGiveWay(t *testing.T) {
 
 // It does not matter how long the poison run lives, how long the others need, and whether it is the caller or its child.
 func TestSlowCrashesFailOnlyThePoisonRun(t *testing.T) {
-	tier.Long(t)
+	tier.Large(t)
 	t.Parallel()
 	seconds := rapid.Map(rapid.IntRange(1, 100), func(n int) time.Duration { return time.Duration(n) * time.Second })
 	child := event.RunID(event.CallOf("k").Thread("caller"))

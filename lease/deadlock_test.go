@@ -119,7 +119,7 @@ func (c *callers) killHost(id event.RunID) {
 
 // The agents call each other in any way, with any limits. Meanwhile hosts die, and an operator changes the concurrency.
 func TestCallsNeverWaitForEverForASlot(t *testing.T) {
-	tier.Long(t)
+	tier.Large(t)
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		c := &callers{newStage(), t, map[event.RunID]bool{}, map[event.RunID][]event.RunID{}}

@@ -42,7 +42,7 @@ func TestNothingIsLostOrDoubled(t *testing.T) {
 
 // The same holds while one election follows the other, single links fail, and the disks need time for each new term.
 func TestNothingIsLostInElections(t *testing.T) {
-	tier.Long(t)
+	tier.Large(t)
 	t.Parallel()
 	for _, seed := range tier.Seeds(2, 30) {
 		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {

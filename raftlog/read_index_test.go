@@ -82,7 +82,7 @@ func (o *observer) check(t *testing.T) {
 }
 
 func TestReadsAreLinearizable(t *testing.T) {
-	tier.Long(t)
+	tier.Large(t)
 	t.Parallel()
 	for _, seed := range tier.Seeds(1, 100) {
 		for _, voters := range []int{3, 5} {

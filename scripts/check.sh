@@ -4,11 +4,12 @@
 #   scripts/check.sh           what differs from main, with the files that are not committed
 #   scripts/check.sh HEAD~3    what differs from another commit
 #
-# A Go file gets the tests of its package. A file in JavaScript or Python gets the tests that have its name, or its folder's name.
+# A Go file gets both tiers of its package's tests. A file in JavaScript or Python gets the tests that have its name, or its folder's name.
 # If there is none, it gets a general test of its package. The end lists the files without a test of their own.
 set -euo pipefail
 shopt -s nullglob
 cd "$(dirname "$0")/.."
+export RUNLOG_BREADTH=narrow
 
 commands=()
 untested=()
@@ -42,14 +43,13 @@ lint_go() { # folder
   staticcheck=$(go tool -n staticcheck)
   cd "$1"
   gofmt -d ./*.go
-  go vet -tags e2e,soak .
-  "$staticcheck" -tags e2e,soak .
+  go vet -tags e2e,soak,nomsgpack .
+  "$staticcheck" -tags e2e,soak,nomsgpack .
 }
 
-# test_go passes for a package that has only tests of the second tier.
+# Tests of the second tier build the binary, whose sources Go's cache of results does not know.
 test_go() { # folder
-  [ -z "$(go list -C "$1" -tags check -e -f '{{if or .TestGoFiles .XTestGoFiles}}yes{{end}}')" ] ||
-    go test -C "$1" -tags check -vet=off .
+  go test -C "$1" -tags e2e,nomsgpack -count 1 -timeout 30m .
 }
 
 lint_suite() { # a suite of conformance/run
@@ -63,25 +63,28 @@ test_javascript() { # file
   node --experimental-vm-modules --test --test-force-exit --test-reporter=dot "$(basename "$1")"
 }
 
-# check_go_tests notes a file that the quick tests of its package cannot cover.
+# check_go_tests notes a file whose package has no tests, or tests that need more than the tag e2e.
 check_go_tests() { # file
-  local folder later='^//go:build .*(e2e|soak)'
+  local folder
   folder=$(dirname "$1")
   [[ $1 != */testdata/* ]] || folder=${1%%/testdata/*}
-  if grep -qsE "$later" "$1"; then
-    no_test "$1" "make e2e PARTS=go PACKAGES=./$folder"
-  elif [ -z "$(grep -LE "$later" /dev/null "$folder"/*_test.go | sed 1d)" ]; then
+  if grep -qs '^//go:build [^|]*soak' "$1"; then
+    no_test "$1" "make soak PACKAGES=./$folder"
+  elif ! compgen -G "$folder/*_test.go" >/dev/null; then
     no_test "$1" "make test e2e"
   fi
 }
 
 plan_go() { # file
   plan lint_go "$(nearest "$1" '*.go')"
-  plan test_go "$(nearest "$1" '*_test.go')"
+  case $1 in
+  conformance/archive/*) plan conformance/run archive ;;
+  *) plan test_go "$(nearest "$1" '*_test.go')" ;;
+  esac
   # The tests of these packages cover the packages below them.
   [[ ! $1 =~ ^(fsm|gateway|raftlog|projection)/ || $1 = *_test.go ]] || plan test_go "${1%%/*}"
   [[ $1 != gateway/* || $1 = *_test.go ]] || plan test_go gateway/internal/apitest
-  plan test_go internal/test/arch
+  plan go test ./internal/test/arch
   [[ $1 = *_test.go || $1 = */testdata ]] || plan go build ./... # other packages can use a changed name
 }
 
@@ -127,15 +130,15 @@ plan_declarations() { # file
   case $1 in
   *_test.go | */testdata/* | js/tests/*) ;;
   *.go | docs/openapi.* | docs/reference/*)
-    plan test_go gateway/internal/names
-    plan go test -vet=off ./cmd/runlog -run GeneratedPages
-    plan test_go docs
+    plan go test ./gateway/internal/names
+    plan go test ./cmd/runlog -run GeneratedPages
+    plan go test ./docs
     ;;
   js/*.js | js/*.ts)
     plan test_javascript conformance/js/declarations.test.js
-    plan test_go docs
+    plan go test ./docs
     ;;
-  python/src/*) plan test_go docs ;;
+  python/src/*) plan go test ./docs ;;
   esac
 }
 
@@ -147,25 +150,28 @@ plan_file() {
     check_go_tests "$1"
     ;;
   docs/openapi.*) plan go test ./gateway/internal/apitest -run OpenAPI ;;
-  *.md | docs/*) plan test_go docs ;;
+  *.md | docs/*) plan go test ./docs ;;
   python/requirements/*)
     plan python/check lint
     plan python/check "$(basename "$1" .txt)" pytest --quiet tests/core_tests/test_steps.py
-    plan test_go docs # the manual names the tested versions
+    plan go test ./docs # the manual names the tested versions
     ;;
   *.py | python/*.toml) plan_python "$1" ;;
   ui/*) plan_javascript "$1" page ;;
   js/* | examples/research/*) plan_javascript "$1" js ;;
-  .ci/choose* | scripts/suites.sh) plan .ci/source scripts ;;
+  .ci/run | scripts/suites.sh | scripts/check.sh)
+    plan .ci/lint scripts
+    plan test_go internal/test/arch
+    ;;
   .github/*)
-    plan .ci/source scripts
+    plan .ci/lint scripts
     no_test "$1" "the workflow on GitHub"
     ;;
   *)
     local suite
     suite=$(cut -d / -f 2 <<<"$1")
     if grep -qs '^#!.*bash$' "$1"; then
-      plan .ci/source scripts
+      plan .ci/lint scripts
       no_test "$1" "the script"
     elif [[ $1 = conformance/* && -f conformance/$suite/package.json ]]; then
       plan_javascript "$1" "$suite"

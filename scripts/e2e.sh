@@ -4,8 +4,9 @@
 #   scripts/e2e.sh                  all parts
 #   scripts/e2e.sh go python        some parts
 #
-#   go           the Go tests in files with the build tag e2e: real processes, faults, scripts of the command line,
-#                earlier versions. Also the long tests of other files. PACKAGES="./cmd/runlog" selects packages
+#   go           the Go tests with the build tag e2e: real processes, faults, scripts of the command line, earlier versions, and
+#                the long tests. PACKAGES="./cmd/runlog" selects packages
+#   race         the same with the race detector. It runs only if it is named
 #   mutations    switches off one mechanism at a time, and checks that a test fails
 #   conformance  published clients, real agents, a browser and S3 servers. SUITES="js steps" selects suites of conformance/run
 #   python       the Python package
@@ -22,14 +23,15 @@ if [ -z "${RUNLOG_BINARY:-}" ]; then
   go build -o "$RUNLOG_BINARY" ./cmd/runlog
 fi
 
+# The mutations and the S3 servers have their own parts.
+# shellcheck disable=SC2086 # one argument for each pattern
+packages() { go list -tags e2e ${PACKAGES:-./...} | grep -Ev '/(internal/test/mutation|conformance/archive)$'; }
+
 for part in "$@"; do
   case $part in
-  go)
-    # The mutations and the S3 servers have their own parts.
-    # shellcheck disable=SC2046,SC2086 # one argument for each package
-    scripts/tagged-tests.sh go test -- $(go list -tags e2e ${PACKAGES:-./...} | grep -Ev '/(internal/test/mutation|conformance/archive)$')
-    ;;
-  mutations) scripts/tagged-tests.sh go test -- ./internal/test/mutation ;;
+  go) packages | xargs go test -tags e2e,nomsgpack -count 1 -timeout 30m ;;
+  race) packages | xargs scripts/race.sh -count 1 -timeout 2h ;;
+  mutations) go test -tags e2e,nomsgpack -count 1 -timeout 30m ./internal/test/mutation ;;
   conformance)
     # shellcheck disable=SC2086 # one argument for each suite
     conformance/run ${SUITES:-}

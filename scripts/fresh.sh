@@ -38,7 +38,7 @@ test_go() { # package
     xargs sed -nE 's/^func (Test\w*)\(\w+ \*testing\.T\).*/\1/p' | paste -sd '|')
   [ -n "$names" ] || fail "$1 has no test in the files that take a seed"
   # Without a fail file, rapid draws only from its seed.
-  RAPID_SEED=$RUNLOG_SEED_OFFSET RAPID_NOFAILFILE=true go test -tags e2e -count 1 -timeout 15m -run "^($names)\$" "$1"
+  RAPID_SEED=$RUNLOG_SEED_OFFSET RAPID_NOFAILFILE=true go test -tags e2e,nomsgpack -count 1 -timeout 15m -run "^($names)\$" "$1"
 }
 
 test_javascript() { # file

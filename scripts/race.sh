@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# Runs go test with the race detector and the given arguments. With --compile as the first one, it only compiles the tests.
+# Runs the Go tests of the first two tiers with the race detector. Its arguments go to go test. With --compile as the first one,
+# it only compiles the tests.
 #
 # In Go 1.26, all timers of a testing/synctest bubble share one context of the race detector. If two timers fire on
 # different threads, the detector itself can crash. Go 1.27 has one context for each processor. The go command
@@ -9,7 +10,8 @@
 # check is off there. Races are still found there.
 set -euo pipefail
 export GOTOOLCHAIN=go1.27.3
-flags=(-race -gcflags='github.com/dgraph-io/...=-d=checkptr=0')
+export GORACE=${GORACE:-atexit_sleep_ms=0} # each test binary would otherwise sleep for a second at its end
+flags=(-race -tags 'e2e,nomsgpack' -gcflags='github.com/dgraph-io/...=-d=checkptr=0')
 if [ "${1:-}" = --compile ]; then
   exec go list "${flags[@]}" -test -export "${@:2}" >/dev/null
 fi

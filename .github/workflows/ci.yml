@@ -1,5 +1,5 @@
 # All checks are in .ci/run. This file prepares one machine for each of its steps.
-# Main runs all steps. A pull request runs those that .ci/choose prints for its paths.
+# A pull request runs the steps of `.ci/run`, and main those of `.ci/run all`.
 name: CI
 
 on:
@@ -9,6 +9,9 @@ on:
 
 permissions:
   contents: read
+
+env:
+  ALL: ${{ github.event_name == 'push' && 'all' || '' }}
 
 concurrency:
   group: ci-${{ github.event.pull_request.number || github.sha }}
@@ -23,16 +26,12 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with:
-          fetch-depth: 2 # a pull request is checked out as a merge, whose first parent is its base
           persist-credentials: false
       - id: list
         shell: bash
-        run: |
-          if [ "$GITHUB_EVENT_NAME" = pull_request ]; then
-            git diff --name-only --no-renames HEAD^ HEAD | .ci/choose
-          else
-            .ci/run --list
-          fi | jq --raw-input --null-input --raw-output '"steps=\([inputs])"' >>"$GITHUB_OUTPUT"
+        run: | # each job installs only what its step needs
+          .ci/run ${ALL:+all} --list | grep -vx install |
+            jq --raw-input --null-input --raw-output '"steps=\([inputs])"' >>"$GITHUB_OUTPUT"
 
   # Go keeps the results of tests in its build cache. So only this job, which runs no test, saves that cache.
   build:
@@ -45,7 +44,7 @@ jobs:
           fetch-depth: 0
           persist-credentials: false
       - uses: ./.github/actions/prepare
-      - run: .ci/run build
+      - run: .ci/run all build
       - uses: actions/cache/save@v4
         with:
           path: |
@@ -71,9 +70,9 @@ jobs:
       - uses: ./.github/actions/prepare
       - name: Run the Go tests of the second tier as root, because some mount disks or create networks
         if: matrix.step == 'go'
-        run: sudo env "PATH=$PATH" "XDG_CACHE_HOME=$HOME/.cache" "GOMODCACHE=$(go env GOMODCACHE)" CI=true .ci/run go
+        run: sudo env "PATH=$PATH" "XDG_CACHE_HOME=$HOME/.cache" "GOMODCACHE=$(go env GOMODCACHE)" CI=true .ci/run ${ALL:+all} go
       - if: matrix.step != 'go'
-        run: .ci/run "$STEP"
+        run: .ci/run ${ALL:+all} "$STEP"
         env:
           STEP: ${{ matrix.step }}
 

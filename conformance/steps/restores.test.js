@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { join } from "node:path";
 import { it } from "node:test";
+import { needsRelease } from "../../js/tests/releases.js";
 import { startCluster, until } from "../../js/tests/stage.js";
 import { allLanguages, buildHosts, releasedHosts } from "./hosts.js";
 import { problemOf, Thread } from "./play.js";
@@ -34,7 +35,9 @@ async function reachPayment(run, host, fate) {
 }
 
 it("a restore fences present and old hosts", (t) => survive(t, withOld, (dir) => buildHosts(dir, languages)));
-it("a restore fences the hosts of level 12", (t) => survive(t, languages, (dir) => releasedHosts(12, dir, languages)));
+it("a restore fences the hosts of level 12", needsRelease(12), (t) =>
+  survive(t, languages, (dir) => releasedHosts(12, dir, languages)),
+);
 
 /**
  * @param {import("node:test").TestContext} t

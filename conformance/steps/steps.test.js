@@ -4,6 +4,7 @@
 //   STEPS_SEEDS=500            more random programs of each kind
 //   RUNLOG_SEED_OFFSET=7000    other random programs
 //   STEPS_ONLY='habits.*drain' only the tests whose group and name match
+//   RUNLOG_BREADTH=narrow      only each language with itself, and one ring of mixed pairs
 //   STEPS_PAIRS=all            all scenarios for all pairs of languages
 //   STEPS_WAITS=all            a kill after each write of the programs that wait, and 1,000 calls at once
 //   STEPS_LATER=old            the old packages continue the runs. This must fail
@@ -52,6 +53,7 @@ import { sleeps } from "./waits/sleeps.js";
 
 const { STEPS_LANGUAGES, STEPS_SEEDS = "20", STEPS_ONLY = "", STEPS_PAIRS, STEPS_WAITS, STEPS_LATER } = process.env;
 const languages = allLanguages.filter((language) => STEPS_LANGUAGES?.includes(language) ?? true);
+const narrow = process.env.RUNLOG_BREADTH === "narrow";
 
 /** @type {(language: Language) => Host} */
 const old = (language) => `old ${language}`;
@@ -65,9 +67,10 @@ const later = STEPS_LATER === "old" ? old : (language) => language;
 const pairs = languages.flatMap((first, n) => {
   const all = STEPS_PAIRS === "all";
   const next = all ? languages : [...new Set([first, languages[(n + 1) % languages.length]])];
+  const afterOld = all ? languages : [first];
   return /** @type {[Host, Host][]} */ ([
     ...next.map((it) => [first, later(it)]),
-    ...(all ? languages : [first]).map((it) => [old(first), later(it)]),
+    ...(narrow ? [] : afterOld).map((it) => [old(first), later(it)]),
   ]);
 });
 
@@ -288,7 +291,7 @@ function* habitCells() {
 describe("steps", { concurrency: true }, () => {
   group("kills", 72, [
     ...inPairs(kills),
-    ...inPairs(forEveryPair, [...pairs, ...otherPairs]),
+    ...inPairs(forEveryPair, narrow ? pairs : [...pairs, ...otherPairs]),
     ...orders(),
     ...languages.flatMap(approvedCallsOf),
   ]);

@@ -1,10 +1,11 @@
-// An application of the last release chats without a pause, while first its nodes and then its hosts are upgraded.
+// An application of a recent release chats without a pause, while first its nodes and then its hosts are upgraded.
 import assert from "node:assert/strict";
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { it } from "node:test";
 import { pathToFileURL } from "node:url";
-import { lastRelease, releasedBinary } from "../../js/tests/releases.js";
+import { packageLevel } from "../../js/src/cluster/levels.js";
+import { releasedBinary, testedReleases } from "../../js/tests/releases.js";
 import { provideBinary, startCluster, until } from "../../js/tests/stage.js";
 import { allLanguages, buildHosts, releasedHosts } from "./hosts.js";
 import { attemptsOf, stop } from "./office.js";
@@ -14,7 +15,6 @@ import { history, model, nap, tool } from "./program.js";
 
 /** @typedef {ReturnType<typeof import("../../js/index.js").runlog>} Log */
 
-const release = lastRelease();
 const languages = allLanguages.filter((language) => process.env.STEPS_LANGUAGES?.includes(language) ?? true);
 const chatsOfAHost = Number(process.env.STEPS_CHATS ?? 2);
 
@@ -63,9 +63,10 @@ class Chat {
 
 /**
  * @param {import("node:test").TestContext} t
+ * @param {number} release
  * @param {boolean} holdLevel
  */
-async function upgrade(t, holdLevel) {
+async function upgrade(t, release, holdLevel) {
   const present = provideBinary();
   const old = releasedBinary(release);
   const cluster = await startCluster({ binary: old });
@@ -114,7 +115,7 @@ async function upgrade(t, holdLevel) {
       await roll(old); // it would not start if the level had risen
     }
     await roll(present);
-    await until("a higher level", async () => (await status()).level > release);
+    if (release < packageLevel) await until("a higher level", async () => (await status()).level > release);
     await nextTurns();
   }
 
@@ -137,5 +138,9 @@ async function upgrade(t, holdLevel) {
   t.diagnostic(`${chats.reduce((sum, { turns }) => sum + turns, 0)} turns`);
 }
 
-it("no reply is lost and no step runs twice in an upgrade", (t) => upgrade(t, false));
-it("the same after a trial with --hold-level, and the way back", (t) => upgrade(t, true));
+// The last release can have the present level, so the one before it is needed for an upgrade in which the level rises.
+for (const release of testedReleases().slice(-2)) {
+  it(`no reply is lost and no step runs twice in an upgrade from level ${release}`, (t) => upgrade(t, release, false));
+  it(`the same from level ${release} after a trial with --hold-level, and the way back`, (t) =>
+    upgrade(t, release, true));
+}

@@ -6,7 +6,7 @@ import { runlog } from "../index.js";
 import { wasDeleted } from "../src/cluster/deleted-thread-check.js";
 import { Nodes } from "../src/cluster/nodes.js";
 import { afterEarlierHosts } from "../src/event-sources/takeover-continuation.js";
-import { releasedBinary } from "./releases.js";
+import { needsRelease, releasedBinary } from "./releases.js";
 import { provideBinary, startCluster, until } from "./stage.js";
 
 /** The last release whose nodes do not abort. */
@@ -19,7 +19,7 @@ for (const [nodes, program] of Object.entries({
   "present nodes": provideBinary,
   "older nodes": () => releasedBinary(olderRelease),
 })) {
-  describe(nodes, () => {
+  describe(nodes, program === provideBinary ? {} : needsRelease(olderRelease), () => {
     /** @type {import("./stage.js").Cluster} */
     let cluster;
     before(async () => void (cluster = await startCluster({ binary: program() })));

@@ -9,8 +9,19 @@ import { join } from "node:path";
 const script = (name, ...args) =>
   execFileSync(join(import.meta.dirname, "../../scripts", name), args.map(String), { encoding: "utf8" }).trim();
 
+/** Returns the levels of the releases that this run builds, the oldest first. A narrow run has only the last one. */
+export const testedReleases = () => script("releases.sh", "tested").split("\n").map(Number);
+
 /** Returns the level of the newest release. */
-export const lastRelease = () => Number(script("releases.sh").split("\n").at(-1));
+export const lastRelease = () => Math.max(...testedReleases());
+
+/**
+ * Returns the options of a test that builds a release. They skip it if this run leaves the release out.
+ * @param {number} level
+ */
+export const needsRelease = (level) => ({
+  skip: !testedReleases().includes(level) && `the release of level ${level} is in .ci/run all`,
+});
 
 /**
  * Returns the path of a release's binary. It is built once for each machine.

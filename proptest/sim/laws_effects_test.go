@@ -1,4 +1,4 @@
-//go:build e2e || race || soak || check
+//go:build e2e
 
 package sim
 

@@ -319,7 +319,7 @@ func TestEarlierStepsNeedWrite(t *testing.T) {
 
 // Hosts that follow the node's response pay at most once and with one key, whatever the user decides and wherever runs fail.
 func TestEarlierStepsPayOnce(t *testing.T) {
-	tier.Long(t)
+	tier.Large(t)
 	t.Parallel()
 	h := start(t)
 	for _, seed := range tier.Seeds(60, 60) {

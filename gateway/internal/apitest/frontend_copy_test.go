@@ -57,7 +57,7 @@ func TestAFrontendGetsOnlyNewMessages(t *testing.T) {
 
 // The branch that a node keeps and the copy of a frontend are equal to a branch that is computed anew, whatever happens to the thread.
 func TestKeptBranches(t *testing.T) {
-	tier.Long(t)
+	tier.Large(t)
 	t.Parallel()
 	h := start(t)
 	const circleOfParents = 639343282

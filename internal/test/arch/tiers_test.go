@@ -1,7 +1,6 @@
 package arch
 
 import (
-	"bytes"
 	"os"
 	"regexp"
 	"strings"
@@ -12,7 +11,6 @@ var (
 	laterTier = regexp.MustCompile(`\A//go:build .*\b(e2e|soak)\b`)
 	compiles  = regexp.MustCompile(`"go", "(build|run|test|install)"|\blocalnode\.(New|Build|Binary|Command)`)
 	asksShort = regexp.MustCompile(`\btesting\.Short\(`)
-	long      = regexp.MustCompile(`(?m)^(.*)\n.*\btier\.(?:Long|Large)\(`)
 )
 
 // TestTiers: build tags decide in which tier a test runs, and the first tier does not call the compiler.
@@ -25,11 +23,6 @@ func TestTiers(t *testing.T) {
 		source, err := os.ReadFile(path)
 		if asksShort.Match(source) {
 			t.Errorf("%s asks for -short: make the test quick, or mark it with tier.Long", path)
-		}
-		for _, call := range long.FindAllSubmatch(source, -1) {
-			if !bytes.HasPrefix(call[1], []byte("func Test")) {
-				t.Errorf("%s: only the first line of a test can mark it as long, or no tier runs it:\n%s", path, call[0])
-			}
 		}
 		if call := compiles.Find(source); call != nil && !laterTier.Match(source) {
 			t.Errorf("%s needs the compiler for %s: give the file the build tag e2e", path, call)

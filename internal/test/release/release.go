@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"fmt"
 	"os/exec"
+	"slices"
 	"strings"
 	"testing"
 
@@ -12,16 +13,29 @@ import (
 )
 
 // Levels returns the levels of all releases, the oldest first.
-func Levels(t testing.TB) (levels []event.Level) {
+func Levels(t testing.TB) []event.Level {
 	t.Helper()
-	for line := range strings.Lines(script(t, "releases.sh")) {
+	return levels(t)
+}
+
+// SkipUntested skips a test that must build a release which this run leaves out. A narrow run builds only the last one.
+func SkipUntested(t testing.TB, level event.Level) {
+	t.Helper()
+	if slices.Contains(Levels(t), level) && !slices.Contains(levels(t, "tested"), level) {
+		t.Skipf("the release of level %d is in .ci/run all", level)
+	}
+}
+
+func levels(t testing.TB, args ...string) (found []event.Level) {
+	t.Helper()
+	for line := range strings.Lines(script(t, "releases.sh", args...)) {
 		var level event.Level
 		if _, err := fmt.Sscan(line, &level); err != nil {
 			t.Fatal(err)
 		}
-		levels = append(levels, level)
+		found = append(found, level)
 	}
-	return levels
+	return found
 }
 
 // Commit returns the short hash of a release.
@@ -30,9 +44,10 @@ func Commit(t testing.TB, level event.Level) string {
 	return script(t, "releases.sh", fmt.Sprint(level))
 }
 
-// Binary returns the path of a release's binary. It is built once for each machine.
+// Binary returns the path of a release's binary. It is built once for each machine. Binary calls [SkipUntested].
 func Binary(t testing.TB, level event.Level) string {
 	t.Helper()
+	SkipUntested(t, level)
 	return script(t, "old-binary.sh", fmt.Sprint(level))
 }
 

@@ -19,6 +19,9 @@ COUNT = 8
 @pytest.fixture(scope="module", params=["present nodes", "older nodes"])
 def nodes(request: pytest.FixtureRequest, binary: str, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
     if request.param == "older nodes":
+        tested = subprocess.check_output([REPOSITORY / "scripts/releases.sh", "tested"], text=True).split()
+        if str(OLDER_RELEASE) not in tested:
+            pytest.skip(f"the release of level {OLDER_RELEASE} is in .ci/run all")
         binary = subprocess.check_output([REPOSITORY / "scripts/old-binary.sh", str(OLDER_RELEASE)], text=True).strip()
     with Cluster(binary, tmp_path_factory.mktemp("reads")) as started:
         yield started

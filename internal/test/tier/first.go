@@ -1,5 +1,0 @@
-//go:build !(e2e || race || soak || check)
-
-package tier
-
-const onlyFirst = true

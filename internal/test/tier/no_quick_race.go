@@ -1,5 +1,0 @@
-//go:build !race || e2e
-
-package tier
-
-const quickRace = false
