@@ -47,7 +47,7 @@ race: ## the Go tests of the first two tiers with the race detector (PACKAGES=./
 cover: ## test coverage by package. In fsm and gateway, the tests of all their packages count
 	go test -cover $$(go list ./... | grep -Ev '/(fsm|gateway)(/|$$)') -run .
 	dir=$$(mktemp -d) && trap 'rm -rf "$$dir"' EXIT && \
-		go test -tags e2e,nomsgpack -coverpkg ./fsm/...,./gateway/... ./fsm/... ./gateway/... -args -test.gocoverdir="$$dir" && go tool covdata percent -i "$$dir"
+		RUNLOG_BREADTH=narrow go test -tags e2e,nomsgpack -timeout 30m -coverpkg ./fsm/...,./gateway/... ./fsm/... ./gateway/... -args -test.gocoverdir="$$dir" && go tool covdata percent -i "$$dir"
 
 ci: ## the checks for each commit (STEPS=all for those of main)
 	bash .ci/run $(STEPS)
@@ -101,7 +101,7 @@ frameworks-python: ## only those in Python
 ##@ Measure
 
 bench: ## run the Go benchmarks ten times, for benchstat
-	go test -tags soak,nomsgpack -run '^$$' -bench . -count 10 ./...
+	go test -tags e2e,soak,nomsgpack -run '^$$' -bench . -count 10 ./...
 
 bench-compare: ## compare the Go benchmarks of two commits (BASE=main NEW=HEAD BENCH=. PKG=./event)
 	./scripts/bench-compare.sh -b '$(or $(BENCH),.)' -p '$(PKG)' $(or $(BASE),main) $(or $(NEW),HEAD)
@@ -124,7 +124,7 @@ bench-search: build ## measure searches in recorded runs (RECORDED=runs.ndjson R
 
 ##@ Release
 
-prerelease: ## .ci/run all, mutations, all races, and the checks of the release, deployments and benchmarks (STEPS=mutations)
+prerelease: ## .ci/run all, mutations, races in all packages, and the checks of the release, deployments and benchmarks (STEPS=mutations)
 	.ci/prerelease $(STEPS)
 
 release: ## binaries, packages and checksums for a release, in dist (VERSION=v1.2.0 PLATFORM=linux/amd64)

@@ -28,7 +28,7 @@ git worktree add --quiet --detach "$work/base" "$base"
 git worktree add --quiet --detach "$work/new" "$new"
 for side in base new; do
   for package in $packages; do
-    [ ! -d "$work/$side/$package" ] || (cd "$work/$side/$package" && go test -tags soak -c -o bench.test .)
+    [ ! -d "$work/$side/$package" ] || (cd "$work/$side/$package" && go test -tags e2e,soak -c -o bench.test .)
   done
 done
 for round in $(seq "$rounds"); do

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Runs the linters and the tests for the files that have changed. .ci/run runs all checks.
+# Runs the linters and the tests for the files that have changed. .ci/run has the checks for each commit.
 #
 #   scripts/check.sh           what differs from main, with the files that are not committed
 #   scripts/check.sh HEAD~3    what differs from another commit
@@ -190,6 +190,8 @@ while IFS= read -r -d '' file; do
   plan_file "$file"
   [[ ! $file =~ \.(m?js|jsx|tsx?)$ || $file = ui/libraries/* || ! -f $file ]] || to_format+=("$file")
   plan_declarations "$file"
+  # A narrow run skips the tests that build an older release.
+  [[ ! $file =~ \.(go|js)$ ]] || ! grep -qsE 'release\.Binary\(|needsRelease\(' "$file" || no_test "$file" ".ci/run all"
 done < <(git diff -z --name-only --no-renames "$base" && git ls-files -z --others --exclude-standard)
 [ ${#to_format[@]} = 0 ] || plan scripts/prettier.sh --check "${to_format[@]}"
 if [ ${#commands[@]} = 0 ] && [ ${#untested[@]} = 0 ]; then

@@ -30,7 +30,7 @@ packages() { go list -tags e2e ${PACKAGES:-./...} | grep -Ev '/(internal/test/mu
 for part in "$@"; do
   case $part in
   go) packages | xargs go test -tags e2e,nomsgpack -count 1 -timeout 30m ;;
-  race) packages | xargs scripts/race.sh -count 1 -timeout 2h ;;
+  race) packages | xargs scripts/race.sh -count 1 -timeout 90m ;;
   mutations) go test -tags e2e,nomsgpack -count 1 -timeout 30m ./internal/test/mutation ;;
   conformance)
     # shellcheck disable=SC2086 # one argument for each suite

@@ -1,4 +1,4 @@
-# All checks are in .ci/run. This file prepares one machine for each of its steps.
+# The checks are in .ci/run. This file prepares one machine for each of its steps.
 # A pull request runs the steps of `.ci/run`, and main those of `.ci/run all`.
 name: CI
 

@@ -8,7 +8,7 @@ import { unpackRelease } from "../../js/tests/releases.js";
 
 /**
  * @typedef {"Go" | "JavaScript" | "Python"} Language
- * @typedef {Language | `old ${Language}` | "newest Python"} Host
+ * @typedef {Language | `old ${Language}` | `level ${number} ${Language}` | "newest Python"} Host
  * @typedef {{ program: string, args: string[], env?: Record<string, string> }} Command
  */
 

@@ -1,13 +1,12 @@
-// Hosts of this version and of the last release get the input of a run as it was sent. They often read it from
+// Hosts of this version and of recent releases get the input of a run as it was sent. They often read it from
 // RUN_STARTED, so the node must add nothing there: see docs/adr/0008-json-bytes.md.
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
-import { mkdirSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { after, describe, it } from "node:test";
 import { pathToFileURL } from "node:url";
 import { runlog } from "../../js/index.js";
-import { lastRelease, releasedBinary } from "../../js/tests/releases.js";
+import { releasedBinary, testedReleases } from "../../js/tests/releases.js";
 import { kill, provideBinary, startCluster, until } from "../../js/tests/stage.js";
 import { allLanguages, buildHosts, releasedHosts, strictHost } from "./hosts.js";
 import { Office, approval, cutOff, stop } from "./office.js";
@@ -15,15 +14,23 @@ import { Run, Thread, play } from "./play.js";
 import { Processes } from "./processes.js";
 import { call, defer, inbox, inputs, step, uncaught } from "./program.js";
 
+/** @import { Host } from "./hosts.js" */
 /** @import { Job } from "./processes.js" */
 
 const languages = allLanguages.filter((language) => process.env.STEPS_LANGUAGES?.includes(language) ?? true);
 const cluster = await startCluster({ single: true });
-const oldFiles = join(cluster.dir, "release");
-mkdirSync(oldFiles);
+const releases = testedReleases().slice(-2);
+const filesOf = (/** @type {number} */ level) => join(cluster.dir, `release-${level}`);
 const commands = buildHosts(cluster.dir, languages);
-for (const [language, command] of Object.entries(releasedHosts(lastRelease(), oldFiles, languages)))
-  commands[`old ${language}`] = command;
+/** @type {Host[]} */
+const hosts = [...languages];
+for (const level of releases) {
+  const released = releasedHosts(level, filesOf(level), languages);
+  for (const language of languages) {
+    commands[`level ${level} ${language}`] = released[language];
+    hosts.push(`level ${level} ${language}`);
+  }
+}
 const stage = { urls: cluster.urls, processes: new Processes(commands, cluster.urls) };
 after(() => stage.processes.stop().then(cluster.stop));
 
@@ -127,12 +134,13 @@ const scenarios = {
 };
 
 describe("the input as it was sent", { concurrency: true }, () => {
-  for (const host of languages.flatMap((language) => /** @type {const} */ ([language, `old ${language}`]))) {
+  for (const host of hosts) {
     for (const [name, test] of Object.entries(scenarios))
       it(`${host}: ${name}`, () => play(stage, (thread) => test(new Office(thread, host))));
   }
 
-  for (const [agent, root] of Object.entries({ present: resolve(import.meta.dirname, "../.."), old: oldFiles })) {
+  const roots = releases.map((level) => [`level-${level}`, filesOf(level)]);
+  for (const [agent, root] of [["present", resolve(import.meta.dirname, "../..")], ...roots]) {
     it(
       `${agent} Python: a typed agent that forbids extra fields, also after a takeover`,
       { skip: !languages.includes("Python") },
@@ -160,46 +168,51 @@ describe("the input as it was sent", { concurrency: true }, () => {
     );
   }
 
-  it("a repeated ask finds its run, on old and new nodes and with both packages", async (t) => {
-    const mixed = await startCluster({ binary: releasedBinary(lastRelease()) });
-    t.after(mixed.stop);
-    /** @type {(typeof runlog)[]} */
-    const packages = [runlog, (await import(pathToFileURL(join(oldFiles, "js/index.js")).href)).runlog];
-    /** @type {Map<string, string>} */
-    const runs = new Map();
-
-    /**
-     * Sends new keys first to each node with each package, and repeats all keys so far.
-     * @param {string} phase
-     */
-    async function askEverywhere(phase) {
-      const logs = mixed.urls.flatMap((url) => packages.map((open) => open(url)));
-      const ask = async (/** @type {typeof logs[0]} */ log, /** @type {string} */ key) =>
-        (await log.ask({ messages }, { threadId: key, key, keepWaiting: true })).runId;
-      for (const [n, log] of logs.entries()) runs.set(`${phase}-${n}`, await ask(log, `${phase}-${n}`));
-      for (const [key, runId] of runs)
-        assert.deepEqual(
-          await Promise.all(logs.map((log) => ask(log, key))),
-          logs.map(() => runId),
-        );
-      await Promise.all(logs.map((log) => log.close()));
-    }
-
-    const operator = new Thread({ ...stage, urls: mixed.urls });
-    await until(
-      "the level of the release",
-      async () => (await operator.send("GET", "/v1/cluster")).level === lastRelease(),
-    );
-    await askEverywhere("old");
-    await mixed.replace(1, provideBinary(), []);
-    await askEverywhere("mixed");
-    for (const node of [2, 3]) await mixed.replace(node, provideBinary(), []);
-    await askEverywhere("new");
-    assert.equal((await operator.send("GET", "/v1/runs?consistency=linearizable")).runs.length, runs.size);
-    for (const runId of runs.values())
-      assert.deepEqual(
-        (await new Run(operator, runId).events()).map(({ input }) => input),
-        [{ messages }],
-      );
-  });
+  for (const release of releases)
+    it(`a repeated ask finds its run, on nodes of level ${release} and new ones, with both packages`, (t) =>
+      repeatAsks(t, release));
 });
+
+/**
+ * @param {import("node:test").TestContext} t
+ * @param {number} release
+ */
+async function repeatAsks(t, release) {
+  const mixed = await startCluster({ binary: releasedBinary(release) });
+  t.after(mixed.stop);
+  /** @type {(typeof runlog)[]} */
+  const packages = [runlog, (await import(pathToFileURL(join(filesOf(release), "js/index.js")).href)).runlog];
+  /** @type {Map<string, string>} */
+  const runs = new Map();
+
+  /**
+   * Sends new keys first to each node with each package, and repeats all keys so far.
+   * @param {string} phase
+   */
+  async function askEverywhere(phase) {
+    const logs = mixed.urls.flatMap((url) => packages.map((open) => open(url)));
+    const ask = async (/** @type {typeof logs[0]} */ log, /** @type {string} */ key) =>
+      (await log.ask({ messages }, { threadId: key, key, keepWaiting: true })).runId;
+    for (const [n, log] of logs.entries()) runs.set(`${phase}-${n}`, await ask(log, `${phase}-${n}`));
+    for (const [key, runId] of runs)
+      assert.deepEqual(
+        await Promise.all(logs.map((log) => ask(log, key))),
+        logs.map(() => runId),
+      );
+    await Promise.all(logs.map((log) => log.close()));
+  }
+
+  const operator = new Thread({ ...stage, urls: mixed.urls });
+  await until("the level of the release", async () => (await operator.send("GET", "/v1/cluster")).level === release);
+  await askEverywhere("old");
+  await mixed.replace(1, provideBinary(), []);
+  await askEverywhere("mixed");
+  for (const node of [2, 3]) await mixed.replace(node, provideBinary(), []);
+  await askEverywhere("new");
+  assert.equal((await operator.send("GET", "/v1/runs?consistency=linearizable")).runs.length, runs.size);
+  for (const runId of runs.values())
+    assert.deepEqual(
+      (await new Run(operator, runId).events()).map(({ input }) => input),
+      [{ messages }],
+    );
+}

@@ -12,9 +12,6 @@ const script = (name, ...args) =>
 /** Returns the levels of the releases that this run builds, the oldest first. A narrow run has only the last one. */
 export const testedReleases = () => script("releases.sh", "tested").split("\n").map(Number);
 
-/** Returns the level of the newest release. */
-export const lastRelease = () => Math.max(...testedReleases());
-
 /**
  * Returns the options of a test that builds a release. They skip it if this run leaves the release out.
  * @param {number} level

@@ -68,7 +68,7 @@ func compile(t *testing.T, sources map[string]string, packages ...string) (dir s
 	if err != nil {
 		t.Fatal(err)
 	}
-	cmd := exec.Command("go", "test", "-c", "-vet=off", "-tags=soak", "-overlay", write("overlay.json", overlay), "-o", dir+"/")
+	cmd := exec.Command("go", "test", "-c", "-vet=off", "-tags=e2e,soak,nomsgpack", "-overlay", write("overlay.json", overlay), "-o", dir+"/")
 	cmd.Dir, cmd.Args = root, append(cmd.Args, packages...)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("compile the tests with the switches: %v\n%s", err, out)
