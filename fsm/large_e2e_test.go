@@ -13,11 +13,13 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/fsm/stored"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 // TestDeleteLargeThread: one request deletes a thread that is too large for one Badger transaction, and the node
 // continues to work.
 func TestDeleteLargeThread(t *testing.T) {
+	tier.Large(t)
 	t.Parallel()
 	m := open(t, t.TempDir())
 	m.converse(t, 15_000)
@@ -42,6 +44,7 @@ func TestDeleteLargeThread(t *testing.T) {
 // TestLargeFlushInterrupted interrupts a large flush after each of its steps. After the next start, all its changes are
 // there.
 func TestLargeFlushInterrupted(t *testing.T) {
+	tier.Large(t)
 	t.Parallel()
 	sums := map[uint64]bool{}
 	for step, whole := 1, false; !whole; step++ {
@@ -82,6 +85,7 @@ func TestLargeFlushInterrupted(t *testing.T) {
 
 // TestCompactGivesSpaceBack: after the levels are merged, deleted runs need no disk space.
 func TestCompactGivesSpaceBack(t *testing.T) {
+	tier.Large(t)
 	t.Parallel()
 	m := open(t, t.TempDir())
 	defer m.close(t)
@@ -121,6 +125,7 @@ func TestCompactGivesSpaceBack(t *testing.T) {
 
 // The changes of one command can be larger than a transaction of Badger.
 func TestDeleteThreadOfManyRuns(t *testing.T) {
+	tier.Large(t)
 	t.Parallel()
 	const runs = 100_000
 	everywhere(t, func(m *machine) {

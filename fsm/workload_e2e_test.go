@@ -8,10 +8,12 @@ import (
 	"testing/synctest"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 // A new kind of command needs a move in package workload. Otherwise no law of this package covers it.
 func TestWorkloadHasEveryKind(t *testing.T) {
+	tier.Large(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		missing := event.Kinds()

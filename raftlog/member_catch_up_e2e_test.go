@@ -5,10 +5,13 @@ package raftlog
 import (
 	"testing"
 	"time"
+
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 // The leader stops keeping entries by itself, also if nothing is written any more.
 func TestLogIsKeptOnlyWhileItHelps(t *testing.T) {
+	tier.Large(t)
 	t.Parallel()
 	for when, change := range map[string]func(*catchingUp){
 		"after the follower is lost":      func(u *catchingUp) { u.fabric.Isolate(u.nodes[u.follower].server().Address) },

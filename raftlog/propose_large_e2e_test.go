@@ -10,12 +10,14 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/test/await"
+	"github.com/runlog/runlog/internal/test/tier"
 	"github.com/runlog/runlog/raftlog/logstore"
 )
 
 // The largest events pass through every node while others write. Like hosts, the writers repeat an append without an
 // response, because the leader can change on a busy machine.
 func TestLargeEvents(t *testing.T) {
+	tier.Large(t)
 	t.Parallel()
 	nodes := tcpCluster(t, logstore.WAL, func() State { return openFake(&fakeDisk{}) })
 	ctx, cancel := context.WithTimeout(t.Context(), await.Limit)

@@ -190,8 +190,8 @@ while IFS= read -r -d '' file; do
   plan_file "$file"
   [[ ! $file =~ \.(m?js|jsx|tsx?)$ || $file = ui/libraries/* || ! -f $file ]] || to_format+=("$file")
   plan_declarations "$file"
-  # A narrow run skips the tests that build an older release.
-  [[ ! $file =~ \.(go|js)$ ]] || ! grep -qsE 'release\.Binary\(|needsRelease\(' "$file" || no_test "$file" ".ci/run all"
+  # A narrow run skips these tests.
+  [[ ! $file =~ \.(go|js)$ ]] || ! grep -qsE '(release\.Binary|tier\.Broad|needsRelease)\(' "$file" || no_test "$file" ".ci/run all"
 done < <(git diff -z --name-only --no-renames "$base" && git ls-files -z --others --exclude-standard)
 [ ${#to_format[@]} = 0 ] || plan scripts/prettier.sh --check "${to_format[@]}"
 if [ ${#commands[@]} = 0 ] && [ ${#untested[@]} = 0 ]; then

@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/dgraph-io/badger/v4"
+
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 func check(t *testing.T, err error) {
@@ -27,6 +29,7 @@ func removeNothing() error { return nil }
 
 // A value and its removal reach the last level together while a view is open. No later write has a key near them.
 func TestEraseRewritesTheLastLevel(t *testing.T) {
+	tier.Large(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		db := openIn(t, t.TempDir())
@@ -65,6 +68,7 @@ func TestEraseRewritesTheLastLevel(t *testing.T) {
 
 // A process is killed after Badger has written a value, and before it has written the key.
 func TestEraseFindsOrphans(t *testing.T) {
+	tier.Large(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		dir, killed := t.TempDir(), t.TempDir()

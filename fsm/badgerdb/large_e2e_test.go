@@ -10,10 +10,13 @@ import (
 	"testing"
 
 	"github.com/dgraph-io/badger/v4"
+
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 // TestLargerMemTables: a directory can be opened if an earlier version left a larger memtable.
 func TestLargerMemTables(t *testing.T) {
+	tier.Large(t)
 	t.Parallel()
 	dir, log := t.TempDir(), &badgerLog{log: slog.New(slog.DiscardHandler)}
 	old, err := badger.Open(settings(Options{Dir: dir}, log, largestMemTable).WithValueThreshold(1 << 20))
@@ -53,6 +56,7 @@ func TestLargerMemTables(t *testing.T) {
 // TestCompactErases: removed data is in no file any more. Kept data moves to other files in the meantime. A reader that
 // looked it up before can still read it.
 func TestCompactErases(t *testing.T) {
+	tier.Large(t)
 	t.Parallel()
 	db := openIn(t, t.TempDir())
 	defer db.Close()

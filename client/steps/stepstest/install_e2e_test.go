@@ -11,6 +11,7 @@ import (
 
 	"github.com/runlog/runlog/internal/freeport"
 	"github.com/runlog/runlog/internal/test/localnode"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 // installScript commits the source as it is now to a repository, and lets a new module get it as the manual says. git maps the
@@ -51,6 +52,7 @@ go version -m program
 `
 
 func TestInstallFromAGitURL(t *testing.T) {
+	tier.Broad(t)
 	t.Parallel()
 	source, err := filepath.Abs("../../..")
 	if err != nil {

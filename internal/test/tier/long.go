@@ -15,12 +15,19 @@ func Long(t testing.TB) {
 	}
 }
 
-// Large marks a [Long] test whose sizes or cases cost the race detector many seconds. The detector skips it in a narrow
-// run, such as .ci/run without the argument all.
+// Broad leaves a test of the second tier to .ci/run all. A narrow run skips it.
+func Broad(t testing.TB) {
+	t.Helper()
+	if os.Getenv("RUNLOG_BREADTH") == "narrow" {
+		t.Skip("only .ci/run all has this test")
+	}
+}
+
+// Large marks a [Long] test whose sizes or cases cost the race detector many seconds. With the detector, it is [Broad].
 func Large(t testing.TB) {
 	t.Helper()
 	Long(t)
-	if race && os.Getenv("RUNLOG_BREADTH") == "narrow" {
-		t.Skip("too large for a narrow run of the race detector")
+	if race {
+		Broad(t)
 	}
 }
