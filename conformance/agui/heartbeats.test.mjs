@@ -135,7 +135,6 @@ const routes = {
 const reads = {
   tail: (log, id) => log.tail(id),
   follow: (log, id) => log.follow(id),
-  changes: (log, id) => log.changes({ prefix: id }),
 };
 
 /** @type {Record<string, typeof runlog>} */

@@ -110,11 +110,7 @@ async def main(run_id, url):
                 if event["type"] == "RUN_FINISHED":
                     return
             sys.exit("the end is lost")
-        async def last_change():
-            async for change in log.changes(prefix=run_id, after=0):
-                if change["status"] == "completed":
-                    return
-        reads = asyncio.gather(first_end(log.tail(run_id)), first_end(log.follow(run_id)), last_change())
+        reads = asyncio.gather(first_end(log.tail(run_id)), first_end(log.follow(run_id)))
         await log.run(run_id)
         print("reading", flush=True)
         await asyncio.wait_for(reads, 120)
