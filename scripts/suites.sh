@@ -13,26 +13,26 @@ set -euo pipefail
 table() {
   cat <<'TABLE'
 # step       group    run   all   kind         needs
-install      first    2     4     own
+install      first    1.5   4     own
 lint         first    3     4     own
 quickstart   first    0.5   0.5   own
 tests        first    2     2     own
-race         first    4     12    own
-go           first    9     12    own
-host         waiting  3     3     conformance
-python       waiting  12    15    own
+race         first    5.5   14    own
+go           first    11.5  16    own
+host         waiting  1     1     conformance
+python       waiting  11    31    own
 go-chat      waiting  -     1     conformance
-agui         busy     2     2     conformance
+agui         busy     2.5   2.5   conformance
 export       busy     0.5   0.5   conformance
 openapi      busy     -     1     conformance
-js           busy     5     5     conformance
-models       busy     4     4     conformance
-steps        busy     5     7     conformance
+js           busy     6     14    conformance
+models       busy     -     5.5   conformance
+steps        busy     4     9     conformance
 durable      last     2     2     conformance
-tanstack     last     1     1     conformance
+tanstack     last     0.5   0.5   conformance
 archive      last     1     1     conformance
-page         last     2     2     conformance  chromium
-browser      last     2     2     conformance  chromium
+page         last     4.5   4.5   conformance  chromium
+browser      last     -     5     conformance  chromium
 proxies      last     -     2     conformance  apt-get
 apps         last     -     6     conformance  chromium
 copilotkit   last     -     2     conformance  chromium
