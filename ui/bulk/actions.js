@@ -42,7 +42,7 @@ export const actions = [
     needless: "retried before",
     statuses: ["failed", "lost"],
     effect:
-      "Each failed or lost run continues in a new run. Finished steps do not run again. Children continue with the retry of their caller.",
+      "Each failed or lost run continues in a new run. Finished steps do not run again. Children continue with the retry of their caller. A retry can keep a failure, and then end with its old error. The page of that retry names the steps, and can try them again.",
     rounds: retryRounds,
     // 201 means a new retry. With 200, the retry existed already.
     send: async (runId) => (await request(runId, "retry", {})) === 201,
