@@ -27,12 +27,13 @@ func IsSnapshot(raw []byte) bool {
 // the event to it.
 func (j *Joined) Snapshot(raw []byte, transcript Fold) [][]byte {
 	t := transcript.(*transcriptFold)
-	clientMessages := t.visibleMessages()
+	clientMessages, unnamedBefore := t.visibleMessages(), t.ids.unnamed.listed
 	t.Apply(event.Record{Raw: raw})
 	// Give the event the ids that the client knows. Tell then returns the events to send for it.
 	raw = j.names.Event(raw)
 	var f eventFields
-	if !reorders(t, clientMessages) || !f.parse(raw) {
+	lacksIDs := t.ids.unnamed.listed > unnamedBefore // the client would not get such messages
+	if !lacksIDs && !reorders(t, clientMessages) || !f.parse(raw) {
 		return j.Tell(raw)
 	}
 	// The client gets two snapshots: one that makes it drop its messages, and then the event with the transcript's messages in

@@ -47,8 +47,8 @@
 // [conversation.resolveID].
 //
 // Where the client would throw an error and stop reading the run, the fold ignores only the event that it cannot read. It also
-// uses events in which required fields are absent, because recorded runs contain many of them. An absent id counts as an id
-// of its own.
+// uses events in which required fields are absent, because recorded runs contain many of them. The client takes all absent
+// ids for one id. Here each message and each call gets its own: see unique_ids_missing.go.
 //
 // After a MESSAGES_SNAPSHOT, the transcript has the order of the snapshot, while the client keeps its own.
 // [Joined.Snapshot] brings a client to the same order.

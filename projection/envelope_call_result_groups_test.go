@@ -19,7 +19,7 @@ func TestEnvelopeMessageGroups(t *testing.T) {
 	}{
 		{"an empty message is left out", EnvelopeAGUI, `{"id":"empty","role":"assistant"},` + answer, "yes", "empty"},
 		{"a result always has content", EnvelopeAGUI, call + `{"id":"r","role":"tool","toolCallId":"c"}`, `"content":""`, "unanswered"},
-		{"a repeated call is left out", EnvelopeText, call + `{"role":"assistant","toolCalls":[{"id":"c","function":{"name":"g"}}]}`, "of f]", "of g]"},
+		{"a repeated call is left out", EnvelopeText, `{"role":"assistant","toolCalls":[{"id":"call-without-id-2","function":{"name":"f"}},{"function":{"name":"g"}}]}`, "of f]", "of g]"},
 		{"an error is cut", EnvelopeText, call + `{"id":"r","role":"tool","toolCallId":"c","error":"LONG end"}`, "[error] xxx", "x end"},
 		{"cut arguments lose their signature", EnvelopeAGUI,
 			`{"id":"m","role":"assistant","toolCalls":[{"id":"c","encryptedValue":"signed","function":{"arguments":["LONG"]}}]}`, `{\"cut\":`, "signed"},

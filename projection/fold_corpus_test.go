@@ -63,11 +63,20 @@ func compareCorpus(t *testing.T, runs []corpus.Run, want int) {
 		t.Errorf("the corpus has %d runs, want %d", len(runs), want)
 	}
 	for _, r := range runs {
-		got := inClientOrder(t, foldAll(KindTranscript, records(r.Events)), foldAll(KindLevel15Transcript, records(r.Events)))
+		got := inClientOrder(t, foldAll(KindTranscript, records(r.Events)), foldAll(KindLevel15Transcript, withNames(NamesOf(New(KindTranscript)), records(r.Events))))
 		if digest(t, knownToClients(t, got)) != ends[r.Name] {
 			t.Errorf("%s: the client holds something else than %s", r.Name, got)
 		}
 	}
+}
+
+// withNames returns records with the ids that a client gets. Level 15 gives no id to a message without one.
+func withNames(names *Names, rs []event.Record) []event.Record {
+	rs = slices.Clone(rs)
+	for i := range rs {
+		rs[i].Raw = names.Event(rs[i].Raw)
+	}
+	return rs
 }
 
 // inClientOrder returns the messages of a transcript in the order that level 15 shares with the published client. It fails if

@@ -81,6 +81,12 @@ func view(t *testing.T, name string, rs []event.Record) []byte {
 	switch name, id, _ := strings.Cut(name, ":"); name {
 	case "named": // the last event, with unique ids
 		return NamesOf(foldThread(KindTranscript, rs[:len(rs)-1])).Event(last)
+	case "removals": // each run has its number as its id
+		branch := ThreadFold{Folds: []Fold{transcript}}
+		for number := range uint64(len(rs)) {
+			branch.Runs = append(branch.Runs, ThreadRun{RunID: event.RunID(fmt.Sprint(number)), Number: number})
+		}
+		return AppendRemovals(nil, &branch)
 	case "prelude": // without its RUN_STARTED
 		for _, raw := range Prelude("r", "t", transcript, nil)[1:] {
 			values = append(values, json.RawMessage(raw))

@@ -52,14 +52,15 @@ func TestThreadsOfTheCorpus(t *testing.T) {
 			continue
 		}
 		transcript, level15, state := New(KindTranscript), New(KindLevel15Transcript), New(KindState)
+		names := NamesOf(New(KindTranscript))
 		for i, want := range thread.Ends {
 			run, ok := byName[thread.Runs[i]]
 			if !ok {
 				t.Fatalf("the corpus has no run %s", thread.Runs[i])
 			}
-			for _, f := range []Fold{transcript, level15, state} {
+			for f, rs := range map[Fold][]event.Record{transcript: run, level15: withNames(names, run), state: run} {
 				BeginRun(f, event.RunID(thread.Runs[i]))
-				for _, r := range run {
+				for _, r := range rs {
 					f.Apply(r)
 				}
 			}

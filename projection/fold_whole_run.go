@@ -17,6 +17,8 @@ type WholeRun struct {
 	transcript *transcriptFold // nil once a fold has grown beyond maxBytes
 	tools      *toolsFold
 	maxBytes   int
+
+	beginsThread bool
 }
 
 // NewWholeRun returns the folds of a run without events. number is the run's number in its thread, from 1: see [NumberRun]. If
@@ -27,6 +29,7 @@ func NewWholeRun(number uint64, maxBytes int) *WholeRun {
 	reading := NewReading(number)
 	w := &WholeRun{tallier: &Tallier{reading: reading, tools: newTools()}, transcript: reading.transcript, tools: newTools(), maxBytes: maxBytes}
 	w.tools.ids.beginRun(number)
+	w.beginsThread = number == 1
 	return w
 }
 
@@ -58,7 +61,11 @@ func (w *WholeRun) Apply(r event.Record) {
 }
 
 // Tally returns the tally of the records so far.
-func (w *WholeRun) Tally() *Tally { return w.tallier.Tally() }
+func (w *WholeRun) Tally() *Tally {
+	tally := w.tallier.Tally()
+	tally.beginsThread = w.beginsThread
+	return tally
+}
 
 // Folds returns the transcript and the tool history. Both are nil if one has grown too large. A result for only the first events
 // could have a message or a call that a later event withdraws, which means that it is removed from the conversation.

@@ -28,7 +28,9 @@ func compareWholeRun(t interface{ Fatalf(string, ...any) }, rs []event.Record, n
 		whole.Apply(r)
 		tallier.Apply(r)
 	}
-	if got, want := whole.Tally(), tallier.Tally(); !reflect.DeepEqual(got, want) {
+	want := tallier.Tally()
+	want.beginsThread = number == 1
+	if got := whole.Tally(); !reflect.DeepEqual(got, want) {
 		t.Fatalf("the tally is %+v, want %+v", got, want)
 	}
 	if texts, _ := whole.Texts(); (texts == nil) != tooLarge {

@@ -19,7 +19,7 @@ import (
 // second half of this file removes the escapes from JSON in arguments and results, so that a search finds "Köln" in "K\u00f6ln".
 type Reading struct {
 	transcript *transcriptFold
-	origins    map[messageKey]origin
+	origins    map[string]origin // by the key of the message's id
 	// The next two fields serve a [Tallier], which takes the titles for lists of runs and threads from the first messages. They
 	// tell it when it has seen enough.
 	hasUserMessage bool // the run has a message of the user
@@ -32,23 +32,9 @@ type origin struct {
 	typ    event.Type
 }
 
-// messageKey names a message by its id, because a snapshot replaces the message itself. A run with "grammar": "lenient" can also
-// have messages without an id. Their key is their address.
-type messageKey struct {
-	id      string
-	unnamed *message
-}
-
-func (m *message) key() messageKey {
-	if m.id == "" {
-		return messageKey{unnamed: m}
-	}
-	return messageKey{id: keyOf(m.id)}
-}
-
 // NewReading returns the reading of a run without events. number is the run's number in its thread, from 1: see [NumberRun].
 func NewReading(number uint64) *Reading {
-	r := &Reading{transcript: newTranscript(), origins: make(map[messageKey]origin)}
+	r := &Reading{transcript: newTranscript(), origins: make(map[string]origin)}
 	r.transcript.ids.beginRun(number)
 	return r
 }
@@ -97,7 +83,7 @@ func (o origin) hasMessageList() bool {
 // recordOrigin records the event in which a message has appeared, unless an earlier one had it.
 func (r *Reading) recordOrigin(m *message, at origin) {
 	r.hasUserMessage = r.hasUserMessage || m.role == roleUser
-	key := m.key()
+	key := keyOf(m.id)
 	if _, known := r.origins[key]; !known {
 		r.origins[key] = at
 	}
@@ -155,7 +141,7 @@ func (r *Reading) Messages() iter.Seq[PlainMessage] {
 				continue
 			}
 			texts = m.appendTexts(texts[:0])
-			at := r.origins[m.key()]
+			at := r.origins[keyOf(m.id)]
 			plain := PlainMessage{ID: goString([]byte(m.id)), Role: m.roleName(), Offset: at.offset, Texts: texts}
 			if at.hasMessageList() {
 				plain.Source = source
@@ -172,7 +158,7 @@ func (r *Reading) Messages() iter.Seq[PlainMessage] {
 func (r *Reading) turnStart() *entry {
 	conv := &r.transcript.conv
 	for e := conv.tail; e != nil; e = e.prev {
-		at := r.origins[e.msg.key()]
+		at := r.origins[keyOf(e.msg.id)]
 		switch {
 		case e.msg.role == roleUser:
 			return e

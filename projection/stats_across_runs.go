@@ -10,10 +10,10 @@ import (
 // Statistics adds up the [Tally] of many runs: runs by status, calls and durations by tool, and tokens by model. Only one
 // goroutine can use it.
 type Statistics struct {
-	runs        map[event.Status]uint64
-	tools       map[string]*toolStatistics
-	usage       map[modelKey]*event.ModelUsage
-	lateResults map[threadCall][]LateResult // results whose call has not been added yet, the newest first
+	runs    map[event.Status]uint64
+	tools   map[string]*toolStatistics
+	usage   map[modelKey]*event.ModelUsage
+	sequels map[event.ThreadID]map[CallKey]callSequel
 }
 
 type toolStatistics struct {
@@ -21,9 +21,10 @@ type toolStatistics struct {
 	durations []int64
 }
 
-type threadCall struct {
-	thread event.ThreadID
-	call   CallKey
+// callSequel is what the runs so far do first with a call that an older run has left without a result.
+type callSequel struct {
+	result        LateResult
+	streamedAgain bool
 }
 
 // NewStatistics returns the statistics of no runs.
@@ -33,26 +34,24 @@ func NewStatistics() *Statistics {
 			event.StatusRunning: 0, event.StatusCompleted: 0, event.StatusWaiting: 0,
 			event.StatusCancelled: 0, event.StatusFailed: 0, event.StatusLost: 0,
 		},
-		tools: make(map[string]*toolStatistics), usage: make(map[modelKey]*event.ModelUsage), lateResults: make(map[threadCall][]LateResult),
+		tools: make(map[string]*toolStatistics), usage: make(map[modelKey]*event.ModelUsage),
+		sequels: make(map[event.ThreadID]map[CallKey]callSequel),
 	}
 }
 
 // Add adds a run. The newest run must come first. The calls of an imported run count with their recorded durations.
 // The thread matters only if the run has a call without a result ([Tally.Waits]).
+//
+// A call that several runs have streamed counts in the last of them. So the statistics of two periods add up.
 func (s *Statistics) Add(t *Tally, thread event.ThreadID, status event.Status, imported bool) {
 	s.runs[status]++
 	for _, c := range t.Calls {
-		// Waiting is the call's key if the call has no result in its own run. A later run of the thread can have one, as after
-		// an approval. The call takes the oldest such result that is left, which is the last of the list.
-		if c.Waiting != 0 {
-			key := threadCall{thread, c.Waiting}
-			if late := s.lateResults[key]; len(late) > 0 {
-				oldest := late[len(late)-1]
-				s.lateResults[key] = late[:len(late)-1]
-				c.Failed, c.Interrupted = oldest.Failed, oldest.Interrupted
-				if oldest.Timed {
-					c.LoggedMs, c.RecordedMs = oldest.TookMs, oldest.TookMs
-				}
+		if sequel, ok := s.takeSequel(thread, c.Waiting); sequel.streamedAgain {
+			continue
+		} else if ok {
+			c.Failed, c.Interrupted = sequel.result.Failed, sequel.result.Interrupted
+			if sequel.result.Timed {
+				c.LoggedMs, c.RecordedMs = sequel.result.TookMs, sequel.result.TookMs
 			}
 		}
 		s.addCall(&c, imported)
@@ -67,12 +66,36 @@ func (s *Statistics) Add(t *Tally, thread event.ThreadID, status event.Status, i
 	}
 }
 
-// AddLateResults records the results that a run has for the calls of earlier runs. Call it before these runs are added,
-// and for the newest run first. The run itself need not be added.
+// takeSequel removes and returns the sequel of a call that waits. call is 0 if it has its result.
+func (s *Statistics) takeSequel(thread event.ThreadID, call CallKey) (sequel callSequel, ok bool) {
+	if call != 0 {
+		sequel, ok = s.sequels[thread][call]
+		delete(s.sequels[thread], call)
+	}
+	return sequel, ok
+}
+
+// AddLateResults records what a run can mean for the calls of earlier runs: its results for them, and the calls that it streams. Call
+// it before these runs are added, and for the newest run first. The run itself need not be added.
 func (s *Statistics) AddLateResults(t *Tally, thread event.ThreadID) {
+	if t.beginsThread {
+		delete(s.sequels, thread)
+		return
+	}
+	if len(t.Started)+len(t.Late) == 0 {
+		return
+	}
+	sequels := s.sequels[thread]
+	if sequels == nil {
+		sequels = make(map[CallKey]callSequel)
+		s.sequels[thread] = sequels
+	}
+	for _, call := range t.Started {
+		sequels[call] = callSequel{streamedAgain: true}
+	}
+	// A late result comes before the run's own call with its id, which is then a new call.
 	for _, late := range slices.Backward(t.Late) {
-		key := threadCall{thread, late.Call}
-		s.lateResults[key] = append(s.lateResults[key], late)
+		sequels[late.Call] = callSequel{result: late}
 	}
 }
 

@@ -12,7 +12,10 @@ import (
 // the results that this run has for calls of earlier runs (Late).
 type RunSummary struct {
 	event.Summary
-	Late        []LateResult
+	Late []LateResult
+	// Started has the calls that the run has streamed. If a call of an earlier run waits with the same key, both are one call.
+	// Versions up to c5762c39 cannot decode a summary with this field.
+	Started     []CallKey
 	threadTitle string    // the title that the run's first user message gives to a thread
 	waiting     []CallKey // calls without a result
 }
@@ -36,32 +39,57 @@ type LateResult struct {
 
 // An encoded summary stays on a node when only the archive has the run's events.
 //
-//	version       uint8    1, or 2 with cached tokens
+//	version       uint8    1, or 2 with cached tokens, or 3 with started calls
 //	title         text
 //	thread title  flag: the same as the title; otherwise text
 //	tool calls, failed tool calls, input tokens, output tokens: uvarint each
 //	waiting       count uvarint, then uint64 each
 //	late results  count uvarint, then for each: uint64, failed flag, interrupted flag
-//	cached input tokens: uvarint, only in version 2
+//	cached input tokens: uvarint, from version 2 on
+//	started       like waiting, only in version 3
 const (
-	summaryVersion       = 1
-	summaryVersionCached = 2 // only clusters of event.LevelRetries have it
+	summaryVersion        = 1
+	summaryVersionCached  = 2 // only clusters of event.LevelRetries have it
+	summaryVersionStarted = 3 // only the search index has it
 )
 
-// maxLinkedCalls limits each of the two lists of calls in an encoded summary, and the calls for which the summary of a
-// thread expects a result. The newest ones are kept. An encoded summary is then smaller than 2 KiB.
+// maxLinkedCalls limits each list of calls in an encoded summary, and the calls for which the summary of a thread expects a
+// result. The calls nearest to the other run are kept. A summary without started calls is then smaller than 2 KiB.
 const maxLinkedCalls = 48
 
 func newestCalls[T any](list []T) []T { return list[max(0, len(list)-maxLinkedCalls):] }
 
+func oldestCalls(list []CallKey) []CallKey { return list[:min(len(list), maxLinkedCalls)] }
+
+func writeCallKeys(w *encoding.Writer, calls []CallKey) {
+	w.Uvarint(uint64(len(calls)))
+	for _, call := range calls {
+		w.Uint64(uint64(call))
+	}
+}
+
+func appendCallKeys(calls []CallKey, r *encoding.Reader) []CallKey {
+	for range r.Count(8) { // the argument is the least size of an element
+		calls = append(calls, CallKey(r.Uint64()))
+	}
+	return calls
+}
+
+// version returns the oldest version that can store the summary.
+func (s *RunSummary) version() byte {
+	switch {
+	case len(s.Started) > 0:
+		return summaryVersionStarted
+	case s.CachedInputTokens > 0:
+		return summaryVersionCached
+	}
+	return summaryVersion
+}
+
 // Encode returns the summary in its stored form.
 func (s *RunSummary) Encode() []byte {
 	var w encoding.Writer
-	if s.CachedInputTokens > 0 {
-		w.Byte(summaryVersionCached)
-	} else {
-		w.Byte(summaryVersion)
-	}
+	w.Byte(s.version())
 	w.Text(s.Title)
 	w.Flag(s.threadTitle == s.Title)
 	if s.threadTitle != s.Title {
@@ -70,18 +98,18 @@ func (s *RunSummary) Encode() []byte {
 	for _, n := range []uint64{s.ToolCalls, s.FailedToolCalls, s.InputTokens, s.OutputTokens} {
 		w.Uvarint(n)
 	}
-	w.Uvarint(uint64(len(newestCalls(s.waiting))))
-	for _, call := range newestCalls(s.waiting) {
-		w.Uint64(uint64(call))
-	}
+	writeCallKeys(&w, newestCalls(s.waiting))
 	w.Uvarint(uint64(len(newestCalls(s.Late))))
 	for _, late := range newestCalls(s.Late) {
 		w.Uint64(uint64(late.Call))
 		w.Flag(late.Failed)
 		w.Flag(late.Interrupted)
 	}
-	if s.CachedInputTokens > 0 {
+	if s.version() >= summaryVersionCached {
 		w.Uvarint(s.CachedInputTokens)
+	}
+	if s.version() == summaryVersionStarted {
+		writeCallKeys(&w, oldestCalls(s.Started))
 	}
 	return w.B
 }
@@ -90,7 +118,7 @@ func (s *RunSummary) Encode() []byte {
 func DecodeRunSummary(data []byte) (*RunSummary, error) {
 	r := encoding.Read(data)
 	version := r.Byte()
-	if r.Err() == nil && version != summaryVersion && version != summaryVersionCached {
+	if r.Err() == nil && (version < summaryVersion || version > summaryVersionStarted) {
 		return nil, ErrVersion
 	}
 	s := new(RunSummary)
@@ -100,14 +128,15 @@ func DecodeRunSummary(data []byte) (*RunSummary, error) {
 		s.threadTitle = r.Text()
 	}
 	s.ToolCalls, s.FailedToolCalls, s.InputTokens, s.OutputTokens = r.Uvarint(), r.Uvarint(), r.Uvarint(), r.Uvarint()
-	for range r.Count(8) { // the argument is the least size of an element
-		s.waiting = append(s.waiting, CallKey(r.Uint64()))
-	}
+	s.waiting = appendCallKeys(nil, &r)
 	for range r.Count(10) {
 		s.Late = append(s.Late, LateResult{Call: CallKey(r.Uint64()), Failed: r.Flag(), Interrupted: r.Flag()})
 	}
-	if version == summaryVersionCached {
+	if version >= summaryVersionCached {
 		s.CachedInputTokens = r.Uvarint()
+	}
+	if version == summaryVersionStarted {
+		s.Started = appendCallKeys(nil, &r)
 	}
 	if r.Err() != nil || len(r.Rest()) > 0 {
 		return nil, ErrCorrupt
@@ -138,17 +167,29 @@ func (t ThreadSummary) With(run *RunSummary) ThreadSummary {
 	t.CachedInputTokens = AddTokens(t.CachedInputTokens, run.CachedInputTokens)
 	// A call counts in the run that has made it. If its result comes in this later run, only a failure must still be added.
 	for _, late := range newestCalls(run.Late) {
-		if i := slices.Index(t.waiting, late.Call); i >= 0 {
-			t.waiting = slices.Concat(t.waiting[:i], t.waiting[i+1:])
-			if late.Failed {
-				t.FailedToolCalls++
-			}
+		if t.stopWaiting(late.Call) && late.Failed {
+			t.FailedToolCalls++
+		}
+	}
+	// The run has streamed a waiting call again, so both runs have counted it.
+	for _, call := range oldestCalls(run.Started) {
+		if t.stopWaiting(call) {
+			t.ToolCalls--
 		}
 	}
 	if len(run.waiting) > 0 {
 		t.waiting = slices.Clone(newestCalls(slices.Concat(t.waiting, run.waiting)))
 	}
 	return t
+}
+
+// stopWaiting removes a call from those that wait, and reports whether it was among them.
+func (t *ThreadSummary) stopWaiting(call CallKey) bool {
+	i := slices.Index(t.waiting, call)
+	if i >= 0 {
+		t.waiting = slices.Concat(t.waiting[:i], t.waiting[i+1:]) // a copy, because earlier values share the list
+	}
+	return i >= 0
 }
 
 // Encode returns the summary in its stored form, which is that of a run's summary.

@@ -70,7 +70,7 @@ func TestSumsOfStoredRuns(t *testing.T) {
 	stats := NewStatistics()
 	for _, question := range []string{"first", "second"} {
 		run := tallyOf(step, step, `{"type":"TEXT_MESSAGE_CHUNK","messageId":"u","role":"user","delta":"`+question+`"}`,
-			`{"type":"TOOL_CALL_START","toolCallId":"c","toolCallName":"f"}`, `{"type":"TOOL_CALL_START","toolCallId":"d","toolCallName":"f"}`,
+			`{"type":"TOOL_CALL_START","toolCallId":"c","toolCallName":"f"}`, `{"type":"TOOL_CALL_START","toolCallId":"`+question+`","toolCallName":"f"}`,
 			`{"type":"TOOL_CALL_RESULT","toolCallId":"c","metadata":{"interrupted":true}}`)
 		stored, err := counts.Decode(run.EncodeCounts())
 		if err != nil || !stored.Waits() || len(stored.Usage) != 2 {

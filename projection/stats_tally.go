@@ -3,14 +3,11 @@ package projection
 import (
 	"bytes"
 	"cmp"
-	"net/url"
 	"slices"
-	"strconv"
 	"strings"
 	"unicode/utf8"
 
 	"github.com/runlog/runlog/event"
-	"github.com/runlog/runlog/event/scan"
 )
 
 // Tally is what one run adds to lists and statistics. It is small, because it has no texts except the titles.
@@ -20,6 +17,8 @@ type Tally struct {
 	Usage []event.ModelUsage
 	// Untitled says that the titles were not computed: see [NewUntitledTallier].
 	Untitled bool
+
+	beginsThread bool // it is known that no run comes before this one
 }
 
 // TalliedCall is a call in a [Tally].
@@ -28,7 +27,7 @@ type TalliedCall struct {
 	Failed, Interrupted bool
 	Waiting             CallKey // the hash of the call's id, by which a later run's result finds it; 0 if it has its result
 	// LoggedMs is the time from the call's start to its result in the log, and RecordedMs the same according to the
-	// timestamps in the events. They are negative if there is no such time.
+	// timestamps in the events. They are negative if there is no such time. If a step has measured the tool, both are its duration.
 	LoggedMs, RecordedMs int64
 }
 
@@ -43,7 +42,7 @@ func (t *Tally) Waits() bool { return len(t.waiting) > 0 }
 // Size estimates the tally's memory in bytes.
 func (t *Tally) Size() int {
 	// overhead is the approximate size of a struct without its texts. A CallKey has 8 bytes, and a LateResult 24.
-	n := 4*overhead + len(t.Title) + len(t.threadTitle) + 8*len(t.waiting) + 24*len(t.Late)
+	n := 4*overhead + len(t.Title) + len(t.threadTitle) + 8*(len(t.waiting)+len(t.Started)) + 24*len(t.Late)
 	for _, c := range t.Calls {
 		n += overhead + len(c.Name)
 	}
@@ -62,8 +61,7 @@ type Tallier struct {
 	title, threadTitle string
 	untitled           bool
 	tools              *toolsFold
-	lateResults        []LateResult
-	lateDurations      map[CallKey]int64  // how long the tools for calls of earlier runs ran
+	late               lateResults
 	usage              []event.ModelUsage // of the terminal event
 	spent              Spending           // the tokens in the step records
 }
@@ -90,7 +88,9 @@ func (t *Tallier) apply(f eventFields, r event.Record) {
 	now := moment{r.Offset, r.Time}
 	if f.typ == event.TypeRaw {
 		t.spent.Apply(r)
-		t.recordLateToolDuration(r.Raw)
+		if id, ms, ok := toolStepDuration(r.Raw); ok && !t.tools.setDuration(id, ms) {
+			t.late.setDuration(callKey(id), ms)
+		}
 	}
 	if t.concernsCalls(f.typ) {
 		t.countCallsAndTokens(f, now)
@@ -110,16 +110,12 @@ func (t *Tallier) apply(f eventFields, r event.Record) {
 
 // countCallsAndTokens takes the calls, results and tokens from an event. It changes f, so it gets a copy.
 func (t *Tallier) countCallsAndTokens(f eventFields, now moment) {
-	switch f.typ {
-	case event.TypeRunStarted:
-		t.recordInputResults(&f)
-	case event.TypeToolCallResult:
-		t.recordLateResult(&f)
-	case event.TypeRunFinished, event.TypeRunError:
+	if f.typ.Terminal() {
 		t.usage = usageOf(f.get(fUsage))
 	}
 	t.tools.ids.apply(&f) // keeps the ids of calls unique, if the run uses one again
-	f.drop(fDelta)        // a tally needs neither arguments nor results
+	t.late.apply(&f, t.tools)
+	f.drop(fDelta) // a tally needs neither arguments nor results
 	f.drop(fContent)
 	t.tools.apply(&f, now)
 }
@@ -148,68 +144,6 @@ func (t *Tallier) concernsCalls(typ event.Type) bool {
 	return true
 }
 
-// recordLateResult records a result if it belongs to a call of an earlier run.
-func (t *Tallier) recordLateResult(f *eventFields) {
-	id := string(f.key(fToolCallID))
-	// The result is late unless this run has made the call. That includes a call that the run has withdrawn from its transcript.
-	if call := t.tools.ids.call(id); t.tools.byID[call] == nil && !t.tools.ids.withdrawn[hashID(callIDs, call)] {
-		meta := f.get(fMetadata)
-		t.lateResults = append(t.lateResults, LateResult{Call: callKey(id), Failed: event.MarksFailure(meta), Interrupted: string(scan.Member(meta, "interrupted")) == "true"})
-	}
-}
-
-// recordLateToolDuration records the duration in a step record that ends the tool for a call of an earlier run.
-func (t *Tallier) recordLateToolDuration(raw []byte) {
-	if !event.IsStepRecord(raw) {
-		return
-	}
-	record := scan.Member(raw, "event")
-	name := goString(scan.Member(record, "step")) // such as "outer#1/tool:CALL#1"
-	label, _, _ := strings.Cut(name[strings.LastIndexByte(name, '/')+1:], "#")
-	// The step of a tool has the label "tool:CALL" or "execute:CALL". A call that this run has made is not late.
-	kind, escaped, _ := strings.Cut(label, ":")
-	if kind != "tool" && kind != "execute" {
-		return
-	}
-	id, err := url.PathUnescape(escaped)
-	if err != nil || t.tools.byID[t.tools.ids.call(id)] != nil {
-		return
-	}
-	// Below 2^53, a float64 has each whole number, and the conversion cannot overflow.
-	if ms, err := strconv.ParseFloat(string(scan.Member(record, "tookMs")), 64); err == nil && ms >= 0 && ms < 1<<53 {
-		put(&t.lateDurations, callKey(id), max(t.lateDurations[callKey(id)], int64(ms))) // a call can have both kinds of step
-	}
-}
-
-// timedLateResults returns the late results with their durations.
-func (t *Tallier) timedLateResults() []LateResult {
-	lateResults := slices.Clone(t.lateResults)
-	for i := range lateResults {
-		if !lateResults[i].Interrupted {
-			lateResults[i].TookMs, lateResults[i].Timed = t.lateDurations[lateResults[i].Call]
-		}
-	}
-	return lateResults
-}
-
-// recordInputResults records the results at the end of a run's input. The client has run these tools for the run before.
-func (t *Tallier) recordInputResults(f *eventFields) {
-	var results [][]byte
-	list := scan.Elements(scan.Member(f.get(fInput), "messages"))
-	for v, ok := list.Next(); ok; v, ok = list.Next() {
-		switch m := readListed(v); m.role {
-		case roleAssistant:
-			results = results[:0] // only the results after the last reply are new
-		case roleTool:
-			results = append(results, v)
-		}
-	}
-	for _, v := range results {
-		m := parseMessage(v)
-		t.lateResults = append(t.lateResults, LateResult{Call: callKey(keyOf(m.toolCallID)), Failed: m.reportsFailure()})
-	}
-}
-
 // Size estimates the tallier's memory in bytes.
 func (t *Tallier) Size() int {
 	if t.reading == nil {
@@ -221,7 +155,7 @@ func (t *Tallier) Size() int {
 // Tally returns the tally of the records so far. Later records do not change it.
 func (t *Tallier) Tally() *Tally {
 	out := &Tally{Usage: t.usage, Calls: make([]TalliedCall, len(t.tools.list)), Untitled: t.untitled}
-	out.Title, out.threadTitle, out.Late = t.title, t.threadTitle, t.timedLateResults()
+	out.Title, out.threadTitle, out.Late = t.title, t.threadTitle, t.late.all()
 	if t.reading != nil {
 		out.Title, out.threadTitle = t.reading.titles()
 	}
@@ -230,6 +164,10 @@ func (t *Tallier) Tally() *Tally {
 		out.ToolCalls++
 		if c.failed {
 			out.FailedToolCalls++
+		}
+		// The id that a call without one has got belongs to its run alone.
+		if id := keyOf(c.id); !strings.HasPrefix(id, unnamedPrefix) {
+			out.Started = append(out.Started, callKey(id))
 		}
 		if c.resulted == nil {
 			out.waiting = append(out.waiting, out.Calls[i].Waiting)
@@ -256,6 +194,9 @@ func (c *toolCall) tallied() TalliedCall {
 		out.LoggedMs = int64(c.resulted.at - c.started.at)
 		if ms, ok := c.recordedMs(); ok {
 			out.RecordedMs = ms
+		}
+		if ms, ok := c.tookMs(); ok {
+			out.LoggedMs, out.RecordedMs = ms, ms
 		}
 	}
 	return out

@@ -11,6 +11,8 @@ import (
 // (those for the calls of earlier runs), and its usage of tokens. The search index stores them in the following form. The form
 // has no version, because the index has one.
 //
+//	first run     flag
+//	started       count uvarint, then a call key uint64 for each
 //	calls         count uvarint, then for each: name, failed flag, interrupted flag, waiting uvarint, two durations varint
 //	late results  count uvarint, then for each: call key uint64, failed flag, interrupted flag, timed flag, duration varint
 //	usage         count uvarint, then for each: provider, model, and input, output and cached tokens as uvarints
@@ -18,6 +20,8 @@ import (
 // EncodeCounts returns the calls, the late results and the usage in their stored form.
 func (t *Tally) EncodeCounts() []byte {
 	var w encoding.Writer
+	w.Flag(t.beginsThread)
+	writeCallKeys(&w, t.Started)
 	w.Uvarint(uint64(len(t.Calls)))
 	for _, c := range t.Calls {
 		w.Text(c.Name)
@@ -50,6 +54,7 @@ func (t *Tally) EncodeCounts() []byte {
 func (t *Tally) Clone() *Tally {
 	c := *t
 	c.Calls, c.waiting, c.Late, c.Usage = slices.Clone(t.Calls), slices.Clone(t.waiting), slices.Clone(t.Late), slices.Clone(t.Usage)
+	c.Started = slices.Clone(t.Started)
 	return &c
 }
 
@@ -67,6 +72,7 @@ const maxDecodedNames = 4096
 func (d *CountsDecoder) Decode(data []byte) (*Tally, error) {
 	r, t := encoding.Read(data), &d.tally
 	t.Calls, t.waiting, t.Late, t.Usage, t.Untitled = t.Calls[:0], t.waiting[:0], t.Late[:0], t.Usage[:0], true
+	t.beginsThread, t.Started = r.Flag(), appendCallKeys(t.Started[:0], &r)
 	for range r.Count(6) { // the argument is the least size of an element
 		// The fields are Name, Failed, Interrupted, Waiting, LoggedMs and RecordedMs. Waiting is 0 if the call has its result.
 		c := TalliedCall{d.intern(r.Bytes()), r.Flag(), r.Flag(), CallKey(r.Uvarint()), r.Varint(), r.Varint()}

@@ -35,6 +35,8 @@ type toolCall struct {
 	result                     string // JSON value; "" if the result had no content
 	interrupted                bool   // the cluster closed it
 	failed                     bool   // its result reports an error
+	denied                     bool   // its result says that a person has denied it
+	took                       stepDuration
 	provisional                bool   // only a snapshot has its result, so a later snapshot or event can replace that
 	startStamp, endStamp       stamp  // of the events that started it and gave its result
 	pending                    bool   // its run ended, and the client must send the result
@@ -84,6 +86,8 @@ func (t *toolsFold) apply(f *eventFields, now moment) {
 		return
 	}
 	switch f.typ {
+	case event.TypeRaw:
+		t.applyStepRecord(f.raw)
 	case event.TypeToolCallStart:
 		t.start(string(f.get(fToolCallID)), string(f.get(fToolCallName)),
 			string(f.get(fParentMessageID)), string(f.get(fSubagent)), now, f.stamp())
@@ -107,6 +111,7 @@ func (t *toolsFold) apply(f *eventFields, now moment) {
 	case event.TypeCustom:
 		t.inputResults(f.takenMessages(), now)
 	case event.TypeMessagesSnapshot:
+		t.snapshotArguments(f)
 		t.snapshotResults(f, now)
 	case event.TypeRunFinished:
 		t.finish(f.get(fOutcome))
@@ -166,7 +171,7 @@ func (t *toolsFold) end(key []byte, now moment) {
 }
 
 // applyResult adds the result of a call. Only the first result counts, but a repeated message can correct it. If the
-// call has failed or was interrupted, a later run can also replace its result.
+// call has failed, was interrupted or was denied, a later run can also replace its result.
 func (t *toolsFold) applyResult(f *eventFields, now moment) {
 	c, message := t.byID[string(f.key(fToolCallID))], string(f.get(fMessageID))
 	// Ignore the result of an unknown call. Also ignore the result "interrupted", which the cluster gives each open call when it
@@ -175,12 +180,13 @@ func (t *toolsFold) applyResult(f *eventFields, now moment) {
 		return
 	}
 	corrects := message != "" && message == c.resultMessageID
-	replaces := (c.failed || c.interrupted) && c.resultRun != t.run
+	replaces := (c.failed || c.interrupted || c.denied) && c.resultRun != t.run
 	if c.resulted != nil && !c.provisional && !corrects && !replaces {
 		return
 	}
 	t.setResult(c, message, string(f.get(fContent)), now)
 	c.interrupted = string(scan.Member(f.get(fMetadata), "interrupted")) == "true"
+	c.denied = string(scan.Member(f.get(fMetadata), "denied")) == "true"
 	c.failed, c.endStamp = event.MarksFailure(f.get(fMetadata)), f.stamp()
 	if c.interrupted && c.ended == nil {
 		c.ended = &now
@@ -286,12 +292,22 @@ func appendCalls(dst []byte, calls []*toolCall, appendCall func(*toolCall, []byt
 // appendBrief appends the call without its result, and with the beginning of its arguments.
 func (c *toolCall) appendBrief(dst []byte) []byte {
 	dst = appendField(append(dst, '{'), "toolCallId", orEmpty(c.id))
+	dst = appendField(dst, "runId", c.run)
 	dst = appendField(dst, "name", orEmpty(c.name))
 	dst = append(append(append(appendFieldName(dst, "arguments"), '"'), beginning(c.args, briefArguments)...), '"')
 	dst = c.appendOutcome(dst)
 	dst = appendMoment(dst, "started", &c.started)
 	dst = appendMoment(dst, "ended", c.ended)
-	return append(appendMoment(dst, "result", c.resulted), '}')
+	return append(c.appendResultPosition(dst), '}')
+}
+
+// appendResultPosition appends where and when the call has got its result.
+func (c *toolCall) appendResultPosition(dst []byte) []byte {
+	dst = appendMoment(dst, "result", c.resulted)
+	if c.resultRun != c.run {
+		dst = appendField(dst, "resultRunId", c.resultRun)
+	}
+	return dst
 }
 
 func (c *toolCall) appendJSON(dst []byte) []byte {
@@ -306,10 +322,7 @@ func (c *toolCall) appendJSON(dst []byte) []byte {
 	dst = appendField(dst, "subagentRunId", c.subagent)
 	dst = appendMoment(dst, "started", &c.started)
 	dst = appendMoment(dst, "ended", c.ended)
-	dst = appendMoment(dst, "result", c.resulted)
-	if c.resultRun != c.run {
-		dst = appendField(dst, "resultRunId", c.resultRun)
-	}
+	dst = c.appendResultPosition(dst)
 	dst = appendField(dst, "resultMessageId", c.resultMessageID)
 	dst = appendField(dst, "result", c.result)
 	return append(dst, '}')
@@ -320,6 +333,9 @@ func (c *toolCall) appendOutcome(dst []byte) []byte {
 	dst = appendField(dst, "status", `"`+c.status()+`"`)
 	if c.failed {
 		dst = appendField(dst, "failed", "true")
+	}
+	if ms, ok := c.tookMs(); ok {
+		dst = strconv.AppendInt(appendFieldName(dst, "tookMs"), ms, 10)
 	}
 	if ms, ok := c.recordedMs(); ok && c.showRecorded {
 		dst = strconv.AppendInt(appendFieldName(dst, "recordedMs"), ms, 10)

@@ -15,6 +15,7 @@ const (
 	callRestarted   = 1 << 4
 	callFailed      = 1 << 5
 	callProvisional = 1 << 6
+	callDenied      = 1 << 7
 )
 
 // MarshalBinary returns the fold's checkpoint: the calls in order, the indexes of the calls that the current run started, the
@@ -91,6 +92,9 @@ func (e *encoder) toolCall(c *toolCall) {
 	if c.provisional {
 		flags |= callProvisional
 	}
+	if c.denied {
+		flags |= callDenied
+	}
 	e.Byte(flags)
 	for _, s := range []string{c.id, c.name, c.parent, c.subagent, c.run, c.resultRun, c.resultMessageID, c.result} {
 		e.Text(s)
@@ -108,6 +112,9 @@ func (e *encoder) toolCall(c *toolCall) {
 			e.Uvarint(uint64(s.at))
 		}
 	}
+	e.Varint(c.took.ms)
+	e.Text(c.took.run)
+	e.Flag(c.took.measured)
 }
 
 func (d *decoder) toolCall() *toolCall {
@@ -126,8 +133,9 @@ func (d *decoder) toolCall() *toolCall {
 		c.resulted = &m
 	}
 	c.startStamp, c.endStamp = d.stamp(), d.stamp()
+	c.took = stepDuration{d.Varint(), d.jsonString(), d.Flag()}
 	c.restarted, c.failed, c.provisional = flags&callRestarted != 0, flags&callFailed != 0, flags&callProvisional != 0
-	c.interrupted, c.pending = flags&callInterrupted != 0, flags&callPending != 0
+	c.interrupted, c.pending, c.denied = flags&callInterrupted != 0, flags&callPending != 0, flags&callDenied != 0
 	return c
 }
 

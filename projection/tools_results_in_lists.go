@@ -2,13 +2,14 @@ package projection
 
 import (
 	"iter"
+	"slices"
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/scan"
 )
 
 // A call usually gets its result from a TOOL_CALL_RESULT. But the result can also be a tool message in a list of messages: in
-// the input of a run, or in a snapshot. This file reads such results into the tool history.
+// the input of a run, or in a snapshot. This file reads such results into the tool history, and the arguments that only a snapshot has.
 //
 // A result from a snapshot is provisional: a later snapshot or a TOOL_CALL_RESULT can replace it. toolCall.resulted says when a
 // call got its result, and is nil while it has none.
@@ -20,6 +21,28 @@ func (t *toolsFold) inputResults(messages []byte, now moment) {
 		c.failed = m.reportsFailure()
 	}
 }
+
+// snapshotArguments fills the empty arguments of the calls that the current run has streamed. It changes no others, so that no
+// snapshot can rewrite what a tool has got.
+func (t *toolsFold) snapshotArguments(f *eventFields) {
+	if !slices.ContainsFunc(t.started, (*toolCall).lacksArguments) {
+		return
+	}
+	messages := scan.Elements(f.get(fMessages))
+	for m, ok := messages.Next(); ok; m, ok = messages.Next() {
+		if len(readListed(m).calls) == 0 {
+			continue
+		}
+		for _, listed := range parseMessage(m).calls {
+			if c := t.byID[keyOf(listed.id)]; c != nil && c.lacksArguments() {
+				c.args, c.restarted = listed.args, c.ended == nil // an open call can still stream its own
+				t.bytes += len(c.args)
+			}
+		}
+	}
+}
+
+func (c *toolCall) lacksArguments() bool { return c.inRun && len(c.args) == 0 }
 
 // snapshotResults reads the results in a MESSAGES_SNAPSHOT. Some servers report results only in this way.
 func (t *toolsFold) snapshotResults(f *eventFields, now moment) {

@@ -21,7 +21,9 @@ type transcriptFold struct {
 	// again: then the next arguments replace the old ones.
 	streaming map[string]bool
 	summary   newestSummary // the last summary that was written to shorten the conversation
-	bytes     int           // estimated serialised size
+	// removedBy has the messages of earlier runs that a snapshot has removed: the number of its run, by the message's key.
+	removedBy map[string]uint64
+	bytes     int // estimated serialised size
 
 	hasSnapshot bool // see [HasSnapshot]
 }

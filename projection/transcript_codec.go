@@ -2,7 +2,8 @@ package projection
 
 // MarshalBinary returns a checkpoint of the transcript, from which its computation can continue. It has, in this order: the
 // messages (each once), their order in the transcript, the calls whose arguments are being sent, the unique ids, the open chunk
-// streams, the open spans (what has had a START event and no END yet), the newest summary, and whether a MESSAGES_SNAPSHOT came.
+// streams, the open spans (what has had a START event and no END yet), the newest summary, what snapshots have removed, and
+// whether a MESSAGES_SNAPSHOT came.
 func (t *transcriptFold) MarshalBinary() ([]byte, error) {
 	e := newEncoder(t.kind(), transcriptVersion, t.Size())
 	// One message can be at several positions of the array. So table has each message once, and order has an index for each position.
@@ -35,6 +36,11 @@ func (t *transcriptFold) MarshalBinary() ([]byte, error) {
 	e.chunkStreams(&t.chunks)
 	e.spans(&t.spans)
 	e.summary(&t.summary)
+	e.Uvarint(uint64(len(t.removedBy)))
+	for _, key := range sortedKeys(t.removedBy) {
+		e.Text(key)
+		e.Uvarint(t.removedBy[key])
+	}
 	e.Flag(t.hasSnapshot)
 	return e.B, nil
 }
@@ -73,6 +79,10 @@ func (t *transcriptFold) UnmarshalBinary(data []byte) error {
 	d.chunkStreams(&loaded.chunks)
 	d.spans(&loaded.spans)
 	d.summary(&loaded.summary)
+	for range d.count() {
+		key := d.Text()
+		put(&loaded.removedBy, key, d.Uvarint())
+	}
 	loaded.hasSnapshot, loaded.ids.level15 = d.Flag(), t.ids.level15
 	if err := d.end(); err != nil {
 		return err

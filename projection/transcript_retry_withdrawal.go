@@ -54,7 +54,7 @@ func (n *uniqueIDs) lastRemainingCall(id string) string {
 func (t *transcriptFold) withdrawLeftover(f *eventFields) {
 	t.ids.withdrawLeftoverCalls(f, t.withdrawCall)
 	for id := range f.leftover("messages") {
-		uniqueID := t.ids.message(id)
+		uniqueID := t.ids.message(id, roleAssistant)
 		if e := t.conv.byID[uniqueID]; e != nil && (e.msg.role == roleAssistant || e.msg.role == roleReasoning) {
 			t.withdrawText(uniqueID)
 		}

@@ -4,7 +4,7 @@ package projection
 // from that time must not change, so the old rule stays here. transcript_snapshot_order.go has the current one.
 
 // HasSnapshot reports whether a transcript has processed a MESSAGES_SNAPSHOT. Only then can [KindTranscript] and
-// [KindLevel15Transcript] differ.
+// [KindLevel15Transcript] differ in their order.
 func HasSnapshot(transcript Fold) bool { return transcript.(*transcriptFold).hasSnapshot }
 
 // inClientOrder returns the conversation after a snapshot for [KindLevel15Transcript], as the published client merges it.

@@ -22,7 +22,7 @@ import (
 // Other events are not changed. So the folds and joining clients see only unique ids. Only uniqueIDs decides what an id in
 // an event refers to:
 //
-//   - A message that starts again in its run continues, as in the published client.
+//   - A message that starts again in its run continues, as in the published client. With another role, it is a new message.
 //   - A call that starts again continues until it has a result. After that it is another call.
 //   - Everything that starts in a later run is new, except a call without a result.
 //   - A result belongs to the call with that id that waits for one. An earlier run can have made this call.
@@ -38,13 +38,14 @@ type uniqueIDs struct {
 	run      uint64            // the current run's number in its thread, from 1
 	ended    bool              // it has processed the run's terminal event, so a RUN_STARTED begins the next run
 	thinking thinkingConverter // gives ids to the old THINKING_* events, which have none
+	unnamed  unnamedCounts     // numbers the other events and messages without ids
 	turn     turnIDs           // the user message and the calls of the current turn
-	level15  bool              // keep the rules of level 15, without the fallback of callOfResult: see [KindLevel15Transcript]
+	level15  bool              // keep the rules of level 15: see [KindLevel15Transcript]
 
 	used   map[uint64]uint64  // by hashed id: the run that first used it. Input messages have a second entry: see [hashOfInput]
 	reused map[idKey][]string // for an id with several uses: their unique ids, the oldest first
 
-	messages       map[string]*messageUse // what ids refer to in the current run, by the producer's id
+	messages       map[string]*messageUse // what ids refer to in the current run, by [uniqueIDs.useKey]
 	calls          map[string]*callUse    // calls of the current run, and calls of earlier runs without a result
 	withResult     []string               // the producer's ids of the calls that have got a result in the current run
 	aliases        map[string]*callUse    // calls without a result whose id was replaced, by the other ids that refer to them
@@ -67,12 +68,26 @@ type idKey struct {
 	id    string
 }
 
-// messageUse is the first message of the current run with its producer's id. Text with that id is added to it.
+// messageUse is the message of the current run to which its producer's id refers. Text with that id is added to it.
 type messageUse struct {
-	uniqueID  string
-	assistant bool // it can have calls
-	count     int  // how many messages of the run have the id
-	ofCall    bool // it was created for the call with the same id, and has nothing else
+	uniqueID string
+	role     role
+	count    int  // how many messages of the run have the id
+	ofCall   bool // it was created for the call with the same id, and has nothing else
+}
+
+// continuesAs reports whether a START with a role continues the message. Without a role, it continues any text.
+func (m *messageUse) continuesAs(r role) bool {
+	return m.role == r || r == roleNone && m.role <= roleUser
+}
+
+// useKey returns the key of a message in [uniqueIDs.messages]. Reasoning has its own keys, because some servers stream it beside a
+// text with the same id.
+func (n *uniqueIDs) useKey(id string, r role) string {
+	if r == roleReasoning && !n.level15 {
+		return absentID + id
+	}
+	return id
 }
 
 // callUse is one call.
@@ -98,7 +113,7 @@ func put[K comparable, V any](m *map[K]V, key K, value V) {
 
 // beginRun starts another run. It keeps only the calls without a result.
 func (n *uniqueIDs) beginRun(run uint64) {
-	n.run, n.ended, n.thinking, n.turn = run, false, thinkingConverter{}, turnIDs{}
+	n.run, n.ended, n.thinking, n.unnamed, n.turn = run, false, thinkingConverter{}, unnamedCounts{}, turnIDs{}
 	clear(n.messages)
 	for _, id := range n.withResult {
 		if c := n.calls[id]; c != nil && c.hasResult { // a later call can have the id
@@ -148,14 +163,19 @@ func (n *uniqueIDs) allocate(space idSpace, id string, count int) (string, int) 
 		}
 		put(&n.used, hashID(space, uniqueID), n.run)
 		if uniqueID != id {
-			key := idKey{space, id}
-			if n.reused[key] == nil {
-				put(&n.reused, key, []string{id})
-			}
-			n.reused[key] = append(n.reused[key], uniqueID)
+			n.recordReuse(space, id, uniqueID)
 		}
 		return uniqueID, count
 	}
+}
+
+// recordReuse records a further use of an id.
+func (n *uniqueIDs) recordReuse(space idSpace, id, uniqueID string) {
+	key := idKey{space, id}
+	if n.reused[key] == nil {
+		put(&n.reused, key, []string{id})
+	}
+	n.reused[key] = append(n.reused[key], uniqueID)
 }
 
 // These marks begin the suffixes that make an id unique. They contain only characters that model providers allow in ids.
@@ -213,32 +233,45 @@ func (n *uniqueIDs) latest(space idSpace, id string) string {
 	return id
 }
 
-// addMessage returns the unique id of a new message.
-func (n *uniqueIDs) addMessage(id string, assistant bool) string {
-	m := n.messages[id]
+// addMessage returns the unique id of a new message. If the id refers to a message of the run already, it goes on doing so.
+func (n *uniqueIDs) addMessage(id string, r role) string {
+	m := n.messages[n.useKey(id, r)]
 	if m != nil {
 		var uniqueID string
 		uniqueID, m.count = n.allocate(messageIDs, id, m.count+1)
 		return uniqueID
 	}
-	m = &messageUse{assistant: assistant}
+	m = &messageUse{role: r}
 	m.uniqueID, m.count = n.allocate(messageIDs, id, 1)
-	put(&n.messages, id, m)
+	put(&n.messages, n.useKey(id, r), m)
 	return m.uniqueID
 }
 
-// text finds or adds the message to which a text belongs: the run's message with that id, or a new one.
-func (n *uniqueIDs) text(id string, assistant bool) *messageUse {
+// startText finds or adds the message to which a text belongs, and returns its unique id. r is roleNone if the event has no role.
+func (n *uniqueIDs) startText(id string, r role) string {
+	m := n.messages[n.useKey(id, r)]
+	if m == nil {
+		return n.addMessage(id, cmp.Or(r, roleAssistant))
+	}
+	if !m.continuesAs(r) && !n.level15 {
+		m.uniqueID, m.role = n.addMessage(id, r), cmp.Or(r, roleAssistant)
+	}
+	m.ofCall = false
+	return m.uniqueID
+}
+
+// parent finds or adds the message that a call names as its parent.
+func (n *uniqueIDs) parent(id string) *messageUse {
 	if n.messages[id] == nil {
-		n.addMessage(id, assistant)
+		n.addMessage(id, roleAssistant)
 	}
 	n.messages[id].ofCall = false
 	return n.messages[id]
 }
 
-// message returns the unique id of the message to which an id refers.
-func (n *uniqueIDs) message(id string) string {
-	if m := n.messages[id]; m != nil {
+// message returns the unique id of the message to which an id refers. If both reasoning and another message have the id, r chooses.
+func (n *uniqueIDs) message(id string, r role) string {
+	if m := n.messages[n.useKey(id, r)]; m != nil {
 		return m.uniqueID
 	}
 	return n.latest(messageIDs, id)
@@ -322,13 +355,17 @@ func (n *uniqueIDs) recordResult(uniqueID string) {
 // AG-UI's client.
 func (n *uniqueIDs) owner(parent, id, uniqueCallID string) string {
 	if parent != "" {
-		if m := n.text(parent, true); m.assistant {
+		if m := n.parent(parent); m.role == roleAssistant {
 			return m.uniqueID
 		}
 	}
 	uniqueID, count := n.allocate(messageIDs, uniqueCallID, 1)
+	// In the lists of a client that has read the plain events, the message has the producer's id of the call.
+	if uniqueCallID != id && n.isUsed(messageIDs, id) && !n.level15 {
+		n.recordReuse(messageIDs, id, uniqueID)
+	}
 	if n.messages[id] == nil {
-		put(&n.messages, id, &messageUse{uniqueID: uniqueID, assistant: true, count: count, ofCall: true})
+		put(&n.messages, id, &messageUse{uniqueID: uniqueID, role: roleAssistant, count: count, ofCall: true})
 	}
 	return uniqueID
 }
@@ -349,7 +386,7 @@ func (n *uniqueIDs) result(id, uniqueCallID string) string {
 			return uses[i]
 		}
 	}
-	uniqueID := n.addMessage(id, false)
+	uniqueID := n.addMessage(id, roleTool)
 	put(&n.results, hashID(messageIDs, uniqueID), callHash)
 	return uniqueID
 }

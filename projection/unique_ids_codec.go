@@ -13,6 +13,10 @@ import (
 
 func sortedKeys[K cmp.Ordered, V any](m map[K]V) []K { return slices.Sorted(maps.Keys(m)) }
 
+func (c *unnamedCounts) all() []*uint64 {
+	return []*uint64{&c.texts, &c.reasoning, &c.calls, &c.results, &c.listed, &c.callsWithResult}
+}
+
 // uniqueIDs writes the state of the unique ids into a checkpoint: the run, the ids in use, the ids with several uses, what ids
 // refer to now, the withdrawn ids, and the turn.
 func (e *encoder) uniqueIDs(n *uniqueIDs) {
@@ -21,6 +25,9 @@ func (e *encoder) uniqueIDs(n *uniqueIDs) {
 	for _, t := range []*spanCounter{&n.thinking.spans, &n.thinking.messages} {
 		e.Uvarint(t.begun)
 		e.Flag(t.open)
+	}
+	for _, count := range n.unnamed.all() {
+		e.Uvarint(*count)
 	}
 	e.Uvarint(uint64(len(n.used)))
 	for _, h := range sortedKeys(n.used) {
@@ -43,7 +50,7 @@ func (e *encoder) uniqueIDs(n *uniqueIDs) {
 		m := n.messages[id]
 		e.Text(id)
 		e.Text(m.uniqueID)
-		e.Flag(m.assistant)
+		e.Byte(byte(m.role))
 		e.Uvarint(uint64(m.count))
 		e.Flag(m.ofCall)
 	}
@@ -76,7 +83,8 @@ func (e *encoder) uniqueIDs(n *uniqueIDs) {
 	}
 	e.Text(n.turn.userMessage)
 	e.Uint64(n.turn.userContent)
-	for _, counts := range []map[string]int{n.turn.streamed, n.turn.continued, n.turn.listed} {
+	e.Flag(n.turn.resumed)
+	for _, counts := range []map[string]int{n.turn.streamed, n.turn.continued, n.turn.listed, n.turn.earlier} {
 		e.Uvarint(uint64(len(counts)))
 		for _, id := range sortedKeys(counts) {
 			e.Text(id)
@@ -92,6 +100,9 @@ func (d *decoder) uniqueIDs(n *uniqueIDs) {
 	for _, t := range []*spanCounter{&n.thinking.spans, &n.thinking.messages} {
 		t.begun, t.open = d.Uvarint(), d.Flag()
 	}
+	for _, count := range n.unnamed.all() {
+		*count = d.Uvarint()
+	}
 	for range d.count() {
 		h := d.Uint64()
 		put(&n.used, h, d.Uvarint())
@@ -104,7 +115,7 @@ func (d *decoder) uniqueIDs(n *uniqueIDs) {
 	}
 	for range d.count() {
 		id := d.Text()
-		put(&n.messages, id, &messageUse{uniqueID: d.Text(), assistant: d.Flag(), count: int(d.Uvarint()), ofCall: d.Flag()})
+		put(&n.messages, id, &messageUse{uniqueID: d.Text(), role: role(d.Byte()), count: int(d.Uvarint()), ofCall: d.Flag()})
 	}
 	for range d.count() {
 		id := d.Text()
@@ -131,8 +142,8 @@ func (d *decoder) uniqueIDs(n *uniqueIDs) {
 			put(set, d.Uint64(), true)
 		}
 	}
-	n.turn.userMessage, n.turn.userContent = d.Text(), d.Uint64()
-	for _, counts := range []*map[string]int{&n.turn.streamed, &n.turn.continued, &n.turn.listed} {
+	n.turn.userMessage, n.turn.userContent, n.turn.resumed = d.Text(), d.Uint64(), d.Flag()
+	for _, counts := range []*map[string]int{&n.turn.streamed, &n.turn.continued, &n.turn.listed, &n.turn.earlier} {
 		for range d.count() {
 			id := d.Text()
 			put(counts, id, int(d.Uvarint()))

@@ -17,7 +17,7 @@ import (
 
 // apply records an event, and replaces its ids by the unique ones.
 func (n *uniqueIDs) apply(f *eventFields) {
-	n.thinking.convert(f) // THINKING_* events become REASONING_* events with ids
+	n.addMissingIDs(f)
 	if edits := n.edits(f); len(edits) > 0 {
 		f.parse(splice(f.raw, edits))
 	}
@@ -27,16 +27,20 @@ func (n *uniqueIDs) apply(f *eventFields) {
 func (n *uniqueIDs) edits(f *eventFields) []edit {
 	r := idRewriter{uniqueIDs: n, raw: f.raw}
 	switch f.typ {
-	case event.TypeTextMessageContent, event.TypeTextMessageEnd, event.TypeReasoningMessageContent, event.TypeReasoningMessageEnd:
-		r.message(f, fMessageID)
+	case event.TypeTextMessageContent, event.TypeTextMessageEnd:
+		r.message(f, fMessageID, roleAssistant)
+	case event.TypeReasoningMessageContent, event.TypeReasoningMessageEnd:
+		r.message(f, fMessageID, roleReasoning)
 	case event.TypeToolCallArgs, event.TypeToolCallEnd:
 		r.call(f, fToolCallID)
 		if f.withdraws() && f.has(fToolCallID) {
 			// Remember that the call has left the transcript, so that the folds ignore a later result for it.
 			n.withdraw(callIDs, n.call(string(f.key(fToolCallID))))
 		}
-	case event.TypeTextMessageStart, event.TypeTextMessageChunk, event.TypeReasoningMessageStart, event.TypeReasoningMessageChunk:
-		r.text(f)
+	case event.TypeTextMessageStart, event.TypeTextMessageChunk:
+		r.text(f, textRole(f.body(fRole)))
+	case event.TypeReasoningMessageStart, event.TypeReasoningMessageChunk:
+		r.text(f, roleReasoning)
 	case event.TypeToolCallStart, event.TypeToolCallChunk:
 		r.callStart(f)
 	case event.TypeToolCallResult:
@@ -50,11 +54,11 @@ func (n *uniqueIDs) edits(f *eventFields) []edit {
 		if string(f.key(fSubtype)) == "tool-call" {
 			r.call(f, fEntityID)
 		} else {
-			r.message(f, fEntityID)
+			r.message(f, fEntityID, roleReasoning)
 		}
 	case event.TypeSubagentStarted:
 		r.call(f, fParentToolCall)
-		r.message(f, fParentMessageID)
+		r.message(f, fParentMessageID, roleAssistant)
 	case event.TypeRunStarted:
 		if n.ended { // the event begins the thread's next run
 			n.beginRun(n.run + 1)
@@ -96,9 +100,9 @@ type edit struct {
 }
 
 // message replaces the id in idField, which refers to an existing message. If no id has been reused yet, there is nothing to do.
-func (r *idRewriter) message(f *eventFields, idField field) {
+func (r *idRewriter) message(f *eventFields, idField field, role role) {
 	if len(r.reused) > 0 && f.has(idField) {
-		r.set(f.get(idField), r.uniqueIDs.message(string(f.key(idField))))
+		r.set(f.get(idField), r.uniqueIDs.message(string(f.key(idField)), role))
 	}
 }
 
@@ -110,18 +114,10 @@ func (r *idRewriter) call(f *eventFields, idField field) {
 }
 
 // text replaces the id of an event that starts or continues a text or reasoning message.
-func (r *idRewriter) text(f *eventFields) {
-	if !f.has(fMessageID) {
-		return
+func (r *idRewriter) text(f *eventFields, role role) {
+	if f.has(fMessageID) {
+		r.set(f.get(fMessageID), r.startText(string(f.key(fMessageID)), role))
 	}
-	if m := r.messages[string(f.key(fMessageID))]; m != nil { // true for most chunks
-		m.ofCall = false // the message has text now, so it is more than the owner of a call
-		r.set(f.get(fMessageID), m.uniqueID)
-		return
-	}
-	isText := f.typ == event.TypeTextMessageStart || f.typ == event.TypeTextMessageChunk
-	isAssistant := isText && (!f.has(fRole) || textRole(f.body(fRole)) == roleAssistant)
-	r.set(f.get(fMessageID), r.addMessage(string(f.key(fMessageID)), isAssistant))
 }
 
 // set adds an edit that replaces value, a JSON string in the event, by id. It does nothing if they are equal.

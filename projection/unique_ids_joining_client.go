@@ -27,10 +27,9 @@ func (n *Names) Event(raw []byte) []byte {
 	}
 	// raw can be a record around the event. f.raw is a slice of raw, so the difference of their capacities is where it starts.
 	start, length := cap(raw)-cap(f.raw), len(f.raw)
-	// Older THINKING events are converted to REASONING events. f.raw is then a new event, and no longer a slice of raw.
-	translated := n.ids.thinking.convert(&f)
+	isRebuilt := n.ids.addMissingIDs(&f) // f.raw is then no longer a slice of raw
 	edits := n.ids.edits(&f)
-	if translated {
+	if isRebuilt {
 		return slices.Concat(raw[:start], splice(f.raw, edits), raw[start+length:])
 	}
 	if len(edits) == 0 {

@@ -75,7 +75,7 @@ func (l listIDs) next(n *uniqueIDs, space idSpace, id string) (string, bool) {
 // listedMessage is one message in a list.
 type listedMessage struct {
 	raw      []byte
-	id       []byte
+	id       []byte // nil if it has none: see [transcriptFold.nameMessages]
 	role     role
 	resultOf []byte   // the call to which a tool message belongs
 	calls    [][]byte // ids
@@ -89,13 +89,16 @@ type listedMessage struct {
 
 // readList parses a messages array. It skips the messages that runlog itself has prepared as the history for a new run (an
 // "envelope"). These have envelopeMark in their metadata, and already have the right ids.
-func readList(raw []byte) (list []listedMessage, l listIDs) {
+func (n *uniqueIDs) readList(raw []byte) (list []listedMessage, l listIDs) {
 	l = make(listIDs)
 	it := scan.Elements(raw)
 	for v, ok := it.Next(); ok; v, ok = it.Next() {
 		m := readListed(v)
-		if m.id == nil {
+		if m.raw == nil || m.id == nil && n.level15 {
 			continue
+		}
+		if string(m.id) == `""` && !n.level15 {
+			m.id = nil
 		}
 		l.count(messageIDs, string(keyBytes(m.id)))
 		for _, id := range m.calls {
@@ -106,7 +109,7 @@ func readList(raw []byte) (list []listedMessage, l listIDs) {
 	return list, l
 }
 
-// readListed parses a message. Its id is nil if nothing in the message needs a unique id.
+// readListed parses a message. It returns the zero value for a message of an envelope.
 func readListed(v []byte) listedMessage {
 	m := listedMessage{raw: v}
 	var calls, resultOf []byte
@@ -131,7 +134,7 @@ func readListed(v []byte) listedMessage {
 		}
 	}
 	if !scan.IsString(m.id) {
-		return listedMessage{}
+		m.id = nil
 	}
 	if m.role == roleTool && scan.IsString(resultOf) {
 		m.resultOf = resultOf
@@ -150,7 +153,7 @@ func readListed(v []byte) listedMessage {
 // list rewrites the messages of a snapshot or of a run's input, so that they have the ids of the conversation. New messages get
 // new ids. In a snapshot they belong to the current run, in an input to earlier ones.
 func (r *idRewriter) list(raw []byte, snapshot bool) {
-	list, l := readList(raw)
+	list, l := r.readList(raw)
 	list = r.listMessages(list, l, snapshot)
 	beginning := 0 // the index at which the current run's turn begins
 	if !snapshot {
@@ -166,14 +169,18 @@ func (r *idRewriter) list(raw []byte, snapshot bool) {
 		}
 	}
 	listedCalls := make(map[string]string) // the unique ids of the list's calls so far, by the id that the list has
+	awaited := newAwaitedResults(list)
 	for i, m := range list {
 		if i == beginning {
-			// The current turn begins here. If a streamed call still has no result, a listed result with its id belongs to it. So
-			// forget the calls of earlier turns that have this id.
-			// r.waiting returns the call without a result to which an id refers, or nil.
-			maps.DeleteFunc(listedCalls, func(id, _ string) bool { return r.turn.streamed[id] > 0 && r.waiting(id) != nil })
+			r.forgetEarlierCalls(listedCalls, list, beginning)
 		}
 		r.listCalls(m, l, listedCalls, snapshot)
+		if !snapshot && !r.level15 && awaited.isNext(r.uniqueIDs, listedCalls) && m.found {
+			m.uniqueID, m.found = r.addListedMessage(string(keyBytes(m.id)), m.role, snapshot), false
+		}
+		if m.id != nil {
+			r.set(m.id, m.uniqueID)
+		}
 		if m.resultOf != nil && (snapshot || !m.found) { // an input does not change existing messages
 			r.listResult(m, listedCalls, snapshot, i < beginning)
 		}
@@ -183,32 +190,63 @@ func (r *idRewriter) list(raw []byte, snapshot bool) {
 	}
 }
 
-// listMessages gives the messages of a list their unique ids, and returns them without exact duplicates.
+// forgetEarlierCalls prepares listedCalls for the current turn. If a streamed call still has no result, a listed result with its id
+// belongs to it, and not to a call of an earlier turn. The exception is an earlier call that lacks its result, if the turn has the
+// streamed call, too: a result between the two has come late, as that of a form does.
+func (r *idRewriter) forgetEarlierCalls(listedCalls map[string]string, list []listedMessage, beginning int) {
+	if len(listedCalls) == 0 {
+		return
+	}
+	lacksResult, callsInTurn := make(map[string]bool), countTurnCalls(list, beginning)
+	for _, m := range list[:beginning] {
+		for _, id := range m.calls {
+			lacksResult[string(keyBytes(id))] = true
+		}
+		delete(lacksResult, string(keyBytes(m.resultOf)))
+	}
+	maps.DeleteFunc(listedCalls, func(id, _ string) bool {
+		return r.turn.streamed[id] > 0 && r.waiting(id) != nil && !(lacksResult[id] && callsInTurn[id] > 0)
+	})
+}
+
+// listMessages finds the unique ids of a list's messages, and returns the messages without exact duplicates.
 func (r *idRewriter) listMessages(list []listedMessage, l listIDs, snapshot bool) []listedMessage {
 	kept := list[:0]
-	last := make(map[string][]byte) // messages by id
+	duplicates := duplicateFinder{level15: r.level15}
 	for _, m := range list {
-		id := string(keyBytes(m.id))
-		if bytes.Equal(last[id], m.raw) {
+		if duplicates.isDuplicate(m) {
 			r.removeElement(m.raw)
 			continue
 		}
-		last[id] = m.raw
+		if m.id == nil {
+			kept = append(kept, m)
+			continue
+		}
+		id := string(keyBytes(m.id))
 		if m.uniqueID, m.found = l.next(r.uniqueIDs, messageIDs, id); !m.found {
 			m.uniqueID = r.addListedMessage(id, m.role, snapshot)
 		}
-		r.set(m.id, m.uniqueID)
 		// r.used has the number of the run that first used an id, and r.run is the number of the current run.
 		m.older = m.found && r.used[hashID(messageIDs, m.uniqueID)] < r.run
 		// A snapshot replaces the message to which the id refers in the current run. So the listed role counts now, and the
 		// message is no longer only a container that was made for a call (ofCall).
-		if u := r.messages[id]; snapshot && u != nil && u.uniqueID == m.uniqueID {
-			u.assistant, u.ofCall = m.role == roleAssistant, false
+		if u := r.useOf(id, m.uniqueID); snapshot && u != nil {
+			u.role, u.ofCall = m.role, false
 			m.streamed = m.found && m.uniqueID == id && l[idKey{messageIDs, id}].inList == 1
 		}
 		kept = append(kept, m)
 	}
 	return kept
+}
+
+// useOf returns the message of the current run that has both ids, or nil.
+func (n *uniqueIDs) useOf(id, uniqueID string) *messageUse {
+	for _, r := range []role{roleAssistant, roleReasoning} {
+		if u := n.messages[n.useKey(id, r)]; u != nil && u.uniqueID == uniqueID {
+			return u
+		}
+	}
+	return nil
 }
 
 // listCalls gives the calls of a listed message their unique ids, and adds them to listedCalls.
@@ -274,20 +312,20 @@ func (r *idRewriter) removeElement(v []byte) {
 
 // addListedMessage returns the unique id of a message that appears only in a list. An activity continues from run to run, so it
 // has ids of its own.
-func (r *idRewriter) addListedMessage(id string, role role, snapshot bool) string {
-	if _, known := r.activities[id]; role == roleActivity && !known {
-		return r.activity(id)
+func (n *uniqueIDs) addListedMessage(id string, role role, snapshot bool) string {
+	if _, known := n.activities[id]; role == roleActivity && !known {
+		return n.activity(id)
 	}
 	if snapshot {
-		return r.addMessage(id, role == roleAssistant)
+		return n.addMessage(id, role)
 	}
 	// The message is from an input, so it counts as older than the current run. A second key records which run has brought it.
-	if !r.isUsed(messageIDs, id) {
-		r.recordAsOlder(messageIDs, id)
-		put(&r.used, hashOfInput(id), r.run)
+	if !n.isUsed(messageIDs, id) {
+		n.recordAsOlder(messageIDs, id)
+		put(&n.used, hashOfInput(id), n.run)
 		return id
 	}
-	name, _ := r.allocate(messageIDs, id, 2) // the id is taken, so this is at least its second use
+	name, _ := n.allocate(messageIDs, id, 2) // the id is taken, so this is at least its second use
 	return name
 }
 

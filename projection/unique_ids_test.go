@@ -128,7 +128,7 @@ func checkPairs(t *rapid.T, raw []byte, texts, calls []string) {
 	}
 }
 
-// A client that joins at any event ends up with the same messages. Events without repeated ids are sent unchanged.
+// A client that joins at any event ends up with the same messages. Events without repeated or missing ids are sent unchanged.
 func TestNamesFollowAnySnapshot(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
@@ -161,7 +161,8 @@ func TestNamesFollowAnySnapshot(t *testing.T) {
 	for _, r := range corpus.OfAgents(t) {
 		names := NamesOf(New(KindTranscript))
 		for _, e := range r.Events {
-			if got := names.Event(e); !bytes.Equal(got, e) || &got[0] != &e[0] { // the event itself, not a copy
+			got := names.Event(e)
+			if lackedID := bytes.Contains(got, []byte(unnamedPrefix)); !lackedID && &got[0] != &e[0] { // the event itself, not a copy
 				t.Errorf("%s: %s becomes %s", r.Name, e, got)
 			}
 		}

@@ -1,6 +1,7 @@
 package projection
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/cespare/xxhash/v2"
@@ -16,10 +17,12 @@ import (
 type turnIDs struct {
 	userMessage string // the unique id of the user message that begins the turn, or "" until an input or a snapshot has it
 	userContent uint64 // a hash of its content, because a snapshot can give it another id
+	resumed     bool   // the input has no user message, so an earlier run has begun the turn. The first snapshot clears this
 
 	// These count tool calls, by the id that the model or framework has given them. Several calls can have the same id.
 	streamed  map[string]int // the calls that the run's own events have begun
 	listed    map[string]int // the other calls of the turn: snapshots have listed them, but no event of the run has begun them
+	earlier   map[string]int // the calls that earlier runs have made in the turn, as far as only snapshots show them
 	continued map[string]int // 1 if an event of the run was taken to continue a call that the run had not begun
 
 	// unique_ids_lists.go fills this while it reads a snapshot.
@@ -31,7 +34,7 @@ func (t *turnIDs) callCount(id string) int { return t.streamed[id] + t.listed[id
 
 // beginAt records the user's message that begins the turn.
 func (t *turnIDs) beginAt(m listedMessage) {
-	t.userMessage, t.userContent = m.uniqueID, m.contentHash()
+	t.userMessage, t.userContent = cmp.Or(m.uniqueID, absentID), m.contentHash()
 }
 
 // contentHash returns a hash of the message's content. A JSON string is decoded first, so that its escapes make no difference.
@@ -50,6 +53,20 @@ func (t *turnIDs) recordInput(list []listedMessage) {
 			t.beginAt(m)
 		}
 	}
+	t.resumed = t.userMessage == ""
+}
+
+// withoutEarlierRuns subtracts the calls of earlier runs from the counts of [countTurnCalls]. In a resumed turn, these are the calls
+// of the run's first snapshot that it has not streamed.
+func (t *turnIDs) withoutEarlierRuns(callsInTurn map[string]int) map[string]int {
+	for id, count := range callsInTurn {
+		if t.resumed && count > t.streamed[id] {
+			put(&t.earlier, id, count-t.streamed[id])
+		}
+		callsInTurn[id] = max(0, count-t.earlier[id])
+	}
+	t.resumed = false
+	return callsInTurn
 }
 
 // find returns the index at which the turn begins in a snapshot. If it has to guess, it keeps the guess for later snapshots.
@@ -59,6 +76,7 @@ func (t *turnIDs) find(list []listedMessage) int {
 	}
 	// The snapshot lacks the known user message, or none is known. So the counts from earlier snapshots may be of another turn.
 	clear(t.listed)
+	clear(t.earlier)
 	at, found := lastUserMessageBeforeRun(list)
 	if found {
 		t.beginAt(list[at])
@@ -68,13 +86,13 @@ func (t *turnIDs) find(list []listedMessage) int {
 
 // findUserMessage looks for the turn's user message: by its id, or else by its content.
 func (t *turnIDs) findUserMessage(list []listedMessage) (index int, found bool) {
+	if t.userMessage == "" {
+		return 0, false
+	}
 	for at, m := range list {
 		if m.role == roleUser && m.uniqueID == t.userMessage {
 			return at, true
 		}
-	}
-	if t.userMessage == "" {
-		return 0, false
 	}
 	for at, m := range slices.Backward(list) {
 		if m.role == roleUser && m.contentHash() == t.userContent {

@@ -16,7 +16,7 @@ import "slices"
 // streamed. It returns the index at which that turn begins.
 func (n *uniqueIDs) separateTurns(list []listedMessage, ids listIDs) int {
 	beginning := n.turn.find(list)
-	callsInTurn := countTurnCalls(list, beginning)
+	callsInTurn := n.turn.withoutEarlierRuns(countTurnCalls(list, beginning))
 	for _, id := range sortedKeys(callsInTurn) {
 		wasNewCall := n.turn.recordTurnCalls(id, callsInTurn[id])
 		if n.turn.streamed[id] > 0 {

@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/runlog/runlog/proptest/conversation"
 )
 
 // TestTakeoverAtAnyOffset checks the promise that runlog was built for: a takeover at any offset yields the transcript of
@@ -31,14 +33,32 @@ func TestTakeoverAtAnyOffset(t *testing.T) {
 	})
 }
 
+// TestTakeoverInThreads is [TestTakeoverAtAnyOffset] for a run that continues a thread. It also compares the projections of the
+// branch. To keep the test short, each run gets only some plans.
+func TestTakeoverInThreads(t *testing.T) {
+	t.Parallel()
+	rapid.Check(t, func(rt *rapid.T) {
+		thread := conversation.Threads.Draw(rt, "thread").Write()
+		run := scriptInThread(thread, len(thread.Runs)-1-rapid.IntRange(0, len(thread.Runs)-1).Draw(rt, "later runs"))
+		plans := rapid.SliceOfNDistinct(rapid.SampledFrom(plansFor(run, 0)), 1, 6, takeoverPlan.runID).Draw(rt, "plans")
+		if err := checkPlans(t, run, plans); err != nil {
+			rt.Fatal(err)
+		}
+	})
+}
+
 // checkEveryOffset writes a run on a new cluster, once with a single host, and then once for each plan of takeovers.
 func checkEveryOffset(t *testing.T, run runScript, seed uint64) error {
+	return checkPlans(t, run, plansFor(run, seed))
+}
+
+func checkPlans(t *testing.T, run runScript, plans []takeoverPlan) error {
 	return onThreeNodes(t, func(nodes threeNodes) error {
 		want, err := writeUninterrupted(nodes, run)
 		if err != nil {
 			return err
 		}
-		return forEachPlan(plansFor(run, seed), func(plan takeoverPlan) error {
+		return forEachPlan(plans, func(plan takeoverPlan) error {
 			r := startRun(nodes, run, plan.runID())
 			for _, takeover := range plan {
 				r.writeUpTo(takeover.offset)

@@ -36,17 +36,39 @@ type hostedRun struct {
 	err     error
 }
 
-// startRun creates an empty run with its first host.
+// startRun writes the earlier runs of a script, and creates an empty run with its first host.
 func startRun(nodes threeNodes, script runScript, id event.RunID) *hostedRun {
 	r := &hostedRun{nodes: nodes, script: script, id: id}
 	run := client.NewRun{RunID: id, Holder: r.nextHolder(), LeaseMs: hostLeaseMs, TakeoverMs: new(int64(runWindowMs)), Started: new(false), Grammar: script.grammar}
 	if script.ending == conversation.TimedOut {
 		run.TimeoutMs = runTimeoutMs
 	}
+	if len(script.earlier) > 0 {
+		run.ThreadID = event.ThreadID(id + "-thread")
+		r.step(func(ctx context.Context) error {
+			return writeThread(ctx, nodes.client, id, script.grammar, script.earlier)
+		})
+	}
 	r.step(func(ctx context.Context) error {
 		return r.addHost(nodes.client.Start(context.WithoutCancel(ctx), run))
 	})
 	return r
+}
+
+// writeThread writes whole runs to the thread NAME-thread. Their ids are NAME-0, NAME-1 and so on.
+func writeThread(ctx context.Context, c *client.Client, name event.RunID, grammar event.Grammar, runs [][]event.Event) error {
+	for n, events := range runs {
+		id := event.RunID(fmt.Sprint(name, "-", n))
+		host, err := c.Start(ctx, client.NewRun{RunID: id, ThreadID: event.ThreadID(name + "-thread"), Holder: "host", Started: new(false), Grammar: grammar})
+		if err != nil {
+			return err
+		}
+		_, err = host.Append(ctx, events...)
+		if host.Close(); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (r *hostedRun) takeOver(t plannedTakeover) {
@@ -126,7 +148,7 @@ func (r *hostedRun) requireAllNodesServe(want projections) {
 // read returns what the first node serves.
 func (r *hostedRun) read() (p projections) {
 	r.step(func(context.Context) (err error) {
-		p, err = servedBy(r.nodes.cluster, 0, r.id)
+		p, err = servedBy(r.nodes.cluster, 0, r.id, r.script.views())
 		return err
 	})
 	return p

@@ -17,7 +17,7 @@ import (
 // TestProjectionsAgree checks two laws after each event of runs and threads. They need no other implementation.
 //
 //   - The messages of the last snapshot have its order, except that results follow their calls.
-//   - The transcript and the tool history agree on which streamed calls have a result.
+//   - The transcript and the tool history agree on which streamed calls have a result, unless a snapshot has removed it.
 func TestProjectionsAgree(t *testing.T) {
 	t.Parallel()
 	t.Run("corpus", func(t *testing.T) {
@@ -46,12 +46,13 @@ func TestProjectionsAgree(t *testing.T) {
 func checkLaws(thread ...[]event.Event) error {
 	transcript, tools := projection.New(projection.KindTranscript), projection.New(projection.KindTools)
 	var snapshot []gjson.Result
+	results := resultWatch{}
 	for n, run := range thread {
 		projection.BeginRun(transcript, event.RunID(fmt.Sprint(n)))
 		projection.BeginRun(tools, event.RunID(fmt.Sprint(n)))
 		for offset, e := range run {
 			if e.Header.Type == event.TypeMessagesSnapshot {
-				snapshot = gjson.GetBytes(withUniqueIDs(transcript, e.Raw), "messages").Array()
+				snapshot = gjson.GetBytes(withUniqueIDs(transcript, e.Raw), "messages.#(id)#").Array()
 			}
 			record := event.Record{Offset: event.Offset(offset), Raw: e.Raw}
 			transcript.Apply(record)
@@ -59,7 +60,7 @@ func checkLaws(thread ...[]event.Event) error {
 			messages := gjson.ParseBytes(transcript.AppendJSON(nil))
 			err := hasOrderOf(snapshot, messages.Array())
 			if err == nil {
-				err = agreeOnResults(messages.Array(), gjson.ParseBytes(tools.AppendJSON(nil)).Array())
+				err = results.agree(e, messages.Array(), gjson.ParseBytes(tools.AppendJSON(nil)).Array())
 			}
 			if err != nil {
 				return fmt.Errorf("run %d, offset %d: %w\nevent %s\ntranscript %s", n, offset, err, e.Raw, messages.Raw)
@@ -115,15 +116,18 @@ func positionOfCall(transcript []gjson.Result, id string) int {
 	})
 }
 
-// agreeOnResults skips a call that a snapshot has removed together with its result. That call has still happened.
-func agreeOnResults(transcript, calls []gjson.Result) error {
+// resultWatch has the calls whose result was in the transcript. The value is true if a snapshot has removed it.
+type resultWatch map[string]bool
+
+// agree compares the transcript and the tool history after an event.
+func (removed resultWatch) agree(e event.Event, transcript, calls []gjson.Result) error {
 	for _, call := range calls {
 		id := call.Get("toolCallId").Str
 		hasResult := slices.ContainsFunc(transcript, func(m gjson.Result) bool { return m.Get("toolCallId").Str == id })
-		if !hasResult && positionOfCall(transcript, id) < 0 {
-			continue
+		if _, hadResult := removed[id]; hasResult || hadResult && e.Header.Type == event.TypeMessagesSnapshot {
+			removed[id] = !hasResult
 		}
-		if status := call.Get("status").Str; hasResult != (status == "completed" || status == "interrupted") {
+		if status := call.Get("status").Str; !removed[id] && hasResult != (status == "completed" || status == "interrupted") {
 			return fmt.Errorf("the call %s is %s, but a result in the transcript is %t", id, status, hasResult)
 		}
 	}

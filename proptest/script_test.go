@@ -1,12 +1,15 @@
 package proptest
 
 import (
+	"slices"
+
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/proptest/conversation"
 )
 
 // runScript is what the hosts of a run write, and what readers must get at its end.
 type runScript struct {
+	earlier  [][]event.Event // the runs before it in its thread
 	events   []event.Event
 	grammar  event.Grammar
 	ending   conversation.Ending
@@ -18,14 +21,38 @@ func scriptOf(c conversation.Conversation) runScript {
 	s := runScript{ending: c.Ending, expected: projections{
 		transcriptView: run.Transcript, toolsView: run.Tools, stateView: run.State, terminalView: run.Terminal,
 	}}
-	for _, raw := range run.Events {
+	s.events = parseAll(run.Events)
+	return s
+}
+
+// scriptInThread returns the script of a run that continues the thread's runs before it. TestProjectionsOfThreads checks what readers
+// get from an uninterrupted thread.
+func scriptInThread(thread conversation.WrittenThread, run int) runScript {
+	runs := eventsOf(thread)
+	s := runScript{events: runs[run], earlier: runs[:run]}
+	if thread.Lenient {
+		s.grammar = event.GrammarLenient
+	}
+	return s
+}
+
+func parseAll(raws []string) (events []event.Event) {
+	for _, raw := range raws {
 		e, err := event.ParseEvent([]byte(raw))
 		if err != nil {
 			panic(err)
 		}
-		s.events = append(s.events, e)
+		events = append(events, e)
 	}
-	return s
+	return events
+}
+
+// views returns what a test compares.
+func (s runScript) views() []servedView {
+	if len(s.earlier) == 0 {
+		return runViews
+	}
+	return slices.Concat(runViews, branchViews)
 }
 
 func (s runScript) endedByHost() bool { return s.events[len(s.events)-1].Header.Type.Terminal() }

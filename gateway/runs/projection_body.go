@@ -153,6 +153,7 @@ func (part selection) appendBranch(dst []byte, branch *projection.ThreadFold) []
 	if part.scope == event.ScopeBranch && part.messages > 0 {
 		ids, _ := json.Marshal(projection.RunsOfNewest(branch, part.messages)) // they are strings
 		dst = append(append(dst, `,"messageRunIds":`...), ids...)
+		dst = projection.AppendRemovals(append(dst, `,"removals":`...), branch)
 	}
 	if branch.Missing != "" {
 		dst = response.AppendString(append(dst, `,"missingRunId":`...), string(branch.Missing))

@@ -102,7 +102,7 @@ func (rd *ProjectionReader) foldRun(ctx context.Context, s *state.RunRead, kind 
 		projection.NumberRun(fold, uint64(s.Run.Ordinal)+1) // its number in the thread
 	}
 	sinceCheckpoint := 0
-	err := s.Each(ctx, from, func(r event.Record) bool {
+	err := eachRecord(ctx, s, kind, from, func(r event.Record) bool {
 		if r.Offset >= to {
 			return false
 		}
@@ -117,4 +117,13 @@ func (rd *ProjectionReader) foldRun(ctx context.Context, s *state.RunRead, kind 
 		return r.Offset+1 < to
 	})
 	return fold, err
+}
+
+// eachRecord reads the records that a projection needs. Only the tool history gets the content of step records, for the durations
+// of tools.
+func eachRecord(ctx context.Context, s *state.RunRead, kind projection.Kind, from event.Offset, f func(event.Record) bool) error {
+	if kind == projection.KindTools {
+		return s.EachWhole(ctx, from, f)
+	}
+	return s.Each(ctx, from, f)
 }

@@ -39,6 +39,7 @@ type threadFolder struct {
 	checkpoints     *checkpoints
 	runs            []*state.RunRead
 	prefixes        [][]byte // of the runs' checkpoints; only for runs before which all others have ended
+	kind            projection.Kind
 	fold            projection.Fold
 	sinceCheckpoint int // the size of what was processed since the last checkpoint
 }
@@ -49,9 +50,9 @@ func (rd *ProjectionReader) foldRuns(ctx context.Context, runs []*state.RunRead,
 	if err := reserveFold(ctx, kind, to, runs...); err != nil {
 		return nil, err
 	}
-	f := threadFolder{checkpoints: rd.checkpoints, runs: runs}
-	f.addPrefixes(kind)
-	i, from := f.restoreNearest(kind, to)
+	f := threadFolder{checkpoints: rd.checkpoints, runs: runs, kind: kind}
+	f.addPrefixes()
+	i, from := f.restoreNearest(to)
 	// Archived runs are fetched in batches. prefetched is the first run that the batches so far do not cover.
 	for prefetched := i; i < len(runs); i++ {
 		if i == prefetched {
@@ -79,9 +80,9 @@ func (rd *ProjectionReader) foldRuns(ctx context.Context, runs []*state.RunRead,
 }
 
 // addPrefixes computes the key prefix of each run's checkpoints: thread, kind, run and the hash of the lineage.
-func (f *threadFolder) addPrefixes(kind projection.Kind) {
+func (f *threadFolder) addPrefixes() {
 	thread := stored.FingerprintOf(f.runs[0].Run.Thread)
-	head := append(append([]byte{stored.KeyThreadFold}, thread[:]...), byte(kind))
+	head := append(append([]byte{stored.KeyThreadFold}, thread[:]...), byte(f.kind))
 	lineage := sha256.New()
 	for _, s := range f.runs {
 		// The 24 bytes are the run's stream id (16), and the beginning of the hash of the runs before it (8).
@@ -95,7 +96,7 @@ func (f *threadFolder) addPrefixes(kind projection.Kind) {
 }
 
 // restoreNearest restores the fold from the last checkpoint, and returns where to continue.
-func (f *threadFolder) restoreNearest(kind projection.Kind, to event.Offset) (run int, from event.Offset) {
+func (f *threadFolder) restoreNearest(to event.Offset) (run int, from event.Offset) {
 	for i := len(f.prefixes) - 1; i >= 0; i-- {
 		s := f.runs[i]
 		limit := s.Run.Tail
@@ -106,7 +107,7 @@ func (f *threadFolder) restoreNearest(kind projection.Kind, to event.Offset) (ru
 		if err == nil && encoded == nil {
 			continue
 		}
-		f.fold = projection.New(kind)
+		f.fold = projection.New(f.kind)
 		if err == nil {
 			err = f.fold.UnmarshalBinary(encoded)
 		}
@@ -115,7 +116,7 @@ func (f *threadFolder) restoreNearest(kind projection.Kind, to event.Offset) (ru
 		}
 		f.checkpoints.logUnusable(s.Run.ID, at, err)
 	}
-	f.fold = projection.New(kind)
+	f.fold = projection.New(f.kind)
 	return 0, 0
 }
 
@@ -125,7 +126,7 @@ func (f *threadFolder) run(ctx context.Context, i int, from, to event.Offset) er
 	// A checkpoint in this run costs the flusher a lookup for each run before it.
 	lookups := i * lookupCost
 	if from < to {
-		err := f.runs[i].Each(ctx, from, func(r event.Record) bool {
+		err := eachRecord(ctx, f.runs[i], f.kind, from, func(r event.Record) bool {
 			f.fold.Apply(r)
 			f.sinceCheckpoint += len(r.Raw)
 			if r.Offset+1 < to {

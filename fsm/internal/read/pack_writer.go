@@ -140,6 +140,7 @@ func (p *PackWriter) writeRun(ctx context.Context, packed *event.PackedRun) (end
 		if p.level < event.LevelRetries {
 			tally.CachedInputTokens = 0 // older members cannot read such a summary
 		}
+		tally.Started = nil // older members cannot read that either. The summary in the search index has it
 		packed.Summary = tally.Encode()
 	}
 	// A run without an id is deleted, and only forks keep it. It gets no row in the index, and no projections.

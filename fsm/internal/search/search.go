@@ -106,8 +106,7 @@ func (s *search) addHits(ctx context.Context, r *foundRun, at searchCursor) erro
 		return err
 	}
 	if s.query.Tool != "" {
-		// A tally has the counts of a run, such as its calls of each tool. It is nil if the run was deleted or cannot be read.
-		if tally, _, err := s.tally(ctx, r); tally == nil || !tally.Called(s.query.Tool) {
+		if uses, err := s.usesTool(ctx, r); !uses {
 			return err
 		}
 	}

@@ -90,14 +90,9 @@ func (c *statsRequest) add(ctx context.Context, r *foundRun) error {
 	if tally == nil {
 		return err
 	}
-	// The thread is needed only to match calls with late results. Otherwise its string is not allocated.
-	var thread event.ThreadID
-	hasCallWithoutResult, hasLateResults := tally.Waits(), len(tally.Late) > 0
-	if hasCallWithoutResult || hasLateResults {
-		thread = event.ThreadID(threadID)
-	}
+	thread := event.ThreadID(threadID)
 	if c.filter.Tool == "" || tally.Called(c.filter.Tool) {
-		if c.readLaterFrom != nil && hasCallWithoutResult {
+		if c.readLaterFrom != nil && tally.Waits() {
 			tally = tally.Clone() // the tally is valid only until the next one is read, which addLaterResults does
 			if err := c.addLaterResults(ctx, r); err != nil {
 				return err

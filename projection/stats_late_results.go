@@ -1,0 +1,94 @@
+package projection
+
+import (
+	"slices"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/scan"
+)
+
+// lateResults collects the results that a run has for the calls of earlier runs. A tally knows nothing of those runs, so it cannot
+// tell whether a result in a list of messages is new. [Statistics] and [ThreadSummary] use it only if such a call waits.
+type lateResults struct {
+	listed    []LateResult // from the input, the inbox and snapshots
+	streamed  []LateResult
+	durations map[CallKey]int64
+}
+
+// apply processes an event whose ids are unique. own has the calls that the run has streamed before it.
+func (l *lateResults) apply(f *eventFields, own *toolsFold) {
+	switch f.typ {
+	case event.TypeRunStarted:
+		l.addListed(scan.Member(f.get(fInput), "messages"), own)
+	case event.TypeCustom:
+		l.addListed(f.takenMessages(), own)
+	case event.TypeMessagesSnapshot:
+		l.addListed(f.get(fMessages), own)
+	case event.TypeToolCallResult:
+		// The run has also made a call that it has withdrawn.
+		if id := string(f.key(fToolCallID)); own.byID[id] == nil && !own.ids.isWithdrawn(callIDs, id) {
+			meta := f.get(fMetadata)
+			l.streamed = append(l.streamed, LateResult{
+				Call: callKey(id), Failed: event.MarksFailure(meta), Interrupted: string(scan.Member(meta, "interrupted")) == "true",
+			})
+		}
+	}
+}
+
+// addListed adds the results of a list that can be new: those after which it has no call with the same id. It takes all that follow
+// the last reply, and only some older ones, because a list can have the whole history.
+func (l *lateResults) addListed(raw []byte, own *toolsFold) {
+	list, _ := own.ids.readList(raw)
+	if len(list) == 0 {
+		return
+	}
+	decided := make(map[CallKey]bool)
+	for _, c := range own.list {
+		decided[callKey(keyOf(c.id))] = true
+	}
+	var newestFirst []LateResult
+	hasSeenReply := false
+	for _, m := range slices.Backward(list) {
+		if hasSeenReply = hasSeenReply || m.role == roleAssistant; hasSeenReply && len(newestFirst) >= maxLinkedCalls {
+			break
+		}
+		for _, id := range m.calls {
+			decided[callKey(string(keyBytes(id)))] = true
+		}
+		if key := callKey(string(keyBytes(m.resultOf))); m.resultOf != nil && !decided[key] {
+			decided[key] = true
+			newestFirst = append(newestFirst, LateResult{Call: key, Failed: parseMessage(m.raw).reportsFailure()})
+		}
+	}
+	slices.Reverse(newestFirst)
+	l.listed = append(withoutCallsOf(newestFirst, l.listed), newestFirst...)
+}
+
+// withoutCallsOf returns those results of list whose calls have none in others.
+func withoutCallsOf(others, list []LateResult) (rest []LateResult) {
+	hasOther := make(map[CallKey]bool, len(others))
+	for _, r := range others {
+		hasOther[r.Call] = true
+	}
+	for _, r := range list {
+		if !hasOther[r.Call] {
+			rest = append(rest, r)
+		}
+	}
+	return rest
+}
+
+func (l *lateResults) setDuration(call CallKey, ms int64) {
+	put(&l.durations, call, max(l.durations[call], ms)) // a call can have two kinds of step
+}
+
+// all returns the results with their durations. An event counts before a list, which can lack the mark of a failure.
+func (l *lateResults) all() []LateResult {
+	all := append(withoutCallsOf(l.streamed, l.listed), l.streamed...)
+	for i, r := range all {
+		if !r.Interrupted {
+			all[i].TookMs, all[i].Timed = l.durations[r.Call]
+		}
+	}
+	return all
+}

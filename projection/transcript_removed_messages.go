@@ -1,0 +1,65 @@
+package projection
+
+import (
+	"slices"
+	"strconv"
+)
+
+// A MESSAGES_SNAPSHOT can remove earlier turns, as a summarising graph's does. A guardrail removes text in the same way, so the
+// transcript follows the snapshot. This file counts such messages, so that a reader can learn that they are missing.
+
+// recordRemovals notes which messages of earlier runs a snapshot has removed. before has the messages before that snapshot. A
+// message still exists if it has only got another id.
+func (t *transcriptFold) recordRemovals(before []*message) {
+	var gone []*message
+	kept := make(map[*message]bool, len(before))
+	for _, m := range before {
+		if e := t.conv.byID[keyOf(m.id)]; e != nil {
+			kept[e.msg] = true
+		} else {
+			gone = append(gone, m)
+		}
+	}
+	isFromEarlierRun := func(m *message) bool { return t.ids.runOf(keyOf(m.id)) < t.ids.run }
+	if !slices.ContainsFunc(gone, isFromEarlierRun) {
+		return
+	}
+	added := make(map[messagePart]int)
+	for e := t.conv.head; e != nil; e = e.next {
+		if !kept[e.msg] {
+			for _, part := range e.msg.parts() {
+				added[part]++
+			}
+		}
+	}
+	// Equal parts are matched from the end, because a summary keeps the newest messages.
+	for _, m := range slices.Backward(gone) {
+		for _, part := range m.parts() {
+			if added[part]--; added[part] < 0 && isFromEarlierRun(m) {
+				put(&t.removedBy, keyOf(m.id), t.ids.run)
+			}
+		}
+	}
+}
+
+// AppendRemovals appends an array that says which runs of a branch have removed how many messages of earlier runs with their
+// snapshots. Its objects have the fields runId and messages. The first fold of branch must be the transcript.
+func AppendRemovals(dst []byte, branch *ThreadFold) []byte {
+	t := branch.Folds[0].(*transcriptFold)
+	counts := make(map[uint64]uint64)
+	for id, run := range t.removedBy {
+		if t.conv.byID[id] == nil { // a later list can have brought it back
+			counts[run]++
+		}
+	}
+	dst = append(dst, '[')
+	listed := 0
+	for _, r := range branch.Runs {
+		if counts[r.Number] > 0 {
+			dst = appendField(append(appendSeparator(dst, listed), '{'), "runId", quote(string(r.RunID)))
+			dst = append(strconv.AppendUint(appendFieldName(dst, "messages"), counts[r.Number], 10), '}')
+			listed++
+		}
+	}
+	return append(dst, ']')
+}
