@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"net/url"
 	"slices"
 	"strconv"
 	"strings"
@@ -172,6 +173,7 @@ const (
 // ToolCall is one tool call. The offset and the time of its end, and those of its result, are absent until that has happened.
 type ToolCall struct {
 	ToolCallID      string          `json:"toolCallId"`
+	RunID           event.RunID     `json:"runId,omitempty"` // of the run that has made it; only with a [View.Scope]
 	Name            string          `json:"name"`
 	Arguments       string          `json:"arguments"`
 	Status          CallStatus      `json:"status"`
@@ -184,8 +186,11 @@ type ToolCall struct {
 	EndedAt         *event.Time     `json:"endedAt,omitempty"`
 	ResultOffset    *event.Offset   `json:"resultOffset,omitempty"`
 	ResultAt        *event.Time     `json:"resultAt,omitempty"`
+	ResultRunID     event.RunID     `json:"resultRunId,omitempty"` // set if a later run has given the result
 	ResultMessageID string          `json:"resultMessageId,omitempty"`
 	Result          json.RawMessage `json:"result,omitempty"` // a string or an array of parts
+	// TookMs is how long the step of the tool has run. It is nil if no step has measured that.
+	TookMs *int64 `json:"tookMs,omitempty"`
 	// RecordedMs is the time from the start to the result, according to the timestamps of these two events. It is nil
 	// if one of them has none. It is the duration of a call in an imported run.
 	RecordedMs *int64 `json:"recordedMs,omitempty"`
@@ -194,10 +199,11 @@ type ToolCall struct {
 // ResultText returns the text of the result, like [Message.Text].
 func (t ToolCall) ResultText() string { return contentText(t.Result) }
 
-// Tools reads a run's tool calls.
+// Tools reads a run's tool calls. After an approval, a call has its result in a later run. Only [event.ScopeBranch] and
+// [event.ScopeThread] show both together.
 func (c *Client) Tools(ctx context.Context, id event.RunID, v View) (ToolHistory, error) {
 	var h ToolHistory
-	if err := c.get(ctx, runPath(id, "/tools"), v.query(), &h); err != nil {
+	if err := c.get(ctx, runPath(id, "/tools"), v.scopedQuery(), &h); err != nil {
 		return ToolHistory{}, fmt.Errorf("tool calls of run %s: %w", id, err)
 	}
 	return h, nil
@@ -207,13 +213,27 @@ func (c *Client) Tools(ctx context.Context, id event.RunID, v View) (ToolHistory
 type State struct {
 	Offset event.Offset    `json:"offset"`
 	State  json.RawMessage `json:"state"`
+	// MissingRunID is set if the branch follows a run that its thread does not have.
+	MissingRunID event.RunID `json:"missingRunId,omitempty"`
 }
 
-// State reads a run's shared state.
+// State reads a run's shared state. By default, it begins as {} and lacks what earlier runs have set. With [event.ScopeBranch], it is
+// the state that the frontend has.
 func (c *Client) State(ctx context.Context, id event.RunID, v View) (State, error) {
 	var s State
-	if err := c.get(ctx, runPath(id, "/state"), v.query(), &s); err != nil {
+	if err := c.get(ctx, runPath(id, "/state"), v.scopedQuery(), &s); err != nil {
 		return State{}, fmt.Errorf("state of run %s: %w", id, err)
 	}
 	return s, nil
+}
+
+func (v View) scopedQuery() url.Values {
+	q := v.query()
+	switch v.Scope {
+	case event.ScopeBranch:
+		q.Set("scope", "branch")
+	case event.ScopeThread:
+		q.Set("scope", "thread")
+	}
+	return q
 }

@@ -49,6 +49,9 @@ func (r Read) query() url.Values {
 type View struct {
 	// At includes only the events before this offset. nil means all events.
 	At *event.Offset
+	// Scope says which earlier runs [Client.Tools] and [Client.State] include. The zero value is the run alone. The other scopes need
+	// the verb read on the thread.
+	Scope event.Scope
 	Read
 }
 

@@ -187,6 +187,15 @@ paths:
                       before: {type: string, description: For the event of the summary.}
                       messages: {$ref: "#/components/schemas/Messages"}
                   messageRunIds: {type: array, description: "With scope=branch and messages: the run that has brought each message, or an empty text.", items: {type: string}}
+                  removals:
+                    type: array
+                    description: "With scope=branch and messages: the runs whose snapshots have removed messages of earlier runs."
+                    items:
+                      type: object
+                      required: [runId, messages]
+                      properties:
+                        runId: {$ref: "#/components/schemas/Id"}
+                        messages: {$ref: "#/components/schemas/Number"}
                   runIdsKept: {type: integer, format: int64, description: The same as messagesKept for runIds.}
                   runIds: {type: array, description: "With scope=branch: the runs of the branch, the oldest first.", items: {$ref: "#/components/schemas/Id"}}
                   missingRunId: {$ref: "#/components/schemas/MissingRunId"}
@@ -198,6 +207,9 @@ paths:
       operationId: getTools
       tags: [projections]
       summary: "The run's tool calls, in the order in which they started."
+      description: >-
+        By default, a call has no result if a later run gave it, as after an approval, and that run does not list the call.
+        Read the later run with scope=branch to get both.
       parameters:
         - {name: brief, in: query, description: "With true, each call has only the first 100 bytes of its arguments, and no result.", schema: {type: boolean, default: false}}
       responses:
@@ -214,6 +226,8 @@ paths:
                   runId: {$ref: "#/components/schemas/Id"}
                   offset: {$ref: "#/components/schemas/Number"}
                   toolCalls: {type: array, items: {$ref: "#/components/schemas/ToolCall"}}
+                  runIds: &branchRunIds {type: array, description: "With scope=branch: the runs of the branch, the oldest first.", items: {$ref: "#/components/schemas/Id"}}
+                  missingRunId: {$ref: "#/components/schemas/MissingRunId"}
         "304": {$ref: "#/components/responses/NotModified"}
         default: {$ref: "#/components/responses/Problem"}
   /v1/runs/{runId}/state:
@@ -222,6 +236,9 @@ paths:
       operationId: getState
       tags: [projections]
       summary: "AG-UI's shared state, computed from STATE_SNAPSHOT and STATE_DELTA events."
+      description: >-
+        By default, the state begins as {}, so it lacks what earlier runs have set. With scope=branch, it is the state that
+        the frontend has.
       responses:
         "200":
           description: The state.
@@ -235,6 +252,8 @@ paths:
                 properties:
                   offset: {$ref: "#/components/schemas/Number"}
                   state: {}
+                  runIds: *branchRunIds
+                  missingRunId: {$ref: "#/components/schemas/MissingRunId"}
         "304": {$ref: "#/components/responses/NotModified"}
         default: {$ref: "#/components/responses/Problem"}
   /v1/runs/{runId}/markdown:
@@ -739,7 +758,7 @@ paths:
     get:
       operationId: getThreadTranscript
       tags: [threads]
-      summary: "The messages of all runs, in the order in which the runs were created. Each id occurs once."
+      summary: "The messages of all runs, in the order in which the runs were created, except those that a snapshot has removed. Each id occurs once."
       parameters: &threadRead
         - $ref: "#/components/parameters/Head"
         - $ref: "#/components/parameters/MinToken"
@@ -933,7 +952,7 @@ paths:
         - $ref: "#/components/parameters/ThreadPrefix"
         - {name: threadId, in: query, schema: {$ref: "#/components/schemas/Id"}}
         - {name: status, in: query, schema: {$ref: "#/components/schemas/Status"}}
-        - {name: tool, in: query, description: Only runs that called this tool., schema: {type: string, minLength: 1}}
+        - {name: tool, in: query, description: Only runs that called this tool or have the result of such a call., schema: {type: string, minLength: 1}}
         - {name: since, in: query, description: "Only runs that started at this time or later, in milliseconds since 1970-01-01 UTC.", schema: {$ref: "#/components/schemas/Number"}}
         - {name: until, in: query, description: Only runs that started before this time., schema: {$ref: "#/components/schemas/Number"}}
         - {name: limit, in: query, schema: {type: integer, minimum: 1, maximum: 1000, default: 20}}
@@ -1011,7 +1030,7 @@ paths:
                         calls: {$ref: "#/components/schemas/Number"}
                         failed: {$ref: "#/components/schemas/Number"}
                         interrupted: {$ref: "#/components/schemas/Number"}
-                        p50Ms: {type: integer, format: int64, description: The median time from a call's start to its result. After an approval it is the time of the tool's step. Absent if no duration is known.}
+                        p50Ms: {type: integer, format: int64, description: The median duration of the tool's step. For a call without a step it is the time until the result. Absent if no duration is known.}
                         p99Ms: {type: integer, format: int64}
                   usage:
                     type: array
@@ -3353,6 +3372,9 @@ components:
         resultAt: {type: integer, format: int64}
         failed: {type: boolean, description: "Present and true if the result reports an error."}
         recordedMs: {type: integer, format: int64, description: "Only in imported runs: from the start to the result, according to the `timestamp` of these two events. Absent if one of them has none."}
+        tookMs: {type: integer, format: int64, description: "How long the step of the tool has run. Absent if no step has measured it."}
+        runId: {type: string, description: "With scope=branch or thread: the run that has made the call."}
+        resultRunId: {type: string, description: "With scope=branch or thread: the run that has given the result, if it is a later one. resultOffset is an offset of that run."}
         resultMessageId: {type: string}
         result: {description: A string or an array of content parts.}
     Problem:

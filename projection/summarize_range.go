@@ -55,14 +55,7 @@ func (s ShortConversation) cover(parts [][]*message, limits SummaryLimits) (cove
 	}
 	// A summary is written before the agent chooses a format. So measure in OpenAI's, but count the files of any format.
 	w := promptSizer{providerWriter: providerWriter(EnvelopeOpenAI), anyFormat: true}
-	fileBytes := func(part []*message) int {
-		// The kinds above contentText are a list of content parts, and the content of an activity.
-		hasOnlyTexts := !slices.ContainsFunc(part, func(m *message) bool { return m.kind > contentText })
-		if hasOnlyTexts {
-			return 0
-		}
-		return sumOfGroups(w.fileBytes)(part)
-	}
+	fileBytes := sumOfGroups(w.fileBytes)
 
 	// A summary is due if the conversation has too many characters, or too many bytes in files.
 	withinLimit := fittingChars(w, parts, limits.AboveChars)

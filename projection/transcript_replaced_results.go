@@ -30,18 +30,17 @@ func (t *transcriptFold) runOf(m *message) uint64 {
 // that they do not come back with a client's input.
 func (t *transcriptFold) replacedResults() (replaced map[*message]bool) {
 	var candidates []*message
+	var newest map[string]uint64 // by the call of a candidate: the last run with a result
 	for e := t.conv.head; e != nil; e = e.next {
-		if e.msg.isUnsuccessful() && t.runOf(e.msg) > 0 {
+		if e.msg.isUnsuccessful() && t.runOf(e.msg) > 0 && e.msg.toolCallID != "" {
 			candidates = append(candidates, e.msg)
+			put(&newest, keyOf(e.msg.toolCallID), 0)
 		}
 	}
-	if len(candidates) == 0 {
-		return nil
-	}
-	newest := make(map[string]uint64) // by call: the last run with a result
-	for e := t.conv.head; e != nil; e = e.next {
-		if call := keyOf(e.msg.toolCallID); e.msg.toolCallID != "" {
-			newest[call] = max(newest[call], t.runOf(e.msg))
+	for e := t.conv.head; e != nil && newest != nil; e = e.next {
+		call := keyOf(e.msg.toolCallID)
+		if run, isCandidate := newest[call]; isCandidate {
+			newest[call] = max(run, t.runOf(e.msg))
 		}
 	}
 	for _, m := range candidates {

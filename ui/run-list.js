@@ -31,6 +31,9 @@ const route = {
 const statuses = ["running", "waiting", "completed", "failed", "lost", "cancelled"];
 const pageSize = 100;
 
+const interruptsNote = html`<p class="dim" role="note">These runs stay in the list after a decision. <a
+  href="/ui/interrupts">Interrupts</a> has those that still need one.</p>`;
+
 /** How long the row of a changed run is highlighted. */
 const highlightMs = 2000;
 const pollMs = 5000;
@@ -107,6 +110,7 @@ class RunListView {
     return html`
     ${this.#toolbar()}
     ${filters.others()}${threadsLink(frame.query)}${bulk.dialog()}
+    ${frame.query.get("status") === "waiting" ? interruptsNote : nothing}
     ${this.#table()}
     ${pages.nextPagePath ? html`<button @click=${loadOlder}>Older runs</button>` : nothing}`;
   }
@@ -137,7 +141,7 @@ class RunListView {
   /** @param {string} value "" for all statuses */
   #statusButton(value) {
     const title = value === "running" ? "All open runs, also those that wait for a host" : nothing;
-    const label = value === "waiting" ? "waiting for a decision" : value || "all";
+    const label = value === "waiting" ? "ended with an interrupt" : value || "all";
     return html`<button aria-pressed=${String((this.frame.query.get("status") ?? "") === value)}
       title=${title} @click=${() => this.filters.set({ status: value })}>${label}</button>`;
   }

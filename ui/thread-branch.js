@@ -11,6 +11,7 @@ import { getExact, runPath } from "./api/request.js";
  * @property {Message[]} messages the newest ones
  * @property {number} [messagesOmitted] how many older messages there are
  * @property {string[]} [messageRunIds] the run that has brought each message
+ * @property {{runId: string, messages: number}[]} [removals] how many messages of earlier runs a run has removed
  * @property {string[]} runIds the oldest first
  * @property {string} [missingRunId] a run that the branch follows, but that the thread does not have
  */

@@ -4,7 +4,7 @@ import { inTurnOrder, readBranch } from "./thread-branch.js";
 import { get, getExact, threadPath } from "./api/request.js";
 import { InterruptCalls } from "./interrupts/tool-call-loader.js";
 
-/** @import { Run, Thread } from "./types.d.ts" */
+/** @import { Run, Stats, Thread } from "./types.d.ts" */
 
 /** How many messages are loaded at first, and how many each click adds. */
 const initialMessages = 60;
@@ -50,5 +50,20 @@ export async function summariesOf(threadId) {
   const { runs, nextCursor } = await get(
     `/v1/runs?${new URLSearchParams({ threadId, summary: "true", limit: "1000" })}`,
   );
-  return { runs, byRun: new Map(runs.map((r) => [r.runId, r.summary])), complete: !nextCursor };
+  const toolCalls = await toolCallsOf(threadId, runs);
+  return { runs, byRun: new Map(runs.map((r) => [r.runId, r.summary])), toolCalls, complete: !nextCursor };
+}
+
+/**
+ * Counts the tool calls of a thread. Two runs can have streamed one call, which only the statistics know.
+ * @param {string} threadId
+ * @param {Run[]} runs
+ */
+async function toolCallsOf(threadId, runs) {
+  const counts = runs.map((run) => run.summary?.toolCalls ?? 0).filter((calls) => calls > 0);
+  /** @type {Stats | undefined} */
+  const stats =
+    counts.length > 1 ? await get(`/v1/stats?${new URLSearchParams({ threadId })}`).catch(() => undefined) : undefined;
+  const exact = stats?.complete && !stats.archivedRuns ? stats.tools.map((tool) => tool.calls) : counts;
+  return exact.reduce((sum, calls) => sum + calls, 0);
 }

@@ -46,9 +46,9 @@ function runRow(run, summary, pendingInterrupts) {
 /**
  * Returns a text such as "3 runs · 5 tool calls · ". It ends with a separator, because a link follows it.
  * @param {(Summary | undefined)[]} summaries of all runs
+ * @param {number} calls
  */
-export function totals(summaries) {
-  const calls = summaries.reduce((total, s) => total + (s?.toolCalls ?? 0), 0);
+export function totals(summaries, calls) {
   return (
     [count(summaries.length, "run"), count(calls, "tool call"), tokensInWords(summaries)].filter(Boolean).join(" · ") +
     " · "

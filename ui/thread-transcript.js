@@ -8,6 +8,7 @@ import { LatestRequest } from "./api/latest-request.js";
 import { statusesInThread } from "./interrupts/call-status.js";
 import { transcript } from "./run/transcript.js";
 import { AutoScroll } from "./auto-scroll.js";
+import { briefId, count } from "./text/format.js";
 import { queue } from "./wait-status.js";
 
 /** @import { Frame, Run } from "./types.d.ts" */
@@ -15,6 +16,9 @@ import { queue } from "./wait-status.js";
 
 /** Stands for a message id after the last message. */
 const endOfBranch = "";
+
+/** For how many runs the note about removed messages has a link. */
+const maxRemovals = 5;
 
 /** Stands above the oldest message that the model still gets in full. */
 const modelViewNote = html`<p class="turning" role="note"
@@ -76,7 +80,7 @@ export class ThreadTranscript {
     });
     // The loader has a `head` if the user has chosen the run at which the branch ends. Then the queue is not shown.
     return html`<div class="transcript" role="log" aria-live="off" aria-label="Transcript" tabindex="0">
-      ${missingRunNote(branch)}
+      ${missingRunNote(branch)}${removalNote(branch)}
       ${messageList}
       ${versions.above(endOfBranch)}${failed.above(endOfBranch, causes)}
       ${this.#loader.head ? olderVersionNote() : queue(thread.queued ?? [])}
@@ -98,6 +102,21 @@ function missingRunNote({ missingRunId, messagesOmitted = 0 }) {
   if (!missingRunId || messagesOmitted !== 0) return nothing;
   return html`<p class="turning"
       role="note">This branch follows the run ${missingRunId}, which the thread does not have.</p>`;
+}
+
+/** @param {LoadedThread["branch"]} branch */
+function removalNote({ removals = [] }) {
+  if (removals.length === 0) return nothing;
+  // A graph that keeps only its newest messages removes some in each turn.
+  const newest = removals.slice(-maxRemovals);
+  const older = removals.slice(0, -maxRemovals).reduce((sum, { messages }) => sum + messages, 0);
+  const sentences = newest.map(
+    ({ runId, messages }) =>
+      html`<a href="/ui/runs/${encodeURIComponent(runId)}" title=${runId}>Run ${briefId(runId)}</a> has removed
+        ${count(messages, "earlier message")}. `,
+  );
+  return html`<p class="turning" role="note" data-removals><span>${older > 0 ? `Older runs have removed ${count(older, "message")}. ` : ""}${sentences}The
+    pages of the earlier runs still show them.</span></p>`;
 }
 
 function olderVersionNote() {

@@ -275,6 +275,11 @@ export interface Call {
   resultAt?: number;
   /** The time between the timestamps of its start and its result. */
   recordedMs?: number;
+  /** How long its step has run. */
+  tookMs?: number;
+  /** Only in the history of a branch or a thread. `resultRunId` is absent if it would equal `runId`. */
+  runId?: string;
+  resultRunId?: string;
 }
 
 /** What the steps need to know of a tool call. A call of an earlier run has no offsets. */

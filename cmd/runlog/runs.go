@@ -4,12 +4,12 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"io"
 	"slices"
 	"strings"
 	"text/tabwriter"
 	"time"
 
+	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/cmd/runlog/internal/cli"
 	"github.com/runlog/runlog/event"
 )
@@ -32,7 +32,7 @@ type runsCmd struct {
 	Watch       bool          `help:"Print new changes of runs until Ctrl-C. Filter with --prefix, --thread-prefix, --thread and --holder."`
 	From        *event.Offset `help:"With --watch: begin at the change with this offset." env:"-" file:"-" placeholder:"OFFSET"`
 	Edits       bool          `help:"With --watch: also print deletions, purges and patches." env:"-" file:"-"`
-	Summary     bool          `help:"Add each run's title, and with -o json its tool calls and tokens. A table in a terminal always has titles."`
+	Summary     bool          `help:"Add each run's title, and with -o json its tool calls, its tokens and the cause of its failure. A table in a terminal always has titles."`
 	Max         int           `help:"Maximum number of runs. 0: all." default:"100"`
 	Output      string        `short:"o" enum:"text,json" default:"text" help:"text, or json: one run per line."`
 }
@@ -50,20 +50,25 @@ func (c *runsCmd) Run(ctx context.Context, t *cli.Terminal) error {
 		return c.watch(ctx, cl, t.Out)
 	}
 	c.Summary = withSummaries(c.Summary, c.Output, t)
-	print, flush := c.printer(t.Out)
-	n := 0
+	var pending []listedRun
+	listed := 0
 	for run, err := range cl.Runs(ctx, c.query()) {
 		if err != nil {
 			return err
 		}
-		if err := print(run); err != nil {
-			return err
-		}
-		if n++; n == c.Max {
+		pending = append(pending, listedRun{Run: run})
+		if listed++; listed == c.Max {
 			break
 		}
+		// A table needs all rows for the widths of its columns. JSON does not, and can have millions of runs.
+		if c.Output == "json" && len(pending) == event.MaxRunLimit {
+			if err := c.print(ctx, cl, t, pending); err != nil {
+				return err
+			}
+			pending = pending[:0]
+		}
 	}
-	return flush()
+	return c.print(ctx, cl, t, pending)
 }
 
 // check rejects flags that would have no effect.
@@ -111,17 +116,45 @@ func (c *runsCmd) query() event.RunQuery {
 	return q
 }
 
-func (c *runsCmd) printer(w io.Writer) (print func(event.Run) error, flush func() error) {
-	if c.Output == "json" {
-		return func(r event.Run) error { return cli.PrintJSONLine(w, r) }, func() error { return nil }
+func (c *runsCmd) print(ctx context.Context, cl *client.Client, t *cli.Terminal, runs []listedRun) error {
+	if c.Output == "text" || c.Summary {
+		if err := addCauses(ctx, cl, runs); err != nil {
+			fmt.Fprintf(t.Err, "Some failed runs lack their cause: %s\n", cli.OneLine(err.Error()))
+		}
 	}
-	tw := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(tw, "RUN\tSTATUS\tEVENTS\tEPOCH\tLEASE\tAGENT\tUPDATED\tTHREAD"+titleHeading(c.Summary))
-	return func(r event.Run) error {
-		_, err := fmt.Fprintf(tw, "%s\t%s\t%d\t%d\t%s\t%s\t%s\t%s%s\n", cli.OneLine(string(r.RunID)), r.Status, r.Tail, r.Epoch, leaseCell(r),
-			cmp.Or(cli.OneLine(string(r.Agent)), "–"), cli.Clock(r.UpdatedAt), cli.OneLine(string(r.ThreadID)), titleCell(r.Summary))
-		return err
-	}, tw.Flush
+	if c.Output == "text" {
+		return c.printTable(t, runs)
+	}
+	for _, r := range runs {
+		if err := cli.PrintJSONLine(t.Out, r); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// The characters of a cause in a table: few on a screen, and enough for grep otherwise.
+const causeWidthOnScreen, causeWidth = 60, 400
+
+// printTable prints one line per run. It has the column CAUSE only if a run has failed.
+func (c *runsCmd) printTable(t *cli.Terminal, runs []listedRun) error {
+	width, hasCauses := causeWidth, slices.ContainsFunc(runs, hasFailed)
+	if t.Screen {
+		width = causeWidthOnScreen
+	}
+	causeCell := func(text string) string {
+		if !hasCauses {
+			return ""
+		}
+		return cmp.Or(cli.Shorten(strings.Join(strings.Fields(text), " "), width), "–") + "\t"
+	}
+	tw := tabwriter.NewWriter(t.Out, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(tw, "RUN\tSTATUS\tEVENTS\tEPOCH\tLEASE\tAGENT\tUPDATED\t"+causeCell("CAUSE")+"THREAD"+titleHeading(c.Summary))
+	for _, r := range runs {
+		fmt.Fprintf(tw, "%s\t%s\t%d\t%d\t%s\t%s\t%s\t%s%s%s\n", cli.OneLine(string(r.RunID)), r.Status, r.Tail, r.Epoch, leaseCell(r.Run),
+			cmp.Or(cli.OneLine(string(r.Agent)), "–"), cli.Clock(r.UpdatedAt), causeCell(r.Cause), cli.OneLine(string(r.ThreadID)), titleCell(r.Summary))
+	}
+	return tw.Flush()
 }
 
 // leaseCell says who has a run. If the run has no host, it says why.

@@ -2,16 +2,20 @@ package main
 
 import (
 	"context"
+	"errors"
+	"fmt"
 
+	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/cmd/runlog/internal/cli"
 	"github.com/runlog/runlog/event"
 )
 
-// stateCmd prints a run's shared state. The embedded view adds the flags --at and --linearizable.
+// stateCmd prints the shared state after a run. The embedded view adds the flags --at and --linearizable.
 type stateCmd struct {
 	RunID event.RunID `arg:"" name:"run" help:"The run's id."`
 	cli.Connection
 	view
+	Scope  string `enum:"branch,run" default:"branch" env:"-" file:"-" help:"branch: the state that the frontend has. run: only this run's changes, applied to {}."`
 	Output string `short:"o" enum:"text,json" default:"text" help:"text: only the state. json: with its offset."`
 }
 
@@ -21,12 +25,31 @@ func (c *stateCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	if err != nil {
 		return err
 	}
-	s, err := cl.State(ctx, c.RunID, c.view.view())
+	view := c.view.view()
+	if c.Scope == "branch" {
+		view.Scope = event.ScopeBranch
+	}
+	s, err := cl.State(ctx, c.RunID, view)
+	if view.Scope == event.ScopeBranch && lacksThread(err) {
+		if s, err = cl.State(ctx, c.RunID, c.view.view()); err == nil {
+			fmt.Fprintln(t.Err, "The credential may not read the run's thread. So this state lacks what earlier runs have set.")
+		}
+	}
 	if err != nil {
 		return err
+	}
+	if s.MissingRunID != "" {
+		fmt.Fprintf(t.Err, "The thread does not have the run %s. So this state lacks what was set up to that run.\n", cli.OneLine(string(s.MissingRunID)))
 	}
 	if c.Output == "json" {
 		return cli.PrintJSON(t.Out, s)
 	}
 	return cli.PrintJSON(t.Out, s.State)
+}
+
+// lacksThread reports whether a read of a branch can have failed because the credential covers only the run. A credential for other
+// threads gets "not found".
+func lacksThread(err error) bool {
+	problem, isProblem := errors.AsType[*client.Problem](err)
+	return isProblem && problem.Code == event.CodeForbidden || errors.Is(err, event.ErrRunNotFound)
 }

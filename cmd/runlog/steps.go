@@ -45,12 +45,12 @@ func (c *stepsCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	if err != nil {
 		return err
 	}
-	tools, err := cl.Tools(ctx, c.RunID, same)
+	tools, err := callsOfSteps(ctx, cl, c.RunID, tree.Steps, same)
 	if err != nil {
 		return err
 	}
 	printCause(t.Out, run, tree.Failure)
-	if err := printSteps(t.Out, tree, tools.ToolCalls); err != nil {
+	if err := printSteps(t.Out, tree, tools); err != nil {
 		return err
 	}
 	if run.Status != event.StatusFailed && run.Status != event.StatusLost {
@@ -60,6 +60,22 @@ func (c *stepsCmd) Run(ctx context.Context, t *cli.Terminal) error {
 		fmt.Fprintf(t.Out, "\nNames for runlog retry --from:\n  %s\n", strings.Join(names, "\n  "))
 	}
 	return nil
+}
+
+// callsOfSteps returns the calls to which the steps of a run can belong. After an approval, that can be a call of an earlier run.
+func callsOfSteps(ctx context.Context, cl *client.Client, id event.RunID, steps []event.Step, view client.View) ([]client.ToolCall, error) {
+	own, err := cl.Tools(ctx, id, view)
+	hasEarlierCall := func(s event.Step) bool {
+		return s.ToolCallID != "" && !slices.ContainsFunc(own.ToolCalls, func(c client.ToolCall) bool { return c.ToolCallID == s.ToolCallID })
+	}
+	if err != nil || !slices.ContainsFunc(steps, hasEarlierCall) {
+		return own.ToolCalls, err
+	}
+	earlier, _ := earlierCalls(ctx, cl, id, own.Offset) // without them, a step keeps its own label
+	for i := range earlier {
+		earlier[i].ToolCallID = repeatedIDSuffix.ReplaceAllString(earlier[i].ToolCallID, "")
+	}
+	return append(earlier, own.ToolCalls...), nil
 }
 
 // retryNames returns the names that `runlog retry --from` accepts for a failed run: those of the agent's top-level steps. If the run
@@ -153,7 +169,8 @@ func (t stepTable) print(parent string, depth int) {
 	for _, s := range t.children[parent] {
 		label := s.Label
 		if name := t.tools[s.ToolCallID]; name != "" && s.ToolCallID != "" {
-			label = "tool " + name
+			kind, _, _ := strings.Cut(s.Label, ":")
+			label = kind + " " + name
 		}
 		last := s.Attempts[len(s.Attempts)-1]
 		t.row(indent+cli.Shorten(label, 40), statusCell(s), tookCell(s.StartedAt, s.EndedAt), last.Host, tokensCell(s.Usage), resultCell(s))

@@ -119,8 +119,7 @@ func (c *transcriptCmd) thread(ctx context.Context, cl *client.Client, t *cli.Te
 // the thread. The newest branch ends at the newest run that has had its turn. thread.Runs has the newest run first.
 func (c *transcriptCmd) newestBranch(ctx context.Context, cl *client.Client, thread *client.Thread) ([]client.Message, error) {
 	for _, r := range thread.Runs {
-		// This run has ended in the queue, or is still in it.
-		if r.Skipped || r.Wait != nil && r.Wait.For == event.WaitThread {
+		if !hasHadTurn(r) {
 			continue
 		}
 		branch, err := cl.Branch(ctx, r.RunID, c.view.view())
@@ -130,6 +129,11 @@ func (c *transcriptCmd) newestBranch(ctx context.Context, cl *client.Client, thr
 		break // a run of the branch does not exist any more, so use all messages of the thread
 	}
 	return thread.Messages, nil
+}
+
+// hasHadTurn is false for a run that has ended in the queue of its thread, or is still in it.
+func hasHadTurn(r event.Run) bool {
+	return !r.Skipped && (r.Wait == nil || r.Wait.For != event.WaitThread)
 }
 
 // printTranscript prints messages for people: the role, the text, and the tool calls.

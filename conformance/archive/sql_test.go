@@ -21,6 +21,8 @@ import (
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/test/await"
+	"github.com/runlog/runlog/internal/test/tier"
+	"github.com/runlog/runlog/proptest/conversation"
 )
 
 // apiRun is what the HTTP API says about a run.
@@ -36,7 +38,7 @@ func TestQueries(t *testing.T) {
 	t.Parallel()
 	duckdb, ctx, dir := program(t, "duckdb"), t.Context(), t.TempDir()
 	c := newCluster(t, 1, "--archive", dir).restart()
-	blocks := sqlOf(t, "howto/inspect.md")
+	blocks := slices.DeleteFunc(sqlOf(t, "howto/inspect.md"), isFinishedCalls)
 	queries := []func([]apiRun) [][]any{endings, frequentErrors, toolFigures, tokens, questions}
 	if len(blocks) != 1+len(queries) {
 		t.Fatalf("the page has %d blocks of SQL", len(blocks))
@@ -82,6 +84,34 @@ func TestQueries(t *testing.T) {
 		return strings.TrimSpace(string(out)) == `{"run_id":"shop-1","c":"b"}`
 	})
 	db.expectAllRows(t, runs)
+}
+
+func isFinishedCalls(block []string) bool { return strings.Contains(block[1], "VIEW finished_calls") }
+
+// TestFinishedCalls runs the manual's view for audits on drawn threads, and compares it with the calls that their generator knows.
+func TestFinishedCalls(t *testing.T) {
+	t.Parallel()
+	duckdb, dir := program(t, "duckdb"), t.TempDir()
+	c := newCluster(t, 1, "--archive", dir).restart()
+	var want [][]any
+	runs := 0
+	for n, seed := range tier.Seeds(40, 600) {
+		thread, id := conversation.Threads.Example(int(seed)).Write(), fmt.Sprintf("thread-%03d", n)
+		for i, events := range thread.Runs {
+			c.write(client.NewRun{RunID: event.RunID(fmt.Sprint(id, "-", i)), ThreadID: event.ThreadID(id)}, events...)
+			runs++
+		}
+		for _, call := range thread.Calls {
+			if call.ResultRun >= 0 {
+				want = append(want, []any{id, call.Name, call.Arguments, call.Result, fmt.Sprint(id, "-", call.ResultRun)})
+			}
+		}
+	}
+	c.archiveAll(runs)
+	blocks := sqlOf(t, "howto/inspect.md")
+	views := blocks[0][1] + blocks[slices.IndexFunc(blocks, isFinishedCalls)][1]
+	db := database{duckdb, filepath.Join(dir, must(c.Client.Cluster(t.Context()))(t).ClusterID), views}
+	db.expect(t, "FROM finished_calls ORDER BY thread_id, (arguments->'n')::INT", want)
 }
 
 // sqlOf returns the blocks of SQL in a page of the manual. The second element of each is its text.

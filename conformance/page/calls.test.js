@@ -236,3 +236,60 @@ test("a card has no Deny if a call allows no rejection", async () => {
     [1, 0],
   );
 });
+
+test("the pages of a run that asks and of the run that pays belong together", async () => {
+  const threadId = "audit";
+  const record = (/** @type {object} */ event) => ({ type: "RAW", source: "runlog.record", event });
+  const asking = await Writer.create("audit-asks", { threadId });
+  await asking.add(
+    { type: "STATE_SNAPSHOT", snapshot: { cart: ["milk"] } },
+    ...call("look", "lookup", "{}"),
+    result("look", "found"),
+    ...call("pay", "refund", '{"euros":30}'),
+    ...call("mail", "email", "{}"),
+    asks({ id: "i-pay", toolCallId: "pay", reason: "tool_approval" }, { id: "i-mail", toolCallId: "mail" }),
+  );
+  await applied();
+  const { page, errors } = await open("/ui/runs/audit-asks");
+  await page.getByText("Run refund?").waitFor();
+  await page.locator('tr[data-tool-call-id="look"]', { hasText: "until the result" }).waitFor();
+
+  const resume = [decision("i-pay", { approved: true }), decision("i-mail", { approved: false })];
+  const paying = await Writer.create("audit-pays", { threadId, input: { resume } });
+  await paying.add(
+    { type: "STATE_DELTA", delta: [{ op: "add", path: "/cart/-", value: "tea" }] },
+    ...call("pay", "refund", '{"euros":30}'),
+    result("pay", "receipt 7781"),
+    record({ step: "tool:pay#1", result: "text", tookMs: 1200 }),
+    record({ begin: "result:mail#1" }),
+    { ...result("mail", "not sent"), metadata: { denied: true } },
+    record({ step: "result:mail#1", value: null }),
+    { type: "RUN_FINISHED" },
+  );
+  await applied();
+  await page.reload();
+  await page.locator("[data-result-run]", { hasText: "refund, email" }).getByRole("link").click();
+  await page.locator('[data-calling-run="audit-asks"]').waitFor();
+  assert.deepEqual(await page.locator("table.tools .name").allTextContents(), ["refund", "email"]);
+  assert.match(await page.locator('tr[data-tool-call-id="pay"]').innerText(), /1\.2 s(?!\s*until)/);
+  await page.locator(".who", { hasText: "result of email" }).waitFor();
+  await accessible(page);
+  await page.getByRole("tab", { name: "Steps" }).click();
+  await page.locator(".steps li", { hasText: /result: email.*not sent/s }).waitFor();
+  await page.getByRole("tab", { name: "State" }).click();
+  await page.locator("#panel", { hasText: /milk.*tea/s }).waitFor();
+
+  const summarising = await Writer.create("audit-sums", { threadId });
+  const summary = { id: "summary", role: "user", content: "So far: one refund." };
+  await summarising.add({ type: "MESSAGES_SNAPSHOT", messages: [summary] }, { type: "RUN_FINISHED" });
+  await applied();
+  await page.goto(page.url().replace(/runs.*/, `threads/${threadId}`));
+  await page.locator("[data-removals]", { hasText: /audit-sums has removed\s+6 earlier messages/ }).waitFor();
+  await page.getByText("3 runs · 3 tool calls").waitFor();
+  await accessible(page);
+
+  await page.goto(page.url().replace(/threads.*/, "runs"));
+  await page.getByRole("button", { name: "ended with an interrupt" }).click();
+  await page.getByRole("note").getByRole("link", { name: "Interrupts" }).waitFor();
+  assert.deepEqual(errors, []);
+});

@@ -255,6 +255,18 @@ test("a credential without write learns nothing of the steps, and a refused retr
   assert.doesNotMatch(await page.locator("#app").innerHTML(), /PRIVATE|tab-steps|role="alert"/);
 });
 
+test("a ticket for one run gets the state of that run alone, with a note", async () => {
+  /** @param {string} key */
+  const sets = (key) => (/** @type {Context} */ run) =>
+    run.step("state", (step) => step.emit({ type: "STATE_DELTA", delta: [{ op: "add", path: `/${key}`, value: 1 }] }));
+  await ended(await ask("stateful", sets("earlier")));
+  const id = await ended(await ask("stateful", sets("own")));
+  const { page, errors } = await visit(`/ui/runs/${id}?tab=state`, await host.ticket([{ may: ["read"], run: id }]));
+  await page.locator("#panel", { hasText: /may not read the thread.*"own"/s }).waitFor();
+  assert.doesNotMatch(await page.locator("#app").innerHTML(), /"earlier"|role="alert"/);
+  assert.deepEqual(errors, []);
+});
+
 test("the steps of an open run are live, and each earlier moment has its own", async () => {
   /** @type {(value: string) => void} */
   let finish = () => {};

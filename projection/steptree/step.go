@@ -3,6 +3,7 @@ package steptree
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/scan"
@@ -60,7 +61,7 @@ func (s *step) end(how transition, r event.Record, f fields) {
 	default:
 		s.Status = event.StepFinished
 		// The value of a tool is not in the record, but in the TOOL_CALL_RESULT directly before it. [Builder.Tree] reads that event.
-		if f.text("result") != "" && r.Offset > 0 {
+		if (f.text("result") != "" || s.onlyStoresResult() && (f["value"] == nil || scan.IsNull(f["value"]))) && r.Offset > 0 {
 			s.resultAt = r.Offset - 1
 		} else if value := f["value"]; value != nil {
 			s.setResult(string(value))
@@ -69,12 +70,20 @@ func (s *step) end(how transition, r event.Record, f fields) {
 	}
 }
 
+// onlyStoresResult reports whether the step appends the result of a call without running a tool, as after a denial.
+func (s *step) onlyStoresResult() bool {
+	return strings.HasPrefix(s.Label, "result:") || strings.HasPrefix(s.Label, "denial:")
+}
+
 func (s *step) setResult(whole string) {
 	s.Result, s.ResultBytes = new(cut(whole, maxTextBytes)), len(whole)
 }
 
 // setToolResult takes the step's result from a TOOL_CALL_RESULT.
 func (s *step) setToolResult(raw []byte) {
+	if textOf(scan.Member(raw, "type")) != "TOOL_CALL_RESULT" {
+		return
+	}
 	if content := scan.Member(raw, "content"); scan.IsString(content) {
 		s.setResult(textOf(content))
 	} else if content != nil {

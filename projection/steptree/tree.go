@@ -117,7 +117,7 @@ func (b *Builder) insert(name string, first event.Record) *step {
 	}
 	label, _, _ := strings.Cut(name[strings.LastIndexByte(name, '/')+1:], "#")
 	s.Label = unescaper.Replace(label)
-	if id, ok := strings.CutPrefix(s.Label, "tool:"); ok {
+	if kind, id, _ := strings.Cut(s.Label, ":"); kind == "tool" || kind == "execute" || s.onlyStoresResult() {
 		s.ToolCallID = id
 	}
 	b.steps, b.named[name], b.bytes = append(b.steps, s), s, b.bytes+s.size()

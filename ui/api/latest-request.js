@@ -71,15 +71,15 @@ export class LatestRequest {
 /**
  * Wraps load so that it pauses between calls. The pause is five times as long as the last call took, within limits.
  * @template V
- * @param {() => Promise<V>} load
+ * @param {(key: string) => Promise<V>} load
  * @returns {(key: string) => Promise<V>}
  */
 export function paced(load) {
   let earliest = 0;
-  return async () => {
+  return async (key) => {
     await new Promise((resolve) => setTimeout(resolve, earliest - performance.now()));
     const start = performance.now();
-    const value = await load();
+    const value = await load(key);
     const end = performance.now();
     earliest = end + Math.min(maxPauseMs, Math.max(minPauseMs, 5 * (end - start)));
     return value;

@@ -48,6 +48,13 @@ export const isTemporary = (error) =>
 export const isArchiveError = (error) => error instanceof Problem && archiveMessages.has(error.code ?? "");
 
 /**
+ * Reports whether a request for a thread or a branch can have failed because the credential covers only the run. A
+ * credential for other threads gets "not found".
+ * @param {unknown} error
+ */
+export const lacksThread = (error) => error instanceof Problem && [403, 404].includes(error.status);
+
+/**
  * Sends a request and returns a successful response.
  * @param {string} path
  * @param {RequestInit} [init]

@@ -28,14 +28,17 @@ export const interruptEntries = (interrupts, threadId, messages) =>
 export const keyOf = ({ runId, interruptId }) => JSON.stringify([runId, interruptId]);
 
 /**
- * The text of an interrupt. The message of a LangChain interrupt is JSON with tool calls, so its text names those.
- * @param {Interrupt} entry
+ * The text of an interrupt. The message of a LangChain interrupt is JSON with tool calls, so its text names those. So does
+ * that of an approval without a message.
+ * @param {Interrupt & Pick<InterruptEntry, "toolCall">} entry
  */
 export function interruptText(entry) {
   const { interrupt, interruptId } = entry;
   const names = reviewedCalls(entry).map(({ name }) => name);
   if (names.length > 0)
     return names.length > 1 ? `Run all ${names.length} calls: ${names.join(", ")}?` : `Run ${names[0]}?`;
+  if (!interrupt.message && entry.toolCall?.name && /approval|^tool_call$/.test(String(interrupt.reason)))
+    return `Run ${entry.toolCall.name}?`;
   return String(interrupt.message ?? interrupt.reason ?? interruptId);
 }
 

@@ -97,7 +97,7 @@ export function drawCalls(rows, layout) {
     row.map(({ x, width, name, status, took, calls }) => {
       const top = layout.y + i * layout.row;
       const label = shortened(calls > 1 ? count(calls, "call") : name, width);
-      const tooltip = calls > 1 ? count(calls, "call") : `${name}: ${status}, ${duration(took)}`;
+      const tooltip = calls > 1 ? count(calls, "call") : `${name}: ${status}, ${duration(took)} after its start`;
       return svg`<g class="call" data-status=${status}>
       <rect x=${x} y=${top} width=${width} height=${layout.height} rx="3"/>
       <text x=${x + 5} y=${top + 12}>${label}</text>

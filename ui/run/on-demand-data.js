@@ -1,11 +1,12 @@
 // The data of a run that only some parts of the run view need. Each value is a LatestRequest: it is loaded when a
 // drawing first calls its `want(key)`, and again when the key changes. A loader with the parameter `_` does not need
 // the key for its request.
-import { getExact, getText, Problem, runPath, threadPath } from "../api/request.js";
+import { getExact, getText, lacksThread, Problem, runPath, threadPath } from "../api/request.js";
 import { LatestRequest, paced } from "../api/latest-request.js";
 import { lastField } from "../text/json.js";
 import { childrenOf, tokensWithChildren } from "./related-runs.js";
 import { inputOf } from "./input-and-result.js";
+import { callsAcrossRuns } from "./calls-across-runs.js";
 
 /** @import { Frame, Interrupt, Run } from "../types.d.ts" */
 
@@ -18,11 +19,12 @@ export class OnDemandData {
    */
   constructor(frame, run) {
     const path = runPath(run.runId);
-    /** The agent's state at an offset, as JSON text. */
-    this.state = new LatestRequest(
-      async (/** @type {number} */ offset) => lastField(await getText(`${path}/state?at=${offset}`), "state"),
+    this.state = new LatestRequest((/** @type {number} */ offset) => stateAt(path, offset), frame.draw, frame.fail);
+    // The key begins with "open" if the run has ended with a call that has no result.
+    this.callsAcrossRuns = new LatestRequest(
+      paced((key) => callsAcrossRuns(run, key.startsWith("open"))),
       frame.draw,
-      frame.fail,
+      logOnly,
     );
     /** The run itself at an offset, as JSON text. */
     this.record = new LatestRequest(
@@ -47,6 +49,25 @@ export class OnDemandData {
       frame.draw,
       logOnly,
     );
+  }
+}
+
+/**
+ * Loads the state of a run's branch as JSON text. `note` says why it can lack what earlier runs have set.
+ * @param {string} path of the run
+ * @param {number} offset
+ * @returns {Promise<{text: string | undefined, note?: string}>}
+ */
+async function stateAt(path, offset) {
+  try {
+    const response = await getText(`${path}/state?scope=branch&at=${offset}`);
+    const { missingRunId } = JSON.parse(response);
+    const note = missingRunId && `The thread does not have the run ${missingRunId}.`;
+    return { text: lastField(response, "state"), note };
+  } catch (e) {
+    if (!lacksThread(e)) throw e;
+    const text = lastField(await getText(`${path}/state?at=${offset}`), "state");
+    return { text, note: "Your key or ticket may not read the thread." };
   }
 }
 

@@ -3,19 +3,20 @@ import { html, nothing } from "../libraries/lit-html/lit-html.js";
 import { repeat } from "../libraries/lit-html/directives/repeat.js";
 import { json } from "../text/safe-html.js";
 import { clock, count, counting, duration } from "../text/format.js";
-import { isRunning, outcome, took } from "./tool-call.js";
+import { isRunning, outcome, took, tookNote } from "./tool-call.js";
 
-/** @import { Moment } from "./at-offset.js" */
+/** @import { Call, Run } from "../types.d.ts" */
 
 /** How many tool calls are shown. */
 const maxCalls = 100;
 
 /**
- * @param {Moment} moment the run as it was at the shown offset
+ * @param {Call[]} tools
+ * @param {Run} run as it was at the shown offset
  * @param {string} find shows only calls with this text
  * @param {number} now the time of the shown moment
  */
-export function toolsPanel({ tools, run }, find, now) {
+export function toolsPanel(tools, run, find, now) {
   const wanted = find.toLowerCase();
   const found = tools.filter((t) => `${t.name}\n${t.arguments}\n${outcome(t)}`.toLowerCase().includes(wanted));
   if (found.length === 0)
@@ -23,14 +24,15 @@ export function toolsPanel({ tools, run }, find, now) {
       class="empty">${wanted && tools.length > 0 ? "No tool call contains this." : "No tool was called."}</p>`;
   const visibleCalls = found.slice(-maxCalls).reverse();
   const longest = Math.max(1, ...visibleCalls.map((t) => took(t, run, now) ?? 0));
-  /** @param {Moment["tools"][number]} call */
+  /** @param {Call} call */
   const callRow = (call) => {
     const offsetAfterCall = (call.resultOffset ?? call.endedOffset ?? call.startedOffset) + 1;
     return html`<tr data-tool-call-id=${call.toolCallId} data-status=${outcome(call)}>
       <td><a class="name" href="?at=${offsetAfterCall}" title="Show the run at this moment">${call.name}</a><span
         class="below">${call.arguments}</span></td>
       <td class="status">${outcome(call)}</td>
-      <td class="number">${durationWithBar(took(call, run, now), isRunning(call, run), longest)}</td>
+      <td class="number">${durationWithBar(took(call, run, now), isRunning(call, run), longest)}<span
+        class="below">${tookNote(call, run)}</span></td>
       <td class="number dim">${clock(call.startedAt)}</td></tr>`;
   };
   const limitNote =
@@ -41,7 +43,7 @@ export function toolsPanel({ tools, run }, find, now) {
   return html`<table class="tools" aria-label="Tool calls">
     <thead><tr><th scope="col">Tool</th><th scope="col">Status</th><th scope="col" class="number">Took</th><th
       scope="col" class="number">Began</th></tr></thead>
-    <tbody>${repeat(visibleCalls, (call) => call.toolCallId, callRow)}</tbody></table>
+    <tbody>${repeat(visibleCalls, (call) => `${call.runId} ${call.toolCallId}`, callRow)}</tbody></table>
     ${limitNote}`;
 }
 
@@ -62,3 +64,11 @@ const durationWithBar = (ms, running, longest) =>
  * @param {string | undefined} text
  */
 export const jsonPanel = (text) => (text === undefined ? html`<p class="empty">Loading…</p>` : json(text));
+
+/** @param {{text: string | undefined, note?: string} | undefined} state */
+export function statePanel(state) {
+  const note = state?.note
+    ? html`<p class="dim" role="note">${state.note} So this state can lack what earlier runs have set.</p>`
+    : nothing;
+  return html`${note}${jsonPanel(state?.text)}`;
+}

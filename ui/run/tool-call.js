@@ -22,16 +22,27 @@ export const isRunning = (call, run) => !run.ended && (call?.status === "called"
 export const outcome = (call) => (call.failed && call.status === "completed" ? "failed" : call.status);
 
 /**
- * How long a call took until its result, or has been running at the shown moment. undefined: nobody knows it.
+ * How long the step of a call has run. Without a step, it is the time until the result, or until the shown moment for a
+ * call that runs. undefined: nobody knows it.
  * @param {Call} call
  * @param {Run} run
  * @param {number} now
  */
 export function took(call, run, now) {
+  // The time until the result of a later run is mostly the wait for a person.
+  if (call.tookMs !== undefined || call.resultRunId) return call.tookMs;
   // An imported run was written to the log all at once, so only the timestamps in its events give the duration.
   if (importOf(run)) return call.recordedMs;
   return call.resultAt || isRunning(call, run) ? Math.max(0, (call.resultAt ?? now) - call.startedAt) : undefined;
 }
+
+/**
+ * Says so if `took` is the time until the result, which can include the wait for other tools.
+ * @param {Call} call
+ * @param {Run} run
+ */
+export const tookNote = (call, run) =>
+  call.tookMs === undefined && !isRunning(call, run) && took(call, run, 0) !== undefined ? "until the result" : "";
 
 /**
  * The beginning of a text, in one line.
@@ -81,7 +92,8 @@ export function toolCall(call, historyEntry, result, run, now, decided) {
   const ms = historyEntry && took(historyEntry, run, now);
   const text = result ? contentText(result.content) : "";
   const { labelStatus, markupStatus } = statusesOf(historyEntry, result, decided);
-  const timing = isActive ? runningLabel(ms) : html`${ms === undefined ? "" : duration(ms)}${label(labelStatus)}`;
+  const tookText = historyEntry && ms !== undefined ? `${duration(ms)} ${tookNote(historyEntry, run)}`.trim() : "";
+  const timing = isActive ? runningLabel(ms) : html`${tookText}${label(labelStatus)}`;
   return html`<details class="tool" data-tool-call-id=${call.id} data-status=${markupStatus}
     ?open=${isActive}>
     <summary><span class="name">${call.function.name}</span> <span class="arguments">${brief(args)}</span>

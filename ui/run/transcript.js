@@ -5,6 +5,7 @@ import { isSummary } from "../thread-branch.js";
 import { clock, count, exactClock } from "../text/format.js";
 import { toolCall } from "./tool-call.js";
 import { contentText } from "../text/message-content.js";
+import { earlierCall } from "./calls-across-runs.js";
 import { Notes } from "./transcript-notes.js";
 import { messageBody } from "./message-body.js";
 
@@ -16,6 +17,7 @@ import { messageBody } from "./message-body.js";
  * @property {Message[]} messages
  * @property {number} omitted how many older messages there are
  * @property {Call[]} tools
+ * @property {Call[]} [earlierCalls] the calls of earlier runs whose results are among the messages
  * @property {Map<string, CallStatus | undefined>} statuses of the calls, as far as the interrupts and the other runs
  *   tell them
  * @property {Run} run
@@ -28,7 +30,8 @@ import { messageBody } from "./message-body.js";
  */
 
 /** @param {TranscriptProps} props */
-export function transcript({ messages, omitted, tools, statuses, run, now, outline, find = "", above, runIds, more }) {
+export function transcript(props) {
+  const { messages, omitted, tools, statuses, run, now, outline, find = "", above, runIds, more } = props;
   const results = new Map(messages.filter((m) => m.role === "tool").map((m) => [m.toolCallId, m]));
   const callsById = new Map(tools.map((t) => [t.toolCallId, t]));
   const standalone = withoutResults(messages, omitted);
@@ -43,7 +46,7 @@ export function transcript({ messages, omitted, tools, statuses, run, now, outli
       toolCall(c, callsById.get(c.id), results.get(c.id), run, now, statuses.get(c.id)),
     );
     return html`${notes?.before(startedOffset)}${above?.(m)}<article class="message" data-message-id=${m.id} data-role=${m.role}>
-      <header><span class="who">${who(m)}</span>${marks}${linkToRun(m, runIds?.get(m.id))}</header>
+      <header><span class="who">${who(m, props.earlierCalls)}</span>${marks}${linkToRun(m, runIds?.get(m.id))}</header>
       ${messageBody(m)}
       ${toolCalls}</article>`;
   };
@@ -102,8 +105,13 @@ function timingOf(m, written, callsById, tail, now) {
   };
 }
 
-/** @param {Message} m */
-function who(m) {
+/**
+ * @param {Message} m
+ * @param {Call[]} earlierCalls
+ */
+function who(m, earlierCalls = []) {
+  const call = m.toolCallId && earlierCall(earlierCalls, m.toolCallId);
+  if (call) return `result of ${call.name}`;
   if (isSummary(m)) return "summary for the model";
   const author = m.name ?? m.role;
   return m.subagentRunId ? `${author} in subagent ${m.subagentRunId}` : author;

@@ -27,6 +27,7 @@ import { StepTree } from "./step-tree.js";
 import { interceptMomentLinks, readAddress, writeAddress } from "./view-address.js";
 import { allMessages, initialMessages, momentWithMessage } from "./initial-load.js";
 import { OnDemandData } from "./on-demand-data.js";
+import { noCalls } from "./calls-across-runs.js";
 
 /** @import { Frame, Run, StepsResponse } from "../types.d.ts" */
 /** @import { Moment } from "./at-offset.js" */
@@ -166,6 +167,18 @@ export class RunView {
     if (!this.present) return undefined;
     const hasUnknownCall = this.steps.steps.some((s) => s.toolCallId !== undefined && !callIds.has(s.toolCallId));
     return hasUnknownCall ? this.#stepLoader.earlierCalls() : undefined;
+  }
+
+  /** The calls that have their result in another run, as far as they have it at the shown moment. */
+  get callsAcrossRuns() {
+    if (!this.present) return noCalls;
+    const { run, tools, messages, omitted } = this.present.moment;
+    const leavesCallsOpen = run.ended && tools.some((call) => call.resultOffset === undefined);
+    // A result is a message, and a decision can bring one in a later run.
+    const decided = leavesCallsOpen && this.data.interrupts.value?.map((entry) => entry.byRunId);
+    const key = `${leavesCallsOpen ? "open" : ""} ${messages.length + omitted} ${run.ended} ${decided}`;
+    const { earlier, later } = this.data.callsAcrossRuns.want(key) ?? noCalls;
+    return { earlier: earlier.filter((call) => (call.resultOffset ?? 0) < this.moment.offset), later };
   }
 
   /** The tool calls of the whole run. */

@@ -14,6 +14,7 @@ import { agentLink, jobFacts, status } from "../wait-status.js";
 import { endingFacts } from "./stop-reason.js";
 import { relatives } from "./related-runs.js";
 import { importOf } from "./imported-times.js";
+import { otherRunLinks } from "./calls-across-runs.js";
 
 /** @import { Run, Step } from "../types.d.ts" */
 /** @import { Moment } from "./at-offset.js" */
@@ -53,6 +54,7 @@ export function headerBar(view, run, tab) {
  */
 function apiPath(view, tab) {
   const path = runPath(view.id) + (tab === "run" ? "" : `/${tab}`);
+  if (tab === "state") return `${path}?scope=branch${view.at === null ? "" : `&at=${view.at}`}`;
   if (view.at === null || tab === "steps") return path;
   // The moment has `at` events, so this list begins with its last one.
   if (tab === "events") return path + `?from=${Math.max(0, view.at - 1)}`;
@@ -116,5 +118,5 @@ export function facts(view, steps) {
   const ownTokens = tokens ? html`<p>${tokens}</p>` : nothing;
   const totalTokens = familyTokens ? html`<p data-with-children>With children: ${familyTokens}</p>` : nothing;
   return html`<div
-    class="facts">${creator}${jobFacts(run)}${endingFacts(run)}${ownTokens}${totalTokens}${metadataChips(metadata, "/ui/runs")}</div>`;
+    class="facts">${creator}${jobFacts(run)}${endingFacts(run)}${otherRunLinks(view.callsAcrossRuns)}${ownTokens}${totalTokens}${metadataChips(metadata, "/ui/runs")}</div>`;
 }

@@ -14,7 +14,7 @@ import { statusSentence } from "./status-line.js";
 import { stepsAt } from "./step-data.js";
 import { causeOf } from "./find-failure-cause.js";
 import { transcript } from "./transcript.js";
-import { callsOfSteps, chooseTab, panel, tabButtons } from "./view-tabs.js";
+import { callsOfSteps, chooseTab, listedCalls, panel, tabButtons } from "./view-tabs.js";
 import { facts, headerBar, originLine } from "./view-header.js";
 import { timelineAndSlider } from "./offset-slider.js";
 
@@ -41,7 +41,7 @@ export function runPage(view) {
     ${inputAndResult(input, view.run, view.steps.returned, run.ended)}
     ${view.cards.draw(interrupts.filter((entry) => !isDecided(entry)))}${decidedList(interrupts.filter(isDecided))}
     ${timelineAndSlider(view)}
-    ${columnHeads(view, tabButtons(view, tab, { steps: steps.length, tools: moment.tools.length }))}
+    ${columnHeads(view, tabButtons(view, tab, { steps: steps.length, tools: listedCalls(view, moment).length }))}
     <div class="columns" data-tab=${tab}>
       ${transcriptColumn(view, moment, interrupts, now)}
       <div class="panel" id="panel" role="tabpanel" aria-labelledby="tab-${panelTab}"
@@ -99,6 +99,7 @@ function transcriptColumn(view, moment, interrupts, now) {
   };
   const conversation = transcript({
     ...moment,
+    earlierCalls: view.callsAcrossRuns.earlier,
     statuses: statusesInRun(interrupts, moment.messages),
     now,
     outline: view.outline,

@@ -54,6 +54,7 @@ export class ToolTable {
           class="drawing wide"></td>${this.#head("Failed")}${this.#head("Median")}${this.#head("99 %")}
           <td class="drawing wide">${scale.axis()}</td></tr></thead>
         <tbody>${visibleTools.map((t) => this.#row(t, most, scale))}</tbody></table>
+      <p class="dim">A time is that of the tool's step. For a call without a step, it is the time until the result.</p>
       ${visibleTools.length < tools.length ? showAllButton : nothing}`;
   }
 

@@ -150,9 +150,6 @@ func archivedRunPatched(tx *transaction, r *stored.Run) error {
 // its records. Then the run keeps its pointer.
 func eraseRun(tx *transaction, r *stored.Run, forked bool) error {
 	recordErasure(tx)
-	if !tx.state.Archive.Used {
-		return nil
-	}
 	p, err := findPointer(tx, r.SID)
 	// The run is in no pack yet, so it only leaves the queue for one.
 	if p == nil {

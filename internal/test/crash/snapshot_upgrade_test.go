@@ -128,6 +128,36 @@ func TestUpgradeCorrectsArchivedRuns(t *testing.T) {
 	}
 }
 
+func TestUpgradeCorrectsArchivedThreads(t *testing.T) {
+	t.Parallel()
+	g := prepareGroup(t, t.TempDir(), 1, "--archive", t.TempDir(), "--archive-pack-every", "100ms")
+	node := g.Nodes[0]
+	node.Binary = release.Binary(t, event.LevelSnapshotOrder)
+	g.Start()
+	await.Equal(t, "the old level", uint64(event.LevelSnapshotOrder), func() uint64 { return clusterOf(g).Level })
+	const call = `{"type":"TOOL_CALL_CHUNK","toolCallId":"c","toolCallName":"refund","delta":"{}"}`
+	answers(t, node, 200, "POST", "/v1/runs/asks/events", `[{"type":"RUN_STARTED","threadId":"t"},`+call+`,{"type":"RUN_FINISHED"}]`)
+	answers(t, node, 200, "POST", "/v1/runs/again/events", `[{"type":"RUN_STARTED","threadId":"t"},`+call+`,{"type":"RUN_FINISHED"}]`)
+	answers(t, node, 200, "POST", "/v1/runs/pays/events", `[{"type":"RUN_STARTED","threadId":"t","input":{"messages":[
+		{"id":"c","role":"tool","toolCallId":"c","content":"receipt"}]}},{"type":"RUN_FINISHED"}]`)
+	answers(t, node, 200, "PUT", "/v1/cluster/archive", `{"enabled":true,"keepLocalMs":0}`)
+	results := func() string {
+		field := func(path, name string) string {
+			return gjson.Get(answers(t, node, 200, "GET", path, ""), name).String()
+		}
+		return strings.Join([]string{
+			field("/v1/stats?threadId=t", "tools.0.calls"), field("/v1/threads?summary=true", "threads.0.summary.toolCalls"),
+			field("/v1/threads/t/transcript", "messages.#.role"), field("/v1/search?q=receipt&tool=refund", "hits.#.runId"),
+		}, " ")
+	}
+	await.Equal(t, "the results of the old version", `2 2 ["assistant"] []`, results)
+	await.Until(t, "the node has dropped its copy", func() bool {
+		return !strings.Contains(answers(t, node, 200, "GET", "/metrics", ""), "runlog_dropped_packs_total 0\n")
+	})
+	upgrade(g, node)
+	await.Equal(t, "the results", `1 1 ["assistant","tool"] ["pays"]`, results)
+}
+
 // firstValue returns the id of the first message or the status of the first call in a table, or "" if that cannot be read yet.
 func firstValue(bucket, table string) string {
 	type row struct {

@@ -20,7 +20,7 @@ type RunFilter struct {
 	ThreadPrefix string          `help:"Only runs whose thread has an id that begins with this text." env:"-" file:"-" placeholder:"TEXT"`
 	Thread       string          `help:"Only runs of this thread." placeholder:"ID"`
 	Status       string          `help:"Only runs with this status: running, completed, waiting, cancelled, failed or lost." enum:",running,completed,waiting,cancelled,failed,lost" default:"" placeholder:"STATUS"`
-	Tool         string          `help:"Only runs that called this tool." placeholder:"NAME"`
+	Tool         string          `help:"Only runs that called this tool. A search also takes those with its result." placeholder:"NAME"`
 	Since        *TimeFlag       `help:"Only runs that started at this time or later: an age such as 2h or 7d, a date, or 0 for all runs." placeholder:"TIME"`
 	Until        *TimeFlag       `help:"Only runs that started before this time." placeholder:"TIME"`
 	Agent        event.AgentName `type:"word" help:"Only runs for the agent with this name." env:"-" file:"-" placeholder:"NAME"`
