@@ -992,8 +992,8 @@ paths:
       tags: [search]
       summary: Count runs, tool calls and tokens.
       description: >-
-        The duration of a call lasts from its start to its result. Interrupted calls have none, and neither have calls
-        whose result is in a later run. A failure in such a later run still counts for the tool. If complete is false,
+        The duration of a call is that of its step, or else the time until a result in the same run. Interrupted calls
+        have none. A failure counts for the tool, also in a later run and before a retry. If complete is false,
         ask again, or send since as until to count the older runs. A child counts only if it matches the filters itself.
         threadPrefix selects callers with their children.
       parameters:
@@ -2974,7 +2974,7 @@ components:
         name: {type: string, description: "The name in its records, such as outer#1/inner#1."}
         label: {type: string, description: "The name that the agent has given it, such as inner. For a tool: tool:CALL."}
         parent: {type: string, description: The name of the step around it.}
-        toolCallId: {type: string}
+        toolCallId: {type: string, description: "The call of a step whose label begins with tool:, execute:, result: or denial:."}
         status:
           type: string
           description: "cutOff: its host has gone. interrupted: it was cut off, and must not run again."

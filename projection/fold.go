@@ -10,6 +10,7 @@ import (
 // one goroutine can use a Fold.
 type Fold interface {
 	// Apply processes one record. It never fails: events that AG-UI's published client would ignore or fail at are ignored.
+	// The tool history takes durations from step records, if they have their content.
 	// Records must come in the order of their offsets. For a thread, the records of several runs follow one another.
 	// Apply keeps no reference to r.Raw, which must be valid JSON, nested at most event.MaxDepth deep. For other input
 	// the result is undefined, but Apply does not panic.
@@ -38,7 +39,8 @@ const (
 	KindState      Kind = 3
 	KindOutline    Kind = 4
 	// KindLevel15Transcript is the transcript by the rules before [event.LevelSnapshotOrder]: it merges a MESSAGES_SNAPSHOT in the
-	// order of the published client. The steps of older runs depend on it. It can be used wherever KindTranscript can.
+	// order of the published client, and takes all missing ids for one. The steps of older runs depend on it. It can be used wherever
+	// KindTranscript can.
 	KindLevel15Transcript Kind = 5
 )
 

@@ -10,10 +10,10 @@ import (
 // Statistics adds up the [Tally] of many runs: runs by status, calls and durations by tool, and tokens by model. Only one
 // goroutine can use it.
 type Statistics struct {
-	runs    map[event.Status]uint64
-	tools   map[string]*toolStatistics
-	usage   map[modelKey]*event.ModelUsage
-	sequels map[event.ThreadID]map[CallKey]callSequel
+	runs     map[event.Status]uint64
+	tools    map[string]*toolStatistics
+	usage    map[modelKey]*event.ModelUsage
+	nextUses map[event.ThreadID]map[CallKey]nextUse
 }
 
 type toolStatistics struct {
@@ -21,8 +21,8 @@ type toolStatistics struct {
 	durations []int64
 }
 
-// callSequel is what the runs so far do first with a call that an older run has left without a result.
-type callSequel struct {
+// nextUse is what the later runs do first with a call that an older run has left without a result.
+type nextUse struct {
 	result        LateResult
 	streamedAgain bool
 }
@@ -35,7 +35,7 @@ func NewStatistics() *Statistics {
 			event.StatusCancelled: 0, event.StatusFailed: 0, event.StatusLost: 0,
 		},
 		tools: make(map[string]*toolStatistics), usage: make(map[modelKey]*event.ModelUsage),
-		sequels: make(map[event.ThreadID]map[CallKey]callSequel),
+		nextUses: make(map[event.ThreadID]map[CallKey]nextUse),
 	}
 }
 
@@ -46,12 +46,12 @@ func NewStatistics() *Statistics {
 func (s *Statistics) Add(t *Tally, thread event.ThreadID, status event.Status, imported bool) {
 	s.runs[status]++
 	for _, c := range t.Calls {
-		if sequel, ok := s.takeSequel(thread, c.Waiting); sequel.streamedAgain {
+		if next, ok := s.takeNextUse(thread, c.Waiting); next.streamedAgain {
 			continue
 		} else if ok {
-			c.Failed, c.Interrupted = sequel.result.Failed, sequel.result.Interrupted
-			if sequel.result.Timed {
-				c.LoggedMs, c.RecordedMs = sequel.result.TookMs, sequel.result.TookMs
+			c.Failed, c.Interrupted = next.result.Failed, next.result.Interrupted
+			if next.result.Timed {
+				c.LoggedMs, c.RecordedMs = next.result.TookMs, next.result.TookMs
 			}
 		}
 		s.addCall(&c, imported)
@@ -66,36 +66,36 @@ func (s *Statistics) Add(t *Tally, thread event.ThreadID, status event.Status, i
 	}
 }
 
-// takeSequel removes and returns the sequel of a call that waits. call is 0 if it has its result.
-func (s *Statistics) takeSequel(thread event.ThreadID, call CallKey) (sequel callSequel, ok bool) {
+// takeNextUse removes and returns the next use of a call that waits. call is 0 if it has its result.
+func (s *Statistics) takeNextUse(thread event.ThreadID, call CallKey) (next nextUse, ok bool) {
 	if call != 0 {
-		sequel, ok = s.sequels[thread][call]
-		delete(s.sequels[thread], call)
+		next, ok = s.nextUses[thread][call]
+		delete(s.nextUses[thread], call)
 	}
-	return sequel, ok
+	return next, ok
 }
 
 // AddLateResults records what a run can mean for the calls of earlier runs: its results for them, and the calls that it streams. Call
 // it before these runs are added, and for the newest run first. The run itself need not be added.
 func (s *Statistics) AddLateResults(t *Tally, thread event.ThreadID) {
 	if t.beginsThread {
-		delete(s.sequels, thread)
+		delete(s.nextUses, thread)
 		return
 	}
 	if len(t.Started)+len(t.Late) == 0 {
 		return
 	}
-	sequels := s.sequels[thread]
-	if sequels == nil {
-		sequels = make(map[CallKey]callSequel)
-		s.sequels[thread] = sequels
+	nextUses := s.nextUses[thread]
+	if nextUses == nil {
+		nextUses = make(map[CallKey]nextUse)
+		s.nextUses[thread] = nextUses
 	}
 	for _, call := range t.Started {
-		sequels[call] = callSequel{streamedAgain: true}
+		nextUses[call] = nextUse{streamedAgain: true}
 	}
 	// A late result comes before the run's own call with its id, which is then a new call.
 	for _, late := range slices.Backward(t.Late) {
-		sequels[late.Call] = callSequel{result: late}
+		nextUses[late.Call] = nextUse{result: late}
 	}
 }
 

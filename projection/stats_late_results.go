@@ -10,8 +10,9 @@ import (
 // lateResults collects the results that a run has for the calls of earlier runs. A tally knows nothing of those runs, so it cannot
 // tell whether a result in a list of messages is new. [Statistics] and [ThreadSummary] use it only if such a call waits.
 type lateResults struct {
-	listed    []LateResult // from the input, the inbox and snapshots
 	streamed  []LateResult
+	inputs    []LateResult // from the input and the inbox
+	snapshots []LateResult
 	durations map[CallKey]int64
 }
 
@@ -19,32 +20,33 @@ type lateResults struct {
 func (l *lateResults) apply(f *eventFields, own *toolsFold) {
 	switch f.typ {
 	case event.TypeRunStarted:
-		l.addListed(scan.Member(f.get(fInput), "messages"), own)
+		l.inputs = withListed(l.inputs, scan.Member(f.get(fInput), "messages"), own)
 	case event.TypeCustom:
-		l.addListed(f.takenMessages(), own)
+		l.inputs = withListed(l.inputs, f.takenMessages(), own)
 	case event.TypeMessagesSnapshot:
-		l.addListed(f.get(fMessages), own)
+		l.snapshots = withListed(l.snapshots, f.get(fMessages), own)
 	case event.TypeToolCallResult:
 		// The run has also made a call that it has withdrawn.
 		if id := string(f.key(fToolCallID)); own.byID[id] == nil && !own.ids.isWithdrawn(callIDs, id) {
 			meta := f.get(fMetadata)
 			l.streamed = append(l.streamed, LateResult{
-				Call: callKey(id), Failed: event.MarksFailure(meta), Interrupted: string(scan.Member(meta, "interrupted")) == "true",
+				Call: callKey(id), Streamed: true,
+				Failed: event.MarksFailure(meta), Interrupted: string(scan.Member(meta, "interrupted")) == "true",
 			})
 		}
 	}
 }
 
-// addListed adds the results of a list that can be new: those after which it has no call with the same id. It takes all that follow
+// withListed adds the results of a list that can be new: those after which it has no call with the same id. It takes all that follow
 // the last reply, and only some older ones, because a list can have the whole history.
-func (l *lateResults) addListed(raw []byte, own *toolsFold) {
+func withListed(results []LateResult, raw []byte, own *toolsFold) []LateResult {
 	list, _ := own.ids.readList(raw)
 	if len(list) == 0 {
-		return
+		return results
 	}
-	decided := make(map[CallKey]bool)
+	hasLaterUse := make(map[CallKey]bool)
 	for _, c := range own.list {
-		decided[callKey(keyOf(c.id))] = true
+		hasLaterUse[callKey(keyOf(c.id))] = true
 	}
 	var newestFirst []LateResult
 	hasSeenReply := false
@@ -53,38 +55,38 @@ func (l *lateResults) addListed(raw []byte, own *toolsFold) {
 			break
 		}
 		for _, id := range m.calls {
-			decided[callKey(string(keyBytes(id)))] = true
+			hasLaterUse[callKey(string(keyBytes(id)))] = true
 		}
-		if key := callKey(string(keyBytes(m.resultOf))); m.resultOf != nil && !decided[key] {
-			decided[key] = true
+		if key := callKey(string(keyBytes(m.resultOf))); m.resultOf != nil && !hasLaterUse[key] {
+			hasLaterUse[key] = true
 			newestFirst = append(newestFirst, LateResult{Call: key, Failed: parseMessage(m.raw).reportsFailure()})
 		}
 	}
 	slices.Reverse(newestFirst)
-	l.listed = append(withoutCallsOf(newestFirst, l.listed), newestFirst...)
+	return merged(results, newestFirst)
 }
 
-// withoutCallsOf returns those results of list whose calls have none in others.
-func withoutCallsOf(others, list []LateResult) (rest []LateResult) {
-	hasOther := make(map[CallKey]bool, len(others))
-	for _, r := range others {
-		hasOther[r.Call] = true
+// merged returns both lists. If both have a result for a call, it keeps the preferred one.
+func merged(others, preferred []LateResult) (all []LateResult) {
+	hasPreferred := make(map[CallKey]bool, len(preferred))
+	for _, r := range preferred {
+		hasPreferred[r.Call] = true
 	}
-	for _, r := range list {
-		if !hasOther[r.Call] {
-			rest = append(rest, r)
+	for _, r := range others {
+		if !hasPreferred[r.Call] {
+			all = append(all, r)
 		}
 	}
-	return rest
+	return append(all, preferred...)
 }
 
 func (l *lateResults) setDuration(call CallKey, ms int64) {
 	put(&l.durations, call, max(l.durations[call], ms)) // a call can have two kinds of step
 }
 
-// all returns the results with their durations. An event counts before a list, which can lack the mark of a failure.
+// all returns the results with their durations. A snapshot counts last, because it can lack the mark of a failure.
 func (l *lateResults) all() []LateResult {
-	all := append(withoutCallsOf(l.streamed, l.listed), l.streamed...)
+	all := merged(merged(l.snapshots, l.inputs), l.streamed)
 	for i, r := range all {
 		if !r.Interrupted {
 			all[i].TookMs, all[i].Timed = l.durations[r.Call]

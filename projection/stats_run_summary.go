@@ -13,8 +13,8 @@ import (
 type RunSummary struct {
 	event.Summary
 	Late []LateResult
-	// Started has the calls that the run has streamed. If a call of an earlier run waits with the same key, both are one call.
-	// Versions up to c5762c39 cannot decode a summary with this field.
+	// Started has the calls that the run has streamed, with 0 for one without an id. If a call of an earlier run waits with the same key,
+	// both are one call. Versions up to c5762c39 cannot decode a summary with this field.
 	Started     []CallKey
 	threadTitle string    // the title that the run's first user message gives to a thread
 	waiting     []CallKey // calls without a result
@@ -35,6 +35,9 @@ type LateResult struct {
 	// summary has neither Timed nor TookMs.
 	Timed  bool
 	TookMs int64
+	// Streamed says that the result was an event. Any other is from a list, which may only repeat the history. An encoded summary
+	// lacks this field, too.
+	Streamed bool
 }
 
 // An encoded summary stays on a node when only the archive has the run's events.
@@ -165,7 +168,7 @@ func (t ThreadSummary) With(run *RunSummary) ThreadSummary {
 	t.FailedToolCalls += run.FailedToolCalls
 	t.InputTokens, t.OutputTokens = AddTokens(t.InputTokens, run.InputTokens), AddTokens(t.OutputTokens, run.OutputTokens)
 	t.CachedInputTokens = AddTokens(t.CachedInputTokens, run.CachedInputTokens)
-	// A call counts in the run that has made it. If its result comes in this later run, only a failure must still be added.
+	// An earlier run has counted the call. If its result comes in this later run, only a failure must still be added.
 	for _, late := range newestCalls(run.Late) {
 		if t.stopWaiting(late.Call) && late.Failed {
 			t.FailedToolCalls++

@@ -166,9 +166,11 @@ func (t *Tallier) Tally() *Tally {
 			out.FailedToolCalls++
 		}
 		// The id that a call without one has got belongs to its run alone.
+		var key CallKey
 		if id := keyOf(c.id); !strings.HasPrefix(id, unnamedPrefix) {
-			out.Started = append(out.Started, callKey(id))
+			key = callKey(id)
 		}
+		out.Started = append(out.Started, key)
 		if c.resulted == nil {
 			out.waiting = append(out.waiting, out.Calls[i].Waiting)
 		}

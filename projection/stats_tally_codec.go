@@ -14,7 +14,8 @@ import (
 //	first run     flag
 //	started       count uvarint, then a call key uint64 for each
 //	calls         count uvarint, then for each: name, failed flag, interrupted flag, waiting uvarint, two durations varint
-//	late results  count uvarint, then for each: call key uint64, failed flag, interrupted flag, timed flag, duration varint
+//	late results  count uvarint, then for each: call key uint64, failed flag, interrupted flag, timed flag, duration varint,
+//	              streamed flag
 //	usage         count uvarint, then for each: provider, model, and input, output and cached tokens as uvarints
 
 // EncodeCounts returns the calls, the late results and the usage in their stored form.
@@ -38,6 +39,7 @@ func (t *Tally) EncodeCounts() []byte {
 		w.Flag(late.Interrupted)
 		w.Flag(late.Timed)
 		w.Varint(late.TookMs)
+		w.Flag(late.Streamed)
 	}
 	w.Uvarint(uint64(len(t.Usage)))
 	for _, u := range t.Usage {
@@ -80,8 +82,8 @@ func (d *CountsDecoder) Decode(data []byte) (*Tally, error) {
 			t.waiting = append(t.waiting, c.Waiting)
 		}
 	}
-	for range r.Count(12) {
-		t.Late = append(t.Late, LateResult{CallKey(r.Uint64()), r.Flag(), r.Flag(), r.Flag(), r.Varint()})
+	for range r.Count(13) {
+		t.Late = append(t.Late, LateResult{CallKey(r.Uint64()), r.Flag(), r.Flag(), r.Flag(), r.Varint(), r.Flag()})
 	}
 	for range r.Count(5) {
 		t.Usage = append(t.Usage, event.ModelUsage{

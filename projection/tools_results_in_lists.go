@@ -18,7 +18,7 @@ import (
 func (t *toolsFold) inputResults(messages []byte, now moment) {
 	for c, m := range t.listedResults(messages, func(c *toolCall) bool { return c.resulted == nil }) {
 		t.setResult(c, m.id, string(m.appendContent(nil)), now)
-		c.failed = m.reportsFailure()
+		c.failed, c.denied = m.reportsFailure(), m.meta.isTrue("denied")
 	}
 }
 
@@ -54,6 +54,7 @@ func (t *toolsFold) snapshotResults(f *eventFields, now moment) {
 		t.setResult(c, m.id, content, now)
 		// The call counts as ended at the snapshot's timestamp.
 		c.provisional, c.failed, c.endStamp = true, m.reportsFailure(), f.stamp()
+		c.denied = m.meta.isTrue("denied")
 	}
 }
 

@@ -1,6 +1,12 @@
 package projection
 
-import "github.com/cespare/xxhash/v2"
+import (
+	"strings"
+
+	"github.com/cespare/xxhash/v2"
+
+	"github.com/runlog/runlog/event/scan"
+)
 
 // Servers and clients write one conversation in several ways. They give messages new ids or none, and put a text and its calls
 // into one message or into several. So this file divides a message into the parts that stay the same.
@@ -28,6 +34,17 @@ func (m *message) parts() (parts []messagePart) {
 	return parts
 }
 
+// textPart ignores the space around a text, which clients trim. It includes the attachments.
 func (m *message) textPart() messagePart {
-	return messagePart{role: m.role, text: xxhash.Sum64String(m.plainText())}
+	hash := xxhash.New()
+	_, _ = hash.WriteString(strings.TrimSpace(m.plainText()))
+	if m.kind != contentText {
+		parts := scan.Elements(m.text)
+		for part, ok := parts.Next(); ok; part, ok = parts.Next() {
+			if !scan.IsString(scan.Member(part, "text")) {
+				_, _ = hash.Write(part)
+			}
+		}
+	}
+	return messagePart{role: m.role, text: hash.Sum64()}
 }

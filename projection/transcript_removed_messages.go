@@ -10,22 +10,22 @@ import (
 
 // recordRemovals notes which messages of earlier runs a snapshot has removed. before has the messages before that snapshot. A
 // message still exists if it has only got another id.
-func (t *transcriptFold) recordRemovals(before []*message) {
+func recordRemovals(removedBy *map[string]uint64, before []*message, conv *conversation, ids *uniqueIDs) {
 	var gone []*message
 	kept := make(map[*message]bool, len(before))
 	for _, m := range before {
-		if e := t.conv.byID[keyOf(m.id)]; e != nil {
+		if e := conv.byID[keyOf(m.id)]; e != nil {
 			kept[e.msg] = true
 		} else {
 			gone = append(gone, m)
 		}
 	}
-	isFromEarlierRun := func(m *message) bool { return t.ids.runOf(keyOf(m.id)) < t.ids.run }
+	isFromEarlierRun := func(m *message) bool { return ids.runOf(keyOf(m.id)) < ids.run }
 	if !slices.ContainsFunc(gone, isFromEarlierRun) {
 		return
 	}
 	added := make(map[messagePart]int)
-	for e := t.conv.head; e != nil; e = e.next {
+	for e := conv.head; e != nil; e = e.next {
 		if !kept[e.msg] {
 			for _, part := range e.msg.parts() {
 				added[part]++
@@ -36,7 +36,7 @@ func (t *transcriptFold) recordRemovals(before []*message) {
 	for _, m := range slices.Backward(gone) {
 		for _, part := range m.parts() {
 			if added[part]--; added[part] < 0 && isFromEarlierRun(m) {
-				put(&t.removedBy, keyOf(m.id), t.ids.run)
+				put(removedBy, keyOf(m.id), ids.run)
 			}
 		}
 	}

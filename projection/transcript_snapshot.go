@@ -18,7 +18,7 @@ func (t *transcriptFold) messagesSnapshot(f *eventFields) {
 	if !ok {
 		return
 	}
-	snapshot = t.nameMessages(snapshot, inSnapshot)
+	snapshot = nameMessages(snapshot, inSnapshot, &t.conv, &t.ids)
 	var msgs []*message
 	// Now the snapshot decides the order. Up to level 15, existing messages kept their order, and new ones followed. The steps of
 	// older runs depend on that rule, so level15 selects it: see [KindLevel15Transcript].
@@ -30,7 +30,7 @@ func (t *transcriptFold) messagesSnapshot(f *eventFields) {
 	before := t.visibleMessages()
 	t.conv.rebuild(moveResultsToCalls(msgs))
 	t.conv.renameDuplicates()
-	t.recordRemovals(before)
+	recordRemovals(&t.removedBy, before, &t.conv, &t.ids)
 	t.bytes, t.hasSnapshot = 0, true
 	for _, m := range msgs {
 		t.bytes += m.size()
@@ -123,7 +123,7 @@ func (t *transcriptFold) runStarted(f *eventFields) {
 // what the log contains.
 func (t *transcriptFold) appendInput(raw []byte) {
 	msgs, _ := parseMessages(raw)
-	for _, m := range t.nameMessages(msgs, inInput) {
+	for _, m := range nameMessages(msgs, inInput, &t.conv, &t.ids) {
 		if t.conv.byID[keyOf(m.id)] == nil && !m.isFromEnvelope() && !t.wasWithdrawn(m) {
 			t.push(m)
 		}

@@ -13,12 +13,12 @@ func (m *message) isUnnamed() bool { return len(m.id) <= len(`""`) && !m.isFromE
 func (m *message) isInstruction() bool { return m.role == roleSystem || m.role == roleDeveloper }
 
 // nameMessages gives an id to each unnamed message of a list. From an input, it removes those that are not new.
-func (t *transcriptFold) nameMessages(list []*message, snapshot bool) []*message {
-	if t.ids.level15 || !slices.ContainsFunc(list, (*message).isUnnamed) {
+func nameMessages(list []*message, snapshot bool, conv *conversation, ids *uniqueIDs) []*message {
+	if ids.level15 || !slices.ContainsFunc(list, (*message).isUnnamed) {
 		return list
 	}
-	untrusted, hasResult := t.conv.untrustedAndResults()
-	repeated := t.repeatedMessages(list)
+	instructions, hasResult := conv.instructionsAndResults()
+	repeated := repeatedMessages(list, conv, ids)
 	var named []*message
 	for i, m := range list {
 		if !m.isUnnamed() {
@@ -26,52 +26,59 @@ func (t *transcriptFold) nameMessages(list []*message, snapshot bool) []*message
 			continue
 		}
 		// A repeated message uses up its number, too. So a new one has the same id in the transcript of its run and of its thread.
-		m.id = quote(t.ids.addUnnamedListed(snapshot))
-		if m.isInstruction() && untrusted[m.textPart()] != nil {
-			m.inheritUntrusted(untrusted[m.textPart()])
-		}
-		isNew := i >= repeated && !t.hasOnlyWithdrawnParts(m)
-		if m.toolCallID != "" {
+		id := nextListedID(ids)
+		isNew := i >= repeated && !hasOnlyWithdrawnParts(m, ids)
+		switch {
+		case m.toolCallID != "":
 			isNew = !hasResult[keyOf(m.toolCallID)]
+		case m.isInstruction():
+			equal := instructions[m.textPart()]
+			if equal != nil && equal.untrusted() {
+				m.inheritUntrusted(equal)
+			}
+			isNew = (i >= repeated || equal == nil) && !hasOnlyWithdrawnParts(m, ids)
 		}
 		if snapshot || isNew {
+			m.id = quote(ids.addListedMessage(id, roleNone, snapshot))
 			named = append(named, m)
 		}
 	}
 	return named
 }
 
-// untrustedAndResults returns the untrusted messages by their texts, and the calls that have a result.
-func (c *conversation) untrustedAndResults() (untrusted map[messagePart]*message, hasResult map[string]bool) {
+// instructionsAndResults returns the instructions by their texts, and the calls that have a result. Of equal instructions, it
+// prefers an untrusted one.
+func (c *conversation) instructionsAndResults() (instructions map[messagePart]*message, hasResult map[string]bool) {
 	for e := c.head; e != nil; e = e.next {
 		switch m := e.msg; {
 		case m.toolCallID != "":
 			put(&hasResult, keyOf(m.toolCallID), true)
-		case m.untrusted():
-			put(&untrusted, m.textPart(), m)
+		case m.isInstruction() && (m.untrusted() || instructions[m.textPart()] == nil):
+			put(&instructions, m.textPart(), m)
 		}
 	}
-	return untrusted, hasResult
+	return instructions, hasResult
 }
 
-// repeatedMessages returns how many messages at the beginning of a list repeat the conversation. The list must begin with the whole
-// conversation, because a user can say the same again. Only the instructions at the beginning of both count without the rest.
-//
-// Results are not compared, because a client can add one to any earlier call.
-func (t *transcriptFold) repeatedMessages(list []*message) int {
-	rest := partCursor{entry: t.conv.head}
-	instructions := 0
-	for i, m := range list {
+// repeatedMessages returns how many messages at the beginning of a list can repeat the conversation. The list must begin with the
+// whole conversation, because a user can say the same again. Only its first instructions count without that.
+func repeatedMessages(list []*message, conv *conversation, ids *uniqueIDs) int {
+	instructions := slices.IndexFunc(list, func(m *message) bool { return !m.isInstruction() })
+	if instructions < 0 {
+		return len(list)
+	}
+	rest := partCursor{entry: conv.head}
+	for i := instructions; i < len(list); i++ {
 		if rest.isAtEnd() {
 			return i
 		}
-		for _, part := range partsBesideResults(m) {
-			if !rest.skip(part) && !t.isWithdrawnPart(part) {
+		for _, part := range comparedParts(list[i]) {
+			if !isWithdrawnPart(part, ids) && rest.skipCallsBefore(part) {
+				return i
+			}
+			if !rest.skip(part) && !isWithdrawnPart(part, ids) {
 				return instructions
 			}
-		}
-		if m.isInstruction() && instructions == i {
-			instructions++
 		}
 	}
 	if rest.isAtEnd() {
@@ -80,8 +87,10 @@ func (t *transcriptFold) repeatedMessages(list []*message) int {
 	return instructions
 }
 
-func partsBesideResults(m *message) []messagePart {
-	if m.toolCallID != "" {
+// comparedParts leaves out results, because a client can add one to any earlier call, and instructions, because they can have the
+// time of each turn.
+func comparedParts(m *message) []messagePart {
+	if m.toolCallID != "" || m.isInstruction() {
 		return nil
 	}
 	return m.parts()
@@ -95,9 +104,19 @@ type partCursor struct {
 
 func (c *partCursor) isAtEnd() bool {
 	for len(c.parts) == 0 && c.entry != nil {
-		c.parts, c.entry = partsBesideResults(c.entry.msg), c.entry.next
+		c.parts, c.entry = comparedParts(c.entry.msg), c.entry.next
 	}
 	return len(c.parts) == 0
+}
+
+// skipCallsBefore moves past the next calls if part is a text, because many clients keep only texts. It reports whether nothing
+// follows those calls.
+func (c *partCursor) skipCallsBefore(part messagePart) (isAtEnd bool) {
+	for part.call == "" && !c.isAtEnd() && c.parts[0].call != "" {
+		c.parts = c.parts[1:]
+		isAtEnd = c.isAtEnd()
+	}
+	return isAtEnd
 }
 
 // skip moves on if the next part is this one, and reports whether it is.
@@ -109,10 +128,10 @@ func (c *partCursor) skip(part messagePart) bool {
 	return true
 }
 
-// recordWithdrawnText lets [transcriptFold.isWithdrawnPart] recognise the text of a message without its id.
-func (t *transcriptFold) recordWithdrawnText(m *message) {
+// recordWithdrawnText lets [isWithdrawnPart] recognise the text of a message without its id.
+func recordWithdrawnText(m *message, ids *uniqueIDs) {
 	if m.role != roleUser { // a user can send the same text again
-		t.ids.withdraw(messageIDs, m.textPart().key())
+		ids.withdraw(messageIDs, m.textPart().key())
 	}
 }
 
@@ -121,17 +140,17 @@ func (p messagePart) key() string {
 	return absentID + string(rune(p.role)) + strconv.FormatUint(p.text, 36)
 }
 
-func (t *transcriptFold) isWithdrawnPart(part messagePart) bool {
+func isWithdrawnPart(part messagePart, ids *uniqueIDs) bool {
 	if part.call != "" {
-		return t.ids.isWithdrawn(callIDs, t.ids.latest(callIDs, part.call))
+		return ids.isWithdrawn(callIDs, ids.latest(callIDs, part.call))
 	}
-	return t.ids.isWithdrawn(messageIDs, part.key())
+	return ids.isWithdrawn(messageIDs, part.key())
 }
 
-func (t *transcriptFold) hasOnlyWithdrawnParts(m *message) bool {
+func hasOnlyWithdrawnParts(m *message, ids *uniqueIDs) bool {
 	parts := m.parts()
 	if m.role == roleReasoning {
 		parts = []messagePart{m.textPart()}
 	}
-	return len(parts) > 0 && !slices.ContainsFunc(parts, func(part messagePart) bool { return !t.isWithdrawnPart(part) })
+	return len(parts) > 0 && !slices.ContainsFunc(parts, func(part messagePart) bool { return !isWithdrawnPart(part, ids) })
 }

@@ -62,7 +62,7 @@ func (t *transcriptFold) withdrawText(key string) {
 		return // a result or an activity is not text
 	}
 	m := e.msg
-	t.recordWithdrawnText(m)
+	recordWithdrawnText(m, &t.ids)
 	if len(m.calls) == 0 {
 		t.removeMessage(e)
 		return

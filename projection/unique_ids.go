@@ -19,7 +19,7 @@ import (
 //	get_weather:0--2       the second one of the same run
 //	get_weather:0--r5      the first one in the thread's fifth run, if an earlier run has used the id
 //
-// Other events are not changed. So the folds and joining clients see only unique ids. Only uniqueIDs decides what an id in
+// It also adds missing ids: see unique_ids_missing.go. So the folds and joining clients see only unique ids. Only uniqueIDs decides what an id in
 // an event refers to:
 //
 //   - A message that starts again in its run continues, as in the published client. With another role, it is a new message.

@@ -12,7 +12,6 @@ import (
 // awaitedResults goes through an input, and finds the results for calls that wait.
 type awaitedResults struct {
 	list      []listedMessage
-	next      int
 	lastReply int            // the index of the assistant's last message, or -1
 	owners    map[string]int // the index of the newest message so far that has a call, by the call's id
 }
@@ -28,14 +27,17 @@ func newAwaitedResults(list []listedMessage) awaitedResults {
 	return a
 }
 
-// isNext moves on to the next message, and reports whether it is the result of a call that waits. listedCalls has the unique ids of
-// the list's calls so far.
-func (a *awaitedResults) isNext(n *uniqueIDs, listedCalls map[string]string) bool {
-	at, m := a.next, a.list[a.next]
-	a.next++
-	for _, id := range m.calls {
+// addCalls records the calls of the message at an index. Call it for each message, in order.
+func (a *awaitedResults) addCalls(at int) {
+	for _, id := range a.list[at].calls {
 		put(&a.owners, string(keyBytes(id)), at)
 	}
+}
+
+// has reports whether the message at an index is the result of a call that waits. listedCalls has the unique ids of the list's calls
+// so far.
+func (a *awaitedResults) has(at int, n *uniqueIDs, listedCalls map[string]string) bool {
+	m := a.list[at]
 	id := string(keyBytes(m.resultOf))
 	call := n.waiting(id)
 	if call == nil {

@@ -75,7 +75,7 @@ func (l listIDs) next(n *uniqueIDs, space idSpace, id string) (string, bool) {
 // listedMessage is one message in a list.
 type listedMessage struct {
 	raw      []byte
-	id       []byte // nil if it has none: see [transcriptFold.nameMessages]
+	id       []byte // nil if it has none: see [nameMessages]
 	role     role
 	resultOf []byte   // the call to which a tool message belongs
 	calls    [][]byte // ids
@@ -175,7 +175,8 @@ func (r *idRewriter) list(raw []byte, snapshot bool) {
 			r.forgetEarlierCalls(listedCalls, list, beginning)
 		}
 		r.listCalls(m, l, listedCalls, snapshot)
-		if !snapshot && !r.level15 && awaited.isNext(r.uniqueIDs, listedCalls) && m.found {
+		awaited.addCalls(i)
+		if !snapshot && !r.level15 && m.found && awaited.has(i, r.uniqueIDs, listedCalls) {
 			m.uniqueID, m.found = r.addListedMessage(string(keyBytes(m.id)), m.role, snapshot), false
 		}
 		if m.id != nil {
@@ -192,7 +193,7 @@ func (r *idRewriter) list(raw []byte, snapshot bool) {
 
 // forgetEarlierCalls prepares listedCalls for the current turn. If a streamed call still has no result, a listed result with its id
 // belongs to it, and not to a call of an earlier turn. The exception is an earlier call that lacks its result, if the turn has the
-// streamed call, too: a result between the two has come late, as that of a form does.
+// streamed call, too: a result between the two has come late, for example after a person has filled in a form.
 func (r *idRewriter) forgetEarlierCalls(listedCalls map[string]string, list []listedMessage, beginning int) {
 	if len(listedCalls) == 0 {
 		return
@@ -240,9 +241,9 @@ func (r *idRewriter) listMessages(list []listedMessage, l listIDs, snapshot bool
 }
 
 // useOf returns the message of the current run that has both ids, or nil.
-func (n *uniqueIDs) useOf(id, uniqueID string) *messageUse {
-	for _, r := range []role{roleAssistant, roleReasoning} {
-		if u := n.messages[n.useKey(id, r)]; u != nil && u.uniqueID == uniqueID {
+func (r *idRewriter) useOf(id, uniqueID string) *messageUse {
+	for _, role := range []role{roleAssistant, roleReasoning} {
+		if u := r.messages[r.useKey(id, role)]; u != nil && u.uniqueID == uniqueID {
 			return u
 		}
 	}

@@ -21,12 +21,12 @@ const unnamedPrefix = "unnamed-"
 type unnamedCounts struct {
 	texts, reasoning, calls, results, listed uint64
 
-	callsWithResult uint64
+	callsWithResult uint64 // including the withdrawn calls, which need none
 }
 
-// unnamedID returns the id for one of a kind of the current run. It has the run's number, so it is the same in all scopes.
-func (n *uniqueIDs) unnamedID(kind string, number uint64) string {
-	return fmt.Sprintf("%s%s-%d-%d", unnamedPrefix, kind, n.run, number)
+// unnamedID returns an id such as "unnamed-text-5-1". It has the run's number, so it is the same in all scopes.
+func unnamedID(kind string, run, number uint64) string {
+	return fmt.Sprintf("%s%s-%d-%d", unnamedPrefix, kind, run, number)
 }
 
 // addMissingIDs puts the ids that an event lacks into it. It reports whether it has replaced f.raw.
@@ -34,27 +34,26 @@ func (n *uniqueIDs) addMissingIDs(f *eventFields) bool {
 	if converted := n.thinking.convert(f); converted || n.level15 {
 		return converted
 	}
-	hasAddedCall := !f.has(fToolCallID) && n.addCallID(f)
-	return !f.has(fMessageID) && n.addMessageID(f) || hasAddedCall
+	hasAddedCall := !f.has(fToolCallID) && n.unnamed.addCallID(f, n.run)
+	return !f.has(fMessageID) && n.unnamed.addMessageID(f, n.run) || hasAddedCall
 }
 
-func (n *uniqueIDs) addMessageID(f *eventFields) bool {
-	counts := &n.unnamed
+func (counts *unnamedCounts) addMessageID(f *eventFields, run uint64) bool {
 	var id string
 	switch f.typ {
 	case event.TypeTextMessageStart:
 		counts.texts++
 		fallthrough
 	case event.TypeTextMessageContent, event.TypeTextMessageEnd:
-		id = n.unnamedID("text", counts.texts)
+		id = unnamedID("text", run, counts.texts)
 	case event.TypeReasoningMessageStart:
 		counts.reasoning++
 		fallthrough
 	case event.TypeReasoningMessageContent, event.TypeReasoningMessageEnd:
-		id = n.unnamedID("reasoning", counts.reasoning)
+		id = unnamedID("reasoning", run, counts.reasoning)
 	case event.TypeToolCallResult:
 		counts.results++
-		id = n.unnamedID("result", counts.results)
+		id = unnamedID("result", run, counts.results)
 	case event.TypeActivitySnapshot, event.TypeActivityDelta:
 		id = unnamedPrefix + "activity" // an activity has no start, and continues from run to run
 	default:
@@ -64,12 +63,15 @@ func (n *uniqueIDs) addMessageID(f *eventFields) bool {
 	return true
 }
 
-func (n *uniqueIDs) addCallID(f *eventFields) bool {
-	counts := &n.unnamed
+func (counts *unnamedCounts) addCallID(f *eventFields, run uint64) bool {
 	switch f.typ {
 	case event.TypeToolCallStart:
 		counts.calls++
-	case event.TypeToolCallArgs, event.TypeToolCallEnd:
+	case event.TypeToolCallArgs:
+	case event.TypeToolCallEnd:
+		if f.withdraws() && counts.callsWithResult < counts.calls {
+			counts.callsWithResult++
+		}
 	case event.TypeToolCallResult:
 		// If several calls wait, nothing says to which one the result belongs.
 		if counts.calls != counts.callsWithResult+1 {
@@ -79,7 +81,7 @@ func (n *uniqueIDs) addCallID(f *eventFields) bool {
 	default:
 		return false
 	}
-	f.setID("toolCallId", n.unnamedID("call", counts.calls))
+	f.setID("toolCallId", unnamedID("call", run, counts.calls))
 	return true
 }
 
@@ -89,12 +91,12 @@ func (f *eventFields) setID(name, id string) {
 	f.parse(append(appendField(raw[:len(raw)-1], name, quote(id)), '}'))
 }
 
-// addUnnamedListed returns the id for a message of a list that has none.
-func (n *uniqueIDs) addUnnamedListed(snapshot bool) string {
+// nextListedID returns the id for the next message of a list that has none.
+func nextListedID(ids *uniqueIDs) string {
 	for {
-		n.unnamed.listed++
-		if id := n.unnamedID("message", n.unnamed.listed); !n.isUsed(messageIDs, id) {
-			return n.addListedMessage(id, roleNone, snapshot)
+		ids.unnamed.listed++
+		if id := unnamedID("message", ids.run, ids.unnamed.listed); !ids.isUsed(messageIDs, id) {
+			return id
 		}
 	}
 }

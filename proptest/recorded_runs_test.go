@@ -25,7 +25,11 @@ func TestTakeoverOfRecordedRuns(t *testing.T) {
 	events := agentrun.Corpus(t)
 	for i, run := range runs {
 		t.Run(run.Name, func(t *testing.T) {
-			script := runScript{events: events[run.Name], grammar: event.GrammarLenient, expected: projections{transcriptView: resultsAfterCalls(inSnapshotOrder(run.Messages, events[run.Name]))}}
+			script := runScript{events: events[run.Name], grammar: event.GrammarLenient}
+			// The published client takes all missing ids for one, so its messages are wrong for such a run.
+			if gjson.GetBytes(run.Messages, "#").Int() == gjson.GetBytes(run.Messages, `#(id!="")#|#`).Int() {
+				script.expected = projections{transcriptView: resultsAfterCalls(inSnapshotOrder(run.Messages, events[run.Name]))}
+			}
 			if err := checkEveryOffset(t, script, uint64(i)); err != nil {
 				t.Fatal(err)
 			}

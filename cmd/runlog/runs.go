@@ -53,6 +53,9 @@ func (c *runsCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	var pending []listedRun
 	listed := 0
 	for run, err := range cl.Runs(ctx, c.query()) {
+		if err != nil && len(pending) > 0 {
+			return cmp.Or(c.print(ctx, cl, t, pending), err)
+		}
 		if err != nil {
 			return err
 		}

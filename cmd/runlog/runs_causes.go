@@ -32,9 +32,11 @@ func hasFailed(r listedRun) bool {
 	return r.Status == event.StatusFailed || r.Status == event.StatusLost
 }
 
-// addCauses gives the failed runs their causes. It stops at the first run that cannot be read.
+// addCauses gives the failed runs their causes. It stops at the first timeout, because the other runs would wait as long.
 func addCauses(ctx context.Context, cl *client.Client, runs []listedRun) error {
-	g, ctx := errgroup.WithContext(ctx)
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	var g errgroup.Group
 	g.SetLimit(causesAtOnce)
 	for i := range runs {
 		if hasFailed(runs[i]) && ctx.Err() == nil {
@@ -42,6 +44,9 @@ func addCauses(ctx context.Context, cl *client.Client, runs []listedRun) error {
 				runs[i].Cause, err = readCause(ctx, cl, runs[i].RunID)
 				if errors.Is(err, event.ErrRunDeleted) || errors.Is(err, event.ErrRunNotFound) {
 					return nil
+				}
+				if errors.Is(err, context.DeadlineExceeded) {
+					stop()
 				}
 				return err
 			})

@@ -30,9 +30,13 @@ func (c *stateCmd) Run(ctx context.Context, t *cli.Terminal) error {
 		view.Scope = event.ScopeBranch
 	}
 	s, err := cl.State(ctx, c.RunID, view)
-	if view.Scope == event.ScopeBranch && lacksThread(err) {
+	if view.Scope == event.ScopeBranch && err != nil {
+		cause := cli.OneLine(err.Error())
+		if mayNotReadThread(err) {
+			cause = "the credential may not read the run's thread"
+		}
 		if s, err = cl.State(ctx, c.RunID, c.view.view()); err == nil {
-			fmt.Fprintln(t.Err, "The credential may not read the run's thread. So this state lacks what earlier runs have set.")
+			fmt.Fprintf(t.Err, "This state lacks what earlier runs have set: %s\n", cause)
 		}
 	}
 	if err != nil {
@@ -47,9 +51,9 @@ func (c *stateCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	return cli.PrintJSON(t.Out, s.State)
 }
 
-// lacksThread reports whether a read of a branch can have failed because the credential covers only the run. A credential for other
+// mayNotReadThread reports whether a read of a branch can have failed because the credential covers only the run. A credential for other
 // threads gets "not found".
-func lacksThread(err error) bool {
+func mayNotReadThread(err error) bool {
 	problem, isProblem := errors.AsType[*client.Problem](err)
 	return isProblem && problem.Code == event.CodeForbidden || errors.Is(err, event.ErrRunNotFound)
 }

@@ -71,7 +71,7 @@ func (c *toolsCmd) ofRun(ctx context.Context, cl *client.Client, notes io.Writer
 	if h.ToolHistory, err = cl.Tools(ctx, c.RunID, c.view.view()); err != nil {
 		return h, err
 	}
-	if h.EarlierCalls, err = earlierCalls(ctx, cl, c.RunID, h.Offset); err != nil && !lacksThread(err) {
+	if h.EarlierCalls, err = earlierCalls(ctx, cl, c.RunID, h.Offset); err != nil && !mayNotReadThread(err) {
 		fmt.Fprintf(notes, "Results for the calls of earlier runs are left out: %s\n", cli.OneLine(err.Error()))
 	}
 	return h, ctx.Err()
@@ -104,7 +104,7 @@ func (h toolHistory) rows() []client.ToolCall {
 	rows := slices.Clone(h.EarlierCalls)
 	for _, own := range h.ToolCalls {
 		own.RunID = cmp.Or(own.RunID, h.RunID)
-		if !slices.ContainsFunc(h.EarlierCalls, func(earlier client.ToolCall) bool { return haveOneResult(own, earlier) }) {
+		if !slices.ContainsFunc(h.EarlierCalls, func(earlier client.ToolCall) bool { return isSameCall(own, earlier) }) {
 			rows = append(rows, own)
 		}
 	}
@@ -114,7 +114,7 @@ func (h toolHistory) rows() []client.ToolCall {
 // repeatedIDSuffix matches what a projection adds to a repeated id. That can differ between a run and its branch.
 var repeatedIDSuffix = regexp.MustCompile(`(--r?\d+)+$`)
 
-func haveOneResult(own, earlier client.ToolCall) bool {
+func isSameCall(own, earlier client.ToolCall) bool {
 	return own.ResultOffset != nil && *own.ResultOffset == *earlier.ResultOffset &&
 		repeatedIDSuffix.ReplaceAllString(own.ToolCallID, "") == repeatedIDSuffix.ReplaceAllString(earlier.ToolCallID, "")
 }

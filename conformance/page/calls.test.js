@@ -277,7 +277,8 @@ test("the pages of a run that asks and of the run that pays belong together", as
   await page.getByRole("tab", { name: "Steps" }).click();
   await page.locator(".steps li", { hasText: /result: email.*not sent/s }).waitFor();
   await page.getByRole("tab", { name: "State" }).click();
-  await page.locator("#panel", { hasText: /milk.*tea/s }).waitFor();
+  const state = page.locator("#panel pre", { hasText: /milk.*tea/s });
+  assert.deepEqual(JSON.parse(await state.innerText()), { cart: ["milk", "tea"] });
 
   const summarising = await Writer.create("audit-sums", { threadId });
   const summary = { id: "summary", role: "user", content: "So far: one refund." };

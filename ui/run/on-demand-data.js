@@ -3,7 +3,7 @@
 // the key for its request.
 import { getExact, getText, lacksThread, Problem, runPath, threadPath } from "../api/request.js";
 import { LatestRequest, paced } from "../api/latest-request.js";
-import { lastField } from "../text/json.js";
+import { fieldText } from "../text/json.js";
 import { childrenOf, tokensWithChildren } from "./related-runs.js";
 import { inputOf } from "./input-and-result.js";
 import { callsAcrossRuns } from "./calls-across-runs.js";
@@ -63,10 +63,10 @@ async function stateAt(path, offset) {
     const response = await getText(`${path}/state?scope=branch&at=${offset}`);
     const { missingRunId } = JSON.parse(response);
     const note = missingRunId && `The thread does not have the run ${missingRunId}.`;
-    return { text: lastField(response, "state"), note };
+    return { text: fieldText(response, "state"), note };
   } catch (e) {
     if (!lacksThread(e)) throw e;
-    const text = lastField(await getText(`${path}/state?at=${offset}`), "state");
+    const text = fieldText(await getText(`${path}/state?at=${offset}`), "state");
     return { text, note: "Your key or ticket may not read the thread." };
   }
 }

@@ -62,12 +62,12 @@ export function valuesIn(json) {
 }
 
 /**
- * Returns the JSON text of a field's value, without parsing: all between `"name":` and the final brace. So the field
- * must be the last one of the object, and no field before it may have the same name, at any depth.
- * @param {string} json
+ * Returns the JSON text of a field of an object, or undefined if it has no such field.
+ * @param {string} json it must be valid
  * @param {string} name
  */
-export function lastField(json, name) {
-  const from = json.indexOf(`"${name}":`);
-  return json.slice(from + name.length + 3, json.lastIndexOf("}"));
+export function fieldText(json, name) {
+  const parts = valuesIn(json);
+  const at = parts.findIndex((part, index) => index % 2 === 0 && part === JSON.stringify(name));
+  return at < 0 ? undefined : parts[at + 1];
 }

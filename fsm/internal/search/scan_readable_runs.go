@@ -109,8 +109,8 @@ func mergeRuns(a, b read.RunSequence) read.RunSequence {
 // used its share of the processors.
 const paceBytes = 128 << 10
 
-// feed gives the run's records to apply, beginning at an offset. It includes the content of step records. Projections ignore that
-// content, and the counts for statistics take only the numbers of tokens from it.
+// feed gives the run's records to apply, beginning at an offset. It includes the content of step records. Only durations and
+// numbers of tokens are taken from it.
 func feed(ctx context.Context, s *state.RunRead, from event.Offset, p *pace, apply func(event.Record)) error {
 	var paceErr error
 	bytesRead := 0

@@ -18,12 +18,15 @@ const runsBeforeResult = 100
 // usesTool reports whether a run has called the query's tool, or has the result of such a call.
 func (s *search) usesTool(ctx context.Context, r *foundRun) (bool, error) {
 	tally, thread, err := s.tally(ctx, r)
-	if tally == nil || tally.Called(s.query.Tool) || len(tally.Late) == 0 {
-		return tally != nil && tally.Called(s.query.Tool), err
+	if tally == nil {
+		return false, err
 	}
-	wanted := make(map[projection.CallKey]bool)
+	if called := tally.Called(s.query.Tool); called || len(tally.Late) == 0 {
+		return called, err
+	}
+	wanted := make(map[projection.CallKey]projection.LateResult)
 	for _, late := range tally.Late {
-		wanted[late.Call] = true
+		wanted[late.Call] = late
 	}
 	compared := 0
 	for earlier, err := range s.runs(ctx, s.may, &event.RunFilter{ThreadID: event.ThreadID(thread)}, r.sid) {
@@ -33,7 +36,7 @@ func (s *search) usesTool(ctx context.Context, r *foundRun) (bool, error) {
 		if err != nil && !errors.Is(err, errSkipped) {
 			return false, err
 		}
-		if tally != nil && s.leavesToolWaiting(tally, wanted) {
+		if tally != nil && s.hasCallOfTool(tally, wanted) {
 			return true, nil
 		}
 		if compared++; len(wanted) == 0 || compared == runsBeforeResult {
@@ -43,17 +46,20 @@ func (s *search) usesTool(ctx context.Context, r *foundRun) (bool, error) {
 	return false, nil
 }
 
-// leavesToolWaiting reports whether a run has left one of the wanted calls without a result, and that call is for the query's tool. It
-// removes from wanted the calls that the run has streamed or has a result for, because a later list only repeats their results.
-func (s *search) leavesToolWaiting(tally *projection.Tally, wanted map[projection.CallKey]bool) bool {
-	if slices.ContainsFunc(tally.Calls, func(c projection.TalliedCall) bool { return wanted[c.Waiting] && c.Name == s.query.Tool }) {
-		return true
-	}
-	for _, call := range tally.Started {
-		delete(wanted, call)
+// hasCallOfTool reports whether a run has made the call of a wanted result, and that call is for the query's tool. A result in a list
+// counts only if its call still waits, because it can be mere history. It removes the results that no older run can explain.
+func (s *search) hasCallOfTool(tally *projection.Tally, wanted map[projection.CallKey]projection.LateResult) bool {
+	for i, call := range slices.Backward(tally.Calls) {
+		result, isWanted := wanted[tally.Started[i]]
+		if isWanted && call.Name == s.query.Tool && (result.Streamed || call.Waiting != 0) {
+			return true
+		}
+		delete(wanted, tally.Started[i])
 	}
 	for _, late := range tally.Late {
-		delete(wanted, late.Call)
+		if !wanted[late.Call].Streamed {
+			delete(wanted, late.Call)
+		}
 	}
 	return false
 }

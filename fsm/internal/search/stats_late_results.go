@@ -14,7 +14,7 @@ import (
 // approval, and has the result: an error. Statistics must count A's call as failed.
 //
 // Runs are counted from the newest to the oldest, so B's late result is usually known before A's call. But a filter can select A
-// and omit B. Then the request reads the runs after A, only for their late results.
+// and omit B. Then the request reads the runs after A, only for their late results and for the calls that they stream again.
 
 // mayOmitLaterRuns reports whether a filter can select a run without selecting the later runs of its thread.
 func mayOmitLaterRuns(filter *event.RunFilter) bool {

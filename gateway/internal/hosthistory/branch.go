@@ -28,15 +28,11 @@ func Kind(roster *event.Roster, run *event.Run) projection.Kind {
 	return projection.KindLevel15Transcript
 }
 
-// Branch returns the transcript of a branch, in the kind that [Kind] has chosen. The two kinds differ only if the branch has a
-// MESSAGES_SNAPSHOT. So Branch uses the shared transcript if it can, and computes the old kind only for such a branch.
+// Branch returns the transcript of a branch, in the kind that [Kind] has chosen. Only the current kind is shared between callers.
 func Branch(ctx context.Context, branches Branches, id event.RunID, at event.Offset, kind projection.Kind) (branch projection.ThreadFold, release func(), err error) {
-	branch, release, err = branches.BranchTranscript(ctx, id, at)
-	// Folds has one element, the transcript.
-	if err != nil || kind == projection.KindTranscript || !projection.HasSnapshot(branch.Folds[0]) {
-		return branch, release, err
+	if kind == projection.KindTranscript {
+		return branches.BranchTranscript(ctx, id, at)
 	}
-	release()
 	branch, err = branches.FoldBranch(ctx, id, kind, &at)
 	return branch, func() {}, err
 }

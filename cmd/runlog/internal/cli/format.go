@@ -86,10 +86,14 @@ func Plural(n uint64, noun string) string {
 // Span returns the offsets at which a call started, ended and got its result.
 func Span(c client.ToolCall) string {
 	s := c.StartedOffset.String()
-	for _, o := range []*event.Offset{c.EndedOffset, c.ResultOffset} {
-		if o != nil {
-			s += "–" + o.String()
-		}
+	if c.EndedOffset != nil {
+		s += "–" + c.EndedOffset.String()
+	}
+	switch {
+	case c.ResultRunID != "" && c.ResultOffset != nil: // the offset belongs to a later run
+		s += " → " + c.ResultOffset.String()
+	case c.ResultOffset != nil:
+		s += "–" + c.ResultOffset.String()
 	}
 	return s
 }
