@@ -11,6 +11,7 @@ from ._around_option import Scope
 from ._ask import Limit, Priority
 from ._check import Checked, Diverged, Reordered
 from ._client import Client
+from ._context._rows import stored_elsewhere
 from ._errors import Cause, PublicError, RunlogError, StepFailed, StepInterrupted
 from ._handler import WakeAnswer, WakeHandler
 from ._hosting import Outcome
@@ -52,6 +53,7 @@ __all__ = [
     "WakeHandler",
     "current_run",
     "current_step",
+    "stored_elsewhere",
 ]
 
 if not TYPE_CHECKING:  # type checkers would accept every name

@@ -7,17 +7,21 @@ The actions are "set", "remove", and "last", which moves a key to the end of its
 kind and its name, such as `("attribute", "total")`.
 """
 
+from contextlib import suppress
 from typing import Any
 
+from ._rows import is_row
 from ._snapshot import Key, remove_part, set_part
 from ._snapshot_diff import Change
-from ._values import Decoder, decode_key
+from ._values import Decoder, Unstorable, decode_key
 
 
 def apply_changes(root: object, changes: list[Change]) -> None:
     """Changes an object in place. It can raise any exception if the object differs from that of the writer."""
     decoder = Decoder(root)
     for action, path, *encoded in changes:
+        if _skips_row(decoder, path, encoded):
+            continue
         holder = decoder.at(path[:-1])
         key = decode_key(path[-1])
         values = [decoder.value(value) for value in encoded]  # one for "set", and otherwise none
@@ -31,6 +35,8 @@ def carry_changes(root: object, changes: list[Change]) -> bool:
     """
     decoder = _LenientDecoder(root)
     for action, path, *encoded in changes:
+        if _skips_row(decoder, path, encoded):
+            continue
         holder = decoder.at(path[:-1])
         key = decode_key(path[-1])
         values = [decoder.value(value) for value in encoded]
@@ -56,6 +62,16 @@ class _LenientDecoder(Decoder):
         if found is None:
             self.has_found_all = False
         return found
+
+
+def _skips_row(decoder: Decoder, path: list[Any], encoded: list[Any]) -> bool:
+    """Reports whether a change is inside a row, and passes over its value if so. Older versions have stored those."""
+    if not any(is_row(type(decoder.at(path[:length]))) for length in range(len(path))):
+        return False
+    with suppress(AttributeError, LookupError, Unstorable):
+        for value in encoded:
+            decoder.value(value)  # later values can refer to its objects by their numbers
+    return True
 
 
 def _apply(action: str, holder: Any, key: Key, value: Any = None) -> None:

@@ -4,7 +4,7 @@ Comparing two snapshots shows what a tool has changed in a context object. A "pa
 contains: an item, a dict entry, a set member, an attribute or a slot. The "holder" is the object that contains it.
 
 A snapshot descends only into data: dataclasses, pydantic models, collections and the program's own classes. Any other
-value is a leaf, for example a date or an HTTP client.
+value is a leaf, for example a date, an HTTP client or the row of a database.
 
 `get_part`, `set_part` and `remove_part` work on the object itself. Other modules use them to apply stored changes.
 """
@@ -18,6 +18,8 @@ from collections import deque
 from collections.abc import Iterator
 from contextlib import suppress
 from typing import Any, Literal
+
+from ._rows import is_row, unsaved_fields
 
 Key = tuple[Literal["item", "key", "member", "attribute", "slot"], Any]
 """The kind and the name of a part: an index of a sequence, a key of a dict, a member of a set, or the name of an
@@ -36,6 +38,8 @@ class Node:
     value: Any
     parts: "dict[Key, Node] | None" = None
     """None for a value whose content is not tracked: a number, a text, a client, a lock, a function."""
+    unsaved: dict[str, Any] | None = None
+    """For a row, the fields that may differ from its database. They serve only for a warning."""
 
 
 def snapshot(root: object) -> Node:
@@ -43,9 +47,14 @@ def snapshot(root: object) -> Node:
     own_package = _package_of(type(root))
     nodes: dict[int, Node] = {}
     unread: list[Node] = []
+    rows: dict[type, bool] = {}  # a program can map or declare a class at any time, so this lasts for one snapshot
 
     def node_of(value: object) -> Node:
         cls: type = type(value)
+        if cls not in rows:
+            rows[cls] = is_row(cls)
+        if rows[cls]:
+            return Node(value, unsaved=unsaved_fields(value))
         if not _has_parts(cls, own_package):
             return Node(value)
         if id(value) not in nodes:
@@ -63,6 +72,11 @@ def snapshot(root: object) -> Node:
 def is_transparent(cls: type) -> bool:
     """Returns whether the parts of an instance are all its state."""
     return cls is not object and _package_of(cls) != "runlog" and all(map(_is_transparent_base, cls.__mro__))
+
+
+def is_secret(cls: type) -> bool:
+    """Returns whether a class hides its value, as pydantic's SecretStr and its subclasses do."""
+    return any(_package_of(base) == "pydantic" and "get_secret_value" in vars(base) for base in cls.__mro__)
 
 
 def get_part(holder: Any, key: Key) -> Any:
@@ -147,6 +161,8 @@ def _has_parts(cls: type, own_package: str) -> bool:
     `own_package` is the package of the root object. The plain classes of other installed packages are left out: they
     are mostly clients, whose state changes with each use.
     """
+    if is_secret(cls):
+        return False
     if dataclasses.is_dataclass(cls) or hasattr(cls, "__pydantic_validator__") or _package_of(cls) == own_package:
         return is_transparent(cls)
     file = getattr(sys.modules.get(cls.__module__), "__file__", None) or ""

@@ -13,6 +13,7 @@ from collections import deque
 from collections.abc import Iterator, Sequence
 from typing import Any, NamedTuple
 
+from .._warnings import warn_once
 from ._snapshot import Key, Node
 from ._values import Encoder, Path, decode_key, encode_path, is_scalar
 
@@ -72,6 +73,7 @@ def changes_between(olds: Sequence[Node], now: Node, *, whole_lists: bool = Fals
         if is_scalar(node.value) or id(node.value) in unmoved:
             continue
         unmoved[id(node.value)] = path
+        _warn_if_row_has_changed(old_nodes, node)
         parts = _PartsDiff(old_nodes, node)
         if whole_lists:
             parts.widen_to_whole_list()
@@ -138,6 +140,16 @@ class _PartsDiff:
 
     def _is_same_in_all(self, key: Key) -> bool:
         return all(key in old and _same(old[key], self._parts[key]) for old in self._old_parts)
+
+
+def _warn_if_row_has_changed(old_nodes: Sequence[Node], node: Node) -> None:
+    if node.unsaved and not all(node.unsaved.items() <= (old.unsaved or {}).items() for old in old_nodes):
+        name = type(node.value).__name__
+        warn_once(
+            "a tool or a node has changed a %s in the context. runlog does not store that, so it must save the change",
+            name,
+            about=name,
+        )
 
 
 def _needs_removal(key: Key, parts: _Parts) -> bool:

@@ -21,8 +21,9 @@ from collections.abc import Mapping
 from typing import Any
 
 from .._records._class_names import class_name, loaded_class
-from ._scalar_texts import TEXT_CODECS, TEXT_CODECS_BY_NAME
-from ._snapshot import Key, Node, get_part, is_transparent, set_part, snapshot
+from ._rows import is_row
+from ._scalar_texts import text_codec_named, text_codec_of, type_name
+from ._snapshot import Key, Node, get_part, is_secret, is_transparent, set_part, snapshot
 
 Path = tuple[Key, ...]
 """The keys that lead from a root object to one of its parts. A `Key` is a kind and a name, such as ("item", 0)."""
@@ -40,7 +41,7 @@ _JSON = (type(None), bool, int, str)
 
 def is_scalar(value: object) -> bool:
     """Returns whether a value is data that cannot change and has no parts."""
-    return type(value) in _JSON or type(value) in TEXT_CODECS or isinstance(value, enum.Enum)
+    return type(value) in _JSON or isinstance(value, enum.Enum) or text_codec_of(type(value)) is not None
 
 
 class Encoder:
@@ -68,7 +69,7 @@ class Encoder:
         """Encodes an object that the reader does not have yet."""
         value, cls = node.value, type(node.value)
         if node.parts is None:  # the snapshot cannot look into the object
-            raise Unstorable(f"a {cls.__name__} is not data")
+            raise _not_data(cls)
         if depth > _MAX_DEPTH:
             raise Unstorable(f"the data has more than {_MAX_DEPTH} levels")
         # The number is assigned before the parts are encoded, so that a part can refer back to its owner. An immutable
@@ -93,7 +94,9 @@ class Decoder:
         """Returns a value. It can raise any exception if the classes or the root differ from those of the writer."""
         match encoded:
             case {"type": name, "text": text}:
-                return TEXT_CODECS_BY_NAME[name].read(text)
+                if not (codec := text_codec_named(name)):
+                    raise Unstorable(f"this process has not loaded the class {name}")
+                return codec.read(text)
             case {"enum": name, "member": member}:
                 cls = _class_of(name)
                 if not issubclass(cls, enum.Enum):
@@ -116,8 +119,8 @@ class Decoder:
     def _new(self, cls: Any, parts: list[Any], maxlen: int | None) -> Any:
         """Creates an object from its encoded parts, without calling the constructor of its class."""
         # An object can be rebuilt from its parts only if they are all its state. Such a class is "transparent".
-        if not is_transparent(cls):
-            raise Unstorable(f"a {cls.__name__} is not data")
+        if not is_transparent(cls) or is_row(cls):
+            raise _not_data(cls)
         made = self._allocate(cls, parts, maxlen)
         # A tuple has its items already, and a frozenset its members. They can still lack the attributes of a subclass.
         has_its_contents = isinstance(made, tuple | frozenset)
@@ -159,12 +162,20 @@ def decode_key(encoded: list[Any]) -> Key:
     return encoded[0], decode(encoded[1])
 
 
+def _not_data(cls: type) -> Unstorable:
+    if is_secret(cls):
+        return Unstorable(f"a {cls.__name__} is never stored. Put it into each fresh context, and let no tool set it")
+    if is_row(cls):
+        return Unstorable(f"a {cls.__name__} belongs to its database. Let the tool put only its id into the context")
+    return Unstorable(f"a {cls.__name__} is not data")
+
+
 def _encode_scalar(value: Any) -> Any:
     cls = type(value)
     if cls in _JSON or (cls is float and math.isfinite(value)):  # JSON has no NaN and no infinity
         return value
-    if cls in TEXT_CODECS:
-        return {"type": cls.__name__, "text": TEXT_CODECS[cls].write(value)}
+    if codec := text_codec_of(cls):
+        return {"type": type_name(cls), "text": codec.write(value)}
     # A combination of flags has no single name, so its number is stored.
     return {"enum": class_name(cls), "member": value.value if isinstance(value, enum.Flag) else value.name}
 
