@@ -68,9 +68,14 @@ def _paused(pause: Pause) -> Any:
     return node
 
 
+def _subgraph() -> Any:
+    """It does not get the old notes, because it would return them, and so double them."""
+    return StateGraph(Noted, input_schema=MessagesState)
+
+
 def _then(graph: Any, pause: Pause) -> Any:
     """Returns a node that pauses after the writes of another one are stored."""
-    return chain(graph, _paused(pause), state=Noted).compile()
+    return _subgraph().add_sequence([("n0", graph), ("n1", _paused(pause))]).add_edge(START, "n0").compile()
 
 
 def under_another_key(pause: Pause) -> Any:
@@ -133,7 +138,7 @@ def parallel_nodes(pause: Pause) -> Any:
     async def sum_up(_: Any) -> Any:
         return {"notes": [await Pausing(text="Note", pause=pause).ainvoke("Sum up")]}
 
-    graph = StateGraph(Noted).add_node(sum_up)
+    graph = _subgraph().add_node(sum_up)
     return graph.add_conditional_edges(START, lambda _: [Send("sum_up", {}) for _ in range(3)]).compile()
 
 

@@ -49,6 +49,12 @@ async def read_events(
             return
 
 
+async def read_event(nodes: Nodes, run_id: str, offset: int) -> JsonObject:
+    """Returns the event at an offset."""
+    page = cast(EventsPage, await nodes.read(run_path(run_id, "/events"), from_=offset, limit=1))
+    return page["events"][0]["event"]
+
+
 async def read_events_without_records(nodes: Nodes, run_id: str) -> tuple[list[EventEnvelope], int]:
     """Returns a run's events and its tail. It asks the node to omit step records, but an older node includes them."""
     found: list[EventEnvelope] = []

@@ -8,7 +8,10 @@ import json
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from .._api_types import JsonObject
+from .._api_types import JsonObject, ThreadRecord
+from .._cluster._nodes import Nodes
+from .._cluster._run_reads import read_event
+from .._cluster._step_record_reads import record_content
 from ._scope_history import name_of, scope_of
 from ._text_deduplication import with_texts
 
@@ -53,12 +56,7 @@ class EarlierStep:
 
     def copy_of_outcome(self, name: str) -> JsonObject | None:
         """Returns a self-contained copy of the step's outcome, for the step `name` of this run."""
-        if (outcome := self.outcome) is None:
-            return None
-        copied = {"step": name} | {field: outcome[field] for field in _OUTCOME if field in outcome}
-        if "result" in outcome:
-            copied["value"] = value_of(outcome)
-        return copied
+        return _copy_of(self.outcome, name) if self.outcome else None
 
     def records_under(self, name: str) -> list[JsonObject]:
         """Returns the records as if the step had another name."""
@@ -113,6 +111,19 @@ class EarlierSteps:
             message = {"id": step.result["messageId"], "role": "tool", "toolCallId": step.call_id}
             message |= {name: step.result[name] for name in ("content", "metadata") if name in step.result}
             messages.insert(index, message)
+
+
+async def read_outcome(nodes: Nodes, stored: ThreadRecord, name: str) -> JsonObject:
+    """Returns a self-contained copy of an outcome of another run, for the step `name` of this run."""
+    outcome = record_content(stored)
+    if "result" in outcome:  # the event before it has the value
+        outcome = outcome | {"content": (await read_event(nodes, stored["runId"], stored["offset"] - 1))["content"]}
+    return _copy_of(outcome, name)
+
+
+def _copy_of(outcome: JsonObject, name: str) -> JsonObject:
+    copied = {"step": name} | {field: outcome[field] for field in _OUTCOME if field in outcome}
+    return copied | {"value": value_of(outcome)} if "result" in outcome else copied
 
 
 def value_of(record: JsonObject) -> object:

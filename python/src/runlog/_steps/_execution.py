@@ -28,7 +28,7 @@ from .._records._fatal_state import FatalState
 from .._records._journal import Journal
 from .._records._model_instructions import instructions_record
 from .._records._steps_of_earlier_resumes import StepOrigin
-from .._runtime._determinism_warnings import check_replay
+from .._runtime._determinism_warnings import check_pause, check_replay
 from .._runtime._open_steps import OpenSteps
 from .._step import Attempt
 from .._tracing import Spans
@@ -97,6 +97,8 @@ class Execution:
         """The streamed texts that must be withdrawn if the run fails."""
         self.drain_gate = DrainGate(held_run)
         self.spans = Spans(held_run.run_id, held_run.epoch, held_run.metadata)
+        self.steps_that_outlast_pauses: set[str] = set()
+        """The steps inside a framework that do not run again after an interrupt."""
         self._has_named_host = False
 
         # The waits and the races.
@@ -255,6 +257,10 @@ class Execution:
         self.notes.append(note)
         for attempt in self.scopes.enclosing():
             attempt.notes.append(note)
+
+    def warn_of_steps_before_pause(self, scope: str) -> None:
+        """Warns if a node or a tool of a graph pauses after a step that will then run again."""
+        check_pause(scope, [name for name in self.journal.attempt_counts if name not in self.steps_that_outlast_pauses])
 
     def _warn_if_replay_was_slow(self) -> None:
         if not self.held_run.is_read_only and not self.held_run.probe.is_test:

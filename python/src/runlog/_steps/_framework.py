@@ -7,6 +7,19 @@ such as the nodes of a graph. The adapter sets `current_framework` while the fra
 from collections.abc import Callable
 from contextvars import ContextVar
 from dataclasses import dataclass
+from typing import Protocol
+
+from .._api_types import JsonObject
+
+
+class StepsBeforePause(Protocol):
+    """Knows the steps of a part that has paused in an earlier run, and now runs again from its start."""
+
+    def marks_for(self, call_id: str | None) -> JsonObject:
+        """Returns the fields by which a later run recognizes the record of the caller's step."""
+
+    async def take_outcome(self, name: str, call_id: str | None) -> JsonObject | None:
+        """Returns a copy of the outcome that the caller's step has had before, if any."""
 
 
 @dataclass(frozen=True)
@@ -23,6 +36,8 @@ class Framework:
     """Takes a part that is running now, and returns whether the caller is inside that part."""
     can_release: Callable[[], bool] = lambda: False
     """Returns whether the host may forget the caller's part while it waits. The next host then runs it again."""
+    before_pause: StepsBeforePause | None = None
+    """Is asked about each tool, and about each step that must not repeat."""
 
 
 NO_FRAMEWORK = Framework(encloses=lambda _: False, can_release=lambda: True)

@@ -69,11 +69,20 @@ class _FunctionStep(StepCall):
         self._fn, self._options = fn, options
         self._pause_exceptions = current_framework.get().pauses
         self._recorder: AttemptRecorder | None = None  # of the latest attempt
+        outlasts_pause = options.call_id is not None or not options.repeat
+        self._before_pause = current_framework.get().before_pause if outlasts_pause else None
+        if self._before_pause:
+            execution.steps_that_outlast_pauses.add(self.name)
 
     @functools.cached_property
     def _codec(self) -> ResultCodec:
         """The codec for the function's results. It is created lazily, because a replay rarely needs it."""
         return ResultCodec(self._fn, exact=self._options.is_exact)
+
+    async def _outcome_before_pause(self) -> JsonObject | None:
+        outcome = await self._before_pause.take_outcome(self.name, self._call_id) if self._before_pause else None
+        # If a host of this run has begun the step again, as older versions do, later records can build on that.
+        return None if self.execution.journal.attempt_counts[self.name] else outcome
 
     async def _produce(self, begin: JsonObject) -> Any:
         """Runs attempts until one stores an outcome. `StepCall` calls this with the first `begin` record."""
@@ -83,6 +92,8 @@ class _FunctionStep(StepCall):
             await execution.wait_until_step_may_begin()
             attempt = execution.new_attempt(self.name)
             attempt.repeat = self._repeat
+            if self._before_pause:
+                attempt.record_fields |= self._before_pause.marks_for(self._call_id)
             # A host that shuts down keeps the run while this block runs.
             with execution.drain_gate.running(attempt):
                 end = await self._run_attempt(attempt, begin)

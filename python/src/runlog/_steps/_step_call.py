@@ -6,6 +6,7 @@ tool that must not repeat. `StepCall.finish` looks at what has happened before:
     before this call                                            this call
     a host has stored the outcome                               returns it, when it is next in the recorded order
     an earlier run with the same approval has stored it         copies it into this run
+    a framework's part has stored it, and has then paused       copies it into this run
     an attempt has begun, and a crash has cut it off            stores that the step was interrupted
     nothing                                                     lets the subclass produce the outcome
 
@@ -93,11 +94,12 @@ class StepCall(ABC):
         begin = self._register_call()
         stored = journal.finished.get(self.name)
         await self._wait_for_turn(is_stored=stored is not None)
+        before_pause = await self._outcome_before_pause()
         self.execution.fatal.check()
 
         if stored:
             return self._replay_outcome(stored)
-        earlier_outcome = earlier.copy_of_outcome(self.name) if earlier else None
+        earlier_outcome = earlier.copy_of_outcome(self.name) if earlier else before_pause
         if earlier_outcome:
             return await self._store_earlier_outcome(begin, earlier_outcome)
         if not self._repeat and self._may_have_had_effect(earlier):
@@ -107,6 +109,10 @@ class StepCall(ABC):
     @abstractmethod
     async def _produce(self, begin: JsonObject) -> Any:
         """Stores the outcome of a step that has none, and returns its result when it is its turn."""
+
+    async def _outcome_before_pause(self) -> JsonObject | None:
+        """Returns the outcome from a run that has paused, if the step must not run again after that."""
+        return None
 
     def _earlier_step(self) -> EarlierStep | None:
         """Returns the step of an earlier run whose outcome also counts for this one."""

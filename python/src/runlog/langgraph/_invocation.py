@@ -234,6 +234,7 @@ class Invocation:
         others = (
             self._live_events,
             calls,
+            calls.node_steps,
             self._contexts,
             self._usage,
             self._saver.limit_counters,

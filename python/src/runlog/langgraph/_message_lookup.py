@@ -6,6 +6,8 @@ from typing import Any
 from langchain_core.messages import BaseMessage, ToolMessage
 from langgraph.types import Command, Overwrite
 
+from .._tool_call_ids import logged_id
+
 
 def messages_in(value: Any) -> Iterator[BaseMessage | dict[str, Any]]:
     """Yields the messages in a state, an update or a result. A node may write a message as a dictionary."""
@@ -23,6 +25,12 @@ def messages_in(value: Any) -> Iterator[BaseMessage | dict[str, Any]]:
 def results_in(value: Any) -> list[ToolMessage]:
     """Returns the results of tools in a value."""
     return [message for message in messages_in(value) if isinstance(message, ToolMessage)]
+
+
+def own_result(returned: Any, call_id: str) -> ToolMessage | None:
+    """Returns the result in what a tool has returned. A handoff also has the chat, whose calls can have the same id."""
+    results = reversed(results_in(returned))
+    return next((result for result in results if logged_id(result.tool_call_id) == logged_id(call_id)), None)
 
 
 def field_of(message: object, name: str) -> Any:

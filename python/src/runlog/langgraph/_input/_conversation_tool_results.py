@@ -48,7 +48,7 @@ def result_for(call_id: str | None, conversation: Sequence[JsonObject], otherwis
     return ToolMessage(otherwise, tool_call_id=call_id, status="error")
 
 
-def has_result(conversation: Sequence[JsonObject], call_id: str, content: str) -> bool:
+def has_result(conversation: Sequence[JsonObject], call_id: str, content: object) -> bool:
     """Reports whether readers have a result with this content for a call already.
 
     A model can reuse an id. So the newest call with the id must have a result, and any of the calls with the id must

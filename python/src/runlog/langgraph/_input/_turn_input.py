@@ -6,10 +6,12 @@ The graph's state lasts from run to run, so the input has only what the state la
     has finished                           Q2
     was lost during the tool call `c1`     a result for `c1`, Q2
     was cancelled during the reply `A1`    the part of `A1` that the user has read, Q2
+    has failed inside a subgraph           the calls and results of that subgraph, Q2
 
 If the user's code passes messages to `invoke`, these follow the results instead of the messages of the conversation.
 """
 
+from itertools import takewhile
 from typing import Any, NamedTuple
 
 from langchain_core.messages import ToolMessage
@@ -17,6 +19,7 @@ from langchain_core.messages import ToolMessage
 from ..._api_types import JsonObject
 from ..._run import Run
 from .._checkpoint_import._chat_import import covered_by_copy
+from .._message_lookup import results_in
 from .._namespaces import Graph
 from .._state._checkpointer import Saver
 from .._state._whole_channel_values import replaces_by_id
@@ -24,7 +27,7 @@ from ._conversation_tool_results import missing_results
 from ._finished_tool_writes import keep_writes
 from ._graph_input import from_conversation, is_from_subagent, new_for_graph, without_known
 from ._missing_tool_results import close_calls_of_subgraphs, publish_missing_results, whole_conversation
-from ._stopped_reply_recovery import stopped_replies
+from ._unfinished_turn import graph_messages_for, lacking_replies
 from ._worker_message_filter import is_from_worker, without_workers
 
 
@@ -43,6 +46,7 @@ class TurnInput:
         self._run, self._graph, self._saver = run, graph, saver
         self._store = saver.store
         self._held_run = saver.store.execution.held_run
+        self._keeps_messages = replaces_by_id(graph.channels.get("messages"))
 
     async def prepare(self, input: Any) -> Turn:
         """Completes the input that the user's code has passed. One without a list of messages stays unchanged."""
@@ -67,12 +71,18 @@ class TurnInput:
         in_state = await self._messages_at(checkpoint_id)
         was_invoked = any(self._store.state.invocations.values())
 
-        # A run has stopped either during tool calls, or during a reply.
-        results = missing_results(in_state, whole_conversation(self._store.execution))
-        partial_replies = [] if results else await stopped_replies(self._store, conversation, in_state)
-        lacking_ids = {message["id"] for message in (*new_messages, *partial_replies)}
+        replies = await lacking_replies(self._store, conversation, in_state)
+        before_replies = takewhile(lambda message: message not in replies, whole_conversation(self._store.execution))
+        results = missing_results(in_state, [*before_replies])
+        if input is not None:
+            replies = [reply for reply in replies if self._keeps_messages and reply not in input["messages"]]
+        if results or input is not None:  # a text can then be from a model inside a tool, or unwanted
+            replies = [reply for reply in replies if reply.get("toolCalls")]
+        unfinished = [*results, *graph_messages_for(self._saver, replies, conversation, in_state)]
+        results_by_id = {result.tool_call_id: result for result in results_in(unfinished)}
+        lacking_ids = {message["id"] for message in new_messages}
         if was_invoked:
-            await self._complete_calls(results)
+            await self._complete_calls([*results_by_id.values()])
         elif checkpoint_id:
             # No `invoke` has stored this checkpoint, so it is a copy from the app's old checkpointer. It has some of
             # the messages already. Readers may lack its tool calls, so they get no results.
@@ -84,9 +94,9 @@ class TurnInput:
             messages = from_conversation(lacking, conversation)
         else:
             messages = self._filter_passed_messages(input["messages"], conversation, in_state)
-        chat_input = {**input, "messages": [*results, *self._without_rejected_attachments(messages)]}
+        chat_input = {**input, "messages": [*unfinished, *self._without_rejected_attachments(messages)]}
         # A subgraph that paused in the last run and gets no decision has open calls, too. They get error results.
-        await close_calls_of_subgraphs(self._saver, {result.tool_call_id for result in results})
+        await close_calls_of_subgraphs(self._saver, {*results_by_id})
         return chat_input
 
     async def _messages_at(self, checkpoint_id: str | None) -> Any:
@@ -106,8 +116,7 @@ class TurnInput:
         They can be the whole transcript. That also has the replies of *workers*: subgraphs outside the chat, such as
         an agent inside a tool. The graph's model would take those for its own replies.
         """
-        state_keeps_old_messages = replaces_by_id(self._graph.channels.get("messages"))
-        if state_keeps_old_messages:
+        if self._keeps_messages:
             chat_messages = without_workers(messages, in_state, is_from_worker)
             return without_known(chat_messages, conversation, in_state)
         # A worker's reply can have entered the chat, and this state can have dropped it since. So leave out only the

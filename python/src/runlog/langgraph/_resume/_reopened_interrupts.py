@@ -13,12 +13,14 @@ The state is computed from a *history*: a list of changes, one for each step rec
 `history.before_rollback` keeps each replaced history under the id of its last run.
 """
 
-from collections.abc import Iterator
+from collections.abc import Iterable
 from dataclasses import asdict
 
 from langchain_core.messages import ToolMessage
 
 from ..._api_types import JsonObject
+from ..._events import as_text
+from ..._records._steps_of_earlier_resumes import EarlierStep
 from .._state._checkpointer import Saver
 from .._state._record_format import Operation
 from .._transcript._live_events import LiveEvents
@@ -88,7 +90,9 @@ class ReopenedInterrupts:
         store = self._store
         # `invocations` has the stored calls of `invoke` of each run.
         is_first_invocation = not store.state.invocations.get(self._execution.held_run.run_id)
-        legacy_effects = dict(_effects_of_older_versions(self._saver)) if is_first_invocation else {}
+        tools = self._execution.journal.earlier_steps.tools if is_first_invocation else []
+        # An older version has left failed runs out of the graph's state.
+        legacy_effects = _effects_of(self._saver, [tool for tool in tools if tool.run_id not in store.run_ids])
         if self._decisions_differ():  # case 2
             await self._roll_back(legacy_effects)
             return ReopenedInterrupts(self._saver, {})
@@ -104,6 +108,8 @@ class ReopenedInterrupts:
     async def _roll_back(self, legacy_effects: dict[str, JsonObject]) -> None:
         # Of the calls that have begun since the interrupt, only those that the model had made before it become effects.
         effects = {call_id: asdict(started) for call_id, started in self.calls().before_interrupt.items()}
+        # Only the journal knows the calls of `run.tool`.
+        effects |= _effects_of(self._saver, filter(_is_in_node, self._execution.journal.earlier_steps.tools))
         operations: list[Operation] = [
             ["take_back", self._last_run_before_decisions()],
             ["effects", legacy_effects | effects],
@@ -144,13 +150,17 @@ class ReopenedInterrupts:
         return self._store.history.changes[self._first_after_interrupt - 1].run_id
 
 
-def _effects_of_older_versions(saver: Saver) -> Iterator[tuple[str, JsonObject]]:
-    """Yields the finished tool calls of failed runs that an older version has left out of the graph's state."""
-    store = saver.store
-    for step in store.execution.journal.earlier_steps.tools:
-        if step.run_id not in store.run_ids and (outcome := step.outcome):
-            call_id = step.original_id or step.call_id or ""
-            effect = asdict(StartedCall(step.run_id, step.name))
-            if "content" in outcome:
-                effect["result"] = saver.dump(ToolMessage(outcome["content"], tool_call_id=call_id))
-            yield call_id, effect | {"error": outcome.get("error")}
+def _is_in_node(tool: EarlierStep) -> bool:
+    return "/" in tool.name
+
+
+def _effects_of(saver: Saver, tools: Iterable[EarlierStep]) -> dict[str, JsonObject]:
+    """Returns the effects for those tools of the journal that have ended."""
+    effects = {}
+    for tool in tools:
+        if outcome := tool.copy_of_outcome(tool.name):
+            call_id = tool.original_id or tool.call_id or ""
+            effects[call_id] = asdict(StartedCall(tool.run_id, tool.name, [outcome], error=outcome.get("error")))
+            if "value" in outcome:
+                effects[call_id]["result"] = saver.dump(ToolMessage(as_text(outcome["value"]), tool_call_id=call_id))
+    return effects

@@ -17,7 +17,7 @@ from ..._api_types import JsonObject
 from ..._events import CANCELLED, INTERRUPTED
 from ..._tool_call_ids import logged_id
 from .._input._conversation_tool_results import result_for
-from .._message_lookup import call_ids_in, field_of, messages_in, results_in
+from .._message_lookup import call_ids_in, field_of, messages_in, own_result
 from .._state._record_format import Operation
 
 
@@ -33,9 +33,8 @@ def result_of(call_id: str, effect: JsonObject, stored: Any, conversation: list[
         cancelled = result_for(call_id, conversation, INTERRUPTED).content == CANCELLED
         content = effect["error"] or (CANCELLED if cancelled else INTERRUPTED)
         stored = ToolMessage(content, tool_call_id=call_id, status="error")
-    for message in results_in(stored):
-        if message.tool_call_id in (call_id, logged_id(call_id)):
-            message.id, message.tool_call_id = message_id_of(call_id, effect), call_id
+    if message := own_result(stored, call_id):
+        message.id, message.tool_call_id = message_id_of(call_id, effect), call_id
     return stored
 
 

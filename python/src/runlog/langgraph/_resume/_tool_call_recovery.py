@@ -19,12 +19,12 @@ from typing import Any
 
 from ..._tool_call_ids import logged_id
 from .._input._conversation_tool_results import has_result
-from .._message_lookup import field_of, messages_in, results_in
+from .._message_lookup import field_of, messages_in, own_result, results_in
 from .._state._checkpointer import Saver
 from .._state._runtime_context import RuntimeContexts
 from .._tools._tool_call import DurableCall
 from .._transcript._live_events import LiveEvents
-from .._transcript._messages_to_ag_ui import text_of
+from .._transcript._messages_to_ag_ui import content_of
 from ._rolled_back_tool_results import overwrite, result_of
 from ._tool_rerun_rules import StartedCall
 
@@ -101,9 +101,8 @@ class EarlierCalls:
                 continue
             if self._reader_updates.knows(message):
                 continue  # an old message or a tool's own result, and not a rejection that this node has made
-            for result in results_in(self._use_old_result(provider_id)):
-                if result.tool_call_id == provider_id:
-                    overwrite(message, result)
+            if result := own_result(self._use_old_result(provider_id), provider_id):
+                overwrite(message, result)
 
     def _use_old_result(self, provider_id: str) -> Any:
         """Returns the result of an effect, and repeats what its tool has written into the runtime context."""
@@ -119,7 +118,7 @@ class EarlierCalls:
             return result
         for message in results_in(result):
             # Readers must not get a result twice: if the model has reused the id, it would replace another call's.
-            if has_result(conversation, message.tool_call_id, text_of(message.content)):
+            if has_result(conversation, message.tool_call_id, content_of(message.content)):
                 self._reader_updates.results.mark_as_published(message)
         return result
 

@@ -8,7 +8,7 @@ shows if one of them was deleted.
 from collections import defaultdict
 from typing import NamedTuple
 
-from ..._api_types import JsonObject
+from ..._api_types import JsonObject, ThreadRecord
 from ..._cluster._step_record_reads import read_thread_step_records, record_content
 from ..._errors import RunlogError
 from ..._steps._execution import Execution
@@ -37,8 +37,10 @@ def encoded_operations(record: JsonObject) -> str:
 class StateLineage:
     """The runs of a thread that have stored a graph's state, in all branches."""
 
-    def __init__(self, execution: Execution, runs: Chain) -> None:
+    def __init__(self, execution: Execution, runs: Chain, outcomes: list[ThreadRecord]) -> None:
         self._execution, self._runs = execution, runs
+        self.outcomes = outcomes
+        """The outcomes of the steps inside nodes and tools, if this run resumes interrupts."""
         self.own_runs = {*_retried_runs(execution), execution.held_run.run_id}
         """This run, and the failed runs that it retries."""
 
@@ -47,16 +49,19 @@ class StateLineage:
         """Reads the step records of the thread."""
         await execution.read_branch_runs()
         runs: defaultdict[str, list[JsonObject]] = defaultdict(list)
+        outcomes = []
         held_run = execution.held_run
         for stored in await read_thread_step_records(execution.nodes, held_run.thread_id, held_run.retry_timeout):
             record = record_content(stored)
             # A record has the name of its step in `step`, or in `begin` if it records the start. The records of tools
             # are kept even without operations, because they show which tool calls have begun and ended.
             step_name = str(record.get("step", record.get("begin")))
-            if encoded_operations(record) or step_name.startswith("tool:"):
+            if encoded_operations(record) or "/tool:" in f"/{step_name}":
                 runs[stored["runId"]].append(record)
+            if execution.journal.has_decisions and "/" in record.get("step", ""):
+                outcomes.append(stored)
         runs_with_state = {run_id: records for run_id, records in runs.items() if any(map(encoded_operations, records))}
-        return cls(execution, runs_with_state)
+        return cls(execution, runs_with_state, outcomes)
 
     def of_branch(self) -> Chain:
         """Returns the chain of the newest run of the branch that has a state."""

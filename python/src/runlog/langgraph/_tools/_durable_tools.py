@@ -24,7 +24,6 @@ from langgraph.prebuilt.tool_node import ToolCallRequest
 
 from ..._api_types import JsonObject
 from ..._records._failures import has_failed_a_step
-from ..._runtime._determinism_warnings import check_pause
 from ..._runtime._task_factory import this_task
 from ..._steps._framework import current_framework
 from ..._steps._scope import escape
@@ -38,7 +37,7 @@ from .._resume._human_in_the_loop import edit_of
 from .._resume._tool_call_recovery import EarlierCalls
 from .._state._checkpointer import Saver
 from .._state._runtime_context import RuntimeContexts
-from .._steps_in_nodes import framework_for_nodes
+from .._steps_in_nodes import NodeSteps, framework_for_nodes
 from .._transcript._live_events import LiveEvents
 from ._enclosing_tool_calls import is_no_repeat_in_outer_agent
 from ._no_repeat_checks import check_has_checkpoints, unwrapped_tool_error
@@ -73,7 +72,8 @@ class ToolCalls(BaseCallbackHandler):
         self._steps = ToolSteps(saver, live_events, contexts, drain, earlier, self._interrupts, timeout)
         # The run's event loop. The wrapper of a ToolNode passes its calls from other threads to it.
         self.loop = self._execution.held_run.loop
-        self._framework = framework_for_nodes(saver.store, drain)
+        self.node_steps = NodeSteps(saver.store)
+        self._framework = framework_for_nodes(saver.store, drain, self.node_steps)
         self._fatal: Exception | None = None  # ends this `invoke`. The run goes on if the agent catches it
         # By the namespace of a node, and the id of a tool call. A running call holds its lock.
         self._locks: defaultdict[str, defaultdict[str, asyncio.Lock]] = defaultdict(lambda: defaultdict(asyncio.Lock))
@@ -191,10 +191,7 @@ class ToolCalls(BaseCallbackHandler):
 
     def on_chain_error(self, error: BaseException, *, run_id: uuid.UUID, **_: Any) -> None:
         if (namespace := self._nodes.pop(run_id, None)) and isinstance(error, GraphInterrupt):
-            # Warn if the node has called a step before its interrupt, because that step will run again.
-            # The full names of the steps in a node begin with this scope.
-            scope_of_node = f"{escape(namespace)}#1"
-            check_pause(scope_of_node, self._execution.journal.attempt_counts)
+            self._execution.warn_of_steps_before_pause(scope=f"{escape(namespace)}#1")
 
     def on_tool_start(self, serialized: JsonObject, input_str: str, **details: Any) -> None:
         if error := unwrapped_tool_error(serialized.get("name", ""), details):

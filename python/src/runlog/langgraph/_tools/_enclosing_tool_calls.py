@@ -24,9 +24,9 @@ def inside(call: DurableCall) -> Iterator[None]:
         _enclosing_calls.reset(token)
 
 
-def innermost_call() -> DurableCall:
-    """Returns the call whose tool is running. There must be one."""
-    return _enclosing_calls.get()[-1]
+def innermost_call() -> DurableCall | None:
+    """Returns the call whose tool is running."""
+    return next(reversed(_enclosing_calls.get()), None)
 
 
 def is_no_repeat_in_outer_agent(name: str) -> bool:

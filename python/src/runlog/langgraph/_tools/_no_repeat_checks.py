@@ -36,10 +36,10 @@ def unwrapped_tool_error(name: str, details: dict[str, Any]) -> ValueError | Non
     An agent inside a tool can have the tools of the outer agent without its middleware, as in Deep Agents. `details`
     are the arguments of the callback `on_tool_start`.
     """
-    if not is_outside_no_repeat_tools() or not is_no_repeat_in_outer_agent(name):
+    enclosing = innermost_call()
+    if not enclosing or not is_outside_no_repeat_tools() or not is_no_repeat_in_outer_agent(name):
         return None
     # With `durable_tools`, the innermost enclosing call is this tool's own call, so it has the same namespace.
-    enclosing = innermost_call()
     namespace = (details.get("metadata") or {}).get("langgraph_checkpoint_ns", enclosing.namespace)
     is_called_by_model = bool(details.get("tool_call_id"))
     if not is_called_by_model or namespace == enclosing.namespace:

@@ -79,13 +79,13 @@ class CallKeys:
         """Returns the key of a node's next call."""
         call_id = tool_call["id"] and logged_id(tool_call["id"])
         prefix = f"{namespace} {call_id}"
-        key_without_count = f"{prefix} {_checksum(tool_call)}"
+        key_without_count = f"{prefix} {checksum_of(tool_call)}"
         if edit:
             # An edited call has the checksum of the edit. But older versions have stored it under the original
             # checksum, and such a call must keep its key.
             stored_keys = {*state.tools_in_progress, *state.tool_results, *state.tool_resume_values}
             if f"{key_without_count} 1" not in stored_keys:
-                key_without_count = f"{prefix} {_checksum(edit)}"
+                key_without_count = f"{prefix} {checksum_of(edit)}"
         counts = self._counts_by_node[namespace]
         counts[key_without_count] += 1
         return f"{key_without_count} {counts[key_without_count]}"
@@ -100,6 +100,7 @@ class CallKeys:
         self._counts_by_node.pop(namespace, None)
 
 
-def _checksum(call: ToolCall | JsonObject) -> str:
+def checksum_of(call: ToolCall | JsonObject) -> str:
+    """Returns a checksum of the name and the arguments of a call."""
     content = json.dumps([call["name"], call["args"]], default=lambda value: type(value).__name__)
     return f"{zlib.crc32(content.encode()):x}"

@@ -18,8 +18,7 @@ from collections.abc import Sequence
 from ..._api_types import JsonObject
 from ..._records._failures import timeout_fields, unstored_fields
 from ..._step import Attempt
-from ..._tool_call_ids import logged_id
-from .._message_lookup import results_in
+from .._message_lookup import own_result, results_in
 from .._namespaces import graph_of
 from .._resume._decision_consent import forbids_effect
 from .._state._checkpointer import Saver
@@ -111,8 +110,8 @@ class ToolStepRecords:
         await self._commit(call, result, self._result_events(call, result), record)
 
     def _result_events(self, call: DurableCall, result: Result) -> list[JsonObject]:
-        results = [message for message in results_in(result) if logged_id(message.tool_call_id) == call.id]
-        return self._reader_updates.of_tool_result(graph_of(call.namespace), results[0]) if results else []
+        own = own_result(result, call.id)
+        return self._reader_updates.of_tool_result(graph_of(call.namespace), own) if own else []
 
     async def _commit(
         self,

@@ -18,7 +18,6 @@ from ..._api_types import JsonObject
 from ..._events import INTERRUPTED
 from ..._records._failures import error_fields, failed_result, mark_failed_step, timeout_fields
 from ..._runtime._around_hook import hooked_in_task
-from ..._runtime._determinism_warnings import check_pause
 from ..._runtime._user_functions import run_detached
 from ..._step import Attempt
 from ..._steps._scope import escape
@@ -143,7 +142,7 @@ class ToolSteps:
             # Withdraw the messages that the attempt has streamed.
             attempt.abandon()
             if isinstance(error, GraphInterrupt):
-                check_pause(attempt.name, self._execution.journal.attempt_counts)  # warns of steps that will run again
+                self._execution.warn_of_steps_before_pause(attempt.name)
                 await self._interrupts.store(call, error, resumption)
             elif isinstance(error, Exception) and not isinstance(error, GraphBubbleUp):
                 # A GraphBubbleUp, such as a command for the parent graph, is control flow and not a failure.

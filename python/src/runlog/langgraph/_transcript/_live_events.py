@@ -58,12 +58,12 @@ class LiveEvents(BaseCallbackHandler):
         self._running_nodes: dict[uuid.UUID, str] = {}  # their namespaces
         self._hidden_calls: dict[uuid.UUID, str] = {}  # the graph's namespace for model calls that readers lack
         self._in_tools: set[uuid.UUID | None] = set()  # the tools, and all that runs inside them
+        self._in_hooks: set[uuid.UUID | None] = set()  # the nodes of middleware, and all that runs inside them
         # By task id: the messages that a middleware node has got, each with a copy that reveals in-place edits.
         self._middleware_inputs: dict[str, list[tuple[BaseMessage, VisibleMessage]]] = {}
 
     def on_chain_start(self, serialized: Any, inputs: Any, *, run_id: uuid.UUID, **details: Any) -> None:
-        if details.get("parent_run_id") in self._in_tools:
-            self._in_tools.add(run_id)
+        self._record_start(run_id, details)
         if not (namespace := node_namespace(details)):
             return  # this chain is not a node
         self._running_nodes[run_id] = namespace
@@ -79,15 +79,28 @@ class LiveEvents(BaseCallbackHandler):
                 (message, visible_form(message)) for message in messages if isinstance(message, BaseMessage)
             ]
 
-    def on_tool_start(self, serialized: Any, input_str: str, *, run_id: uuid.UUID, **_: Any) -> None:
+    def on_tool_start(self, serialized: Any, input_str: str, *, run_id: uuid.UUID, **details: Any) -> None:
+        self._record_start(run_id, details)
         self._in_tools.add(run_id)
 
+    def on_retriever_start(self, serialized: Any, query: str, *, run_id: uuid.UUID, **details: Any) -> None:
+        self._record_start(run_id, details)
+
+    def _record_start(self, run_id: uuid.UUID, details: dict[str, Any]) -> None:
+        if details.get("parent_run_id") in self._in_tools:
+            self._in_tools.add(run_id)
+        if self._is_in_hook(details):
+            self._in_hooks.add(run_id)
+
+    def _is_in_hook(self, details: dict[str, Any]) -> bool:
+        """The namespace cannot tell this, because an inner graph with its own `thread_id` begins a new one."""
+        node = str((details.get("metadata") or {}).get("langgraph_node"))
+        return node.endswith(_MIDDLEWARE_NODES) or details.get("parent_run_id") in self._in_hooks
+
     def on_chat_model_start(self, serialized: Any, messages: Any, *, run_id: uuid.UUID, **details: Any) -> None:
-        metadata = details.get("metadata") or {}
+        namespace = (details.get("metadata") or {}).get("langgraph_checkpoint_ns", "")
         # The model calls of middleware summarize or check messages, so their replies are not for readers.
-        is_middleware = str(metadata.get("langgraph_node")).endswith(_MIDDLEWARE_NODES)
-        namespace = metadata.get("langgraph_checkpoint_ns", "")
-        if TAG_NOSTREAM in (details.get("tags") or ()) or is_middleware:
+        if TAG_NOSTREAM in (details.get("tags") or ()) or self._is_in_hook(details):
             self._hidden_calls[run_id] = graph_of(namespace)
             return
         subagent = self._subgraphs.subagent_at(graph_of(namespace))

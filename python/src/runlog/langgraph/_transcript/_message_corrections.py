@@ -9,11 +9,11 @@ from collections.abc import Sequence
 from typing import Any, NamedTuple
 
 from ..._api_types import JsonObject
-from ..._events import WITHDRAWN, call_events, text_start, to_bytes, withdrawal_events
+from ..._events import WITHDRAWN, as_text, call_events, text_start, to_bytes, withdrawal_events
 from .._input._conversation_tool_results import is_same_call_id
 from .._input._graph_input import is_from_subagent, writing_run_of
 from .._input._user_message_content import parts_of
-from ._messages_to_ag_ui import Call, VisibleMessage
+from ._messages_to_ag_ui import Call, VisibleMessage, content_of
 
 _MAX_SNAPSHOT_BYTES = 8 << 20
 _MAX_DELTA_CHARACTERS = 100_000
@@ -76,7 +76,7 @@ def _call_in(message: JsonObject, call_id: str) -> JsonObject | None:
 
 
 def _is_same(message: JsonObject, visible: VisibleMessage) -> bool:
-    if (message.get("content") or "") != visible.text:
+    if as_text(message.get("content") or "") != visible.text:
         return False
     if visible.role == "tool":
         return is_same_call_id(message["toolCallId"], visible.call_id)
@@ -118,7 +118,9 @@ class _Edit:
             self._needs_snapshot |= self._remove(message)
         else:
             is_user = message["role"] == "user"
-            content = parts_of(correction.content, message.get("content")) if is_user else after.text
+            content = (
+                parts_of(correction.content, message.get("content")) if is_user else content_of(correction.content)
+            )
             self._needs_snapshot |= content != message.get("content")
             message["content"] = content
 

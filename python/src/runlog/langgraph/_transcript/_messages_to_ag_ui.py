@@ -11,7 +11,8 @@ from langchain_core.messages import AIMessage, BaseMessage, ToolMessage
 from pydantic import BaseModel
 
 from ..._api_types import JsonObject
-from ..._events import as_text, call_events, to_text
+from ..._events import as_text, call_events, dicts_in, to_text
+from ..._result_parts import is_block, result_content
 from ..._tool_call_ids import id_metadata, logged_id
 
 
@@ -53,8 +54,13 @@ def visible_form(message: BaseMessage) -> VisibleMessage:
             "assistant", str(message.text), tuple(call for call in calls if call.graph_id and call.name)
         )
     if isinstance(message, ToolMessage):
-        return VisibleMessage("tool", text_of(message.content), call_id=logged_id(message.tool_call_id))
+        return VisibleMessage("tool", as_text(content_of(message.content)), call_id=logged_id(message.tool_call_id))
     return VisibleMessage("user" if message.type == "human" else message.type, text_of(message.content))
+
+
+def content_of(content: Any) -> str | list[JsonObject]:
+    """Returns the content of a result. LangChain's blocks become a text or parts, and any other list is JSON data."""
+    return result_content(_as_json(content)) if any(map(is_block, dicts_in(content))) else text_of(content)
 
 
 def ensure_call_ids(message: BaseMessage) -> None:

@@ -11,6 +11,7 @@ from ..._api_types import JsonObject
 from ..._errors import RunlogError
 from ..._events import result_event
 from ..._lease._append_sender import REJECTIONS
+from ..._result_parts import result_content
 from ..._steps._execution import Execution
 from ..._steps._scope import escape
 from ..._warnings import warn_once
@@ -18,7 +19,7 @@ from .._providers._provider_json import objects_in
 from ._expected_tool_calls import durable_tool_names
 from ._tool_call_interrupt_states import UNDECIDED_STATES
 from ._tool_result_matching import TrackedCall
-from ._tool_results_in_requests import SentResult, content_of
+from ._tool_results_in_requests import SentResult
 
 _PLACEHOLDER_TEXT = "It may have taken effect all the same: check before making it again."
 """When a node builds a prompt, it fills each missing tool result with a placeholder that contains this sentence."""
@@ -26,7 +27,7 @@ _PLACEHOLDER_TEXT = "It may have taken effect all the same: check before making 
 
 async def store_result(execution: Execution, call: TrackedCall, sent: SentResult) -> None:
     """Marks the call as paired with its result, and stores that result if the conversation needs it from here."""
-    content = content_of(sent.result)
+    content = result_content(sent.result.content)
     if _only_repeats_earlier_run(execution, call, sent, content):
         return
     call.is_paired = True

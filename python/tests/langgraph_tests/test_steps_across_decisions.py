@@ -1,0 +1,142 @@
+"""A node runs from its start after each decision. Its tools, and its steps that must not repeat, run once."""
+
+import asyncio
+import logging
+from typing import Any
+
+import pytest
+from comparison import Deaths, Script, to_end
+from features import chain, loop
+from graphs import runs
+from langchain_core.tools import tool
+from langgraph.graph import END, MessagesState
+from langgraph.types import interrupt
+
+import ledger
+import runlog
+from stage import Stage, resume_input
+
+YES = {"approved": True}
+
+
+def effect(name: str) -> dict[str, int]:
+    ledger.note(f"effect {name}")
+    return {name: len(ledger.entries("effect"))}
+
+
+async def approve_all(stage: Stage, graph: Any) -> runlog.Outcome:
+    agent = runs(graph)
+    outcome = await to_end(stage, agent, await stage.ask())
+    while outcome.status == "waiting":
+        outcome = await to_end(stage, agent, await stage.ask(resume_input(*await stage.interrupts(), YES)))
+    assert outcome.status == "completed", outcome.error
+    return outcome
+
+
+def effects() -> str:
+    return " ".join(entry.split()[1] for entry in ledger.entries("effect"))
+
+
+async def work() -> str:
+    run = runlog.current_run()
+    await run.step("plain", lambda _: effect("plain"))
+    first = await run.step("first", lambda _: effect("first"), repeat=False)
+    interrupt("One?")
+    second = await run.tool("c2", lambda _: effect("second"))
+    interrupt("Two?")
+    interrupt("Three?")
+    return f"{first} {second}"
+
+
+async def node(_: MessagesState) -> Any:
+    return {"messages": [("ai", await work())]}
+
+
+def synchronous_node(_: MessagesState) -> Any:
+    return {"messages": [("ai", asyncio.run(work()))]}
+
+
+@tool
+async def order() -> str:
+    """Works."""
+    return await work()
+
+
+GRAPHS = {
+    "node": lambda: chain(node).compile(),
+    "synchronous node": lambda: chain(synchronous_node).compile(),
+    "subgraph": lambda: chain(chain(node).compile()).compile(),
+    "tool": lambda: loop(Script(rounds=[[("order", {})]]), order),
+}
+
+
+@pytest.mark.parametrize("place", GRAPHS)
+async def test_only_plain_steps_run_again(stage: Stage, place: str, caplog: pytest.LogCaptureFixture) -> None:
+    outcome = await approve_all(stage, GRAPHS[place]())
+    assert effects() == "plain first plain second plain plain"
+    assert "{'first': 2} {'second': 4}" in [message.text for message in outcome.result["messages"]]
+    assert not [record for record in caplog.records if record.levelno >= logging.WARNING and "first" in record.message]
+
+
+async def test_a_new_host_gets_the_same_results(stage: Stage, monkeypatch: pytest.MonkeyPatch) -> None:
+    agent = runs(GRAPHS["node"]())
+    await stage.turn(agent, "Hello", "waiting")
+    await stage.turn(agent, resume_input(*await stage.interrupts(), YES), "waiting")
+    deaths = Deaths(monkeypatch)
+
+    async def mortal(run: runlog.Run) -> Any:
+        deaths.run = run
+        return await agent(run)
+
+    for _ in range(2):
+        await to_end(stage, mortal, await stage.ask(resume_input(*await stage.interrupts(), YES)))
+    assert await stage.contents("assistant") == ["{'first': 2} {'second': 4}"]
+    assert (effects().count("first"), effects().count("second"), len(deaths.points) > 3) == (1, 1, True)
+
+
+async def test_a_loop_is_new_work(stage: Stage) -> None:
+    graph = chain(node).add_conditional_edges("n0", lambda state: "n0" if len(state["messages"]) < 3 else END)
+    await approve_all(stage, graph.compile())
+    assert effects().replace("plain", "").split() == ["first", "second"] * 2
+
+
+async def test_a_reused_call_id_is_new_work(stage: Stage) -> None:
+    await approve_all(stage, loop(Script(rounds=[[("order", {})]] * 2, call_id="c1"), order_with_a_step))
+    assert effects() == "pay pay"
+
+
+@tool("order")
+async def order_with_a_step() -> Any:
+    """Pays, and then asks."""
+    paid = await runlog.current_run().step("pay", lambda _: effect("pay"), repeat=False)
+    interrupt("Fine?")
+    return paid
+
+
+@pytest.mark.parametrize(("amounts", "paid"), [([10, 10], "10"), ([10, 90], "10 90")])
+async def test_a_call_that_the_model_makes_again(stage: Stage, amounts: list[int], paid: str) -> None:
+    arguments = ({"euros": euros} for euros in amounts)
+
+    async def pays(state: MessagesState) -> Any:
+        reply = await Script(rounds=[[("pay", next(arguments))]], call_id="c1").ainvoke(state["messages"])
+        [call] = reply.tool_calls
+        await runlog.current_run().tool(call["id"], lambda _: effect(str(call["args"]["euros"])))
+        interrupt("Fine?")
+
+    await approve_all(stage, chain(pays).compile())
+    assert effects() == paid
+
+
+@pytest.mark.parametrize(("first", "expected"), [({"approved": False}, "False True"), ({**YES, "note": "x"}, "True")])
+async def test_a_changed_decision_repeats_a_step_only_after_a_denial(stage: Stage, first: Any, expected: str) -> None:
+    async def acts(_: MessagesState) -> None:
+        decision = interrupt("Pay?")
+        await runlog.current_run().step("act", lambda _: effect(str(decision["approved"])), repeat=False)
+        if decision == first:
+            raise ConnectionError
+
+    agent = runs(chain(acts).compile())
+    await stage.turn(agent, "Hello", "waiting")
+    await stage.turn(agent, resume_input(*await stage.interrupts(), first), "failed")
+    await stage.turn(agent, resume_input(*await stage.interrupts(), YES))
+    assert effects() == expected
