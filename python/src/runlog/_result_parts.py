@@ -30,7 +30,7 @@ def _text_in(part: Any) -> str:
 
 
 def _file_in(part: Any) -> JsonObject | None:
-    """Reads a file in the format of Chat Completions, the Responses API, Anthropic, Gemini or LangChain."""
+    """Reads a file in the format of Chat Completions, the Responses API, Anthropic, Gemini, LangChain or MCP."""
     if not isinstance(part, dict):
         return None
     match part.get("type"):
@@ -40,7 +40,7 @@ def _file_in(part: Any) -> JsonObject | None:
                 "url": part.get("url"),
                 "id": part.get("file_id"),
             }
-            return _file("document" if kind == "file" else kind, part.get("mime_type"), **sources)
+            return _file("document" if kind == "file" else kind, part.get("mime_type", part.get("mimeType")), **sources)
         case "image_url":
             return _file("image", url=object_in(part, "image_url").get("url"))
         case "input_image":

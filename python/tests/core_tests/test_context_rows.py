@@ -112,7 +112,7 @@ def test_what_sqlalchemy_does_to_a_row_is_no_change(session: Any, caplog: pytest
 
 def test_a_change_of_a_row_causes_only_a_warning(row: Any, caplog: pytest.LogCaptureFixture) -> None:
     assert stored({"user": row}, lambda: setattr(row, "email", "new")) == []
-    assert f"has changed a {type(row).__name__}" in caplog.text
+    assert f"has changed a row of {type(row).__name__}" in caplog.text
 
 
 @pytest.mark.parametrize("apply", [apply_changes, carry_changes])
@@ -133,7 +133,7 @@ def test_the_records_of_older_hosts_leave_a_row_alone(row: Any, apply: Any) -> N
 
 def test_a_new_row_cannot_be_stored(row: Any) -> None:
     context: dict[str, Any] = {}
-    with pytest.raises(Unstorable, match="only its id"):
+    with pytest.raises(Unstorable, match="Use its id"):
         stored(context, lambda: context.update(user=row))
 
 
@@ -156,5 +156,11 @@ class Token(pydantic.SecretStr):
 def test_a_secret_is_not_stored(secret: Any) -> None:
     context = {"old": secret}
     assert stored(context, lambda: context.update(count=1)) == [["set", [["key", "count"]], 1]]
-    with pytest.raises(Unstorable, match="each fresh context"):
+    with pytest.raises(Unstorable, match="Let no tool set it"):
         stored(context, lambda: context.update(new=type(secret)(secret.get_secret_value())))
+
+
+def test_a_password_in_a_url_is_not_stored() -> None:
+    context: dict[str, Any] = {}
+    with pytest.raises(Unstorable, match="with a password"):
+        stored(context, lambda: context.update(cache=pydantic.RedisDsn("redis://:hunter2@localhost")))

@@ -105,7 +105,10 @@ def return_direct() -> Any:
     return agent(Script(rounds=[[LIMA]]), tools=[weather.model_copy(update={"return_direct": True})])
 
 
-IDS = Row("Calls without an id, or with the same id", note="such a call gets a new id, also in the prompt")
+IDS = Row(
+    "Calls without an id, or with the same id",
+    note="such a call gets a new id, also in the prompt. But parallel agents must not use the same id",
+)
 
 
 @feature(IDS, is_parallel=True, variants={"empty": ("",), "equal": ("call_0",)})

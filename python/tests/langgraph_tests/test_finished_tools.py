@@ -7,12 +7,19 @@ RUNLOG_CHATS is the number of seeds.
 """
 
 import asyncio
+import itertools
 import json
 import os
 import random
+from typing import Any
 
 import pytest
-from desks import DESKS, SHAPES, Bank
+from comparison import Script
+from desks import DESKS, SHAPES, Bank, supervised, with_create_agent, with_run_tool
+from features import LIMA, chain, loop, weather
+from graphs import runs
+from langchain_core.messages import HumanMessage, RemoveMessage
+from langgraph.graph.message import REMOVE_ALL_MESSAGES
 
 import runlog
 from runlog.langgraph import invoke
@@ -20,7 +27,7 @@ from seeds import seeds
 from stage import Stage, user_input
 
 RUNS = 8
-ROUNDS = [["pay"], ["pay"], ["look"], ["pay", "pay"], ["look", "pay"], ["transfer"]]
+ROUNDS = [["pay"], ["pay"], ["look"], ["pay", "pay"], ["look", "pay"]]
 DECISIONS = {
     "approve": {"status": "resolved", "payload": {"approved": True}},
     "deny": {"status": "resolved", "payload": {"approved": False}},
@@ -31,9 +38,9 @@ DECISIONS = {
 class Customer:
     """Does random things in a chat, whose runs meet random trouble."""
 
-    def __init__(self, stage: Stage, seed: int) -> None:
+    def __init__(self, stage: Stage, seed: int, shape: Any = None, desk: Any = None) -> None:
         self._stage, self._chance = stage, random.Random(seed)
-        shape, desk = self._chance.choice(SHAPES), self._chance.choice(DESKS)
+        shape, desk = shape or self._chance.choice(SHAPES), desk or self._chance.choice(DESKS)
         self.bank = Bank(self._reach, reuses_ids=self._chance.random() < 0.3)
         self.story = [shape.__name__, desk.__name__, f"reuses ids: {self.bank.reuses_ids}"]
         self._graph = shape(self.bank, desk)
@@ -43,23 +50,21 @@ class Customer:
         self._trouble, self._points_left, self._hangs = "", 0, asyncio.Event()
 
     async def act(self) -> None:
-        interrupts = [one for one in await self._stage.interrupts() if one["id"] not in self._ignored]
-        actions = ["approve"] * 4 + ["deny", "dismiss", "write"] if interrupts else ["write"]
+        actions = ["approve"] * 3 + ["deny", "dismiss", "write"] if await self._interrupts() else ["write"]
         if self._last and self._last.status == "failed":
             actions.append("retry")
         action = self._chance.choice(actions)
-        if action in DECISIONS:
-            action = self._decide(action)
         if action == "retry" and self._last:
             self.story.append(action)
             run_id = await self._stage.log.retry(self._last.run_id, force=True)
         elif action == "write":
-            run_id = await self.write(self._chance.choices(ROUNDS, k=self._chance.randint(1, 3)))
+            rounds = self._chance.choices(ROUNDS, k=self._chance.randint(1, 3))
+            rounds.insert(self._chance.randint(0, len(rounds)), ["transfer"])
+            run_id = await self.write(rounds)
         else:
-            self.story.append(action)
-            resume = [{"interruptId": one["id"], **DECISIONS[action]} for one in interrupts]
-            run_id = await self._stage.ask({"resume": resume})
-        await self.serve(run_id, self._chance.choice(["", "fail", "fail", "stop", "kill"]))
+            run_id = await self.decide(action)
+        trouble = self._chance.choice(["", "fail", "fail", "stop", "kill"])
+        await self.serve(run_id, trouble, point=self._chance.choice([0, 0, 1, 1, 2, 3]))
 
     async def write(self, rounds: list[list[str]]) -> str:
         self.story.append(f"write {rounds}")
@@ -67,15 +72,20 @@ class Customer:
         self._ignored = {one["id"] for one in await self._stage.interrupts()}
         return await self._stage.ask(user_input("Please"))
 
-    def _decide(self, wish: str) -> str:
-        """The reference names this limit: a decision cannot change after a later call has taken the id of its call."""
+    async def _interrupts(self) -> list[str]:
+        return [one["id"] for one in await self._stage.interrupts() if one["id"] not in self._ignored]
+
+    async def decide(self, wish: str) -> str:
+        # The reference names the limit of a decision that changes after a later call has taken the id of its call.
         is_fixed = self.bank.reuses_ids and self.bank.calls > self._calls_at_interrupt
         if not (is_fixed and self._decision):
             self._decision = wish
-        return self._decision
+        self.story.append(self._decision)
+        resume = [{"interruptId": id, **DECISIONS[self._decision]} for id in await self._interrupts()]
+        return await self._stage.ask({"resume": resume})
 
-    async def serve(self, run_id: str, trouble: str = "") -> None:
-        self._trouble, self._points_left, self._hangs = trouble, self._chance.choice([0, 0, 1, 1, 2]), asyncio.Event()
+    async def serve(self, run_id: str, trouble: str = "", point: int = 0) -> None:
+        self._trouble, self._points_left, self._hangs = trouble, point, asyncio.Event()
         self.story.append(f"    {trouble or 'nothing'} at point {self._points_left}")
         host, hangs = asyncio.create_task(self._host(run_id)), asyncio.create_task(self._hangs.wait())
         await asyncio.wait([host, hangs], return_when=asyncio.FIRST_COMPLETED)
@@ -126,3 +136,53 @@ async def test_a_finished_tool_is_never_forgotten(stage: Stage, seed: int) -> No
         await customer.check()
     await customer.serve(await customer.write([]))
     await customer.check()
+
+
+@pytest.mark.parametrize("desk", [with_create_agent, with_run_tool])
+@pytest.mark.parametrize("decisions", [("approve", "deny"), ("deny", "approve")])
+async def test_a_decision_changes_after_a_handoff(stage: Stage, desk: Any, decisions: tuple[str, str]) -> None:
+    customer = Customer(stage, 0, supervised, desk)
+    customer.bank.reuses_ids = False
+    await customer.serve(await customer.write([["pay"], ["transfer"], ["look"]]))
+    await customer.serve(await customer.decide(decisions[0]), "fail", point=2)
+    assert len(customer.bank.paid) == 1 + decisions.index("deny")
+    await customer.serve(await customer.decide(decisions[1]))
+    await customer.serve(await customer.write([]))
+    await customer.check()
+
+
+def fails_at(number: int) -> Any:
+    """Returns a node that fails in one of its calls."""
+    calls = itertools.count(1)
+
+    def node(_: Any) -> None:
+        if next(calls) == number:
+            raise ConnectionError
+
+    return node
+
+
+def forecaster() -> Any:
+    return loop(Script(rounds=[[LIMA]], is_exact=True), weather)
+
+
+@pytest.mark.parametrize("passes_input", [False, True])
+async def test_a_turn_with_the_reply_of_the_turn_before(stage: Stage, passes_input: bool) -> None:
+    graph = chain(chain(forecaster(), fails_at(2)).compile()).compile()
+
+    async def agent(run: runlog.Run) -> Any:
+        return await invoke(run, graph, {"messages": run.messages[-1:]} if passes_input else None)
+
+    for status in ("completed", "failed", "completed"):
+        outcome = await stage.turn(agent, "Hello", status)
+    assert [message.type for message in outcome.result["messages"]].count("tool") == 3
+
+
+async def test_a_failure_does_not_undo_a_summary(stage: Stage) -> None:
+    def sums_up(state: Any) -> Any:
+        summary = HumanMessage(f"{len(state['messages'])} messages")
+        return {"messages": [RemoveMessage(REMOVE_ALL_MESSAGES), summary]}
+
+    agent = runs(chain(forecaster(), sums_up, fails_at(1)).compile())
+    await stage.turn(agent, "One", "failed")
+    assert (await stage.turn(agent, "Two")).result["messages"][0].text == "5 messages"

@@ -5,10 +5,12 @@ from typing import Any
 
 import pytest
 from comparison import Script
-from features import loop
+from features import chain, loop
 from graphs import runs
+from langchain_core.messages import AIMessage, ToolMessage
 from langchain_core.tools import tool
 
+import runlog
 from stage import Stage
 
 PICTURE = b"\x89PNG\r\n\x1a\n"
@@ -48,3 +50,22 @@ async def test_other_lists(stage: Stage, returned: Any, shown: Any) -> None:
 
     await stage.turn(runs(loop(Script(rounds=[[("read", {})]]), read)))
     assert await stage.contents("tool") == [shown]
+
+
+@pytest.mark.parametrize("uses_run_tool", [False, True])
+async def test_a_node_can_redact_blocks(stage: Stage, uses_run_tool: bool) -> None:
+    blocks: Any = [{"type": "text", "text": "Secret"}]
+
+    async def reads(_: Any) -> Any:
+        if uses_run_tool:
+            await runlog.current_run().tool("c1", lambda _: blocks)
+        return {"messages": [ToolMessage(blocks, tool_call_id="c1")]}
+
+    def calls(_: Any) -> Any:
+        return {"messages": [AIMessage("", tool_calls=[{"id": "c1", "name": "read", "args": {}}])]}
+
+    def redacts(state: Any) -> Any:
+        return {"messages": [state["messages"][-1].model_copy(update={"content": "Redacted"})]}
+
+    await stage.turn(runs(chain(calls, reads, redacts).compile()))
+    assert await stage.contents("tool") == ["Redacted"]

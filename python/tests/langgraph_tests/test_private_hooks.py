@@ -7,6 +7,8 @@ from comparison import Script
 from features import LIMA, weather
 from graphs import runs
 from langchain.agents import create_agent, middleware
+from langchain_core.documents import Document
+from langchain_core.retrievers import BaseRetriever
 from langchain_core.tools import tool
 from langgraph.checkpoint.memory import InMemorySaver
 
@@ -51,3 +53,18 @@ async def test_a_hook_can_put_the_verdict_into_the_chat(stage: Stage) -> None:
 
     await stage.turn(runs(create_agent(Script(), [], middleware=[check])))
     assert await stage.contents() == ["Hello", "Refused"]
+
+
+async def test_a_retriever_in_a_hook(stage: Stage) -> None:
+    class Retriever(BaseRetriever):
+        def _get_relevant_documents(self, query: str, *, run_manager: Any) -> list[Document]:
+            config: Any = {"callbacks": run_manager.get_child(), "configurable": {"thread_id": "search"}}
+            found = create_agent(Script(text="Secret"), []).invoke({"messages": [query]}, config)
+            return [Document(found["messages"][-1].text)]
+
+    @middleware.before_agent
+    async def check(*_: Any) -> None:
+        assert "Secret" in str(await Retriever().ainvoke("Rules"))
+
+    outcome = await stage.turn(runs(create_agent(Script(), [], middleware=[check])))
+    assert "Secret" not in str(await stage.events(outcome.run_id))

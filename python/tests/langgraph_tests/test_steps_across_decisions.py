@@ -8,13 +8,14 @@ import pytest
 from comparison import Deaths, Script, to_end
 from features import chain, loop
 from graphs import runs
+from langchain_core.messages import AIMessage
 from langchain_core.tools import tool
-from langgraph.graph import END, MessagesState
+from langgraph.graph import END, START, MessagesState
 from langgraph.types import interrupt
 
 import ledger
 import runlog
-from stage import Stage, resume_input
+from stage import Stage, resume_input, until
 
 YES = {"approved": True}
 
@@ -127,6 +128,27 @@ async def test_a_call_that_the_model_makes_again(stage: Stage, amounts: list[int
     assert effects() == paid
 
 
+async def test_only_the_denial_of_its_own_node_repeats_a_step(stage: Stage) -> None:
+    def asking(name: str) -> Any:
+        async def acts(_: MessagesState) -> None:
+            decision = interrupt(name)
+            await runlog.current_run().step("act", lambda _: effect(f"{name}{decision}"), repeat=False)
+
+        return acts
+
+    def fails_once(_: MessagesState) -> None:
+        if len(ledger.entries("effect")) < 3:
+            raise ConnectionError
+
+    graph = chain(asking("a"), fails_once).add_node("b", asking("b")).add_edge(START, "b")
+    await stage.turn(agent := runs(graph.compile()), "Hello", "waiting")
+    ids = {one["message"]: one["id"] for one in await stage.interrupts()}
+    for decisions, status in [({"a": True, "b": False}, "failed"), ({"a": True, "b": True}, "completed")]:
+        resume = [{"interruptId": ids[name], "status": "resolved", "payload": one} for name, one in decisions.items()]
+        await stage.turn(agent, {"resume": resume}, status)
+    assert sorted(effects().split()) == ["aTrue", "bFalse", "bTrue"]
+
+
 @pytest.mark.parametrize(("first", "expected"), [({"approved": False}, "False True"), ({**YES, "note": "x"}, "True")])
 async def test_a_changed_decision_repeats_a_step_only_after_a_denial(stage: Stage, first: Any, expected: str) -> None:
     async def acts(_: MessagesState) -> None:
@@ -140,3 +162,29 @@ async def test_a_changed_decision_repeats_a_step_only_after_a_denial(stage: Stag
     await stage.turn(agent, resume_input(*await stage.interrupts(), first), "failed")
     await stage.turn(agent, resume_input(*await stage.interrupts(), YES))
     assert effects() == expected
+
+
+@pytest.mark.parametrize(("trouble", "attempts"), [("raises", "pay pay"), ("is stopped", "pay")])
+async def test_a_later_tool_that_has_not_finished(stage: Stage, trouble: str, attempts: str) -> None:
+    async def pay(_: runlog.Step) -> Any:
+        if effect("pay")["pay"] == 1 and trouble == "raises":
+            raise ConnectionError
+        await ledger.reach("paying")
+
+    def calls(_: MessagesState) -> Any:
+        interrupt("Go on?")
+        return {"messages": [AIMessage("", tool_calls=[{"id": "c1", "name": "pay", "args": {}}])]}
+
+    async def pays(_: MessagesState) -> None:
+        await runlog.current_run().tool("c1", pay, repeat=False)
+
+    await stage.turn(agent := runs(chain(calls, pays).compile()), "Hello", "waiting")
+    run_id = await stage.ask(approval := resume_input(*await stage.interrupts(), YES))
+    with ledger.holding(["paying"]):
+        host = asyncio.create_task(stage.log.record(agent, run_id=run_id))
+        await until(lambda: host.done() or ledger.entries("paying"))
+        if not host.done():
+            await stage.log.cancel(run_id)
+        await host
+    await stage.turn(agent, approval)
+    assert effects() == attempts

@@ -20,7 +20,7 @@ def apply_changes(root: object, changes: list[Change]) -> None:
     """Changes an object in place. It can raise any exception if the object differs from that of the writer."""
     decoder = Decoder(root)
     for action, path, *encoded in changes:
-        if _skips_row(decoder, path, encoded):
+        if _skip_if_in_row(decoder, path, encoded):
             continue
         holder = decoder.at(path[:-1])
         key = decode_key(path[-1])
@@ -35,7 +35,7 @@ def carry_changes(root: object, changes: list[Change]) -> bool:
     """
     decoder = _LenientDecoder(root)
     for action, path, *encoded in changes:
-        if _skips_row(decoder, path, encoded):
+        if _skip_if_in_row(decoder, path, encoded):
             continue
         holder = decoder.at(path[:-1])
         key = decode_key(path[-1])
@@ -64,7 +64,7 @@ class _LenientDecoder(Decoder):
         return found
 
 
-def _skips_row(decoder: Decoder, path: list[Any], encoded: list[Any]) -> bool:
+def _skip_if_in_row(decoder: Decoder, path: list[Any], encoded: list[Any]) -> bool:
     """Reports whether a change is inside a row, and passes over its value if so. Older versions have stored those."""
     if not any(is_row(type(decoder.at(path[:length]))) for length in range(len(path))):
         return False

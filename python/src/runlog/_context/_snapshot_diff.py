@@ -146,7 +146,7 @@ def _warn_if_row_has_changed(old_nodes: Sequence[Node], node: Node) -> None:
     if node.unsaved and not all(node.unsaved.items() <= (old.unsaved or {}).items() for old in old_nodes):
         name = type(node.value).__name__
         warn_once(
-            "a tool or a node has changed a %s in the context. runlog does not store that, so it must save the change",
+            "a tool or a node has changed a row of %s in the context. runlog does not store that, so save it",
             name,
             about=name,
         )

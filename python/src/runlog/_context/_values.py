@@ -164,9 +164,9 @@ def decode_key(encoded: list[Any]) -> Key:
 
 def _not_data(cls: type) -> Unstorable:
     if is_secret(cls):
-        return Unstorable(f"a {cls.__name__} is never stored. Put it into each fresh context, and let no tool set it")
+        return Unstorable(f"a {cls.__name__} is never stored. Let no tool set it, or replace the object around it")
     if is_row(cls):
-        return Unstorable(f"a {cls.__name__} belongs to its database. Let the tool put only its id into the context")
+        return Unstorable(f"a row of {cls.__name__} is never stored, so no tool may add or move one. Use its id")
     return Unstorable(f"a {cls.__name__} is not data")
 
 
@@ -175,6 +175,8 @@ def _encode_scalar(value: Any) -> Any:
     if cls in _JSON or (cls is float and math.isfinite(value)):  # JSON has no NaN and no infinity
         return value
     if codec := text_codec_of(cls):
+        if getattr(value, "password", None):
+            raise Unstorable("a URL with a password is never stored. Put it into each fresh context")
         return {"type": type_name(cls), "text": codec.write(value)}
     # A combination of flags has no single name, so its number is stored.
     return {"enum": class_name(cls), "member": value.value if isinstance(value, enum.Flag) else value.name}

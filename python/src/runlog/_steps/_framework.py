@@ -18,6 +18,9 @@ class StepsBeforePause(Protocol):
     def marks_for(self, call_id: str | None) -> JsonObject:
         """Returns the fields by which a later run recognizes the record of the caller's step."""
 
+    def is_later_call(self, call_id: str) -> bool:
+        """Reports whether a call was made after the pause, so that it can only share its id with an approved call."""
+
     async def take_outcome(self, name: str, call_id: str | None) -> JsonObject | None:
         """Returns a copy of the outcome that the caller's step has had before, if any."""
 

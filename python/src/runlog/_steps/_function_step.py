@@ -13,6 +13,7 @@ from typing import Any, NamedTuple
 from .._api_types import JsonObject
 from .._records._failures import error_fields, timeout_fields, unstored_fields
 from .._records._replay_order import ReplayOrder
+from .._records._steps_of_earlier_resumes import EarlierStep
 from .._retry import Backoff
 from .._step import Attempt, Step
 from .._values._step_results import ResultCodec
@@ -78,6 +79,10 @@ class _FunctionStep(StepCall):
     def _codec(self) -> ResultCodec:
         """The codec for the function's results. It is created lazily, because a replay rarely needs it."""
         return ResultCodec(self._fn, exact=self._options.is_exact)
+
+    def _earlier_step(self) -> EarlierStep | None:
+        is_later_call = self._before_pause and self._call_id and self._before_pause.is_later_call(self._call_id)
+        return None if is_later_call else super()._earlier_step()
 
     async def _outcome_before_pause(self) -> JsonObject | None:
         outcome = await self._before_pause.take_outcome(self.name, self._call_id) if self._before_pause else None

@@ -48,6 +48,7 @@ class HandlerGroup(BaseCallbackHandler):
     on_llm_end = _forwarded("on_llm_end")
     on_llm_error = _forwarded("on_llm_error")
     on_tool_start = _forwarded("on_tool_start")
+    on_retriever_start = _forwarded("on_retriever_start")
 
 
 def handlers_in(callback_manager: object, cls: type[H]) -> list[H]:

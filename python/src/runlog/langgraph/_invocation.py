@@ -210,8 +210,7 @@ class Invocation:
     ) -> None:
         """Runs the graph until it ends or pauses, and once more if user messages are still waiting at its end."""
         # `earlier` continues the tool calls of failed runs, or gives their results. `calls` runs tools as steps.
-        calls_since_interrupt = resumed.calls().open if resumed else {}
-        earlier = EarlierCalls(self._saver, self._live_events, self._contexts, calls_since_interrupt)
+        earlier = EarlierCalls(self._saver, self._live_events, self._contexts, resumed.calls() if resumed else None)
         calls = ToolCalls(
             self._saver,
             self._live_events,

@@ -1,9 +1,10 @@
 """Finds messages in the values of a graph."""
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator, Sequence
+from itertools import takewhile
 from typing import Any
 
-from langchain_core.messages import BaseMessage, ToolMessage
+from langchain_core.messages import AIMessage, BaseMessage, ToolMessage
 from langgraph.types import Command, Overwrite
 
 from .._tool_call_ids import logged_id
@@ -27,10 +28,29 @@ def results_in(value: Any) -> list[ToolMessage]:
     return [message for message in messages_in(value) if isinstance(message, ToolMessage)]
 
 
+def results_after(messages: Sequence[BaseMessage], index: int) -> dict[str, ToolMessage]:
+    """Returns the results that follow a reply, by the ids of their calls. Later replies can use these ids again."""
+    following = takewhile(lambda message: message.type == "tool", messages[index + 1 :])
+    return {result.tool_call_id: result for result in results_in([*following])}
+
+
 def own_result(returned: Any, call_id: str) -> ToolMessage | None:
     """Returns the result in what a tool has returned. A handoff also has the chat, whose calls can have the same id."""
     results = reversed(results_in(returned))
     return next((result for result in results if logged_id(result.tool_call_id) == logged_id(call_id)), None)
+
+
+def new_replies(value: Any, *, known: Iterable[Any]) -> list[BaseMessage]:
+    """Returns the replies in a value that `known` lacks, each once and with the results that follow it."""
+    ids = {field_of(message, "id") for message in known}
+    new, is_new = [], False
+    for message in messages_in(value):
+        if not isinstance(message, ToolMessage):
+            is_new = isinstance(message, AIMessage) and (message.id is None or message.id not in ids)
+            ids.add(field_of(message, "id"))
+        if is_new and isinstance(message, BaseMessage):
+            new.append(message)
+    return new
 
 
 def field_of(message: object, name: str) -> Any:

@@ -8,7 +8,7 @@ The graph's state lasts from run to run, so the input has only what the state la
     was cancelled during the reply `A1`    the part of `A1` that the user has read, Q2
     has failed inside a subgraph           the calls and results of that subgraph, Q2
 
-If the user's code passes messages to `invoke`, these follow the results instead of the messages of the conversation.
+If the user's code passes messages to `invoke`, these take the place of `Q2` and of a partial reply.
 """
 
 from itertools import takewhile
@@ -27,7 +27,7 @@ from ._conversation_tool_results import missing_results
 from ._finished_tool_writes import keep_writes
 from ._graph_input import from_conversation, is_from_subagent, new_for_graph, without_known
 from ._missing_tool_results import close_calls_of_subgraphs, publish_missing_results, whole_conversation
-from ._unfinished_turn import graph_messages_for, lacking_replies
+from ._unfinished_turn import graph_messages_for, replies_missing_from_state
 from ._worker_message_filter import is_from_worker, without_workers
 
 
@@ -71,7 +71,7 @@ class TurnInput:
         in_state = await self._messages_at(checkpoint_id)
         was_invoked = any(self._store.state.invocations.values())
 
-        replies = await lacking_replies(self._store, conversation, in_state)
+        replies = await replies_missing_from_state(self._saver, conversation, in_state)
         before_replies = takewhile(lambda message: message not in replies, whole_conversation(self._store.execution))
         results = missing_results(in_state, [*before_replies])
         if input is not None:

@@ -8,7 +8,7 @@ its reply `A2`. The state ends with `Q1`, so the next input needs `A1 R1 A2`.
 """
 
 from collections.abc import Iterator, Sequence
-from itertools import groupby, takewhile
+from itertools import chain, groupby, takewhile
 from typing import Any
 
 from langchain_core.messages import AIMessage, BaseMessage
@@ -17,7 +17,8 @@ from ..._api_types import JsonObject
 from ..._cluster._run_reads import find_run, read_events_without_records
 from ..._events import WITHDRAWN, parse_object
 from ..._steps._execution import Execution
-from .._message_lookup import call_ids_in, field_of, messages_in, results_in
+from .._message_lookup import call_ids_in, field_of, messages_in, new_replies, results_after, results_in
+from .._namespaces import OUTERMOST
 from .._state._checkpointer import Saver
 from .._state._state_store import StateStore
 from .._transcript._unsaved_replies import is_unsaved_reply
@@ -25,13 +26,13 @@ from ._graph_input import from_conversation, is_same_reply, writing_run_of
 from ._worker_message_filter import is_from_worker
 
 
-async def lacking_replies(
-    store: StateStore, conversation: Sequence[JsonObject], in_state: Sequence[Any]
+async def replies_missing_from_state(
+    saver: Saver, conversation: Sequence[JsonObject], in_state: Sequence[Any]
 ) -> list[JsonObject]:
     """Returns the graph's replies in the AG-UI `conversation` that the state's messages lack, the oldest first."""
     lacking: list[JsonObject] = []
-    execution = store.execution
-    replies = _replies_after_state(store, conversation, in_state)
+    store, execution = saver.store, saver.store.execution
+    replies = _replies_after(_last_reply_of_turn(saver, in_state), store, conversation)
     for run_id, of_run in groupby(reversed(replies), lambda reply: str(writing_run_of(reply, store.run_ids))):
         run = await find_run(execution.nodes, run_id, retry_timeout=execution.held_run.retry_timeout)
         if not run or run["status"] == "completed":
@@ -49,46 +50,39 @@ def graph_messages_for(
 
     Those have what providers add, such as signatures. With their ids, a subgraph with a memory gets no message twice.
     """
-    originals = [*_unfinished_messages(saver, in_state)] if replies else []
+    originals = new_replies(_unfinished_messages(saver), known=in_state) if replies else []
     for reply in replies:
         converted = from_conversation([reply], conversation)
         at = next((at for at, original in enumerate(originals) if is_same_reply(reply, original)), None)
         if at is None:
             yield from converted
             continue
-        original, *originals = originals[at:]
-        yield original
-        in_graph = results_in([*takewhile(lambda message: message.type == "tool", originals)])
-        for call_id, result in zip(call_ids_in(original), results_in(converted), strict=False):
+        yield originals[at]
+        real_results = results_after(originals, at)
+        for call_id, result in zip(call_ids_in(originals[at]), results_in(converted), strict=False):
             result.tool_call_id = call_id
-            yield next((one for one in in_graph if one.tool_call_id == call_id), result)
+            yield real_results.get(call_id, result)
+        originals = originals[at + 1 :]
 
 
-def _unfinished_messages(saver: Saver, in_state: Sequence[Any]) -> Iterator[BaseMessage]:
-    """Yields the messages that only unfinished subgraphs have, and those that a rollback has taken back."""
-    seen = {field_of(message, "id") for message in in_state}
+def _unfinished_messages(saver: Saver) -> list[Any]:
+    """Returns the messages of unfinished graphs, and those that a rollback has taken back."""
     lists = [saved.checkpoint["channel_values"].get("messages") for _, saved in saver.stored.unfinished()]
-    lists += [saver.load(taken.messages) for taken in saver.store.state.taken_back_messages.values()]
-    for message in messages_in(lists):
-        if isinstance(message, BaseMessage) and message.id not in seen:
-            seen.add(message.id)
-            yield message
+    return lists + [saver.load(taken.messages) for taken in saver.store.state.taken_back_messages.values()]
 
 
-def _replies_after_state(
-    store: StateStore, conversation: Sequence[JsonObject], in_state: Sequence[Any]
-) -> list[JsonObject]:
-    """Returns this graph's replies to the user after the last message that the state has."""
+def _replies_after(last: AIMessage | None, store: StateStore, conversation: Sequence[JsonObject]) -> list[JsonObject]:
+    """Returns this graph's replies to the user after `last`, and after the last message that it was given."""
     # The input with a given message has also had all replies that were missing before it.
-    in_graph = [at for at, message in enumerate(conversation) if message["id"] in store.state.given_messages]
+    known_indexes = [at for at, message in enumerate(conversation) if message["id"] in store.state.given_messages]
     # No node has kept an unsaved reply, such as the output of a guardrail.
     replies = {at: m for at, m in enumerate(conversation) if m["role"] == "assistant" and not is_unsaved_reply(m)}
-    if last := _last_reply(in_state):
+    if last:
         equal = [at for at, reply in replies.items() if is_same_reply(reply, last)]
         # Calls with the same ids can differ. But a person can also have edited the call that readers have.
         exact = [at for at in equal if _arguments_of(replies[at]) == [call["args"] for call in last.tool_calls]]
-        in_graph += exact or equal
-    end = max(in_graph, default=-1)
+        known_indexes += exact or equal
+    end = max(known_indexes, default=-1)
     later = (reply for at, reply in replies.items() if at > end)
     return [reply for reply in later if not is_from_worker(reply) and writing_run_of(reply, store.run_ids)]
 
@@ -97,8 +91,20 @@ def _arguments_of(reply: JsonObject) -> list[JsonObject | None]:
     return [parse_object(call["function"]["arguments"]) for call in reply.get("toolCalls", ())]
 
 
-def _last_reply(messages: Sequence[Any]) -> AIMessage | None:
-    return next((message for message in reversed(messages) if isinstance(message, AIMessage)), None)
+def _last_reply_of_turn(saver: Saver, in_state: Sequence[Any]) -> AIMessage | None:
+    """Returns the last reply that the outermost graph has had in its turn. It may have removed that reply since."""
+    state, thread_id = saver.store.state, saver.store.execution.held_run.thread_id
+    checkpoints = (
+        saver.stored.get(thread_id, OUTERMOST, id) for id in reversed(state.checkpoints[thread_id, OUTERMOST])
+    )
+    of_turn = takewhile(lambda saved: saved.metadata.get("source") != "input", checkpoints)
+    for messages in chain([in_state], (saved.checkpoint["channel_values"].get("messages") for saved in of_turn)):
+        for message in reversed([*messages_in(messages)]):
+            if field_of(message, "id") in state.given_messages:
+                break
+            if isinstance(message, AIMessage):
+                return message
+    return None
 
 
 async def _ambiguous_text_ids(execution: Execution, run_id: str) -> set[str]:

@@ -108,7 +108,7 @@ class ReopenedInterrupts:
     async def _roll_back(self, legacy_effects: dict[str, JsonObject]) -> None:
         # Of the calls that have begun since the interrupt, only those that the model had made before it become effects.
         effects = {call_id: asdict(started) for call_id, started in self.calls().before_interrupt.items()}
-        # Only the journal knows the calls of `run.tool`.
+        # For `run.tool`, only the journal has these calls.
         effects |= _effects_of(self._saver, filter(_is_in_node, self._execution.journal.earlier_steps.tools))
         operations: list[Operation] = [
             ["take_back", self._last_run_before_decisions()],
@@ -117,7 +117,7 @@ class ReopenedInterrupts:
         # Readers keep the failed runs' messages. So these are saved, and the checkpointer inserts them again later.
         last_failed_run = [*self._failed][-1]
         if last_failed_run in self._execution.branch["runIds"]:  # otherwise readers have not got its messages
-            operations += save_messages_since(self._state_at_interrupt, self._saver)
+            operations += await save_messages_since(self._state_at_interrupt, self._saver)
         await self._store.commit(operations)
 
     def calls(self) -> StartedCalls:

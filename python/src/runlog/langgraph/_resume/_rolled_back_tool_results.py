@@ -3,7 +3,7 @@
 Example: a person approves a payment, the tool pays, the run fails, and the person now denies it. The graph's state is
 rolled back to the interrupt (see `_reopened_interrupts`), but the payment stays. The model must learn of it, or it
 could pay again. Such a tool call is an *effect*: a dictionary with the fields of `StartedCall`. The effect is
-*settled*, and forgotten, when a graph node writes the message with its result.
+*settled*, and forgotten, when a graph node writes the message with its result, or when `run.tool` returns it.
 
 In the examples, `Q1` and `Q2` are user messages, and `A1` and `A2` are replies of the assistant.
 """
@@ -17,7 +17,7 @@ from ..._api_types import JsonObject
 from ..._events import CANCELLED, INTERRUPTED
 from ..._tool_call_ids import logged_id
 from .._input._conversation_tool_results import result_for
-from .._message_lookup import call_ids_in, field_of, messages_in, own_result
+from .._message_lookup import call_ids_in, field_of, messages_in, new_replies, own_result
 from .._state._record_format import Operation
 
 
@@ -79,7 +79,7 @@ def insert_taken_back(messages: list[Any], last_id: str, taken_back_messages: li
     if _has_open_calls(messages[:position]):
         return False
 
-    new = [message for message in taken_back_messages if message.id is None or message.id not in ids]
+    new = new_replies(taken_back_messages, known=messages)
     # A model's prompt must not end with an assistant message.
     while position == len(messages) and new and new[-1].type == "ai":
         new.pop()

@@ -24,8 +24,9 @@ from .._state._checkpointer import Saver
 from .._state._runtime_context import RuntimeContexts
 from .._tools._tool_call import DurableCall
 from .._transcript._live_events import LiveEvents
-from .._transcript._messages_to_ag_ui import content_of
+from .._transcript._messages_to_ag_ui import result_for_readers
 from ._rolled_back_tool_results import overwrite, result_of
+from ._tool_calls_since_interrupt import StartedCalls
 from ._tool_rerun_rules import StartedCall
 
 
@@ -33,10 +34,12 @@ class EarlierCalls:
     """The calls of failed runs, in one invocation."""
 
     def __init__(
-        self, saver: Saver, live_events: LiveEvents, contexts: RuntimeContexts, started: dict[str, StartedCall]
+        self, saver: Saver, live_events: LiveEvents, contexts: RuntimeContexts, calls: StartedCalls | None
     ) -> None:
-        """`started` has the calls that have begun since the interrupt and have no result in the graph, by call id."""
-        self._saver, self._contexts, self._started = saver, contexts, started
+        """`calls` is None unless the invocation resumes interrupts."""
+        self._saver, self._contexts = saver, contexts
+        self._started = calls.open if calls else {}
+        self.made_since_interrupt = calls.made_since_interrupt if calls else set()
         self._reader_updates = live_events.updates
         self._store, self._execution = saver.store, saver.store.execution
         self._old_results_of_edited_calls: dict[str | None, Any] = {}  # their content, by message id
@@ -118,7 +121,7 @@ class EarlierCalls:
             return result
         for message in results_in(result):
             # Readers must not get a result twice: if the model has reused the id, it would replace another call's.
-            if has_result(conversation, message.tool_call_id, content_of(message.content)):
+            if has_result(conversation, message.tool_call_id, result_for_readers(message.content)):
                 self._reader_updates.results.mark_as_published(message)
         return result
 

@@ -44,7 +44,8 @@ class StartedCalls:
         self._load = saver.load
         messages = messages_in([*_channel_values(at_interrupt, saver)])
         self._seen_message_ids = {field_of(message, "id") for message in messages} - {None}
-        self._made_since_interrupt: set[str] = set()  # the ids of the calls that the model has made since the interrupt
+        self.made_since_interrupt: set[str] = set()
+        """The ids of the calls that the model has made since the interrupt."""
         self._running: set[str] = set()  # the ids of the calls that have begun an attempt since the last rollback
         self._start_with(at_interrupt.effects)
 
@@ -69,7 +70,7 @@ class StartedCalls:
     def _start_with(self, effects: Mapping[str, JsonObject]) -> None:
         self.before_interrupt |= {call_id: StartedCall(**fields) for call_id, fields in effects.items()}
         self.open = {**self.before_interrupt}
-        self._made_since_interrupt = set()
+        self.made_since_interrupt = set()
         self._running = set()
 
     def _read_step(self, change: Change, name: str, decisions: Decisions, *, is_of_this_run: bool) -> None:
@@ -97,7 +98,7 @@ class StartedCalls:
         """Records that an attempt of a tool begins. The first attempt opens the call."""
         if call_id not in self.open:
             self.open[call_id] = StartedCall(change.record.get("firstRunId", change.run_id), step_name)
-            if call_id not in self._made_since_interrupt:
+            if call_id not in self.made_since_interrupt:
                 self.before_interrupt.setdefault(call_id, self.open[call_id])
         self.open[call_id].begin(change.record, decisions)
         self._running.add(call_id)
@@ -123,7 +124,7 @@ class StartedCalls:
 
     def _read_context_change(self, call_id: str, stored: StoredValue) -> None:
         """Keeps what a call from before the interrupt has written into the runtime context."""
-        if call_id in self.before_interrupt and call_id not in self._made_since_interrupt:
+        if call_id in self.before_interrupt and call_id not in self.made_since_interrupt:
             started = self.before_interrupt[call_id]
             started.context = [*started.context, stored]
 
@@ -138,7 +139,7 @@ class StartedCalls:
             for provider_id in call_ids_in(message):
                 if provider_id:
                     call_id = logged_id(provider_id)
-                    self._made_since_interrupt.add(call_id)
+                    self.made_since_interrupt.add(call_id)
                     self.open.pop(call_id, None)
 
 

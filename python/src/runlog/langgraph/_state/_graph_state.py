@@ -83,7 +83,8 @@ class GraphState:
         """By thread and namespace: the last run in which the graph has raised an interrupt."""
         self.node_resume_values: dict[tuple[str, str], StoredValue | None] = {}
         """By checkpoint and task, for each node that has paused: the resume values that it had used by then, if any."""
-        self._task_interrupts: dict[str, list[str]] = {}  # by task id: the ids of the last interrupts of that node
+        self.task_interrupts: dict[str, list[str]] = {}
+        """By task id: the ids of the last interrupts of that node."""
         # An `ask` operation belongs to the `tool_pause` or the `writes` right before it.
         self._paused_call: str | None = None
         self._paused_task: str | None = None
@@ -196,8 +197,8 @@ class GraphState:
         if paused_call:
             self.tool_interrupts[paused_call] = interrupt_ids
         if paused_task:
-            self.superseded_interrupts.update(self._task_interrupts.get(paused_task, ()))
-            self._task_interrupts[paused_task] = interrupt_ids
+            self.superseded_interrupts.update(self.task_interrupts.get(paused_task, ()))
+            self.task_interrupts[paused_task] = interrupt_ids
         self.superseded_interrupts.difference_update(interrupt_ids)  # an interrupt that is raised again is still open
 
     def _delete_thread(self, thread_id: str) -> None:
@@ -227,7 +228,7 @@ class GraphState:
     def waits_for(self, thread_id: str, interrupt_id: str) -> bool:
         """Returns whether a node has raised this interrupt since the newest checkpoint of the outermost graph."""
         writes = self.writes.get((thread_id, "", self.newest_checkpoint(thread_id) or ""), {})
-        return any(interrupt_id in self._task_interrupts.get(task_id, ()) for task_id, _ in writes)
+        return any(interrupt_id in self.task_interrupts.get(task_id, ()) for task_id, _ in writes)
 
     def written(self, thread_id: str, namespace: str, channel: str) -> Iterator[StoredValue]:
         """Yields all that the nodes of a graph have written to a channel."""

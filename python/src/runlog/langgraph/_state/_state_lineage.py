@@ -37,10 +37,10 @@ def encoded_operations(record: JsonObject) -> str:
 class StateLineage:
     """The runs of a thread that have stored a graph's state, in all branches."""
 
-    def __init__(self, execution: Execution, runs: Chain, outcomes: list[ThreadRecord]) -> None:
+    def __init__(self, execution: Execution, runs: Chain, inner_records: list[ThreadRecord]) -> None:
         self._execution, self._runs = execution, runs
-        self.outcomes = outcomes
-        """The outcomes of the steps inside nodes and tools, if this run resumes interrupts."""
+        self.inner_records = inner_records
+        """The begins and outcomes of the steps inside nodes and tools, if this run resumes interrupts."""
         self.own_runs = {*_retried_runs(execution), execution.held_run.run_id}
         """This run, and the failed runs that it retries."""
 
@@ -49,7 +49,7 @@ class StateLineage:
         """Reads the step records of the thread."""
         await execution.read_branch_runs()
         runs: defaultdict[str, list[JsonObject]] = defaultdict(list)
-        outcomes = []
+        inner_records = []
         held_run = execution.held_run
         for stored in await read_thread_step_records(execution.nodes, held_run.thread_id, held_run.retry_timeout):
             record = record_content(stored)
@@ -58,10 +58,10 @@ class StateLineage:
             step_name = str(record.get("step", record.get("begin")))
             if encoded_operations(record) or "/tool:" in f"/{step_name}":
                 runs[stored["runId"]].append(record)
-            if execution.journal.has_decisions and "/" in record.get("step", ""):
-                outcomes.append(stored)
+            if execution.journal.has_decisions and "/" in step_name:
+                inner_records.append(stored)
         runs_with_state = {run_id: records for run_id, records in runs.items() if any(map(encoded_operations, records))}
-        return cls(execution, runs_with_state, outcomes)
+        return cls(execution, runs_with_state, inner_records)
 
     def of_branch(self) -> Chain:
         """Returns the chain of the newest run of the branch that has a state."""

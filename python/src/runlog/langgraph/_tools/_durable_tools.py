@@ -72,7 +72,7 @@ class ToolCalls(BaseCallbackHandler):
         self._steps = ToolSteps(saver, live_events, contexts, drain, earlier, self._interrupts, timeout)
         # The run's event loop. The wrapper of a ToolNode passes its calls from other threads to it.
         self.loop = self._execution.held_run.loop
-        self.node_steps = NodeSteps(saver.store)
+        self.node_steps = NodeSteps(saver.store, earlier.made_since_interrupt)
         self._framework = framework_for_nodes(saver.store, drain, self.node_steps)
         self._fatal: Exception | None = None  # ends this `invoke`. The run goes on if the agent catches it
         # By the namespace of a node, and the id of a tool call. A running call holds its lock.

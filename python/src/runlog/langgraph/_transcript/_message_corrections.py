@@ -5,6 +5,7 @@ reply, so the message is found by its old content. Small events can withdraw a t
 but only near the end of the transcript. Every other change needs a MESSAGES_SNAPSHOT with the whole transcript.
 """
 
+import json
 from collections.abc import Sequence
 from typing import Any, NamedTuple
 
@@ -13,7 +14,7 @@ from ..._events import WITHDRAWN, as_text, call_events, text_start, to_bytes, wi
 from .._input._conversation_tool_results import is_same_call_id
 from .._input._graph_input import is_from_subagent, writing_run_of
 from .._input._user_message_content import parts_of
-from ._messages_to_ag_ui import Call, VisibleMessage, content_of
+from ._messages_to_ag_ui import Call, VisibleMessage, result_for_readers
 
 _MAX_SNAPSHOT_BYTES = 8 << 20
 _MAX_DELTA_CHARACTERS = 100_000
@@ -75,11 +76,20 @@ def _call_in(message: JsonObject, call_id: str) -> JsonObject | None:
     return next((call for call in message.get("toolCalls") or () if is_same_call_id(call["id"], call_id)), None)
 
 
-def _is_same(message: JsonObject, visible: VisibleMessage) -> bool:
-    if as_text(message.get("content") or "") != visible.text:
+def _has_text(result: Any, text: str) -> bool:
+    """`run.tool` and older versions have stored the blocks of a result as JSON text."""
+    try:
+        return text == as_text(result) or text == as_text(result_for_readers(json.loads(result)))
+    except (TypeError, ValueError):
         return False
+
+
+def _is_same(message: JsonObject, visible: VisibleMessage) -> bool:
+    content = message.get("content") or ""
     if visible.role == "tool":
-        return is_same_call_id(message["toolCallId"], visible.call_id)
+        return is_same_call_id(message["toolCallId"], visible.call_id) and _has_text(content, visible.text)
+    if as_text(content) != visible.text:
+        return False
     calls = message.get("toolCalls") or ()
     if not calls and not visible.calls:
         return True
@@ -119,7 +129,9 @@ class _Edit:
         else:
             is_user = message["role"] == "user"
             content = (
-                parts_of(correction.content, message.get("content")) if is_user else content_of(correction.content)
+                parts_of(correction.content, message.get("content"))
+                if is_user
+                else result_for_readers(correction.content)
             )
             self._needs_snapshot |= content != message.get("content")
             message["content"] = content

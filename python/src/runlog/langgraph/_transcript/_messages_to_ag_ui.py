@@ -54,11 +54,13 @@ def visible_form(message: BaseMessage) -> VisibleMessage:
             "assistant", str(message.text), tuple(call for call in calls if call.graph_id and call.name)
         )
     if isinstance(message, ToolMessage):
-        return VisibleMessage("tool", as_text(content_of(message.content)), call_id=logged_id(message.tool_call_id))
+        return VisibleMessage(
+            "tool", as_text(result_for_readers(message.content)), call_id=logged_id(message.tool_call_id)
+        )
     return VisibleMessage("user" if message.type == "human" else message.type, text_of(message.content))
 
 
-def content_of(content: Any) -> str | list[JsonObject]:
+def result_for_readers(content: Any) -> str | list[JsonObject]:
     """Returns the content of a result. LangChain's blocks become a text or parts, and any other list is JSON data."""
     return result_content(_as_json(content)) if any(map(is_block, dicts_in(content))) else text_of(content)
 

@@ -17,7 +17,7 @@ from ..._tool_call_ids import logged_id
 from .._namespaces import without_task_ids
 from ._known_messages import KnownMessages
 from ._message_corrections import Correction
-from ._messages_to_ag_ui import content_of, visible_form
+from ._messages_to_ag_ui import result_for_readers, visible_form
 
 
 class ToolResultEvents:
@@ -42,7 +42,7 @@ class ToolResultEvents:
         is_id_reused = any(one["type"] == "TOOL_CALL_START" and one["toolCallId"] == call_id for one in same_append)
         if self._execution.has_result_by_call_id.get(call_id) and not is_id_reused:
             return []
-        content = content_of(result.content)
+        content = result_for_readers(result.content)
         mark = "interrupted" if content in (INTERRUPTED, CANCELLED, TIMED_OUT) else "failed"
         event = result_event(call_id, content, {mark: True} if result.status == "error" else None)
         return [of_subagent(event, self._known.subgraphs.subagent_at(namespace))]
