@@ -78,13 +78,24 @@ export function withEarlierCalls(own, earlier) {
  * @param {CallsAcrossRuns} calls
  */
 export function otherRunLinks({ earlier, later }) {
-  const calling = [...Map.groupBy(earlier, (call) => call.runId ?? "")].map(
+  const calling = byRun(earlier, "runId").map(
     ([runId, calls]) => html`<p data-calling-run=${runId}>${toolNames(calls)} was called in ${runLink(runId)}</p>`,
   );
-  const answering = [...Map.groupBy(later, (call) => call.resultRunId ?? "")].map(
+  const answering = byRun(later, "resultRunId").map(
     ([runId, calls]) => html`<p data-result-run=${runId}>${toolNames(calls)} has its result in ${runLink(runId)}</p>`,
   );
   return [...calling, ...answering];
+}
+
+/**
+ * Groups calls by the run in one of their fields.
+ * @param {Call[]} calls
+ * @param {"runId" | "resultRunId"} field
+ * @returns {Array<[string, Call[]]>}
+ */
+function byRun(calls, field) {
+  const runIds = new Set(calls.map((call) => call[field] ?? ""));
+  return [...runIds].map((runId) => [runId, calls.filter((call) => call[field] === runId)]);
 }
 
 /** @param {Call[]} calls */

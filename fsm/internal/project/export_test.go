@@ -33,15 +33,16 @@ func (rd *ProjectionReader) OfferCheckpointsTo(queue state.Tasks) { rd.checkpoin
 
 // NearestCheckpoint returns the run and the offset at which a fold of all runs would continue, and the fold up to there.
 func (rd *ProjectionReader) NearestCheckpoint(runs []*state.RunRead, kind projection.Kind) (int, event.Offset, projection.Fold) {
-	f := threadFolder{checkpoints: rd.checkpoints, runs: runs}
-	f.addPrefixes(kind)
-	i, from := f.restoreNearest(kind, runs[len(runs)-1].Run.Tail)
+	f := threadFolder{checkpoints: rd.checkpoints, runs: runs, kind: kind}
+	f.addPrefixes()
+	i, from := f.restoreNearest(runs[len(runs)-1].Run.Tail)
 	return i, from, f.fold
 }
 
 // LeaveCheckpoint does what a reader of the transcript does when it has come far, up to an offset of runs[i].
 func (rd *ProjectionReader) LeaveCheckpoint(runs []*state.RunRead, i int, at event.Offset) {
-	f := threadFolder{checkpoints: rd.checkpoints, runs: runs, sinceCheckpoint: 1 << 20, fold: projection.New(projection.KindTranscript)}
-	f.addPrefixes(projection.KindTranscript)
+	f := threadFolder{checkpoints: rd.checkpoints, runs: runs, kind: projection.KindTranscript, sinceCheckpoint: 1 << 20}
+	f.fold = projection.New(f.kind)
+	f.addPrefixes()
 	f.checkpoint(i, at)
 }

@@ -35,7 +35,7 @@ def _file_in(part: Any) -> JsonObject | None:
         return None
     match part.get("type"):
         case "image" | "audio" | "video" | "file" as kind if part.keys() & _LANGCHAIN_SOURCES:
-            sources = {
+            sources: JsonObject = {
                 "data": part.get("base64") or part.get("data"),
                 "url": part.get("url"),
                 "id": part.get("file_id"),

@@ -48,4 +48,5 @@ def _inspect(subject: object) -> Any:
 
 
 def _is_simple(value: object) -> bool:
-    return value is None or isinstance(value, str | int | enum.Enum) or text_codec_of(type(value)) is not None
+    cls: type = type(value)
+    return value is None or isinstance(value, str | int | enum.Enum) or text_codec_of(cls) is not None

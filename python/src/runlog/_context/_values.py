@@ -41,7 +41,8 @@ _JSON = (type(None), bool, int, str)
 
 def is_scalar(value: object) -> bool:
     """Returns whether a value is data that cannot change and has no parts."""
-    return type(value) in _JSON or isinstance(value, enum.Enum) or text_codec_of(type(value)) is not None
+    cls: type = type(value)
+    return cls in _JSON or isinstance(value, enum.Enum) or text_codec_of(cls) is not None
 
 
 class Encoder:
@@ -171,7 +172,7 @@ def _not_data(cls: type) -> Unstorable:
 
 
 def _encode_scalar(value: Any) -> Any:
-    cls = type(value)
+    cls: type = type(value)
     if cls in _JSON or (cls is float and math.isfinite(value)):  # JSON has no NaN and no infinity
         return value
     if codec := text_codec_of(cls):
