@@ -139,7 +139,7 @@ test("a hit leads to a message without an id", async () => {
   );
   await applied();
   const { page } = await open("/ui/search?q=unnamed");
-  await page.locator('.hit[data-message-id=""]').click();
+  await page.locator('.hit[data-message-id="unnamed-text-1-1"]').click();
   await page.locator(".transcript [aria-current]").waitFor();
   assert.deepEqual(await highlighted(page), { texts: ["unnamed"], seen: true });
 });
@@ -269,7 +269,7 @@ test("an imported run has the durations of its timestamps, or none", async () =>
   await page.goto(`${url}/ui/runs/${timed}`);
   await page.getByRole("img", { name: /^Timeline: 6 events in 20 s/ }).waitFor();
   await page.getByText("Finished after 20 s.").waitFor();
-  assert.equal((await cells(page.locator("tr[data-tool-call-id]")))[2], "12 s");
+  assert.equal((await cells(page.locator("tr[data-tool-call-id]")))[2], "12 s until the result");
   await page.goto(`${url}/ui/runs/${bare}`);
   await page.getByText("Finished.").waitFor();
   assert.equal((await cells(page.locator("tr[data-tool-call-id]")))[2], "–");
