@@ -2239,6 +2239,7 @@ paths:
       description: >-
         The last page has no cursor. A page can be empty. A cursor inside a deleted run gets 410 run_deleted.
       parameters:
+        - {name: fromRun, in: query, description: "Without cursor: leaves out the runs that were created before this one. It has no effect if the thread lacks that run.", schema: {$ref: "#/components/schemas/Id"}}
         - {name: cursor, in: query, description: The cursor of the previous page., schema: {type: string}}
         - {name: limit, in: query, description: The highest number of step records., schema: {type: integer, minimum: 1, maximum: 10000, default: 1000}}
         - $ref: "#/components/parameters/MinToken"

@@ -72,6 +72,8 @@ type Reader interface {
 	// ThreadStepRecords is [tail.Reader.StepRecords] for the runs of a thread, in order of creation. more reports
 	// whether the thread has events after the page.
 	ThreadStepRecords(ctx context.Context, id event.ThreadID, after event.ThreadCursor, maxRecords, maxBytes int) (page event.ThreadRecordPage, more bool, err error)
+	// RunStart returns the cursor before a run's first event. If the thread lacks the run, that is the thread's beginning.
+	RunStart(id event.ThreadID, run event.RunID) (event.ThreadCursor, error)
 	// ThreadRuns returns the runs of a thread, the oldest first.
 	ThreadRuns(ctx context.Context, id event.ThreadID) ([]event.RunID, error)
 	// ThreadQueue returns the runs that wait for the thread, the oldest first.

@@ -25,6 +25,7 @@ func (api *API) getStepRecords(c *gin.Context) error {
 			r.q.Fail("cursor", "is "+err.Error())
 		}
 	}
+	fromRun := event.RunID(r.q.Text("fromRun"))
 	limit := tail.PageLimit(r.q)
 	// finish reports an invalid query, and waits until this node is as fresh as the request demands.
 	if err := r.finish(api.State, c); err != nil {
@@ -33,6 +34,10 @@ func (api *API) getStepRecords(c *gin.Context) error {
 	if after != (event.ThreadCursor{}) {
 		// The cursor can come from a node that is ahead. This node must not report that nothing follows it.
 		if err := api.State.Freshen(c.Request.Context()); err != nil {
+			return err
+		}
+	} else if fromRun != "" {
+		if after, err = api.Threads.RunStart(r.id, fromRun); err != nil {
 			return err
 		}
 	}

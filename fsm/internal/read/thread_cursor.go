@@ -2,6 +2,7 @@ package read
 
 import (
 	"context"
+	"errors"
 	"math"
 	"slices"
 
@@ -46,4 +47,20 @@ func (rd *ThreadReader) ThreadHas(ctx context.Context, id event.ThreadID, at, en
 		return false
 	})
 	return has, rd.state.StopIfDamaged(err)
+}
+
+// RunStart returns the cursor before a run's first event. If the thread lacks the run, that is the thread's beginning.
+func (rd *ThreadReader) RunStart(id event.ThreadID, run event.RunID) (event.ThreadCursor, error) {
+	s, err := rd.state.ReadRun(run)
+	if errors.Is(err, event.ErrRunNotFound) || errors.Is(err, event.ErrRunDeleted) {
+		return event.ThreadCursor{}, nil
+	}
+	if err != nil {
+		return event.ThreadCursor{}, err
+	}
+	defer s.Close()
+	if s.Run.Thread != id {
+		return event.ThreadCursor{}, nil
+	}
+	return event.ThreadCursor{Ordinal: ordinalOf(rd.state, s.Run)}, nil
 }

@@ -277,6 +277,17 @@ func TestStepRecordsOfAThread(t *testing.T) {
 		t.Errorf("an unknown thread: %s", r)
 	}
 	h.must(400, "GET", "/v1/threads/t/records?cursor=x", "")
+
+	h.append("before", `{"type":"RUN_STARTED","threadId":"other"}`, finished())
+	h.append("foreign", `{"type":"RUN_STARTED","threadId":"other"}`, finished())
+	all := `["a","a","open","c"]`
+	for run, want := range map[string]string{
+		"a": all, "open": `["open","c"]`, "empty": `["c"]`, "deleted": all, "unknown": all, "foreign": all,
+	} {
+		h.has(h.get("/v1/threads/t/records?fromRun="+run), "records.#.runId", want)
+	}
+	cursor := h.get("/v1/threads/t/records?fromRun=open&limit=1").json(t, "cursor").(string)
+	h.has(h.get("/v1/threads/t/records?fromRun=open&cursor="+cursor), "records.#.runId", `["c"]`)
 }
 
 func TestStepRecordsWaitForTheLevel(t *testing.T) {

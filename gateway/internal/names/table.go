@@ -81,7 +81,7 @@ var routes = map[string]Route{
 	"GET /v1/threads/:threadId/markdown":    {Query: words("head", fresh)},
 	"GET /v1/threads/:threadId/envelope":    {Query: words("head at format maxChars", fresh)},
 	"GET /v1/threads/:threadId/events":      {Query: words("after live attachmentMark", fresh), Resumes: true},
-	"GET /v1/threads/:threadId/records":     {Query: words(paged, fresh)},
+	"GET /v1/threads/:threadId/records":     {Query: words("fromRun", paged, fresh)},
 	"GET /v1/threads/:threadId/attachments": {Query: words("digests", fresh)},
 	"POST /v1/threads/:threadId/connect":    {Query: words("attachmentMark", fresh), FreeBody: true}, // a RunAgentInput of AG-UI
 	"GET /v1/threads/:threadId/prompt": {Query: words(
