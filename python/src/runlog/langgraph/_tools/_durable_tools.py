@@ -34,10 +34,11 @@ from .._message_lookup import results_in
 from .._namespaces import graph_of, node_namespace
 from .._resume._decision_consent import Decisions
 from .._resume._human_in_the_loop import edit_of
+from .._resume._steps_before_interrupt import NodeSteps
 from .._resume._tool_call_recovery import EarlierCalls
 from .._state._checkpointer import Saver
 from .._state._runtime_context import RuntimeContexts
-from .._steps_in_nodes import NodeSteps, framework_for_nodes
+from .._steps_in_nodes import framework_for_nodes
 from .._transcript._live_events import LiveEvents
 from ._enclosing_tool_calls import is_no_repeat_in_outer_agent
 from ._no_repeat_checks import check_has_checkpoints, unwrapped_tool_error
