@@ -89,3 +89,9 @@ def warned(caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch) ->
     """The log of a process that has not warned of anything yet."""
     monkeypatch.setattr("runlog._warnings._warned", set())
     return caplog
+
+
+@pytest.fixture(autouse=True)
+def _unknown_agents(monkeypatch: pytest.MonkeyPatch) -> None:
+    """The agents of different tests have the same name, and a process remembers which of them use `run.messages`."""
+    monkeypatch.setattr("runlog._deferred_branch._uses_messages", {})

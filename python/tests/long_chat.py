@@ -10,8 +10,13 @@ from random_approvals import Shop
 from stage import Stage, user_input
 
 
-async def check_reads(shop: Shop, *, plain: list[str], with_open_call: list[str], approving: list[str]) -> None:
-    """Compares the routes that a host reads around turn 5 and turn 100. Its other requests depend on timing."""
+async def check_reads(
+    shop: Shop, *, plain: list[str], with_open_call: list[str], approving: list[str], searches: int = 0
+) -> None:
+    """Compares the routes that a host reads around turn 5 and turn 100. Its other requests depend on timing.
+
+    An old graph also searches for its whole state: in the last run, or in `searches` runs after those of other agents.
+    """
     outcomes = asyncio.Queue[runlog.Outcome]()
     reads: list[str] = []
 
@@ -30,11 +35,11 @@ async def check_reads(shop: Shop, *, plain: list[str], with_open_call: list[str]
         await turn(user_input("Refund"), "waiting")
         return {"resume": [shop.decision(one) for one in await shop.listed() if one not in before]}
 
-    async def check(expected: list[str]) -> None:
+    async def check(expected: list[str], searches: int = 0) -> None:
         await turn(user_input("Hello"))
-        assert reads == expected, reads
+        assert reads == sorted(expected + ["runs/records"] * searches), reads
         await turn(await ask_for_approval())
-        assert reads == approving, reads
+        assert reads == sorted(approving + ["runs/records"] * min(searches, 1)), reads
 
     async with shop.stage.serving(shop.agent, on_end=outcomes.put_nowait) as server:
         with mock.patch.object(server.log._nodes, "send", wraps=server.log._nodes.send) as spy:
@@ -49,7 +54,7 @@ async def check_reads(shop: Shop, *, plain: list[str], with_open_call: list[str]
                 await ask_for_approval()  # nobody decides
                 await turn(user_input("Hello"), "failed")
             import_turns(shop.stage, 78)
-            await check(with_open_call)
+            await check(with_open_call, searches)
 
 
 def import_turns(stage: Stage, count: int) -> None:

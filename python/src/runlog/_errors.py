@@ -112,3 +112,7 @@ def exceptions_in(error: BaseException) -> tuple[BaseException, ...]:
     """Returns the exceptions in a group. In Python 3.10, groups come from the package `exceptiongroup`."""
     is_group = any(cls.__name__ == "BaseExceptionGroup" for cls in type(error).__mro__)
     return tuple(getattr(error, "exceptions", ())) if is_group else ()
+
+
+NOT_THE_AGENTS_FAULT = ("unreachable", "unavailable", "overloaded", "closed")
+"""The codes with which a run stops, and does not fail, if its host cannot read what the agent starts with."""

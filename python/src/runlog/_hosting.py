@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from ._around_option import hook_for
-from ._errors import RunlogError, original_of
+from ._errors import NOT_THE_AGENTS_FAULT, RunlogError, original_of
 from ._hosted_run_state import Host, HostedRun
 from ._lease._held_run import HeldRun
 from ._run import Agent, Run, run_of_agent
@@ -27,8 +27,6 @@ from ._runtime._task_factory import current_run, watch_tasks, working_runs
 from ._runtime._thread_origins import watch_threads
 from ._steps._wait_scheduler import Waits
 from ._stopped_run_cleanup import leave_stopped_run
-
-_NOT_THE_AGENTS_FAULT = ("unreachable", "unavailable", "overloaded", "closed")
 
 
 @dataclass(frozen=True)
@@ -137,7 +135,7 @@ class Hosting:
         execution = self._hosted.execution
         if not execution:
             # The agent never began. If the cluster could not be reached, the run must not fail for that.
-            if isinstance(failure, RunlogError) and failure.code in _NOT_THE_AGENTS_FAULT:
+            if isinstance(failure, RunlogError) and failure.code in NOT_THE_AGENTS_FAULT:
                 self._held_run.stop(failure)
             return failure
         if not self._held_run.has_stopped:

@@ -24,7 +24,7 @@ def prompt_mark_of(execution: Execution, prompt: object, model: str | None) -> J
         prompt_for = _models_of_prompt(execution, model)
         return {"attachments": [*map(attachment_name, parts[-MAX_NAMES:])], "promptFor": prompt_for}
     # A prompt without attachments is worth recording only if the conversation has some.
-    return {"textOnly": True} if any(map(attachments_of, execution.branch["messages"])) else {}
+    return {"textOnly": True} if any(map(attachments_of, execution.recent_messages)) else {}
 
 
 async def read_rejected(execution: Execution, messages: list[JsonObject], model: str | None) -> RejectedMessages:

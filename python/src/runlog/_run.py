@@ -14,6 +14,7 @@ from ._api_types import JsonObject
 from ._ask import Limit, checked_limit
 from ._cluster._tenant import Tenant
 from ._decisions import read_interrupts
+from ._deferred_branch import record_use_of_messages
 from ._durations import end_of, iso_text, seconds_left, timeout_ms, timeout_of
 from ._events import expects_metadata, needs_metadata, with_metadata, without_none
 from ._option_names import with_checked_methods
@@ -126,13 +127,19 @@ class Run(Generic[RunInput]):
         leases_without_takeover = 1 + execution.journal.releases_to_wait  # the first, and one after each wait
         self.taken_over = held_run.lease_number > leases_without_takeover
         self._input: JsonObject = (execution.journal.started or {}).get("input") or {}
-        self.messages = [*execution.branch["messages"]]  # the agent can trim its list
         self.created_by = held_run.created_by
         self.retry_of = in_program(held_run.run.get("retryOf"))
         self.caller_run_id = in_program(held_run.run.get("callerRunId"))
         self.caller_status = held_run.run.get("callerStatus")
         ms = held_run.run.get("scheduledAt")
         self.scheduled_at = None if ms is None else datetime.fromtimestamp(ms / 1000, timezone.utc)
+
+    if not TYPE_CHECKING:
+
+        @functools.cached_property
+        def messages(self) -> list[Message]:
+            record_use_of_messages(self._execution.held_run)
+            return [*self._execution.branch["messages"]]  # the agent can trim its list
 
     @functools.cached_property
     def input(self) -> RunInput:
@@ -158,6 +165,7 @@ class Run(Generic[RunInput]):
         Take the arguments of an approved call from the `toolCall` of its interrupt, because `messages` can change. If
         this run approves a call of a replaced branch, this raises RunlogError with the code `interrupt_outdated`.
         """
+        await self._on_host(self._execution.read_messages())
         interrupts = await self._on_host(read_interrupts(self._execution))
         return {
             "messages": cast(list[Message], [*self.messages]),

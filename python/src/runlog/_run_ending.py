@@ -46,8 +46,9 @@ async def finish_steps(execution: Execution, *, agent_has_returned: bool) -> Non
     if agent_has_returned:
         for check in execution.final_checks:
             check()
-    # Warn of an interrupt about a tool call that was never made.
-    check_interrupts(execution.notes, execution.has_result_by_call_id, execution.branch["messages"])
+    if any("interrupt" in note for note in execution.notes):
+        # Warn of an interrupt about a tool call that was never made.
+        check_interrupts(execution.notes, execution.has_result_by_call_id, execution.recent_messages)
     # An earlier run may have finished tools for this one. Append those of their results that are still missing.
     await publish_results_at_end(execution)
 

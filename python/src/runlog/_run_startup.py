@@ -9,6 +9,7 @@ import functools
 from ._api_types import JsonObject
 from ._cluster._nodes import Nodes
 from ._cluster._run_reads import find_run, read_first_input
+from ._deferred_branch import DeferredBranch, may_defer
 from ._errors import RunlogError
 from ._hosted_run_state import Host, HostedRun
 from ._lease._held_run import HeldRun
@@ -90,6 +91,8 @@ async def _read_conversation(host: Host, held_run: HeldRun) -> JsonObject:
         branch: JsonObject = {name: held_run.claim[name] for name in ("messages", "runIds") if name in held_run.claim}
     elif host.summarizes:  # the agent reads its conversation itself
         branch = {"messages": []}
+    elif may_defer(held_run):
+        return DeferredBranch(host.nodes, host.conversations, held_run)
     else:
         branch = await host.conversations.read_branch(host.nodes, held_run.thread_id, held_run.first_run_id)
     # A retry gets the conversation of its first run. The `runIds` of that branch lack the retry, so they are left

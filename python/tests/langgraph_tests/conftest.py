@@ -5,6 +5,7 @@ from collections.abc import Iterator
 
 import pytest
 from channel_kinds import use_channel
+from whole_states import write_whole_states
 
 from cluster import Cluster
 
@@ -21,3 +22,9 @@ def cluster(binary: str, tmp_path_factory: pytest.TempPathFactory) -> Iterator[C
 def _channel(monkeypatch: pytest.MonkeyPatch) -> None:
     """RUNLOG_CHANNEL=delta or RUNLOG_CHANNEL=transcript runs all tests with that channel for messages."""
     use_channel(os.environ.get("RUNLOG_CHANNEL", "plain"), monkeypatch)
+
+
+@pytest.fixture(autouse=True)
+def _whole_states(monkeypatch: pytest.MonkeyPatch) -> None:
+    """RUNLOG_WHOLE_STATES=1 runs all tests with a whole state in each turn."""
+    write_whole_states(monkeypatch, every=int(os.environ.get("RUNLOG_WHOLE_STATES", "0")))

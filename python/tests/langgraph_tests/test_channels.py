@@ -27,8 +27,8 @@ async def test_feature(stage: Stage, name: str, monkeypatch: pytest.MonkeyPatch)
     await compare(stage, CASES[name][1], monkeypatch)
 
 
-async def test_a_random_chat(stage: Stage) -> None:
-    await random_chats.test_the_model_gets_the_same_requests(stage, random_chats.with_tools, 0)
+async def test_a_random_chat(stage: Stage, monkeypatch: pytest.MonkeyPatch) -> None:
+    await random_chats.test_the_model_gets_the_same_requests(stage, random_chats.with_tools, 0, monkeypatch)
 
 
 async def test_an_edit_after_the_payment_does_not_pay_again(stage: Stage) -> None:

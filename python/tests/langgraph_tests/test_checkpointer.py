@@ -8,6 +8,7 @@ import graphs
 import pytest
 from langgraph.checkpoint.base import empty_checkpoint
 from langgraph.checkpoint.memory import InMemorySaver
+from whole_states import write_whole_states
 
 import ledger
 import runlog
@@ -33,13 +34,13 @@ async def listed(saver: Any, wanted: Any, **query: Any) -> list[Any]:
     return [comparable(one) async for one in saver.alist(wanted, **query)]
 
 
-async def change(chance: random.Random, savers: list[Any], version: int) -> None:
+async def change(chance: random.Random, savers: list[Any], version: int, *, begins_turn: bool = False) -> None:
     """Makes the same random change in all savers."""
-    thread, namespace = chance.choice(THREADS), chance.choice(NAMESPACES)
+    thread, namespace = chance.choice(THREADS), "" if begins_turn else chance.choice(NAMESPACES)
     parent = chance.choice(await listed(savers[0], config(thread, namespace)) or [None])
-    if chance.random() < 0.03:
+    if not begins_turn and chance.random() < 0.03:
         method, arguments = "adelete_thread", [thread]
-    elif parent and chance.random() < 0.5:
+    elif not begins_turn and parent and chance.random() < 0.5:
         channels = chance.choices(["a", "b", "__error__", "__interrupt__", "__resume__"], k=chance.randint(1, 3))
         channels.sort(key=lambda channel: channel.startswith("__"))  # a gap in the indexes has no defined order
         writes = [(channel, chance.choice(VALUES)) for channel in channels]
@@ -51,7 +52,11 @@ async def change(chance: random.Random, savers: list[Any], version: int) -> None
         values |= {name: chance.choice(VALUES) for name in new_versions if chance.random() < 0.8}
         versions = old["channel_versions"] | new_versions
         checkpoint = {**empty_checkpoint(), "channel_values": values, "channel_versions": versions}
-        metadata = {"source": chance.choice(["input", "loop"]), "step": version % 3, "parents": {}}
+        metadata = {
+            "source": "input" if begins_turn else chance.choice(["input", "loop"]),
+            "step": version % 3,
+            "parents": {},
+        }
         where = {**(parent.config if parent else config(thread, namespace)), "metadata": {"user": "u"}}
         method, arguments = "aput", [where, checkpoint, metadata, new_versions]
     expected, got = [await getattr(saver, method)(*arguments) for saver in savers]
@@ -87,6 +92,22 @@ async def test_random_operations_in_several_runs(stage: Stage, seed: int) -> Non
             await change(chance, savers, next(versions))
 
     for _ in range(3):
+        await stage.turn(agent)
+
+
+@pytest.mark.parametrize("seed", seeds(3))
+async def test_random_operations_across_whole_states(stage: Stage, seed: int, monkeypatch: pytest.MonkeyPatch) -> None:
+    write_whole_states(monkeypatch, every=1 + seed % 3)
+    chance, model, versions = random.Random(seed), InMemorySaver(), iter(range(1, 1000))
+
+    async def agent(run: runlog.Run) -> None:
+        savers = [model, await checkpointer(run)]
+        for number in range(5):
+            if chance.random() < 0.3:  # this reads the earlier checkpoints
+                await compare(chance, savers)
+            await change(chance, savers, next(versions), begins_turn=number == 0)
+
+    for _ in range(15):
         await stage.turn(agent)
 
 

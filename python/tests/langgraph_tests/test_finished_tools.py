@@ -20,6 +20,7 @@ from features import LIMA, chain, loop, weather
 from graphs import runs
 from langchain_core.messages import HumanMessage, RemoveMessage
 from langgraph.graph.message import REMOVE_ALL_MESSAGES
+from whole_states import write_whole_states
 
 import runlog
 from runlog.langgraph import invoke
@@ -129,7 +130,8 @@ class Customer:
 
 @pytest.mark.short
 @pytest.mark.parametrize("seed", seeds(int(os.environ.get("RUNLOG_CHATS", "6"))))
-async def test_a_finished_tool_is_never_forgotten(stage: Stage, seed: int) -> None:
+async def test_a_finished_tool_is_never_forgotten(stage: Stage, seed: int, monkeypatch: pytest.MonkeyPatch) -> None:
+    write_whole_states(monkeypatch, every=seed % 3)
     customer = Customer(stage, seed)
     for _ in range(RUNS):
         await customer.act()

@@ -12,4 +12,5 @@ async def test_turn_100_reads_as_much_as_turn_5(stage: Stage) -> None:
         plain=["threads/records"],
         with_open_call=["threads/records"],
         approving=["runs", "runs", "runs", "runs/first-input", "threads", "threads/records"],
+        searches=7,
     )

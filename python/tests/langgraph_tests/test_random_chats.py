@@ -23,6 +23,7 @@ from features import LIMA, Routed, chain
 from langchain_core.messages import AIMessage, BaseMessage, HumanMessage
 from langgraph.checkpoint.memory import InMemorySaver
 from langgraph.func import entrypoint
+from whole_states import write_whole_states
 from workers import WORKERS, Noted
 
 import runlog
@@ -216,7 +217,10 @@ class App:
 
 @pytest.mark.parametrize("seed", seeds(int(os.environ.get("RUNLOG_CHATS", "3"))))
 @pytest.mark.parametrize("build", [with_tools, with_guard, with_workers, as_entrypoint])
-async def test_the_model_gets_the_same_requests(stage: Stage, build: Any, seed: int) -> None:
+async def test_the_model_gets_the_same_requests(
+    stage: Stage, build: Any, seed: int, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    write_whole_states(monkeypatch, every=seed % 3)
     turns, middle = draw(seed)
     for move in (0, middle):
         expected = await App(stage, build, TURNS, seed).play(turns, stopped_text_from=move)

@@ -24,11 +24,17 @@ def record_bytes(stage: Stage, run_id: str) -> int:
     return sum(len(json.dumps(event, separators=(",", ":"))) for event in wrapped)
 
 
+def whole_state_bytes(stage: Stage, run_id: str) -> int:
+    return sum(len(record.get("state", record.get("statePart", ""))) for record in stage.cluster.step_records(run_id))
+
+
 async def test_the_records_of_100_turns_grow_linearly(stage: Stage) -> None:
     agent, chance = graphs.runs(graphs.chat()), random.Random(1)
     asked = [chance.randbytes(150).hex() + (" !weather" if turn % 2 else "") for turn in range(100)]
     outcomes = [await stage.turn(agent, text) for text in asked]
-    sizes = [record_bytes(stage, outcome.run_id) for outcome in outcomes]
+    whole_states = [whole_state_bytes(stage, outcome.run_id) for outcome in outcomes]
+    sizes = [record_bytes(stage, one.run_id) - whole for one, whole in zip(outcomes, whole_states, strict=True)]
+    assert 0 < sum(whole_states) < 2 * sum(sizes)
     transcript = len(stage.cluster.http.get(f"/v1/threads/{stage.thread_id}/transcript").content)
     print(f"records: {sum(sizes)} bytes, transcript: {transcript} bytes, turns 3 and 4: {sizes[2:4]}")
     # If each turn stored the earlier messages again, the second half would be three times as large as the first.
@@ -96,7 +102,7 @@ async def test_a_missing_run_is_named(stage: Stage, deleted: int, named_as_paren
 def test_a_reader_gets_each_value_that_was_written(seed: int) -> None:
     chance, writer, reader, data = random.Random(seed), RecordFormat(), RecordFormat(), b""
     for _ in range(30):
-        at, size = chance.randint(0, len(data)), chance.choice([0, 1, 100, 5000, 600_000 if seed == 0 else 20_000])
+        at, size = chance.randint(0, len(data)), chance.choice([0, 1, 100, 5000, 600_000 if seed == 0 else 40_000])
         added = chance.choice([chance.randbytes(size), b"\0" * size, b"ab\n" * size, data[:size]])
         data = (data[:at] + added + data[at + chance.choice([0, 10, 3000]) :])[:1_000_000]
         operations = writer.split([["value", SerializedValue("bytes", data)]])

@@ -52,6 +52,7 @@ class Nodes:
         if not self._urls:
             raise ValueError("give the address of at least one node, for example http://127.0.0.1:4437")
         self.count = len(self._urls)
+        self._access = access
         self._current_index = 0
         self._headers = ClientHeaders(access, user_headers)
         self._tls_context = access.trust()
@@ -76,6 +77,12 @@ class Nodes:
     def use_node_of(self, other: "Nodes") -> None:
         """Switches to the current node of another client with the same addresses."""
         self._current_index = other._current_index
+
+    def copy(self) -> "Nodes":
+        """Returns a client with the same settings and its own connections, for another event loop."""
+        copied = Nodes(self._urls, self._access, self._headers.of_user)
+        copied.use_node_of(self)
+        return copied
 
     def blocking_client(self) -> httpx.Client:
         """Returns a new HTTP client with the same settings, for use in a thread."""

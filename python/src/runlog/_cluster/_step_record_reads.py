@@ -104,23 +104,30 @@ async def _is_first_resume(nodes: Nodes, run_id: str, thread_id: str) -> bool:
     return all(interrupt["runId"] in before for interrupt in resumed_interrupts)
 
 
-async def read_thread_step_records(nodes: Nodes, thread_id: str, retry_timeout: float) -> list[ThreadRecord]:
-    """Returns the step records of all runs of a thread, each with its `runId`. A run has all its records, or none."""
+async def read_thread_step_records(
+    nodes: Nodes, thread_id: str, from_run: str | None, retry_timeout: float
+) -> list[ThreadRecord]:
+    """Returns the step records of the runs of a thread, each with its `runId`. A run has all its records, or none.
+
+    The runs that were created before `from_run` are left out, unless the node is older or that run is gone.
+    """
     while True:
         try:
-            return await _read_thread_pages(nodes, thread_id, retry_timeout)
+            return await _read_thread_pages(nodes, thread_id, from_run, retry_timeout)
         except RunlogError as error:
             if error.code != "run_deleted":  # the next read skips that run
                 raise
 
 
-async def _read_thread_pages(nodes: Nodes, thread_id: str, retry_timeout: float) -> list[ThreadRecord]:
+async def _read_thread_pages(
+    nodes: Nodes, thread_id: str, from_run: str | None, retry_timeout: float
+) -> list[ThreadRecord]:
     """Raises `run_deleted` if a run is deleted between two pages with its records."""
     path = thread_path(thread_id, "/records")
     cursor = None
     found: list[ThreadRecord] = []
     while True:
-        page = await nodes.read(path, cursor=cursor, limit=LARGEST_PAGE, retry_timeout=retry_timeout)
+        page = await nodes.read(path, fromRun=from_run, cursor=cursor, limit=LARGEST_PAGE, retry_timeout=retry_timeout)
         if found:  # an older node skips the rest of a deleted run without an error, so this read checks the run
             last = found[-1]
             await nodes.read(

@@ -17,7 +17,9 @@ async def publish_results_at_start(execution: Execution) -> None:
     # A tool call can have only one result in a run. After a new decision on an interrupt, a graph may run its tool
     # again. So the old results of a graph's tools are published only at the end.
     await _publish(execution, [tool for tool in earlier_steps.tools if not (has_decisions and tool.is_of_graph)])
-    earlier_steps.add_results(execution.branch["messages"])
+    if earlier_steps.tools:
+        await execution.read_messages()
+        earlier_steps.add_results(execution.branch["messages"])
 
 
 async def publish_results_at_end(execution: Execution) -> None:

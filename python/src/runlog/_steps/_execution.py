@@ -16,6 +16,7 @@ from .._api_types import JsonObject
 from .._cluster._history import read_branch
 from .._cluster._levels import Levels
 from .._cluster._nodes import Nodes
+from .._deferred_branch import DeferredBranch
 from .._errors import RunlogError
 from .._events import result_event, step_record
 from .._lease._append_queue import FirstEvents
@@ -247,7 +248,18 @@ class Execution:
             runs = await read_branch(
                 self.nodes, self.held_run.run_id, messages=0, retry_timeout=self.held_run.retry_timeout
             )
-            self.branch = runs | self.branch
+            self.branch.update({name: runs[name] for name in ("runIds", "missingRunId") if name in runs})
+
+    async def read_messages(self) -> None:
+        """Reads the messages of `branch` if they are deferred, so that their first use does not block."""
+        if isinstance(self.branch, DeferredBranch):
+            await self.branch.read_all()
+
+    @property
+    def recent_messages(self) -> list[JsonObject]:
+        """The messages of `branch`. A graph can leave out the old ones that it has got, if they have no attachments."""
+        recent = self.branch.recent if isinstance(self.branch, DeferredBranch) else None
+        return self.branch["messages"] if recent is None else recent
 
     def add_note(self, note: JsonObject) -> None:
         """Adds to RUN_FINISHED. A new host skips finished steps, so the enclosing steps record the note."""

@@ -27,7 +27,7 @@ from ._broken_stream_retry import StreamEndCheck
 from ._callback_handler_group import HandlerGroup
 from ._checkpoint_import._chat_import import OldChat
 from ._graph_stream import GraphStream
-from ._input._missing_tool_results import whole_conversation
+from ._input._recent_conversation import known_for_later_turns, read_conversation
 from ._input._rejected_attachments import RejectedAttachments
 from ._input._steering import SteeringMessages
 from ._input._turn_input import TurnInput, has_messages, state_at
@@ -98,11 +98,14 @@ class Invocation:
         `input`, `context` and `model` are arguments of `invoke`. `old_chat` is a chat to import from the app's earlier
         checkpointer.
         """
+        await read_conversation(
+            self._execution, self._store.state.known_transcript, input["messages"] if has_messages(input) else []
+        )
         if old_chat:
-            await old_chat.copy_to(self._saver, whole_conversation(self._execution))
+            await old_chat.copy_to(self._saver, self._execution.recent_messages)
         # The graph gets placeholders for the attachments that a model has rejected in earlier turns. If `model` names
         # one, only its rejections count.
-        rejected = await read_rejected(self._execution, whole_conversation(self._execution), model)
+        rejected = await read_rejected(self._execution, self._execution.recent_messages, model)
         self._saver.rejected = RejectedAttachments(rejected)
         try:
             return await self._run_graph(input, context)
@@ -200,6 +203,9 @@ class Invocation:
         if self._name in invocations:
             return
         self._store.deferred_operations.append(self._saver.invoke_operation(new_message_ids))
+        self._store.find_known_transcript = lambda: known_for_later_turns(
+            self._execution, {*self._store.state.given_messages, *new_message_ids}
+        )
         if is_resuming:
             # A commit without operations stores the deferred one now. That cannot wait, because later runs find the
             # tool calls of this run only if it has stored an operation.
@@ -227,6 +233,7 @@ class Invocation:
             turn = await self._turn_input.prepare(invoke_input)
             self._store.deferred_operations.append(self._saver.invoke_operation(turn.new_message_ids))
             await self._stream(turn.input, calls, context)
+        self._saver.keep_final_messages()
 
     async def _stream(self, input: Any, calls: ToolCalls, context: Any) -> bool:
         """Runs the graph, and returns whether it has paused."""

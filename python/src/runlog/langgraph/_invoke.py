@@ -13,6 +13,7 @@ from langgraph.checkpoint.base import BaseCheckpointSaver
 from langgraph.pregel import Pregel
 from pydantic import BaseModel
 
+from .._deferred_branch import record_turn_of_graph
 from .._durations import timeout_of
 from .._events import needs_metadata
 from .._option_names import flag_of, with_checked_options
@@ -148,4 +149,5 @@ def _coerced(context: Any, schema: Any) -> Any:
 async def _store_of(run: Run[Any]) -> StateStore:
     store = run._execution.singleton(StateStore)
     await store.load()
+    run._execution.final_checks.append(lambda: record_turn_of_graph(run._execution.held_run))
     return store

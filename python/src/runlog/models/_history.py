@@ -52,8 +52,9 @@ async def history_for(
     """
     _check_arguments(run, format, model)
     query = {"format": format, "maxChars": max_chars, "model": model}
-    conversation = run._execution.branch["messages"]
     # `_on_host` runs the work in the host's event loop, which can belong to another thread than the caller's.
+    await run._on_host(run._execution.read_messages())
+    conversation = run._execution.branch["messages"]
     prompt = await run._on_host(_read(run._execution, query, conversation))
     messages, system = prompt["messages"], prompt.get("system")
     if prompt["omitted"] and _has_only_instructions(messages):

@@ -76,6 +76,7 @@ async def invoke(
     caller = Caller(execution, await checked_names(no_repeat, agent, context), timeout, stores_instructions)
     check_run(agent, config, options, caller.no_repeat)
 
+    await execution.read_messages()
     runner = TopLevelRunner(caller, config, agent)
     # `load` applies the context changes of earlier runs. It returns False if this run has begun without them.
     context_lasts = start_with_last_context and await execution.singleton(LastingContexts).load(context)

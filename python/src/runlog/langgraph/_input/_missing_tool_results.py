@@ -8,7 +8,7 @@ called "publishing". A result has the text `MISSING_RESULT` if the conversation 
 """
 
 import uuid
-from typing import Any, cast
+from typing import Any
 
 from langchain_core.messages import ToolMessage
 
@@ -76,16 +76,11 @@ async def close_calls_of_subgraphs(saver: Saver, closed_call_ids: set[str]) -> N
             )
 
 
-def whole_conversation(execution: Execution) -> list[JsonObject]:
-    """Returns all messages of the branch. The agent can trim `run.messages`, but the graph keeps the old ones."""
-    return cast(list[JsonObject], execution.branch["messages"])
-
-
 async def _close_calls(saver: Saver, messages: Any, closed_call_ids: set[str]) -> list[ToolMessage]:
     """Publishes and returns the results for the open calls at the end of a subgraph's messages."""
     if not isinstance(messages, list):
         return []
-    missing = missing_results(messages, whole_conversation(saver.store.execution))
+    missing = missing_results(messages, saver.store.execution.recent_messages)
     results = [result for result in missing if result.tool_call_id not in closed_call_ids]
     await publish_missing_results(saver, results)
     for result in results:
@@ -105,7 +100,7 @@ def _is_outdated(result: ToolMessage, started: StartedCall | None) -> bool:
 
 
 def _published_calls(execution: Execution) -> list[JsonObject]:
-    return [call for message in whole_conversation(execution) for call in message.get("toolCalls") or ()]
+    return [call for message in execution.recent_messages for call in message.get("toolCalls") or ()]
 
 
 def _run_before_retries(store: StateStore) -> str | None:

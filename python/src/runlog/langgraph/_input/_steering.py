@@ -76,7 +76,7 @@ class SteeringMessages:
         await self._store.flush()  # readers get the results of tools first
         # This read is a step. Its name contains the id of the parent checkpoint, which is the same on a new host.
         inputs = await take_inbox(self._store.execution, f"%steer:{parent_id}")
-        old_ids = self._store.state.given_messages | {one["id"] for one in self._store.execution.branch["messages"]}
+        old_ids = self._store.state.given_messages | {one["id"] for one in self._store.execution.recent_messages}
         return [*new_messages(inputs, old_ids).values()]
 
 

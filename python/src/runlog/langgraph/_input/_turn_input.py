@@ -21,12 +21,13 @@ from ..._run import Run
 from .._checkpoint_import._chat_import import covered_by_copy
 from .._message_lookup import results_in
 from .._namespaces import Graph
-from .._state._checkpointer import Saver
-from .._state._whole_channel_values import replaces_by_id
+from .._state._invocation_checkpointer import InvocationSaver
+from .._state._whole_channel_values import replaces_by_id, stores_its_value
 from ._conversation_tool_results import missing_results
 from ._finished_tool_writes import keep_writes
 from ._graph_input import from_conversation, is_from_subagent, new_for_graph, without_known
-from ._missing_tool_results import close_calls_of_subgraphs, publish_missing_results, whole_conversation
+from ._missing_tool_results import close_calls_of_subgraphs, publish_missing_results
+from ._recent_conversation import conversation_for_input
 from ._unfinished_turn import graph_messages_for, replies_missing_from_state
 from ._worker_message_filter import is_from_worker, without_workers
 
@@ -42,7 +43,7 @@ class Turn(NamedTuple):
 class TurnInput:
     """Builds the inputs for one call of `invoke`. `graph` must have `saver` as its checkpointer."""
 
-    def __init__(self, run: Run[Any], graph: Graph, saver: Saver) -> None:
+    def __init__(self, run: Run[Any], graph: Graph, saver: InvocationSaver) -> None:
         self._run, self._graph, self._saver = run, graph, saver
         self._store = saver.store
         self._held_run = saver.store.execution.held_run
@@ -63,16 +64,16 @@ class TurnInput:
     def new_messages(self) -> list[JsonObject]:
         """Returns the messages of the conversation that the graph has neither got as input nor written."""
         run_ids = {*self._store.run_ids, self._held_run.run_id}
-        return new_for_graph(self._run.messages, self._store.state.given_messages, run_ids)
+        return new_for_graph(conversation_for_input(self._run), self._store.state.given_messages, run_ids)
 
     async def _chat_input(self, input: Any, new_messages: list[JsonObject]) -> dict[str, Any]:
-        conversation = self._run.messages
+        conversation = conversation_for_input(self._run)
         checkpoint_id = self._store.state.newest_checkpoint(self._held_run.thread_id)
         in_state = await self._messages_at(checkpoint_id)
         was_invoked = any(self._store.state.invocations.values())
 
         replies = await replies_missing_from_state(self._saver, conversation, in_state)
-        before_replies = takewhile(lambda message: message not in replies, whole_conversation(self._store.execution))
+        before_replies = takewhile(lambda message: message not in replies, self._store.execution.recent_messages)
         results = missing_results(in_state, [*before_replies])
         if input is not None:
             replies = [reply for reply in replies if self._keeps_messages and reply not in input["messages"]]
@@ -97,6 +98,8 @@ class TurnInput:
         chat_input = {**input, "messages": [*unfinished, *self._without_rejected_attachments(messages)]}
         # A subgraph that paused in the last run and gets no decision has open calls, too. They get error results.
         await close_calls_of_subgraphs(self._saver, {*results_by_id})
+        if stores_its_value(self._graph.channels.get("messages")):
+            self._saver.keep_decoded(in_state)
         return chat_input
 
     async def _messages_at(self, checkpoint_id: str | None) -> Any:

@@ -4,7 +4,7 @@ Such a *failed resume* opens the interrupts again. The next run that resumes the
 which tools have run in it.
 
 A run continues the graph state that an earlier run has stored. A *chain* is such a line of runs: a dict by run id, the
-oldest first. The *lineage* has all runs of the thread that have stored a state, in all branches.
+oldest first. The *lineage* has the runs that have stored a state since the newest whole one, in all branches.
 """
 
 from collections.abc import Collection
@@ -45,9 +45,11 @@ class FailedResumes:
         it is a sibling of `r2`, and `chain` is `r1`. The result is the chain `r1 r2`.
         """
         newer_runs = self._lineage.runs_after(chain)
+        # A resume writes no whole state, so a sibling builds on the same one.
+        whole_state_run = self._lineage.whole_state_run_of([*chain][-1])
         interrupted_run = _run_before(chain, await self.at_end_of(chain))
         for run_id in reversed(newer_runs):
-            if not await self.decisions_of(run_id):
+            if self._lineage.whole_state_run_of(run_id) != whole_state_run or not await self.decisions_of(run_id):
                 continue
             sibling = self._lineage.ending_with(run_id)
             failed = await self.at_end_of(sibling)

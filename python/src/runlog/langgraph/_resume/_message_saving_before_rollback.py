@@ -30,7 +30,7 @@ async def save_messages_since(state_at_interrupt: GraphState, saver: Saver) -> l
 
     The log calls this operation `untold`. It puts the messages into the state's `taken_back_messages`.
     """
-    state, conversation = saver.store.state, saver.store.execution.branch["messages"]
+    state, conversation = saver.store.state, saver.store.execution.recent_messages
     chat = await _whole_chat(saver, conversation)
     chat_ids = [message.id for message in chat]
     operations: list[Operation] = []

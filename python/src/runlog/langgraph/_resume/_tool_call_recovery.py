@@ -111,7 +111,7 @@ class EarlierCalls:
         """Returns the result of an effect, and repeats what its tool has written into the runtime context."""
         call_id = logged_id(provider_id)
         effect = self._store.state.effects[call_id]
-        conversation = self._execution.branch["messages"]
+        conversation = self._execution.recent_messages
         self.forget(call_id)
         self._contexts.apply_to_root(effect["context"])
         # Without a `result`, the tool has not returned, and `result_of` makes an error message.

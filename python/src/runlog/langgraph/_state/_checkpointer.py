@@ -36,8 +36,8 @@ from .._input._rejected_attachments import RejectedAttachments
 from .._private_api import INTERRUPT, continue_at_checkpoints, plain_value, waits_for_checkpoints
 from .._removed_nodes import divergence
 from .._resume._rolled_back_tool_results import settle_operations
-from ._graph_state import SavedCheckpoint
-from ._record_format import Operation, SerializedValue, StoredValue
+from ._commit_batch import NewTurn
+from ._record_format import Operation, SerializedValue, StoredValue, ValueReference
 from ._state_store import StateStore
 from ._stored_checkpoints import StoredCheckpoints, config_of, thread_and_namespace
 from ._untracked_middleware_state import without_shell
@@ -86,15 +86,14 @@ class Saver(BaseCheckpointSaver[int]):
 
     def load(self, stored: StoredValue) -> Any:
         """Returns a new copy of a stored value."""
-        serialized = self.store.format.join(stored)
-        value = plain_value(self.serde.loads_typed(serialized))
+        value = plain_value(self.serde.loads_typed(self.store.format.join(stored)))
         return self.rejected.replace_in(value)
 
     async def aget_tuple(self, config: RunnableConfig) -> CheckpointTuple | None:
         await self.store.execution.stop_if_check_is_done()  # a read-only replay must stop before any node runs
         thread, namespace = thread_and_namespace(config)
         self.opened.add(namespace)
-        id = self._find_checkpoint(config)
+        id = await self._find_checkpoint(config)
         return None if id is None else self.stored.get(thread, namespace, id)
 
     async def alist(
@@ -105,6 +104,7 @@ class Saver(BaseCheckpointSaver[int]):
         before: RunnableConfig | None = None,
         limit: int | None = None,
     ) -> AsyncIterator[CheckpointTuple]:
+        await self.store.load_earlier_checkpoints()
         keys = self.stored.select(
             config["configurable"] if config else {}, get_checkpoint_id(before) if before else None
         )
@@ -122,8 +122,10 @@ class Saver(BaseCheckpointSaver[int]):
         new_versions: ChannelVersions,
     ) -> RunnableConfig:
         checkpoint = with_plain_values(checkpoint)
-        reused = reusable_values(self._parent_of(config), {*new_versions})
-        await self.store.commit([self._checkpoint_operation(config, checkpoint, metadata, reused)])
+        operation = self._checkpoint_operation(
+            config, checkpoint, metadata, self._reusable_values(config, new_versions)
+        )
+        await self.store.commit([operation], new_turn=self._new_turn(config, metadata))
         return config_of(*thread_and_namespace(config), checkpoint["id"])
 
     async def aput_writes(
@@ -185,24 +187,38 @@ class Saver(BaseCheckpointSaver[int]):
             execution.held_run.loop.call_soon_threadsafe(execution.fail, error)
         raise error
 
-    def _find_checkpoint(self, config: RunnableConfig) -> str | None:
+    async def _find_checkpoint(self, config: RunnableConfig) -> str | None:
         """Returns the id of the checkpoint that a config names, by default the newest one, if it exists."""
         thread, namespace = thread_and_namespace(config)
-        id = get_checkpoint_id(config) or self.store.state.newest_checkpoint(thread, namespace)
-        if id is None or id not in self.store.state.checkpoints[thread, namespace]:
-            return None
-        return id
+        wanted_id = get_checkpoint_id(config)
 
-    def _parent_of(self, config: RunnableConfig) -> SavedCheckpoint | None:
-        """Returns the parent of the checkpoint that is saved with this config."""
-        return self.store.state.checkpoints[thread_and_namespace(config)].get(get_checkpoint_id(config) or "")
+        def find() -> str | None:
+            id = wanted_id or self.store.state.newest_checkpoint(thread, namespace)
+            return id if id in self.store.state.checkpoints[thread, namespace] else None
+
+        # A running graph asks for the checkpoint of each subgraph that it calls, and usually there is none.
+        is_past_subgraph = bool(namespace) and "checkpoint_map" not in config["configurable"]
+        if not find() and (wanted_id or is_past_subgraph):
+            await self.store.load_earlier_checkpoints()
+        return find()
+
+    def _reusable_values(self, config: RunnableConfig, changed_channels: Collection[str]) -> dict[str, ValueReference]:
+        """Returns the stored values of the parent checkpoint that need not be serialized again."""
+        parent = self.store.state.checkpoints[thread_and_namespace(config)].get(get_checkpoint_id(config) or "")
+        values = parent.values if parent else {}
+        reference = self.store.format.reference
+        return {channel: reference(value) for channel, value in values.items() if channel not in changed_channels}
+
+    def _new_turn(self, config: RunnableConfig, metadata: CheckpointMetadata) -> NewTurn | None:
+        thread, namespace = thread_and_namespace(config)
+        return NewTurn(thread, self.load) if metadata.get("source") == "input" and not namespace else None
 
     def _checkpoint_operation(
         self,
         config: RunnableConfig,
         checkpoint: Checkpoint,
         metadata: CheckpointMetadata,
-        reused: dict[str, StoredValue],
+        reused: dict[str, ValueReference],
     ) -> Operation:
         thread, namespace = thread_and_namespace(config)
         values = self._dump_values(checkpoint, reused)
@@ -226,7 +242,7 @@ class Saver(BaseCheckpointSaver[int]):
             *settle_operations(writes, self.store.state.effects),
         ]
 
-    def _dump_values(self, checkpoint: Checkpoint, reused: dict[str, StoredValue]) -> dict[str, Any]:
+    def _dump_values(self, checkpoint: Checkpoint, reused: dict[str, ValueReference]) -> dict[str, Any]:
         return {
             channel: reused[channel] if channel in reused else self.dump(value)
             for channel, value in checkpoint["channel_values"].items()
@@ -245,13 +261,6 @@ def with_plain_values(checkpoint: Checkpoint) -> Checkpoint:
     copied = checkpoint.copy()
     copied["channel_values"] = {name: plain_value(value) for name, value in copied["channel_values"].items()}
     return copied
-
-
-def reusable_values(parent: SavedCheckpoint | None, changed_channels: set[str]) -> dict[str, StoredValue]:
-    """Returns the stored values of the parent checkpoint that need not be serialized again."""
-    if not parent:
-        return {}
-    return {channel: value for channel, value in parent.values.items() if channel not in changed_channels}
 
 
 def _interrupt_operations(writes: Sequence[tuple[str, Any]]) -> Iterator[Operation]:

@@ -4,14 +4,14 @@ Appends happen one at a time. The commits that arrive during an append are merge
 """
 
 import asyncio
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
-from typing import Any
+from typing import Any, NamedTuple
 
 from ..._api_types import JsonObject
 from ..._events import step_record, to_bytes
 from .._transcript._message_corrections import Correction
-from ._record_format import Operation
+from ._record_format import Operation, StoredValue
 
 # These limits keep an append below the cluster's maximum, even if it also has the largest possible record.
 _MAX_BATCH_EVENTS = 500
@@ -20,6 +20,14 @@ _MAX_MODEL_CALLS_PER_APPEND = 200
 
 CounterUpdate = list[Any]
 """The counters of LangChain's call limit middleware: `[invocation name, graph namespace, {counter name: value}]`."""
+
+
+class NewTurn(NamedTuple):
+    """Marks the commit with the input checkpoint of an outermost graph. It can carry a whole state."""
+
+    thread_id: str
+    load: Callable[[StoredValue], Any]
+    """Decodes a value with the graph's serializer."""
 
 
 @dataclass
@@ -37,6 +45,7 @@ class Commit:
     counters: list[CounterUpdate] = field(default_factory=list)
     expects_checkpoint: bool = False
     """Whether the graph is about to store a checkpoint. The append then waits briefly, to include it."""
+    new_turn: NewTurn | None = None
     stored: "asyncio.Task[None]" = field(init=False)
     """The task that makes the append. It is not set for a commit that has joined another one."""
 

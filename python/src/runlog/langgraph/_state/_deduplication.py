@@ -8,7 +8,10 @@ stands for the whole value. A value that has grown by one message adds that mess
 Only `join` and the form of the pieces are part of the stored format. The way of cutting may change.
 """
 
+import bisect
+import itertools
 from collections.abc import Iterator
+from typing import NamedTuple
 
 Piece = bytes | tuple[int, ...]
 """Some bytes, or the numbers of earlier pieces whose bytes follow each other."""
@@ -19,6 +22,15 @@ _UNCUT_BYTES = 1024  # a value up to this size is one piece
 _BOUNDARY = b"\x5a"  # the value of the rolling hash that ends a piece
 _MEAN_GROUP, _MAX_GROUP = 8, 64  # numbers in a group
 _MIXER = 0x9E3779B97F4A7C15  # an odd number with well-mixed bits
+_LONG_BYTES = 1 << 15  # from this size on, comparing a value with the last one costs far less than cutting it
+
+
+class _CutValue(NamedTuple):
+    data: bytes
+    numbers: list[int]
+    """Its pieces of bytes."""
+    ends: list[int]
+    """Their ends in `data`."""
 
 
 class Pieces:
@@ -27,6 +39,7 @@ class Pieces:
     def __init__(self) -> None:
         self.all: list[Piece] = []
         self._numbers: dict[Piece, int] = {}
+        self._last_long: _CutValue | None = None
 
     def add(self, piece: Piece) -> int:
         """Returns the number of a piece. A new piece gets the next number."""
@@ -35,17 +48,53 @@ class Pieces:
             self.all.append(piece)
         return number
 
+    def extend(self, pieces: list[Piece]) -> None:
+        """Adds pieces that are known to be new."""
+        self._numbers.update(zip(pieces, itertools.count(len(self.all))))
+        self.all += pieces
+
     def split(self, data: bytes) -> int:
         """Adds the pieces of a value, and returns the number that stands for all of it."""
-        numbers = [self.add(part) for part in _cut(data)]
+        numbers, end = self._reuse_beginning(data)
+        numbers += map(self.add, _cut(data[end:]))
+        self._remember(data, numbers)
         while len(numbers) > 1:
             numbers = [self.add(group) for group in _group(numbers)]
         return numbers[0]
 
     def join(self, number: int) -> bytes:
         """Returns the value for which a number stands."""
+        numbers = self._ungroup(number)
+        data = b"".join([self.all[number] for number in numbers])  # type: ignore[misc]  # none is a group
+        self._remember(data, numbers)
+        return data
+
+    def _ungroup(self, number: int) -> list[int]:
         piece = self.all[number]
-        return piece if isinstance(piece, bytes) else b"".join(map(self.join, piece))
+        return [number] if isinstance(piece, bytes) else [one for inner in piece for one in self._ungroup(inner)]
+
+    def _remember(self, data: bytes, numbers: list[int]) -> None:
+        if len(data) >= _LONG_BYTES:
+            ends = [*itertools.accumulate(map(len, map(self.all.__getitem__, numbers)))]
+            self._last_long = _CutValue(data, numbers, ends)
+
+    def _reuse_beginning(self, data: bytes) -> tuple[list[int], int]:
+        """Returns the pieces with which both `data` and the last long value begin, and their end.
+
+        A list of messages usually grows at its end. Only its first piece differs, too, because that has the length.
+        """
+        if not self._last_long or len(data) < _LONG_BYTES:
+            return [], 0
+        old, numbers, ends = self._last_long
+
+        def differs(end: int) -> bool:
+            return end >= len(data) or not data.startswith(memoryview(old)[ends[0] : end], ends[0])
+
+        # The last piece is left out, because it ends with its value and not at a boundary.
+        count = bisect.bisect_left(ends, True, hi=len(ends) - 1, key=differs)
+        if count < 2:
+            return [], 0
+        return [self.add(data[: ends[0]]), *numbers[1:count]], ends[count - 1]
 
 
 def _cut(data: bytes) -> Iterator[bytes]:

@@ -17,7 +17,7 @@ execution of a node. A *resume value* is a person's decision, which `interrupt()
 """
 
 from collections import defaultdict
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from typing import Any, NamedTuple
 
@@ -65,6 +65,14 @@ class GraphState:
         self.writes: defaultdict[tuple[str, str, str], _TaskWrites] = defaultdict(dict)
         """By thread, namespace and checkpoint id."""
         self.deleted_threads: set[str] = set()
+
+        # From the whole state with which this state begins, if there is one.
+        self.earlier_runs: JsonObject = {}
+        """The runs before it, from `describe_runs`."""
+        self.earlier_hidden_digests: list[str] = []
+        self.known_transcript: str | None = None
+        """The field `known` of a transcript whose messages the graph no longer needs."""
+        self.lacks_earlier_checkpoints = False
 
         # The calls of `invoke`.
         self.invocations: defaultdict[str, dict[str, str | None]] = defaultdict(dict)
@@ -152,8 +160,20 @@ class GraphState:
                 self.republished_in[index].add(run_id)
             case ["context", invocation, namespace, _call_id, change]:
                 self.context_changes[run_id, invocation, namespace].append(change)
+            case ["whole_state", operations, facts]:
+                self._apply_whole_state(run_id, operations, facts)
             case _:
                 raise RunlogError("upgrade_pending", f"a newer version of this package wrote the graph in run {run_id}")
+
+    def _apply_whole_state(self, run_id: str, operations: list[Operation], facts: JsonObject) -> None:
+        for operation in operations:
+            self.apply(operation, run_id)
+        self.lacks_earlier_checkpoints = True
+        self.earlier_runs, self.earlier_hidden_digests = facts["runs"], facts["hidden"]
+        self.known_transcript = facts["known"]
+        self.deleted_threads, self.given_messages = {*facts["deletedThreads"]}, {*facts["given"]}
+        self.raised_in, self.superseded_interrupts = {**facts["raisedIn"]}, {*facts["superseded"]}
+        self.paused_in = {(thread, namespace): run_id for thread, namespace, run_id in facts["pausedIn"]}
 
     def _apply_checkpoint(self, thread: str, namespace: str, id: str, checkpoint: SavedCheckpoint) -> None:
         self.checkpoints[thread, namespace][id] = checkpoint
@@ -211,6 +231,20 @@ class GraphState:
     def newest_checkpoint(self, thread_id: str, namespace: str = "") -> str | None:
         """Returns the id of the checkpoint that was stored last."""
         return next(reversed(self.checkpoints.get((thread_id, namespace), {})), None)
+
+    def unfinished(self, thread_id: str, load: Callable[[StoredValue], Any]) -> Iterator[tuple[str, str]]:
+        """Yields the namespace and the newest checkpoint of the outer graph, and of the subgraphs begun since then."""
+        newest: dict[str, str] = {}
+        for thread, namespace in sorted(self.checkpoints, key=lambda key: len(key[1])):  # outer graphs first
+            id = self.newest_checkpoint(thread, namespace)
+            if thread != thread_id or not id:
+                continue
+            _, metadata = load(self.checkpoints[thread, namespace][id].body)
+            # `parents` maps the namespace of each outer graph to the checkpoint from which it has called this graph.
+            parents = metadata.get("parents") or {}
+            if parents.items() <= newest.items():  # it was called from the newest checkpoint of each outer graph
+                newest[namespace] = id
+                yield namespace, id
 
     def paused(self, thread_id: str) -> Iterator[tuple[str, str]]:
         """Yields the namespace and the newest checkpoint of each graph that waits for a decision."""

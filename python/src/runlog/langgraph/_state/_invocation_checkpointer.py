@@ -22,13 +22,14 @@ from langgraph.checkpoint.base import (
 
 from .._drain import DrainHandler
 from .._input._steering import SteeringMessages
-from .._namespaces import Graph, with_subgraphs
+from .._namespaces import OUTERMOST, Graph, with_subgraphs
 from .._private_api import ERROR, INTERRUPT, allowed_classes, context_of
 from .._resume._rolled_back_tool_results import insert_taken_back
 from .._transcript._live_events import LiveEvents
 from .._transcript._message_events import ReaderUpdate
-from ._checkpointer import Saver, reusable_values, with_plain_values
-from ._record_format import Operation
+from ._checkpointer import Saver, with_plain_values
+from ._decoded_messages import DecodedMessages
+from ._record_format import Operation, StoredValue, ValueReference
 from ._runtime_context import RuntimeContexts
 from ._state_store import StateStore
 from ._stored_checkpoints import config_of, thread_and_namespace
@@ -59,6 +60,8 @@ class InvocationSaver(Saver):
         """Lets a host that shuts down wait until the writes of the running nodes are stored."""
         self.limit_counters = LimitCounters(store, name)
         """Stores the counters of LangChain's call limits."""
+        self._decoded = DecodedMessages()
+        self._newest_messages: Any = None  # the objects in the newest outermost checkpoint, if it has changed them
         # Whether the counters are stored with a node's writes, and restored when a graph continues.
         self._handles_counters = True
 
@@ -74,6 +77,31 @@ class InvocationSaver(Saver):
         """Keeps the counters out of the final state, which the user gets."""
         self._handles_counters = False
 
+    def load(self, stored: StoredValue) -> Any:
+        messages = self._decoded.take(self.store.format.reference(stored))
+        return self.rejected.replace_in(messages) if messages else super().load(stored)
+
+    def keep_decoded(self, messages: Any) -> None:
+        """Takes the messages that were read from the outermost graph's newest checkpoint, for the next load."""
+        if stored := self._messages_without_writes():
+            self._decoded.keep(stored, messages)
+
+    def keep_final_messages(self) -> None:
+        """Takes the messages with which the graph has ended, if no node has had them since they were stored."""
+        if stored := self._messages_without_writes():
+            self._decoded.keep_final(
+                stored, self._newest_messages, lambda message: self.serde.loads_typed(self.serde.dumps_typed(message))
+            )
+
+    def _messages_without_writes(self) -> ValueReference | None:
+        """Returns the messages of the outermost graph's newest checkpoint, unless something was written after it."""
+        state, thread = self.store.state, self.store.execution.held_run.thread_id
+        id = state.newest_checkpoint(thread)
+        if not id or state.writes.get((thread, OUTERMOST, id)):
+            return None
+        stored = state.checkpoints[thread, OUTERMOST][id].values.get("messages")
+        return self.store.format.reference(stored) if stored else None
+
     def first_step(self, namespace: str) -> int | None:
         """Returns the superstep at which an earlier host has begun the graph, so that a takeover resets no limit."""
         held_run = self.store.execution.held_run
@@ -85,7 +113,7 @@ class InvocationSaver(Saver):
         # The drain and the check of `no_repeat` learn from `opened` which graphs a new host can continue.
         self.opened.add(namespace)
         self.contexts.restore(namespace, context_of(config))
-        id = self._find_checkpoint(config)
+        id = await self._find_checkpoint(config)
         if id is None:
             return None
         found = self.stored.get(thread, namespace, id)
@@ -102,7 +130,7 @@ class InvocationSaver(Saver):
     ) -> RunnableConfig:
         thread, namespace = thread_and_namespace(config)
         checkpoint = with_plain_values(checkpoint)
-        parent_id, parent = get_checkpoint_id(config), self._parent_of(config)
+        parent_id = get_checkpoint_id(config)
 
         # Add the messages that no node writes: those that a rollback has taken back, and new ones from the user.
         restored = self._insert_taken_back(namespace, checkpoint)
@@ -113,7 +141,7 @@ class InvocationSaver(Saver):
         if steering_ids or namespace in self._edited:
             changed_channels.add("messages")
         self._edited.discard(namespace)
-        reused = reusable_values(parent, changed_channels)
+        reused = self._reusable_values(config, changed_channels)
         is_after_nodes = metadata.get("source") == "loop"  # and not after an input or `update_state`
         update = self._update_for_checkpoint(
             namespace, checkpoint, reused, may_be_cached=is_after_nodes and not restored
@@ -123,7 +151,11 @@ class InvocationSaver(Saver):
         operations += [["told", namespace, channel] for channel in restored]  # the state has these messages again
         if steering_ids:
             operations.append(self.invoke_operation(steering_ids))
-        await self.store.commit(operations, update.events, corrections=update.corrections)
+        await self.store.commit(
+            operations, update.events, corrections=update.corrections, new_turn=self._new_turn(config, metadata)
+        )
+        if (thread, namespace) == (self.store.execution.held_run.thread_id, OUTERMOST):
+            self._newest_messages = None if "messages" in reused else checkpoint["channel_values"].get("messages")
         return config_of(thread, namespace, checkpoint["id"])
 
     async def aput_writes(

@@ -26,7 +26,7 @@ import zlib
 from dataclasses import dataclass
 from typing import Any, NamedTuple
 
-from ._deduplication import Pieces
+from ._deduplication import Piece, Pieces
 
 Operation = list[Any]
 """A name and its arguments. `GraphState.apply` has the list."""
@@ -49,6 +49,14 @@ class SerializedValue:
     data: bytes
 
 
+@dataclass(frozen=True)
+class ValueReference:
+    """A stored value together with its pieces. It stays valid behind a whole state, where the pieces begin anew."""
+
+    format: "RecordFormat"
+    stored: StoredValue
+
+
 class _Encoded(NamedTuple):
     text: str
     plain: bytes
@@ -56,7 +64,7 @@ class _Encoded(NamedTuple):
 
 
 class RecordFormat:
-    """Encodes and decodes the texts of one branch.
+    """Encodes and decodes the texts of one branch, from its beginning or from a whole state on.
 
     Only `decode` advances the dictionary and the list of stored pieces. So decode each text after it is stored.
     """
@@ -70,12 +78,18 @@ class RecordFormat:
         self._splitter = json.JSONEncoder(separators=(",", ":"), default=self._split_value)
 
     def split(self, operations: list[Operation]) -> str:
-        """Returns the JSON of operations, with `StoredValue` instead of each `SerializedValue`."""
+        """Returns the JSON of operations, with `StoredValue` instead of each `SerializedValue` and `ValueReference`."""
         return self._splitter.encode(operations)
 
-    def join(self, stored: StoredValue) -> tuple[str, bytes]:
+    def join(self, stored: "StoredValue | ValueReference") -> tuple[str, bytes]:
         """Returns a value in the form that LangGraph's serializer reads."""
+        if isinstance(stored, ValueReference):
+            return stored.format.join(stored.stored)
         return stored[0], self._pieces.join(stored[1])
+
+    def reference(self, stored: "StoredValue | ValueReference") -> ValueReference:
+        """Returns a stored value in a form that an operation in any format can contain."""
+        return stored if isinstance(stored, ValueReference) else ValueReference(self, stored)
 
     def fits(self) -> bool:
         """Reports whether one text has room for all pieces that are not stored yet."""
@@ -97,6 +111,14 @@ class RecordFormat:
         self._encoded = _Encoded(base64.b64encode(deflated).decode(), plain, deflater)
         return self._encoded.text
 
+    def encode_all(self, operations: list[Operation]) -> list[str]:
+        """Returns as many texts as operations need. Only the last has the operations. Then the format is used up."""
+        split, texts = self.split(operations), []
+        while not self.fits():
+            texts.append(self.encode(self.split([])))
+            self.decode(texts[-1])
+        return [*texts, self.encode(split)]
+
     def decode(self, text: str) -> list[Operation]:
         """Reads the next text of the branch."""
         return self._parse(self._inflate(text))
@@ -116,16 +138,23 @@ class RecordFormat:
         """Adds the new pieces of an inflated text, and returns its operations."""
         at = plain.index(b"\n") + 1
         shapes, operations = json.loads(plain[:at])
+        pieces: list[Piece] = []
         for shape in shapes:
             if isinstance(shape, int):  # the length of a piece of bytes
-                self._pieces.add(plain[at : at + shape])
+                pieces.append(plain[at : at + shape])
                 at += shape
             else:  # a group
-                self._pieces.add(tuple(shape))
+                pieces.append(tuple(shape))
+        known_count = len(self._pieces.all) - self._stored_pieces  # the host that has encoded the text has its pieces
+        self._pieces.extend(pieces[known_count:])
         self._stored_pieces += len(shapes)
         return list(operations)
 
-    def _split_value(self, value: SerializedValue) -> StoredValue:
+    def _split_value(self, value: SerializedValue | ValueReference) -> StoredValue:
+        if isinstance(value, ValueReference):
+            if value.format is self:
+                return value.stored
+            value = SerializedValue(*self.join(value))
         return [value.type, self._pieces.split(value.data)]
 
     def _end_of_next_text(self) -> int:

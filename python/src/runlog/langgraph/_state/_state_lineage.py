@@ -3,17 +3,24 @@
 Each run stores only its changes of the state, as encoded operations in step records. The first such record of a run
 has the field `after`, which links to the run on which it builds. Following these links gives a *chain* of runs, and
 shows if one of them was deleted.
+
+A chain begins with the newest run that has stored a whole state, if there is one. The others name it in `stateIn`.
 """
 
 from collections import defaultdict
+from collections.abc import Iterator
 from typing import NamedTuple
 
 from ..._api_types import JsonObject, ThreadRecord
+from ..._cluster._api_paths import run_path
 from ..._cluster._step_record_reads import read_thread_step_records, record_content
 from ..._errors import RunlogError
 from ..._steps._execution import Execution
+from . import _whole_state
 
 GRAPH_STEP = "%graph"  # no name of a user's step begins like this, because `%` is escaped
+
+_MAX_SEARCHED_RECORDS = 200  # of one run, in the search for a whole state
 
 Chain = dict[str, list[JsonObject]]
 """The records of graphs and of tools by run, the oldest run first."""
@@ -34,8 +41,13 @@ def encoded_operations(record: JsonObject) -> str:
     return str(record.get("graph", ""))  # the record of another step, such as a tool call, can have operations, too
 
 
+def whole_state_texts(record: JsonObject) -> list[str]:
+    """Returns the texts of the whole state in a record, if it has one. `partTexts` exists only in memory."""
+    return [*record["partTexts"], record["state"]] if "partTexts" in record else []
+
+
 class StateLineage:
-    """The runs of a thread that have stored a graph's state, in all branches."""
+    """The runs of a thread that have stored a graph's state, in all branches, from some run on."""
 
     def __init__(self, execution: Execution, runs: Chain, inner_records: list[ThreadRecord]) -> None:
         self._execution, self._runs = execution, runs
@@ -46,13 +58,24 @@ class StateLineage:
 
     @classmethod
     async def read(cls, execution: Execution) -> "StateLineage":
-        """Reads the step records of the thread."""
+        """Reads the step records that the state of a run needs."""
         await execution.read_branch_runs()
+        return await cls.read_from(execution, await _recent_whole_state_run(execution))
+
+    @classmethod
+    async def read_from(cls, execution: Execution, from_run: str | None) -> "StateLineage":
+        """Reads the step records of the thread. It can leave out the runs before `from_run`."""
         runs: defaultdict[str, list[JsonObject]] = defaultdict(list)
-        inner_records = []
+        inner_records, parts = [], []
         held_run = execution.held_run
-        for stored in await read_thread_step_records(execution.nodes, held_run.thread_id, held_run.retry_timeout):
+        for stored in await read_thread_step_records(
+            execution.nodes, held_run.thread_id, from_run, held_run.retry_timeout
+        ):
             record = record_content(stored)
+            if "statePart" in record:
+                parts.append(record["statePart"])
+            elif "state" in record and "parts" in record:  # a host that has died can have left further parts
+                record["partTexts"], parts = parts[len(parts) - record["parts"] :], []
             # A record has the name of its step in `step`, or in `begin` if it records the start. The records of tools
             # are kept even without operations, because they show which tool calls have begun and ended.
             step_name = str(record.get("step", record.get("begin")))
@@ -69,23 +92,44 @@ class StateLineage:
         newest = next((run_id for run_id in reversed(branch["runIds"]) if run_id in self._runs), None)
         missing_run = branch.get("missingRunId")
         if newest is None and missing_run:
-            raise _missing(missing_run)  # the branch begins after a deleted run, which may have had the state
+            raise missing_run_error(missing_run)  # the branch begins after a deleted run, which may have had the state
         return self.ending_with(newest) if newest else {}
 
-    def ending_with(self, newest: str) -> Chain:
-        """Follows the links from a run back to the first one. It raises if a run is missing.
+    def ending_with(self, newest: str, record_count: int | None = None) -> Chain:
+        """Follows the links from a run back to a whole state, or to the first run. It raises if a run is missing.
 
         For example, the first record of `r3` has `"after": ["r1", 2]`, and `r1` has no link. The chain is `r1 r3`. It
         has all records of `r3`, and the records of `r1` that come before its third record with operations.
         """
         chain: Chain = {}
-        link: RunLink | None = RunLink(newest, record_count=None)
+        link: RunLink | None = RunLink(newest, record_count)
         while link:
             if link.run_id in chain:  # a cycle counts as a missing run
-                raise _missing(link.run_id)
+                raise missing_run_error(link.run_id)
             records = chain[link.run_id] = self._linked_records(link)
-            link = _link_in(records)
+            first = _first_with_operations(records)
+            link = RunLink(*first["after"]) if "after" in first and not whole_state_texts(first) else None
         return dict(reversed(chain.items()))
+
+    def whole_state_run_of(self, run_id: str) -> str | None:
+        """Returns the run with the newest whole state on which a run builds. That can be the run itself."""
+        return _whole_state_run_in(_first_with_operations(self._runs[run_id]), run_id)
+
+    def costs_since(self, whole_state_run: str | None) -> _whole_state.Costs:
+        """Returns what a turn reads if it begins at the whole state of a run, or else at the thread's first run."""
+        run_ids = [*self._runs]
+        since = run_ids[run_ids.index(whole_state_run) :] if whole_state_run else run_ids
+        record_bytes = sum(len(encoded_operations(record)) for run_id in since for record in self._runs[run_id])
+        first = _first_with_operations(self._runs[whole_state_run]) if whole_state_run else {}
+        state_bytes = sum(map(len, whole_state_texts(first)))
+        return _whole_state.Costs(state_bytes, len(since), record_bytes, first.get("dueAt", 0))
+
+    def chains_before(self, record: JsonObject) -> Iterator[Chain]:
+        """Yields the chains before the record of a whole state, the newest first. It raises if a run is missing."""
+        while whole_state_texts(record):
+            chain = self.ending_with(*record["after"])
+            yield chain
+            record = _first_with_operations(next(iter(chain.values())))
 
     def runs_after(self, chain: Chain) -> list[str]:
         """Returns the runs of all branches that are newer than a chain, the oldest first."""
@@ -98,17 +142,41 @@ class StateLineage:
         with_operations = [index for index, record in enumerate(records) if encoded_operations(record)]
         count = link.record_count or len(with_operations)
         if not with_operations or len(with_operations) < count:
-            raise _missing(link.run_id)
+            raise missing_run_error(link.run_id)
         if count == len(with_operations):
             return records
         first_unused = with_operations[count]
         return records[:first_unused]
 
 
-def _link_in(records: list[JsonObject]) -> RunLink | None:
-    first_with_operations = next(filter(encoded_operations, records))
-    after = first_with_operations.get("after")
-    return RunLink(*after) if after else None
+async def _recent_whole_state_run(execution: Execution) -> str | None:
+    """Asks the last runs of the branch where their whole state is. An older one only makes the read longer."""
+    earlier_runs = execution.branch["runIds"][:-1]
+    if len(earlier_runs) <= _whole_state.MIN_RUNS:
+        return None
+    # Runs of other agents have no state. The distances 1, 2, 4 and so on pass many of them with few requests.
+    for run_id in (earlier_runs[-(2**power)] for power in range(len(earlier_runs).bit_length())):
+        try:
+            page = await execution.nodes.read(
+                run_path(run_id, "/records"),
+                limit=_MAX_SEARCHED_RECORDS,
+                retry_timeout=execution.held_run.retry_timeout,
+            )
+        except RunlogError as error:
+            if error.code not in ("run_not_found", "run_deleted"):
+                raise
+            continue
+        if first := next(filter(encoded_operations, map(record_content, page["records"])), None):
+            return _whole_state_run_in(first, run_id)
+    return None
+
+
+def _first_with_operations(records: list[JsonObject]) -> JsonObject:
+    return next(filter(encoded_operations, records))
+
+
+def _whole_state_run_in(first_record: JsonObject, run_id: str) -> str | None:
+    return run_id if "parts" in first_record else first_record.get("stateIn")
 
 
 def _retried_runs(execution: Execution) -> list[str]:
@@ -118,5 +186,6 @@ def _retried_runs(execution: Execution) -> list[str]:
     return []
 
 
-def _missing(run_id: str) -> RunlogError:
+def missing_run_error(run_id: str) -> RunlogError:
+    """Returns the error for a run on which the state builds, and which is gone."""
     return RunlogError("run_deleted", f"the graph's state needs run {run_id}, which was deleted or purged")

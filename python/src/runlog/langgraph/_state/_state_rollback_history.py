@@ -17,7 +17,9 @@ from typing import NamedTuple
 
 from ..._api_types import JsonObject
 from ._graph_state import GraphState
-from ._record_format import Operation
+from ._record_format import Operation, RecordFormat
+from ._state_lineage import encoded_operations, whole_state_texts
+from ._whole_state import decode_whole_state
 
 
 class Change(NamedTuple):
@@ -29,17 +31,25 @@ class Change(NamedTuple):
 
 
 class StateHistory:
-    """A list of changes, and the state that results from them."""
+    """A list of changes, and the state that results from them. It begins anew at a whole state."""
 
     def __init__(self) -> None:
+        self.format = RecordFormat()
+        """Has the values of the operations."""
         self.state = GraphState()
         self.changes: list[Change] = []
         """The oldest comes first."""
         self.before_rollback: dict[str, list[Change]] = {}
         """The lists of changes that were rolled back or replaced, by the id of their last run."""
 
-    def add(self, run_id: str, record: JsonObject, operations: list[Operation]) -> None:
+    def add(self, run_id: str, record: JsonObject) -> None:
         """Adds a stored record, and applies its operations."""
+        if texts := whole_state_texts(record):
+            self.state, self.changes, self.before_rollback = GraphState(), [], {}
+            self.format, operations = decode_whole_state(texts)
+        else:
+            encoded = encoded_operations(record)
+            operations = self.format.decode(encoded) if encoded else []
         # A change of the history is the first operation of its record. If a case matches, it sets `operations` to the
         # remaining ones.
         match operations:

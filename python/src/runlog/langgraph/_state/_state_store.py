@@ -6,14 +6,14 @@ ends:
     {"step": "tool:c1#1", "graph": TEXT}   TEXT encodes ["tool_result", ...]
     {"step": "%graph#2", "value": TEXT}    TEXT encodes ["writes", ...] and ["checkpoint", ...]
 
-`load` applies the operations of all runs of the branch in order. `commit` appends new ones, and then applies them. A
-TEXT can be decoded only after all earlier ones, so appends happen one at a time. Commits that arrive during an append
-are batched into the next one.
+`load` applies the operations of the branch in order, from its newest whole state on. `commit` appends new ones, and
+then applies them. A TEXT can be decoded only after all earlier ones, so appends happen one at a time. Commits that
+arrive during an append are batched into the next one.
 """
 
 import asyncio
 import functools
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 
 from ..._api_types import JsonObject
 from ..._cluster._api_paths import run_path
@@ -23,11 +23,14 @@ from .._resume._failed_resumes import FailedResumes
 from .._resume._run_decisions import RunDecisions
 from .._transcript._hidden_messages import HiddenMessages
 from .._transcript._message_corrections import Correction, correction_events
-from ._commit_batch import Commit, CounterUpdate, take_model_calls
+from ._commit_batch import Commit, CounterUpdate, NewTurn, take_model_calls
+from ._earlier_checkpoints import add_earlier_checkpoints
+from ._earlier_runs import describe_runs, read_earlier_runs
 from ._graph_state import GraphState
 from ._record_format import Operation, RecordFormat
 from ._state_lineage import GRAPH_STEP, Chain, RunLink, StateLineage, encoded_operations
 from ._state_rollback_history import StateHistory
+from ._whole_state import UNKNOWN_TO_OLD_HOSTS, is_due, next_due_at, whole_state_operation
 
 # LangGraph stores a checkpoint right after the last writes of parallel nodes. These writes wait this many turns of the
 # event loop for it, to share its append. LangGraph needs fewer turns, but does not say when no checkpoint follows.
@@ -45,15 +48,14 @@ class StateStore:
 
         # The state, and the records from which it was computed.
         self.history = StateHistory()
-        self.format = RecordFormat()
         self.hidden_messages = HiddenMessages()
         """The messages of the state that readers have not got, such as drafts."""
 
         # The runs that have written those records.
         self.lineage: StateLineage | None = None
         """Finds a run's *chain*: the runs on whose states it builds, with their records. `load` sets it."""
-        self.run_ids: list[str] = []
-        """The runs whose records were loaded, the oldest first."""
+        self.run_ids: dict[str, None] = {}
+        """The runs on which the state builds. From the newest whole state on, they are in order."""
         self.own_runs = {execution.held_run.run_id}
         """This run, and the failed runs that it retries. The history attributes all their records to this run."""
 
@@ -62,17 +64,25 @@ class StateStore:
         """Operations that need no append of their own. They go in front of the operations of the next commit."""
         self.model_calls: list[JsonObject] = []
         """Step records of finished model calls, with their token usage. `UsageRecorder` adds them, from any thread."""
+        self.find_known_transcript: Callable[[], str | None] = lambda: self.state.known_transcript
+        """Returns `GraphState.known_transcript` for a new whole state."""
         self._open_batch: Commit | None = None  # the newest commit, until its append begins
         self._lock = asyncio.Lock()  # held during the load and during each append
 
         # The first record of this run links to the previous run, so that a reader notices a missing run.
         self._previous_run: RunLink | None = None
+        self._whole_state_run: str | None = None  # the run with the newest whole state
         self._record_count = 0  # how many records with operations this run has stored
 
     @property
     def state(self) -> GraphState:
         """The current state. A rollback replaces this object."""
         return self.history.state
+
+    @property
+    def format(self) -> RecordFormat:
+        """Has the values of the state. A whole state replaces this object."""
+        return self.history.format
 
     def decisions(self) -> Decisions:
         """Returns this run's decisions on the interrupts that the state has."""
@@ -105,14 +115,23 @@ class StateStore:
             if is_first_to_store and self.decisions():
                 sibling_chain = await FailedResumes(self.execution, lineage, self.state.raised_in).sibling_of(chain)
                 if sibling_chain:
-                    self._build(sibling_chain)
+                    chain = sibling_chain
+                    self._build(chain)
+            self.run_ids = dict.fromkeys([*await read_earlier_runs(self.execution, self.history), *chain])
+            self._whole_state_run = lineage.whole_state_run_of([*chain][-1]) if chain else None
             self.lineage = lineage
+
+    async def load_earlier_checkpoints(self) -> None:
+        """Adds the checkpoints from before the newest whole state."""
+        if not self.state.lacks_earlier_checkpoints:
+            return
+        async with self._lock:
+            if self.state.lacks_earlier_checkpoints:
+                await add_earlier_checkpoints(self.execution, self.history)
 
     def _build(self, chain: Chain) -> None:
         """Resets the state, and applies the records of each run in `chain`."""
         self.history = StateHistory()
-        self.format = RecordFormat()
-        self.run_ids = [*chain]
         for run_id, records in chain.items():
             for record in records:
                 self._apply(record, self.execution.held_run.run_id if run_id in self.own_runs else run_id)
@@ -122,13 +141,12 @@ class StateStore:
                 self._record_count = count  # the numbers continue after those of earlier hosts
             else:
                 self._previous_run = RunLink(run_id, count)  # the last other run of the chain wins
+        self.hidden_messages.read(self.state.earlier_hidden_digests)
 
     def _apply(self, record: JsonObject, run_id: str) -> None:
-        encoded = encoded_operations(record)
-        operations = self.format.decode(encoded) if encoded else []
         # `withheld` has the hashes of the messages that were newly hidden. `_record_for` writes it.
         self.hidden_messages.read(record.get("withheld", ()))
-        self.history.add(run_id, record, operations)
+        self.history.add(run_id, record)
 
     async def commit(
         self,
@@ -139,6 +157,7 @@ class StateStore:
         corrections: Sequence[Correction] = (),
         counters: Sequence[CounterUpdate] = (),
         expects_checkpoint: bool = False,
+        new_turn: NewTurn | None = None,
     ) -> None:
         """Stores operations and events in one append, and applies the operations.
 
@@ -149,7 +168,13 @@ class StateStore:
         continues if the caller is cancelled, because later records could not be decoded without this one.
         """
         commit = Commit(
-            [*self.deferred_operations, *operations], [*events], record, corrections, [*counters], expects_checkpoint
+            [*self.deferred_operations, *operations],
+            [*events],
+            record,
+            corrections,
+            [*counters],
+            expects_checkpoint,
+            new_turn,
         )
         self.deferred_operations = []
         # Join the batch that waits for its append, or else open a new one.
@@ -167,6 +192,9 @@ class StateStore:
                 await asyncio.sleep(0)
             if self._open_batch is commit:
                 self._open_batch = None
+            if commit.new_turn and self._is_whole_state_due(commit.new_turn):
+                await self._append_whole_state(commit, commit.new_turn)
+                return
             # `split` takes the bytes of the values out of the operations. Each append then stores as many as fit.
             operations = self.format.split(commit.operations)
             while not self.format.fits():
@@ -176,14 +204,44 @@ class StateStore:
 
     async def _append(self, commit: Commit, operations: str) -> None:
         """Makes one append. `operations` is the JSON that `RecordFormat.split` has returned."""
-        encoded = self.format.encode(operations)
-        record = self._record_for(commit, encoded)
+        record = self._record_for(commit, self.format.encode(operations))
+        await self._append_record(commit, record)
+        self._apply(record, self.execution.held_run.run_id)
+
+    def _is_whole_state_due(self, turn: NewTurn) -> bool:
+        assert self.lineage is not None
+        held_run = self.execution.held_run
+        # A later rollback returns to the run before a resume. A retry is not at its place in the order of creation.
+        if self._record_count or not self._previous_run or self.execution.journal.has_decisions or held_run.is_retry:
+            return False
+        # A whole state drops the tool calls of `invoke`. A turn of another thread does not end those.
+        if turn.thread_id != held_run.thread_id and any(self.state.invocations.values()):
+            return False
+        return is_due(self.lineage.costs_since(self._whole_state_run))
+
+    async def _append_whole_state(self, commit: Commit, turn: NewTurn) -> None:
+        facts = {
+            "runs": describe_runs(self.execution, self.run_ids),
+            "hidden": self.hidden_messages.digests(),
+            "known": self.find_known_transcript(),
+        }
+        whole_state = whole_state_operation(self.state, self.format, turn.load, facts)
+        *parts, last = RecordFormat().encode_all([whole_state, *commit.operations])
+        for part in parts:
+            await self.execution.commit([], {"statePart": part})
+        assert self.lineage is not None
+        due_at = next_due_at(self.lineage.costs_since(self._whole_state_run), sum(map(len, [*parts, last])))
+        self._whole_state_run = None
+        record = self._record_for(commit, UNKNOWN_TO_OLD_HOSTS) | {"state": last, "parts": len(parts), "dueAt": due_at}
+        await self._append_record(commit, record)
+        self._apply(record | {"partTexts": parts}, self.execution.held_run.run_id)
+
+    async def _append_record(self, commit: Commit, record: JsonObject) -> None:
         # This removes as many records from `model_calls` as fit into the append.
         events = [*take_model_calls(self.model_calls), *commit.events]
         make_corrections = functools.partial(self._correction_events, commit.corrections)
         await self.execution.commit(events, record, make_corrections if commit.corrections else None)
         self._record_count += 1
-        self._apply(record, self.execution.held_run.run_id)
 
     def _record_for(self, commit: Commit, encoded: str) -> JsonObject:
         record: JsonObject
@@ -193,6 +251,8 @@ class StateStore:
             record = {"step": f"{GRAPH_STEP}#{self._record_count + 1}", "value": encoded}
         if self._previous_run and self._record_count == 0:
             record["after"] = [*self._previous_run]
+            if self._whole_state_run:
+                record["stateIn"] = self._whole_state_run
         if commit.counters:
             record["counters"] = commit.counters
         if digests := self.hidden_messages.take_unstored():

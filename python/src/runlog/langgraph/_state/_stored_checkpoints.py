@@ -51,18 +51,9 @@ class StoredCheckpoints:
 
     def unfinished(self) -> Iterator[tuple[str, CheckpointTuple]]:
         """Yields the newest checkpoint of the outer graph, and those of the subgraphs that have begun since then."""
-        state, thread = self._store.state, self._store.execution.held_run.thread_id
-        newest: dict[str, str] = {}
-        for stored_thread, namespace in sorted(state.checkpoints, key=lambda key: len(key[1])):  # outer graphs first
-            id = state.newest_checkpoint(thread, namespace)
-            if stored_thread != thread or not id:
-                continue
-            _, metadata = self._load(state.checkpoints[thread, namespace][id].body)
-            # `parents` maps the namespace of each outer graph to the checkpoint from which it has called this graph.
-            parents = metadata.get("parents") or {}
-            if parents.items() <= newest.items():  # it was called from the newest checkpoint of each outer graph
-                newest[namespace] = id
-                yield namespace, self.get(thread, namespace, id)
+        thread = self._store.execution.held_run.thread_id
+        for namespace, id in self._store.state.unfinished(thread, self._load):
+            yield namespace, self.get(thread, namespace, id)
 
     def is_new_call(self, config: RunnableConfig, newest: CheckpointMetadata) -> bool:
         """Reports whether a subgraph is called anew, and does not resume the call of its newest checkpoint.

@@ -34,6 +34,10 @@ class HiddenMessages:
         """Adds the digests of a stored record."""
         self._digests.update(digests)
 
+    def digests(self) -> list[str]:
+        """Returns all digests, for a whole state."""
+        return [*self._digests]
+
     def take_unstored(self) -> list[str]:
         """Returns the new digests, for the next step record. It pops them one by one, as other threads may add more."""
         return [self._unstored.pop(0) for _ in range(len(self._unstored))]

@@ -100,7 +100,7 @@ class ReaderUpdates:
         """Returns a correction if an earlier run has published a call with other arguments than its tool gets now."""
         with self._lock:
             in_graph = message_with_call(self._known, call_id, edit)
-        transcript = self._execution.branch["messages"]
+        transcript = self._execution.recent_messages
         return corrections_if_outdated(transcript, call_id, in_graph, has_interrupted=has_interrupted)
 
     # The messages that are not new when a node writes them.

@@ -71,7 +71,7 @@ class UnsavedReplies:
 
     def is_left_by_earlier_run(self, text: str) -> bool:
         """Reports whether a run outside `own_runs` has left this text as an unsaved reply, in the current turn."""
-        turn = takewhile(lambda message: message["role"] != "user", reversed(self._execution.branch["messages"]))
+        turn = takewhile(lambda message: message["role"] != "user", reversed(self._execution.recent_messages))
         return any(
             is_unsaved_reply(one) and one.get("content") == text and not writing_run_of(one, self._own_runs)
             for one in turn
