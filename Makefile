@@ -1,5 +1,5 @@
 .DEFAULT_GOAL := help
-.PHONY: help flags quickstart cluster build check test lint e2e conformance race cover ci fresh soak fuzz faults steps lives chats agents traces llama frameworks frameworks-js frameworks-python bench bench-compare bench-peers bench-steps bench-python bench-archive bench-search prerelease release notices
+.PHONY: help flags quickstart cluster build check test lint e2e conformance race cover ci fresh soak fuzz faults steps lives chats agents traces llama frameworks frameworks-js frameworks-python bench bench-compare bench-peers bench-steps bench-python bench-chats bench-archive bench-search prerelease release notices
 
 # All targets and .ci/run have the same flags, so each uses what the others have compiled. The first two are those of a release:
 # with -trimpath, all clones share Go's cache, and nomsgpack leaves out a large codec of Gin. `make lint` runs go vet.
@@ -115,6 +115,9 @@ bench-steps: ## compare steps with Restate and DBOS, rewrite the table in docs, 
 
 bench-python: ## compare Python hosts with DBOS and LangGraph's checkpointer, and rewrite the table in docs (ROUNDS=3)
 	bench/steps/python --rounds $(or $(ROUNDS),3) --write $(CURDIR)/docs/reference/performance.md
+
+bench-chats: ## compare turns of young and old chats for each adapter, and rewrite the table in docs
+	bench/steps/long-chats --write $(CURDIR)/docs/reference/performance.md
 
 bench-archive: build ## compare appends without and with the archive (FOR=10m for each)
 	bin/runlog bench archive --single --for $(or $(FOR),10m)

@@ -15,7 +15,7 @@ const rounds = 60;
  * @param {string} threadId
  * @param {number} turns
  */
-async function fill(url, threadId, turns) {
+export async function addTurns(url, threadId, turns) {
   for (let n = 0; n < turns; n++) {
     const answer = await request(`${url}/v1/runs/${crypto.randomUUID()}/events`, [
       { type: "RUN_STARTED", threadId, input: { messages: [{ id: `q${n}`, role: "user", content: "Go on." }] } },
@@ -32,7 +32,7 @@ async function fill(url, threadId, turns) {
  */
 export async function measureSummaries({ lab, node, url, log }) {
   const host = lab.startHost("summary.js", url);
-  for (const turns of lengths) await fill(url, `chat-${turns}`, turns);
+  for (const turns of lengths) await addTurns(url, `chat-${turns}`, turns);
   /** @type {Record<string, number[]>} */
   const rows = {};
   for (let round = -10; round < rounds; round++) {
