@@ -24,6 +24,7 @@ const answers = JSON.parse(readFileSync(new URL("../answers.json", import.meta.u
 const twoInterrupts = JSON.parse(readFileSync(new URL("../two-interrupts.json", import.meta.url), "utf8"));
 const oldRelease = 7;
 const interrupted = '{"status":"interrupted","reason":"host_lost"}';
+const withheld = '{"status":"withheld","detail":"The tool has finished, but its result is withheld."}';
 
 /** @type {import("../../js/tests/stage.js").Cluster} */
 let cluster;
@@ -224,7 +225,7 @@ for (const [name, framework] of Object.entries(frameworks)) {
             parentRunId: branch === "another" ? asking : undefined,
           });
           // The middleware has not seen it here.
-          const result = !yes && branch === "another" && name.endsWith("middleware") ? interrupted : "paid 1";
+          const result = !yes && branch === "another" && name.endsWith("middleware") ? withheld : "paid 1";
           assert.deepEqual(
             [status, error, keys.length, thread.seen.results, await thread.results()],
             ["completed", undefined, 1, [result], [result]],

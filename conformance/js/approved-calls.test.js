@@ -13,7 +13,7 @@ import { z } from "zod";
 import { unpackRelease } from "../../js/tests/releases.js";
 import { random, startCluster, until } from "../../js/tests/stage.js";
 import { Chat as Page, gate, lastCall, shows } from "./chats.js";
-import { frameworks } from "./frameworks.js";
+import { frameworks, tanstackWithOnChunk } from "./frameworks.js";
 import { unique } from "./scripted-model.js";
 import { toolOf } from "./tanstack-agent.js";
 /** @import { ListedInterrupt, RecordContext, Runlog } from "@runlog/client" */
@@ -67,7 +67,11 @@ async function ownLoop(_, run, { tools, calls = [], input, callId = crypto.rando
   if (calls.length > 0) run.interrupt(`ok-${run.runId}`, { toolCallId: callId, expects: "approval" });
 }
 
-const hosts = /** @type {Record<string, Framework>} */ ({ ...frameworks, "an own loop": ownLoop });
+const hosts = /** @type {Record<string, Framework>} */ ({
+  ...frameworks,
+  "TanStack AI with onChunk": tanstackWithOnChunk,
+  "an own loop": ownLoop,
+});
 const user = (/** @type {string} */ content) => ({ id: unique("message"), role: "user", content });
 const eurosOf = (/** @type {ListedInterrupt} */ { toolCall }) => JSON.parse(toolCall?.arguments ?? "").euros;
 const decision = (/** @type {ListedInterrupt} */ { interruptId, runId }, /** @type {unknown} */ payload) => [
@@ -365,11 +369,11 @@ for (const host of Object.keys(hosts)) {
       await chat.request(20, { branch: { newBranch: true } });
       assert.deepEqual(
         await chat.approve(replaced, { around: (invoke) => invoke().catch(() => {}) }),
-        unpaid(host in frameworks ? "interrupt_outdated" : "completed"),
+        unpaid(host === "an own loop" ? "completed" : "interrupt_outdated"),
       );
     });
 
-    if (!(host in frameworks)) return;
+    if (host === "an own loop") return;
 
     it("a fallback gets the result of the first loop", async () => {
       for (const messages of [[], [user("Yes, thanks")]]) {

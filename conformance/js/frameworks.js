@@ -110,3 +110,6 @@ export const frameworks = {
   "TanStack AI": tanstack([]),
   "TanStack AI with middleware": tanstack([{ onAfterToolCall() {} }]),
 };
+
+/** With this middleware, the adapter holds each result back until all tools of the reply have ended. */
+export const tanstackWithOnChunk = tanstack([{ onChunk() {} }]);

@@ -235,7 +235,7 @@ describe("invoke", { concurrency: 4 }, () => {
     ["lost", []],
   ])) {
     // Otherwise a second approval continues: see adapters.test.js.
-    const getsResults = ending === "cancelled" && middleware.length === 0;
+    const getsResults = ending === "cancelled";
     for (const next of ["question", "denial", ...(getsResults ? ["approval"] : [])]) {
       it(`does not run the tools of an approval again: ${ending}, ${middleware.length} middleware, then a new ${next}`, async () => {
         const runId = randomUUID();

@@ -22,6 +22,9 @@ export const interruptedResult = (code) =>
 /** The result of a tool that was running when somebody cancelled the run. The cluster writes the same text. */
 export const cancelledResult = '{"status":"interrupted","reason":"cancelled"}';
 
+/** The result of a tool that has finished, if its run ends before the program's checks have passed the real result. */
+export const withheldResult = '{"status":"withheld","detail":"The tool has finished, but its result is withheld."}';
+
 /** @param {any} event */
 export const isStepRecord = (event) => event?.type === "RAW" && event.source === recordSource;
 

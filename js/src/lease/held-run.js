@@ -91,6 +91,11 @@ export class HeldRun {
    */
   onRelease;
   /**
+   * Returns further appends for that moment. The log accepts or rejects each of them by itself.
+   * @type {(() => string[][]) | undefined}
+   */
+  separateAppendsOnRelease;
+  /**
    * Is called when the client begins to drain.
    * @type {(() => void) | undefined}
    */
@@ -287,11 +292,12 @@ export class HeldRun {
   }
 
   /**
-   * Stores events after the work has stopped. It can be called only once.
+   * Stores events after the work has stopped. It can be called only once with each `number`.
    * @param {string[]} events
+   * @param {number} [number]
    */
-  appendLast(events) {
-    return this.#writer.appendLast(events);
+  appendLast(events, number) {
+    return this.#writer.appendLast(events, number);
   }
 
   /**
@@ -313,9 +319,13 @@ export class HeldRun {
     await this.#nodes.json(runPath(this.runId, `/lease?takeoverMs=${takeoverMs}`), { ...init, method: "DELETE" });
   }
 
-  /** Appends the events of `onRelease`, once. It ignores a failure, because the release matters more. */
+  /** Makes the appends before a release, once. It ignores a failure, because the release matters more. */
   #appendReleaseEvents() {
-    this.#releaseAppend ??= this.appendLast(this.onRelease?.() ?? []).catch(() => {});
+    this.#releaseAppend ??= Promise.allSettled(
+      [this.onRelease?.() ?? [], ...(this.separateAppendsOnRelease?.() ?? [])].map((events, number) =>
+        this.appendLast(events, number),
+      ),
+    );
     return this.#releaseAppend;
   }
 

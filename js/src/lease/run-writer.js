@@ -90,16 +90,17 @@ export class RunWriter {
 
   /**
    * Stores events after the work has stopped. It uses another producer, because the outcome of the last append may be
-   * unknown. That producer has only one number, so this can be called only once.
+   * unknown. Each `number` has its own producer, and can be used only once.
    * @param {string[]} events
+   * @param {number} [number]
    */
-  async appendLast(events) {
+  async appendLast(events, number = 0) {
     if (events.length === 0) return;
     const { runId, epoch } = this.#run;
     const headers = headersOf({
       runId,
       runEpoch: epoch,
-      producerId: `${producer}-release`,
+      producerId: number === 0 ? `${producer}-release` : `${producer}-release-${number}`,
       producerEpoch: epoch,
       producerSeq: 0,
     });

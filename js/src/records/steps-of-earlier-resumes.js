@@ -4,6 +4,8 @@
 //
 // The node selects those steps, and sends them with the step records. This file looks them up, and adds their tool
 // results to a conversation.
+import { resultEvent, withheldResult } from "../events.js";
+import { prefixOf } from "./step-record.js";
 /** @import { Finished, Json } from "../types.js" */
 
 /**
@@ -40,7 +42,9 @@ export class EarlierRunSteps {
     this.#tools = steps.filter(({ toolCallId }) => toolCallId !== undefined);
     this.callIds = new Set(this.#tools.map(({ toolCallId }) => toolCallId));
     this.#others = new Map(steps.filter(({ toolCallId }) => toolCallId === undefined).map((step) => [step.name, step]));
-    this.results = steps.flatMap(({ result, toolCallId }) => (result ? [{ event: result, toolCallId }] : []));
+    this.results = steps.flatMap((step) =>
+      step.result ? [{ event: resultOf(step), toolCallId: step.toolCallId }] : [],
+    );
     this.finishedTools = this.#tools.flatMap(
       ({ name, records }) => records.find(({ event }) => event.step === name)?.event ?? [],
     );
@@ -65,6 +69,18 @@ export class EarlierRunSteps {
   step(name) {
     return this.#others.get(name);
   }
+}
+
+/**
+ * Returns the result that the conversation lacks. The node must not show the value of a step `execute:ID`, which
+ * middleware could still change, and sends "interrupted" instead. If that tool has finished, its result is withheld.
+ * @param {EarlierStep} step
+ * @returns {Json}
+ */
+function resultOf({ name, records, result = {} }) {
+  const isHeld = name.startsWith(`${prefixOf(name)}execute:`);
+  const hasOutput = records.some(({ event }) => event.step === name && event.value && !event.value.question);
+  return isHeld && hasOutput ? resultEvent(result.toolCallId, withheldResult) : result;
 }
 
 /**

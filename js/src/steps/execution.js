@@ -27,6 +27,7 @@ import { ApprovedCallOutcomes } from "./approved-call-outcomes.js";
 import { completionChecks } from "./completion-checks.js";
 import { giveBackIfDiverged } from "./diverged-run-release.js";
 import { createParts } from "./execution-parts.js";
+import { FallbackResults } from "./fallback-results.js";
 import { PendingSteps } from "./pending-steps.js";
 import { StepPerformer } from "./replay-or-run.js";
 import { createReplayOrder } from "./replay-order-factory.js";
@@ -100,6 +101,8 @@ export class Steps {
    * @type {Set<string>}
    */
   expectedModels = new Set();
+  /** What the tool calls get whose results an adapter still holds back when the run ends. */
+  fallbackResults = new FallbackResults();
   /**
    * Checks that run when the agent has returned and its steps have ended.
    * @type {Array<(endsWithInterrupt: boolean) => void>}
@@ -226,6 +229,7 @@ export class Steps {
       if (!this.#pendingSteps.isEmpty) await this.#pendingSteps.allEnded();
       await this.#parts.outbox.drained();
       this.#halt.signal.throwIfAborted(); // also if the agent has caught it
+      await this.fallbackResults.storeWithheld(this);
     } finally {
       this.#closedReason = "the run has ended, so no step can begin";
     }

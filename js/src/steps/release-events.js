@@ -19,6 +19,16 @@ export function eventsBeforeRelease(parts) {
 }
 
 /**
+ * Returns the serialized fallback results of a cancelled run, with one append for each call. The append with a call's
+ * real result can still be under way. The log then rejects one of the two, and that must not affect other calls.
+ * @param {Parts} parts
+ */
+export function resultsBeforeRelease({ heldRun, steps }) {
+  if (!hasCode(heldRun.signal.reason, "cancelled")) return [];
+  return steps.fallbackResults.afterCancel().map((events) => events.map(serializeEvent));
+}
+
+/**
  * Returns a record with the tokens of the attempts that get no record of their own.
  * @param {RunningFunctions} functions
  */

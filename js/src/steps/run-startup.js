@@ -4,7 +4,7 @@ import { RunlogError } from "../errors.js";
 import { serializeEvent } from "../lease/append-size-limits.js";
 import { tooManyCutOffsError } from "../lease/held-run-errors.js";
 import { containUnhandledErrors } from "../runtime/unhandled-errors.js";
-import { eventsBeforeRelease } from "./release-events.js";
+import { eventsBeforeRelease, resultsBeforeRelease } from "./release-events.js";
 /** @import { Json, Parts } from "../types.js" */
 
 /**
@@ -37,6 +37,7 @@ export class RunStartup {
     // Keep an unhandled error of this agent from ending the process. `remains` is a weak handle of the run.
     if (steps.globalHooks) containUnhandledErrors(steps.remains);
     heldRun.onRelease = () => eventsBeforeRelease(this.#parts);
+    heldRun.separateAppendsOnRelease = () => resultsBeforeRelease(this.#parts);
 
     const isNewRun = heldRun.tail === 0;
     if (isNewRun) {

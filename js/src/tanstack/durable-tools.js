@@ -3,19 +3,20 @@
 //
 //   - `tool:ID` runs the tool, and stores its TOOL_CALL_RESULT. This is the usual kind
 //   - `execute:ID` only keeps the output for the next host. It is used if `chat` may still change the result, for
-//     example through middleware. invoke-state.js then stores the result that `chat` yields, in a step `result:ID`
+//     example through middleware. tool-results.js then stores the final result, in a step `result:ID`
 import { ChangeTracker } from "../context/change-tracker.js";
 import { interruptedResult } from "../events.js";
 import { StepInterrupted } from "../steps/errors.js";
 import { escaped } from "../steps/step-names.js";
 import { withResultsInTheirTurns } from "./older-turn-interrupts.js";
 import { ToolInvocation, inputRequestOf, outputOf, validateOutput } from "./tool-invocation.js";
-/** @import { Attempt, Json } from "../types.js" */
+import { ToolResults } from "./tool-results.js";
+/** @import { Attempt, Json, Steps } from "../types.js" */
 
 /** TanStack's own tool for finding lazy tools. It changes the state of the loop, so each host must run it. */
 const discoveryToolName = "__lazy__tool__discovery__";
 
-/** Wraps the tools of one `chat`, and tracks which tool calls have their result in the log. */
+/** Wraps the tools of one `chat`. */
 export class ToolCalls {
   #steps;
   /** The names of the tools that must not run again after a crash. */
@@ -30,17 +31,6 @@ export class ToolCalls {
    */
   #wrapped = new WeakSet();
   /**
-   * The calls whose result is in the log. invoke-state.js updates this, too, and does not store these results again.
-   * @type {Set<string>}
-   */
-  idsWithResult = new Set();
-  /**
-   * For each call that an approver has edited, the events that give it the new arguments. invoke.js sets this, and
-   * invoke-state.js stores the events with the call's result.
-   * @type {Map<string, object[]>}
-   */
-  edits = new Map();
-  /**
    * Whether a call that needs an approval may run. `restrictApprovals` in invoke-state.js sets this.
    * @type {(toolCallId: string, toolName: string) => boolean}
    */
@@ -52,17 +42,20 @@ export class ToolCalls {
 
   /**
    * @param {import("../steps/agent-loop-steps.js").LoopSteps} steps
+   * @param {Steps} execution of the whole run
    * @param {Json} options of `chat`
    * @param {string[]} noRepeat
    */
-  constructor(steps, { tools = [], middleware = [], context, repairToolInput }, noRepeat) {
+  constructor(steps, execution, { tools = [], middleware = [], context, repairToolInput }, noRepeat) {
     if (!Array.isArray(noRepeat)) throw new TypeError("invoke: noRepeat must be an array with names of tools");
     this.context.objects = { context };
     this.#unmatchedNoRepeat = new Set(noRepeat);
     this.#steps = steps;
     this.#noRepeat = noRepeat;
+    this.results = new ToolResults(steps, execution, middleware);
+    const onAfterToolCall = this.results.afterToolCall.bind(this.results);
     this.#middlewareCanChangeResults = middleware.some(
-      (/** @type {any} */ { onAfterToolCall, onChunk }) => onAfterToolCall || onChunk,
+      (/** @type {any} */ hooks) => hooks.onAfterToolCall || hooks.onChunk,
     );
     const onConfig = (/** @type {any} */ { phase }, /** @type {any} */ config) => this.#configure(phase, config);
     // `repairToolInput` is the program's function that corrects invalid arguments. As a step, it runs only once.
@@ -76,7 +69,7 @@ export class ToolCalls {
      */
     this.options = {
       tools: tools.map((/** @type {any} */ tool) => this.#wrap(tool)),
-      middleware: [...middleware, { name: "runlog", onConfig }],
+      middleware: [...middleware, { name: "runlog", onConfig, onAfterToolCall }],
       ...(typeof repairToolInput === "function" && { repairToolInput: durableRepair }),
     };
   }
@@ -90,6 +83,7 @@ export class ToolCalls {
   #configure(phase, config) {
     const tools = config.tools.map((/** @type {any} */ tool) => this.#wrap(tool));
     if (phase !== "beforeModel") return { tools };
+    this.results.isAfterModelCall = true;
     const [unknown] = this.#unmatchedNoRepeat;
     if (unknown !== undefined) throw new TypeError(`invoke: noRepeat names ${unknown}, which is no tool`);
     return { tools, providerMessages: withResultsInTheirTurns(config.providerMessages ?? config.messages) };
@@ -138,18 +132,18 @@ export class ToolCalls {
       const earlierExecution = this.#reuseExecution(toolCallId);
       if (earlierExecution) return outputOf(await earlierExecution, context);
       if (this.#resultCanChange(tool, toolCallId)) {
-        const stored = await this.#steps.step(
-          `execute:${toolCallId}`,
+        const stored = await this.results.hold(
+          toolCallId,
           // If an MCP server asks for more input, the tool throws. `inputRequestOf` stores that as a result.
           (attempt) => run(attempt).then((output) => ({ output, metadata: invocation.metadata }), inputRequestOf),
           // `exact` keeps the types in the output that JSON would lose.
-          { ...settings, exact: true, callId: toolCallId },
+          { ...settings, exact: true },
         );
         return outputOf(stored, context);
       }
       const metadata = (/** @type {unknown} */ output) => invocation.resultMetadata(output);
       const result = this.#steps.tool(toolCallId, run, { ...settings, metadata });
-      this.idsWithResult.add(toolCallId);
+      this.results.storedIds.add(toolCallId);
       return await result;
     } catch (error) {
       // The tool was cut off, and must not run again. The model gets a result that says so.
@@ -184,7 +178,7 @@ export class ToolCalls {
     // That loop can have failed before it stored the result.
     const { scope } = this.#steps;
     const lacksResult = scope.countOf(`execute:${toolCallId}`) > scope.countOf(`result:${toolCallId}`);
-    if (!lacksResult) this.idsWithResult.add(toolCallId);
+    if (!lacksResult) this.results.storedIds.add(toolCallId);
     return execution;
   }
 
@@ -196,7 +190,7 @@ export class ToolCalls {
   #resultCanChange(tool, toolCallId) {
     const { scope } = this.#steps;
     // An older version ran an edited call as a `tool:` step. If such a step has begun, this host continues it.
-    const isEdited = this.edits.has(toolCallId) && scope.past.attemptsOf(`tool:${escaped(toolCallId)}#1`) === 0;
+    const isEdited = this.results.edits.has(toolCallId) && scope.past.attemptsOf(`tool:${escaped(toolCallId)}#1`) === 0;
     return this.#middlewareCanChangeResults || isEdited || tool.resultMetadataSchema || tool.metadata?.mcp;
   }
 }

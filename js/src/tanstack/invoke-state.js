@@ -7,9 +7,9 @@ import { errorOf } from "./adapter-stream.js";
 import { ModelCalls } from "./durable-model.js";
 import { ToolCalls } from "./durable-tools.js";
 import { approvalCheck } from "./restricted-approvals.js";
-import { withPartsMark } from "./to-tanstack-messages.js";
+import { resultOf } from "./result-chunks.js";
 /** @import { LoopSteps } from "../steps/agent-loop-steps.js" */
-/** @import { History, Json } from "../types.js" */
+/** @import { History, Json, Steps } from "../types.js" */
 
 /** Follows one call of `chat`, from its first chunk to the end of the run. */
 export class InvokeState {
@@ -35,15 +35,16 @@ export class InvokeState {
 
   /**
    * @param {LoopSteps} steps
+   * @param {Steps} execution of the whole run
    * @param {boolean} hasEarlierWork
    * @param {Json} options
    * @param {string[]} noRepeat the names of the tools that must not run again after a crash
    */
-  constructor(steps, hasEarlierWork, options, noRepeat) {
+  constructor(steps, execution, hasEarlierWork, options, noRepeat) {
     this.#steps = steps;
     this.#hasEarlierWork = hasEarlierWork;
     this.model = new ModelCalls(steps);
-    this.tools = new ToolCalls(steps, options, noRepeat);
+    this.tools = new ToolCalls(steps, execution, options, noRepeat);
     /** The options of `chat` that use steps. */
     this.options = { adapter: this.model.adapter(options.adapter), ...this.tools.options };
   }
@@ -99,12 +100,7 @@ export class InvokeState {
     if (this.model.isReadingReply) {
       this.#addToReply(chunk);
     } else if (type === "TOOL_CALL_RESULT") {
-      const { toolCallId } = chunk;
-      // If an approver has edited the call, invoke.js has put the events with its new arguments into `edits`.
-      const approverEdit = this.tools.edits.get(toolCallId) ?? [];
-      const events = [...approverEdit, resultOf(chunk)];
-      if (this.tools.idsWithResult.has(toolCallId)) return; // the step of the tool or of the model has stored it
-      await this.#steps.step(`result:${toolCallId}`, (attempt) => attempt.emit(...events));
+      await this.tools.results.publish(chunk);
     } else if (!type.startsWith("TOOL_CALL_") && !this.#isReplaying) {
       this.#steps.scope.stream(chunk); // it belongs to no step. Tool calls count only inside a model's reply
     }
@@ -126,8 +122,8 @@ export class InvokeState {
    */
   #addToReply(chunk) {
     const { type, toolCallId } = chunk;
-    if (type === "TOOL_CALL_START") this.tools.idsWithResult.delete(toolCallId); // some models use an id again
-    if (type === "TOOL_CALL_RESULT") this.tools.idsWithResult.add(toolCallId);
+    if (type === "TOOL_CALL_START") this.tools.results.beginCall(toolCallId);
+    if (type === "TOOL_CALL_RESULT") this.tools.results.storedIds.add(toolCallId);
     this.model.record(type === "TOOL_CALL_RESULT" ? resultOf(chunk) : chunk);
   }
 
@@ -155,17 +151,4 @@ export class InvokeState {
     });
     return this.#text;
   }
-}
-
-/**
- * Converts TanStack's chunk with a tool result into the event that the log stores.
- * @param {any} chunk
- */
-function resultOf({ toolCallId, content, metadata }) {
-  const { state, toolResultOutcome } = metadata?.tanstack ?? {};
-  let outcome;
-  if (toolResultOutcome === "denied") outcome = { denied: true };
-  else if (state === "output-error") outcome = { failed: true };
-  // `withPartsMark` flags a result that is a list of parts with files.
-  return resultEvent(toolCallId, content, outcome ? { ...metadata, ...outcome } : withPartsMark(content, metadata));
 }

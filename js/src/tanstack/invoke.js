@@ -41,15 +41,15 @@ export async function invoke(run, chat, given) {
   // `scopeOf` also marks the agent as one with steps. From here on an error fails the run, and no other host tries it.
   const scope = scopeOf(run);
   checkArguments(chat, options, given);
+  const execution = /** @type {Steps} */ (/** @type {any} */ (run)[stepsSymbol]);
   const loop = new LoopSteps(scope, "TanStack AI", { toolTimeoutMs, storeInstructions });
   // `loop` runs the steps. `state` has the durable model and tools, which `state.options` passes to `chat`.
-  const state = new InvokeState(loop, continuesEarlierWork(run), options, noRepeat);
+  const state = new InvokeState(loop, execution, continuesEarlierWork(run), options, noRepeat);
   await scope.ready();
 
   // Read the history, without the denials that this run overrules with an approval.
   const { runId } = run;
   const usesHistory = !options.messages; // a program can pass its own messages instead
-  const execution = /** @type {Steps} */ (/** @type {any} */ (run)[stepsSymbol]);
   const history = withIdsOfBranch(withoutOverruledDenials(await execution.approved.historyOf(run), runId));
   scope.restoreEarlier(state.tools.context); // what the tools of earlier runs have put into the context object
   // From here on, a tool that needs an approval runs only if a person who may approve it has done so.
@@ -90,7 +90,7 @@ export async function invoke(run, chat, given) {
   const resumed = approved.filter((call) => decisionOn(call, resume.decisions));
   // The run fails at its end if `chat` has silently skipped one. The tracker tells it which calls `chat` has handled.
   const tracker = trackApprovedCalls(execution.approved, approved, resumed, options.tools);
-  state.tools.edits = approverEdits(resumed, resume.decisions, history.messages);
+  state.tools.results.edits = approverEdits(resumed, resume.decisions, history.messages);
 
   const startChat = () =>
     chat({

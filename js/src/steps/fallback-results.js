@@ -1,0 +1,67 @@
+// Usually the step of a tool also stores the result of its call. But TanStack's middleware can still change that
+// result, so there the adapter publishes it later. If the run ends in between, the call gets a *fallback result*:
+//
+//   the tool        after a cancel    after the agent has returned or thrown
+//   has finished    "withheld"        "withheld"
+//   has not         "interrupted"     none
+//
+// Without it, the model would take a finished payment for one that was cut off, and could pay again.
+import { cancelledResult, resultEvent, withheldResult } from "../events.js";
+
+/** The fallback results of one run on this host. */
+export class FallbackResults {
+  /**
+   * The events that end each call, by its id.
+   * @type {Map<string, { events: object[], hasFinished: boolean }>}
+   */
+  #calls = new Map();
+
+  /**
+   * Records that the tool of a call runs.
+   * @param {string} id
+   */
+  setRunning(id) {
+    this.#calls.set(id, { events: [resultEvent(id, cancelledResult, { interrupted: true })], hasFinished: false });
+  }
+
+  /**
+   * Records that the tool of a call has finished.
+   * @param {string} id
+   * @param {object[]} [edit] the events that show how an approver has edited the arguments
+   */
+  setFinished(id, edit = []) {
+    this.#calls.set(id, { events: [...edit, resultEvent(id, withheldResult)], hasFinished: true });
+  }
+
+  /**
+   * Records that the edit of a call is stored in another way.
+   * @param {string} id
+   */
+  dropEdit(id) {
+    if (this.#calls.get(id)?.hasFinished) this.setFinished(id);
+  }
+
+  /**
+   * Records that a call needs no fallback result.
+   * @param {string} id
+   */
+  delete(id) {
+    this.#calls.delete(id);
+  }
+
+  /** Returns the events for a cancelled run, with one list for each call. */
+  afterCancel() {
+    return [...this.#calls.values()].map(({ events }) => events);
+  }
+
+  /**
+   * Stores the results of the finished tools, when the agent and its steps have ended.
+   * @param {import("../types.js").Steps} steps
+   */
+  async storeWithheld(steps) {
+    for (const [id, { events, hasFinished }] of this.#calls) {
+      if (hasFinished) await steps.storeOnce(`withheld ${id}`, events);
+      this.#calls.delete(id);
+    }
+  }
+}

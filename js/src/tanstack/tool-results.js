@@ -1,0 +1,177 @@
+// Publishes the tool results that the step of the tool does not store. Each gets a step `result:ID`, as soon as the
+// program's middleware can no longer change or reject it:
+//
+//   - after the last `onAfterToolCall` for its call, or
+//   - when `chat` yields it, if middleware has `onChunk` or `onToolPhaseComplete`. `chat` calls these hooks only after
+//     all tools of the reply.
+//
+// Until then, the call has a fallback result, which it gets if the run ends (steps/fallback-results.js).
+import { timeoutCode } from "../events.js";
+import { StepFailed, StepInterrupted } from "../steps/errors.js";
+import { chunkOf, resultOf } from "./result-chunks.js";
+/** @import { Execution } from "../steps/approved-call-outcomes.js" */
+/** @import { Attempt, Json, Scope, Steps } from "../types.js" */
+
+/** The tool results of one `chat`. */
+export class ToolResults {
+  #steps;
+  #execution;
+  /** It is undefined if an older copy of this package hosts the run. */
+  #fallbacks;
+  /** Whether middleware sees the results again after all tools of a reply. */
+  #hasLateChecks;
+  /**
+   * The calls with a step `execute:ID` whose results are not published yet.
+   * @type {Set<string>}
+   */
+  #heldIds = new Set();
+  /**
+   * The steps `result:ID` that have begun before `chat` has yielded their results.
+   * @type {Map<string, Promise<void>>}
+   */
+  #earlySteps = new Map();
+  /**
+   * The calls whose result the step of a tool or of the model stores.
+   * @type {Set<string>}
+   */
+  storedIds = new Set();
+  /**
+   * For each call that an approver has edited, the events that give it the new arguments. invoke.js sets this. They are
+   * stored with the call's result.
+   * @type {Map<string, object[]>}
+   */
+  edits = new Map();
+  /** Whether the loop has called the model. Before that, it executes only the calls of earlier runs. */
+  isAfterModelCall = false;
+
+  /**
+   * @param {import("../steps/agent-loop-steps.js").LoopSteps} steps
+   * @param {Steps} execution of the whole run
+   * @param {Json[]} middleware of the program
+   */
+  constructor(steps, execution, middleware) {
+    this.#steps = steps;
+    this.#execution = execution;
+    this.#fallbacks = execution.fallbackResults;
+    this.#hasLateChecks = middleware.some(({ onChunk, onToolPhaseComplete }) => onChunk || onToolPhaseComplete);
+  }
+
+  /**
+   * Runs a tool in the step `execute:ID`, which holds its result back.
+   * @param {string} id
+   * @param {(attempt: Attempt) => Promise<Execution>} work
+   * @param {Parameters<Scope["step"]>[2]} options
+   */
+  async hold(id, work, options) {
+    const fallbacks = this.#needsFallback(id) ? this.#fallbacks : undefined;
+    const noteEnd = (/** @type {Execution} */ { question } = {}) => {
+      if (question)
+        fallbacks?.delete(id); // the tool waits for input, so its call stays open
+      else fallbacks?.setFinished(id, this.edits.get(id));
+    };
+    // A cancel can arrive while the step's record is stored. So the function itself notes its end, too.
+    const trackedWork = (/** @type {Attempt} */ attempt) => {
+      fallbacks?.setRunning(id);
+      const noteUnlessCutOff = (/** @type {Execution} */ execution = {}) => {
+        if (!attempt.step.signal.aborted) noteEnd(execution);
+      };
+      const outcome = work(attempt);
+      void outcome.then(noteUnlessCutOff, () => noteUnlessCutOff());
+      return outcome;
+    };
+    this.#heldIds.add(id);
+    try {
+      const execution = await this.#steps.step(`execute:${id}`, trackedWork, { ...options, callId: id });
+      noteEnd(execution);
+      return execution;
+    } catch (error) {
+      if (isErrorOfTool(error)) noteEnd();
+      throw error;
+    }
+  }
+
+  /**
+   * The last `onAfterToolCall` of the chat. It publishes a held result, unless a check is left.
+   * @param {{ signal?: AbortSignal }} context
+   * @param {Json} info has the result as the program's middleware has left it
+   */
+  async afterToolCall({ signal }, info) {
+    const { toolCallId: id } = info;
+    if (this.#hasLateChecks || !this.#heldIds.has(id)) return;
+    const { isBehind } = this.#steps.scope.order;
+    // Middleware can reject a result with `abort`. And a replay must add no step before those that are recorded.
+    if (!this.#hasBegun(`result:${id}`) && (signal?.aborted || isBehind)) return;
+    const chunk = chunkOf(info);
+    if (!chunk) return;
+    const step = this.#store(chunk);
+    this.#earlySteps.set(id, step);
+    const ended = step.catch(() => {}); // `publish` throws the error
+    // An older version has recorded this step after all tools of the reply. To wait for it would block the next tool.
+    if (!isBehind) await ended;
+  }
+
+  /**
+   * Stores a result that `chat` has yielded, unless another step does so.
+   * @param {Json} chunk
+   */
+  async publish(chunk) {
+    const { toolCallId: id } = chunk;
+    if (this.storedIds.has(id)) return;
+    await (this.#earlySteps.get(id) ?? this.#store(chunk));
+  }
+
+  /**
+   * Forgets the earlier call with the id of a new one. Some models use an id again.
+   * @param {string} id
+   */
+  beginCall(id) {
+    this.storedIds.delete(id);
+    this.#heldIds.delete(id);
+    this.#earlySteps.delete(id);
+    this.#fallbacks?.delete(id);
+  }
+
+  /** @param {Json} chunk */
+  async #store(chunk) {
+    const { toolCallId: id } = chunk;
+    const events = [...(this.edits.get(id) ?? []), resultOf(chunk)];
+    const emit = (/** @type {Attempt} */ attempt) => {
+      attempt.emit(...events);
+      // After a cancel, it is unknown whether these events are stored. A second edit would look like a new call.
+      this.#fallbacks?.dropEdit(id);
+    };
+    // A failed run has stored its failure under the name of the next model call. Its retry can add no step before that.
+    if (this.#hasBegun("model") && !this.#hasBegun(`result:${id}`))
+      await this.#execution.storeOnce(`result ${id} before ${this.#steps.scope.nextName("model")}`, events);
+    else await this.#steps.step(`result:${id}`, emit);
+    this.#heldIds.delete(id);
+    this.#fallbacks?.delete(id);
+  }
+
+  /**
+   * Reports whether an earlier host or a failed run has begun the next step with a name.
+   * @param {string} name
+   */
+  #hasBegun(name) {
+    const { scope } = this.#steps;
+    return scope.past.attemptsOf(scope.nextName(name)) > 0;
+  }
+
+  /**
+   * Reports whether readers know a call, and lack its result. Middleware can hide a whole call from them.
+   * @param {string} id
+   */
+  #needsFallback(id) {
+    const { scope } = this.#steps;
+    const isKnown = !this.isAfterModelCall || this.#execution.hasCall(id);
+    const isPublished = scope.past.recordOf(scope.nextName(`result:${id}`)) !== undefined;
+    return isKnown && !isPublished;
+  }
+}
+
+/**
+ * Reports whether a step has failed because its tool has thrown, and not because the tool was cut off.
+ * @param {unknown} error
+ */
+const isErrorOfTool = (error) =>
+  error instanceof StepFailed && !(error instanceof StepInterrupted) && error.code !== timeoutCode;
