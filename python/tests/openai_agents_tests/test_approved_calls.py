@@ -5,7 +5,7 @@ import json
 from typing import Any
 
 import pytest
-from agents import Agent, RunConfig, function_tool
+from agents import Agent, RunConfig, ToolGuardrailFunctionOutput, ToolOutputGuardrail, function_tool
 from comparison import World
 from provider import Provider, Say
 
@@ -26,9 +26,12 @@ from stage import Stage, user_input
 class Desk(Shop):
     follows_edits = False
     name = "desk"
+    has_guardrail = False
 
     async def agent(self, run: runlog.Run) -> None:
-        @function_tool(needs_approval=True)
+        allows = ToolOutputGuardrail(lambda _: ToolGuardrailFunctionOutput.allow())
+
+        @function_tool(needs_approval=True, tool_output_guardrails=[allows] if self.has_guardrail else None)
         async def refund(euros: int) -> str:
             return await self.pay(euros)
 
@@ -56,7 +59,9 @@ class Desk(Shop):
 
 @pytest.mark.parametrize("seed", SEEDS)
 async def test_random_actions(stage: Stage, seed: int) -> None:
-    await Chat(Desk(stage, reuses_ids=seed % 3 == 2), seed).play()
+    desk = Desk(stage, reuses_ids=seed % 3 == 2)
+    desk.has_guardrail = seed % 2 == 1
+    await Chat(desk, seed).play()
 
 
 @pytest.mark.short

@@ -19,7 +19,7 @@ from .._events import INTERRUPTED, TIMED_OUT
 from .._runtime._user_functions import await_if_needed
 from .._step import Attempt
 from .._steps._scope import escape
-from ._guardrails import durable_guardrails
+from ._guardrails import durable_guardrails, durable_output_guardrails
 from ._invoke_state import Invocation
 from ._private_api import sdk_tools, skip_output_schema, validation_changes
 from ._tool_failures import call_tool
@@ -48,7 +48,7 @@ def durable_tool(invocation: Invocation, tool: FunctionTool) -> FunctionTool:
     durable.needs_approval = _approval_rule(tool)
     durable.timeout_seconds = None  # the limit applies inside the step, so that a timeout is its recorded result
     durable.tool_input_guardrails = durable_guardrails(invocation, tool.tool_input_guardrails)
-    durable.tool_output_guardrails = durable_guardrails(invocation, tool.tool_output_guardrails)
+    durable.tool_output_guardrails = durable_output_guardrails(invocation, tool)
     return durable
 
 
@@ -77,13 +77,13 @@ class _Call:
         self._sdk_state = ToolCallState(tool, context)
         self._has_run_here = False
         self._original_output: Any = None  # if the tool has run here, the SDK gets this, and not a copy from JSON
-        self._replayed_record: JsonObject = {}  # stays empty unless an earlier host has finished the step
+        self._record: JsonObject = {}  # the fields of the step's record
 
     async def perform(self) -> Any:
         """Runs or replays the tool's step, and returns the output for the SDK."""
         value = await self._perform_step()
         # If the step has held the result back from readers, this also passes it to `delayed_events`.
-        outcome = read_outcome(self._invocation, self._id, value, self._replayed_record)
+        outcome = read_outcome(self._invocation, self._id, value, self._record)
         # An error text does not match the tool's output schema, so the SDK must not validate it.
         if outcome.get("skipsSchema") or outcome["output"] in (INTERRUPTED, TIMED_OUT):
             skip_output_schema(self._context)
@@ -104,7 +104,7 @@ class _Call:
                 # The step publishes its result for this call. Readers do not see the calls of an inner agent.
                 call_id=self._id if invocation.is_top_level else None,
                 timeout=self._timeout(),
-                recall=self._replayed_record.update,
+                recall=self._record.update,
             )
         except StepFailed as failure:
             text = _text_for_model(failure)
@@ -144,7 +144,9 @@ class _Call:
         json_output = storable(self._tool, output)
         details = self._sdk_state.capture(attempt, output, json_output, usage)
         # This returns the step's value. The details go into that value, or into the step's record.
-        return store_outcome(self._invocation, self._tool, attempt, json_output, details)
+        value = store_outcome(self._invocation, self._tool, self._id, attempt, json_output, details)
+        self._record.update(attempt.record_fields)
+        return value
 
 
 def _text_for_model(failure: StepFailed) -> str | None:

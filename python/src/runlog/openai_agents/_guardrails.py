@@ -9,6 +9,7 @@ import copy
 from typing import Any
 
 from agents import (
+    FunctionTool,
     GuardrailFunctionOutput,
     InputGuardrail,
     OutputGuardrail,
@@ -22,11 +23,34 @@ from .._step import Attempt
 from .._steps._scope import escape
 from ._invoke_state import Invocation
 from ._tool_output_codec import decoded, encoded
+from ._tool_step_value import may_be_checked_as_final_output
 
 
 def durable_guardrails(invocation: Invocation, guardrails: list[Any] | None) -> list[Any]:
     """Returns copies of some guardrails, whose functions run as steps. `invocation` is one call of `Runner`."""
     return [_durable(invocation, guardrail) for guardrail in guardrails or ()]
+
+
+def durable_output_guardrails(invocation: Invocation, tool: FunctionTool) -> list[Any]:
+    """Like `durable_guardrails`, for the output guardrails of a tool. The one that decides publishes the result."""
+    guardrails = durable_guardrails(invocation, tool.tool_output_guardrails)
+    return [_publishing(invocation, tool, guardrail, is_last=guardrail is guardrails[-1]) for guardrail in guardrails]
+
+
+def _publishing(invocation: Invocation, tool: FunctionTool, guardrail: Any, *, is_last: bool) -> Any:
+    async def check(data: Any) -> Any:
+        output = await guardrail.guardrail_function(data)
+        kind, events = output.behavior["type"], invocation.delayed_events
+        # The SDK skips the remaining guardrails after one has replaced the result.
+        is_decided = kind == "reject_content" or (kind == "allow" and is_last)
+        if events and is_decided and not may_be_checked_as_final_output(invocation, tool):
+            call_id = invocation.id_of_step(data.context.tool_call_id)
+            await events.tool_results.release(call_id, output.behavior.get("message"))
+        return output
+
+    copied = copy.copy(guardrail)
+    copied.guardrail_function = invocation.mark_durable(check)
+    return copied
 
 
 def _durable(invocation: Invocation, guardrail: Any) -> Any:

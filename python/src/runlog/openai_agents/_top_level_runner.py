@@ -1,7 +1,7 @@
 """Calls the SDK's `Runner.run` with a durable copy of the agent that `invoke` has got.
 
 Unlike an agent inside a tool, this top-level agent is visible to the run's readers. Guardrails can hold its replies and
-tool results back, so these are published before each model call, and when `Runner.run` has ended.
+tool results back, so the remaining ones are published before each model call, and when `Runner.run` has ended.
 """
 
 import asyncio
