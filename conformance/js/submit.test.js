@@ -320,6 +320,20 @@ it("the model gets the results of a frontend's tools once, also from two tabs, w
   assert.deepEqual(read, ["", "4A,fish", "4A,fish", "4A,fish,9C"]);
 });
 
+it("the result of an earlier turn's call comes with an approval", async (t) => {
+  const { page, threadId, say, answered, read } = await withPageTools(t);
+  const first = await say([said("seat")]);
+  const { messages } = await say([...first.messages, said("pay")], first.shownRunId);
+  const [{ interruptId }] = (await page.thread(threadId)).interrupts;
+  /** @type {any} */
+  const input = {
+    messages: messages.toSpliced(first.messages.length, 0, resultOf("seat", "4A")),
+    resume: [{ interruptId, status: "resolved", payload: { approved: true } }],
+  };
+  await answered((await page.submit(input, { threadId })).runId);
+  assert.equal(read.at(-1), "4A,paid");
+});
+
 it("a result and all other fields come with an approval, but no result for the approved call", async (t) => {
   const { page, threadId, say, answered, read, inputs } = await withPageTools(t);
   const { messages } = await say([said("seat pay")]);

@@ -4,7 +4,6 @@
 // The frontend also posts its `list` of messages: `list.sending` are the new ones at its end, and `list.earlier` all
 // others. A *plan* compares that list with the log: which tool results are new, and which turns an edit replaces.
 import { readBranch, readThread } from "../cluster/thread-and-branch-reads.js";
-import { isUser } from "../conversation/turns.js";
 import { approves, outdatedApprovalError } from "../conversation/interrupts-and-decisions.js";
 import { fallback } from "../errors.js";
 import { readAndPlan, createRun } from "./submit-request.js";
@@ -20,10 +19,9 @@ export async function sendDecisions(request) {
   const { log, list, input, options } = request;
   const { threadId, parentRunId, signal } = options;
 
-  // If the last turn has tool results, a plan says which of them may be sent. It gets the list without its new
+  // If the list has tool results, a plan says which of them may be sent. It gets the list without its new
   // messages, so that it replaces no turns. If the thread cannot be read, the decisions go without results.
-  const afterLastUserMessage = list.earlier.slice(list.earlier.findLastIndex(isUser) + 1);
-  const hasResults = afterLastUserMessage.some(({ role }) => role === "tool");
+  const hasResults = list.earlier.some(({ role }) => role === "tool");
   const readingResults = hasResults
     ? readAndPlan({ ...request, list: { ...list, sending: [] } }).catch(
         fallback(undefined, "forbidden", "run_not_found", "run_deleted"),
