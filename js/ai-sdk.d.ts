@@ -23,7 +23,7 @@ declare module "ai" {
 
 type Context = Record<string, unknown>;
 type Messages = Array<Record<string, any>>;
-type Conversation = Messages | { messages: Messages; interrupts: History["interrupts"] };
+type Conversation = Messages | { messages: Messages; interrupts: History["interrupts"]; pendingToolCallIds?: string[] };
 
 /** The options of the SDK without those that `invoke` rejects. `prompt` and `messages` are optional. */
 export type InvokeOptions<Options, Tools extends ToolSet> = Omit<
@@ -75,7 +75,8 @@ export declare function invoke<
 
 /**
  * Returns a conversation for `useChat`. A reply is one message. Its id is the id of its user message with `-answer`, or
- * the `answerId` of `chatResponse`.
+ * the `answerId` of `chatResponse`. An earlier call without a result is shown as an error, unless it is one of the
+ * history's `pendingToolCallIds`.
  */
 export declare function toUIMessages<Message extends UIMessage = UIMessage>(history: Conversation): Message[];
 
@@ -244,14 +245,21 @@ export declare function stopChat(log: PageClient, id: string, options?: WaitOpti
 
 /**
  * Returns the reply as a run has left it, or `null` if it is empty, replaced or deleted. It takes `run.callerRunId`,
- * and throws if that is undefined. `previous` is a new version of the reply before, if the user message has ended its
- * open calls.
+ * and throws if that is undefined. `earlier` has new versions of the earlier replies whose open calls have got an output
+ * or a denial, oldest first. `previous` is the last of them.
  */
 export declare function answerOf<Message extends UIMessage = UIMessage>(
   log: PageClient,
   runId: string | undefined,
   options?: HidingOptions,
-): Promise<(SavedAnswer<Message> & { threadId: string; previous?: SavedAnswer<Message> }) | null>;
+): Promise<
+  | (SavedAnswer<Message> & {
+      threadId: string;
+      earlier?: Array<SavedAnswer<Message>>;
+      previous?: SavedAnswer<Message>;
+    })
+  | null
+>;
 
 /**
  * Returns the UI message stream of the Vercel AI SDK as AG-UI events for `record`. The message ids begin with the id of

@@ -655,6 +655,8 @@ export interface History {
       cutOff?: boolean;
     }
   >;
+  /** The calls that wait for a result from the frontend, if there are any. Only `log.history` sets it. */
+  pendingToolCallIds?: string[];
 }
 
 /** What an agent gets. It either uses steps, or returns events. */

@@ -14,7 +14,7 @@ import { withAssistantUi } from "./pages/assistant-ui.js";
 import { differences } from "./pages/differences.js";
 import { copied, shipped } from "./pages/imports.js";
 import { Model } from "./pages/model.js";
-import { User, drawMoves, tour, withFrontendTools } from "./pages/play.js";
+import { User, drawMoves, lateForms, tour, withFrontendTools } from "./pages/play.js";
 import { withTanStack } from "./pages/tanstack.js";
 /** @import { Move } from "./pages/play.js" */
 /** @import { OldMessage, Stage, Start } from "./pages/types.js" */
@@ -32,6 +32,7 @@ const oldChat = [
 /** @type {Record<string, Story>} */
 const stories = {
   "a tour of the versions": { moves: tour },
+  "late outputs": { moves: lateForms },
   "a greeting": {
     old: oldChat.slice(0, 1),
     moves: [{ action: "send" }, { action: "regenerate" }, { action: "reload" }],
@@ -105,7 +106,12 @@ for (const [name, start] of Object.entries(frontends)) {
   describe(name, { concurrency: 6 }, () => {
     const intended = differences.filter(({ only }) => !only || only.includes(name));
     const compared = (/** @type {string[]} */ request) =>
-      request.filter((message) => !intended.some(({ ignored }) => ignored?.test(message)));
+      request.filter(
+        (message, i) =>
+          !intended.some(
+            ({ ignored, ignoredResult }) => ignored?.test(message) || ignoredResult?.test(message + request[i + 1]),
+          ),
+      );
 
     for (const [title, { moves: drawn, old }] of Object.entries(stories)) {
       it(`gives the model the same requests with ${title}`, async () => {

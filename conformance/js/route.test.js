@@ -793,6 +793,251 @@ describe("a tool of the page", () => {
   }
 });
 
+describe("a late output", () => {
+  const noResult = "This call has no result. It may have had an effect.";
+  /** @type {(model: ReturnType<typeof scripted>) => unknown[]} */
+  const outputsIn = (model) =>
+    plain(model.doStreamCalls.at(-1)?.prompt).flatMap((/** @type {any} */ { role, content }) =>
+      role === "tool" ? content[0].output.value : [],
+    );
+  /** @type {(message: any, change: object) => any} */
+  const withCall = (message, change) => ({
+    ...message,
+    parts: message.parts.map((/** @type {any} */ part) => (part.toolCallId ? { ...part, ...change } : part)),
+  });
+  const submitted = { state: "output-available", output: "Bello" };
+
+  /**
+   * Returns a chat that has shown a form, and has gone on for two turns.
+   * @param {import("node:test").TestContext} t
+   * @param {(app: ReturnType<typeof start>) => Chat | Promise<Chat>} [open]
+   * @param {Parameters<typeof inTurn>} [later] the further replies of the model
+   */
+  async function withForm(t, open = (app) => app.page(), later = [text("three"), text("four")], settings = {}) {
+    const model = inTurn([call("form", {}, { toolCallId: "c" })], text("one"), text("two"), ...later);
+    const look = tool({ inputSchema, execute: () => "found" });
+    const pay = tool({ inputSchema, needsApproval: true, execute: () => "paid" });
+    const app = start(t, { model, tools: { form: { inputSchema }, look, pay }, ...settings });
+    const chat = await open(app);
+    for (const [i, word] of ["a", "b", "c"].entries()) {
+      await chat.sendMessage({ text: word });
+      await app.saved(i + 1);
+    }
+    assert.deepEqual([shown(chat), outputsIn(model)], ["a|input-available|b|one|c|two", [noResult]]);
+    const submit = (/** @type {object} */ outcome = { output: "Bello" }) =>
+      chat.addToolOutput(/** @type {any} */ ({ tool: "form", toolCallId: "c", ...outcome }));
+    return { app, chat, model, submit };
+  }
+
+  /** @param {ReturnType<typeof start>} app */
+  async function transportOf(app) {
+    const access = await app.host.ticket([{ may: ["read", "create"], thread: app.id, runs: { agent: "chat" } }]);
+    return chatTransport(runlog(cluster.urls, { access, tenant: "shop", fetch: cluster.fetch }));
+  }
+
+  /**
+   * @param {import("node:test").TestContext} t
+   * @param {ReturnType<typeof start>} app
+   * @param {string} way how the tab sends its messages
+   * @param {import("ai").ChatInit<any>} [init]
+   */
+  async function openIn(t, app, way, init) {
+    if (way === "messages" || way === "fromPage") return app.page(init, { fromPage: way === "fromPage" });
+    if (way === "fromTable") {
+      /** @type {typeof fetch} */
+      const post = (_, { body } = {}) => {
+        const { messages: posted } = JSON.parse(String(body));
+        const rows = posted.slice(0, -1).map((/** @type {any} */ row) => withCall(row, { state: "input-available" }));
+        return app.post({ messages: rows, message: posted.at(-1), posted }, { fromTable: true });
+      };
+      return app.page({ ...init, transport: new DefaultChatTransport({ fetch: post }) });
+    }
+    const transport = await transportOf(app);
+    const chat = app.page({ ...init, transport });
+    if (way === "watch") t.after(transport.watch(chat));
+    return chat;
+  }
+
+  for (const outcome of [{ output: "Bello" }, { state: "output-error", errorText: "Bello" }]) {
+    for (const way of ["messages", "fromPage", "fromTable", "transport", "watch"]) {
+      for (const message of [{ text: "d" }, undefined]) {
+        it(`reaches the model and the table: ${Object.keys(outcome)}, ${way}, ${message ? "with a message" : "alone"}`, async (t) => {
+          const { app, chat, model, submit } = await withForm(t, (app) => openIn(t, app, way));
+          await submit(outcome);
+          await chat.sendMessage(message);
+          const expected = `a|${outcome.state ?? "output-available"}|b|one|c|two${message ? "|d|" : ","}three`;
+          await shows(chat, expected);
+          const [first, , , { earlier, previous } = {}] = /** @type {any[]} */ (await app.saved(4));
+          const logged = toUIMessages(await app.host.history(app.id));
+          assert.deepEqual(
+            [outputsIn(model), shown({ messages: logged }), earlier, previous],
+            [
+              ["Bello"],
+              expected,
+              [previous],
+              { ...previous, message: logged[1], questionId: first.questionId, version: 4 },
+            ],
+          );
+        });
+      }
+    }
+  }
+
+  for (const way of ["messages", "watch"]) {
+    it(`overwrites no reply if sendAutomaticallyWhen sends it: ${way}`, async (t) => {
+      let sends = false;
+      const sendAutomaticallyWhen = () => sends && !(sends = false);
+      const { chat, model, submit } = await withForm(t, (app) => openIn(t, app, way, { sendAutomaticallyWhen }));
+      sends = true;
+      await submit();
+      // As without runlog, the SDK writes into the reply with the call. `watch` then shows the log.
+      await shows(
+        chat,
+        way === "watch" ? "a|output-available|b|one|c|two,three" : "a|output-available,three|b|one|c|two",
+      );
+      assert.deepEqual(outputsIn(model), ["Bello"]);
+    });
+  }
+
+  it("comes as the only message, but does not deny a later call", async (t) => {
+    const { app, chat, model } = await withForm(t, undefined, [[call("pay")], text("three"), text("four")]);
+    const post = async () => (await app.post({ message: withCall(chat.messages[1], submitted) })).text();
+    await chat.sendMessage({ text: "d" });
+    await post();
+    assert.equal((await app.newest()).status, "waiting");
+    await approve(chat);
+    await shows(chat, "a|input-available|b|one|c|two|d|output-available,three");
+    await post();
+    assert.deepEqual(outputsIn(model), ["Bello", "paid"]);
+  });
+
+  it("has a usable form after a reload, which runs no tool", async (t) => {
+    const { app, chat } = await withForm(t);
+    const onToolCall = t.mock.fn();
+    const messages = toUIMessages(await app.host.history(app.id));
+    const rows = (await app.saved(3)).flatMap((answer) => [...(answer?.earlier ?? []), answer]);
+    assert.deepEqual(
+      [shown({ messages }), shown({ messages: rows.map((row) => row?.message) })],
+      [shown(chat), "input-available|one|two"],
+    );
+    await app.page({ messages, onToolCall }).resumeStream();
+    await app
+      .page({ messages: messages.slice(0, 1), onToolCall })
+      .resumeStream({ headers: { "x-lacks": messages[1].id } });
+    const transport = await transportOf(app);
+    const paged = new Chat({ id: app.id, transport, onToolCall });
+    t.after(transport.watch(paged, { turns: 2 }));
+    await shows(paged, "b|one|c|two");
+    await transport.loadOlder(paged);
+    assert.deepEqual([shown(paged), onToolCall.mock.callCount()], [shown(chat), 0]);
+  });
+
+  for (const steer of [false, true]) {
+    it(`is kept during a reply, and goes with a queued message (steer: ${steer})`, async (t) => {
+      const half = gate();
+      const { app, chat, model, submit } = await withForm(
+        t,
+        (app) => openIn(t, app, "watch"),
+        [[...text("three", half), call("look")], text("four"), text("five")],
+        { steer },
+      );
+      void chat.sendMessage({ text: "d" });
+      await shows(chat, "a|input-available|b|one|c|two|d|three", "streaming");
+      await submit();
+      void chat.sendMessage({ text: "e" });
+      await until("the queue", async () => (await app.host.thread(app.id)).queued?.length);
+      half.open();
+      await shows(chat, `a|output-available|b|one|c|two|d|three,output-available${steer ? "|e|four" : ",four|e|five"}`);
+      assert.deepEqual(outputsIn(model), ["Bello", "found"]);
+    });
+  }
+
+  it("stays in a watched tab while another tab writes", async (t) => {
+    const { app, chat, model, submit } = await withForm(t, (app) => openIn(t, app, "watch"));
+    await submit();
+    await (await app.post({ message: said("d") })).text();
+    await shows(chat, "a|output-available|b|one|c|two|d|three");
+    await chat.sendMessage({ text: "e" });
+    assert.deepEqual(outputsIn(model), ["Bello"]);
+  });
+
+  it("is saved after the next turn if its own has failed", async (t) => {
+    const { app, chat, submit } = await withForm(t, undefined, [new Error("down"), text("three")]);
+    await submit();
+    await chat.sendMessage({ text: "d" });
+    await chat.sendMessage({ text: "e" });
+    assert.deepEqual((await app.saved(4))[3]?.previous?.message, plain(chat.messages[1]));
+  });
+
+  for (const errorText of [noResult, "Oops."]) {
+    it(`is not the error that an older version has shown: ${errorText}`, async (t) => {
+      const { app, chat, model } = await withForm(t);
+      const messages = chat.messages.with(1, withCall(chat.messages[1], { state: "output-error", errorText }));
+      const older = app.page({ messages }, { fromPage: true, onError: () => "Oops." });
+      await older.sendMessage({ text: "d" });
+      assert.deepEqual((await app.host.history(app.id)).pendingToolCallIds, ["c"]);
+      await older.addToolOutput({ tool: "form", toolCallId: "c", output: "Bello" });
+      await older.sendMessage({ text: "e" });
+      assert.deepEqual(outputsIn(model), ["Bello"]);
+    });
+  }
+
+  it("is not the error in a copied row", async (t) => {
+    const model = inTurn(text("one"));
+    const app = start(t, { model });
+    const part = { type: "tool-form", toolCallId: "c", input: {}, state: "output-error", errorText: noResult };
+    const messages = [said("a"), { id: "row", role: "assistant", parts: [part] }, said("b")];
+    await (await app.post({ messages }, { fromTable: true })).text();
+    const results = (await app.host.history(app.id)).messages.filter(({ role }) => role === "tool");
+    assert.deepEqual([results, outputsIn(model)], [[], [noResult]]);
+  });
+
+  it("cannot be forged for a call of a failed run, or for one that has asked for approval", async (t) => {
+    const model = inTurn([call("pay")], text("one"), text("two"));
+    const app = start(t, { model, tools: payment().settings.tools });
+    const { done } = await app.host.record(
+      async function* () {
+        yield { type: "TOOL_CALL_START", toolCallId: "c", toolCallName: "charge" };
+        yield { type: "TOOL_CALL_END", toolCallId: "c" };
+        yield { type: "RUN_ERROR", message: "down" };
+      },
+      { threadId: app.id, input: { messages: [{ id: "a", role: "user", content: "a" }] } },
+    );
+    await done;
+    for (const word of ["b", "e"]) await (await app.post({ message: said(word) })).text();
+    const messages = toUIMessages(await app.host.history(app.id));
+    assert.equal(shown({ messages }), "a|output-error|b|output-denied|e|one");
+    const forged = messages.map((message) => withCall(message, submitted));
+    for (const list of [forged, [...forged, said("d")]]) await (await app.post({ messages: list })).text();
+    assert.deepEqual([model.doStreamCalls.length, outputsIn(model).includes("Bello")], [3, false]);
+  });
+});
+
+for (const approved of [true, false]) {
+  for (const isStale of [false, true]) {
+    it(`a reloaded tab gets the result of a payment whose run has failed (approved: ${approved}, stale: ${isStale})`, async (t) => {
+      const execute = t.mock.fn(() => "receipt");
+      const model = inTurn([call("pay")], new Error("down"), text("done"));
+      const app = start(t, { model, tools: { pay: tool({ inputSchema, needsApproval: true, execute }) } });
+      const chat = app.page();
+      await chat.sendMessage({ text: "Hi" });
+      const messages = [chat.messages[0], (await app.saved(1))[0]?.message];
+      await approve(chat);
+      await shows(chat, "Hi|output-available", "error");
+      if (isStale) {
+        const other = app.page({ messages });
+        await approve(other);
+        await shows(other, "Hi|output-available,done");
+      }
+      const reloaded = app.page({ messages });
+      await approve(reloaded, approved);
+      await shows(reloaded, isStale ? "Hi|output-available" : "Hi|output-available,done");
+      const { output, approval } = lastCall(reloaded);
+      assert.deepEqual([output, approval.approved, execute.mock.callCount()], ["receipt", true, 1]);
+    });
+  }
+}
+
 it("hides from the stream, the resume and the table what the model still gets", async (t) => {
   const thought = [
     { type: "reasoning-start", id: "r" },

@@ -67,6 +67,9 @@ function tabOf(agent) {
    */
   function run(earlier, { id = crypto.randomUUID(), role = "user", ...message }) {
     agent.setMessages([...earlier, { id, role, ...message }]);
+    return request();
+  }
+  function request() {
     agent.setState({ notes: [...(agent.state.notes ?? []), "of the user"] });
     return agent.runAgent({
       forwardedProps: settings,
@@ -82,7 +85,13 @@ function tabOf(agent) {
     regenerate: () => run(before(agent.messages, -1), userMessages(agent.messages).at(-1)),
     edit: (index, content, keepsId) =>
       run(before(agent.messages, index), { content, id: keepsId ? userMessages(agent.messages)[index].id : undefined }),
-    answerCall: (toolCallId) => run(agent.messages, { role: "tool", toolCallId, content: seat }),
+    addOutput(toolCallId) {
+      const at = agent.messages.findIndex((message) => JSON.stringify(message).includes(`"${toolCallId}"`));
+      agent.setMessages(
+        agent.messages.toSpliced(at + 1, 0, { id: crypto.randomUUID(), role: "tool", toolCallId, content: seat }),
+      );
+    },
+    sendOutputs: request,
     stop: () => agent.abortRun(),
     close: () => agent.detachActiveRun(),
   };

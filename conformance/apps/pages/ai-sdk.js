@@ -1,4 +1,5 @@
 // The AI SDK's Chat, with the routes of your-app.md or the transport of ai-sdk.md.
+import assert from "node:assert/strict";
 import { join } from "node:path";
 import { Chat } from "@ai-sdk/react";
 import { DefaultChatTransport, convertToModelMessages, stepCountIs, streamText } from "ai";
@@ -34,7 +35,7 @@ const plainRoutes = (stage) => ({
     if (!body) return new Response(null, { status: 204 });
     const posted = JSON.parse(String(body));
     stage.posted.push(posted);
-    const messages = await convertToModelMessages(posted.messages);
+    const messages = await convertToModelMessages(posted.messages, { ignoreIncompleteToolCalls: true });
     return streamText({ ...settingsOf(stage), messages, abortSignal: signal ?? undefined }).toUIMessageStreamResponse({
       originalMessages: posted.messages,
       generateMessageId: () => crypto.randomUUID(),
@@ -68,14 +69,15 @@ export async function startRoutes(stage, option) {
 export const withParts = (messages) =>
   messages.map(({ id, role, content }) => ({ id, role, parts: [{ type: "text", text: content }] }));
 
-/**
- * @param {Chat<any>} chat
- * @param {string} toolCallId
- */
-export async function answerCall(chat, toolCallId) {
-  await chat.addToolOutput({ tool: frontendTool.name, toolCallId, output: seat });
-  await chat.sendMessage(undefined, { body: settings });
-}
+/** @type {(chat: Chat<any>) => Pick<Tab, "addOutput" | "sendOutputs">} */
+export const outputActionsOf = (chat) => ({
+  addOutput(toolCallId) {
+    const call = chat.messages.flatMap(({ parts }) => parts).find((part) => part.toolCallId === toolCallId);
+    assert.equal(call.state, "input-available", `the form of ${toolCallId} is usable`);
+    return chat.addToolOutput({ tool: frontendTool.name, toolCallId, output: seat });
+  },
+  sendOutputs: () => chat.sendMessage(undefined, { body: settings }),
+});
 
 /** @type {(chat: Chat<any>) => Tab} */
 const tabOf = (chat) => ({
@@ -84,7 +86,7 @@ const tabOf = (chat) => ({
   isBusy: () => chat.status === "submitted" || chat.status === "streaming",
   send: (text) => chat.sendMessage({ text }, { body: settings }),
   regenerate: () => chat.regenerate({ body: settings }),
-  answerCall: (toolCallId) => answerCall(chat, toolCallId),
+  ...outputActionsOf(chat),
   edit(index, text, keepsId) {
     if (keepsId) return chat.sendMessage({ text, messageId: userMessages(chat.messages)[index].id });
     chat.messages = before(chat.messages, index);

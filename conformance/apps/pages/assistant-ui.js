@@ -4,7 +4,7 @@ import { Chat, useChat } from "@ai-sdk/react";
 import { AssistantChatTransport, useAISDKRuntime } from "@assistant-ui/react-ai-sdk";
 import { createElement, useEffect } from "react";
 import { until } from "../../../js/tests/stage.js";
-import { answerCall, startRoutes, withParts } from "./ai-sdk.js";
+import { outputActionsOf, startRoutes, withParts } from "./ai-sdk.js";
 import { userMessages } from "./lists.js";
 
 const { create } = createRequire(import.meta.url)("react-test-renderer");
@@ -31,7 +31,7 @@ async function open(id, messages, { fetch, stop }) {
   let rendered;
   function Page() {
     const current = useChat({ chat });
-    const runtime = useAISDKRuntime(current);
+    const runtime = useAISDKRuntime(current, { cancelPendingToolCallsOnSend: false });
     useEffect(() => {
       rendered = current;
       mounted.resolve(runtime);
@@ -59,7 +59,7 @@ async function open(id, messages, { fetch, stop }) {
       composer.setText(text);
       composer.send();
     },
-    answerCall: (toolCallId) => answerCall(chat, toolCallId),
+    ...outputActionsOf(chat),
     chooseVersion(pick) {
       const versions = shown()
         .map(({ id }) => thread.getMessageById(id))

@@ -10,6 +10,7 @@
  * @property {string[]} [fields] of the library's request, which do not reach the host as they are
  * @property {Move["action"][]} [notDrawn]
  * @property {RegExp} [ignored] the messages that are not compared
+ * @property {RegExp} [ignoredResult] the results that are not compared, nor are their calls
  */
 
 /** @type {Difference[]} */
@@ -42,6 +43,14 @@ export const differences = [
     result: "The model still gets the reply, so that it does not repeat the call",
     only: ["TanStack AI", "AG-UI"],
     proof: [{ action: "send", end: "tool" }, { action: "remove the last reply" }],
+  },
+  {
+    when: "the user writes while a tool of the frontend has no output",
+    result:
+      "Until the output comes, the model gets the call with an error. `ignoreIncompleteToolCalls` would leave it out",
+    only: ["useChat with fromTable", "useChat with fromPage", "useChat with chatTransport", "assistant-ui"],
+    proof: [{ action: "send", end: "open form" }],
+    ignoredResult: /This call has no result/,
   },
   {
     when: "the user sends a message in place of an approval", // no move asks for an approval

@@ -14,11 +14,12 @@ const behaviours = /** @type {const} */ ({
   failure: "fails",
   "late failure": "breaks off",
   "frontend tool": "calls the frontend",
+  "open form": "calls the frontend",
 });
 
 /**
  * @typedef {"send" | "regenerate" | "edit" | "edit with a new id" | "older version" | "reload"
- *   | "remove the first turn" | "remove the last reply"} Action
+ *   | "remove the first turn" | "remove the last reply" | "late output" | "late output with a message"} Action
  * @typedef {{ action: Action, end?: keyof typeof behaviours, choice?: number }} Move `choice` selects a message or a
  *   version
  */
@@ -35,6 +36,9 @@ const actions = [
   "older version",
   "older version",
   "reload",
+  "late output",
+  "late output with a message",
+  "late output with a message",
 ];
 /** @type {Move["end"][]} */
 const ends = [
@@ -42,6 +46,9 @@ const ends = [
   "reply",
   "reply",
   "frontend tool",
+  "open form",
+  "open form",
+  "open form",
   "tool",
   "tool",
   "stop",
@@ -71,6 +78,19 @@ export const tour = [
 ];
 
 /**
+ * The user submits two forms after later turns.
+ * @type {Move[]}
+ */
+export const lateForms = [
+  { action: "send", end: "open form" },
+  { action: "send", end: "open form" },
+  { action: "send" },
+  { action: "reload" },
+  { action: "late output with a message" },
+  { action: "late output" },
+];
+
+/**
  * Each kind of request, without a reload.
  * @type {Move[]}
  */
@@ -92,6 +112,11 @@ export class User {
    * @type {any[]}
    */
   #saved = [];
+  /**
+   * The ids of the frontend's calls that the user has left without an output.
+   * @type {string[]}
+   */
+  #openCallIds = [];
   #stage;
   #app;
   #tab;
@@ -132,9 +157,15 @@ export class User {
       return tab.chooseVersion ? tab.chooseVersion(pick) : tab.setMessages(pick(this.#versions) ?? tab.messages());
     const number = model.requests.length + 1;
     const text = `message ${number}`;
+    const hasOutput = action.startsWith("late output") && (await this.#submitForm(pick));
+    const continues = hasOutput && action === "late output";
+    if (continues) end = "reply";
+    // TanStack AI rejects a message while a tool of the frontend is open.
+    if (end === "open form" && !tab.addOutput) end = "frontend tool";
     model.behaviour = behaviours[end];
     model.gate.close();
-    if (action === "send" || count === 0) tab.send(text);
+    if (continues) tab.sendOutputs?.();
+    else if (action === "send" || action.startsWith("late output") || count === 0) tab.send(text);
     else if (action === "regenerate") tab.regenerate();
     else tab.edit(choice % count, text, action === "edit");
     await until(`request ${number}`, () => model.requests.length >= number);
@@ -147,6 +178,21 @@ export class User {
   }
 
   /**
+   * Gives an open call its output, without a request. It returns false if the tab shows none.
+   * @param {(choices: string[]) => string | undefined} pick
+   */
+  async #submitForm(pick) {
+    const shown = JSON.stringify(this.#tab.messages());
+    const id = pick(this.#openCallIds.filter((open) => shown.includes(`"${open}"`)));
+    if (!id) return false;
+    this.#openCallIds = this.#openCallIds.filter((open) => open !== id);
+    this.#versions = []; // they would take the output back
+    await this.#tab.addOutput?.(id);
+    await this.#settled();
+    return true;
+  }
+
+  /**
    * @param {keyof typeof behaviours} end
    * @param {number} number of the model's request
    */
@@ -155,10 +201,15 @@ export class User {
     const shows = (/** @type {string} */ text) =>
       until(text, () => JSON.stringify(this.#tab.messages()).includes(text));
     if (["stop", "reload", "late failure"].includes(end)) await shows(`<${behaviours[end]} ${number}>`);
+    if (end === "open form") {
+      this.#openCallIds.push(`call-${number}`);
+      return shows(`call-${number}`);
+    }
     if (end === "frontend tool") {
       await shows(`call-${number}`);
       await this.#settled();
-      this.#tab.answerCall?.(`call-${number}`);
+      await this.#tab.addOutput?.(`call-${number}`);
+      this.#tab.sendOutputs?.();
       return shows(`<end ${number + 1}>`);
     }
     if (end === "stop" || end === "early stop") return this.#tab.stop();

@@ -26,8 +26,10 @@ export interface Tab {
   regenerate(): unknown;
   edit(index: number, text: string, keepsId: boolean): unknown;
   stop(): unknown;
-  /** Sends the result of the frontend's tool, unless the library does that by itself. */
-  answerCall?(toolCallId: string): unknown;
+  /** Adds the result of the frontend's tool, unless the library does that by itself. It fails if the call is not open. */
+  addOutput?(toolCallId: string): unknown;
+  /** Makes a request without a new message. */
+  sendOutputs?(): unknown;
   /** Only for a library that keeps versions itself. `pick` draws one of its choices. */
   chooseVersion?(pick: <T>(choices: T[]) => T): void;
   close(): unknown;

@@ -9,6 +9,7 @@ import { changes, sync } from "../cluster/change-feed.js";
 import { connectBranch, connectThread } from "../cluster/thread-connect.js";
 import { conversationCacheOf } from "../cluster/conversation-cache.js";
 import { filterQuery } from "../cluster/run-filter.js";
+import { withPendingCalls } from "../cluster/pending-call-reads.js";
 import { readBranch, readThread } from "../cluster/thread-and-branch-reads.js";
 import {
   Level,
@@ -224,8 +225,16 @@ export class PageClient {
       turns === undefined && before === undefined ? undefined : { turns: /** @type {number} */ (turns), before };
     if (page) await this._level.need(lifetimesLevel, "a page of a history", signal);
     const thread = await readThread(this._nodes, this._tenant.inCluster(threadId), { signal });
-    const { messages, interrupts, nextCursor } = await readBranch(this._nodes, thread, { signal, page });
-    return this._tenant.received({ messages, interrupts, ...(nextCursor && { nextCursor }) });
+    const branch = await readBranch(this._nodes, thread, { signal, page });
+    const { messages, interrupts, nextCursor, pendingToolCallIds } = await withPendingCalls(this._nodes, branch, {
+      signal,
+    });
+    return this._tenant.received({
+      messages,
+      interrupts,
+      ...(nextCursor && { nextCursor }),
+      ...(pendingToolCallIds && { pendingToolCallIds }),
+    });
   }
 
   /** @type {Client["search"]} */

@@ -2,7 +2,7 @@
 // and plans the next run, but does no I/O. This file reads what it needs, and calls it. Usually the list only adds a
 // message to the newest branch, which the caller has read already, and nothing more is read.
 import { wasDeleted } from "../cluster/deleted-thread-check.js";
-import { runPath } from "../cluster/api-paths.js";
+import { readToolCalls } from "../cluster/pending-call-reads.js";
 import { hasMessage } from "../conversation/turns.js";
 import { planOf } from "../conversation/posted-messages-plan.js";
 import { queuedIn } from "../conversation/posted-queue-edits.js";
@@ -45,16 +45,8 @@ export async function readPlan(nodes, list, rules, inputs) {
   state.isDeleted = list.oldChat && newest.logged.length === 0 && (await wasDeleted(nodes, thread, signal));
   const plan = planOf(list, state, rules);
 
-  // The list can have tool results for the branch that the new run continues (`plan.parent`). Some frontends may send
-  // them for all "open" calls. Others may only for the calls that the agent has left to them, which the tool history
-  // tells. In that case, read it and plan again.
-  if (rules.resultsForCalls === "open" || list.resultsFor(plan.parent).length === 0) return plan;
-  const { runIds, interrupts } = plan.parent.branch;
-  // The brief form lacks the run of each call, which is needed only to match calls with interrupts.
-  const brief = interrupts.length === 0;
-  const { toolCalls } = await nodes.json(
-    runPath(runIds[runIds.length - 1], `/tools?scope=branch&brief=${brief}&consistency=linearizable`),
-    { signal },
-  );
-  return planOf(list, { ...state, calls: toolCalls }, rules);
+  // The list can have tool results for the branch that the new run continues (`plan.parent`). Some are allowed only if
+  // the agent has left their calls to the frontend, which the tool history tells. In that case, read it and plan again.
+  if (plan.results.length === list.resultsFor(plan.parent).length) return plan;
+  return planOf(list, { ...state, calls: await readToolCalls(nodes, plan.parent.branch, { signal }) }, rules);
 }

@@ -22,6 +22,13 @@ import { runWithResult } from "./posted-result-duplicates.js";
  */
 
 /**
+ * @typedef {Object} PostedResult a result that the list has for an open tool call
+ * @property {Json} result as an AG-UI message
+ * @property {Json} caller the logged message with the call
+ * @property {boolean} [isLate] whether the log has a later user message or model call. Only the rule "open" needs it
+ */
+
+/**
  * @typedef {Object} List what a frontend has posted. The functions hide its format
  * @property {Json[]} sending the messages at its end, which the user is sending now
  * @property {Json[]} earlier the messages before them
@@ -31,8 +38,7 @@ import { runWithResult } from "./posted-result-duplicates.js";
  *   queue. "resent" means the same content, but another id for the reply
  * @property {(logged: Json[]) => number | undefined} endIn finds the end of the list in some logged messages, and
  *   returns the index after it. It returns undefined if they lack that turn
- * @property {(version: Version) => Array<{ caller: Json, result: Json }>} resultsFor returns the list's results for
- *   the open tool calls of a branch, as AG-UI messages. `caller` is the logged message with the call
+ * @property {(version: Version) => PostedResult[]} resultsFor returns the list's results for the open calls of a branch
  * @property {() => Json[]} [oldChat] returns the messages of `earlier` that an empty thread imports
  */
 
@@ -40,8 +46,8 @@ import { runWithResult } from "./posted-result-duplicates.js";
  * @typedef {Object} Rules the intended differences between frontends
  * @property {"never" | "always" | "ifShown"} removesTurns whether logged turns after the end of the list are removed.
  *   "ifShown" removes them only if this frontend has received them
- * @property {"open" | "pending"} resultsForCalls whether the frontend may send results for all open tool calls of an
- *   ended reply, or only for the calls that the agent has left to the frontend
+ * @property {"open" | "pending"} resultsForCalls whether the frontend may send results for all open tool calls of the
+ *   last model call, or only for the calls that the agent has left to the frontend
  * @property {boolean} dismissesInterrupts whether a new message also cancels the interrupts of the turns that stay.
  *   Those of replaced turns are always cancelled
  */
@@ -97,7 +103,7 @@ export function planOf(list, state, rules) {
   // A tool result is sent only if the reply with its call (`caller`) stays, and if the frontend may run that tool.
   const results = list
     .resultsFor(parent)
-    .filter(({ caller, result }) => before.includes(caller) && maySendResult(result, parent, state, rules))
+    .filter((posted) => before.includes(posted.caller) && maySendResult(posted, parent, state, rules))
     .map(({ result }) => result);
 
   // The rules dismiss either all interrupts, or only those that the list has a decision for.

@@ -4,31 +4,41 @@
 //
 // For example, a reply calls `getLocation`, a tool of the browser, and `pay`, which needs an approval. The run ends
 // with an interrupt for `pay`. By the rule "pending", the frontend may send a result only for `getLocation`. By the
-// rule "open", it may for both.
+// rule "open", it may for both. But once the conversation has gone on, a result is *late*, and "pending" always applies.
 import { findCall } from "./tool-call-ids.js";
 import { queuedIn } from "./posted-queue-edits.js";
-/** @import { Json } from "../types.js" */
-/** @import { Version, Rules, ThreadState } from "./posted-messages-plan.js" */
+/** @import { Branch, Json } from "../types.js" */
+/** @import { PostedResult, Version, Rules, ThreadState } from "./posted-messages-plan.js" */
 
 /**
  * Reports whether the frontend may send the result of a tool call that has none.
- * @param {Json} result
+ * @param {PostedResult} posted
  * @param {Version} parent the branch that the new run would continue
  * @param {ThreadState} state `newest` is the thread's newest branch, and `calls` the tool history
  * @param {Rules} rules those for this kind of frontend
  */
-export function maySendResult({ toolCallId }, parent, { thread, newest, calls = [] }, { resultsForCalls }) {
+export function maySendResult({ result, isLate }, parent, { thread, newest, calls = [] }, { resultsForCalls }) {
   // The rule "open" only needs a reply that has ended. On an older branch, it always has.
-  if (resultsForCalls === "open") return parent !== newest || thread.runs[0].ended;
+  if (resultsForCalls === "open" && !isLate) return parent !== newest || thread.runs[0].ended;
 
-  // The rule "pending" needs a known call, whose result does not wait in the queue already.
+  const isQueued = queuedIn(thread).some(({ toolCallId }) => toolCallId === result.toolCallId);
+  return !isQueued && isLeftToFrontend(result.toolCallId, calls, parent.branch.interrupts);
+}
+
+/**
+ * The rule "pending": reports whether the agent has left a call without a result to the frontend.
+ * @param {string} toolCallId
+ * @param {Json[]} calls the tool history of the branch
+ * @param {Branch["interrupts"]} interrupts
+ */
+export function isLeftToFrontend(toolCallId, calls, interrupts) {
   const call = calls.find((logged) => logged.toolCallId === toolCallId);
-  if (!call || queuedIn(thread).some((message) => message.toolCallId === toolCallId)) return false;
+  if (!call) return false;
 
   // A call needs a decision instead of a result if it has an interrupt: of its own run, or an open one of a later run.
-  const interruptsOfRun = parent.branch.interrupts.filter(({ runId }) => runId === call.runId);
+  const interruptsOfRun = interrupts.filter(({ runId }) => runId === call.runId);
   const callIdsOfRun = calls.filter(({ runId }) => runId === call.runId).map((logged) => logged.toolCallId);
-  const openInterrupts = parent.branch.interrupts.filter(({ status }) => status === "pending");
+  const openInterrupts = interrupts.filter(({ status }) => status === "pending");
   // The log adds a suffix to a reused call id, so an interrupt can name the call by another id. `findCall` converts it.
   const hasInterrupt = [...interruptsOfRun, ...openInterrupts].some(
     ({ interrupt }) => interrupt?.toolCallId && findCall(callIdsOfRun, interrupt.toolCallId) === toolCallId,

@@ -10,6 +10,7 @@ import { turn } from "../../platform/timers.js";
 import { perObject } from "../../platform/per-object-cache.js";
 import { stepsSymbol } from "../../steps/scope.js";
 import { toModelMessages } from "../messages/to-model-messages.js";
+import { resultPartsOf, withLateResults } from "./late-results-in-prompt.js";
 /** @import { Json, RecordContext, Steps } from "../../types.js" */
 
 /**
@@ -28,6 +29,11 @@ export class Steering {
    * @type {Array<{ at: number, messages: any[] }>}
    */
   #added = [];
+  /**
+   * The results that have come with the taken messages, as parts of a prompt.
+   * @type {any[]}
+   */
+  #lateResults = [];
   /** The AG-UI messages that this loop and the ones before it have taken. */
   taken;
   /**
@@ -66,7 +72,7 @@ export class Steering {
     if (inputs.length > 0) this.#added.push({ at: step.messages.length, messages: await this.#newMessagesOf(inputs) });
     const all = [...step.messages];
     for (const { at, messages } of this.#added.toReversed()) all.splice(at, 0, ...messages);
-    return all;
+    return all.map((message) => withLateResults(message, this.#lateResults));
   }
 
   /**
@@ -119,6 +125,11 @@ export class Steering {
       messages.push(message);
     }
     this.taken.push(...messages);
+    const results = messages.filter(({ role }) => role === "tool");
+    const resultParts = results.length > 0 ? await resultPartsOf(history, results, this.#loop.tools) : [];
+    // A run that an older version has taken past this point keeps its prompts.
+    if (resultParts.length > 0 && (await this.#loop.scope.changed("runlog.late")))
+      this.#lateResults.push(...resultParts);
     return toModelMessages(messages, {
       tools: this.#loop.tools,
       allowUntrustedInstructions: this.#options.allowUntrustedInstructions,

@@ -6,7 +6,7 @@
 import { resultEvent } from "../../events.js";
 import { marked } from "./event-metadata.js";
 import { chosenReplyIds } from "../replies/reply-identity.js";
-import { outputMetadata } from "./tool-result-metadata.js";
+import { noResultText, outputMetadata } from "./tool-result-metadata.js";
 
 /**
  * Returns the messages from which `toUIMessages` builds this one again.
@@ -132,7 +132,7 @@ export function resultOf({ toolCallId, state, output, errorText, approval, resul
     return [{ id, role: "tool", toolCallId, content, metadata }];
   };
   if (state === "output-available") return message(output, outputMetadata(output));
-  if (state === "output-error") return message(errorText, { failed: true });
+  if (state === "output-error") return errorText === noResultText ? [] : message(errorText, { failed: true });
   const isDenied = state === "output-denied" || (approval && approval.approved !== true);
   return isDenied ? message({ status: "denied", reason: approval?.reason }, { denied: true }) : [];
 }

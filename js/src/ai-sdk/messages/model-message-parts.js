@@ -1,5 +1,6 @@
 // The AI SDK has one form of a part for frontends (UI messages), and another for models. This file converts single
 // parts from the first form into the second.
+import { noResultText } from "./tool-result-metadata.js";
 import { defined } from "./ui-message-parts.js";
 
 /**
@@ -52,8 +53,7 @@ export function toolCallPart({ toolCallId, state, input, providerExecuted, callP
 export function outputOf({ state, toolCallId, input, output, errorText, approval, providerExecuted }, tool) {
   if (state === "output-denied") return defined({ type: "execution-denied", reason: approval.reason });
   if (state === "output-error") return { type: providerExecuted ? "error-json" : "error-text", value: errorText };
-  if (state !== "output-available")
-    return { type: "error-text", value: "This call has no result. It may have had an effect." };
+  if (state !== "output-available") return { type: "error-text", value: noResultText };
   const customOutput = tool?.toModelOutput?.({ toolCallId, input, output });
   return customOutput ?? { type: typeof output === "string" ? "text" : "json", value: asJson(output) };
 }

@@ -62,7 +62,12 @@ export const toUIMessages = (history) => [...sourcedMessages(history).keys()];
  * @returns {Map<any, any[]>}
  */
 export function sourcedMessages(history) {
-  const { messages, interrupts = [] } = Array.isArray(history) ? { messages: history, interrupts: [] } : history;
+  /** @type {Pick<History, "messages"> & Partial<History>} */
+  const {
+    messages,
+    interrupts = [],
+    pendingToolCallIds = [],
+  } = Array.isArray(history) ? { messages: history } : history;
   // `calls` gives the part of each tool call its result and its approval.
   const calls = new CallOutcomes(messages, interrupts);
   /** @type {Draft[]} */
@@ -85,7 +90,7 @@ export function sourcedMessages(history) {
     drafts.map(({ steps, answerId, sources, ...message }, i) => {
       const isLast = i === drafts.length - 1;
       const uiMessage = steps
-        ? defined({ ...message, parts: partsOfSteps(steps, isLast) })
+        ? defined({ ...message, parts: partsOfSteps(steps, isLast, pendingToolCallIds) })
         : withReplyId(defined(message), answerId);
       return [uiMessage, sources];
     }),
@@ -151,23 +156,25 @@ function addPart(steps, { step: id, index = 0 }, part) {
 }
 
 /**
- * Returns the parts of a reply, with a `step-start` before each model call. Open tool calls are closed, except in the
- * last model call of the conversation, where they can still get a result or a decision.
+ * Returns the parts of a reply, with a `step-start` before each model call. Open tool calls are closed, unless they can
+ * still get a result or a decision: those in the last model call of the conversation, and those of the frontend.
  * @param {ModelStep[]} steps
  * @param {boolean} isLast
+ * @param {string[]} pendingIds the calls that wait for the frontend
  */
-function partsOfSteps(steps, isLast) {
+function partsOfSteps(steps, isLast, pendingIds) {
   const withPosition = (/** @type {object} */ part, /** @type {Mark} */ position) => {
     partPositions.set(part, position);
     return part;
   };
   return steps.flatMap(({ id, parts }, i) => {
-    const canWait = isLast && i === steps.length - 1;
+    const canWait = (/** @type {any} */ { toolCallId }) =>
+      (isLast && i === steps.length - 1) || pendingIds.includes(toolCallId);
     return [
       withPosition({ type: "step-start" }, { step: id }),
       ...parts
         .sort((a, b) => a.index - b.index)
-        .map(({ part, index }) => withPosition(defined(canWait ? part : withFinalState(part)), { index })),
+        .map(({ part, index }) => withPosition(defined(canWait(part) ? part : withFinalState(part)), { index })),
     ];
   });
 }

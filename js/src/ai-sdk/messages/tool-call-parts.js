@@ -11,7 +11,7 @@
 import { findCall } from "../../conversation/tool-call-ids.js";
 import { tryParseJson } from "../../json.js";
 import { markOf } from "./event-metadata.js";
-import { resultState } from "./tool-result-metadata.js";
+import { noResultText, resultState } from "./tool-result-metadata.js";
 import { defined } from "./ui-message-parts.js";
 /** @import { History } from "../../types.js" */
 
@@ -118,7 +118,7 @@ function approvalOf({ interruptId, interrupt, status, response }, inputSchemaInp
 }
 
 /**
- * Gives a final state to the part of a call for which no result can come any more. That state is `output-denied` if
+ * Gives a final state to the part of a call that waits for nothing. That state is `output-denied` if
  * the call has asked for an approval and has not got it, and otherwise `output-error`.
  *
  * These parts stay as they are: one that is no call, one that has a result, and a call that the provider executes and
@@ -131,5 +131,5 @@ export function withFinalState(part) {
     return part;
   if (approval && !approval.approved)
     return { ...part, state: "output-denied", approval: { ...approval, approved: false } };
-  return { ...part, state: "output-error", errorText: "This call has no result. It may have had an effect." };
+  return { ...part, state: "output-error", errorText: noResultText };
 }

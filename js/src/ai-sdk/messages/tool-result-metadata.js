@@ -3,6 +3,12 @@
 import { tryParseJson } from "../../json.js";
 
 /**
+ * The error that frontends and models get for a call without a result. It is never stored, because the real result can
+ * still come. Saved rows have this text, so do not reword it.
+ */
+export const noResultText = "This call has no result. It may have had an effect.";
+
+/**
  * Returns the metadata for a tool's result. It flags a string that a reader could mistake for JSON.
  * @param {unknown} output
  */

@@ -77,3 +77,9 @@ export const defined = (object) =>
  * @param {any[]} parts
  */
 export const startOfLastStep = (parts) => parts.findLastIndex(({ type }) => type === "step-start") + 1;
+
+/**
+ * Returns the parts of a reply's last model call.
+ * @param {any[]} parts
+ */
+export const lastStepOf = (parts) => parts.slice(startOfLastStep(parts));

@@ -1,5 +1,6 @@
 // `useChat` builds a reply only from the chunks of a stream. If it resumes a reply that several runs have written, it
 // first needs the parts of the earlier runs. This file turns such finished parts back into chunks.
+import { hasOutput, sameCall } from "../requests/frontend-decisions.js";
 
 /**
  * Yields the chunks that build the parts which earlier runs have added to a reply.
@@ -18,6 +19,23 @@ export function* earlierChunks(parts) {
     // Parts such as files, sources and data have the same form as their chunks.
     else if (part.toolCallId === undefined) yield part;
     else yield* earlierCall(part);
+  }
+}
+
+/**
+ * Yields the results that the log has and the frontend's copy of a reply lacks. For example, an approved tool has paid,
+ * and its run has failed. The app has saved the reply only before that, so a reloaded tab asks for the approval again.
+ * @param {any[]} shown the parts of the frontend
+ * @param {any[]} logged
+ */
+export function* missedResultChunks(shown, logged) {
+  // A denial is no such result, because the user can still take it back.
+  for (const part of logged.filter(hasOutput)) {
+    const { toolCallId, state, approval } = sameCall(shown, part) ?? {};
+    if (!state || state.startsWith("output")) continue;
+    if (approval) yield { type: "tool-approval-response", approvalId: approval.id, approved: true };
+    const { output, errorText, resultProviderMetadata: providerMetadata } = part;
+    yield { type: `tool-${part.state}`, toolCallId, output, errorText, providerMetadata };
   }
 }
 

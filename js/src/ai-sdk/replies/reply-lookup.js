@@ -3,6 +3,7 @@
 import { replyAfter } from "./inbox-reply-splitting.js";
 import { replyIdOf, replyOf } from "./reply-identity.js";
 import { toUIMessages } from "../messages/to-ui-messages.js";
+import { withFinalState } from "../messages/tool-call-parts.js";
 /** @import { Thread } from "../../types.js" */
 /** @import { ChatRequests } from "../transport/chat-request-queue.js" */
 /** @import { Reply } from "./reply-identity.js" */
@@ -27,7 +28,8 @@ export async function replyFor(chat, thread, id) {
   if (isInNewestTurn) return newestReply(chat, thread);
   // The match is the reply itself, or the user message just before it.
   const replyMessage = logged.slice(at, at + 2).find(({ role }) => role === "assistant");
-  return replyMessage && { messageId: replyMessage.id, parts: replyMessage.parts };
+  // A stream cannot show a call as open without running the frontend's tool again.
+  return replyMessage && { messageId: replyMessage.id, parts: replyMessage.parts.map(withFinalState) };
 }
 
 /**

@@ -29,7 +29,7 @@ export async function* replyChunks(conversation, request, reply, first, baseline
   if (isSilent) return yield earlyFinish;
   // A reply has no `runId` if no run was created, for example because another tab has continued the chat.
   if (runId) baseline.streaming(messageId);
-  yield { type: "start", messageId };
+  yield { type: "start", messageId: reply.isUnnamed ? undefined : messageId };
   if (!runId) return yield* [...first, earlyFinish];
   const translator = new ChunkTranslator(parts);
   // A copy of the reply as the SDK builds it. In the end, it becomes part of the baseline.

@@ -9,6 +9,7 @@ import { readBranch, readThread } from "../../cluster/thread-and-branch-reads.js
 import { BranchRewrite } from "./branch-rewrite.js";
 import { markOf } from "../messages/event-metadata.js";
 import { fromUserMessage } from "../messages/from-ui-messages.js";
+import { lastStepOf } from "../messages/ui-message-parts.js";
 import { outputsIn } from "./frontend-decisions.js";
 import { chosenReplyIds } from "../replies/reply-identity.js";
 /** @import { Client, Thread } from "../../types.js" */
@@ -22,7 +23,8 @@ import { chosenReplyIds } from "../replies/reply-identity.js";
  * @param {ChatRequest} request
  * @param {Thread} thread
  */
-export async function planFor({ _nodes: nodes }, { messages, shown = messages, loaded, edit, endIn, oldChat }, thread) {
+export async function planFor({ _nodes: nodes }, request, thread) {
+  const { messages, shown = messages, loaded, edit, endIn, oldChat, isNoResultError } = request;
   const last = messages.at(-1);
   /** @type {import("../../conversation/posted-messages-plan.js").List} */
   const list = {
@@ -36,10 +38,11 @@ export async function planFor({ _nodes: nodes }, { messages, shown = messages, l
       if (JSON.stringify(queued.content) !== JSON.stringify(fromUserMessage(last).content)) return "edited";
       return markOf(queued).answerId === chosenReplyIds.get(last) ? "same" : "resent";
     },
-    // Returns the outputs of the frontend's tools, each with the reply that has made the call (`caller`). Only the
-    // last logged reply can get outputs.
+    // If a request ends with a reply, reply-continuation-input.js reads the outputs for the last model call itself.
     resultsFor: ({ logged }) =>
-      logged.slice(-1).flatMap((caller) => outputsIn(shown, caller).map((result) => ({ caller, result }))),
+      postedOutputs(shown, logged).filter(({ result, isLate }) =>
+        isLate ? !isNoResultError?.(result) : last.role !== "assistant",
+      ),
   };
   return readPlan(
     nodes,
@@ -47,7 +50,7 @@ export async function planFor({ _nodes: nodes }, { messages, shown = messages, l
     {
       // Only `endIn` can tell that the log has turns after the end of the frontend's list.
       removesTurns: endIn ? "always" : "never",
-      resultsForCalls: "open", // any open tool call may get an output
+      resultsForCalls: "open",
       dismissesInterrupts: true, // a user message cancels all open interrupts
     },
     {
@@ -57,6 +60,18 @@ export async function planFor({ _nodes: nodes }, { messages, shown = messages, l
       convert: (branch) => new BranchRewrite(nodes, thread, branch),
       edit: (rewrite) => edit(rewrite.logged, thread, rewrite),
     },
+  );
+}
+
+/**
+ * Returns the outputs that the frontend has for the open calls of the log.
+ * @param {any[]} shown
+ * @param {any[]} logged
+ */
+function postedOutputs(shown, logged) {
+  const newestIds = lastStepOf(logged.at(-1)?.parts ?? []).map(({ toolCallId }) => toolCallId);
+  return logged.flatMap((caller) =>
+    outputsIn(shown, caller).map((result) => ({ caller, result, isLate: !newestIds.includes(result.toolCallId) })),
   );
 }
 

@@ -18,6 +18,9 @@ import { sendUserMessage } from "./user-message-to-run.js";
  * @property {string} chatId
  * @property {any[]} messages
  * @property {any[]} [shown] all messages of the frontend, if `messages` has only the last one
+ * @property {string} [messageId] the message that the SDK continues or replaces. Only the transport gets it
+ * @property {(result: any) => boolean} [isNoResultError] recognizes the redacted form of the error that runlog shows
+ *   for a call without a result
  * @property {AbortSignal} [signal] no run is created after it has aborted
  * @property {object} [body]
  * @property {import("../transport/history-pagination.js").LoadedHistory} [loaded] the part of the thread that the

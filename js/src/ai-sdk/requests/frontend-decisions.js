@@ -3,6 +3,7 @@
 import { findCall } from "../../conversation/tool-call-ids.js";
 import { askedBy } from "../../conversation/interrupts-and-decisions.js";
 import { resultOf } from "../messages/from-ui-messages.js";
+import { noResultText } from "../messages/tool-result-metadata.js";
 /** @import { Branch } from "../../types.js" */
 
 /**
@@ -31,33 +32,47 @@ export function resumeOf({ interrupts }, parts) {
  */
 export const outputsIn = (shown, logged) =>
   logged.parts.flatMap((/** @type {any} */ part) => {
-    if (part.state !== "input-available") return [];
-    const frontendParts = shown.findLast(({ id }) => id === logged.id)?.parts ?? [];
-    const output = sameCall(frontendParts, part);
-    const hasOutput = output?.state === "output-available" || output?.state === "output-error";
+    // A call that `toUIMessages` has closed is still open in the log. The result of a provider's tool comes from there.
+    const isOpen = !part.providerExecuted && (part.state === "input-available" || part.errorText === noResultText);
+    const output = isOpen && shownCall(shown, logged, part);
     // The frontend's id can have another suffix (see `sameCall`), so the result gets the id of the log.
-    return hasOutput ? resultOf({ ...output, toolCallId: part.toolCallId }) : [];
+    return hasOutput(output) ? resultOf({ ...output, toolCallId: part.toolCallId }) : [];
   });
 
 /**
- * Returns the messages of the log, with the approvals and tool outputs that the frontend has not sent yet.
+ * Returns the messages of the log, with the tool outputs that the frontend has not sent yet. A message without such
+ * outputs keeps its object.
  * @param {any[]} messages
  * @param {any[]} shown
+ * @param {boolean} [keepsApprovals] whether unsent approvals stay, too
  */
-export function withUnsentDecisions(messages, shown) {
-  const last = messages.at(-1);
-  const frontendParts = shown.find(({ id }) => id === last?.id)?.parts;
-  if (!frontendParts) return messages;
-  const parts = last.parts.map((/** @type {any} */ part) => {
-    const frontendPart = part.toolCallId && sameCall(frontendParts, part);
-    const isAhead =
-      part.state === "approval-requested"
-        ? frontendPart?.state === "approval-responded"
-        : part.state === "input-available" && frontendPart?.state?.startsWith("output");
-    return isAhead ? frontendPart : part;
+export const withUnsentDecisions = (messages, shown, keepsApprovals) =>
+  messages.map((message) => {
+    const parts = message.parts.map((/** @type {any} */ part) => {
+      const waitsForApproval = keepsApprovals && part.state === "approval-requested";
+      if (!waitsForApproval && part.state !== "input-available") return part;
+      const frontendPart = shownCall(shown, message, part);
+      const isAhead = waitsForApproval ? frontendPart?.state === "approval-responded" : hasOutput(frontendPart);
+      return isAhead ? frontendPart : part;
+    });
+    const isSame = parts.every((/** @type {any} */ part, /** @type {number} */ i) => part === message.parts[i]);
+    return isSame ? message : { ...message, parts };
   });
-  return [...messages.slice(0, -1), { ...last, parts }];
-}
+
+/**
+ * Reports whether a part has the output or the error of its tool.
+ * @param {any} part
+ */
+export const hasOutput = (part) =>
+  part?.state === "output-available" || (part?.state === "output-error" && part.errorText !== noResultText);
+
+/**
+ * Returns the frontend's part for a call of a logged reply.
+ * @param {any[]} shown
+ * @param {{ id: string }} reply
+ * @param {any} part
+ */
+const shownCall = (shown, reply, part) => sameCall(shown.findLast(({ id }) => id === reply.id)?.parts ?? [], part);
 
 /**
  * Returns the frontend's part for a call of the log. If a model has reused an id, the transcript adds a suffix such as

@@ -10,6 +10,7 @@ import { planFor } from "./chat-request-plan.js";
 import { ask } from "./chat-runs.js";
 import { resumeOf } from "./frontend-decisions.js";
 import { withoutImportedApprovals } from "./imported-approval-removal.js";
+import { missedResultChunks } from "../replies/parts-to-chunks.js";
 import { withRowVersion } from "../routes/copied-row-version.js";
 import { continuationInput } from "./reply-continuation-input.js";
 import { checkShownCalls } from "./stale-approvals.js";
@@ -28,15 +29,15 @@ import { checkShownCalls } from "./stale-approvals.js";
  */
 export async function sendDecisions(log, request, thread) {
   const replyMessage = request.messages.at(-1);
-  const reply = { messageId: replyMessage.id, parts: replyMessage.parts };
   const [run] = thread.runs; // the newest
   // A reply cannot be continued while a run is open, for example because another tab has continued it already.
-  if (run && !run.ended) return reply;
+  if (run && !run.ended) return { messageId: replyMessage.id, parts: replyMessage.parts };
   const plan = await planFor(log, request, thread);
   // `rewrite.logged` is the conversation in the log, and `edited` is the one that the request wants. `rewrite.to`
   // returns the `messages` that lead from one to the other, and a `branchPoint` if that takes a new branch.
   const { parent: rewrite, before: edited } = plan;
   const { branch } = rewrite;
+  const reply = continuedReply(request, plan);
   // Only a route handler on the app's server sets `request.asking`. Its messages can be rows of the app's own table,
   // whose version the log must then store.
   const versioned = (/** @type {any[]} */ messages) => (request.asking ? withRowVersion(messages, thread) : messages);
@@ -54,12 +55,9 @@ export async function sendDecisions(log, request, thread) {
     ).then((runId) => ({ ...reply, runId, parts, first }), fallback(reply, "thread_busy"));
   }
 
-  // If the log ends with this reply, `input` has what the frontend adds to it. It is undefined if that is nothing.
-  const isLastLogged = rewrite.logged.at(-1)?.id === replyMessage.id;
-  const input = isLastLogged
-    ? await continuationInput(log, run, branch, rewrite.logged.at(-1), replyMessage)
-    : undefined;
-  const hasNothingNew = isLastLogged && !input;
+  // `input` has what the frontend adds to the logged replies. It is undefined if that is nothing.
+  const input = await continuationInput(log, run, plan, replyMessage);
+  const hasNothingNew = rewrite.logged.at(-1)?.id === replyMessage.id && !input;
   const sendsEdits = !hasNothingNew && hasEditsUpTo(plan, replyMessage);
   if (sendsEdits) rejectApprovalWithEdits(input);
   // This throws if the user has approved another call than the one that the interrupt is now about.
@@ -72,7 +70,10 @@ export async function sendDecisions(log, request, thread) {
       request.asking ? edited : [...edited.slice(0, -1), replyMessage],
     );
     // `resumeOf` gives each open interrupt the user's decision, and cancels those without one.
-    const editedInput = { messages: versioned(messages), resume: resumeOf(branch, replyMessage.parts) };
+    const editedInput = {
+      messages: [...versioned(messages), ...plan.results],
+      resume: resumeOf(branch, replyMessage.parts),
+    };
     return { ...reply, runId: await ask(log, request, editedInput, branchPoint ?? {}) };
   }
 
@@ -85,6 +86,22 @@ export async function sendDecisions(log, request, thread) {
     if (hasLostRace(error)) return reply;
     throw error;
   }
+}
+
+/**
+ * Returns the frontend's reply into which the SDK will write the stream.
+ * @param {ChatRequest} request
+ * @param {Plan} plan
+ * @returns {Reply}
+ */
+function continuedReply({ messages, messageId, asking }, { parent, results: lateOutputs }) {
+  // After a late output, `sendAutomaticallyWhen` continues the reply with that call, and not the last one.
+  const isLate = lateOutputs.length > 0;
+  const { id, parts } = messages.find((message) => isLate && message.id === messageId) ?? messages.at(-1);
+  const logged = parent.logged.find((message) => message.id === id);
+  // A route does not learn which reply that is, and a wrong id would overwrite another one.
+  const isUnnamed = isLate && asking !== undefined;
+  return { messageId: id, parts, isUnnamed, first: [...missedResultChunks(parts, logged?.parts ?? [])] };
 }
 
 /**

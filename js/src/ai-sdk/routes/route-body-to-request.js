@@ -9,6 +9,7 @@
 // The last message can also be a reply, which the frontend posts again with approvals or tool outputs.
 import { withRows, keptBefore } from "./history-row-merge.js";
 import { missingRows } from "./missing-history-rows.js";
+import { noResultText } from "../messages/tool-result-metadata.js";
 import { isMessage, isTurn, checked } from "./posted-ui-messages.js";
 import { replyIdOf } from "../replies/reply-identity.js";
 import { readPost, checkAgainstLog, checkedLast } from "./route-body-validation.js";
@@ -20,9 +21,10 @@ import { readPost, checkAgainstLog, checkedLast } from "./route-body-validation.
  * @param {import("../../types.js").Nodes} nodes
  * @param {any} postedBody
  * @param {ChatResponseOptions} options only a `trusted` sender may write system messages and replies
+ * @param {import("../replies/hidden-parts.js").Filter} hide removes what the frontend does not get
  * @returns {import("../requests/chat-request-to-run.js").ChatRequest}
  */
-export function requestOf(nodes, postedBody, options) {
+export function requestOf(nodes, postedBody, options, hide) {
   const { trusted, fromTable, fromPage, body, onBusy } = options;
   const post = readPost(postedBody, options);
   // `last` is the message to send (u2), and `earlier` are those before it (u1 a1). If the user edits an old message,
@@ -32,7 +34,10 @@ export function requestOf(nodes, postedBody, options) {
     chatId: postedBody.id,
     messages: [last],
     // The list that the frontend displays. If `earlier` has rows instead, the app can pass it in the field "posted".
-    shown: [postedBody.posted ?? earlier].flat().filter(isMessage),
+    shown: [postedBody.posted ?? earlier, last].flat().filter(isMessage),
+    // A saved row has this error in the words of the app's `onError`. That callback runs only if it is needed.
+    isNoResultError: ({ content, metadata }) =>
+      metadata?.failed && content === hide({ type: "tool-output-error", errorText: noResultText })[0].errorText,
     endIn: fromPage ? (logged) => endInLog(logged, earlier) : undefined,
     // `oldChat` returns the messages that an empty thread imports. With `fromTable`, `edit` imports them instead.
     // `checked` throws for an invalid message. `checkedLast` drops what an untrusted sender has written into a reply.

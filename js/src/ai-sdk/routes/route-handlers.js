@@ -56,7 +56,7 @@ export async function chatResponse(log, posted, options = {}) {
     fromPage: flagOf("fromPage", fromPage),
   };
   try {
-    const request = requestOf(log._nodes, posted, { answerId, body, onBusy, ...flags });
+    const request = requestOf(log._nodes, posted, { answerId, body, onBusy, ...flags }, hide);
     const reply = await inChat(log, request.chatId, { waitMs, signal }, (thread, signal) =>
       send(log, { ...request, body, signal, asking: { ...askOptions, onBusy } }, thread),
     );

@@ -10,11 +10,12 @@
 // Retention can delete r2 and r3, and the app can then copy its row back into the log. The copy has a `rowVersion` in
 // its metadata, which is at least 2, and the count goes on from there. So versions can skip numbers, and `startedAt` is
 // new. If the cluster has also forgotten the thread, the count begins at 1 again, so the table can drop that save.
+import { withPendingCalls } from "../../cluster/pending-call-reads.js";
 import { readBranch } from "../../cluster/thread-and-branch-reads.js";
 import { fallback } from "../../errors.js";
 import { markOf } from "../messages/event-metadata.js";
 import { sourcedMessages, toUIMessages } from "../messages/to-ui-messages.js";
-/** @import { Client, Thread } from "../../types.js" */
+/** @import { Branch, Client, Thread } from "../../types.js" */
 
 /**
  * @typedef {Object} Row one version of a reply
@@ -27,6 +28,7 @@ import { sourcedMessages, toUIMessages } from "../messages/to-ui-messages.js";
 /**
  * @typedef {Object} ReplyAtRunEnd a reply as it was at the end of a run, with the conversation before it
  * @property {Row} row
+ * @property {Branch} branch its last two turns
  * @property {any[]} uiMessages the last UI messages: user message, previous reply, user message, this reply
  * @property {ReturnType<typeof sourcedMessages>} sources the AG-UI messages of each of them
  * @property {string | undefined} runBefore the run before the reply's first
@@ -40,7 +42,10 @@ import { sourcedMessages, toUIMessages } from "../messages/to-ui-messages.js";
  * @returns {Promise<ReplyAtRunEnd | undefined>}
  */
 export async function replyAfterRun(log, thread, runId) {
-  const branch = await readBranch(log._nodes, thread, { runId, page: { turns: 2 } });
+  const branch = await withPendingCalls(
+    log._nodes,
+    await readBranch(log._nodes, thread, { runId, page: { turns: 2 } }),
+  );
   const { runIds } = branch;
   // Maps each UI message to the AG-UI messages from which it is built.
   const sources = sourcedMessages(branch);
@@ -62,7 +67,13 @@ export async function replyAfterRun(log, thread, runId) {
   const { startedAt } = (await runOf(log, runIds[first])) ?? (await runOf(log, runId)) ?? {};
   const questionId = uiMessages.findLast(({ role }) => role === "user")?.id;
   const version = copiedVersionOf(uiMessages, sources) + runsOfReply;
-  return { row: { message, questionId, version, startedAt }, uiMessages, sources, runBefore: runIds[first - 1] };
+  return {
+    row: { message, questionId, version, startedAt },
+    branch,
+    uiMessages,
+    sources,
+    runBefore: runIds[first - 1],
+  };
 }
 
 /**

@@ -1,5 +1,5 @@
 // Implements `answerOf`, which returns a reply as an app saves it: as a row of its own table, with a version that grows
-// whenever the reply changes (saved-reply-version.js). If the run has changed the previous reply, it returns that, too.
+// whenever the reply changes (saved-reply-version.js). If the run has changed earlier replies, it returns those, too.
 //
 // With the option `fromTable`, an app copies rows that the log lacks back into it. Such a *copied* reply has two fields
 // in the metadata that `markOf` reads: `answer` is its id, and `rowVersion` is an upper bound for the version of its
@@ -10,6 +10,7 @@ import { checkName } from "../../options/value-checks.js";
 import { checkOptions } from "../../options/option-checks.js";
 import { createFilter } from "../replies/hidden-parts.js";
 import { markOf } from "../messages/event-metadata.js";
+import { repliesWithLateOutputs } from "./saved-earlier-replies.js";
 import { replyAfterRun, runOf } from "./saved-reply-version.js";
 import { toUIMessages } from "../messages/to-ui-messages.js";
 /** @import { Client, Thread } from "../../types.js" */
@@ -36,12 +37,15 @@ export async function answerOf(log, runId, options) {
   if (!atRunEnd) return null;
   const message = await unlessReplaced(log, thread, idInCluster, atRunEnd.row.message);
   if (!message) return null;
-  const previous = await updatedPreviousReply(log, thread, atRunEnd).catch(fallback(undefined, "run_deleted"));
+  const earlier = (await updatedEarlierReplies(log, thread, atRunEnd)).map((row) => ({
+    ...row,
+    message: filtered(row.message),
+  }));
   return {
     threadId: run.threadId,
     ...atRunEnd.row,
     message: filtered(message),
-    ...(previous && { previous: { ...previous, message: filtered(previous.message) } }),
+    ...(earlier.length > 0 && { earlier, previous: earlier.at(-1) }),
   };
 }
 
@@ -61,6 +65,18 @@ async function unlessReplaced(log, thread, runId, message) {
   const newest = await readBranch(log._nodes, thread);
   const hasCopy = newest.messages.some((source) => markOf(source).answer === message.id);
   return hasCopy ? toUIMessages(newest).find(({ id }) => id === message.id) : undefined;
+}
+
+/**
+ * Returns the new versions of earlier replies, oldest first.
+ * @param {Client} log
+ * @param {Thread} thread
+ * @param {ReplyAtRunEnd} atRunEnd
+ */
+async function updatedEarlierReplies(log, thread, atRunEnd) {
+  const previous = await updatedPreviousReply(log, thread, atRunEnd).catch(fallback(undefined, "run_deleted"));
+  const rows = await repliesWithLateOutputs(log, thread, atRunEnd.branch).catch(fallback([], "run_deleted"));
+  return !previous || rows.some(({ message }) => message.id === previous.message.id) ? rows : [...rows, previous];
 }
 
 /**
@@ -87,6 +103,8 @@ async function updatedPreviousReply(log, thread, { row: next, uiMessages, source
   if (!runBefore) return undefined;
   const { row } = (await replyAfterRun(log, thread, runBefore)) ?? {};
   if (!row || !hadOpenCall(row, message.id)) return undefined;
+  // A call of the frontend stays open.
+  if (JSON.stringify(row.message) === JSON.stringify(message)) return undefined;
   // A reply whose last run has failed gets no new version.
   if (hasFailed(await runOf(log, runBefore))) return undefined;
   return { ...row, message, version: row.version + 1 };

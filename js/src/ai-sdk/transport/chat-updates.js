@@ -11,7 +11,6 @@
 // `conversation.loaded.read` returns the history, up to the offset `at` of a run if that is given. `withQueue` adds the
 // user messages that are queued or not yet sent. `thread.runs` begins with the newest run.
 import { readRun } from "../../cluster/api-paths.js";
-import { withUnsentDecisions } from "../requests/frontend-decisions.js";
 import { replyAfter, splitAt } from "../replies/inbox-reply-splitting.js";
 import { replyOf } from "../replies/reply-identity.js";
 import { toUIMessages } from "../messages/to-ui-messages.js";
@@ -105,9 +104,9 @@ export async function updateAroundRequest(view, { reply, streams: isStreaming, o
  */
 function showHistory(view, messages, thread) {
   const [run] = thread.runs;
-  // After such a run, the frontend can have approvals or tool outputs that it has not sent yet. They must stay.
-  const mayGetDecisions = run?.status === "waiting" || run?.status === "completed";
-  view.show((shown) => withQueue(view, mayGetDecisions ? withUnsentDecisions(messages, shown) : messages, thread));
+  // After such a run, the frontend can have approvals that it has not sent yet. They must stay.
+  const keepsApprovals = run?.status === "waiting" || run?.status === "completed";
+  view.show(() => withQueue(view, messages, thread), keepsApprovals);
 }
 
 /**

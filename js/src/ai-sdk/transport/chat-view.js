@@ -1,5 +1,6 @@
 // A watcher (thread-watcher.js) keeps a chat of the AI SDK equal to its thread. This file makes the changes in that
 // chat: it sets its messages, makes it stream a reply, and calls the app's callbacks.
+import { withUnsentDecisions } from "../requests/frontend-decisions.js";
 import { dropInitial } from "../requests/frontend-edits.js";
 import { MessageBaseline } from "./edit-baseline.js";
 import { toUIMessages } from "../messages/to-ui-messages.js";
@@ -58,13 +59,14 @@ export class ChatView {
   }
 
   /**
-   * Sets the messages of the chat. What the frontend has done with `setMessages` stays.
+   * Sets the messages of the chat. What the frontend has done with `setMessages` stays, and so do its unsent outputs.
    * @param {(shown: any[]) => any[]} change gets the chat's current messages, and returns those of the log
+   * @param {boolean} [keepsApprovals] whether its unsent approvals stay, too
    */
-  show(change) {
+  show(change, keepsApprovals) {
     const withEdits = (/** @type {any[]} */ shown) => {
       const edits = this.baseline.editsIn(shown);
-      const logged = change(shown);
+      const logged = withUnsentDecisions(change(shown), shown, keepsApprovals);
       for (const id of this.#queuedMessageIds) edits.removed.delete(id); // only a cancel takes it out of the queue
       // On the first load, the history replaces the chat's initial messages. A deleted thread drops them, too, because
       // the next request would otherwise bring them back.

@@ -1,4 +1,5 @@
 // A long chat loads its history in pages of some turns. This file tracks how far back the chat has loaded.
+import { withPendingCalls } from "../../cluster/pending-call-reads.js";
 import { readBranch } from "../../cluster/thread-and-branch-reads.js";
 /** @import { Init, Nodes, Thread } from "../../types.js" */
 
@@ -27,7 +28,7 @@ export class LoadedHistory {
   }
 
   /**
-   * Reads the loaded part of the branch, like `readBranch`.
+   * Reads the loaded part of the branch, like `readBranch`, and finds its calls that wait for the frontend.
    * @param {Thread} thread
    * @param {Init & { runId?: string, at?: number }} [options]
    */
@@ -40,7 +41,7 @@ export class LoadedHistory {
       branch = await readBranch(this.#nodes, thread, { ...options, page: { turns: page.turns } });
     // Record the oldest loaded turn, unless another call has moved it meanwhile, or the caller has chosen the run.
     if (page === this.#page && options?.runId === undefined) this.#beginAt(branch.nextCursor);
-    return branch;
+    return withPendingCalls(this.#nodes, branch, { signal: options?.signal, patienceMs: options?.patienceMs });
   }
 
   /**
@@ -53,8 +54,9 @@ export class LoadedHistory {
       ...init,
       page: this.#page && { turns: this.#page.turns, before: this.#page.from },
     });
+    const withPending = await withPendingCalls(this.#nodes, older, init);
     this.#beginAt(older.nextCursor);
-    return older;
+    return withPending;
   }
 
   /** @param {string | undefined} from the cursor of the oldest loaded turn, or undefined if no older turn exists */

@@ -178,8 +178,8 @@ export class ThreadWatcher {
 }
 
 /**
- * Converts older turns, which the chat shows before its other messages. `toUIMessages` leaves tool calls open in the
- * last reply of a list, so a temporary user message at the end closes them.
+ * Converts older turns, which the chat shows before its other messages. `toUIMessages` leaves all calls open in the
+ * last reply of a list, so this adds a temporary user message at the end.
  * @param {import("../../types.js").Branch} older
  */
 const olderUIMessages = (older) =>
