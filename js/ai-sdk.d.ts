@@ -245,8 +245,8 @@ export declare function stopChat(log: PageClient, id: string, options?: WaitOpti
 
 /**
  * Returns the reply as a run has left it, or `null` if it is empty, replaced or deleted. It takes `run.callerRunId`,
- * and throws if that is undefined. `earlier` has new versions of the earlier replies whose open calls have got an output
- * or a denial, oldest first. `previous` is the last of them.
+ * and throws if that is undefined. `earlier` has new versions of the earlier replies whose open calls have got an
+ * output or a denial, oldest first. `previous` is the last of them.
  */
 export declare function answerOf<Message extends UIMessage = UIMessage>(
   log: PageClient,

@@ -26,7 +26,7 @@ export interface Tab {
   regenerate(): unknown;
   edit(index: number, text: string, keepsId: boolean): unknown;
   stop(): unknown;
-  /** Adds the result of the frontend's tool, unless the library does that by itself. It fails if the call is not open. */
+  /** Adds the result of the frontend's tool, unless the library does that by itself. */
   addOutput?(toolCallId: string): unknown;
   /** Makes a request without a new message. */
   sendOutputs?(): unknown;

@@ -4,7 +4,7 @@
 //
 // For example, a reply calls `getLocation`, a tool of the browser, and `pay`, which needs an approval. The run ends
 // with an interrupt for `pay`. By the rule "pending", the frontend may send a result only for `getLocation`. By the
-// rule "open", it may for both. But once the conversation has gone on, a result is *late*, and "pending" always applies.
+// rule "open", it may for both. Once the conversation has gone on, a result is *late*, and needs "pending".
 import { findCall } from "./tool-call-ids.js";
 import { queuedIn } from "./posted-queue-edits.js";
 /** @import { Branch, Json } from "../types.js" */

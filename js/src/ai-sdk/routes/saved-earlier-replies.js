@@ -1,7 +1,7 @@
 // The output of a frontend's tool can come after later turns. It then changes a reply that the app has saved long ago.
 // This file finds such replies for `answerOf`.
 //
-// For example, r1 writes a1 with a form, r2 writes a2, and r3 brings the output of that form with the next user message.
+// For example, r1 writes a1 with a form, r2 writes a2, and r3 brings its output with the next user message.
 // The save after r3 must also write a1.
 import { readToolCalls, withPendingCalls } from "../../cluster/pending-call-reads.js";
 import { readBranch } from "../../cluster/thread-and-branch-reads.js";
