@@ -14,7 +14,8 @@ export type Fetch = (input: string | URL | Request, init?: RequestInit) => Promi
  * histories have, too.
  *
  * If no durable tool gives a call its result, the next request does. The host warns of such a tool, because it
- * runs again after a crash. It also warns if a run completes and no `fetch` of it has had a model request.
+ * runs again after a crash. It also warns if a run completes and no `fetch` of it has had a model request, or its last
+ * model call has failed. And it warns if the `fetch` of a run is used inside a step or a tool.
  *
  * @example
  * const openai = shared.withOptions({ fetch: fetchFor(run) });
@@ -36,8 +37,8 @@ export interface DurableFetchOptions {
   /** Limits each attempt, with its whole reply. By default, only the timeouts of the library and of `fetch` count. */
   timeoutMs?: number;
   /**
-   * Keeps the replies out of the conversation, as for a call that writes a title. Their tokens count. Calls inside a
-   * tool are always silent.
+   * Keeps the replies out of the conversation, as for a call that writes a title. Their tokens count. The `fetch` of
+   * a tool's step is always silent. That of the run is not, even if a tool uses it, as an inner agent can.
    */
   silent?: boolean;
   /**

@@ -13,12 +13,14 @@ import { warnOnce } from "../warnings.js";
 import { isPlainPoll, isUnfinished, readRetrieval } from "./background-responses.js";
 import { readOptions } from "./durable-fetch-options.js";
 import { bindToMarks, callerOf, endedText, marksOf, warnIfUnbound } from "./run-binding.js";
+import { lastCallOf } from "./failed-last-call-warning.js";
 import { usageErrorResponse, runEndedResponse } from "./failure-reporting.js";
 import { ModelCall } from "./model-call.js";
 import { patchQueues } from "./p-queue-patch.js";
 import { addressOf, readRequest } from "./request-recognition.js";
 import { withoutStaleThinking } from "./providers/stale-thinking.js";
 import { fetchUseOf } from "./unused-fetch-warning.js";
+import { warnIfSentFromInnerStep } from "./wrong-owner-warning.js";
 /** @import { Caller } from "./run-binding.js" */
 
 const unsupportedFormatText =
@@ -39,8 +41,12 @@ export function fetchFor(owner, options) {
   const marks = marksOf("the first argument of fetchFor", owner); // what identifies `owner` in an async context
   const durable = bindToMarks(marks, buildFetch("fetchFor", options));
   const steps = marks[0]?.run.steps.deref(); // a run that has ended can be gone
-  if (steps) fetchUseOf(steps); // from now on, the run warns if it ends without a model request
-  return durable;
+  if (steps) {
+    // From now on, the run warns if it ends without a model request, or after a failed one.
+    fetchUseOf(steps);
+    lastCallOf(steps);
+  }
+  return (input, init) => durable(input, init, callerOf());
 }
 
 /**
@@ -50,18 +56,19 @@ export function fetchFor(owner, options) {
  */
 export function createDurableFetch(options) {
   beforeAgents.add(patchQueues); // a host calls these functions before each agent begins
-  return buildFetch("createDurableFetch", options);
+  const durable = buildFetch("createDurableFetch", options);
+  return (input, init) => durable(input, init);
 }
 
 /**
- * Checks the options, and builds the fetch.
+ * Checks the options, and builds the fetch. A bound one also gets `sender`: the caller before the binding applies.
  * @type {(functionName: "fetchFor" | "createDurableFetch", options?: import("../../models.js").DurableFetchOptions) =>
- *   import("../../models.js").Fetch}
+ *   (input: string | URL | Request, init?: RequestInit, sender?: ReturnType<typeof callerOf>) => Promise<Response>}
  */
 function buildFetch(functionName, options) {
   const { customFetch, settings } = readOptions(functionName, options);
   const usesAsyncContext = functionName !== "fetchFor";
-  return async (input, given) => {
+  return async (input, given, sender) => {
     if (given && alreadyHandled in given) return (customFetch ?? originalFetch)(input, given);
     const send = (/** @type {RequestInit | undefined} */ init) =>
       (customFetch ?? fetch)(input, /** @type {RequestInit} */ ({ ...init, [alreadyHandled]: true }));
@@ -88,6 +95,7 @@ function buildFetch(functionName, options) {
     if (!request) return send(init);
 
     // 3. Make it a step.
+    warnIfSentFromInnerStep(caller, sender);
     // The agent can have imported p-queue since it began. The option `globalHooks` allows the patch.
     if (steps.globalHooks && usesAsyncContext) patchQueues();
     const runHasFinished = steps.isClosed && !scope.isStopped; // it has ended by itself, and was not aborted

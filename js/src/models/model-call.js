@@ -8,8 +8,10 @@
 import { abortWith, sharedSignal } from "../platform/abort-signals.js";
 import { withTexts } from "../records/text-deduplication.js";
 import { isJob } from "../runtime/async-context.js";
+import { StepFailed } from "../steps/errors.js";
 import { anthropic } from "./providers/anthropic.js";
 import { expectedCallsOf } from "./tools/expected-tool-calls.js";
+import { lastCallOf } from "./failed-last-call-warning.js";
 import { deliverFailure } from "./failed-model-call.js";
 import { LibraryResponse } from "./library-response.js";
 import { matcherOf } from "./stored-reply-matching.js";
@@ -21,7 +23,7 @@ import { setupDigestIn } from "./providers/signed-thinking.js";
 import { digestsOf } from "./step-names.js";
 import { pairingOf } from "./tools/tool-result-pairing.js";
 import { resultsDigestOf, resultsIn } from "./tools/tool-results-in-requests.js";
-/** @import { ModelRequest, Scope, Steps } from "../types.js" */
+/** @import { Cause, ModelRequest, Scope, Steps } from "../types.js" */
 /** @import { Reply } from "./reply-record.js" */
 
 /**
@@ -38,7 +40,7 @@ import { resultsDigestOf, resultsIn } from "./tools/tool-results-in-requests.js"
  * @property {ModelRequest} request
  * @property {Settings} settings
  * @property {LibraryResponse} library
- * @property {boolean} isSilent whether the call stays out of the conversation, as all calls inside tools do
+ * @property {boolean} isSilent whether the call stays out of the conversation, as all calls of a tool's step do
  * @property {boolean} isFromQueue whether the request comes from a job of a queue, which can outlive its run
  *
  * @typedef {Object} PromptDigests
@@ -51,6 +53,8 @@ export class ModelCall {
   /** @type {CallContext} */
   #context;
   #fetcher;
+  /** Whether this host has made an attempt, and has not only replayed the outcome. */
+  #hasAttempted = false;
   /** @type {PromptDigests} */
   #digests = {};
   /**
@@ -117,11 +121,31 @@ export class ModelCall {
     // and the run must stay open until the step has begun.
     const stopKeepingRun = scope.keepRun();
     return matcherOf(scope).start(requestDigests, (name) => {
-      const earlierRecord = scope.past.recordOf(scope.nextName(name)); // `nextName` gives the step's full name
-      this.#step = { name, earlierDurationMs: earlierRecord?.tookMs ?? 0 };
+      const fullName = scope.nextName(name);
+      this.#step = { name, earlierDurationMs: scope.past.recordOf(fullName)?.tookMs ?? 0 };
       stopKeepingRun();
-      return this.#runStep(name);
+      const reply = this.#runStep(name);
+      this.#noteOutcome(fullName, reply);
+      return reply;
     });
+  }
+
+  /**
+   * Makes this call the last one of the run when it ends. A replayed call can be older than one in a skipped step.
+   * @param {string} step
+   * @param {Promise<Reply>} reply
+   */
+  #noteOutcome(step, reply) {
+    const lastCall = lastCallOf(this.#context.steps);
+    reply.then(
+      () => {
+        if (this.#hasAttempted) lastCall.outcome = { step };
+      },
+      (error) => {
+        if (this.#hasAttempted && error instanceof StepFailed)
+          lastCall.outcome = { step, error: error.message, cause: /** @type {Cause} */ (error.cause) };
+      },
+    );
   }
 
   /**
@@ -162,7 +186,11 @@ export class ModelCall {
           if (isFromQueue) reject(new Error("runlog: the step or the agent around this request has ended"));
         },
       };
-      scope.step(name, (attempt) => this.#fetcher.fetch(attempt, this.#digests), options).then(resolve, reject);
+      const work = (/** @type {import("../types.js").Attempt} */ attempt) => {
+        this.#hasAttempted = true;
+        return this.#fetcher.fetch(attempt, this.#digests);
+      };
+      scope.step(name, work, options).then(resolve, reject);
     });
   }
 }

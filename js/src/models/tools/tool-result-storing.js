@@ -16,6 +16,10 @@ import { contentOf } from "./tool-results-in-requests.js";
 /** Part of each text that a node puts into a history instead of a result. */
 const placeholderResultText = "It may have taken effect all the same: check before making it again.";
 
+/** A request does not show whether a tool is a function, an inner agent or a handoff. So this covers all three. */
+const durabilityAdvice =
+  "Wrap it in durableTool or run.tool. If it calls a model, also give that model fetchFor(step), or its reply is in the chat. Outside a step, the option silent keeps that reply out. If it is a handoff, call a durable tool of this name in the handoff's callback";
+
 /**
  * Stores a result, unless its call gets one in another way. It reports whether the call's result is this one.
  * @param {Steps} steps
@@ -101,8 +105,6 @@ function warnAbout(outcome, name, isDenied) {
   if (outcome === "too_large") warnOnce("the result of a tool is too large for the conversation, so its call has none");
   const isNewResult = outcome === "stored" || outcome === "too_large";
   if (isNewResult && !isDenied && !durableToolNames.has(name)) {
-    warnOnce(
-      `the tool ${name} is not durable. Outside a step, it runs again after a crash. Wrap it in durableTool or run.tool`,
-    );
+    warnOnce(`the tool ${name} is not durable. Outside a step, it runs again after a crash. ${durabilityAdvice}`);
   }
 }

@@ -14,14 +14,18 @@ from typing import Any
 from .._records._event_loop_turns import let_code_run
 
 
-def in_context(job: Callable[..., Any], context: Context, on_stop: Callable[..., Any]) -> Callable[..., Any]:
+def in_context(
+    job: Callable[..., Any], context: Context, on_stop: Callable[..., Any], on_call: Callable[..., None] | None = None
+) -> Callable[..., Any]:
     """Wraps a job so that each call runs in a copy of `context`.
 
-    `on_stop` gets the positional arguments of the call.
+    `on_call` runs first, in the caller's own context. It and `on_stop` get the positional arguments of the call.
     """
 
     @functools.wraps(job)
     def plain(*arguments: Any, **named: Any) -> Any:
+        if on_call:
+            on_call(*arguments)
         try:
             result = context.copy().run(job, *arguments, **named)
         except asyncio.CancelledError:

@@ -12,7 +12,7 @@ A library has run the tool `weather`, and sends its result "rain" to the model, 
 import asyncio
 from dataclasses import dataclass
 
-from .._errors import RunlogError
+from .._errors import RunlogError, StepFailed
 from .._rejected_attachments import prompt_mark_of
 from .._retry import Backoff
 from .._run import Run
@@ -21,6 +21,7 @@ from .._steps._execution import Execution
 from .._steps._function_step import StepOptions, perform
 from ._built_in_tool_events import ExtraEvents
 from ._calling_run import ADVICE
+from ._failed_last_call_warning import CallOutcome, LastModelCall
 from ._failures import SdkResponse
 from ._providers._anthropic import AnthropicFormat
 from ._providers._stale_thinking import EarlierThinking
@@ -70,6 +71,8 @@ class _ModelCall:
         self._scope = self._scopes.current()
         self._extra_events = execution.singleton(ExtraEvents)  # for built-in tools, sources and files in replies
         self._tool_results: list[SentResult] = []  # those in the request
+        self._last_call = execution.singleton(LastModelCall)
+        self._attempted_step: str | None = None  # the step's full name, unless this host only replays its outcome
         if request.polled_response:
             # The request has no prompt. It polls for a reply that OpenAI computes in the background, and is silent if
             # the request with the prompt was.
@@ -103,13 +106,23 @@ class _ModelCall:
             return stored | {"signedWith": setup} if setup else stored
 
         options = StepOptions(backoff=self._settings.backoff, timeout=self._settings.timeout)
-        stored: StoredReply = await perform(self._execution, await self._step_name(), call_model, options)
+        try:
+            stored: StoredReply = await perform(self._execution, await self._step_name(), call_model, options)
+        except StepFailed as failure:
+            self._note_outcome(has_failed=True, status=failure.cause.status)
+            raise
+        self._note_outcome(has_failed=False)
         if stored.get("signedWith") != setup:
             # The reply is replayed, and the setup has changed since. So later requests must omit the reply's thinking.
             self._execution.singleton(EarlierThinking).mark_stale(stored)
         # Large extra events do not fit into the append of the step record, so they follow it now.
         await self._extra_events.write_deferred(self._request, stored)
         return stored
+
+    def _note_outcome(self, *, has_failed: bool, status: int | None = None) -> None:
+        """Makes this call the last one of the run. A replayed call can be older than one in a skipped step."""
+        if self._attempted_step:
+            self._last_call.outcome = CallOutcome(self._attempted_step, has_failed, status)
 
     async def _step_name(self) -> str:
         """Returns the name of the recorded step that fits the request, or a new name. If it diverges, the run fails."""
@@ -119,7 +132,7 @@ class _ModelCall:
             raise self._execution.fail(error) from None
 
     async def _run_attempt(self, attempt: Attempt) -> StoredReply:
-        request = self._request
+        request, self._attempted_step = self._request, attempt.name
         attempt.is_model_call = True  # so that requests inside it get no steps of their own
         # The program runs some built-in tools itself, such as a shell. Their results come with the next request.
         await self._extra_events.store_results_in(request.body)

@@ -5,6 +5,7 @@ has the context of A, even while it does a job of run B. So B binds its job, whi
 """
 
 import copy
+import functools
 import inspect
 from collections.abc import Callable
 from contextvars import Context
@@ -21,9 +22,11 @@ from .._runtime._thread_origins import context_of_caller
 from .._step import Attempt, Step, current_attempt
 from .._steps._framework import current_framework
 from ._context_switching import in_context
+from ._failed_last_call_warning import LastModelCall
 from ._httpx_client_cache import HttpxClientCache
 from ._transport import DurableTransport, error_response  # type: ignore[deprecated]
 from ._unused_transport_warning import TransportUse
+from ._wrong_owner_warning import warn_if_sent_from_inner_step
 
 T = TypeVar("T", bound=Callable[..., Any] | DurableTransport)
 
@@ -57,11 +60,12 @@ def transport_for(
     limits each attempt. The function `when` of `retry` gets a ModelError, or a TimeoutError. After the last attempt,
     the SDK gets the provider's error. If there is none, it gets the status 502, or 504 after a timeout.
 
-    With `silent`, the replies do not become part of the conversation. Inside a tool, they never do.
+    With `silent`, the replies do not become part of the conversation. The transport of a tool's step is always silent.
+    That of the run is not, even if a tool uses it, as an inner agent can. The host warns of such a use.
 
     If a tool is not durable, its result is taken from the next request to the model. The host warns of such a tool,
     because it runs again after a crash. It also warns if a run completes and none of its transports has had a model
-    request.
+    request, or its last model call has failed.
 
     With `store_instructions`, credentials with `write` can read the instructions, the names of the tools and the
     settings of each request. Equal ones are stored once in a run.
@@ -100,7 +104,9 @@ def bind_to_run(job: T, place: Run[Any] | Step | None = _CALLERS_SCOPE, /) -> T:
         raise TypeError("give bind_to_run the run, or call it inside the agent")
     if isinstance(job, DurableTransport):
         if run:
-            run._execution.singleton(TransportUse)  # creating it registers the warning about an unused transport
+            # Creating these registers the warnings at the end of the run.
+            run._execution.singleton(TransportUse)
+            run._execution.singleton(LastModelCall)
         return cast(T, _bound_transport(job, context))
     if not callable(job) or inspect.isgeneratorfunction(job) or inspect.isasyncgenfunction(job):
         raise TypeError("bind_to_run takes a DurableTransport, or a function that is no generator")
@@ -135,8 +141,9 @@ def _context_of_attempt(attempt: Attempt) -> Context:
 def _bound_transport(transport: Any, context: Context) -> Any:
     """Binds a copy, so that the given transport can still be bound to other runs."""
     bound_copy = copy.copy(transport)
+    check = functools.partial(warn_if_sent_from_inner_step, context)
     for name in ("handle_request", "handle_async_request"):
-        setattr(bound_copy, name, in_context(getattr(transport, name), context, on_stop=_reject_request))
+        setattr(bound_copy, name, in_context(getattr(transport, name), context, on_stop=_reject_request, on_call=check))
     return bound_copy
 
 

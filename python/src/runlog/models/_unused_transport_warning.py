@@ -7,6 +7,7 @@ import re
 
 from .._steps._execution import Execution
 from .._warnings import warn_once
+from ._run_completion import completes
 
 # The name of a step in which a transport or a framework adapter has called a model. It is like `model#1` or
 # `chat#1/model:0a1b2c3d:4e5f6a7b:8c9d0e1f#1`, or like `%graph#1` for LangGraph.
@@ -23,9 +24,7 @@ class TransportUse:
 
     def _check(self) -> None:
         execution, held_run = self._execution, self._execution.held_run
-        has_interrupt = any("interrupt" in note for note in execution.notes)
-        # No request is expected of a run that pauses or must fail, or of a read-only check of a replay.
-        if self.has_request or has_interrupt or held_run.is_read_only or execution.fatal.error:
+        if self.has_request or not completes(execution):
             return
         is_continued = held_run.lease_number > 1 or held_run.is_retry  # so it may have skipped all requests
         recorded_steps = [*execution.journal.attempt_counts, *execution.journal.finished] if is_continued else []

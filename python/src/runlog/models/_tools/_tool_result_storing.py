@@ -111,7 +111,13 @@ def _warn_if_not_durable(execution: Execution, call: TrackedCall) -> None:
     """The call of a durable tool also gets a copied result if the program has declined to run it. That is fine."""
     is_durable = call.name in durable_tool_names or call.id in execution.begun_calls
     if not is_durable and not _is_denied(call):
-        advice = "Outside a step, it runs again after a crash. Wrap it in durable_tool or run.tool"
+        # A request does not show whether a tool is a function, an inner agent or a handoff. So this covers all three.
+        advice = (
+            "Outside a step, it runs again after a crash. Wrap it in durable_tool or run.tool. If it calls a model, "
+            "also give that model transport_for(runlog.current_step()), or its reply is in the chat. Outside a step, "
+            "the option silent keeps that reply out. If it is a handoff, call a durable tool of this name in the "
+            "handoff's callback"
+        )
         warn_once("the tool %s is not durable. %s", call.name, advice, about=call.name)
 
 

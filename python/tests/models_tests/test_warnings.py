@@ -1,0 +1,136 @@
+"""The warnings about the transport of an outer scope, and about a failed last call."""
+
+import asyncio
+from contextlib import suppress
+from contextvars import Context, copy_context
+from typing import Any
+
+import httpx
+import openai
+import pytest
+from libraries import Model, Providers
+
+import runlog
+from runlog.models import bind_to_run, durable_tool, transport_for
+from stage import Stage
+
+
+async def ask(model: Model, question: str = "Hello") -> None:
+    """Hides an error of the model, as some libraries do."""
+    with suppress(openai.APIStatusError):
+        await model.say(question)
+
+
+@pytest.mark.parametrize("is_blocking", [False, True])
+async def test_a_tool_with_the_client_of_the_run(
+    stage: Stage, providers: Providers, warned: pytest.LogCaptureFixture, is_blocking: bool
+) -> None:
+    model = providers.model()
+
+    async def agent(run: runlog.Run) -> None:
+        outer = model.of(run)
+
+        @durable_tool
+        async def pricing() -> None:
+            if is_blocking:
+                await asyncio.to_thread(outer.blocking_openai.responses.create, model="m", input="Hello")
+            else:
+                await outer.say()
+
+        await bind_to_run(pricing, run)()
+
+    await stage.turn(agent)
+    await stage.turn(agent)
+    [warning] = warned.messages
+    assert all(part in warning for part in ("step call:pricing", "transport_for(runlog.current_step())", "silent"))
+    assert await stage.contents("assistant") == ["Answer 1", "Answer 2"]
+
+
+async def test_a_step_with_the_client_of_an_outer_step(
+    stage: Stage, providers: Providers, warned: pytest.LogCaptureFixture
+) -> None:
+    model = providers.model()
+    await stage.turn(lambda run: run.step("outer", lambda outer: run.step("inner", lambda _: model.of(outer).say())))
+    [warning] = warned.messages
+    assert "step outer#1/inner#1, but its transport belongs to the step outer#1 in run" in warning
+
+
+async def test_no_warning_outside_the_running_steps_of_the_owner(
+    stage: Stage, providers: Providers, warned: pytest.LogCaptureFixture
+) -> None:
+    model = providers.model()
+    contexts: asyncio.Queue[Context] = asyncio.Queue()
+    finished = asyncio.Event()
+
+    async def share_context(waits: bool) -> None:
+        contexts.put_nowait(copy_context())
+        if waits:
+            await finished.wait()
+
+    async def say_in(context: Context, owner: Any) -> None:
+        await context.run(asyncio.ensure_future, model.of(owner).say())
+
+    async def agent(run: runlog.Run) -> None:
+        async def list_models(_: runlog.Step) -> None:
+            await httpx.AsyncClient(transport=transport_for(run)).get(f"{model.url}/models")
+
+        await run.step("own", lambda step: model.of(step).say())
+        await run.step("other request", list_models)
+        await run.step("ended", lambda _: share_context(waits=False))
+        await say_in(await contexts.get(), run)
+        # A shared queue can begin a job in the context of a parallel step.
+        parallel = asyncio.ensure_future(run.step("parallel", lambda _: share_context(waits=True)))
+        context = await contexts.get()
+        await run.step("job", lambda step: say_in(context, step))
+        finished.set()
+        await parallel
+
+    await stage.turn(agent)
+    assert warned.messages == []
+
+
+@pytest.mark.parametrize("hosts", ["turn", "twice"])
+@pytest.mark.parametrize("is_in_step", [False, True])
+async def test_a_failed_last_call_is_named(
+    stage: Stage, providers: Providers, warned: pytest.LogCaptureFixture, hosts: str, is_in_step: bool
+) -> None:
+    model = providers.model(faults=[None, {"status": 401}] * 2)
+
+    async def agent(run: runlog.Run) -> None:
+        await ask(model.of(run))
+        await (run.step("ask", lambda step: ask(model.of(step), "More")) if is_in_step else ask(model.of(run), "More"))
+
+    run_id = (await getattr(stage, hosts)(agent)).run_id
+    await stage.turn(agent)
+    [step] = [record["step"] for record in stage.cluster.step_records(run_id) if "error" in record]
+    [warning] = warned.messages
+    assert f"run {run_id} has completed, but its last model call {step} has failed with the status 401." in warning
+
+
+@pytest.mark.parametrize("hosts", ["turn", "twice"])
+async def test_a_fallback_causes_no_warning(
+    stage: Stage, providers: Providers, warned: pytest.LogCaptureFixture, hosts: str
+) -> None:
+    model = providers.model(faults=[{"status": 401}])
+
+    async def agent(run: runlog.Run) -> None:
+        await ask(model.of(run))
+        await run.step("fallback", lambda step: ask(model.of(step)))
+
+    await getattr(stage, hosts)(agent)
+    assert warned.messages == []
+
+
+@pytest.mark.parametrize("status", ["waiting", "failed"])
+async def test_a_run_that_does_not_complete_causes_no_warning(
+    stage: Stage, providers: Providers, warned: pytest.LogCaptureFixture, status: str
+) -> None:
+    model = providers.model(faults=[{"status": 401}])
+
+    async def agent(run: runlog.Run) -> None:
+        await ask(model.of(run))
+        assert status == "waiting"
+        run.interrupt("retry")
+
+    await stage.turn(agent, status=status)
+    assert "last model call" not in warned.text
