@@ -7,7 +7,8 @@
 //
 // A request gets the turn for the number of rounds of tool results after its last user message. The last turn repeats.
 // Texts can contain {n} (the number of the request), {question}, {system} and {results}. `before` has items, blocks or
-// parts in the provider's own form, with which the reply begins. Each request uses up one fault:
+// parts in the provider's own form, with which the reply begins. In JavaScript, `turns` can also be a function of
+// the conversation, for agents that share a model. Each request uses up one fault:
 //
 //   null                       none
 //   { status, headers, body }  this response
@@ -391,7 +392,9 @@ async function answer(script, request, body, response) {
     );
   if (!format) return send(200, { object: "list", data: [], n });
 
-  const { whole, frames, chunks } = format.answer(turnOf(script.turns, format.read(body), n), n, body);
+  const conversation = format.read(body);
+  const turns = typeof script.turns === "function" ? script.turns(conversation) : script.turns;
+  const { whole, frames, chunks } = format.answer(turnOf(turns, conversation, n), n, body);
   const isGeminiStream = pathname.endsWith(":streamGenerateContent");
   const isStream = body.stream === true || (isGeminiStream && searchParams.get("alt") === "sse");
   const parts = isStream ? frames : pieces(JSON.stringify(isGeminiStream ? chunks : whole));

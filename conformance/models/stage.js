@@ -4,24 +4,15 @@ import { after } from "node:test";
 import { runlog } from "@runlog/client";
 import { testCluster } from "@runlog/client/testing";
 import { provideBinary } from "../../js/tests/stage.js";
+import { foreignHosts, originalFetch as fetch } from "./loopback-only.js";
 import { startMock } from "./mock.js";
-
-// Some libraries call out by themselves. Such a request must fail the tests, and must not leave the machine.
-const { fetch } = globalThis;
-const foreign = [];
-globalThis.fetch = (input, init) => {
-  const { hostname, protocol } = new URL(input.url ?? input);
-  return hostname === "127.0.0.1" || protocol === "data:"
-    ? fetch(input, init)
-    : Promise.reject(new Error(`${foreign.push(hostname)} requests to other hosts`));
-};
 
 provideBinary();
 export const [cluster, mock] = await Promise.all([testCluster(), startMock()]);
 after(async () => {
   mock.stop();
   await cluster.stop();
-  assert.deepEqual(foreign, []);
+  assert.deepEqual(foreignHosts, []);
 });
 
 const read = async (path) => (await fetch(`${cluster.url}/v1/runs/${path}`)).json();

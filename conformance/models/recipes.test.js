@@ -1,0 +1,206 @@
+// Runs the recipes of docs/howto/models.md as programs, and the mistakes of which the guide warns.
+import assert from "node:assert/strict";
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import process from "node:process";
+import { describe, it } from "node:test";
+import { blocksOf } from "../../js/tests/manual.js";
+import { kill, until } from "../../js/tests/stage.js";
+import { cluster, mock, said } from "./stage.js";
+import { apiKey } from "./libraries.js"; // it also turns off the telemetry of the libraries
+
+const { log } = cluster;
+const limit = { timeout: 240_000 };
+const recipeWith = (library) =>
+  blocksOf("docs/howto/models.md", []).find(({ code }) => code.includes(`from "${library}"`)).code;
+const mastra = recipeWith("@mastra/core/agent");
+const openaiAgents = recipeWith("@openai/agents");
+
+function replaced(code, old, replacement) {
+  const changed = code.replace(old, replacement);
+  assert.notEqual(changed, code, `the guide no longer has ${old}`);
+  return changed;
+}
+
+/** Returns what the model replies: the front desk hands off, and others ask the expert, charge, and then report. */
+function shopTurns({ system, items }) {
+  if (system === "You know the prices.") return [{ text: "INTERNAL {n}" }];
+  if (system === "You greet customers.") return [{ calls: [{ name: "transfer_to_billing", args: {} }] }];
+  const lastResult = items.at(-1).result ?? "";
+  if (lastResult.includes("receipt")) return [{ text: "Reply {n}" }];
+  if (lastResult.includes("INTERNAL")) return [{ calls: [{ name: "charge", args: { euros: 30 } }] }];
+  return [{ calls: [{ name: "pricing", args: { question: "How much?" } }] }];
+}
+
+/** A chat, its model, and a program that serves it in a process of its own. */
+class Shop {
+  threadId = crypto.randomUUID();
+  #code;
+  #process;
+  #printed = "";
+
+  constructor(t, code, script) {
+    this.model = mock.script({ turns: shopTurns, ...script });
+    // The name keeps a host from getting the runs of an earlier test. Each payment prints its key.
+    const named = replaced(code, /\}\);\n$/, `}, { agent: "${this.threadId}" });`);
+    this.#code = replaced(named, "receipt ${key}", "receipt ${(console.error(`charged ${key}`), key)}");
+    t.after(() => kill(this.#process));
+    this.#start();
+  }
+
+  #start() {
+    const env = { ...process.env, RUNLOG_SERVER: cluster.url, OPENAI_BASE_URL: this.model.url, OPENAI_API_KEY: apiKey };
+    const options = ["--import=./loopback-only.js", "--input-type=module", "-e", this.#code];
+    this.#process = spawn(process.execPath, options, {
+      env,
+      cwd: import.meta.dirname,
+      stdio: ["ignore", "ignore", "pipe"],
+    });
+    this.#process.stderr.on("data", (text) => (this.#printed += text));
+  }
+
+  #until(what, condition) {
+    return until(what, () => {
+      assert.equal(this.#process.exitCode, null, this.#printed);
+      return condition();
+    });
+  }
+
+  async ask(content) {
+    const messages = [{ id: crypto.randomUUID(), role: "user", content }];
+    return (await log.ask({ messages }, { threadId: this.threadId, agent: this.threadId })).runId;
+  }
+
+  async statusOf(runId) {
+    await this.#until("the run has ended", async () => (await log.run(runId)).ended);
+    return (await log.run(runId)).status;
+  }
+
+  /** Kills the host during a request. It also ends the lease, so that the test need not wait for it. */
+  async replaceHostAt(requestCount, runId) {
+    await this.#until("the model has the request", () => this.model.requests.length >= requestCount);
+    await this.stop();
+    const release = { method: "DELETE", headers: { "Run-Epoch": "1" } };
+    assert.ok((await fetch(`${cluster.url}/v1/runs/${runId}/lease`, release)).ok);
+    this.#start();
+  }
+
+  /** Kills the host, and returns the warnings and the payments of all hosts. */
+  async stop() {
+    await Promise.all([once(this.#process, "close"), kill(this.#process)]);
+    return {
+      warnings: this.#printed.match(/^runlog: .*/gm) ?? [],
+      receipts: this.#printed.match(/(?<=^charged )\w+/gm) ?? [],
+    };
+  }
+
+  async chat() {
+    return said(await log.history(this.threadId));
+  }
+}
+
+/** Returns the lines of the chat for a sale that begins with a request of this number. */
+const sale = (first, receipt, last = first + 3) => [
+  'call: pricing{"question":"How much?"}',
+  `tool: INTERNAL ${first + 1}`,
+  'call: charge{"euros":30}',
+  `tool: Paid 30 euros, receipt ${receipt}`,
+  `assistant: Reply ${last}`,
+];
+
+const recipes = {
+  Mastra: { code: mastra, handoff: [], requestsBeforeSale: 0 },
+  "OpenAI Agents": {
+    code: openaiAgents,
+    handoff: ["call: transfer_to_billing{}", 'tool: {"assistant":"billing"}'],
+    requestsBeforeSale: 1,
+  },
+};
+
+for (const [name, { code, handoff, requestsBeforeSale }] of Object.entries(recipes)) {
+  describe(`the recipe for ${name}`, () => {
+    it("survives a kill, and replies again", limit, async (t) => {
+      const first = requestsBeforeSale + 1;
+      const killedAt = first + 3;
+      const shop = new Shop(t, code, { faults: [...Array(killedAt - 1).fill(null), { hang: 2 }] });
+      const runId = await shop.ask("Pay");
+      await shop.replaceHostAt(killedAt, runId);
+      assert.equal(await shop.statusOf(runId), "completed");
+      assert.equal(await shop.statusOf(await shop.ask("Again")), "completed");
+
+      const { warnings, receipts } = await shop.stop();
+      assert.deepEqual([warnings, receipts.length], [[], 2]);
+      assert.deepEqual(await shop.chat(), [
+        "user: Pay",
+        ...handoff,
+        ...sale(first, receipts[0], killedAt + 1),
+        "user: Again",
+        ...sale(killedAt + 2, receipts[1]),
+      ]);
+      const secondTurn = JSON.stringify(shop.model.requests[killedAt + 1].body);
+      assert.match(secondTurn, new RegExp(`${receipts[0]}.*Reply ${killedAt + 1}.*Again`));
+    });
+
+    it("fails the run after an error of the model", limit, async (t) => {
+      const shop = new Shop(t, code, { faults: [{ status: 401 }] });
+      const runId = await shop.ask("Pay");
+      assert.equal(await shop.statusOf(runId), "failed");
+      assert.equal(shop.model.requests.length, 1);
+      assert.doesNotMatch((await shop.stop()).warnings.join(), /has completed/);
+    });
+
+    it("leaves the retries to runlog", limit, async (t) => {
+      const shop = new Shop(t, code, { faults: Array(6).fill({ status: 500, headers: { "retry-after-ms": "1" } }) });
+      assert.deepEqual([await shop.statusOf(await shop.ask("Pay")), shop.model.requests.length], ["failed", 5]);
+    });
+
+    it("warns once if the inner agent has the client of the run", limit, async (t) => {
+      const remembersRun = replaced(code, "async (run) => {", "async (run) => { globalThis.outerRun = run;");
+      const shop = new Shop(t, replaced(remembersRun, "For(step)", "For(outerRun)"));
+      for (const text of ["Pay", "Again"]) assert.equal(await shop.statusOf(await shop.ask(text)), "completed");
+      const { warnings } = await shop.stop();
+      assert.equal(warnings.length, 1);
+      assert.match(warnings[0], /inside the step tool:.*fetchFor\(step\).*silent/);
+      assert.ok((await shop.chat()).includes(`assistant: INTERNAL ${requestsBeforeSale + 2}`));
+    });
+  });
+}
+
+it("each way to read Mastra's stream hides an error of the model, so the host warns", limit, async (t) => {
+  const readers = `
+    const way = run.messages.at(-1).content;
+    if (way === "consumeStream") await stream.consumeStream();
+    else for await (const _ of stream[way]);
+  `;
+  const statuses = { textStream: 401, fullStream: 403, consumeStream: 404 };
+  const faults = Object.values(statuses).map((status) => ({ status }));
+  const shop = new Shop(t, replaced(mastra, /await stream.consumeStream.*stream.error;/s, readers), { faults });
+  for (const way of Object.keys(statuses)) assert.equal(await shop.statusOf(await shop.ask(way)), "completed");
+  const { warnings } = await shop.stop();
+  assert.deepEqual(
+    warnings.map((text) => Number(/last model call model:\S+ has failed with the status (\d+)/.exec(text)?.[1])),
+    Object.values(statuses),
+  );
+});
+
+it("the warnings about asTool and a plain handoff name their remedies, and silent is one", limit, async (t) => {
+  const usesAsTool = `async (run) => {
+    const openAIClient = new OpenAI({ fetch: fetchFor(run, { silent: true }) });
+    const isSecondTurn = run.messages.length > 1;
+    const runConfig = isSecondTurn ? { modelProvider: new OpenAIProvider({ openAIClient }) } : undefined;
+    const parameters = z.object({ question: z.string() });
+    billing.tools = [charge, expert.asTool({ toolName: "pricing", parameters, runConfig })];
+  `;
+  let code = replaced(openaiAgents, /const transfer = .*\nconst toBilling = .*/, "const toBilling = billing;");
+  code = replaced(code, 'toolOf("pricing"', 'toolOf("unused"');
+  const shop = new Shop(t, replaced(code, "async (run) => {", usesAsTool));
+  for (const text of ["Pay", "Again"]) assert.equal(await shop.statusOf(await shop.ask(text)), "completed");
+  const { warnings } = await shop.stop();
+  assert.equal(warnings.length, 2);
+  assert.match(warnings[0], /transfer_to_billing is not durable.*handoff's callback/);
+  assert.match(warnings[1], /pricing is not durable.*fetchFor\(step\).*silent/);
+  assert.deepEqual(
+    (await shop.chat()).filter((line) => line.startsWith("assistant")),
+    ["assistant: INTERNAL 3", "assistant: Reply 5", "assistant: Reply 9"],
+  );
+});
