@@ -30,6 +30,12 @@ TIMED_OUT = '{"status":"interrupted","reason":"timeout"}'
 CANCELLED = '{"status":"interrupted","reason":"cancelled"}'
 """The result of a tool call whose run was cancelled."""
 
+WITHHELD = '{"status":"withheld","detail":"The tool has finished, but its result is withheld."}'
+"""The result of a tool that has finished, if its run ends before the guardrails have passed the real result."""
+
+HELD = "%held"
+"""A tool's step has the value `{HELD: outcome}` if its result is held back from readers, as for a guardrail."""
+
 BY_ALIAS = 'For an object of AG-UI or another pydantic model, pass model_dump(mode="json", by_alias=True)'
 """Advice for errors. Without `by_alias`, the fields have the names of Python, such as `message_id`."""
 

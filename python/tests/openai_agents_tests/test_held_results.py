@@ -26,7 +26,7 @@ from agents import (
 from assistant import assistant, requests
 
 import runlog
-from runlog.openai_agents import invoke
+from runlog.openai_agents import _durable_tools, _tool_step_value, invoke
 from seeds import seeds
 from stage import Stage, resume_input, until
 
@@ -44,6 +44,11 @@ class Turn:
     next: str = "message"
     """What the user does after a run that has not completed."""
     needs_approval: bool = False
+
+
+@dataclass
+class NoArguments:
+    pass
 
 
 class Chat:
@@ -68,8 +73,13 @@ class Chat:
             return "reported"
 
         tools = [self._tool(name, turn) for name in TOOLS]
+        tools.append(function_tool(report, failure_error_function=None, needs_approval=turn.needs_approval))
+        inner = assistant(tools=tools[:1]).clone(name="clerk")
+        clerk = inner.as_tool(
+            "clerk", "", needs_approval=True, parameters=NoArguments, input_builder=lambda _: "!plain"
+        )
         return assistant(
-            tools=[*tools, function_tool(report, failure_error_function=None, needs_approval=turn.needs_approval)],
+            tools=[*tools, clerk],
             tool_use_behavior={"stop_at_tool_names": ["final"]},
             output_guardrails=[OutputGuardrail(lambda *_: GuardrailFunctionOutput(None, False))],
         )
@@ -236,6 +246,41 @@ async def test_the_next_decision_publishes_no_unchecked_output(stage: Stage, tro
     assert (await chat.host(turn, is_calm=True)).status == "completed"
     assert await chat.shown() == chat.wanted(is_checked=False)
     await chat.check_effects_and_secrets()
+
+
+@pytest.mark.parametrize("approved", [True, False, None])
+async def test_an_old_record_publishes_no_unchecked_output(
+    stage: Stage, monkeypatch: pytest.MonkeyPatch, *, approved: bool | None
+) -> None:
+    def store_as_level_16(invocation: Any, tool: Any, call_id: str, attempt: Any, *outcome: Any) -> Any:
+        _tool_step_value.store_outcome(invocation, tool, call_id, attempt, *outcome)
+        return {"%held": attempt.record_fields.pop("%held")}
+
+    chat, turn = Chat(stage), Turn(["unchecked"], "loss", needs_approval=True)
+    with monkeypatch.context() as old:
+        old.setattr(_durable_tools, "store_outcome", store_as_level_16)
+        await chat.meet_trouble(turn)
+    await (chat.ask("Is it paid?") if approved is None else chat.decide(approved=approved))
+    assert (await chat.host(turn, is_calm=True)).status == "completed"
+    await chat.check_effects_and_secrets()
+    assert await chat.shown() == chat.wanted(is_checked=False)
+
+
+async def test_the_state_of_a_paused_inner_agent_becomes_no_result(stage: Stage) -> None:
+    chat, turn = Chat(stage), Turn([], "loss", needs_approval=True)
+    await chat.ask("!clerk !report")
+    assert (await chat.host(turn, is_calm=True)).status == "waiting"
+    await chat.decide(approved=True)
+    host = chat.host(turn, is_calm=False)
+    await until(lambda: "%held" in json.dumps(stage.cluster.step_records(chat.run_ids[-1])))
+    host.cancel()
+    await asyncio.wait([host])
+    await chat.lose()
+    for status in ("waiting", "completed"):  # the user approves `clerk` again, and then its own call
+        await chat.decide(approved=True)
+        assert (await chat.host(turn, is_calm=True)).status == status
+        assert "%held" not in json.dumps(await stage.events(chat.run_ids[-1]))
+    assert len(chat.effects) == 1
 
 
 @pytest.mark.parametrize("trouble", ["stop", "failure"])

@@ -12,6 +12,7 @@ from .._api_types import JsonObject, ThreadRecord
 from .._cluster._nodes import Nodes
 from .._cluster._run_reads import read_event
 from .._cluster._step_record_reads import record_content
+from .._events import HELD, WITHHELD
 from ._scope_history import name_of, scope_of
 from ._text_deduplication import with_texts
 
@@ -39,10 +40,10 @@ class EarlierStep:
         """The id of the tool call in events, if it differs from `call_id`."""
         self.has_result_in_branch = bool(item.get("answered"))
         """Whether the conversation before this run has a result for the tool call."""
-        self.result: JsonObject | None = item.get("result")
-        """The TOOL_CALL_RESULT that the earlier run has stored, if the conversation lacks it."""
         self.records = _without_last_cancels([with_content(stored) for stored in item.get("records") or ()])
         """The step's records. For a tool, this includes the records of the steps inside it."""
+        self.result = _without_held_outcome(item.get("result"), self.outcome)
+        """The TOOL_CALL_RESULT that the earlier run has stored, if the conversation lacks it."""
 
     @property
     def outcome(self) -> JsonObject | None:
@@ -119,6 +120,15 @@ async def read_outcome(nodes: Nodes, stored: ThreadRecord, name: str) -> JsonObj
     if "result" in outcome:  # the event before it has the value
         outcome = outcome | {"content": (await read_event(nodes, stored["runId"], stored["offset"] - 1))["content"]}
     return _copy_of(outcome, name)
+
+
+def _without_held_outcome(result: JsonObject | None, record: JsonObject | None) -> JsonObject | None:
+    """If a tool has stored no result, the node makes one from the step's value. Readers must not get a held value."""
+    value = record.get("value") if record else None
+    if not result or not isinstance(value, dict) or HELD not in value:
+        return result
+    # A tool that has paused for an approval of its inner agent has not finished.
+    return None if "paused" in value[HELD] else result | {"content": WITHHELD}
 
 
 def _copy_of(outcome: JsonObject, name: str) -> JsonObject:

@@ -14,11 +14,11 @@ from typing import Any
 
 from .._api_types import JsonObject
 from .._errors import RunlogError
-from .._events import as_text, result_event
+from .._events import WITHHELD, as_text, result_event
 from .._records._steps_of_earlier_resumes import EarlierStep
 from .._steps._execution import Execution
 from .._tool_call_ids import logged_id
-from ._tool_output_codec import WITHHELD, for_the_model
+from ._tool_output_codec import for_the_model
 
 
 class DelayedToolResults:

@@ -13,13 +13,8 @@ from openai.types.responses import ResponseFunctionToolCall
 
 from .._api_types import JsonObject
 from .._context._values import Unstorable, decode, encode
-from .._events import to_bytes, to_text
+from .._events import HELD, to_bytes, to_text
 from ._private_api import output_schema_of
-
-HELD = "%held"
-"""A tool's step has the value `{HELD: outcome}` if its result is held back from readers, as for a guardrail."""
-WITHHELD = '{"status":"withheld","detail":"The tool has finished, but its result is withheld."}'
-"""The result of a tool that has finished, if its run ends before the guardrails have passed the real result."""
 
 _PARTS = (ToolOutputText, ToolOutputImage, ToolOutputFileContent)
 _MAX_OBJECT_BYTES = 100_000  # the step record also needs room for the tool's changes of the SDK's context object

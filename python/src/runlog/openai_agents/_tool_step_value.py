@@ -8,8 +8,9 @@ An `Outcome` has the tool's output, such as "rain", and details: what the call h
 | the same, in a run that resumes an interrupt    | WITHHELD                            | the record, under HELD |
 | the agent runs inside a tool, unseen by readers | {"output": "rain", details}         | the value              |
 
-If a run that resumes an interrupt does not finish, the next such run can publish the value of a tool's step as its
-result. So that value must not contain an output that a guardrail could reject.
+If a run that resumes an interrupt does not finish, the next run can publish the value of a tool's step as its result.
+`EarlierStep` recognizes HELD there, but older hosts and those in other languages do not. So that value must not contain
+an output that a guardrail could reject.
 """
 
 from typing import Any
@@ -17,13 +18,12 @@ from typing import Any
 from agents import FunctionTool
 
 from .._api_types import JsonObject
-from .._events import to_bytes
+from .._events import HELD, WITHHELD, to_bytes
 from .._lease._append_size_limits import check_size
 from .._step import Attempt
 from ._delayed_tool_results import DelayedToolResults
 from ._invoke_state import Invocation
 from ._tool_outcome import INNER_USAGE, Outcome
-from ._tool_output_codec import HELD, WITHHELD
 
 
 def store_outcome(
