@@ -899,6 +899,27 @@ describe("a late output", () => {
     });
   }
 
+  for (const way of ["messages", "transport", "watch"]) {
+    it(`of a second tab does not replace the first: ${way}`, async (t) => {
+      const { app, chat, model, submit } = await withForm(t, (app) => openIn(t, app, way));
+      await (await app.post({ message: withCall(chat.messages[1], submitted) })).text();
+      if (way === "watch") await shows(chat, "a|output-available|b|one|c|two,three");
+      await submit({ output: "Rex" });
+      await chat.sendMessage({ text: "d" });
+      assert.deepEqual([chat.error, heard(model).endsWith("d"), outputsIn(model)], [undefined, true, ["Bello"]]);
+    });
+  }
+
+  it("can be redacted by the tab that has given it", async (t) => {
+    const { chat, model, submit } = await withForm(t, (app) => openIn(t, app, "watch"));
+    await submit();
+    await chat.sendMessage({ text: "d" });
+    await shows(chat, "a|output-available|b|one|c|two|d|three");
+    chat.messages = chat.messages.with(1, withCall(chat.messages[1], { output: "redacted" }));
+    await chat.sendMessage({ text: "e" });
+    assert.deepEqual(outputsIn(model), ["redacted"]);
+  });
+
   it("comes as the only message, but does not deny a later call", async (t) => {
     const { app, chat, model } = await withForm(t, undefined, [[call("pay")], text("three"), text("four")]);
     const post = async () => (await app.post({ message: withCall(chat.messages[1], submitted) })).text();

@@ -72,7 +72,8 @@ export const hasOutput = (part) =>
  * @param {{ id: string }} reply
  * @param {any} part
  */
-const shownCall = (shown, reply, part) => sameCall(shown.findLast(({ id }) => id === reply.id)?.parts ?? [], part);
+export const shownCall = (shown, reply, part) =>
+  sameCall(shown.findLast(({ id }) => id === reply.id)?.parts ?? [], part);
 
 /**
  * Returns the frontend's part for a call of the log. If a model has reused an id, the transcript adds a suffix such as

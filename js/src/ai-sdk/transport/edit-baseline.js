@@ -3,6 +3,7 @@
 // fingerprints of the messages that the frontend was last given. This file keeps that baseline up to date.
 //
 // In the examples, u1 and u2 are user messages, and a1 and a2 are replies.
+import { hasOutput, shownCall } from "../requests/frontend-decisions.js";
 import { Edits } from "../requests/frontend-edits.js";
 import { fingerprintOf, differs } from "./message-fingerprint.js";
 /** @import { Fingerprint, Message } from "./message-fingerprint.js" */
@@ -15,6 +16,12 @@ export class MessageBaseline {
    * @type {Map<string, Fingerprint | undefined>}
    */
   #fingerprints = new Map();
+  /**
+   * The late calls that another tab has answered while this frontend showed them as open, by message id. Its own form
+   * or upload can still end in `addToolOutput`, which looks like an edit. The first output must stay.
+   * @type {Map<string, string[]>}
+   */
+  #answeredElsewhere = new Map();
 
   /**
    * Compares the messages of the frontend with this baseline.
@@ -29,7 +36,8 @@ export class MessageBaseline {
     for (const id of this.#fingerprints.keys()) if (!ids.has(id)) edits.removed.add(id);
     for (const message of shown) {
       const fingerprint = this.#fingerprints.get(message.id);
-      if (fingerprint && differs(fingerprint, fingerprintOf(message))) edits.changed.add(message.id);
+      const answered = this.#answeredElsewhere.get(message.id);
+      if (fingerprint && differs(fingerprint, fingerprintOf(message), answered)) edits.changed.add(message.id);
       if (!this.#fingerprints.has(message.id) && message.parts.some(({ type }) => type !== "step-start"))
         edits.added.add(message.id);
     }
@@ -52,6 +60,7 @@ export class MessageBaseline {
    * @param {Edits} edits
    */
   show(logged, edits) {
+    this.#noteAnswered(logged, edits.shown);
     // Unsent edits must stay edits, so the frontend's own objects get no new fingerprint. One that the frontend has
     // added stays out of the baseline, and each other one keeps its old fingerprint.
     const frontendObjects = new Set(edits.shown);
@@ -66,6 +75,21 @@ export class MessageBaseline {
     // A removed message keeps an entry, so that `editsIn` finds the removal again.
     for (const id of edits.removed) if (!this.#fingerprints.has(id)) this.#fingerprints.set(id, undefined);
     return edits.apply(inBaseline);
+  }
+
+  /**
+   * Adds to `#answeredElsewhere`. The last reply is left out, because its open calls can be those of a server's tool.
+   * @param {Message[]} logged
+   * @param {Message[]} shown
+   */
+  #noteAnswered(logged, shown) {
+    const lastReplyAt = shown.findLastIndex(({ role }) => role === "assistant");
+    for (const message of shown.slice(0, lastReplyAt)) {
+      for (const part of message.parts) {
+        if (part.state !== "input-available" || !hasOutput(shownCall(logged, message, part))) continue;
+        this.#answeredElsewhere.set(message.id, [...(this.#answeredElsewhere.get(message.id) ?? []), part.toolCallId]);
+      }
+    }
   }
 
   /**

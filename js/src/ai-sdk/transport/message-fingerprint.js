@@ -39,12 +39,16 @@ export const fingerprintOf = ({ role, parts }) => ({
  * a tool call does not count as an edit.
  * @param {Fingerprint} original
  * @param {Fingerprint} current
+ * @param {string[]} [answered] the ids of calls whose output cannot be edited
  */
-export function differs(original, current) {
+export function differs(original, current, answered = []) {
   // An input or output that the original lacks matches any value.
   const isKept = (/** @type {Fingerprint["calls"][number]} */ { id, input, output }) =>
     current.calls.some(
-      (call) => call.id === id && (input ?? call.input) === call.input && (output ?? call.output) === call.output,
+      (call) =>
+        call.id === id &&
+        (input ?? call.input) === call.input &&
+        ((output ?? call.output) === call.output || answered.map(asSent).includes(id)),
     );
   return original.content !== current.content || !original.calls.every(isKept);
 }
