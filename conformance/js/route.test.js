@@ -906,7 +906,7 @@ describe("a late output", () => {
       if (way === "watch") await shows(chat, "a|output-available|b|one|c|two,three");
       await submit({ output: "Rex" });
       await chat.sendMessage({ text: "d" });
-      assert.deepEqual([chat.error, heard(model).endsWith("d"), outputsIn(model)], [undefined, true, ["Bello"]]);
+      assert.deepEqual([chat.error, heard(model)?.endsWith("d"), outputsIn(model)], [undefined, true, ["Bello"]]);
     });
   }
 
