@@ -21,9 +21,9 @@ def keyed_messages(channel: str, value: Any) -> Iterator[tuple[Key, BaseMessage,
     for item in items_in(value):
         cls: type = type(item)
         if _is_message(cls):
-            if not item.id:
-                item.id = str(uuid.uuid4())  # as LangGraph does a moment later
-            yield item.id, item, None
+            if not (key := item.id):
+                key = item.id = str(uuid.uuid4())  # as LangGraph does a moment later
+            yield key, item, None
         elif channel == "messages" and isinstance(item, dict | tuple | list):  # a stored tuple is a list
             for message in _converted(item):
                 yield message.id or id(item), message, item

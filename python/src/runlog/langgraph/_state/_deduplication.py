@@ -9,6 +9,7 @@ Only `join` and the form of the pieces are part of the stored format. The way of
 """
 
 import bisect
+import functools
 import itertools
 from collections.abc import Iterator
 from typing import NamedTuple
@@ -55,9 +56,9 @@ class Pieces:
 
     def split(self, data: bytes) -> int:
         """Adds the pieces of a value, and returns the number that stands for all of it."""
-        numbers, end = self._reuse_beginning(data)
-        numbers += map(self.add, _cut(data[end:]))
-        self._remember(data, numbers)
+        numbers, ends = self._reuse_beginning(data)
+        numbers += map(self.add, _cut(data[ends[-1] :] if ends else data))
+        self._remember(data, numbers, ends)
         while len(numbers) > 1:
             numbers = [self.add(group) for group in _group(numbers)]
         return numbers[0]
@@ -66,25 +67,26 @@ class Pieces:
         """Returns the value for which a number stands."""
         numbers = self._ungroup(number)
         data = b"".join([self.all[number] for number in numbers])  # type: ignore[misc]  # none is a group
-        self._remember(data, numbers)
+        self._remember(data, numbers, [])
         return data
 
     def _ungroup(self, number: int) -> list[int]:
         piece = self.all[number]
         return [number] if isinstance(piece, bytes) else [one for inner in piece for one in self._ungroup(inner)]
 
-    def _remember(self, data: bytes, numbers: list[int]) -> None:
+    def _remember(self, data: bytes, numbers: list[int], first_ends: list[int]) -> None:
         if len(data) >= _LONG_BYTES:
-            ends = [*itertools.accumulate(map(len, map(self.all.__getitem__, numbers)))]
+            lengths = (len(self.all[number]) for number in numbers[len(first_ends) :])
+            ends = first_ends[:-1] + [*itertools.accumulate(itertools.chain(first_ends[-1:], lengths))]
             self._last_long = _CutValue(data, numbers, ends)
 
-    def _reuse_beginning(self, data: bytes) -> tuple[list[int], int]:
-        """Returns the pieces with which both `data` and the last long value begin, and their end.
+    def _reuse_beginning(self, data: bytes) -> tuple[list[int], list[int]]:
+        """Returns the pieces with which both `data` and the last long value begin, and their ends.
 
         A list of messages usually grows at its end. Only its first piece differs, too, because that has the length.
         """
         if not self._last_long or len(data) < _LONG_BYTES:
-            return [], 0
+            return [], []
         old, numbers, ends = self._last_long
 
         def differs(end: int) -> bool:
@@ -93,8 +95,8 @@ class Pieces:
         # The last piece is left out, because it ends with its value and not at a boundary.
         count = bisect.bisect_left(ends, True, hi=len(ends) - 1, key=differs)
         if count < 2:
-            return [], 0
-        return [self.add(data[: ends[0]]), *numbers[1:count]], ends[count - 1]
+            return [], []
+        return [self.add(data[: ends[0]]), *numbers[1:count]], ends[:count]
 
 
 def _cut(data: bytes) -> Iterator[bytes]:
@@ -114,13 +116,16 @@ def _cut(data: bytes) -> Iterator[bytes]:
 
 
 def _group(numbers: list[int]) -> Iterator[tuple[int, ...]]:
-    """Splits a list of numbers into groups at content-defined boundaries."""
-    group: list[int] = []
-    for number in numbers:
-        group.append(number)
-        ends_group = (number * _MIXER >> 32) % _MEAN_GROUP == 0
-        if (ends_group and len(group) > 1) or len(group) == _MAX_GROUP:
-            yield tuple(group)
-            group = []
-    if group:
-        yield tuple(group)
+    """Splits a list of numbers into groups at content-defined boundaries. Only the last group can have one number."""
+    is_boundary = bytes(map(_ends_group, numbers))
+    start = 0
+    while start < len(numbers):
+        last = is_boundary.find(True, start + 1, start + _MAX_GROUP)
+        end = start + _MAX_GROUP if last < 0 else last + 1
+        yield tuple(numbers[start:end])
+        start = end
+
+
+@functools.lru_cache(maxsize=1 << 15)
+def _ends_group(number: int) -> bool:
+    return (number * _MIXER >> 32) % _MEAN_GROUP == 0

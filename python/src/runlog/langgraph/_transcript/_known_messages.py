@@ -62,12 +62,12 @@ class KnownMessages:
             visible: dict[Key, VisibleMessage] = {}
             has_user_message = False
             for key, message, item in keyed_messages(channel, value):
-                if key not in self.by_key:
-                    self.by_key[key] = KnownMessage(visible_form(message), namespace, channel, is_chat, item)
-                known = self.by_key[key]
+                known = self.by_key.get(key)
+                if known is None:
+                    known = self.by_key[key] = KnownMessage(visible_form(message), namespace, channel, is_chat, item)
                 if is_chat and is_checkpoint:  # an input proves nothing: a `Send` can give a node any `messages`
                     known.is_in_chat = True
-                has_user_message |= known.is_in_chat and known.visible.role == "user"
+                has_user_message = has_user_message or (known.is_in_chat and known.visible.role == "user")
                 visible[key] = known.visible
             is_own_messages_channel = value is values.get("messages")  # and not that of a nested state
             if has_user_message and is_own_messages_channel:
