@@ -77,7 +77,7 @@ class Pieces:
     def _remember(self, data: bytes, numbers: list[int], first_ends: list[int]) -> None:
         if len(data) >= _LONG_BYTES:
             lengths = (len(self.all[number]) for number in numbers[len(first_ends) :])
-            ends = first_ends[:-1] + [*itertools.accumulate(itertools.chain(first_ends[-1:], lengths))]
+            ends = [*first_ends[:-1], *itertools.accumulate(itertools.chain(first_ends[-1:], lengths))]
             self._last_long = _CutValue(data, numbers, ends)
 
     def _reuse_beginning(self, data: bytes) -> tuple[list[int], list[int]]:
