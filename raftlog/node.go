@@ -239,7 +239,13 @@ func (n *Node) startRaft() error {
 		n.guard.Writing = n.early.Writing
 		sender := snapshotSender{Full: &transport.Filling{Full: n.early, Log: n.guard}, requests: n.requests, exports: &n.exports}
 		snapshots = snapshot.Lazy{Store: n.snapshots}
-		n.matching = transport.NewMatching(sender, n.guard, n.snapshots.Latest)
+		// A message can arrive while Raft still restores the snapshot. Latest includes that snapshot only afterwards.
+		restored := make(chan struct{})
+		defer close(restored)
+		n.matching = transport.NewMatching(sender, n.guard, func() uint64 {
+			<-restored
+			return n.snapshots.Latest()
+		})
 		t = transport.NewHeartbeats(n.matching, n.stores.Votes.StoredTerm)
 	}
 	var votes raft.StableStore = n.stores.Votes
