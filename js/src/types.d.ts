@@ -25,13 +25,13 @@ export type { Kind, Metadata } from "./events.js";
 export type { Clock } from "./lease/clock.js";
 export type { Format, Piece } from "./models/api-format.js";
 export type { ModelRequest } from "./models/request-recognition.js";
+export type { Journal } from "./records/journal.js";
 export type { Note, Usage } from "./records/terminal-event.js";
 export type { Finished } from "./records/step-record.js";
 export type { Attempt } from "./steps/attempt.js";
 export type { Outbox } from "./steps/append-queue.js";
 export type { Task } from "./steps/task.js";
 export type { Scope } from "./steps/scope.js";
-export type { Parts } from "./steps/execution-parts.js";
 
 export type Json = Record<string, any>;
 export type Timer = ReturnType<typeof setTimeout>;

@@ -102,7 +102,7 @@ export class HeldRun {
   onDrain;
   /**
    * The waits of the run's steps.
-   * @type {import("../steps/wait-scheduler.js").Waits | undefined}
+   * @type {import("../steps/wait-scheduler.js").WaitScheduler | undefined}
    */
   waits;
   /**

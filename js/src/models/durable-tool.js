@@ -11,7 +11,7 @@ import { RunlogError } from "../errors.js";
 import { interruptedResult } from "../events.js";
 import { canonicalJson } from "../json.js";
 import { digest } from "../platform/digest.js";
-import { stepOptionsOf, workOf } from "../steps/argument-checks.js";
+import { stepOptionsOf, checkStepArguments } from "../steps/argument-checks.js";
 import { StepInterrupted } from "../steps/errors.js";
 import { markSymbol } from "../steps/scope.js";
 import { matchEarlierByArguments, matchEarlierById } from "./tools/earlier-tool-call-matching.js";
@@ -23,7 +23,7 @@ import { pairingOf } from "./tools/tool-result-pairing.js";
 
 /** @type {typeof import("../../models.js").durableTool} */
 export const durableTool = (/** @type {string} */ name, /** @type {Function} */ fn, /** @type {any} */ options) => {
-  workOf("durableTool", "a name", name, fn); // throws if the arguments are invalid
+  checkStepArguments("durableTool", "a name", name, fn); // throws if the arguments are invalid
   stepOptionsOf("tool", options); // the same for the options
   durableToolNames.add(name);
 

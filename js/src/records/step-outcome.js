@@ -87,7 +87,7 @@ export async function storeCopy(outbox, begin, { step, value, types, error, caus
     interrupted,
     notes: notes?.filter(({ usage }) => !usage),
   };
-  const events = [outbox.beginEvent(step, begin), serializeEvent(stepRecord(record))];
+  const events = [outbox.startRecord(step, begin), serializeEvent(stepRecord(record))];
   await outbox.store(() => events);
   return record;
 }

@@ -25,7 +25,7 @@ export class LoopFailure {
   lastModelAttempt;
 
   /**
-   * @param {Scope} scope the code that runs the loop: the agent, or the function of a step
+   * @param {Scope} scope
    * @param {string} framework its name in stored records
    */
   constructor(scope, framework) {
@@ -62,7 +62,6 @@ export class LoopFailure {
    * @param {string} stepName
    */
   markReplayed(error, stepName) {
-    // `blame` records which step the error comes from, and returns the error.
     this.#earlierError = blame(error, stepName);
     this.#isReplayed = true;
   }
@@ -77,14 +76,13 @@ export class LoopFailure {
     scope.throwIfStopped();
     await Promise.all(runningSteps);
     if (this.#isReplayed) return this.#earlierError;
-    // An older version stored no such step. If the records continue without it (`isBehind`), adding it would make the
-    // run diverge.
+    // An older version stored no such step. If the records continue without it, adding it would make the run diverge.
     if (scope.order.isBehind && !this.storedError()) return error;
     const name = scope.nextName("model");
     const failure = new StepFailed(this.#errorPrefix + textOf(error), { cause: error });
     await scope
       .step("model", (attempt) => {
-        // `mark` names the attachments of the last prompt. Later runs read it to find those that the provider rejects.
+        // Later runs need the attachments of the last prompt, to find those that the provider rejects.
         attempt.mark = this.lastModelAttempt?.mark;
         return Promise.reject(failure);
       })

@@ -1,5 +1,4 @@
-// A framework's agent loop calls a model and its tools in turn. Its adapter makes each of these calls a step, through
-// `LoopSteps`.
+// A framework's agent loop calls a model and its tools in turn. Its adapter makes each of these calls a step.
 //
 // A timeout, a signal or an error can end the loop between two steps. The loop then *gives up*, and a new host must
 // fail at the same point. agent-loop-failure.js stores and finds that point.
@@ -31,7 +30,7 @@ export class LoopSteps {
   approvedIds = new Set();
 
   /**
-   * @param {Scope} scope the code that runs the loop: the agent, or the function of a step
+   * @param {Scope} scope
    * @param {string} framework its name in stored records
    * @param {{ toolTimeoutMs?: unknown, storeInstructions?: unknown }} options
    */
@@ -130,8 +129,7 @@ export class LoopSteps {
   }
 
   /**
-   * Returns the outcome of an approved call if the agent or an earlier loop has executed it. `scope.executions` has
-   * these outcomes for the whole run.
+   * Returns the outcome of an approved call if the agent or an earlier loop has executed it.
    * @param {string} callId
    */
   reuse(callId) {
@@ -149,7 +147,7 @@ export class LoopSteps {
   }
 
   /**
-   * Reports whether no earlier host has begun the next step with this name. `scope.past` has their step records.
+   * Reports whether no earlier host has begun the next step with this name.
    * @param {string} name
    */
   #hasNoEarlierAttempt(name) {

@@ -14,7 +14,6 @@ import { mergeDelta, sendLiveEvents, splitIntoDeltas } from "./live-events.js";
 import { DeferredStartRecords, fitTogether } from "./start-records.js";
 /** @import { Content, LiveEvent, LiveSource } from "./live-events.js" */
 
-/** The append queue: writes the events of all steps in order. Live events that wait together share an append. */
 export class Outbox {
   #heldRun;
   /**
@@ -27,8 +26,7 @@ export class Outbox {
    * @type {LiveAppend | undefined}
    */
   #openAppend;
-  /** Whether this host has made a start record. */
-  hasBegun = false;
+  hasMadeStartRecord = false;
   /** The start records that are not queued yet. Those that are taken count as in flight until `markStored`. */
   #deferredStarts;
 
@@ -43,9 +41,9 @@ export class Outbox {
    * @param {string} name
    * @param {object} fields
    */
-  beginEvent(name, fields) {
-    const host = this.hasBegun ? undefined : this.#heldRun.holder;
-    this.hasBegun = true;
+  startRecord(name, fields) {
+    const host = this.hasMadeStartRecord ? undefined : this.#heldRun.holder;
+    this.hasMadeStartRecord = true;
     return serializeEvent(stepRecord({ begin: name, ...fields, host }));
   }
 
@@ -54,8 +52,8 @@ export class Outbox {
    * @param {string} name
    * @param {object} fields
    */
-  storeBegin(name, fields) {
-    const event = this.beginEvent(name, fields);
+  storeStartRecord(name, fields) {
+    const event = this.startRecord(name, fields);
     return this.store(() => [event]);
   }
 
@@ -67,10 +65,7 @@ export class Outbox {
     this.#deferredStarts.add(event);
   }
 
-  /**
-   * Takes the deferred start records for the last append of a host. It returns none while an earlier
-   * start record is in flight: if that one were never stored, the log would have only the later ones.
-   */
+  /** Takes the deferred start records for the last append of a host. */
   takeDeferred() {
     return this.#deferredStarts.takeForLastAppend();
   }
@@ -163,7 +158,7 @@ export class Outbox {
    */
   #asLive(starts) {
     const onStored = () => this.#deferredStarts.markStored(1);
-    return starts.map((event) => ({ event, source: {}, isBegin: true, onStored }));
+    return starts.map((event) => ({ event, source: {}, isStartRecord: true, onStored }));
   }
 
   /**

@@ -1,8 +1,8 @@
 // A person has approved the tool call refund({"euros":20}), and this run resumes that interrupt. The run must now
 // execute exactly that call. An adapter gets it with `find`, and announces it with `expect`. Three things can go wrong:
 //
-//   edit_not_supported      the program passes messages in which the call has 200 euros (`checkGiven`)
-//   approved_call_skipped   the agent ends, and its framework has not executed the call (`check`)
+//   edit_not_supported      the program passes messages in which the call has 200 euros
+//   approved_call_skipped   the agent ends, and its framework has not executed the call
 //   interrupt_outdated      the call cannot run any more, for example because its run was deleted
 //
 // Each of them fails the run. After the first two, the interrupt reopens.
@@ -68,9 +68,8 @@ export class ApprovedCalls {
   /**
    * Returns the approved calls of a history. It throws if the interrupted run was deleted after the approval.
    * @param {History} history
-   * @param {ResumingRun} run its `resume` has the decisions
-   * @param {Partial<ApprovalFormat>} format says which interrupts ask for an approval (`isRequest`), and which
-   *   decisions give it (`isYes`)
+   * @param {ResumingRun} run
+   * @param {Partial<ApprovalFormat>} format
    * @returns {Promise<ApprovedCall[]>}
    */
   async find({ messages, interrupts }, run, { isRequest = () => true, isYes = approves }) {

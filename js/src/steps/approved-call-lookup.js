@@ -57,7 +57,6 @@ function callToExecute(messages, { interrupt, toolCall }, payload, isYes) {
     );
     return undefined;
   }
-  // `logged` has the conversation's own versions of the call, which can differ from what the approver saw.
   const allCalls = messages.flatMap(({ toolCalls }) => toolCalls ?? []);
   const logged = allCalls.filter((candidate) => candidate.id === id).map((match) => match.function);
   // A closed call cannot run: the conversation lacks it, or has a denial as its result.

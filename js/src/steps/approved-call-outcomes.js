@@ -56,7 +56,6 @@ export class ApprovedCallOutcomes {
    * @param {string} id
    */
   reuse(scope, id) {
-    // `scope.past` has the records of earlier hosts, and `nextName` is the numbered name that the step would get now.
     const wasBegunHere = stepNamesOf(id).some((name) => scope.past.attemptsOf(scope.nextName(name)) > 0);
     if (wasBegunHere) return undefined;
     return this.#find(id)?.();

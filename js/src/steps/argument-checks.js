@@ -6,7 +6,7 @@ import { isObject } from "../json.js";
 import { checkCount, checkDuration, timeoutOf, optionError } from "../options/value-checks.js";
 import { checkOptions, rejectUnknown, warnOfOptions } from "../options/option-checks.js";
 import { sharedSignal } from "../platform/abort-signals.js";
-/** @import { Attempt, Clock, Json, StepOptions } from "../types.js" */
+/** @import { Clock, Json, StepOptions } from "../types.js" */
 /** @import { Awaited } from "./wait-steps.js" */
 
 /** A duration of more than 31 years is probably a timestamp, which should have been a Date. */
@@ -16,21 +16,18 @@ const longestMs = 1e12;
 export const isAbsent = (value) => value === undefined || value === null;
 
 /**
- * Checks the name and the function of a step. It returns a function that calls `fn` with the `step` of an attempt.
  * @param {string} method
  * @param {string} what
  * @param {unknown} name
  * @param {unknown} fn
- * @returns {(attempt: Attempt) => any}
  */
-export function workOf(method, what, name, fn) {
+export function checkStepArguments(method, what, name, fn) {
   if (typeof name !== "string" || name === "" || typeof fn !== "function")
     throw new TypeError(`${method}: give ${what} and a function`);
   if (/GeneratorFunction/.test(Object.prototype.toString.call(fn)))
     throw new TypeError(
       `${method}: a generator function would never run. Use \`step.text\` and \`step.emit\` instead of \`yield\``,
     );
-  return (attempt) => fn(attempt.step);
 }
 
 /**

@@ -29,7 +29,7 @@ export class Attempt {
   #name;
   #storedInstructions;
   /**
-   * The error with which the log has rejected a streamed event. The outbox sets it, and it fails the attempt.
+   * The error with which the log has rejected a streamed event. The append queue sets it, and it fails the attempt.
    * @type {unknown}
    */
   refused;
@@ -51,21 +51,21 @@ export class Attempt {
   mark;
 
   /**
-   * @param {Outbox} outbox the run's queue of appends
+   * @param {Outbox} outbox
    * @param {Scope} scope of the steps inside this one
    * @param {Object} facts
    * @param {string} facts.id
    * @param {string} facts.name of the step
-   * @param {Set<string>} facts.calls the ids of the run's tool calls. The attempt adds those that it emits
+   * @param {Set<string>} facts.toolCallIdsOfRun the attempt adds those that it emits
    * @param {Set<string>} facts.storedInstructions the digests of the model instructions that the run has stored
    * @param {string} facts.key the idempotency key of the step
    * @param {number} facts.attempt the number of the attempt, from 1
    * @param {AbortSignal} facts.signal
    */
-  constructor(outbox, scope, { id, name, calls, storedInstructions, key, attempt, signal }) {
+  constructor(outbox, scope, { id, name, toolCallIdsOfRun, storedInstructions, key, attempt, signal }) {
     this.#name = name;
     this.#storedInstructions = storedInstructions;
-    this.#toolCallIdsOfRun = calls;
+    this.#toolCallIdsOfRun = toolCallIdsOfRun;
     this.#outbox = outbox;
     this.#messages = new StreamedMessages(outbox, this);
     /** The ids of the attempt's messages begin with it. No other attempt of any host has the same. */
@@ -93,7 +93,7 @@ export class Attempt {
       usage: (tokens) => {
         this.usage.push(usageOf(tokens));
       },
-      // Adds `step`, `tool`, `sleep` and so on. Keep this spread last: V8 is slow with properties that follow one.
+      // Keep this spread last: V8 is slow with properties that follow one.
       ...scope.forUsers(),
     };
   }
@@ -118,7 +118,7 @@ export class Attempt {
    */
   #progress(name, value = null) {
     if (typeof name !== "string") throw new TypeError(`the name of progress must be a string, not ${typeof name}`);
-    // `join` lets the event share an append with others. If the log rejects the event, the step must not fail.
+    // If the log rejects the event, the step must not fail.
     if (!this.#isClosed) this.#outbox.join(serializeEvent({ type: "CUSTOM", name, value })).catch(() => {});
   }
 
@@ -132,10 +132,9 @@ export class Attempt {
     const hash = await digest(JSON.stringify(instructions));
     if (this.#isClosed) return;
     const newInstructions = this.#storedInstructions.has(hash) ? undefined : instructions;
-    // The field `told` marks a record with instructions, and names the step that has sent them.
     const event = serializeEvent(stepRecord({ told: this.#name, digest: hash, ...newInstructions }));
     this.#storedInstructions.add(hash);
-    // The outbox sets `refused` on the `source` of a rejected event. With a dummy source, this attempt does not fail.
+    // The event has its own source, so that its rejection does not fail this attempt.
     this.#outbox.stream({ event, source: {} });
   }
 

@@ -11,7 +11,7 @@ const maxRounds = 20;
  */
 const maxRoundsOfJobs = 1000;
 
-/** Handles the late calls of one scope, which is the agent or the function of a step. */
+/** Each scope has its own. */
 export class LateCalls {
   #rounds = 0;
   /**

@@ -7,24 +7,39 @@
 import { endingsLevel, jobsLevel } from "../cluster/levels.js";
 import { ChildCalls } from "./child-calls.js";
 import { longNameChars } from "./write-ahead-start.js";
+import { storeWaitOutcome } from "./wait-outcome.js";
 import { endOf } from "./wait-polling.js";
-/** @import { Parts, Task } from "../types.js" */
+/** @import { HeldRun, Journal, Level, Outbox, Task, Tenant } from "../types.js" */
+/** @import { WaitScheduler } from "./wait-scheduler.js" */
 /** @import { Child } from "./child-calls.js" */
-/** @import { ChildOptions, StoreOutcome } from "./wait-steps.js" */
+/** @import { ChildOptions } from "./wait-steps.js" */
 
 export class ChildStep {
-  #parts;
-  #storeOutcome;
+  #heldRun;
+  #journal;
+  #outbox;
+  #waitScheduler;
+  #level;
+  #tenant;
   #children;
 
   /**
-   * @param {Parts} parts the objects that the steps of one run share
-   * @param {StoreOutcome} storeOutcome returns the record that it has stored
+   * @param {Object} dependencies
+   * @param {HeldRun} dependencies.heldRun
+   * @param {Journal} dependencies.journal
+   * @param {Outbox} dependencies.outbox
+   * @param {WaitScheduler} dependencies.waitScheduler
+   * @param {Level} dependencies.level
+   * @param {Tenant} dependencies.tenant
    */
-  constructor(parts, storeOutcome) {
-    this.#parts = parts;
-    this.#storeOutcome = storeOutcome;
-    this.#children = new ChildCalls(parts.heldRun);
+  constructor({ heldRun, journal, outbox, waitScheduler, level, tenant }) {
+    this.#heldRun = heldRun;
+    this.#journal = journal;
+    this.#outbox = outbox;
+    this.#waitScheduler = waitScheduler;
+    this.#level = level;
+    this.#tenant = tenant;
+    this.#children = new ChildCalls(heldRun);
   }
 
   /**
@@ -35,18 +50,17 @@ export class ChildStep {
    * @param {Promise<unknown> | undefined} startRecordStored
    */
   async perform(task, options, idempotencyKey, startRecordStored) {
-    const { heldRun, tenant, waits } = this.#parts;
     const creation = this.#create(task, options, idempotencyKey, startRecordStored);
     // After a takeover, the child may have ended long ago, and must then win `Promise.race([call, sleep])`. So no other
-    // wait may end until the response has come, which `look` ensures.
-    const [created] = await waits.look(Promise.all([creation, startRecordStored]));
-    if (options.defer) return this.#storeOutcome(task, outcomeOfDefer(created));
+    // wait may end until the response has come.
+    const [created] = await this.#waitScheduler.pauseDuring(Promise.all([creation, startRecordStored]));
+    if (options.defer) return storeWaitOutcome(this.#outbox, task, outcomeOfDefer(created));
 
     // Even a child that has ended goes through `wait`, which sorts its end among the ends of the other waits.
-    const knownEnd = created.ended ? endOf(created, heldRun.clock) : undefined;
-    const end = await waits.wait(task, { call: created.key }, knownEnd);
+    const knownEnd = created.ended ? endOf(created, this.#heldRun.clock) : undefined;
+    const end = await this.#waitScheduler.wait(task, { call: created.key }, knownEnd);
     const child = end.child ?? created;
-    return this.#storeOutcome(task, outcomeOfCall(child, tenant));
+    return storeWaitOutcome(this.#outbox, task, outcomeOfCall(child, this.#tenant));
   }
 
   /**
@@ -59,7 +73,7 @@ export class ChildStep {
     const startRecordIfNeeded = this.#needsStartRecordFirst(task, options) ? startRecordStored : undefined;
     return Promise.all([idempotencyKey, startRecordIfNeeded, this.#checkClusterLevel(options)]).then(([key]) => {
       task.scope.throwIfStopped();
-      return this.#children.start(key, options); // asks the cluster to create the child, unless this key has one
+      return this.#children.start(key, options);
     });
   }
 
@@ -72,7 +86,7 @@ export class ChildStep {
     if (!defer) return true; // the child of `call` begins to work at once
     // If a run that resumes an interrupt fails, another run can resume it. That run needs the record to find the
     // idempotency key, or it would create a second child.
-    if (this.#parts.journal.mayResume) return true;
+    if (this.#journal.mayResume) return true;
     // The log may reject a record with so long a name.
     return name.length > longNameChars;
   }
@@ -82,11 +96,11 @@ export class ChildStep {
    * @param {ChildOptions} options
    */
   #checkClusterLevel({ defer, timeoutMs, metadata }) {
-    const { heldRun, level } = this.#parts;
     const maxWaitMs = Infinity; // an outage of the cluster must not fail the step
-    if (metadata) return level.need(jobsLevel, "the metadata of a child", heldRun.signal, maxWaitMs);
-    if (defer) return level.need(endingsLevel, "defer", heldRun.signal, maxWaitMs);
-    if (timeoutMs !== undefined) return level.need(endingsLevel, "timeoutMs of call", heldRun.signal, maxWaitMs);
+    if (metadata) return this.#level.need(jobsLevel, "the metadata of a child", this.#heldRun.signal, maxWaitMs);
+    if (defer) return this.#level.need(endingsLevel, "defer", this.#heldRun.signal, maxWaitMs);
+    if (timeoutMs !== undefined)
+      return this.#level.need(endingsLevel, "timeoutMs of call", this.#heldRun.signal, maxWaitMs);
     return undefined;
   }
 }
@@ -96,7 +110,7 @@ const outcomeOfDefer = ({ error, cause }) => (typeof error === "string" ? { erro
 
 /**
  * @param {Child} child that has ended
- * @param {Parts["tenant"]} tenant converts the child's id to the form that the program uses
+ * @param {Tenant} tenant
  */
 function outcomeOfCall({ value = null, error, cause, code, runId }, tenant) {
   if (typeof error !== "string") return { value };

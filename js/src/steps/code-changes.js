@@ -9,7 +9,7 @@ import { turn } from "../platform/timers.js";
 import { escaped } from "./step-names.js";
 /** @import { Scope, Steps } from "../types.js" */
 
-/** Decides each change once for a scope, which is the agent or the function of a step. */
+/** Decides each change once for a scope. */
 export class CodeChanges {
   #steps;
   #scope;

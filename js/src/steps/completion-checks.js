@@ -3,19 +3,22 @@
 import { lifetimesLevel, retriesLevel } from "../cluster/levels.js";
 import { expectsApproval, isRestricted } from "../conversation/interrupts-and-decisions.js";
 import { warnOfUnknownCalls } from "../runtime/determinism-warnings.js";
-/** @import { Parts, Scope } from "../types.js" */
+/** @import { HeldRun, Journal, Level, Nodes, Scope, Steps } from "../types.js" */
 
 /**
  * Starts the checks one by one. The caller awaits each promise before it takes the next. This is a generator, because
  * an async function would delay the end of the run by further microtasks.
- * @param {Parts} parts
- * @param {Scope} agentScope its `notes` have the interrupts that the agent has raised
+ * @param {Object} dependencies
+ * @param {Steps} dependencies.steps
+ * @param {Nodes} dependencies.nodes
+ * @param {HeldRun} dependencies.heldRun
+ * @param {Journal} dependencies.journal
+ * @param {Level} dependencies.level
+ * @param {Scope} agentScope
  * @returns {Generator<unknown>}
  */
 export function* completionChecks({ steps, nodes, heldRun, journal, level }, agentScope) {
   const { test, signal } = heldRun;
-  // `test` is set in a run that only tests the agent's code. A replay check (`onlyReads`) repeats the stored steps, and
-  // stops before any new work.
   const isReplayCheck = test?.onlyReads;
   if (!test) yield warnOfUnknownCalls(nodes, heldRun, agentScope.notes, journal.toolCalls.ids);
   // Fail the run if it has approved a tool call, and has then skipped it.
@@ -23,22 +26,20 @@ export function* completionChecks({ steps, nodes, heldRun, journal, level }, age
 
   const interrupts = agentScope.notes.map(({ interrupt }) => interrupt);
   if (!isReplayCheck) {
-    // Other modules register these checks, such as the warning that the durable fetch was never used.
     const endsWithInterrupt = interrupts.some(Boolean);
     for (const check of steps.lastChecks) check(endsWithInterrupt);
   }
 
-  // An older node would ignore these options of an interrupt. For example, it would let everybody decide. So they need
-  // a minimum level (feature version) of the cluster. `Infinity` is how long to retry if no node responds.
+  // An older node would ignore these options of an interrupt. For example, it would let everybody decide.
   if (interrupts.some(expectsApproval))
     yield level.need(lifetimesLevel, "an interrupt that expects an approval", signal, Infinity);
   if (interrupts.some(isRestricted)) yield level.need(retriesLevel, "an interrupt that needs write", signal, Infinity);
 }
 
 /**
- * Reports whether an approved tool call has run (it is then in `toolPlaces`), or is the subject of a new interrupt. If
- * this run has made a new call with the same id, the interrupt is about that call, and does not count.
- * @param {Parts["steps"]} steps
+ * Reports whether an approved tool call has run, or is the subject of a new interrupt. If this run has made a new call
+ * with the same id, the interrupt is about that call, and does not count.
+ * @param {Steps} steps
  * @param {string} callId
  */
 const isExecutedOrInterrupted = (steps, callId) =>

@@ -1,13 +1,12 @@
-// A claimed run uses up to two slots: one of its host's `concurrency` (`claim.seat`), and one of its `limit` in the
-// cluster (the route `/place`). If the run kept them while it waits for children, these might never get a slot, which
-// would be a deadlock. So the run gives both up while it only waits, and takes them again before it continues.
+// A claimed run uses up to two slots: one of its host's `concurrency`, and one of its `limit` in the cluster. If the
+// run kept them while it waits for children, these might never get a slot, which would be a deadlock. So the run gives
+// both up while it only waits, and takes them again before it continues.
 import { fallback } from "../errors.js";
 import { pause } from "../platform/timers.js";
 
 const firstPollMs = 50;
 const longestPollMs = 1000;
 
-/** Gives up the two slots of a run, and takes them again. */
 export class ConcurrencySlot {
   #heldRun;
   #isGivenUp = false;

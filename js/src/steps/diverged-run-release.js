@@ -4,18 +4,18 @@ import { jobsLevel } from "../cluster/levels.js";
 import { RunlogError, hasCode } from "../errors.js";
 import { stepRecord } from "../events.js";
 import { serializeEvent } from "../lease/append-size-limits.js";
-/** @import { Parts } from "../types.js" */
+/** @import { HeldRun, Level } from "../types.js" */
 
 /**
  * Leaves the run to the other hosts if this one cannot follow its records. It reports whether it has done so.
- * @param {Parts} parts
+ * @param {HeldRun} heldRun
+ * @param {Level} level
+ * @param {any} reason why the steps of the run are halted
  */
-export async function giveBackIfDiverged({ heldRun, halt, level }) {
-  const { reason } = halt.signal;
+export async function giveBackIfDiverged(heldRun, level, reason) {
   if (!hasCode(reason, "steps_diverged")) return false;
   // The cluster assigns only a run of `serve` to another host. A test must see the error.
   if (!heldRun.served || heldRun.test) return false;
-  // Giving a run back needs a cluster with at least this level, which is the version of its rules.
   if (!(await level.has(jobsLevel, heldRun.signal, Infinity))) return false;
   // This record keeps the next lease from counting as a takeover.
   await heldRun.appendWhole([serializeEvent(stepRecord({ released: true }))]);

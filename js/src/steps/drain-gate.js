@@ -43,7 +43,6 @@ export class DrainGate {
     if (this.#draining.aborted && !this.#isAwaited(task)) {
       const { signal } = this.#heldRun;
       signal.throwIfAborted();
-      // The step no longer counts as busy. `openSteps` releases the run when no other step is busy either.
       this.#openSteps.blockByDrain(task);
       this.#released ??= new Promise((_, reject) => onAbort(signal, reject));
       return this.#released;
@@ -58,8 +57,8 @@ export class DrainGate {
 
   /**
    * Reports whether a running step may be waiting for a new one. That is so if the new step is nested inside it, or if
-   * the runtime cannot tell (`doubtful`). It is also so if the running step is a stream that only advances while the
-   * agent reads it (`pulled`), because the reading code may await the new step.
+   * the runtime cannot tell. It is also so if the running step is a stream that only advances while the
+   * agent reads it, because the reading code may await the new step.
    * @param {Task} task
    */
   #isAwaited({ name, doubtful }) {

@@ -3,19 +3,21 @@
 import { hasCode } from "../errors.js";
 import { stepRecord } from "../events.js";
 import { serializeEvent } from "../lease/append-size-limits.js";
-/** @import { Json, Parts } from "../types.js" */
+/** @import { HeldRun, Journal, Json, Outbox } from "../types.js" */
 
 /**
  * Appends events, unless a host has done so with the same key. It returns:
  *   - "stored" if this call has stored the events, or if the key was used before. A host tries each key only once.
  *   - The error code if the log rejects the events. They are then dropped.
  *   - undefined if it has not tried to append: `events` is empty, or this host only reads the run.
- * @param {Parts} parts the objects that all steps of the run share
+ * @param {HeldRun} heldRun
+ * @param {Journal} journal
+ * @param {Outbox} outbox
  * @param {string} key
  * @param {Json[]} events
  * @returns {Promise<string | undefined>}
  */
-export async function storeOnce({ heldRun, journal, outbox }, key, events) {
+export async function storeOnce(heldRun, journal, outbox, key, events) {
   const toolCallIds = journal.toolCalls.ids;
   if (journal.storedOnce.has(key)) return "stored";
   if (events.length === 0 || heldRun.test?.onlyReads) return undefined;

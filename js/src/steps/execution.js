@@ -1,14 +1,15 @@
-// The execution of one run with steps on one host. `Steps` is a facade: it connects the parts in this folder, and is
-// what the rest of the package uses. For the agent `async (run) => run.step("charge", charge)`, the host calls:
+// The execution of one run with steps on one host. It creates and connects the objects of this folder, and is what the
+// rest of the package uses. For the agent `async (run) => run.step("charge", charge)`, the host calls:
 //
 //   context()    for the methods of `run`
 //   call(agent)  in which the first step awaits `ready`, and each step goes through `perform`
 //   finish()     which waits for all steps, and returns the RUN_FINISHED
 //
-// The rest serves the adapters of frameworks. Other copies of this package use `Steps` and the objects that it leads
-// to, so their public properties keep their names.
+// The rest serves the adapters of frameworks. Other copies of this package use it and the objects that it leads to,
+// so their public properties keep their names.
 import { readInput } from "../cluster/agent-conversation-reads.js";
 import { readRun } from "../cluster/api-paths.js";
+import { jobsLevel } from "../cluster/levels.js";
 import { readPrompt } from "../cluster/prompt-reads.js";
 import { EarlierRecords } from "../conversation/earlier-turn-records.js";
 import { decisionsIn } from "../conversation/interrupts-and-decisions.js";
@@ -18,36 +19,61 @@ import { Clock } from "../lease/clock.js";
 import { onAbort, sharedController } from "../platform/abort-signals.js";
 import { turn } from "../platform/timers.js";
 import { Spans } from "../platform/tracing.js";
+import { Journal } from "../records/journal.js";
 import { reportedUsage, finishedEvent } from "../records/terminal-event.js";
 import { currentScope, followAgent, isJob, runHandleOf } from "../runtime/async-context.js";
 import { beforeAgents, workingAgents } from "../runtime/running-agent-registry.js";
+import { containUnhandledErrors } from "../runtime/unhandled-errors.js";
 import { plainJson } from "../value-codec.js";
+import { Outbox } from "./append-queue.js";
 import { ApprovedCalls } from "./approved-call-checks.js";
 import { ApprovedCallOutcomes } from "./approved-call-outcomes.js";
+import { ChildStep } from "./child-step.js";
 import { completionChecks } from "./completion-checks.js";
+import { ConcurrencySlot } from "./concurrency-slot.js";
 import { giveBackIfDiverged } from "./diverged-run-release.js";
-import { createParts } from "./execution-parts.js";
+import { DrainGate } from "./drain-gate.js";
+import { storeOnce } from "./events-outside-steps.js";
 import { FallbackResults } from "./fallback-results.js";
+import { InboxStep } from "./inbox-step.js";
+import { Inbox } from "./inbox.js";
+import { OpenSteps } from "./open-steps.js";
 import { PendingSteps } from "./pending-steps.js";
-import { StepPerformer } from "./replay-or-run.js";
+import { eventsBeforeRelease, resultsBeforeRelease } from "./release-events.js";
 import { createReplayOrder } from "./replay-order-factory.js";
 import { readHistoryAndDecisions, withEarlierResults } from "./run-conversation.js";
 import { runMethodsOf } from "./run-methods.js";
 import { RunStartup } from "./run-startup.js";
-import { Scope } from "./scope.js";
-import { StepCalls } from "./step-call.js";
-import { storeOnce } from "./events-outside-steps.js";
+import { RunningFunctions } from "./running-functions.js";
+import { Scope, markSymbol, stepsSymbol } from "./scope.js";
+import { StepDispatcher } from "./step-dispatcher.js";
+import { StepReplayer } from "./step-replayer.js";
+import { StepRunner } from "./step-runner.js";
 import { summarize } from "./summary-steps.js";
-/** @import { History, HeldRun, Json, Nodes, Position, Summarize, Task } from "../types.js" */
-/** @import { PartsOptions } from "./execution-parts.js" */
+import { spentSoFar } from "./token-usage.js";
+import { WaitScheduler } from "./wait-scheduler.js";
+import { WaitSteps } from "./wait-steps.js";
+/** @import { HeldRun, History, Json, Level, Nodes, Position, Summarize, Task, Tenant } from "../types.js" */
 /** @import { StartupOptions } from "./run-startup.js" */
+
+/**
+ * @typedef {Object} HostOptions
+ * @property {AbortSignal} draining aborts when a drain begins
+ * @property {boolean} globalHooks
+ * @property {Level} level
+ * @property {Tenant} tenant
+ */
 
 /** The work of one host in a run with steps, from the reading of the journal to the end of the last step. */
 export class Steps {
+  #nodes;
   #heldRun;
   #options;
-  /** The objects that all steps share, such as the `journal` and the `outbox`, which is the append queue. */
-  #parts;
+  #journal;
+  #outbox;
+  #openSteps;
+  #waitScheduler;
+  #functions;
   #startup;
   #pendingSteps;
   #agentScope;
@@ -79,7 +105,7 @@ export class Steps {
    */
   agentContext;
   /**
-   * The scopes of the run, by their marks. A mark is the small object that stands for a scope in the async context.
+   * The scopes of the run, by their marks.
    * @type {WeakMap<import("../runtime/async-context.js").Mark, Scope>}
    */
   scopes = new WeakMap();
@@ -117,16 +143,17 @@ export class Steps {
   /**
    * @param {Nodes} nodes
    * @param {HeldRun} heldRun
-   * @param {StartupOptions & PartsOptions & { globalHooks: boolean }} options
+   * @param {StartupOptions & HostOptions} options
    */
   constructor(nodes, heldRun, options) {
     const halt = this.#halt;
+    this.#nodes = nodes;
     this.#heldRun = heldRun;
+    this.#options = options;
     /** Tracks the tool calls that a person has approved for this run. */
     this.approved = new ApprovedCalls(nodes, heldRun, halt);
     /** Keeps the outcomes of the executed approved calls, so that a second `invoke` does not repeat them. */
     this.executions = new ApprovedCallOutcomes(this);
-    this.#options = options;
     this.runId = heldRun.runId;
     /** The weak handle by which async contexts know the run. It remains after this object is garbage-collected. */
     this.remains = runHandleOf(this);
@@ -141,21 +168,61 @@ export class Steps {
     this.halted = halt.signal;
     this.clock = heldRun.clock ??= new Clock(); // it can be from an older copy of this package
 
-    const parts = createParts({ steps: this, nodes, heldRun, halt }, options);
-    this.#parts = parts;
-    this.#startup = new RunStartup(parts, options);
-    this.#pendingSteps = new PendingSteps(this.runId, parts.openSteps.replaying);
-    const stepCalls = new StepCalls(parts, new StepPerformer(parts), this.#startup);
+    const hasDecisions = options.input?.resume?.length > 0;
+    const slot = new ConcurrencySlot(heldRun);
+    this.#journal = new Journal(nodes, heldRun, hasDecisions);
+    this.#outbox = new Outbox(heldRun);
+    this.#openSteps = new OpenSteps(heldRun, this.#outbox, slot, options.draining);
+    this.#waitScheduler = new WaitScheduler(heldRun, halt, this.#openSteps, slot);
+    this.#functions = new RunningFunctions(heldRun.signal);
+    this.#startup = new RunStartup(heldRun, this.#journal, this.#openSteps, options);
+    this.#pendingSteps = new PendingSteps(this.runId, this.#openSteps.replaying);
+    const dispatcher = this.#createDispatcher(slot);
     /**
      * Returns the promise that the agent gets for a step. It is bound and not wrapped, because a crash test finds the
      * user's line among the few frames of a stack trace.
      * @type {(task: Task) => Promise<any>}
      */
-    this.perform = stepCalls.perform.bind(stepCalls);
+    this.perform = dispatcher.perform.bind(dispatcher);
 
+    heldRun.waits = this.#waitScheduler;
+    // A drain can be a reason to release a run that only waits.
+    heldRun.onDrain = () => this.#openSteps.review();
     onAbort(heldRun.signal, (reason) => {
       workingAgents.delete(this); // an agent that was stopped need not end
       halt.abort(reason);
+    });
+  }
+
+  /** @param {ConcurrencySlot} slot */
+  #createDispatcher(slot) {
+    const heldRun = this.#heldRun;
+    const journal = this.#journal;
+    const outbox = this.#outbox;
+    const waitScheduler = this.#waitScheduler;
+    const { draining, level, tenant } = this.#options;
+    const drainGate = new DrainGate(heldRun, this.#openSteps, draining);
+    const childStep = new ChildStep({ heldRun, journal, outbox, waitScheduler, level, tenant });
+    const inboxStep = new InboxStep(new Inbox(heldRun, outbox), outbox, waitScheduler);
+    return new StepDispatcher({
+      steps: this,
+      heldRun,
+      startup: this.#startup,
+      journal,
+      openSteps: this.#openSteps,
+      slot,
+      replayer: new StepReplayer(journal, outbox, this.#halt),
+      runner: new StepRunner({
+        steps: this,
+        heldRun,
+        journal,
+        outbox,
+        slot,
+        drainGate,
+        waitScheduler,
+        functions: this.#functions,
+      }),
+      waitSteps: new WaitSteps({ clock: this.clock, outbox, drainGate, waitScheduler, childStep, inboxStep }),
     });
   }
 
@@ -163,7 +230,7 @@ export class Steps {
 
   /** Returns the methods that steps add to the agent's `run` argument: `step`, `tool`, `sleep` and so on. */
   context() {
-    return runMethodsOf(this.#parts, this.#agentScope, () => this.#closedReason);
+    return { [stepsSymbol]: this, [markSymbol]: this.#agentScope.mark, ...runMethodsOf(this, this.#functions) };
   }
 
   /**
@@ -177,8 +244,8 @@ export class Steps {
     this.hasAgent = true;
     if (mayHaveRecords(this.#heldRun)) {
       // Unlike `ready`, this reads only the step records.
-      await this.#parts.journal.peek();
-      if (this.#parts.journal.hasRecords) await this.ready();
+      await this.#journal.peek();
+      if (this.#journal.hasRecords) await this.ready();
     }
 
     const context = await contextOf();
@@ -201,10 +268,19 @@ export class Steps {
   ready() {
     if (this.#closedReason) throw this.#heldRun.signal.reason ?? new TypeError(this.#closedReason);
     if (!this.#ready) {
+      this.#installHooks();
       this.#ready = this.#startup.run();
       this.#ready.catch((error) => this.#halt.abort(error));
     }
     return this.#ready;
+  }
+
+  /** Installs the hooks that only an agent with steps needs. */
+  #installHooks() {
+    const heldRun = this.#heldRun;
+    if (this.globalHooks) containUnhandledErrors(this.remains);
+    heldRun.onRelease = () => eventsBeforeRelease(heldRun, this.#journal, this.#outbox, this.#functions);
+    heldRun.separateAppendsOnRelease = () => resultsBeforeRelease(heldRun, this.fallbackResults);
   }
 
   /** Forbids further steps, because the agent returns events, or because the work on the run has stopped. */
@@ -219,7 +295,6 @@ export class Steps {
    * @param {boolean} returned whether the agent has returned, and has not thrown
    */
   async finish(returned) {
-    // The agent's own code is over, so its open waits are abandoned.
     this.end(this.#agentScope, returned ? "returned" : "failed");
     try {
       // Wait for the steps and their appends. An agent that has returned must also have repeated all recorded calls.
@@ -227,7 +302,7 @@ export class Steps {
       if (returned) await this.#agentScope.order.replayed().catch(() => {});
       await turn(); // the code that has got the last stored result may call the next step
       if (!this.#pendingSteps.isEmpty) await this.#pendingSteps.allEnded();
-      await this.#parts.outbox.drained();
+      await this.#outbox.drained();
       this.#halt.signal.throwIfAborted(); // also if the agent has caught it
       await this.fallbackResults.storeWithheld(this);
     } finally {
@@ -237,9 +312,12 @@ export class Steps {
     if (this.#heldRun.probe) await this.#heldRun.probe.ends();
 
     if (returned) {
-      for (const check of completionChecks(this.#parts, this.#agentScope)) await check;
+      const checks = completionChecks(
+        { steps: this, nodes: this.#nodes, heldRun: this.#heldRun, journal: this.#journal, level: this.#options.level },
+        this.#agentScope,
+      );
+      for (const check of checks) await check;
     }
-    // A scope's `notes` are what it adds to the terminal event, such as interrupts.
     return finishedEvent(this.#heldRun, this.#agentScope.notes, this.usage);
   }
 
@@ -256,7 +334,7 @@ export class Steps {
 
   /** Leaves the run to the other hosts if this one cannot follow its records. It reports whether it has done so. */
   giveBack() {
-    return giveBackIfDiverged(this.#parts);
+    return giveBackIfDiverged(this.#heldRun, this.#options.level, this.halted.reason);
   }
 
   // Scopes, and work between steps
@@ -273,7 +351,7 @@ export class Steps {
    * @param {number} entered when this host entered the scope, as `performance.now` gives it
    */
   orderOf(scope, entered) {
-    return createReplayOrder(this.#parts, scope, entered);
+    return createReplayOrder(this.#heldRun, this.#journal, this.#halt, scope, entered);
   }
 
   /**
@@ -298,7 +376,7 @@ export class Steps {
    */
   end(scope, how) {
     scope.ended = how;
-    if (scope.hasRunning) this.#parts.waits.abandon();
+    if (scope.hasRunning) this.#waitScheduler.abandon();
   }
 
   /**
@@ -319,7 +397,7 @@ export class Steps {
     const scope = currentScope(this) ?? this.#agentScope;
     if (scope.isStopped) return scope.refusals.refuse(scope.stopReason);
     const unnamedStep = { name: "", repeat: true };
-    return this.#parts.openSteps.during(unnamedStep, work);
+    return this.#openSteps.during(unnamedStep, work);
   }
 
   /**
@@ -327,17 +405,17 @@ export class Steps {
    * steps, so meanwhile the host does not release the run as one that only waits.
    */
   loop() {
-    return this.#parts.openSteps.loop();
+    return this.#openSteps.loop();
   }
 
   /** Resolves when no function of a step runs. */
   functionsReturned() {
-    return this.#parts.functions.unreturned.zero();
+    return this.#functions.unreturned.zero();
   }
 
   /** Whether a function runs, also one whose step has timed out. */
   get hasFunctions() {
-    return this.#parts.functions.unreturned.size > 0;
+    return this.#functions.unreturned.size > 0;
   }
 
   // The conversation
@@ -348,12 +426,12 @@ export class Steps {
    * @param {Json[]} conversation the same conversation as AG-UI messages
    */
   prompt(query, conversation) {
-    return readPrompt(this.#parts.nodes, this.#heldRun, query, conversation);
+    return readPrompt(this.#nodes, this.#heldRun, query, conversation);
   }
 
   /** Returns the messages, the interrupts and the decisions with which the run has begun, as the log has them. */
   history() {
-    this.#cachedHistory ??= readHistoryAndDecisions(this.#parts);
+    this.#cachedHistory ??= readHistoryAndDecisions(this.#nodes, this.#heldRun, this.#journal);
     return this.#cachedHistory;
   }
 
@@ -362,7 +440,7 @@ export class Steps {
    * @returns {Promise<Position>}
    */
   async position() {
-    const { tail } = await readRun(this.#parts.nodes, this.runId, {
+    const { tail } = await readRun(this.#nodes, this.runId, {
       signal: this.#heldRun.signal,
       patienceMs: Infinity,
     });
@@ -381,7 +459,7 @@ export class Steps {
 
   /** Returns what the run was created with. Call it after `ready`. */
   input() {
-    return this.keep(() => readInput(this.#parts.nodes, this.#heldRun));
+    return this.keep(() => readInput(this.#nodes, this.#heldRun));
   }
 
   /**
@@ -390,7 +468,7 @@ export class Steps {
    */
   async decisions() {
     // Use the input that the caller has given. Otherwise read it from the log, but only if it may have decisions.
-    return decisionsIn(this.#options.input ?? (this.#parts.journal.mayResume && (await this.input())));
+    return decisionsIn(this.#options.input ?? (this.#journal.mayResume && (await this.input())));
   }
 
   /**
@@ -402,7 +480,11 @@ export class Steps {
     const heldRun = this.#heldRun;
     await this.ready();
     heldRun.view = { summarized: true };
-    const summarized = await summarize(this.#parts, options, claimed);
+    const summarized = await summarize(
+      { steps: this, nodes: this.#nodes, heldRun, journal: this.#journal },
+      options,
+      claimed,
+    );
     const messages = await this.completed(summarized);
     this.halted.throwIfAborted();
     workingAgents.set(this, messages.slice());
@@ -414,7 +496,7 @@ export class Steps {
    * @param {Json[]} messages up to the run's user message
    */
   completed(messages) {
-    return withEarlierResults(this.#parts, messages);
+    return withEarlierResults(this, this.#journal, messages);
   }
 
   // Events outside steps
@@ -424,7 +506,7 @@ export class Steps {
    * @param {unknown} event
    */
   stream(event) {
-    this.#parts.outbox.stream({ event: serializeEvent(event), source: {} });
+    this.#outbox.stream({ event: serializeEvent(event), source: {} });
   }
 
   /**
@@ -433,7 +515,7 @@ export class Steps {
    * @param {Json[]} events
    */
   storeOnce(key, events) {
-    return storeOnce(this.#parts, key, events);
+    return storeOnce(this.#heldRun, this.#journal, this.#outbox, key, events);
   }
 
   /**
@@ -441,24 +523,24 @@ export class Steps {
    * @param {string} callId
    */
   hasResultOfRequest(callId) {
-    return this.#parts.journal.storedOnce.has(this.resultKeyOf(callId));
+    return this.#journal.storedOnce.has(this.resultKeyOf(callId));
   }
 
   /** Resolves when all that the steps have given to the log so far is written or refused. */
   drained() {
-    return this.#parts.outbox.drained();
+    return this.#outbox.drained();
   }
 
   // The state of the run
 
   /** The part of the journal that has the steps which earlier hosts have recorded. */
   get past() {
-    return this.#parts.journal.past;
+    return this.#journal.past;
   }
 
   /** The steps of the earlier runs that have resumed the same interrupt, and did not finish. */
   get earlier() {
-    return this.#parts.journal.earlier;
+    return this.#journal.earlier;
   }
 
   /** The first recorded step of the agent that this host has not reached. It is known when `ready` has resolved. */
@@ -473,12 +555,12 @@ export class Steps {
 
   /** The ids of the run's tool calls without a result. */
   get unansweredCalls() {
-    return this.#parts.journal.toolCalls.idsWithoutResult;
+    return this.#journal.toolCalls.idsWithoutResult;
   }
 
   /** Removes and returns the records of the tools that earlier runs have finished. A second call returns none. */
   takeEarlierTools() {
-    return this.#parts.journal.resumes ? this.#parts.journal.earlier.finishedTools.splice(0) : [];
+    return this.#journal.resumes ? this.#journal.earlier.finishedTools.splice(0) : [];
   }
 
   /** Whether the agent uses steps. */
@@ -491,12 +573,21 @@ export class Steps {
     return this.#closedReason !== undefined;
   }
 
+  get closedReason() {
+    return this.#closedReason;
+  }
+
+  /** Whether the calling code repeats what an earlier host has done. A read-only check does nothing else. */
+  get isReplaying() {
+    return this.#heldRun.test?.onlyReads === true || (currentScope(this) ?? this.#agentScope).isReplaying;
+  }
+
   /**
    * Reports whether a step of this run has made a tool call.
    * @param {string} id
    */
   hasCall(id) {
-    return this.#parts.journal.toolCalls.ids.has(id);
+    return this.#journal.toolCalls.ids.has(id);
   }
 
   /**
@@ -507,25 +598,31 @@ export class Steps {
     return this.#agentScope.notes.some(({ interrupt }) => interrupt?.toolCallId === id);
   }
 
-  /**
-   * Whether the cluster is known to hide step records from readers. An old one would show them. `served` says that the
-   * run comes from a claim of `serve`.
-   */
+  /** Whether the cluster is known to hide step records from readers. An old one would show them. */
   get hidesRecords() {
-    return this.#heldRun.served || this.#parts.journal.clusterHasRecords;
+    return this.#heldRun.served || this.#journal.clusterHasRecords;
   }
 
   /** The tokens that the run has used so far. */
   get usage() {
     // Older versions of this package have stored token counts as notes.
     const fromOldRecords = this.#agentScope.notes.flatMap(({ usage }) => (usage ? [usage] : []));
-    return reportedUsage([...this.#parts.journal.usage, ...fromOldRecords]);
+    return reportedUsage([...this.#journal.usage, ...fromOldRecords]);
+  }
+
+  /**
+   * Implements `run.usage`.
+   * @param {AbortSignal} signal
+   */
+  async readUsage(signal) {
+    await this.#options.level.need(jobsLevel, "run.usage", signal, Infinity);
+    return spentSoFar(this.#nodes, this.runId, this.usage, signal);
   }
 }
 
 /**
  * Reports whether a run can have step records before this host has stored any.
- * @param {HeldRun} heldRun `takenOver` says that its log has events, and `leases` includes this host's lease
+ * @param {HeldRun} heldRun
  */
 function mayHaveRecords({ takenOver, leases, retryOf }) {
   const hadEarlierHost = takenOver && leases > 1;

@@ -4,30 +4,28 @@
 // - The step is stored as interrupted, because it has timed out and must not be repeated.
 // - A `retry` record stores the time of the next attempt.
 // - The error is stored as the outcome of the step, and is thrown.
-//
-// Two scopes matter here: `task.scope` is the code that has called the step, and `inner` is the step's own function.
 import { timeoutCode } from "../events.js";
 import { errorOf } from "../records/failures.js";
 import { storeCutOff, storeError, storeInterruption, storeRetry } from "../records/failed-step-outcome.js";
 import { StepFailed, keepThrown, unstoredCode } from "./errors.js";
 import { delayOf, triesAgain } from "./retry.js";
-/** @import { Finished, Parts, Task } from "../types.js" */
+/** @import { Clock, Finished, HeldRun, Outbox, Task } from "../types.js" */
 /** @import { AttemptState, End } from "./step-runner.js" */
 
 /**
  * Ends an attempt that has stored no value.
- * @param {Parts} parts
+ * @param {HeldRun} heldRun
+ * @param {Outbox} outbox
  * @param {AttemptState} state
  * @param {unknown} error
  * @returns {Promise<End>}
  */
-export async function endFailedAttempt(parts, state, error) {
+export async function endFailedAttempt(heldRun, outbox, state, error) {
   const { task, attempt, inner, timeout } = state;
-  const { outbox } = parts;
   // In two cases, the error is no failure of the step, and is not stored:
   // - The scope around the step was aborted.
   // - All steps of the run are halted, and the function has called inner steps. The error may be their rejection.
-  if (task.scope.signal.aborted || (task.scope.isStopped && inner.hasSteps)) return cutOff(parts, state);
+  if (task.scope.signal.aborted || (task.scope.isStopped && inner.hasSteps)) return cutOff(heldRun, outbox, state);
   // The timeout has also aborted the inner steps. Let them end before this step's record is stored.
   if (timeout?.failure) await inner.stepsEnded();
   // After a timeout, the function may have had its effect. A step that must not be repeated is stored as interrupted.
@@ -35,7 +33,7 @@ export async function endFailedAttempt(parts, state, error) {
     const interruption = await storeInterruption(outbox, subjectOf(state), attempt, timeoutCode);
     return throwInTurn(task, interruption, error);
   }
-  if (await mayRetry(state, error)) return scheduleRetry(parts, state, error);
+  if (await mayRetry(state, error)) return scheduleRetry(heldRun.clock, outbox, state, error);
   // If the function has returned, the error comes from storing its result.
   const code = inner.ended === "returned" ? unstoredCode : undefined;
   const record = await storeError(outbox, subjectOf(state), attempt, error, code);
@@ -44,11 +42,12 @@ export async function endFailedAttempt(parts, state, error) {
 
 /**
  * Ends an attempt without an outcome, because the work around it has stopped.
- * @param {Parts} parts
+ * @param {HeldRun} heldRun
+ * @param {Outbox} outbox
  * @param {AttemptState} state
  * @returns {Promise<never>}
  */
-async function cutOff({ heldRun, outbox }, { task, attempt }) {
+async function cutOff(heldRun, outbox, { task, attempt }) {
   // If this host keeps the run, no takeover will withdraw the attempt's text, so do it here.
   if (!heldRun.signal.aborted) await storeCutOff(outbox, attempt);
   throw task.scope.stopReason;
@@ -56,16 +55,15 @@ async function cutOff({ heldRun, outbox }, { task, attempt }) {
 
 /**
  * Stores a failed attempt that gets another one, after its inner steps have ended.
- * @param {Parts} parts
+ * @param {Clock} clock
+ * @param {Outbox} outbox
  * @param {AttemptState} state
  * @param {unknown} error
  */
-async function scheduleRetry({ heldRun, outbox }, { task, attempt, inner, timeout, failures }, error) {
-  const { clock } = heldRun;
+async function scheduleRetry(clock, outbox, { task, attempt, inner, timeout, failures }, error) {
   const until = clock.after(delayOf(/** @type {import("./retry.js").Retry} */ (task.retry), failures + 1, error));
   // Inner steps of the failed attempt may still run. Start the timeout again, so that it limits the wait for them.
   timeout?.start();
-  // `retract` waits for the attempt's inner steps, and takes back their notes, such as metadata for RUN_FINISHED.
   await inner.retract().finally(() => timeout?.stop());
   await storeRetry(outbox, attempt, { name: task.name, until, clock: clock.stamp, error });
   return { retry: { until, hasSteps: inner.hasSteps } };
@@ -99,7 +97,7 @@ export const subjectOf = ({ task: { name, call, recall, exact }, inner: { notes 
 /**
  * Reports whether a failed attempt gets another one. It gets none in these cases, whatever the option `retry` says:
  * - The function has returned, but its value cannot be stored. It has had its effect already.
- * - That has happened to an inner step (`unstoredCode`). A retry would only get the same failure again.
+ * - That has happened to an inner step. A retry would only get the same failure again.
  * - The attempt has raised an interrupt.
  * @param {AttemptState} state
  * @param {unknown} error

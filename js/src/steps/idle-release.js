@@ -2,9 +2,7 @@
 // such a run. The cluster wakes the run when a wait is over, and a host then replays its steps.
 //
 // A replay has a cost, and the agent may be in code outside steps. So the host releases the run only for a long wait or
-// during a drain (a graceful shutdown), and only some time after the last result.
-//
-// An "inbox" is a call of `run.inbox`, which waits for a user message.
+// during a drain, and only some time after the last result.
 /** @import { Clock, HeldRun, Task } from "../types.js" */
 /** @import { Wait } from "./wait-scheduler.js" */
 
@@ -12,8 +10,7 @@
  * @typedef {Object} WaitingRun a run in which no step works. Its times are those of `performance.now`
  * @property {HeldRun} heldRun
  * @property {Map<Task, Wait>} waits the steps that wait
- * @property {Array<Pick<Task, "repeat">>} outerSteps the steps that are open because a step inside them waits. `repeat`
- *   says that another host may run such a step again
+ * @property {Array<Pick<Task, "repeat">>} outerSteps the steps that are open because a step inside them waits.
  * @property {boolean} hasAgentLoop whether the agent loop of a framework runs. It works between its steps
  * @property {boolean} isDraining
  * @property {boolean} isBlockedByDrain whether the drain has kept a step from starting
@@ -71,9 +68,8 @@ function canSleep({ heldRun, waits, outerSteps, hasAgentLoop, isBlockedByDrain }
   // The cluster wakes only a run that a claim of `serve` has assigned.
   if (heldRun.claim === undefined) return false;
   if (outerSteps.length > 0 || hasAgentLoop || isBlockedByDrain) return false;
-  // An inbox is `unheard` if it has lost a race, such as a `Promise.race` with a step, and nobody awaits it now. If
-  // only such inboxes are left, the agent does not wait. It is busy outside steps.
-  const onlyLostInboxes = [...waits.values()].every(({ unheard }) => unheard);
+  // If only inboxes that have lost a race are left, the agent does not wait. It is busy outside steps.
+  const onlyLostInboxes = [...waits.values()].every(({ hasLostRace }) => hasLostRace);
   return !onlyLostInboxes;
 }
 
@@ -99,10 +95,7 @@ function stayMsAfterProgress(run) {
 /** @param {WaitingRun} run */
 export const waitsOnlyForAbortableInboxes = ({ waits }) => [...waits.keys()].every(({ awaited }) => awaited?.signal);
 
-/**
- * Reports whether a step waits for a child run. The `call` of a wait is the key of that child.
- * @param {WaitingRun} run
- */
+/** @param {WaitingRun} run */
 export const waitsForChildren = ({ waits }) => [...waits.values()].some(({ call }) => call);
 
 /**

@@ -2,28 +2,29 @@
 // it waits for one, until its deadline or until its AbortSignal aborts.
 //
 // In `Promise.race([inbox, sleep])`, the sleep can win. The inbox must then take no messages, because nobody would read
-// them. But it stays open, because the agent may await it again. For an inbox without an AbortSignal, `task.audience`
-// knows whether any code awaits it.
+// them. But it stays open, because the agent may await it again.
 import { stepRecord } from "../events.js";
 import { serializeEvent } from "../lease/append-size-limits.js";
-import { Inbox } from "./inbox.js";
-/** @import { Parts, Task } from "../types.js" */
-/** @import { StoreOutcome } from "./wait-steps.js" */
+import { storeWaitOutcome } from "./wait-outcome.js";
+/** @import { Outbox, Task } from "../types.js" */
+/** @import { Inbox } from "./inbox.js" */
+/** @import { WaitScheduler } from "./wait-scheduler.js" */
 
 /** Performs the inbox steps of one run. */
 export class InboxStep {
-  #parts;
-  #storeOutcome;
   #inbox;
+  #outbox;
+  #waitScheduler;
 
   /**
-   * @param {Parts} parts the objects that all steps of the run share, such as the queue of its appends (`outbox`)
-   * @param {StoreOutcome} storeOutcome returns the record that it has stored
+   * @param {Inbox} inbox
+   * @param {Outbox} outbox
+   * @param {WaitScheduler} waitScheduler
    */
-  constructor(parts, storeOutcome) {
-    this.#parts = parts;
-    this.#storeOutcome = storeOutcome;
-    this.#inbox = new Inbox(parts.heldRun, parts.outbox);
+  constructor(inbox, outbox, waitScheduler) {
+    this.#inbox = inbox;
+    this.#outbox = outbox;
+    this.#waitScheduler = waitScheduler;
   }
 
   /**
@@ -32,34 +33,28 @@ export class InboxStep {
    * @param {number | undefined} until the deadline. Without one, the step does not wait
    */
   async perform(task, until) {
-    const { outbox, waits } = this.#parts;
     const { name, scope, audience } = task;
     while (!isAborted(task)) {
-      // A queued message must win a race against a later timeout. So `look` lets no other wait end during the request.
-      const inputs = await waits.look(this.#inbox.take(task));
+      // A queued message must win a race against a later timeout.
+      const inputs = await this.#waitScheduler.pauseDuring(this.#inbox.take(task));
       if (inputs?.length) {
         await scope.order.live(); // `take` has stored the record, and earlier results reach the agent first
         return { step: name, value: inputs };
       }
       if (until === undefined || isAborted(task) || hasWonRace(audience)) break;
 
-      // `take` returns an empty list if nothing is queued, and undefined if it has left messages in the queue.
       const isAwaitedByNobody = inputs === undefined;
-      // `hasChanged` says that the audience may have changed its mind since `take` has asked it.
       const mayBeAwaitedAgain = audience?.hasChanged;
       if (isAwaitedByNobody && mayBeAwaitedAgain) continue;
       const end = await (isAwaitedByNobody ? this.#waitUntilAwaited(task, until) : this.#waitForMessage(task, until));
-      // `end.message` is set if a message or `wake` has ended the wait.
       const isDeadline = !end.message;
       if (isDeadline) break;
     }
 
-    // The inbox has taken nothing. Once `isDecided` is set, the empty result counts even if the signal aborts.
     task.isDecided = !isAborted(task);
-    if (task.isDecided) return this.#storeOutcome(task, { value: [] });
-    // The signal has aborted. Store that the step was cancelled, and reject with the signal's reason.
+    if (task.isDecided) return storeWaitOutcome(this.#outbox, task, { value: [] });
     scope.throwIfStopped();
-    await outbox.join(serializeEvent(stepRecord({ cancelled: name })));
+    await this.#outbox.join(serializeEvent(stepRecord({ cancelled: name })));
     throw task.awaited?.signal?.reason;
   }
 
@@ -68,9 +63,9 @@ export class InboxStep {
    * @param {number} until
    */
   #waitForMessage(task, until) {
-    // Remove the wake-up that `#waitUntilAwaited` may have set. `onChange` is called when `hasChanged` is set.
+    // Remove the wake-up that `#waitUntilAwaited` may have set.
     if (task.audience) task.audience.onChange = () => {};
-    return this.#parts.waits.wait(task, { until, message: true });
+    return this.#waitScheduler.wait(task, { until, message: true });
   }
 
   /**
@@ -79,17 +74,12 @@ export class InboxStep {
    * @param {number} until
    */
   #waitUntilAwaited(task, until) {
-    const { waits } = this.#parts;
-    // An `unheard` wait ignores the queue. `wake` ends it as if a message had come.
-    if (task.audience) task.audience.onChange = () => waits.wake(task);
-    return waits.wait(task, { until, unheard: true });
+    if (task.audience) task.audience.onChange = () => this.#waitScheduler.wake(task);
+    return this.#waitScheduler.wait(task, { until, hasLostRace: true });
   }
 }
 
-/**
- * `awaited` has what the step waits for, with the AbortSignal that the agent has passed.
- * @param {Task} task
- */
+/** @param {Task} task */
 const isAborted = ({ awaited }) => awaited?.signal?.aborted;
 
 /**

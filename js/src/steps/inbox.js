@@ -3,9 +3,6 @@
 //
 // Taking cannot be undone, so a message is taken only if the agent still waits for it. The agent may have aborted the
 // inbox with an AbortSignal (its option `signal`), or the inbox may have lost a `Promise.race`.
-//
-// A `task` is one call of the step, and its `scope` is the calling code: the agent, or the function of another step.
-// This file sets `task.isDecided` when the step's result is on its way to the log. From then on, an abort is ignored.
 import { hasCode } from "../errors.js";
 import { stepRecord } from "../events.js";
 import { serializeEvent } from "../lease/append-size-limits.js";
@@ -60,8 +57,6 @@ export class Inbox {
       const { inputs, events } = await this.#heldRun.request("/inbox", { json: {} });
       if (!inputs?.length) return [];
       try {
-        // The outbox, which is the run's queue of appends, calls this function directly before the append. It skips its
-        // check of the size, because the cluster itself has chosen these events.
         await this.#outbox.storeUnchecked(async () => {
           await throwUnlessAwaited(task);
           return [...events, serializeEvent(stepRecord({ step: task.name, value: inputs }))];
@@ -87,14 +82,11 @@ export class Inbox {
  */
 async function throwUnlessAwaited(task) {
   await turn();
-  // This resolves when all results that were stored so far have reached the agent.
   await task.scope.order.handedOver;
   await turn();
   task.scope.throwIfStopped();
   // The code that has called the inbox has returned or thrown, so nobody would get the messages.
   if (task.scope.abandons(task)) throw new Abandoned();
-  // Only an inbox without an AbortSignal has an `audience` (inbox-consumers.js). Its `wants` reports whether any
-  // code still awaits the inbox. With an AbortSignal, the agent waits until that aborts.
   const isStillAwaited = task.audience?.wants() ?? !task.awaited?.signal?.aborted;
   task.isDecided = isStillAwaited;
   if (isStillAwaited) return;
@@ -112,17 +104,16 @@ async function throwUnlessAwaited(task) {
  * @param {Task} task
  * @param {AbortSignal} signal
  * @param {Promise<unknown>} outcome
- * @param {import("./wait-scheduler.js").Waits} waits
+ * @param {import("./wait-scheduler.js").WaitScheduler} waitScheduler
  */
-export function rejectingOnAbort(task, signal, outcome, waits) {
+export function rejectingOnAbort(task, signal, outcome, waitScheduler) {
   const { scope, name } = task;
-  // `ready` resolves when steps can begin. Only then is `scope.past` known, which has the records of earlier hosts.
   const ready = scope.ready();
   return new Promise((resolve, reject) => {
     const abort = () =>
       void ready.then(() => {
         // End the step's wait for a message, so that the step sees the abort.
-        waits.wake(task);
+        waitScheduler.wake(task);
         // The abort comes too late if the result is on its way to the log, or an earlier host has stored it.
         if (!task.isDecided && !scope.past.recordOf(name)) reject(signal.reason);
       }, reject);

@@ -8,7 +8,7 @@ import { isRefusedEvent } from "../lease/held-run-errors.js";
  * @typedef {Object} LiveEvent
  * @property {string | Content} event serialized, unless it is a text delta
  * @property {LiveSource} source
- * @property {boolean} [isBegin] it is the start record of a step
+ * @property {boolean} [isStartRecord]
  * @property {() => void} [onStored]
  */
 
@@ -53,7 +53,7 @@ export async function sendLiveEvents(heldRun, liveEvents) {
  * small.
  * @param {LiveEvent[]} batch
  */
-const likelyRefusedIndex = (batch) => batch.findIndex(({ isBegin }) => !isBegin);
+const likelyRefusedIndex = (batch) => batch.findIndex(({ isStartRecord }) => !isStartRecord);
 
 /**
  * Adds a delta to the last unsent delta of its source, if that belongs to the same message, and reports whether it has

@@ -1,11 +1,11 @@
 // A run that only waits needs no host. This file notices that moment, from the state of each open step:
 //
-//   busy        the function of "charge" runs, or a record is being stored (`during`)
-//   replaying   "charge" has a stored result, which has not reached the agent yet (`beginReplay`)
-//   waiting     a sleep, an inbox or the call of a child (`beginWait`)
+//   busy        the function of "charge" runs, or a record is being stored
+//   replaying   "charge" has a stored result, which has not reached the agent yet
+//   waiting     a sleep, an inbox or the call of a child
 //
 // After each change, `review` checks whether all steps wait. If so, `decideRelease` says whether the host releases the
-// run or keeps it. A *drain* is the graceful shutdown of a host. A step that it keeps from starting waits, too.
+// run or keeps it. A step that a drain keeps from starting waits, too.
 import { RunlogError } from "../errors.js";
 import { turn } from "../platform/timers.js";
 import { warnOnce } from "../warnings.js";
@@ -45,7 +45,7 @@ export class OpenSteps {
 
   /**
    * @param {HeldRun} heldRun
-   * @param {Outbox} outbox the run's queue of appends
+   * @param {Outbox} outbox
    * @param {import("./concurrency-slot.js").ConcurrencySlot} slot
    * @param {AbortSignal} draining aborts when a drain begins
    */
@@ -181,7 +181,6 @@ export class OpenSteps {
       progressAt: this.#progressAt,
     };
     const decision = decideRelease(run);
-    // With "sleep", the cluster wakes the run when a wait is over. With "handOver", another host continues it at once.
     switch (decision.action) {
       case "sleep":
         if (waitsOnlyForAbortableInboxes(run))
@@ -206,14 +205,13 @@ export class OpenSteps {
    * @param {import("../lease/held-run.js").Wake} [wake]
    */
   #release(why, wake) {
-    // `stop` ends the work. The release that follows sends `wake`, which tells the cluster when to wake the run.
     this.#heldRun.wake = wake;
     this.#heldRun.stop(new RunlogError("released", why));
   }
 }
 
 /**
- * Returns the names of all steps inside which some tasks were called. For `a#1/b#1/c#1`, these are `a#1/b#1` and `a#1`.
+ * Returns the names of all steps inside which some steps were called. For `a#1/b#1/c#1`, these are `a#1/b#1` and `a#1`.
  * @param {Iterable<Task>} tasks
  */
 function namesOfStepsAround(tasks) {

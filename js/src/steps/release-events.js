@@ -1,31 +1,35 @@
-// A host can give up a run before the agent has ended: after a cancel, during a drain (its graceful shutdown), or
-// because the run only waits. This file builds the host's last append, with what would otherwise be lost.
+// A host can give up a run before the agent has ended: after a cancel, during a drain, or because the run only waits.
+// This file builds the host's last append, with what would otherwise be lost.
 import { hasCode } from "../errors.js";
 import { cancelledResult, resultEvent, stepRecord } from "../events.js";
 import { serializeEvent } from "../lease/append-size-limits.js";
 import { reportedUsage } from "../records/terminal-event.js";
-/** @import { Parts } from "../types.js" */
+/** @import { HeldRun, Journal, Outbox } from "../types.js" */
+/** @import { FallbackResults } from "./fallback-results.js" */
 /** @import { RunningFunctions } from "./running-functions.js" */
 
 /**
  * Returns the serialized events of the host's last append.
- * @param {Parts} parts
+ * @param {HeldRun} heldRun
+ * @param {Journal} journal
+ * @param {Outbox} outbox
+ * @param {RunningFunctions} functions
  */
-export function eventsBeforeRelease(parts) {
-  // The outbox defers the start records of some steps to a later append. This is the last one that can take them.
-  const startRecords = parts.outbox.takeDeferred();
-  const events = [...unrecordedUsage(parts.functions), ...stopEvents(parts)];
+export function eventsBeforeRelease(heldRun, journal, outbox, functions) {
+  const startRecords = outbox.takeDeferred();
+  const events = [...unrecordedUsage(functions), ...stopEvents(heldRun, journal, functions)];
   return [...startRecords, ...events.map(serializeEvent)];
 }
 
 /**
  * Returns the serialized fallback results of a cancelled run, with one append for each call. The append with a call's
  * real result can still be under way. The log then rejects one of the two, and that must not affect other calls.
- * @param {Parts} parts
+ * @param {HeldRun} heldRun
+ * @param {FallbackResults} fallbackResults
  */
-export function resultsBeforeRelease({ heldRun, steps }) {
+export function resultsBeforeRelease(heldRun, fallbackResults) {
   if (!hasCode(heldRun.signal.reason, "cancelled")) return [];
-  return steps.fallbackResults.afterCancel().map((events) => events.map(serializeEvent));
+  return fallbackResults.afterCancel().map((events) => events.map(serializeEvent));
 }
 
 /**
@@ -39,12 +43,14 @@ function unrecordedUsage(functions) {
 
 /**
  * Returns the events that depend on why the host has stopped.
- * @param {Parts} parts
+ * @param {HeldRun} heldRun
+ * @param {Journal} journal
+ * @param {RunningFunctions} functions
  */
-function stopEvents(parts) {
-  const { reason } = parts.heldRun.signal;
-  if (hasCode(reason, "cancelled")) return resultsOfRunningTools(parts.functions);
-  if (hasCode(reason, "released")) return releaseRecords(parts);
+function stopEvents(heldRun, journal, functions) {
+  const { reason } = heldRun.signal;
+  if (hasCode(reason, "cancelled")) return resultsOfRunningTools(functions);
+  if (hasCode(reason, "released")) return releaseRecords(heldRun, journal);
   return [];
 }
 
@@ -59,11 +65,11 @@ function resultsOfRunningTools({ toolCallIds }) {
 
 /**
  * Returns the record that keeps the next lease from counting as a takeover.
- * @param {Parts} parts
+ * @param {HeldRun} heldRun
+ * @param {Journal} journal
  */
-function releaseRecords({ heldRun, journal }) {
+function releaseRecords(heldRun, journal) {
   // A cluster that is too old for step records would show it to readers.
   if (!journal.clusterHasRecords) return [];
-  // `cutOff` says that a serverless invocation has run out of time.
   return [stepRecord({ released: true, cutOff: heldRun.isCutOff || undefined })];
 }

@@ -1,21 +1,20 @@
 // The conversation with which an agent begins. For a run that resumes an interrupt, the messages in the log are not
 // enough. The agent also needs the decisions, and the tool results of *earlier runs*: those that have resumed the same
 // interrupt, and did not finish.
-//
-// `Parts` has the objects that execute one run on this host. Among them, `journal` has what earlier hosts and earlier
-// runs have stored, and `steps.used` says whether the agent has begun to use steps.
 import { readInput } from "../cluster/agent-conversation-reads.js";
 import { readRunHistory } from "../cluster/run-history-reads.js";
 import { hasOpenCalls, withResults } from "../records/steps-of-earlier-resumes.js";
 import { escaped } from "./step-names.js";
-/** @import { History, Json, Parts } from "../types.js" */
+/** @import { HeldRun, History, Journal, Json, Nodes, Steps } from "../types.js" */
 
 /**
- * Reads the messages, the interrupts and the decisions (`resume`) with which the run has begun.
- * @param {Parts} parts
+ * Reads the messages, the interrupts and the decisions with which the run has begun.
+ * @param {Nodes} nodes
+ * @param {HeldRun} heldRun
+ * @param {Journal} journal
  * @returns {Promise<History & { resume?: Json[] }>}
  */
-export function readHistoryAndDecisions({ nodes, heldRun, journal }) {
+export function readHistoryAndDecisions(nodes, heldRun, journal) {
   // This read is for the adapter of a framework, which reuses the messages with which the agent has begun.
   return readRunHistory(nodes, heldRun, { forAdapter: true }).then(async (history) => {
     // The decisions are in the run's input. Skip that request if the run cannot have any.
@@ -27,10 +26,11 @@ export function readHistoryAndDecisions({ nodes, heldRun, journal }) {
 
 /**
  * Returns a conversation to which the tool results of earlier runs are added.
- * @param {Parts} parts
+ * @param {Steps} steps
+ * @param {Journal} journal
  * @param {Json[]} messages up to the run's user message
  */
-export async function withEarlierResults({ steps, journal }, messages) {
+export async function withEarlierResults(steps, journal, messages) {
   if (!steps.used) {
     // An agent without steps needs the journal only if a tool call of the conversation lacks its result.
     if (!hasOpenCalls(messages)) return messages;
@@ -46,7 +46,7 @@ export async function withEarlierResults({ steps, journal }, messages) {
 /**
  * Returns the results "interrupted" that an older version of this package gave to open tool calls, without running a
  * tool step. Its model has read these results, so they stay in the conversation.
- * @param {Parts["journal"]} journal
+ * @param {Journal} journal
  */
 function resultsOfOlderVersion(journal) {
   const hasToolStep = (/** @type {string} */ callId) => journal.past.attemptsOf(`tool:${escaped(callId)}#1`) !== 0;

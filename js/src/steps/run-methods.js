@@ -1,50 +1,47 @@
-// The methods that steps add to the agent's `run` argument: `run.step`, `run.sleep`, `run.interrupt` and so on.
+// The methods that steps add to the agent's `run` argument: `run.step`, `run.sleep`, `run.interrupt` and so on. The
+// `step` argument of a step's function has those of them that start steps.
 //
-// There is only one `run`, but code inside a step can call it, too. So each method first finds the *scope* of its
-// caller, which is the agent or the function of a step, and then acts in that scope.
-import { jobsLevel } from "../cluster/levels.js";
+// There is only one `run`, but code inside a step can call it, too. So each method first finds the scope of its caller.
 import { needsOf, withExpects, withNeeds } from "../conversation/interrupts-and-decisions.js";
 import { checkOptions, warnOfOptions } from "../options/option-checks.js";
 import { currentScope, followsAwait } from "../runtime/async-context.js";
-import { nameOf } from "./argument-checks.js";
+import { checkStepArguments, inboxOf, nameOf, sleepOf, stepOptionsOf } from "./argument-checks.js";
+import { callOf, deferOf } from "./child-argument-checks.js";
+import { StepInterrupted } from "./errors.js";
 import { expiryOf } from "./interrupt-expiry.js";
-import { markSymbol, stepsSymbol } from "./scope.js";
-import { spentSoFar } from "./token-usage.js";
-/** @import { Parts, PlainRunner, RecordContext, Scope } from "../types.js" */
+/** @import { Attempt, Clock, PlainRunner, RecordContext, Scope, Steps } from "../types.js" */
+/** @import { RunningFunctions } from "./running-functions.js" */
 
 /** @typedef {PlainRunner & Pick<RecordContext, "interrupt" | "usage" | "isReplaying">} RunMethods */
 
 /**
- * @param {Parts} parts
- * @param {Scope} agentScope
- * @param {() => string | undefined} closedReason says why no step may begin any more
+ * @param {Steps} steps
+ * @param {RunningFunctions} functions
+ * @returns {RunMethods}
  */
-export function runMethodsOf(parts, agentScope, closedReason) {
-  const { steps, nodes, heldRun, level } = parts;
-  return /** @satisfies {RunMethods & Record<symbol, object>} */ ({
-    // With these two hidden properties, adapters find the run's steps and the agent's scope from `run` alone.
-    [stepsSymbol]: steps,
-    [markSymbol]: agentScope.mark,
-    step: (name, fn, options) => methodsOfCaller(parts).step(name, fn, options),
-    tool: (callId, fn, options) => methodsOfCaller(parts).tool(callId, fn, options),
-    changed: (name) => methodsOfCaller(parts).changed(name),
-    // A read-only check of a run (`onlyReads`) runs no new step, so all of it is a replay.
-    isReplaying: () => heldRun.test?.onlyReads === true || (currentScope(steps) ?? agentScope).isReplaying,
-    sleep: (...given) => methodsOfCaller(parts).sleep(...given),
-    inbox: (name, options) => methodsOfCaller(parts).inbox(name, options),
-    call: (name, input, options) => methodsOfCaller(parts).call(name, input, options),
-    defer: (name, input, options) => methodsOfCaller(parts).defer(name, input, options),
+export function runMethodsOf(steps, functions) {
+  const methodsOfCaller = () => {
+    const scope = steps.scope();
+    const mayBeInsideStep = !followsAwait && !currentScope(steps) && functions.attemptsInProgress > 0;
+    return stepMethodsOf(scope, steps.clock, mayBeInsideStep);
+  };
+
+  return {
+    step: (name, fn, options) => methodsOfCaller().step(name, fn, options),
+    tool: (callId, fn, options) => methodsOfCaller().tool(callId, fn, options),
+    changed: (name) => methodsOfCaller().changed(name),
+    isReplaying: () => steps.isReplaying,
+    sleep: (...given) => methodsOfCaller().sleep(...given),
+    inbox: (name, options) => methodsOfCaller().inbox(name, options),
+    call: (name, input, options) => methodsOfCaller().call(name, input, options),
+    defer: (name, input, options) => methodsOfCaller().defer(name, input, options),
 
     usage: (name, ...extra) => {
       if (typeof name === "object")
         throw new TypeError("run.usage takes the name of a step. To count tokens, call step.usage inside a step");
       warnOfOptions("run.usage", extra);
       // The count is a step, so that a new host gets the same numbers.
-      return methodsOfCaller(parts).step(nameOf("usage", name), async ({ signal }) => {
-        // This rejects if the nodes have a version that is too old for the count.
-        await level.need(jobsLevel, "run.usage", signal, Infinity);
-        return spentSoFar(nodes, steps.runId, steps.usage, signal);
-      });
+      return methodsOfCaller().step(nameOf("usage", name), ({ signal }) => steps.readUsage(signal));
     },
 
     interrupt: (id, details) => {
@@ -58,27 +55,50 @@ export function runMethodsOf(parts, agentScope, closedReason) {
       } = checkOptions("interrupt", details);
       if (typeof id !== "string" || id === "") throw new TypeError("interrupt: give an id");
       // An interrupt after the end of the agent is a mistake of the program, unless the run was halted.
-      if (closedReason() && !steps.halted.aborted) throw new TypeError(closedReason());
+      if (steps.isClosed && !steps.halted.aborted) throw new TypeError(steps.closedReason);
       const scope = steps.scope();
       const expiresAtOnNodes = steps.clock.expiry(expiryOf(expiresAt));
       const interrupt = { id, reason, message, toolCallId, expiresAt: expiresAtOnNodes };
-      // `needs` is the permission that a decision requires. `expects` says that the interrupt asks for an approval.
-      // Both go into the interrupt's metadata.
       const restricted = withNeeds(interrupt, needsOf("needs", needs));
-      // A note is added to the run's terminal event when the agent returns.
       scope.note({ interrupt: withExpects(restricted, expects) });
     },
-  });
+  };
 }
 
 /**
- * Returns the step methods of the scope in which the calling code runs.
- * @param {Parts} parts
+ * Returns the methods that start steps in a scope.
+ * @param {Scope} scope
+ * @param {Clock} clock
+ * @param {boolean} [doubtful]
+ * @returns {PlainRunner}
  */
-function methodsOfCaller({ steps, functions }) {
-  const scope = steps.scope();
-  // Without AsyncLocalStorage (`followsAwait` is false), the scope is lost after an `await`. Such a call can then come
-  // from inside any step that runs. `forUsers` returns the public methods, and passes this doubt on to them.
-  const mayBeInsideStep = !followsAwait && !currentScope(steps) && functions.attemptsInProgress > 0;
-  return scope.forUsers(mayBeInsideStep);
+export function stepMethodsOf(scope, clock, doubtful) {
+  return {
+    step: (name, fn, options) => {
+      checkStepArguments("step", "a name", name, fn);
+      const work = (/** @type {Attempt} */ attempt) => fn(attempt.step);
+      // Most calls have no options, and need no object for them.
+      if (options === undefined && !doubtful) return scope.step(name, work);
+      return scope.step(name, work, { doubtful, ...stepOptionsOf("step", options) });
+    },
+    tool: (callId, fn, options) => {
+      checkStepArguments("tool", "the id of a call", callId, fn);
+      const work = (/** @type {Attempt} */ attempt) => fn(attempt.step);
+      const outcome = scope.tool(callId, work, { doubtful, ...stepOptionsOf("tool", options) });
+      const result = outcome.catch(interruptionAsResult);
+      result.catch(() => {}); // the log has the failure of a tool that nobody awaits
+      return result;
+    },
+    changed: (name) => scope.changed(nameOf("changed", name)),
+    sleep: (name, time, ...ignored) => scope.wait(nameOf("sleep", name), sleepOf(time, clock, ignored), doubtful),
+    inbox: (name, options) => scope.wait(nameOf("inbox", name), inboxOf(options, clock), doubtful),
+    call: (name, input, options) => scope.wait(nameOf("call", name), callOf(input, options), doubtful),
+    defer: (name, input, options) => scope.wait(nameOf("defer", name), deferOf(input, options), doubtful),
+  };
 }
+
+/**
+ * A tool that was interrupted does not throw. It returns the message that says so, as its result.
+ * @param {unknown} error
+ */
+const interruptionAsResult = (error) => (error instanceof StepInterrupted ? error.message : Promise.reject(error));

@@ -1,11 +1,10 @@
 // Before the first step of a run can begin on a host, the log must have RUN_STARTED, and the host must have read the
-// *journal*: what earlier hosts have left in the log. A run that keeps losing its hosts without progress fails here.
+// journal. A run that keeps losing its hosts without progress fails here.
 import { RunlogError } from "../errors.js";
 import { serializeEvent } from "../lease/append-size-limits.js";
 import { tooManyCutOffsError } from "../lease/held-run-errors.js";
-import { containUnhandledErrors } from "../runtime/unhandled-errors.js";
-import { eventsBeforeRelease, resultsBeforeRelease } from "./release-events.js";
-/** @import { Json, Parts } from "../types.js" */
+/** @import { HeldRun, Journal, Json } from "../types.js" */
+/** @import { OpenSteps } from "./open-steps.js" */
 
 /**
  * @typedef {Object} StartupOptions
@@ -16,47 +15,47 @@ import { eventsBeforeRelease, resultsBeforeRelease } from "./release-events.js";
 
 /** Prepares a run for its first step on this host. */
 export class RunStartup {
-  #parts;
+  #heldRun;
+  #journal;
+  #openSteps;
   #options;
   /** Whether `run` has succeeded. */
   isDone = false;
 
   /**
-   * @param {Parts} parts
+   * @param {HeldRun} heldRun
+   * @param {Journal} journal
+   * @param {OpenSteps} openSteps
    * @param {StartupOptions} options
    */
-  constructor(parts, options) {
-    this.#parts = parts;
+  constructor(heldRun, journal, openSteps, options) {
+    this.#heldRun = heldRun;
+    this.#journal = journal;
+    this.#openSteps = openSteps;
     this.#options = options;
   }
 
   /** Starts the run if it is new, and reads the journal. Call it once. */
   async run() {
-    const { steps, heldRun, journal, openSteps } = this.#parts;
     const { input } = this.#options;
-    // Keep an unhandled error of this agent from ending the process. `remains` is a weak handle of the run.
-    if (steps.globalHooks) containUnhandledErrors(steps.remains);
-    heldRun.onRelease = () => eventsBeforeRelease(this.#parts);
-    heldRun.separateAppendsOnRelease = () => resultsBeforeRelease(this.#parts);
-
-    const isNewRun = heldRun.tail === 0;
+    const isNewRun = this.#heldRun.tail === 0;
     if (isNewRun) {
-      const started = { type: "RUN_STARTED", threadId: heldRun.threadId, runId: heldRun.runId, input };
-      await heldRun.append([serializeEvent(started)]);
+      const started = { type: "RUN_STARTED", threadId: this.#heldRun.threadId, runId: this.#heldRun.runId, input };
+      await this.#heldRun.append([serializeEvent(started)]);
     }
 
     // These events withdraw what earlier hosts have left unfinished, and add the tool results of earlier runs.
-    const eventsToAppend = await journal.read();
-    if (eventsToAppend.length > 0) await heldRun.append(eventsToAppend.map(serializeEvent));
+    const eventsToAppend = await this.#journal.read();
+    if (eventsToAppend.length > 0) await this.#heldRun.append(eventsToAppend.map(serializeEvent));
 
     this.#throwIfTooManyHostsLost();
-    openSteps.replayedSteps = journal.past.size; // the number of steps that earlier hosts have called
+    this.#openSteps.replayedSteps = this.#journal.past.size;
     this.isDone = true;
   }
 
   #throwIfTooManyHostsLost() {
     const { maxTakeovers, maxCutOffs = Infinity } = this.#options;
-    const { takeovers, cutOffs } = this.#parts.journal.withoutProgress;
+    const { takeovers, cutOffs } = this.#journal.withoutProgress;
     if (cutOffs > maxCutOffs) throw tooManyCutOffsError("A step", cutOffs);
     if (takeovers > maxTakeovers) {
       throw new RunlogError(

@@ -4,7 +4,7 @@
 //     await run.step("charge", pay);        // the scope of "order#1" names this one "order#1/charge#1"
 //   });                                     // and `pay` runs in a third scope
 //
-// A scope names its steps, tracks them, and passes them on to `Steps`, the execution of the whole run.
+// A scope names its steps, tracks them, and passes them on to the execution of the whole run.
 //
 // Without AsyncLocalStorage, a call of `run.step` after an `await` may come from any of these scopes. Such a call is
 // *doubtful*: it counts for the agent's scope, and its name may be used only once.
@@ -12,13 +12,13 @@ import { enter } from "../runtime/async-context.js";
 import { Races } from "../runtime/lost-race-detection.js";
 import { LateCalls } from "./calls-after-stop.js";
 import { CodeChanges } from "./code-changes.js";
-import { stepMethodsOf } from "./step-starting-methods.js";
+import { stepMethodsOf } from "./run-methods.js";
 import { StepNumbers, escaped } from "./step-names.js";
 import { WorkCounter } from "./work-counter.js";
 /** @import { ChangeTracker, Watch } from "../context/change-tracker.js" */
 /** @import { Attempt, Metadata, Note, PlainRunner, Steps, Task } from "../types.js" */
 
-/** The property of an agent's context that has its steps. */
+/** The property of an agent's context that has its execution. */
 export const stepsSymbol = Symbol.for("@runlog/client/1/steps");
 /** The property of an agent's context, and of a step, that identifies its scope. See `Mark` in async-context.js. */
 export const markSymbol = Symbol.for("@runlog/client/1/mark");
@@ -98,8 +98,7 @@ export class Scope {
     this.signal = signal;
     this.#steps = steps;
     this.outer = outer;
-    // An async context has only this mark, and finds the scope by it. The mark has only a weak handle of the run
-    // (`remains`), so a timer that outlives the run does not keep it in memory.
+    // The mark refers to the run only weakly, so a timer that outlives the run does not keep it in memory.
     this.mark = { run: steps.remains };
     steps.scopes.set(this.mark, this);
     /** What the names of the steps in this scope begin with. */
@@ -122,7 +121,7 @@ export class Scope {
    * @param {(attempt: Attempt) => T | PromiseLike<T>} work
    * @param {Options & Pick<Task, "streams" | "pulled" | "callId" | "recall" | "usageOf" | "onAbandoned">} [options]
    *   `callId`: the step executes this tool call, but stores no TOOL_CALL_RESULT. `recall` is called only on a later
-   *   host. task.js describes the others
+   *   host. step-call.js describes the others
    * @returns {Promise<T>}
    */
   step(name, work, options = {}) {
@@ -162,7 +161,6 @@ export class Scope {
       ...options,
     });
     // Keep the outcome of a call that a person has approved, so that another agent loop does not execute it again.
-    // `hasCall` is false if no step of this run has made the tool call.
     const isFromInterruptedRun = !this.#steps.hasCall(callId);
     if (isFromInterruptedRun) this.executions.keep(callId, async () => ({ output: await outcome }));
     return outcome;
@@ -189,7 +187,6 @@ export class Scope {
    * @param {string} change
    */
   changed(change) {
-    // If no step may begin here any more, this is a promise that rejects or never settles.
     const refusal = this.#steps.refusal(this);
     if (refusal) return refusal;
     this.#changes ??= new CodeChanges(this.#steps, this);
@@ -198,7 +195,7 @@ export class Scope {
 
   /**
    * Returns the public methods that start steps.
-   * @param {boolean} [doubtful] the caller may be inside another step, and the runtime cannot tell
+   * @param {boolean} [doubtful]
    * @returns {PlainRunner}
    */
   forUsers(doubtful) {

@@ -1,12 +1,9 @@
 // Runs the function of a step that has no outcome yet. Each attempt, which is one call of the function, goes like this:
-// 1. Write a start record (`begin`). Usually the function need not wait for that append.
+// 1. Write a start record. Usually the function need not wait for that append.
 // 2. Call the function in a new scope, which numbers the steps inside it, and with its timeout.
 // 3. Store the value. After a failure, failed-attempt.js stores the error, or the time of the next attempt.
-// 4. Wait until the results that were stored before have reached the agent (`order.live`), because a new host replays
-//    them in that order. Then return the outcome.
-//
-// A `task` is one call of the step with its options, and its `scope` is the calling code: the agent, or the function of
-// another step.
+// 4. Wait until the results that were stored before have reached the agent, because a new host replays them in that
+//    order. Then return the outcome.
 import { onAbort } from "../platform/abort-signals.js";
 import { storeValue } from "../records/step-outcome.js";
 import { StepTimeout } from "../runtime/step-timeout.js";
@@ -14,13 +11,17 @@ import { Attempt } from "./attempt.js";
 import { endFailedAttempt, subjectOf } from "./failed-attempt.js";
 import { Scope } from "./scope.js";
 import { mustStoreStartFirst } from "./write-ahead-start.js";
-/** @import { Finished, Parts, Task } from "../types.js" */
+/** @import { Finished, HeldRun, Journal, Outbox, Steps, Task } from "../types.js" */
+/** @import { ConcurrencySlot } from "./concurrency-slot.js" */
+/** @import { DrainGate } from "./drain-gate.js" */
+/** @import { RunningFunctions } from "./running-functions.js" */
+/** @import { WaitScheduler } from "./wait-scheduler.js" */
 
 /**
  * @typedef {Object} AttemptState one attempt, with all that belongs to it
  * @property {Task} task
  * @property {Attempt} attempt
- * @property {Scope} inner the scope of the step's function
+ * @property {Scope} inner
  * @property {StepTimeout} [timeout]
  * @property {number} failures of the attempts before it
  * @property {Finished["context"]} [context] what it has changed in the context object of a framework
@@ -30,15 +31,38 @@ import { mustStoreStartFirst } from "./write-ahead-start.js";
  *   steps
  */
 
-/** Calls the functions of steps, and stores how each attempt ends. */
 export class StepRunner {
-  #parts;
+  #steps;
+  #heldRun;
+  #journal;
+  #outbox;
+  #slot;
+  #drainGate;
+  #waitScheduler;
+  #functions;
   /** Counts the attempts of all steps, to give each a unique id. */
   #attempts = 0;
 
-  /** @param {Parts} parts the objects that all steps of the run share, such as the queue of its appends (`outbox`) */
-  constructor(parts) {
-    this.#parts = parts;
+  /**
+   * @param {Object} dependencies
+   * @param {Steps} dependencies.steps
+   * @param {HeldRun} dependencies.heldRun
+   * @param {Journal} dependencies.journal
+   * @param {Outbox} dependencies.outbox
+   * @param {ConcurrencySlot} dependencies.slot
+   * @param {DrainGate} dependencies.drainGate
+   * @param {WaitScheduler} dependencies.waitScheduler
+   * @param {RunningFunctions} dependencies.functions
+   */
+  constructor({ steps, heldRun, journal, outbox, slot, drainGate, waitScheduler, functions }) {
+    this.#steps = steps;
+    this.#heldRun = heldRun;
+    this.#journal = journal;
+    this.#outbox = outbox;
+    this.#slot = slot;
+    this.#drainGate = drainGate;
+    this.#waitScheduler = waitScheduler;
+    this.#functions = functions;
   }
 
   /**
@@ -46,77 +70,69 @@ export class StepRunner {
    * @param {Task} task
    * @param {import("./step-starting-point.js").Start} start
    */
-  async perform(task, { past, origin, begin, key: computeKey }) {
+  async perform(task, { past, origin, startFields, key: computeKey }) {
     const { name, scope, watch } = task;
-    const { drainGate, heldRun, journal, outbox } = this.#parts;
-    const { clock } = heldRun;
+    const { clock } = this.#heldRun;
     const pendingKey = computeKey();
-    // Continue where earlier hosts have stopped: `past` has their attempts, and the time of a retry that is due.
+    // Continue where earlier hosts have stopped.
     let retryAt = past.untilOf(name, clock);
     let attempt = past.attemptsOf(name) + 1;
     let failures = past.failuresOf(name);
     for (;;) {
       if (retryAt !== undefined) await this.#delay(task, retryAt);
-      // Make one attempt. During a drain (a graceful shutdown), `admit` can leave the attempt to the next host.
-      const end = await drainGate.admit(task, async () => {
+      const end = await this.#drainGate.admit(task, async () => {
         const facts = { key: await pendingKey, number: attempt, failures };
         scope.throwIfStopped();
-        // Usually `defer` sends the start record with the next append. If it would do harm that a crash loses the
-        // record, the function waits for it. `once` says in the log that the step must not run again.
-        if (mustStoreStartFirst(this.#parts, task, attempt)) {
-          await outbox.storeBegin(name, task.repeat ? begin : { ...begin, once: true });
+        if (mustStoreStartFirst(this.#heldRun, this.#journal, this.#outbox, task, attempt)) {
+          await this.#outbox.storeStartRecord(name, task.repeat ? startFields : { ...startFields, once: true });
         } else {
-          outbox.defer(outbox.beginEvent(name, begin));
+          this.#outbox.defer(this.#outbox.startRecord(name, startFields));
         }
-        // The inner steps get `origin`, the step of an earlier run that this one continues, and `watch`, which tracks a
-        // framework's context object.
         const outer = { parent: scope, name, past, origin, watch, isModelCall: task.streams };
         return this.#attempt(this.#prepare(task, outer, facts));
       });
       if (!end.retry) return end.value;
       retryAt = end.retry.until;
       // The next attempt must see the inner steps that this one has stored.
-      if (end.retry.hasSteps) past = past.renewed(await journal.readAgain());
+      if (end.retry.hasSteps) past = past.renewed(await this.#journal.readAgain());
       attempt++;
       failures++;
-      begin = {}; // only the first start record describes the call
+      startFields = {}; // only the first start record describes the call
     }
   }
 
   /**
-   * Waits for the time of the next attempt. The signal `hurriesWith` ends the delay early.
+   * Waits for the time of the next attempt.
    * @param {Task} task
    * @param {number} until
    */
   async #delay(task, until) {
-    const { waits } = this.#parts;
     const { hurriesWith } = task;
-    // A delay that is skipped still goes through `waits`, which orders it among the other waits that are over.
+    // A delay that is skipped still goes through the scheduler, which orders it among the other waits that are over.
     const alreadyOver = { at: 0 };
-    if (hurriesWith?.aborted) await waits.wait(task, { until }, alreadyOver);
-    else await waits.wait(task, { until }).finally(onAbort(hurriesWith, () => waits.wake(task)));
+    const wake = () => this.#waitScheduler.wake(task);
+    if (hurriesWith?.aborted) await this.#waitScheduler.wait(task, { until }, alreadyOver);
+    else await this.#waitScheduler.wait(task, { until }).finally(onAbort(hurriesWith, wake));
   }
 
   /**
    * Creates the scope, the timeout and the `Attempt` for one call of the function.
    * @param {Task} task
-   * @param {import("./scope.js").Outer} outer what the new scope knows about this step
+   * @param {import("./scope.js").Outer} outer
    * @param {{ key: string, number: number, failures: number }} facts
    * @returns {AttemptState}
    */
   #prepare(task, outer, { key, number, failures }) {
-    const { steps, heldRun, journal, outbox } = this.#parts;
-    const { runId, epoch } = heldRun;
+    const { runId, epoch } = this.#heldRun;
     task.scope.throwIfStopped();
-    // `endsWith` is an AbortSignal that ends the attempt as a timeout does.
     const timeout = task.timeoutMs !== undefined || task.endsWith ? new StepTimeout(task) : undefined;
     const { signal } = timeout ?? task.scope;
-    const inner = new Scope(steps, signal, outer);
-    const attempt = new Attempt(outbox, inner, {
+    const inner = new Scope(this.#steps, signal, outer);
+    const attempt = new Attempt(this.#outbox, inner, {
       id: `${runId}-${epoch}-${++this.#attempts}`,
       name: task.name,
-      calls: journal.toolCalls.ids,
-      storedInstructions: journal.storedInstructions,
+      toolCallIdsOfRun: this.#journal.toolCalls.ids,
+      storedInstructions: this.#journal.storedInstructions,
       key,
       attempt: number,
       signal,
@@ -132,15 +148,55 @@ export class StepRunner {
   async #attempt(state) {
     let value;
     try {
-      const { probe } = this.#parts.heldRun; // only in a crash test
-      // The probe can end this host before or after the function.
-      const work = () => this.#parts.functions.call(state);
+      const { probe } = this.#heldRun;
+      // A crash test can end this host before or after the function.
+      const work = () => this.#callFunction(state);
       value = await (probe?.attempt(state.task, state.attempt, work) ?? work());
-      value = await storeValue(this.#parts.outbox, subjectOf(state), state.attempt, value);
+      value = await storeValue(this.#outbox, subjectOf(state), state.attempt, value);
     } catch (error) {
-      return endFailedAttempt(this.#parts, state, state.timeout?.failure ?? error);
+      return endFailedAttempt(this.#heldRun, this.#outbox, state, state.timeout?.failure ?? error);
     }
     await state.task.scope.order.live();
     return { value };
+  }
+
+  /**
+   * Calls the function of a step, and returns its value. It rejects at once when the attempt's signal aborts.
+   * @param {AttemptState} state
+   */
+  async #callFunction(state) {
+    const { task, attempt, inner, timeout } = state;
+    const { name, repeat, work, watch } = task;
+    watch?.context.begin(name, repeat);
+    this.#functions.beginAttempt(task, attempt);
+    try {
+      timeout?.start();
+      const workInSpan = () => this.#steps.spans.inAttempt(name, () => this.#countUntilReturn(() => work?.(attempt)));
+      const value = await inner.run(workInSpan);
+      timeout?.stop();
+      this.#steps.end(inner, "returned");
+      // The function must have repeated all inner steps that earlier hosts have recorded.
+      if (inner.hasSteps) await inner.order.replayed();
+      return value;
+    } finally {
+      timeout?.stop();
+      if (!inner.ended) this.#steps.end(inner, "failed");
+      this.#functions.endAttempt(task, attempt);
+      attempt.close();
+      this.#journal.addUsage(attempt.cost.usage);
+      // The run may have given up its concurrency slot while an inner step waited for a child.
+      await this.#slot.take();
+      state.context = watch?.context.end(name);
+    }
+  }
+
+  /** @param {() => unknown} work */
+  async #countUntilReturn(work) {
+    this.#functions.unreturned.up();
+    try {
+      return await work();
+    } finally {
+      this.#functions.unreturned.down();
+    }
   }
 }

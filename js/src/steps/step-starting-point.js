@@ -7,20 +7,20 @@
 import { firstRunOf } from "../cluster/agent-conversation-reads.js";
 import { digest } from "../platform/digest.js";
 /** @import { EarlierStep } from "../records/steps-of-earlier-resumes.js" */
-/** @import { HeldRun, Parts, Task } from "../types.js" */
+/** @import { HeldRun, Journal, Task } from "../types.js" */
 
 /**
  * @typedef {Object} Start the starting point of a step that has no outcome in this run
  * @property {import("../records/step-history.js").StepHistory} past the step records, with those of a continued step
  * @property {import("./scope.js").Origin} [origin] the run id and the name of the continued step
- * @property {object} begin the fields of its next start record
+ * @property {object} startFields of its next start record
  * @property {() => Promise<string>} key computes its idempotency key
  */
 
 /**
  * Returns the earlier step of a step, if any. That of a tool is found by the id of the tool call. It is found only
  * once, because a model can reuse the id for a new call.
- * @param {Parts["journal"]} journal
+ * @param {Journal} journal
  * @param {Task} task
  */
 export function takeEarlierStep({ earlier, toolCalls }, { name, callId, scope }) {
@@ -34,10 +34,10 @@ export function takeEarlierStep({ earlier, toolCalls }, { name, callId, scope })
  * @param {HeldRun} heldRun
  * @param {Task} task
  * @param {EarlierStep | undefined} earlier
- * @param {object} beginFields
+ * @param {object} startFields
  * @returns {Start}
  */
-export function startingPointOf(heldRun, { name, scope, callId, repeat }, earlier, beginFields) {
+export function startingPointOf(heldRun, { name, scope, callId, repeat }, earlier, startFields) {
   const isTool = callId !== undefined;
   const continued = isTool || !repeat ? earlier : undefined;
   const origin = originInOuterStep(scope, name) ?? continued;
@@ -46,7 +46,7 @@ export function startingPointOf(heldRun, { name, scope, callId, repeat }, earlie
     past: continued ? scope.past.continuing(name, continued) : scope.past,
     origin,
     // If an earlier host has recorded this call, its start record has these fields already.
-    begin: scope.order.hasCall(name) ? {} : beginFields,
+    startFields: scope.order.hasCall(name) ? {} : startFields,
     key: () => digest(`${keySource.runId}\0${keySource.name}`),
   };
 }

@@ -3,7 +3,7 @@
 // the text. Each summary is a step (`%summary#1`, `%summary#2`, …), so that a new host does not write it again.
 import { readSummarized } from "../cluster/agent-conversation-reads.js";
 import { summaryType } from "../events.js";
-/** @import { Attempt, Json, Parts, Summarize } from "../types.js" */
+/** @import { Attempt, HeldRun, Journal, Json, Nodes, Steps, Summarize } from "../types.js" */
 /** @import { NextSummary, StoredSummary } from "../cluster/agent-conversation-reads.js" */
 
 const prefix = "%summary#";
@@ -17,7 +17,11 @@ export const isOfSummary = (name) => name.startsWith(prefix);
 /**
  * Replays the summary steps of earlier hosts, and writes the summaries that are due. It returns the short conversation:
  * the messages, with a summary instead of the older ones.
- * @param {Parts} parts of a run whose steps are ready
+ * @param {Object} dependencies of a run whose steps are ready
+ * @param {Steps} dependencies.steps
+ * @param {Nodes} dependencies.nodes
+ * @param {HeldRun} dependencies.heldRun
+ * @param {Journal} dependencies.journal
  * @param {Summarize} options
  * @param {Json[]} [claimed] the short conversation, if the node has sent it along with the run. No summary is due then
  */
@@ -35,7 +39,6 @@ export async function summarize({ steps, nodes, heldRun, journal }, { aboveChars
     let due;
     if (!recordedSteps.includes(name)) {
       if (claimed && !newest) return claimed;
-      // `keep` stops the host from releasing the run as idle during this request.
       const { messages, nextSummary } = await steps.keep(() =>
         readSummarized(nodes, heldRun, newest, mayBegin ? limits : {}),
       );

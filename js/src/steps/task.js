@@ -1,12 +1,9 @@
-// A task is one call of a step, such as `run.step("charge", work, { repeat: false })`: its full name, its function and
-// its options. The scope creates it, and all code that replays or runs the step gets it. This file has only its type.
-//
-// An *inbox* is a step that waits for a user message.
+// The type of one call of a step, such as `run.step("charge", work, { repeat: false })`.
 /** @import { Attempt, Scope, Usage } from "../types.js" */
 /** @import { Awaited } from "./wait-steps.js" */
 
 /**
- * @typedef {Object} Call the options of one call of a step. A `Task` has these and those of `Subject`, such as the name
+ * @typedef {Object} Fields those of a `Task` beyond `Subject`, which has its name
  * @property {Scope} scope the code that has called it: the agent, or the function of another step
  * @property {(attempt: Attempt) => unknown} [work] its function
  * @property {Awaited} [awaited] instead of `work`: the time, message or child that it waits for
@@ -26,7 +23,7 @@
  * @property {import("../runtime/inbox-consumers.js").InboxConsumers} [audience] of an inbox without an AbortSignal:
  *   finds out whether any code still awaits the inbox, or whether it has lost a race
  * @property {boolean} [isDecided] the result of an inbox is on its way to the log, so an abort comes too late
- * @typedef {import("../records/step-outcome.js").Subject & Call} Task
+ * @typedef {import("../records/step-outcome.js").Subject & Fields} Task
  */
 
 export {};

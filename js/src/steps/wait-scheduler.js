@@ -1,9 +1,6 @@
 // A step can wait for a time, for a user message in the inbox, or for the end of a child run. While the run stays on
 // its host, this file ends those waits: times with one timer, and messages and children with one long poll
 // (wait-polling.js).
-//
-// A `task` is one call of a step. `openSteps` (open-steps.js) is told when each wait begins and ends, because it
-// releases a run in which all steps only wait.
 import { Abandoned } from "./errors.js";
 import { WaitPoller, endOf, needsPolling } from "./wait-polling.js";
 import { WaitResolutionOrder } from "./wait-resolution-order.js";
@@ -15,8 +12,7 @@ import { WaitResolutionOrder } from "./wait-resolution-order.js";
  * @property {number} [until] a time of the run's clock
  * @property {boolean} [message] the inbox is not empty
  * @property {string} [call] the child with this key has ended
- * @property {boolean} [unheard] marks an inbox that has lost a race. It has no `message`, so that it takes none. Only
- *   idle-release.js reads this mark
+ * @property {boolean} [hasLostRace] marks an inbox that nobody awaits now. It has no `message`, so that it takes none
  */
 
 /**
@@ -32,7 +28,7 @@ import { WaitResolutionOrder } from "./wait-resolution-order.js";
 const rereadMs = 10_000;
 
 /** Ends the waits of a run that this host has. It needs one timer and one request for all of them. */
-export class Waits {
+export class WaitScheduler {
   #heldRun;
   #openSteps;
   /** @type {Set<OpenWait>} */
@@ -101,7 +97,7 @@ export class Waits {
    * @template T
    * @param {Promise<T>} check
    */
-  look(check) {
+  pauseDuring(check) {
     return this.#resolutionOrder.waitFor(check);
   }
 

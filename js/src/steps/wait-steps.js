@@ -1,16 +1,17 @@
 // Performs the steps that have no function: `sleep` waits for a time, `inbox` for user messages, and `call` for a child
 // run. `defer` only creates a child. Each of them writes a start record, waits, and stores its outcome. The start
 // record has the deadline, so a new host does not begin the wait anew.
-//
-// A `task` is one call of a step, and its `scope` is the calling code: the agent, or the function of another step.
 import { hasCode } from "../errors.js";
-import { stepRecord } from "../events.js";
 import { isRefusedEvent } from "../lease/held-run-errors.js";
-import { serializeEvent } from "../lease/append-size-limits.js";
 import { storeError } from "../records/failed-step-outcome.js";
-import { ChildStep } from "./child-step.js";
-import { InboxStep } from "./inbox-step.js";
-/** @import { Finished, Parts, Task } from "../types.js" */
+import { rejectingOnAbort } from "./inbox.js";
+import { storeWaitOutcome } from "./wait-outcome.js";
+/** @import { Clock, Finished, Outbox, Task } from "../types.js" */
+/** @import { ChildStep } from "./child-step.js" */
+/** @import { DrainGate } from "./drain-gate.js" */
+/** @import { InboxStep } from "./inbox-step.js" */
+/** @import { Start } from "./step-starting-point.js" */
+/** @import { WaitScheduler } from "./wait-scheduler.js" */
 
 /**
  * @typedef {Object} Awaited what a step without a function waits for
@@ -30,42 +31,69 @@ import { InboxStep } from "./inbox-step.js";
  * @property {{ on?: string[] }} [defer]
  */
 
-/** @typedef {(task: Task, outcome: Omit<Finished, "step">) => Promise<Finished>} StoreOutcome */
-
-/** Performs `sleep`, `inbox`, `call` and `defer`. */
 export class WaitSteps {
-  #parts;
+  #clock;
+  #outbox;
+  #drainGate;
+  #waitScheduler;
   #childStep;
   #inboxStep;
 
-  /** @param {Parts} parts the objects that all steps of the run share, such as the queue of its appends (`outbox`) */
-  constructor(parts) {
-    this.#parts = parts;
-    const store = this.#store.bind(this);
-    this.#childStep = new ChildStep(parts, store);
-    this.#inboxStep = new InboxStep(parts, store);
+  /**
+   * @param {Object} dependencies
+   * @param {Clock} dependencies.clock
+   * @param {Outbox} dependencies.outbox
+   * @param {DrainGate} dependencies.drainGate
+   * @param {WaitScheduler} dependencies.waitScheduler
+   * @param {ChildStep} dependencies.childStep
+   * @param {InboxStep} dependencies.inboxStep
+   */
+  constructor({ clock, outbox, drainGate, waitScheduler, childStep, inboxStep }) {
+    this.#clock = clock;
+    this.#outbox = outbox;
+    this.#drainGate = drainGate;
+    this.#waitScheduler = waitScheduler;
+    this.#childStep = childStep;
+    this.#inboxStep = inboxStep;
   }
 
   /**
    * Waits, stores the outcome, and returns its record.
    * @param {Task} task
    * @param {Awaited} awaited
-   * @param {import("./step-starting-point.js").Start} start `begin` has the start record's fields, and `key` computes
-   *   the step's idempotency key
+   * @param {Start} start
+   */
+  perform(task, awaited, start) {
+    return this.#drainGate.admit(task, () => this.#waitAndStore(task, awaited, start));
+  }
+
+  /**
+   * Returns the outcome of a step as its caller gets it. That of an inbox also rejects when its signal aborts.
+   * @param {Task} task
+   * @param {Promise<unknown>} outcome
+   */
+  abortable(task, outcome) {
+    const signal = task.awaited?.signal;
+    return signal ? rejectingOnAbort(task, signal, outcome, this.#waitScheduler) : outcome;
+  }
+
+  /**
+   * @param {Task} task
+   * @param {Awaited} awaited
+   * @param {Start} start
    * @returns {Promise<Finished>}
    */
-  async perform(task, awaited, { begin, key }) {
-    const { outbox, waits } = this.#parts;
-    const { until, startRecordStored } = this.#begin(task, awaited, begin);
+  async #waitAndStore(task, awaited, { startFields, key }) {
+    const { until, startRecordStored } = this.#begin(task, awaited, startFields);
     try {
       if (awaited.call) return await this.#childStep.perform(task, awaited.call, key(), startRecordStored);
       await startRecordStored;
       if (awaited.inbox) return await this.#inboxStep.perform(task, until);
-      await waits.wait(task, { until });
-      return await this.#store(task, { value: null });
+      await this.#waitScheduler.wait(task, { until });
+      return await storeWaitOutcome(this.#outbox, task, { value: null });
     } catch (error) {
       if (!failsOnlyTheStep(error, awaited)) throw error;
-      const record = await storeError(outbox, task, undefined, error); // no function has run, so there is no attempt
+      const record = await storeError(this.#outbox, task, undefined, error); // no function has run, so there is no attempt
       await task.scope.order.live();
       return record;
     }
@@ -75,35 +103,20 @@ export class WaitSteps {
    * Finds the deadline, and writes the start record, unless an earlier host has stored one with the same deadline.
    * @param {Task} task
    * @param {Awaited} awaited
-   * @param {object} beginFields
+   * @param {object} startFields
    * @returns {{ until?: number, startRecordStored?: Promise<void> }}
    */
-  #begin({ name, scope }, awaited, beginFields) {
-    const { heldRun, outbox } = this.#parts;
-    const { clock } = heldRun;
-    const untilOfEarlierHost = scope.past.untilOf(name, clock);
+  #begin({ name, scope }, awaited, startFields) {
+    const untilOfEarlierHost = scope.past.untilOf(name, this.#clock);
     const until = untilOfEarlierHost ?? awaited.until;
     // JSON has no Infinity, so an endless wait stores no deadline.
     const untilToStore = until === Infinity ? undefined : until;
     // `clock.stamp` lets a host with another clock convert the deadline.
     const fields =
-      untilToStore === undefined ? beginFields : { ...beginFields, until: untilToStore, clock: clock.stamp };
+      untilToStore === undefined ? startFields : { ...startFields, until: untilToStore, clock: this.#clock.stamp };
     const hasStartRecord = scope.order.hasCall(name) && untilToStore === untilOfEarlierHost;
     if (hasStartRecord) return { until };
-    return { until, startRecordStored: outbox.join(outbox.beginEvent(name, fields)) };
-  }
-
-  /**
-   * Stores the outcome of a step. It returns the record when all results that were stored earlier have reached the
-   * scope's code (`order.live`). So that code gets the results in the order of the log, as it will on a new host.
-   * @param {Task} task
-   * @param {Omit<Finished, "step">} outcome
-   */
-  async #store({ name, scope }, outcome) {
-    const record = { step: name, ...outcome };
-    await this.#parts.outbox.join(serializeEvent(stepRecord(record)));
-    await scope.order.live();
-    return record;
+    return { until, startRecordStored: this.#outbox.join(this.#outbox.startRecord(name, fields)) };
   }
 }
 
