@@ -1,4 +1,4 @@
-// The habits of real providers, in both languages, and with the hosts of level 11.
+// The quirks of real providers, in both languages, and with the hosts of level 11.
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { describe, it } from "node:test";
