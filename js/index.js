@@ -13,7 +13,7 @@ import { check } from "./src/hosting/check.js";
 import { recordRun } from "./src/hosting/agent-execution.js";
 import { ServeLoop } from "./src/hosting/serve.js";
 import { checkSummarize } from "./src/hosting/summarize-option.js";
-import { Refusal, WakeVerifier, respond, tooLateError } from "./src/hosting/wakes.js";
+import { WakeError, WakeVerifier, respond, tooLateError } from "./src/hosting/wakes.js";
 import { checkCount, checkDuration, checkTakeover, flagOf, optionError } from "./src/options/value-checks.js";
 import { checkOptions, warnOfOptions } from "./src/options/option-checks.js";
 import { pause, settlesWithin } from "./src/platform/timers.js";
@@ -235,7 +235,7 @@ export class Runlog extends PageClient {
         await this.#wakes
           .verify(request, options, signal)
           .catch((error) => Promise.reject(error === signal.reason ? tooLateError() : error));
-        if (this.#drained) throw new Refusal(503, "this process drains");
+        if (this.#drained) throw new WakeError(503, "this process drains");
         // An invocation has a client of its own, so that its drain affects no other one.
         const invocation = new Runlog(this, this.#settings);
         this.#invocations.add(invocation);

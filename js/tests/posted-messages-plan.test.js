@@ -57,9 +57,9 @@ const cases = [
   ["a message after a queued one", { log: "a A", queue: "b<a", shown: "b" }, "a A b c", { chat: "a A c" }],
   ["another tab's queued message", { log: "a A", queue: "b<a", shown: "newest" }, "a A c", { chat: "a A c" }],
   ["a repeated request", { log: "a A", queue: "b c" }, "a A b", { repeats: "b" }],
-  ["a queued edit", { log: "a A", queue: "b c d" }, "a A b c'", { unqueued: "c d" }],
-  ["a queued edit with a new id", { log: "a A", queue: "b<a c<a", shown: "c" }, "a A d", { unqueued: "c" }],
-  ["the same for an earlier message", { log: "a A", queue: "b<a c<b", shown: "c" }, "a A d", { unqueued: "b c" }],
+  ["a queued edit", { log: "a A", queue: "b c d" }, "a A b c'", { queuedToCancel: "c d" }],
+  ["a queued edit with a new id", { log: "a A", queue: "b<a c<a", shown: "c" }, "a A d", { queuedToCancel: "c" }],
+  ["the same for an earlier message", { log: "a A", queue: "b<a c<b", shown: "c" }, "a A d", { queuedToCancel: "b c" }],
   [
     "the same for the running message",
     { log: "a A b B", queue: "c<b", shown: "c" },
@@ -185,9 +185,9 @@ function knownOf(
 }
 
 /** @param {import("../src/conversation/posted-messages-plan.js").Plan} plan */
-function described({ repeats, unqueued, before, results, added, replaces, dismissed }) {
+function described({ repeats, queuedToCancel, before, results, added, replaces, dismissed }) {
   if (repeats) return { repeats };
-  if (unqueued.length > 0) return { unqueued: unqueued.map(({ runId }) => runId).join(" ") };
+  if (queuedToCancel.length > 0) return { queuedToCancel: queuedToCancel.map(({ runId }) => runId).join(" ") };
   return {
     chat: wordsOf([...before, ...results, ...added]),
     ...(replaces && { replaces }),

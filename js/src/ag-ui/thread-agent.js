@@ -114,7 +114,7 @@ function eventsOf({ maxEnforcedEntries }, input, respond) {
 
 /**
  * A `skipped` run has left the thread's queue without starting. It was cancelled, unless a running agent has taken its
- * message (`takenBy`) and replies to it.
+ * message and replies to it.
  * @param {Awaited<ReturnType<PageClient["run"]>> | undefined} run
  */
 const wasCancelledInQueue = (run) => run?.skipped && !run.takenBy;

@@ -56,7 +56,6 @@ export async function ask(log, input, { key: given, signal, ...options }) {
   const queueOption = firstQueueOptionOf(waitOptions, options.onBusy);
   if (queueOption) await level.need(claimsLevel, `the option ${queueOption}`, signal);
 
-  // Build the request. `tenant.sent` adds the tenant's prefix to the ids, and `tenant.received` removes it.
   const fields = tenant.sent({ ...options, ...waitOptions, timeoutMs, retainMs, keepWaiting, priority });
   const key = chosenKey ?? (hasSecureRandom() ? randomUUID() : await weakKey(fields.threadId ?? input));
   // Usually the cluster chooses the id. `newRun` returns one only if the client must add the tenant's prefix itself.

@@ -8,8 +8,6 @@
 //   `newest`    the branch of the thread's newest run: A X. The caller has read it already
 //   `shown`     the branch of the last run that this tab has received (`shownRunId`): A B C
 //   `followed`  the newest branch that has the end. It is not searched for here, because `shown` has B
-//
-// A *version* is a `branch` together with its messages in the frontend's format (`logged`).
 import { findBranch } from "../cluster/branch-search.js";
 import { isQueuedOrSkipped, readBranch } from "../cluster/thread-and-branch-reads.js";
 import { readRun } from "../cluster/api-paths.js";
@@ -23,7 +21,7 @@ import { fallback } from "../errors.js";
 /**
  * Returns `shown` and `followed`, as far as they exist and are needed. `removesTurns` says whether the turns after the
  * end of the list (C) are removed "always", or at most if this frontend has received them.
- * @template {Version} V a branch, with its messages converted to the frontend's format (`logged`)
+ * @template {Version} V
  * @param {Nodes} nodes
  * @param {List} list
  * @param {Rules} rules

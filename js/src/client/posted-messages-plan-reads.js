@@ -11,7 +11,7 @@ import { readVersions } from "./posted-messages-branch-reads.js";
 /** @import { Branch, Json, Nodes, Thread } from "../types.js" */
 
 /**
- * @template {Version} V a branch, with its messages in the frontend's format (`logged`)
+ * @template {Version} V
  * @typedef {Object} PlanInputs what the caller has read already, and how it converts a branch
  * @property {Thread} thread
  * @property {Branch} newest
@@ -24,7 +24,7 @@ import { readVersions } from "./posted-messages-branch-reads.js";
 /**
  * @template {Version} V
  * @param {Nodes} nodes
- * @param {List} list what the frontend has posted. `sending` has the messages at its end, which the user is sending now
+ * @param {List} list
  * @param {Rules} rules for this kind of frontend
  * @param {PlanInputs<V>} inputs
  */
@@ -41,12 +41,12 @@ export async function readPlan(nodes, list, rules, inputs) {
   /** @type {ThreadState<V>} */
   const state = { thread, newest, ...versions };
   state.edited = await edit?.(state.followed ?? newest);
-  // An empty thread imports the list's earlier messages (`oldChat`). That must not bring a deleted chat back.
+  // An empty thread imports the list's earlier messages. That must not bring a deleted chat back.
   state.isDeleted = list.oldChat && newest.logged.length === 0 && (await wasDeleted(nodes, thread, signal));
   const plan = planOf(list, state, rules);
 
-  // The list can have tool results for the branch that the new run continues (`plan.parent`). Some are allowed only if
-  // the agent has left their calls to the frontend, which the tool history tells. In that case, read it and plan again.
+  // The list can have tool results for the branch that the new run continues. Some are allowed only if the agent has
+  // left their calls to the frontend, which the tool history tells. In that case, read it and plan again.
   if (plan.results.length === list.resultsFor(plan.parent).length) return plan;
   return planOf(list, { ...state, calls: await readToolCalls(nodes, plan.parent.branch, { signal }) }, rules);
 }

@@ -17,8 +17,7 @@ const minIntervalMs = 200;
  * @param {AbortSignal | undefined} signal
  */
 export async function resultOf({ _nodes: nodes, _tenant: tenant }, runId, agent, signal) {
-  // `heldMs` and `polls` mark a long poll, so that the node's silence is no timeout. `patienceMs` is the time for
-  // retries. `inCluster` adds the tenant's prefix to an id, and `received` removes it from the ids in a response.
+  // This is a long poll, so the node's silence is no timeout.
   const read = (query = "") =>
     nodes.json(runPath(tenant.inCluster(runId), `?waitMs=${waitMs}${query}`), {
       signal,

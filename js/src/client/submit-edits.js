@@ -13,8 +13,7 @@ import { createRun } from "./submit-request.js";
 /** @import { Request } from "./submit-request.js" */
 
 /**
- * Handles a list whose last message edits a queued one. `sending` has the messages that the user is sending now,
- * `earlier` those before them, and `unqueued` the queued runs that the edit replaces, the oldest first.
+ * Handles a list whose last message edits a queued one.
  *
  * Usually this only cancels those runs, and resolves with undefined. The caller must then make a new plan. If the
  * cluster accepts the edit at once, it resolves with the id of the new run.
@@ -22,15 +21,15 @@ import { createRun } from "./submit-request.js";
  * @param {Thread} thread
  * @param {Plan} plan
  */
-export function editQueued({ log, list: { earlier, sending }, input, options }, thread, { unqueued }) {
-  const [{ messages }] = unqueued;
+export function editQueued({ log, list: { earlier, sending }, input, options }, thread, { queuedToCancel }) {
+  const [{ messages }] = queuedToCancel;
   const posted = [...earlier, ...sending.slice(0, -1)];
   // The oldest replaced run can have several messages. They stay up to the edited one, or else up to the first user
   // message that the list has dropped.
   let cutAt = messages.findIndex(({ id }) => id === sending.at(-1)?.id);
   if (cutAt < 0) cutAt = messages.findIndex((message) => isUser(message) && !hasMessage(posted, message.id));
   const kept = messages.slice(0, cutAt);
-  return cancelReplacedInQueue(thread, unqueued, {
+  return cancelReplacedInQueue(thread, queuedToCancel, {
     async ask(point) {
       const editedInput = { ...input, messages: [...kept, sending.at(-1)], resume: undefined };
       const { runId } = await log.ask(editedInput, { ...options, ...point });
@@ -55,14 +54,14 @@ export function editQueued({ log, list: { earlier, sending }, input, options }, 
  * @param {Plan} plan
  */
 export async function replace(request, thread, newest, { parent: { branch }, before, results, added, dismissed }) {
-  // Find the run after which the new branch begins. That run can lack some of the messages that stay (`missing`), so
-  // the new run brings them again.
+  // Find the run after which the new branch begins. That run can lack some of the messages that stay, so the new run
+  // brings them again.
   const isCut = before.length < branch.messages.length;
   const { point, missing } = isCut
     ? await branchPointFor(request.log._nodes, thread, branch, before)
     : { point: branchPointAfter(branch), missing: [] };
 
-  // Cancel the interrupts of all runs after that point, and those that the list itself cancels (`dismissed`).
+  // Cancel the interrupts of all runs after that point, and those that the list itself cancels.
   const keptRuns = "parentRunId" in point ? branch.runIds.slice(0, branch.runIds.indexOf(point.parentRunId) + 1) : [];
   const resume = cancellingResume(
     newest.interrupts.filter((entry) => !keptRuns.includes(entry.runId) || dismissed.includes(entry)),

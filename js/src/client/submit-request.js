@@ -1,6 +1,5 @@
 // `submit` gets a frontend's whole list of messages, which can bring a new message, an edit, or decisions on
-// interrupts. This file has what these cases share: the state of one call (`Request`), the first read, and the creation
-// of the run.
+// interrupts. This file has what these cases share: the state of one call, the first read, and the creation of the run.
 //
 // A *plan* is the result of comparing the list with the thread: whether the list repeats a run, replaces earlier turns,
 // or adds to them (see posted-messages-plan.js).
@@ -52,7 +51,6 @@ export async function readAndPlan({ log, list, options }) {
  * @type {(request: Request, input: Input, options: AskOptions) => Promise<string>}
  */
 export const createRun = async (request, input, options) => {
-  // `askAsAllowed` is `log.ask`. If the frontend's credential forbids the option `onBusy`, it tries again without it.
   const { runId } = await askAsAllowed(request.log, { ...request.input, ...input }, { ...request.options, ...options });
   return runId;
 };

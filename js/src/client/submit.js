@@ -3,8 +3,8 @@
 // rules.
 //
 // A request with decisions on interrupts goes to `sendDecisions`. Any other request gets a plan, with one of four
-// outcomes: it repeats an existing run (`plan.repeats`), it edits a queued message (`plan.unqueued`), it replaces
-// earlier turns on a new branch (`plan.replaces`), or it adds to the thread.
+// outcomes: it repeats an existing run, it edits a queued message, it replaces earlier turns on a new branch, or it
+// adds to the thread.
 //
 // `list.sending` has the messages that the user is sending now, and `list.earlier` those before them. `onBusy` says
 // what the cluster does if the thread has an open run: it puts the new run into the queue, or rejects it.
@@ -53,7 +53,7 @@ async function sendMessages(request) {
   const { thread, newest, plan } = found;
   let runId = plan.repeats;
   if (!runId) {
-    if (plan.unqueued.length > 0) runId = await editQueued(request, thread, plan);
+    if (plan.queuedToCancel.length > 0) runId = await editQueued(request, thread, plan);
     else if (plan.replaces) runId = await replace(request, thread, newest, plan);
     else return append(request, thread, plan);
   }
@@ -95,8 +95,8 @@ async function append(request, thread, { parent, before, results, added }) {
 }
 
 /**
- * If the new messages will be queued, gives each the id of the user message before it in the list (`followsKey`). If a
- * later list lacks a queued message, these ids show whether the user has removed it, or another tab has sent it.
+ * If the new messages will be queued, gives each the id of the user message before it in the list. If a later list
+ * lacks a queued message, these ids show whether the user has removed it, or another tab has sent it.
  * @param {Json[]} added
  * @param {List} list
  * @param {Thread} thread

@@ -100,7 +100,7 @@ export class AppendStream {
       method: "POST",
       headers: { "Content-Type": "application/x-ndjson" },
       upload,
-      // One attempt (`once`), and no error is retried (`repeat`). If the stream fails, its appends are sent singly.
+      // No retries: if the stream fails, its appends are sent singly.
       once: true,
       signal: this.#stop.signal,
       repeat: () => false,

@@ -1,6 +1,6 @@
 // A thread has one list of interrupts for all its branches. This file selects those that belong to one branch, or to a
 // page of that branch.
-import { asSent } from "../conversation/tool-call-ids.js";
+import { withoutReuseSuffix } from "../conversation/tool-call-ids.js";
 /** @import { History, Thread } from "../types.js" */
 
 /**
@@ -23,8 +23,8 @@ export function interruptsOf({ interrupts }, runIds) {
 export function interruptsOfPage(interrupts, messages, isNewest) {
   const callIds = new Set(messages.flatMap(({ toolCalls }) => toolCalls ?? []).map(({ id }) => id));
   // The log adds a suffix to a reused id. If only another branch has used "x" before, the interrupt has "x--2", but the
-  // page has "x". So the newest page also tries the id without its suffix (`asSent`).
-  const isOnPage = (/** @type {string} */ id) => callIds.has(id) || (isNewest && callIds.has(asSent(id)));
+  // page has "x". So the newest page also tries the id without its suffix.
+  const isOnPage = (/** @type {string} */ id) => callIds.has(id) || (isNewest && callIds.has(withoutReuseSuffix(id)));
   return interrupts.filter(
     ({ interrupt, status }) =>
       !interrupt?.toolCallId || isOnPage(interrupt.toolCallId) || (isNewest && ["pending", "expired"].includes(status)),

@@ -5,4 +5,4 @@ export const isUnwrappedNodeFetch = () => false;
 
 export const hasCustomDispatcher = () => false;
 
-export const NodeHttp = undefined;
+export const NodejsHttp = undefined;

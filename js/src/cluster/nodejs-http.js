@@ -76,7 +76,7 @@ function isDefaultDispatcher(dispatcher) {
 }
 
 /** Sends requests to one address. */
-export class NodeHttp {
+export class NodejsHttp {
   #module;
   #agent;
   #hostname;

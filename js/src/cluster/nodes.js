@@ -6,16 +6,16 @@
 // is aborted and retried, too.
 //
 // A proxy in front of the nodes can respond itself, for example with an error page. Reading such a *proxy response*
-// throws a ForeignAnswer.
+// throws a ProxyResponseError.
 import { RunlogError } from "../errors.js";
 import { pause } from "../platform/timers.js";
-import { ForeignAnswer, jsonOf, problemOf } from "./proxy-responses.js";
-import { NodeHttp, hasCustomDispatcher, isUnwrappedNodeFetch } from "./nodejs-http.js";
+import { ProxyResponseError, jsonOf, problemOf } from "./proxy-responses.js";
+import { NodejsHttp, hasCustomDispatcher, isUnwrappedNodeFetch } from "./nodejs-http.js";
 import { followRedirects, redirectKeepsRequests } from "./redirects.js";
 import { resolveRejection } from "./proxy-rejected-writes.js";
 import { RequestSlots } from "./request-slots.js";
 import { hasUnknownOutcome, unreachable } from "./request-failures.js";
-import { Attempt } from "./request-attempt.js";
+import { RequestAttempt } from "./request-attempt.js";
 import { RetryPolicy } from "./retry-policy.js";
 import { ProxyRejectionDetector } from "./proxy-rejection-detection.js";
 import { buildRequest, addPathHeader, addClientLevel } from "./request-headers.js";
@@ -58,9 +58,9 @@ export class Nodes {
   #fetch;
   /**
    * The node:http transport of each address, which is used instead of `fetch`. Only Node.js has it.
-   * @type {NodeHttp[] | undefined}
+   * @type {NodejsHttp[] | undefined}
    */
-  #nodeHttp;
+  #nodejsHttp;
   #headers;
   #access;
   /** @type {Promise<string> | undefined} */
@@ -68,7 +68,7 @@ export class Nodes {
   #onRetry;
   /**
    * The attempts in progress.
-   * @type {Set<Attempt>}
+   * @type {Set<RequestAttempt>}
    */
   #attempts = new Set();
   #requestSlots = new RequestSlots();
@@ -83,7 +83,7 @@ export class Nodes {
     this.#urls = (typeof urls === "string" ? [urls] : [...(urls ?? [])]).map(baseOf);
     if (this.#urls.length === 0) throw new TypeError("runlog: give the address of at least one node");
     this.#fetch = (...request) => fetch(...request); // browsers want to be called without `this`
-    if (!customFetch && isUnwrappedNodeFetch(fetch)) this.#nodeHttp = this.#urls.map((url) => new NodeHttp(url));
+    if (!customFetch && isUnwrappedNodeFetch(fetch)) this.#nodejsHttp = this.#urls.map((url) => new NodejsHttp(url));
     this.#headers = headers;
     this.#access = access;
     this.#onRetry = onRetry;
@@ -91,7 +91,7 @@ export class Nodes {
 
   /** Whether a request can stay open while its response is read. */
   get canUpload() {
-    return this.#nodeHttp !== undefined && !hasCustomDispatcher();
+    return this.#nodejsHttp !== undefined && !hasCustomDispatcher();
   }
 
   /** The address that the next request goes to. */
@@ -114,11 +114,11 @@ export class Nodes {
 
   /**
    * Sends a request, and resolves with what `use` makes of the first successful response. If `use` fails, for instance
-   * because the connection breaks, the request is retried. `use` must throw a ForeignAnswer for a proxy response.
+   * because the connection breaks, the request is retried. `use` must throw a ProxyResponseError for a proxy response.
    * @template T
    * @param {string} path
    * @param {Init} init
-   * @param {(response: HttpResponse, attempt: Attempt) => T | Promise<T>} use
+   * @param {(response: HttpResponse, attempt: RequestAttempt) => T | Promise<T>} use
    * @returns {Promise<T>}
    */
   async send(path, init, use) {
@@ -136,7 +136,7 @@ export class Nodes {
       // The wait for a slot extends the deadline, as long as other requests get responses.
       if (slots && !slots.take()) retries.deadline = await slots.wait(retries.deadline, signal);
       const nodeIndex = this.#currentIndex;
-      const attempt = new Attempt(signal, retries.timeoutMs, nodeIndex, polls);
+      const attempt = new RequestAttempt(signal, retries.timeoutMs, nodeIndex, polls);
       this.#attempts.add(attempt);
       const credential = this.#getCredential();
       let failure;
@@ -159,10 +159,10 @@ export class Nodes {
         signal?.throwIfAborted();
         if (error instanceof RunlogError) throw error;
         failure = unreachable(this.#urls[nodeIndex], error);
-        isProxyResponse = error instanceof ForeignAnswer;
+        isProxyResponse = error instanceof ProxyResponseError;
         // If the node seems dead, abort the polls at its address, which would notice that only late. A single address
         // can be a proxy, whose polls may be at other nodes. So there only a timeout aborts them.
-        const isTimeout = failure.status === 504 || attempt.late; // `late`: no response has begun in time
+        const isTimeout = failure.status === 504 || attempt.late;
         const isConnectionFailure = !isProxyResponse && error !== silentNodeError;
         if (isTimeout || (isConnectionFailure && this.#urls.length > 1))
           this.#abortAttempts(nodeIndex, ({ polls }) => polls);
@@ -219,7 +219,7 @@ export class Nodes {
    * @param {number} nodeIndex the index of its address
    * @param {string} path
    * @param {import("./nodejs-http.js").Request} request
-   * @param {Attempt} attempt
+   * @param {RequestAttempt} attempt
    * @param {boolean | undefined} web
    * @returns {Promise<HttpResponse>}
    */
@@ -245,8 +245,8 @@ export class Nodes {
         cache: "no-store",
       });
     /** @type {HttpResponse & { type?: string }} */
-    const response = await (this.#nodeHttp && this.canUpload && !web
-      ? this.#nodeHttp[nodeIndex].send(path, request, attempt)
+    const response = await (this.#nodejsHttp && this.canUpload && !web
+      ? this.#nodejsHttp[nodeIndex].send(path, request, attempt)
       : fetch(base + path, "manual"));
     if (response.ok) return response;
     if (response.type !== "opaqueredirect") return followRedirects(response, base + path, request, fetch);
@@ -277,7 +277,7 @@ export class Nodes {
    * Aborts some attempts at an address that does not respond, so that they are retried. Even behind the address of a
    * proxy, a retry can reach another node.
    * @param {number} nodeIndex
-   * @param {(attempt: Attempt) => boolean | undefined} shouldAbort
+   * @param {(attempt: RequestAttempt) => boolean | undefined} shouldAbort
    */
   #abortAttempts(nodeIndex, shouldAbort) {
     for (const attempt of this.#attempts)

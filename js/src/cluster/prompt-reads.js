@@ -68,9 +68,8 @@ export async function readPrompt(nodes, heldRun, query, conversation) {
  * @param {PromptQuery} query
  */
 function promptPath(heldRun, query) {
-  // `head` is the last run of the branch: this run, or for a retry the first failed run, which has the user message.
-  // If the agent has read a summarized conversation, `view` has the run and the offset of that read, and the prompt
-  // must end at the same point.
+  // For a retry, the branch ends at the first failed run, which has the user message. If the agent has read a
+  // summarized conversation, the prompt must end at the same point as that read.
   const { runId: head = firstRunOf(heldRun), ...view } = heldRun.view ?? {};
   const parameters = { head, allFiles: true, ...view, ...query, consistency: "linearizable" };
   const queryString = Object.entries(parameters)

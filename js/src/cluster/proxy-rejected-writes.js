@@ -1,8 +1,7 @@
 // Finds the outcome of a write that a proxy has rejected, for example as too large. The proxy knows nothing about
 // earlier attempts of that write. Only a node can say whether one of them was carried out.
 //
-// Each append has a "producer number", a sequence number by which a node recognizes a retry. `isUnknown` says that an
-// earlier attempt has ended with an unknown outcome: it may have been carried out, or may still arrive.
+// Each append has a "producer number", a sequence number by which a node recognizes a retry.
 import { RunlogError, hasCode } from "../errors.js";
 /** @import { Child } from "../steps/child-calls.js" */
 

@@ -50,7 +50,7 @@ const expectedFields = {
 const withoutContent = new Set(["runs/*/give-back", "runs/*/place", "runs/*/wait"]);
 
 /** The error for a proxy response. `Nodes` treats it like a missing response. */
-export class ForeignAnswer extends Error {
+export class ProxyResponseError extends Error {
   /**
    * @param {{ status: number, headers: { get(name: string): string | null } }} response
    * @param {string} [text] its body
@@ -67,22 +67,22 @@ export class ForeignAnswer extends Error {
 }
 
 /**
- * Returns the error of a rejected request. It throws a ForeignAnswer if the rejection is not from runlog.
+ * Returns the error of a rejected request. It throws a ProxyResponseError if the rejection is not from runlog.
  * @param {HttpResponse} response
  */
 export async function problemOf(response) {
   const text = await response.text();
   const problem = tryParseJson(text);
   if (!String(problem?.type).startsWith("urn:runlog:problem:") || typeof problem?.code !== "string")
-    throw new ForeignAnswer(response, text);
+    throw new ProxyResponseError(response, text);
   return new RunlogError(problem.code, problem.detail ?? problem.title, {
     problem: { ...problem, status: response.status },
   });
 }
 
 /**
- * Returns the JSON of a successful response, or "" for 204. It throws a ForeignAnswer if runlog would not send such a
- * response.
+ * Returns the JSON of a successful response, or "" for 204. It throws a ProxyResponseError if runlog would not send
+ * such a response.
  * @param {HttpResponse} response
  * @param {string} text its body
  * @param {string} path
@@ -98,15 +98,15 @@ export function jsonOf(response, text, path, method) {
   if (response.status === 204 && (!expected || method === "DELETE" || withoutContent.has(route))) return "";
   const value = tryParseJson(text);
   if (!isObject(value) || (expected && !expected.some((name) => name in value)))
-    throw new ForeignAnswer(response, text);
+    throw new ProxyResponseError(response, text);
   return value;
 }
 
 /**
- * Throws a ForeignAnswer unless a successful response has server-sent events, or says that there are no more.
+ * Throws a ProxyResponseError unless a successful response has server-sent events, or says that there are no more.
  * @param {HttpResponse} response
  */
 export async function checkEventStream(response) {
   if (response.status !== 204 && !response.headers.get("Content-Type")?.startsWith("text/event-stream"))
-    throw new ForeignAnswer(response, await response.text());
+    throw new ProxyResponseError(response, await response.text());
 }

@@ -1,5 +1,5 @@
-// `Nodes.send` (nodes.js) tries a request at one node after another, and each such try is an attempt. An `Attempt` has
-// the timeouts of one try, and aborts it.
+// `Nodes.send` (nodes.js) tries a request at one node after another, and each such try is an attempt. A
+// `RequestAttempt` has the timeouts of one try, and aborts it.
 //
 // A program can load several versions of this package, which share these objects. So their properties keep their names.
 import { onAbort } from "../platform/abort-signals.js";
@@ -10,7 +10,7 @@ export const silentMs = 20_000;
 const releasedError = new Error("the stream is no longer needed");
 
 /** One request to one node. It ends when the caller's signal aborts, or when no response comes in time. */
-export class Attempt {
+export class RequestAttempt {
   /**
    * The controller of `signal`, created at its first use. A request through Node.js's `http` uses `onAbort` instead.
    * @type {AbortController | undefined}

@@ -1,7 +1,7 @@
 // Classifies the failures of requests by their HTTP status: may the fault pass, and may the request have had its
 // effect? An attempt without a response from runlog fails with the code `unreachable`.
 import { RunlogError } from "../errors.js";
-import { ForeignAnswer } from "./proxy-responses.js";
+import { ProxyResponseError } from "./proxy-responses.js";
 
 /** The statuses after which a request is retried, maybe at another node. */
 const transientStatuses = new Set([408, 429, 500, 502, 503, 504]);
@@ -25,13 +25,13 @@ export const isLasting = (failure) => !isTransient(failure) && (failure.status ?
 export const hasUnknownOutcome = ({ status = 0 }) => status < 400 || status === 408 || status >= 500;
 
 /**
- * Returns the error of an attempt that has got no response from runlog. The cause is a `ForeignAnswer` if something
- * else has responded, such as a proxy.
+ * Returns the error of an attempt that has got no response from runlog. The cause is a `ProxyResponseError` if
+ * something else has responded, such as a proxy.
  * @param {string} url
  * @param {unknown} cause
  */
 export const unreachable = (url, cause) =>
-  cause instanceof ForeignAnswer
+  cause instanceof ProxyResponseError
     ? new RunlogError("unreachable", `the response of ${url} is not from a runlog node: ${cause.message}`, {
         problem: { status: cause.status },
       })

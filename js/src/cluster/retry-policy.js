@@ -28,8 +28,6 @@ export class RetryPolicy {
    * @param {number} addressCount
    */
   constructor(path, init, addressCount) {
-    // `patienceMs` limits all attempts together, and `attemptMs` each one. `heldMs` is set for a long poll: it is how
-    // long the node may wait before it responds.
     const { patienceMs = 60_000, attemptMs, heldMs = 0 } = init;
     const startsShort = attemptMs === undefined && (heldMs > 0 || (addressCount === 1 && quickRoutes.test(path)));
     this.#init = init;

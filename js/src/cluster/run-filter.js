@@ -17,8 +17,7 @@ export async function filterQuery({ _tenant: tenant, _level: level }, filter, mo
   const { prefix, threadPrefix, threadId, status, tool, since, until, agent, metadata, signal } = filter;
   const parameters = {
     ...more,
-    // `inCluster` puts the tenant's prefix before an id. If the filter has neither kind of prefix, `inCluster("")`
-    // limits the result to the tenant.
+    // If the filter has neither kind of prefix, `inCluster("")` limits the result to the tenant.
     prefix: tenant.inCluster(prefix ?? (threadPrefix ? undefined : "")) || undefined,
     threadPrefix: tenant.inCluster(threadPrefix || undefined),
     threadId: tenant.inCluster(threadId),

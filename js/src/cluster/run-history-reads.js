@@ -26,12 +26,11 @@ export async function readRunHistory(nodes, heldRun, { input = {}, forAdapter })
   const run = { runId, resume: decisionsIn(input) };
   const isInputLogged = tail > 0;
 
-  // Read the branch up to the run's input. `view` is set if the agent gets a summarized conversation. It then replaces
-  // the `runId` and `at` of the read.
+  // Read the branch up to the run's input, or up to where the agent's summarized conversation ends.
   const { view } = heldRun;
-  // `initialBranches` has that branch if the host has read it already, for the agent's messages.
+  // The host may have read that branch already, for the agent's messages.
   const initial = forAdapter && !view && initialBranches.get(heldRun);
-  // A retry has its input in the first failed run (`firstRunOf`). `at: 1` reads only RUN_STARTED of that run.
+  // A retry has its input in the first failed run. `at: 1` reads only RUN_STARTED of that run.
   const branch = initial
     ? copyWithInterrupts(initial, thread)
     : await readBranch(nodes, thread, { ...init, runId: firstRunOf(heldRun), at: isInputLogged ? 1 : 0, ...view });
@@ -39,7 +38,6 @@ export async function readRunHistory(nodes, heldRun, { input = {}, forAdapter })
   checkBranch(thread.interrupts, [...branch.runIds, runId], run); // throws if the run approves a call of another branch
 
   if (heldRun.view && hasSummary(messages)) branch.interrupts = withoutSummarizedInterrupts(branch, run);
-  // `cutOff` marks an interrupt whose approved action may have begun in a run that did not finish.
   const branchInterrupts = forAdapter ? branch.interrupts : await withCutOff(nodes, threadId, branch, init);
   const interrupts = await withInterruptCalls(nodes, branchInterrupts, run, init);
   return isInputLogged ? { messages, interrupts } : withInput({ messages, interrupts }, input, runId);
@@ -64,7 +62,7 @@ function copyWithInterrupts(initial, thread) {
 function withoutSummarizedInterrupts({ messages, interrupts }, run) {
   // The messages after the summary are treated as the newest page of the branch (`true`).
   const visible = new Set(interruptsOfPage(interrupts, messages, true));
-  // `byRunId` names the run that has brought the decision. `resolutionOf` also looks at this run's own decisions.
+  // `resolutionOf` also looks at this run's own decisions.
   return interrupts.filter((entry) => visible.has(entry) || entry.byRunId === run.runId || resolutionOf(entry, run));
 }
 

@@ -39,7 +39,6 @@ export async function* readWithReconnects(nodes, path, isComplete, signal) {
       { headers: { Accept: "text/event-stream" }, signal, patienceMs: Infinity },
       async (response, attempt) => {
         await checkEventStream(response);
-        // An attempt is one request to one node. `keep` leaves it open after `send` has returned, until `release`.
         return response.status === 204 ? null : { body: response.body, attempt: attempt.keep() };
       },
     );

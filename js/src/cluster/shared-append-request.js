@@ -22,8 +22,7 @@ const lineOverheadChars = 12;
  */
 export function postAppends(nodes, appends) {
   const body = appends.map(({ fields }, id) => `{"id":${id},${fields}}\n`).join("");
-  // `once`: no retries here, because each append is retried alone. `polls`: the request is aborted when another request
-  // finds that its node does not respond.
+  // No retries here, because each append is retried alone.
   return nodes.send("/v1/append", { method: "POST", body, once: true, polls: true }, async (response) => {
     for await (const lines of response.body ? lineGroups(response.body) : []) {
       for (const line of lines) {

@@ -49,20 +49,19 @@ const blamePatterns = [
  * @returns {Call}
  */
 export function callOf(record) {
-  // `cause` is the stored error, and `members` has its other properties, such as the AI SDK's `statusCode`.
+  // The AI SDK has the status in the error's property `statusCode`.
   const { name, message, members, status = members?.statusCode } = record.cause ?? {};
   const text = String(message).slice(0, 2000);
   // The AI SDK has failed to download a file. That record lists the attachments of the previous call, so ignore the
   // list.
   const isDownload = name === "AI_DownloadError";
-  // `markOf` in prompt-attachment-hashes.js has listed the prompt's attachments in a few fields, the "mark". They are
-  // in the step's value, or else in the record itself. With TanStack AI, the value is a list, and its first item has
-  // them.
-  const mark = isDownload ? {} : [record.value ?? record].flat()[0];
-  const names = Array.isArray(mark?.attachments) ? mark.attachments : undefined;
+  // The fields that list the prompt's attachments are in the step's value, or else in the record itself. With TanStack
+  // AI, the value is a list, and its first item has them.
+  const fields = isDownload ? {} : [record.value ?? record].flat()[0];
+  const names = Array.isArray(fields?.attachments) ? fields.attachments : undefined;
   return {
-    names: mark?.textOnly ? [] : names,
-    models: mark?.promptFor ?? [],
+    names: fields?.textOnly ? [] : names,
+    models: fields?.promptFor ?? [],
     status,
     blames: isDownload ? blameOfDownload(status, text) : blameOf(status, text),
     text,

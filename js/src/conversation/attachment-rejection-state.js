@@ -30,7 +30,7 @@
 const maxUnlikelyFailures = 3;
 const repliesBeforeLastTry = 2;
 
-export class AttachmentState {
+export class AttachmentRejectionState {
   // Three levels of evidence that the attachment works, the weakest first. They are set from outside, and also help to
   // choose between several suspected attachments.
   /** Some model has replied to a prompt with it. */
@@ -76,8 +76,7 @@ export class AttachmentState {
   }
 
   /**
-   * Returns how likely the attachment has caused a failure. `blames` is what the text of the error points to: an
-   * "attachment", the "size" of the prompt, another "setting" of the request, or something "unknown".
+   * Returns how likely the attachment has caused a failure.
    * @param {Failure} failure
    * @returns {"sure" | "possible" | "unlikely"}
    */

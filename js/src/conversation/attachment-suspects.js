@@ -3,9 +3,12 @@
 // from what has worked before.
 /** @import { Json } from "../types.js" */
 /** @import { Call } from "./attachment-error-classification.js" */
-/** @import { AttachmentState } from "./attachment-rejection-state.js" */
+/** @import { AttachmentRejectionState } from "./attachment-rejection-state.js" */
 
-/** @typedef {{ file: AttachmentState, call: Call }} Suspect an attachment, and a failed call that it may have caused */
+/**
+ * @typedef {{ file: AttachmentRejectionState, call: Call }} Suspect an attachment, and a failed call that it may have
+ *   caused
+ */
 
 /**
  * Narrows suspects down to the most likely causes. Each sign, the strongest first, keeps only the suspects that show
@@ -66,7 +69,7 @@ function isAtNamedIndex({ file, call }, messages) {
 
 /**
  * Returns the URL of an attachment, or its id at the provider. It is empty for inline data.
- * @param {AttachmentState} file
+ * @param {AttachmentRejectionState} file
  */
 function linkOf({ part: { source } }) {
   if (source?.type === "data") return "";

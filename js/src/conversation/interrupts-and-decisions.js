@@ -120,7 +120,7 @@ export const closesOtherBranch = (interrupts, { interruptId, status, payload }) 
  * @param {Array<Record<string, any>>} resume
  */
 export function onlyClosesOlder({ messages, interrupts }, runId, resume) {
-  // `interrupts` has only those of this branch. `byRunId` is the run that has brought the decision.
+  // `interrupts` has only those of this branch.
   const newest = interrupts.at(-1);
   const resumedByRun = interrupts.filter(({ byRunId }) => byRunId === runId);
   const closesOlder = (/** @type {InterruptEntry} */ entry) =>

@@ -1,5 +1,5 @@
 // A frontend posts its whole list of messages with each request. This file finds out which logged messages stay before
-// the ones that the user is sending now (`list.sending`). For example, the log has u1 a1 u2 a2:
+// the ones that the user is sending now. For example, the log has u1 a1 u2 a2:
 //
 //   posted             the user has                       kept
 //   u1 a1 u2 a2 u3     written a new message              u1 a1 u2 a2
@@ -17,8 +17,7 @@ import { returnPointIfShown } from "./posted-turn-removal.js";
  * Returns the branch that a list continues (`parent`), and the messages that stay before its new ones (`kept`).
  * @template {Version} V a branch, with its messages in `logged`
  * @param {List} list
- * @param {ThreadState<V>} state `newest` is the thread's current branch. `edited` has the logged messages after changes
- *   that the app has made itself, as with `setMessages`. `isDeleted` says that the thread is empty after a deletion
+ * @param {ThreadState<V>} state
  * @param {Rules} rules
  */
 export function cutOf(list, state, rules) {
@@ -39,9 +38,8 @@ export function cutOf(list, state, rules) {
  * If the user has gone back to an earlier turn, returns its branch (`parent`) and the index after it (`end`).
  * @template {Version} V
  * @param {List} list
- * @param {ThreadState<V>} state `followed` is the branch that has the list's last turn before `sending`, if one was
- *   found
- * @param {Rules} rules `removesTurns` says whether this frontend removes the logged turns that its list lacks
+ * @param {ThreadState<V>} state
+ * @param {Rules} rules
  * @returns {{ parent: V, end?: number } | undefined}
  */
 function returnPointOf(list, state, { removesTurns }) {
@@ -65,8 +63,8 @@ function editIndexIn(messages, { sending, resume }) {
   for (const message of sending) {
     const at = messages.findIndex(({ id }) => id === message.id);
     if (at < 0) continue;
-    // A list that ends with a logged message asks for another reply. But if it has decisions (`resume`), and the
-    // message has no reply yet, it only cancels an interrupt.
+    // A list that ends with a logged message asks for another reply. But if it has decisions, and the message has no
+    // reply yet, it only cancels an interrupt.
     const regenerates =
       message === sending.at(-1) && (!resume?.length || messages.slice(at).some(({ role }) => role === "assistant"));
     if (regenerates || textOf(message) !== textOf(messages[at])) return at;

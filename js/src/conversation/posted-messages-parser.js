@@ -2,9 +2,8 @@
 // messages that are being sent now, the earlier messages, and functions that compare them with the log.
 //
 // Libraries split and join the messages of a reply in their own ways. So the list is compared with the log by turns: a
-// turn is a user message and all messages up to the next one. `asSent` removes the suffix with which the log makes a
-// reused id unique.
-import { asSent } from "./tool-call-ids.js";
+// turn is a user message and all messages up to the next one.
+import { withoutReuseSuffix } from "./tool-call-ids.js";
 import { isUser, lastTurnOf, turnIn } from "./turns.js";
 import { isEmptyReply } from "./posted-message-filters.js";
 import { resultsFor } from "./posted-result-matching.js";
@@ -52,6 +51,6 @@ function endIn(logged, [userMessage, ...reply]) {
   if (!userMessage) return 0;
   const turn = turnIn(logged, userMessage);
   // Results are not compared, because their ids can follow from those of their calls, which models reuse.
-  const ids = new Set(reply.filter(({ role }) => role !== "tool").map(({ id }) => asSent(id)));
-  return turn?.reply.some(({ id }) => ids.has(asSent(id))) ? turn.end : undefined;
+  const ids = new Set(reply.filter(({ role }) => role !== "tool").map(({ id }) => withoutReuseSuffix(id)));
+  return turn?.reply.some(({ id }) => ids.has(withoutReuseSuffix(id))) ? turn.end : undefined;
 }

@@ -68,7 +68,7 @@ import { runWithResult } from "./posted-result-duplicates.js";
  * @template {Version} [V=Version]
  * @typedef {Object} Plan
  * @property {string} [repeats] the run that already has what the list sends. Then no other run starts
- * @property {Queued[]} unqueued the queued runs to cancel, oldest first. After that, the list needs a new plan
+ * @property {Queued[]} queuedToCancel the queued runs to cancel, oldest first. After that, the list needs a new plan
  * @property {V} parent the branch that the run continues or changes
  * @property {Json[]} before the conversation before the new messages. An unchanged message is the same object as in
  *   `parent.logged`, so `===` finds it
@@ -100,7 +100,7 @@ export function planOf(list, state, rules) {
   const before = kept.filter((message) => !isStillQueued(message));
   const added = list.sending.filter((message) => !isStillQueued(message) && !hasMessage(before, message.id));
 
-  // A tool result is sent only if the reply with its call (`caller`) stays, and if the frontend may run that tool.
+  // A tool result is sent only if the reply with its call stays, and if the frontend may run that tool.
   const results = list
     .resultsFor(parent)
     .filter((posted) => before.includes(posted.caller) && maySendResult(posted, parent, state, rules))
@@ -119,7 +119,7 @@ export function planOf(list, state, rules) {
     dismissed: [...new Set([...newest.branch.interrupts, ...parent.branch.interrupts])].filter(isDismissed),
     // Another tab may have sent the same tool result.
     repeats: results.length === 0 ? runWithResult(list, state) : undefined,
-    // This sets `unqueued`. It also sets `repeats` if the last message is in the queue unchanged.
+    // This sets `queuedToCancel`. It also sets `repeats` if the last message is in the queue unchanged.
     ...planQueue(list, state),
   };
 }

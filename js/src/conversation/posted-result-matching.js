@@ -1,9 +1,8 @@
-// A frontend runs some tools itself, and posts their results in its list of messages (`posted`). This file matches
-// those results with the open tool calls in the log (`logged`).
+// A frontend runs some tools itself, and posts their results in its list of messages. This file matches those results
+// with the open tool calls in the log.
 //
 // Models reuse the ids of calls. The log then calls the second `c1` `c1--2`, while the frontend can still have `c1`.
-// `asSent` removes such a suffix, and so returns the id as the model has sent it.
-import { asSent } from "./tool-call-ids.js";
+import { withoutReuseSuffix } from "./tool-call-ids.js";
 import { hasMessage, isUser } from "./turns.js";
 import { isResult, withoutExtras } from "./posted-message-filters.js";
 /** @import { Json } from "../types.js" */
@@ -44,9 +43,9 @@ function findResult(callId, logged, posted) {
   const isTurnOfOtherTab = userMessage && !hasMessage(posted, userMessage.id) && posted.some(isUser);
   if (isTurnOfOtherTab) return undefined;
   const results = untilIdIsReused(callId, messagesAfter(userMessage, posted)).filter(
-    (message) => asSent(String(message.toolCallId)) === asSent(callId) && isResult(message),
+    (message) => withoutReuseSuffix(String(message.toolCallId)) === withoutReuseSuffix(callId) && isResult(message),
   );
-  const hasUniqueId = callId !== asSent(callId);
+  const hasUniqueId = callId !== withoutReuseSuffix(callId);
   const exactMatch = results.find(({ toolCallId }) => hasUniqueId && toolCallId === callId);
   const loggedReply = logged.slice(logged.findLastIndex(isUser) + 1);
   // The position among the reply's calls with this id selects the result: the first for `c1`, the second for `c1--2`.
@@ -87,4 +86,4 @@ const callIdsLike = (callId, messages) =>
   messages
     .flatMap(({ toolCalls }) => toolCalls ?? [])
     .map(({ id }) => id)
-    .filter((id) => asSent(id) === asSent(callId));
+    .filter((id) => withoutReuseSuffix(id) === withoutReuseSuffix(callId));

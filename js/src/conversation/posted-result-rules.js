@@ -14,7 +14,7 @@ import { queuedIn } from "./posted-queue-edits.js";
  * Reports whether the frontend may send the result of a tool call that has none.
  * @param {PostedResult} posted
  * @param {Version} parent the branch that the new run would continue
- * @param {ThreadState} state `newest` is the thread's newest branch, and `calls` the tool history
+ * @param {ThreadState} state
  * @param {Rules} rules those for this kind of frontend
  */
 export function maySendResult({ result, isLate }, parent, { thread, newest, calls = [] }, { resultsForCalls }) {

@@ -9,14 +9,14 @@ import { filesOf, contentOf } from "./attachment-parts.js";
 export const maxNames = 32;
 
 /**
- * Returns the "mark": the fields of a model step's record that name the attachments of its prompt. `promptFor` has the
- * models for which the outcome of the call counts.
+ * Returns the fields of a model step's record that name the attachments of its prompt. `promptFor` has the models for
+ * which the outcome of the call counts.
  * @param {unknown} prompt
  * @param {string | undefined} model that gets the prompt
  * @param {Set<string>} [expected] the models for which the run has read its history. For example, it has read it for
  *   model A, but calls model B. B then gets a history that was prepared for A, so the outcome counts for both
  */
-export async function markOf(prompt, model, expected = new Set()) {
+export async function attachmentFieldsOf(prompt, model, expected = new Set()) {
   const parts = [prompt]
     .flat()
     .flatMap((message) => filesOf(message ?? {}))

@@ -5,13 +5,13 @@
 // and c, and a record lists a, x and c. No file has the name x, and no record lists b. So b was sent as x.
 import { maxNames } from "./prompt-attachment-hashes.js";
 /** @import { Call } from "./attachment-error-classification.js" */
-/** @import { AttachmentState } from "./attachment-rejection-state.js" */
+/** @import { AttachmentRejectionState } from "./attachment-rejection-state.js" */
 
 /**
  * Returns a function that tells whether the prompt of a call had a file.
  * @param {Call[]} calls
- * @param {AttachmentState[]} files
- * @returns {(call: Call, file: AttachmentState) => boolean}
+ * @param {AttachmentRejectionState[]} files
+ * @returns {(call: Call, file: AttachmentRejectionState) => boolean}
  */
 export function matcherOf(calls, files) {
   const lists = calls.map(({ names = [] }) => names);
@@ -35,7 +35,7 @@ export function matcherOf(calls, files) {
 
 /**
  * Returns the name under which each file was sent. Unknown names are paired with unlisted files, from the end.
- * @param {AttachmentState[]} files
+ * @param {AttachmentRejectionState[]} files
  * @param {string[][]} lists the names in each record
  */
 function sentNamesOf(files, lists) {
@@ -43,7 +43,7 @@ function sentNamesOf(files, lists) {
   // The prompts of a run repeat the conversation, so the longest list is the most complete one.
   const longest = lists.reduce((best, list) => (list.length > best.length ? list : best), []);
   const unknownNames = longest.filter((name) => !files.some((file) => file.name === name));
-  /** @type {Map<AttachmentState, string | undefined>} */
+  /** @type {Map<AttachmentRejectionState, string | undefined>} */
   const sentNames = new Map();
   for (const file of files.toReversed()) sentNames.set(file, listed.has(file.name) ? file.name : unknownNames.pop());
   return sentNames;

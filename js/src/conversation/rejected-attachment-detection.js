@@ -1,11 +1,11 @@
 // A provider can reject a prompt because of one attachment, such as a damaged image, but its error seldom says which
-// one. This file goes through the earlier runs of a chat, and guesses which attachments (`files`) later prompts must
-// leave out. The Python package has the same rules. For example, a chat has the files A and B:
+// one. This file goes through the earlier runs of a chat, and guesses which attachments later prompts must leave out.
+// The Python package has the same rules. For example, a chat has the files A and B:
 //
 //   run 1 sends A, and gets a reply    A is accepted
 //   run 2 sends A and B, and fails     both are *suspects*. B is the more likely one, so the failure counts against B
 //   run 3 leaves B out. If it gets
-//     a reply                          B stays out, until `AttachmentState` gives it a last try
+//     a reply                          B stays out, until `AttachmentRejectionState` gives it a last try
 //     the same error                   B may be innocent, and the failure counts against A
 //
 // If a prompt without any attachments still gets that error, they were not the cause, and are sent again at once.
@@ -13,24 +13,23 @@ import { mostLikelyOf, explainsError, isQuoted } from "./attachment-suspects.js"
 import { matcherOf } from "./prompt-attachment-matching.js";
 /** @import { Json } from "../types.js" */
 /** @import { Call } from "./attachment-error-classification.js" */
-/** @import { AttachmentState } from "./attachment-rejection-state.js" */
+/** @import { AttachmentRejectionState } from "./attachment-rejection-state.js" */
 /** @import { Suspect } from "./attachment-suspects.js" */
 
 /**
  * @typedef {Object} EarlierRun
- * @property {Call[]} allCalls its model calls. A call has either got a reply (`isAnswered`), or an error. Then `blames`
- *   says what the error points to, and `reason` is its text without numbers and ids
+ * @property {Call[]} allCalls its model calls
  * @property {Call[]} calls those that count for "this model", which gets the new prompt
  * @property {number} end the index of its last message
  */
 
 /** Gets the runs of a branch in their order, and updates the state of each attachment. */
-export class AttachmentVerdicts {
+export class RejectedAttachmentDetector {
   /**
    * The attachments of the chat. The caller adds them before the first run, and reads their `rejection` after the last.
    * While a file has a `rejection`, prompts leave it out. It has the `reason` and the `turn` (the index of the user
    * message) of the failure, and counts the runs with `replies` since then. If it `isFinal`, there is no last try.
-   * @type {AttachmentState[]}
+   * @type {AttachmentRejectionState[]}
    */
   files = [];
   #messages;
@@ -70,7 +69,7 @@ export class AttachmentVerdicts {
 
   /**
    * Records which of the sent files have worked, and returns those that were in a failed prompt.
-   * @param {AttachmentState[]} sent
+   * @param {AttachmentRejectionState[]} sent
    * @param {EarlierRun} run
    * @returns {Suspect[]}
    */
@@ -79,7 +78,7 @@ export class AttachmentVerdicts {
     const suspects = [];
     for (const file of sent) {
       const isFollowedByReply = this.#isFollowedByReply(file, run);
-      // A failure outside model steps (`isOther`) does not count against a file after which the model has replied.
+      // A failure outside model steps does not count against a file after which the model has replied.
       const calls = run.calls.filter((call) => callHadFile(call, file) && !(call.isOther && isFollowedByReply));
       const hasReplied = calls.some(({ isAnswered }) => isAnswered);
       file.anyModelHasReplied ||= run.allCalls.some((call) => call.isAnswered && callHadFile(call, file));
@@ -99,7 +98,7 @@ export class AttachmentVerdicts {
 
   /**
    * Records what a run shows about the files that it has left out.
-   * @param {AttachmentState[]} leftOut
+   * @param {AttachmentRejectionState[]} leftOut
    * @param {EarlierRun} run
    * @param {Suspect[]} suspects
    */
@@ -128,7 +127,7 @@ export class AttachmentVerdicts {
 
   /**
    * Reports whether the conversation has an assistant message between a file and the end of a run.
-   * @param {AttachmentState} file
+   * @param {AttachmentRejectionState} file
    * @param {EarlierRun} run
    */
   #isFollowedByReply({ messageIndex }, { end }) {
@@ -138,7 +137,7 @@ export class AttachmentVerdicts {
 
 /**
  * Returns the failed call that counts against a file, if there is one.
- * @param {AttachmentState} file
+ * @param {AttachmentRejectionState} file
  * @param {Call[]} calls the calls of a run that had the file
  * @param {boolean} isFollowedByReply then only the last call can count
  */

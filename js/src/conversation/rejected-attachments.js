@@ -1,13 +1,13 @@
 // A provider can reject an attachment, such as a damaged image. The conversation keeps it, so all later runs would
 // fail, too. This file returns the attachments that the next prompt must leave out. It reads the earlier runs that
-// matter, and gives them to `AttachmentVerdicts`, which has the rules. The Python package does the same.
+// matter, and gives them to `RejectedAttachmentDetector`, which has the rules. The Python package does the same.
 //
 // For example, run 1 has got a reply with image A, and run 2 has failed with A and B. Run 3 reads run 2, and then run
 // 1. There all attachments have worked, so it reads no older run. The result is B.
 import { hasSummary } from "../events.js";
 import { writerOf } from "./earlier-turn-records.js";
-import { AttachmentVerdicts } from "./rejected-attachment-detection.js";
-import { AttachmentState } from "./attachment-rejection-state.js";
+import { RejectedAttachmentDetector } from "./rejected-attachment-detection.js";
+import { AttachmentRejectionState } from "./attachment-rejection-state.js";
 import { callsOf, hasReply } from "./earlier-model-calls.js";
 import { attachmentsOf } from "./attachment-parts.js";
 import { attachmentNameOf } from "./prompt-attachment-hashes.js";
@@ -28,15 +28,15 @@ const notFound = -1;
 export async function readRejected({ earlierRecords, runId }, messages, model) {
   // Only the attachments before the newest user message can be left out.
   const currentTurn = messages.findLastIndex(({ role }) => role === "user");
-  const verdicts = new AttachmentVerdicts(messages);
+  const detector = new RejectedAttachmentDetector(messages);
   for (let messageIndex = 0; messageIndex < currentTurn; messageIndex++) {
     for (const part of attachmentsOf(messages[messageIndex])) {
-      verdicts.files.push(new AttachmentState(messageIndex, part, await attachmentNameOf(part)));
+      detector.files.push(new AttachmentRejectionState(messageIndex, part, await attachmentNameOf(part)));
     }
   }
-  if (verdicts.files.length > 0) await applyEarlierRuns(earlierRecords, messages, currentTurn, verdicts, model);
+  if (detector.files.length > 0) await applyEarlierRuns(earlierRecords, messages, currentTurn, detector, model);
   // Applying the runs has set `rejection` on each attachment that the prompt must leave out.
-  const rejected = verdicts.files.filter(({ rejection }) => rejection);
+  const rejected = detector.files.filter(({ rejection }) => rejection);
   // Warn only about a new rejection: no run has got a reply since the attachment was left out.
   if (rejected.some(({ rejection }) => rejection?.replies === 0))
     console.warn(`runlog: run ${runId} leaves out attachments, because a provider has rejected a prompt with them`);
@@ -54,15 +54,15 @@ export async function readAhead({ earlierRecords }, messages) {
 }
 
 /**
- * Reads the earlier runs from the newest one back, and gives them to `verdicts`, the oldest first. It looks at the
+ * Reads the earlier runs from the newest one back, and gives them to `detector`, the oldest first. It looks at the
  * model calls and not at the status of a run, because an agent can catch the error of a call.
  * @param {EarlierRecords} earlier
  * @param {Json[]} messages
  * @param {number} currentTurn the index of the last user message
- * @param {AttachmentVerdicts} verdicts
+ * @param {RejectedAttachmentDetector} detector
  * @param {string} [model]
  */
-async function applyEarlierRuns(earlier, messages, currentTurn, verdicts, model) {
+async function applyEarlierRuns(earlier, messages, currentTurn, detector, model) {
   const runIds = await earlier.runIds();
   const lastReplyIndexes = lastReplyIndexesOf(messages, new Set(runIds));
   /** @type {EarlierRun[]} */
@@ -85,9 +85,9 @@ async function applyEarlierRuns(earlier, messages, currentTurn, verdicts, model)
     if (end >= currentTurn) continue; // the current run is a retry of this one, and must get the same prompt
     const run = { allCalls, calls, end };
     runs.unshift(run);
-    if (makesOlderRunsIrrelevant(run, verdicts.files)) break;
+    if (makesOlderRunsIrrelevant(run, detector.files)) break;
   }
-  for (const run of runs) verdicts.applyRun(run);
+  for (const run of runs) detector.applyRun(run);
 }
 
 /**
@@ -124,7 +124,7 @@ const lastMessageIdOf = (earlier, runId) =>
 /**
  * Reports whether a run had no attachments yet, or has shown that they all work.
  * @param {EarlierRun} run
- * @param {AttachmentState[]} files
+ * @param {AttachmentRejectionState[]} files
  */
 function makesOlderRunsIrrelevant({ calls, end }, files) {
   const names = files
@@ -132,7 +132,6 @@ function makesOlderRunsIrrelevant({ calls, end }, files) {
     .map(({ name }) => name)
     .join();
   if (!names) return true;
-  // A model call's `names` are the short hashes of the attachments in its prompt.
   const hasSentAll = calls.some((call) => call.names?.join() === names);
   return hasSentAll && calls.every(hasReply);
 }

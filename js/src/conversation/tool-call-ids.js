@@ -13,7 +13,7 @@ const maxIdBytes = 1000;
  * before.
  * @param {string} id
  */
-export const asSent = (id) => id.replace(/(--r?\d+)+$/, "");
+export const withoutReuseSuffix = (id) => id.replace(/(--r?\d+)+$/, "");
 
 /**
  * Returns a promise of a short id for an id that is too long for the log, or else undefined. The caller must keep the
@@ -36,7 +36,7 @@ export function openCallIds(messages, settled = []) {
   const withResult = new Set([...messages.map(({ toolCallId }) => toolCallId), ...settled]);
   return messages
     .flatMap(({ toolCalls }) => toolCalls ?? [])
-    .flatMap(({ id }) => (withResult.has(id) ? [] : [id, asSent(id)]));
+    .flatMap(({ id }) => (withResult.has(id) ? [] : [id, withoutReuseSuffix(id)]));
 }
 
 /**
@@ -70,7 +70,7 @@ export function numberedCalls() {
     ofCall(id, original) {
       if (withoutResult.has(id)) return newest.get(id);
       withoutResult.add(id);
-      const sent = asSent(id);
+      const sent = withoutReuseSuffix(id);
       const use = (uses.get(sent) ?? 0) + 1;
       const numbered = use > 1 ? `${sent}--${use}` : sent;
       uses.set(sent, use);
@@ -92,4 +92,5 @@ export function numberedCalls() {
  * @param {string[]} ids the oldest first
  * @param {string} id
  */
-export const findCall = (ids, id) => (ids.includes(id) ? id : ids.findLast((other) => asSent(other) === asSent(id)));
+export const findCall = (ids, id) =>
+  ids.includes(id) ? id : ids.findLast((other) => withoutReuseSuffix(other) === withoutReuseSuffix(id));

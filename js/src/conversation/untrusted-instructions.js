@@ -5,5 +5,5 @@
  * @param {any[]} messages
  * @param {boolean} [allowUntrustedInstructions] keeps them
  */
-export const forModel = (messages, allowUntrustedInstructions) =>
+export const filterUntrustedInstructions = (messages, allowUntrustedInstructions) =>
   messages.filter(({ metadata }) => allowUntrustedInstructions === true || metadata?.["runlog.untrusted"] !== true);

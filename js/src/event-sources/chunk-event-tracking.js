@@ -31,14 +31,14 @@ const maxOpen = 1024;
  *
  * For example, three events of one agent give these results. A chunk that continues a stream is a `delta`, which a
  * replay may divide differently. One that opens a stream is `strict`: a replay must have it in the same position.
- * `strict` is the default of a `ParsedEvent`. `closes` is the part of `bounds` whose streams end at the event.
+ * `strict` is the default of a `ParsedEvent`. `closedKeys` is the part of `bounds` whose streams end at the event.
  *
  *   event                            kind     key   bounds   closes
  *   TEXT_MESSAGE_CHUNK with id 1     strict   m1    m1
  *   TEXT_MESSAGE_CHUNK without id    delta    m1
  *   TOOL_CALL_CHUNK with id 2        strict   t2    m1, t2   m1
  */
-export class ChunkStreams {
+export class ChunkEventTracker {
   /** @type {{ type: string, subagent: string, key: string }[]} */
   open = [];
 
@@ -105,7 +105,7 @@ export class ChunkStreams {
     if (at < 0) return;
     const [{ key }] = this.open.splice(at, 1);
     parsed.bounds.push(key);
-    parsed.closes.push(key);
+    parsed.closedKeys.push(key);
   }
 
   /**

@@ -94,23 +94,23 @@ const ignored = new Set(["timestamp", "rawEvent"]);
 /**
  * Returns the first field in which two events differ, and whether only ids differ.
  * @param {any} stored
- * @param {any} sent
+ * @param {any} replayed
  * @param {Record<string, string>} ids `runId` and `threadId` of the run. Events may omit them
  * @param {boolean} whole ignores the table, and compares all fields
  * @returns {{ field: string, onlyIds: boolean } | undefined}
  */
-export function differenceOf(stored, sent, ids, whole) {
-  if (stored.type !== sent.type) return { field: "type", onlyIds: false };
+export function differenceOf(stored, replayed, ids, whole) {
+  if (stored.type !== replayed.type) return { field: "type", onlyIds: false };
   const fields = whole ? undefined : compared[stored.type];
   if (!fields) {
     // Without a rule, all fields must be equal.
-    const field = Object.keys({ ...stored, ...sent }).find(
-      (name) => !ignored.has(name) && canonicalJson(stored[name]) !== canonicalJson(sent[name]),
+    const field = Object.keys({ ...stored, ...replayed }).find(
+      (name) => !ignored.has(name) && canonicalJson(stored[name]) !== canonicalJson(replayed[name]),
     );
     return field === undefined ? undefined : { field, onlyIds: false };
   }
   const differing = Object.keys(fields).filter(
-    (name) => !isSame(fields[name], valueOf(stored, name), valueOf(sent, name), ids[name]),
+    (name) => !isSame(fields[name], valueOf(stored, name), valueOf(replayed, name), ids[name]),
   );
   return differing.length === 0
     ? undefined
@@ -121,18 +121,18 @@ export function differenceOf(stored, sent, ids, whole) {
  * Reports whether the stored and the replayed value of one field count as equal.
  * @param {Field} field
  * @param {unknown} stored
- * @param {unknown} sent
+ * @param {unknown} replayed
  * @param {string | undefined} runOwnId the run's own id for this field, if it has one
  */
-function isSame(field, stored, sent, runOwnId) {
-  if (stored === sent) return true;
+function isSame(field, stored, replayed, runOwnId) {
+  if (stored === replayed) return true;
   const isAbsent = (/** @type {unknown} */ value) => value === undefined || (value === null && !field.null);
   if (field.optional) {
-    if (isAbsent(sent)) return true;
-    if (isAbsent(stored) && field.id) return runOwnId === undefined || sent === runOwnId;
+    if (isAbsent(replayed)) return true;
+    if (isAbsent(stored) && field.id) return runOwnId === undefined || replayed === runOwnId;
   }
   const jsonOf = (/** @type {unknown} */ value) => canonicalJson(isAbsent(value) ? field.absent : value);
-  return jsonOf(stored) === jsonOf(sent);
+  return jsonOf(stored) === jsonOf(replayed);
 }
 
 /**
@@ -167,12 +167,12 @@ export function hintOf({ onlyIds, field }, type) {
 /**
  * Returns the error for a replay whose event differs from a stored event in a field.
  * @param {{ offset: number, event: any }} stored
- * @param {{ event: any }} sent
+ * @param {{ event: any }} replayed
  * @param {string} field
  * @param {string} [hint]
  */
-export function divergedError({ offset, event }, sent, field, hint) {
-  const problem = { status: 409, code: "diverged", offset, stored: event, replayed: sent.event, field, hint };
+export function divergedError({ offset, event }, replayed, field, hint) {
+  const problem = { status: 409, code: "diverged", offset, stored: event, replayed: replayed.event, field, hint };
   return new RunlogError(
     "diverged",
     `the second execution differs from the event at offset ${offset} in its ${field}${hint ? `: ${hint}` : ""}`,

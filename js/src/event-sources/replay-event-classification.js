@@ -7,7 +7,7 @@
 // A *chunk* is one of AG-UI's *_CHUNK events, which have no START and END. The chunks of one text are a *stream*: the
 // first one opens it, and most other events close it (see chunk-event-tracking.js).
 import { closesAll } from "./chunk-event-tracking.js";
-/** @import { ChunkStreams } from "./chunk-event-tracking.js" */
+/** @import { ChunkEventTracker } from "./chunk-event-tracking.js" */
 
 const noticeTypes = new Set(["CUSTOM", "RAW"]);
 
@@ -31,7 +31,7 @@ export class ParsedEvent {
    * The keys of the texts whose stream of chunks this event ends.
    * @type {string[]}
    */
-  closes = [];
+  closedKeys = [];
   /** Whether this is a chunk that opens its stream. That is a strict event with a delta. */
   opens = false;
   /** Whether this is a chunk that belongs to no stream. */
@@ -46,7 +46,8 @@ export class ParsedEvent {
 
   /**
    * @param {any} event
-   * @param {ChunkStreams} streams the open streams of *_CHUNK events on the same side. The constructor updates them
+   * @param {ChunkEventTracker} streams the open streams of *_CHUNK events on the same side. The constructor updates
+   *   them
    * @param {string} [json] only for an event of the replay
    */
   constructor(event, streams, json = "") {
@@ -65,8 +66,8 @@ export class ParsedEvent {
     }
     /** Whether no delta at all can move past this event. */
     this.isBarrier = closesAll.has(event.type);
-    // This sets `closes`, `opens` and `hasNoStream`, and can add `bounds`. A chunk that continues its stream becomes a
-    // delta here.
+    // This sets `closedKeys`, `opens` and `hasNoStream`, and can add `bounds`. A chunk that continues its stream
+    // becomes a delta here.
     streams.update(this);
     /** The delta. It is empty for other events. */
     this.text = this.kind === "delta" || this.opens ? stringOrEmpty(event.delta) : "";

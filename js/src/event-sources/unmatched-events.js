@@ -7,11 +7,11 @@
 // - All other events are *strict*: the replay must send them in the same order.
 //
 // An event that begins or ends a text is a *bound* of that text: no delta may move past it. So it also waits in the
-// queue of that text. In the names below, `stored` is an event of the log, and `sent` is one of the replay.
+// queue of that text.
 import { differenceOf, divergedError, hintOf, noticeFingerprintOf } from "./event-comparison.js";
 import { UnmatchedNotices } from "./unmatched-notices.js";
 import { UnmatchedTexts } from "./unmatched-texts.js";
-/** @import { ChunkStreams } from "./chunk-event-tracking.js" */
+/** @import { ChunkEventTracker } from "./chunk-event-tracking.js" */
 /** @import { ParsedEvent } from "./replay-event-classification.js" */
 
 /** The stored events that the replay has yet to send. */
@@ -55,29 +55,29 @@ export class UnmatchedEvents {
   /**
    * Adds the next event of the log.
    * @param {ParsedEvent} stored
-   * @param {ChunkStreams} sentStreams the streams of *_CHUNK events that are open in the replay
+   * @param {ChunkEventTracker} replayedStreams the streams of *_CHUNK events that are open in the replay
    */
-  add(stored, sentStreams) {
+  add(stored, replayedStreams) {
     if (stored.kind === "notice") {
       this.notices.add(noticeFingerprintOf(stored.event), this.#lastSequence);
       return;
     }
     if (stored.kind === "strict") this.#addStrict(stored);
-    else this.#addBoundsOfChunk(stored, sentStreams);
+    else this.#addBoundsOfChunk(stored, replayedStreams);
     if (stored.text !== "") this.texts.addDelta(stored);
   }
 
   /**
    * Removes the first strict event. It throws `diverged` unless the event of the replay equals it.
-   * @param {ParsedEvent} sent
+   * @param {ParsedEvent} replayed
    * @param {Record<string, string>} ids `runId` and `threadId` of the run
    */
-  matchStrict(sent, ids) {
+  matchStrict(replayed, ids) {
     const [stored] = this.#strict;
-    // For most types, only some fields count. For a *_CHUNK event that belongs to no text (`hasNoStream`), all do.
-    const difference = differenceOf(stored.event, sent.event, ids, stored.hasNoStream || sent.hasNoStream);
-    if (difference) throw divergedError(stored, sent, difference.field, hintOf(difference, stored.event.type));
-    this.texts.checkNoTextBefore(stored, sent);
+    // For most types, only some fields count. For a *_CHUNK event that belongs to no text, all do.
+    const difference = differenceOf(stored.event, replayed.event, ids, stored.hasNoStream || replayed.hasNoStream);
+    if (difference) throw divergedError(stored, replayed, difference.field, hintOf(difference, stored.event.type));
+    this.texts.checkNoTextBefore(stored, replayed);
     this.texts.removeThrough(stored);
     this.#strict.shift();
     this.#strictSize -= stored.size;
@@ -105,11 +105,11 @@ export class UnmatchedEvents {
    * stream. The closing chunk is then a bound of the closed text. This adds no bound for a stream that the replay has
    * closed already, because the replay would never reach that bound.
    * @param {ParsedEvent} stored
-   * @param {ChunkStreams} sentStreams
+   * @param {ChunkEventTracker} replayedStreams
    */
-  #addBoundsOfChunk(stored, sentStreams) {
-    for (const key of stored.closes) {
-      if (sentStreams.has(key) || this.texts.has(key)) this.texts.addBound(key, stored);
+  #addBoundsOfChunk(stored, replayedStreams) {
+    for (const key of stored.closedKeys) {
+      if (replayedStreams.has(key) || this.texts.has(key)) this.texts.addBound(key, stored);
     }
   }
 }

@@ -4,9 +4,6 @@
 //
 // A queue also has the *bounds* of its text: events that no delta may move past, such as the END of the message. A
 // *barrier*, such as RUN_FINISHED, is a bound of all texts.
-//
-// `stored` is an event of the log, and `sent` one of the replay. A delta's `key` identifies its message or tool call,
-// and an event's `bounds` are the keys of the texts whose bound it is.
 import { divergedError } from "./event-comparison.js";
 /** @import { ParsedEvent } from "./replay-event-classification.js" */
 
@@ -68,33 +65,33 @@ export class UnmatchedTexts {
   }
 
   /**
-   * Matches as much of a delta as the first segment of its text covers, and adds that length to `sent.matchedChars`.
-   * That text must have a queue.
-   * @param {ParsedEvent} sent
+   * Matches as much of a delta as the first segment of its text covers, and adds that length to
+   * `replayed.matchedChars`. That text must have a queue.
+   * @param {ParsedEvent} replayed
    */
-  matchFirstSegment(sent) {
-    const [segment] = /** @type {Segment[]} */ (this.#queues.get(sent.key));
+  matchFirstSegment(replayed) {
+    const [segment] = /** @type {Segment[]} */ (this.#queues.get(replayed.key));
     const { stored, text } = segment;
-    if (text === undefined) throw divergedError(stored, sent, "delta");
-    if (stored.event.type !== sent.event.type) throw divergedError(stored, sent, "type");
-    const sentPart = sent.text.slice(sent.matchedChars, sent.matchedChars + text.length);
-    if (!text.startsWith(sentPart)) throw divergedError(stored, sent, "delta");
-    sent.matchedChars += sentPart.length;
-    segment.text = text.slice(sentPart.length);
-    if (segment.text === "") this.#shift(sent.key);
+    if (text === undefined) throw divergedError(stored, replayed, "delta");
+    if (stored.event.type !== replayed.event.type) throw divergedError(stored, replayed, "type");
+    const replayedPart = replayed.text.slice(replayed.matchedChars, replayed.matchedChars + text.length);
+    if (!text.startsWith(replayedPart)) throw divergedError(stored, replayed, "delta");
+    replayed.matchedChars += replayedPart.length;
+    segment.text = text.slice(replayedPart.length);
+    if (segment.text === "") this.#shift(replayed.key);
   }
 
   /**
    * Throws if the replay has reached a bound, but has left out stored text before it.
-   * @param {ParsedEvent} bound the stored event, or `sent` if the log lacks it
-   * @param {ParsedEvent} sent
+   * @param {ParsedEvent} bound the stored event, or `replayed` if the log lacks it
+   * @param {ParsedEvent} replayed
    */
-  checkNoTextBefore(bound, sent) {
+  checkNoTextBefore(bound, replayed) {
     if (bound.isBarrier && this.hasDeltas)
-      throw divergedError(/** @type {ParsedEvent} */ (this.firstDelta()), sent, "delta");
+      throw divergedError(/** @type {ParsedEvent} */ (this.firstDelta()), replayed, "delta");
     for (const key of bound.bounds) {
       for (const { stored, text } of this.#queues.get(key) ?? []) {
-        if (text !== undefined) throw divergedError(stored, sent, "delta");
+        if (text !== undefined) throw divergedError(stored, replayed, "delta");
         if (stored === bound) break;
       }
     }
@@ -114,15 +111,15 @@ export class UnmatchedTexts {
   }
 
   /**
-   * *_CHUNK events have no END: a later event closes their stream, and `sent.closes` has the keys of those texts. This
-   * ends them. It throws if the log has more text in one.
-   * @param {ParsedEvent} sent
+   * *_CHUNK events have no END: a later event closes their stream, and `replayed.closedKeys` has the keys of those
+   * texts. This ends them. It throws if the log has more text in one.
+   * @param {ParsedEvent} replayed
    */
-  closeStreams(sent) {
-    for (const key of sent.closes) {
+  closeStreams(replayed) {
+    for (const key of replayed.closedKeys) {
       const first = this.#queues.get(key)?.[0];
       if (!first) continue;
-      if (first.text !== undefined) throw divergedError(first.stored, sent, "delta");
+      if (first.text !== undefined) throw divergedError(first.stored, replayed, "delta");
       // The text's queue begins with a bound. If that is a delta of another text, it has only closed this stream, so
       // remove it now. Any other bound stays until the replay sends it, which calls `removeThrough`.
       const isClosedByStoredChunk = first.stored.kind === "delta";

@@ -79,7 +79,7 @@ function switchToEvents(steps, agentResult) {
   steps.forbid();
   agentResult.then(
     () => {
-      steps.remains.returnsEvents = true; // `remains` is what the agent's async context keeps of its run
+      steps.remains.returnsEvents = true;
     },
     () => {},
   );

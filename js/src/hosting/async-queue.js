@@ -3,7 +3,7 @@
  * items at once.
  * @template T
  */
-export class Queue {
+export class AsyncQueue {
   #limit;
   /** @type {T[]} */
   #items = [];

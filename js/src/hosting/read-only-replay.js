@@ -30,15 +30,14 @@ const pollMs = 100;
  * @param {Client} log
  * @param {(context: any) => unknown} agent
  * @param {RunInfo} run
- * @param {{ signal: AbortSignal, declared: boolean }} options `declared`: the agent has an input type from
- *   `defineAgent`
+ * @param {{ signal: AbortSignal, declared: boolean }} options
  * @param {() => void} beforeAgent is called when the run has been read
  * @returns {Promise<ReplayResult | undefined>}
  */
 export async function replayReadOnly(log, agent, run, { signal, declared }, beforeAgent) {
   if (run.tail === 0) return undefined;
   const { _nodes: nodes, _tenant: tenant } = log;
-  // As on a real host, a retry has the creator of the run with which the retries began (`firstRunId`).
+  // As on a real host, a retry has the creator of the run with which the retries began.
   const { createdBy } = run.firstRunId ? await nodes.json(runPath(run.firstRunId), { signal }) : run;
   const heldRun = new ReadOnlyRun(nodes, { ...run, createdBy });
   /**
@@ -49,7 +48,6 @@ export async function replayReadOnly(log, agent, run, { signal, declared }, befo
   /** @type {Timer | undefined} */
   let timer;
 
-  // `_start` calls this before the agent, to get the fields of the agent's argument. `steps` has the run's records.
   const readContext = async (/** @type {Steps} */ steps) => {
     // Skip a run without step records. Its agent may return events, and would then do real work.
     if (!steps.used) throw deliberateStop("the run has no steps");
@@ -57,7 +55,6 @@ export async function replayReadOnly(log, agent, run, { signal, declared }, befo
     const inputs = await inputsOf(nodes, heldRun, input, declared);
     const context = {
       takenOver: true,
-      // `completed` adds the results of the tools of earlier runs.
       messages: await steps.completed(messages),
       callerRunId: tenant.inProgram(run.callerRunId),
       callerStatus: run.callerStatus,
@@ -90,7 +87,6 @@ const deliberateStop = (message) => new RunlogError("released", message);
 function stopAtEndOfRecords(heldRun, steps) {
   const deadline = performance.now() + maxReplayMs;
   return setInterval(() => {
-    // `missing` names the first recorded step that the agent has not called yet.
     const hasCalledAllSteps = steps.missing === undefined;
     if (hasCalledAllSteps || performance.now() > deadline) heldRun.stop(deliberateStop("the check is over"));
   }, pollMs);

@@ -31,7 +31,7 @@ export async function endRunWithSteps(heldRun, steps, agentResult, publishesResu
     const status = statusOf(finishedEvent);
     const resultAsJson = storesResult(heldRun, status, publishesResult) ? await steps.answerOf(result) : undefined;
     const events = checkOneAppend(lastEventsOf(finishedEvent, resultAsJson, publishesResult).map(serializeEvent));
-    // `hasFunctions` says that the function of some step still runs, although its step has ended.
+    // The function of a step can still run after its step has ended.
     if (steps.hasFunctions) await awaitFunctions(heldRun, steps, status);
     await heldRun.appendWhole(events);
     return { status, tail: heldRun.tail, ...(result !== undefined && { result }) };
@@ -100,14 +100,14 @@ export function statusOf(end) {
  * @param {any} error
  * @param {object} [end] the RUN_ERROR. By default, it has the message of the error
  * @param {boolean} [withCause] whether a step record with the exception precedes it. By default, it does if a claim has
- *   assigned the run (`served`)
+ *   assigned the run
  * @returns {Promise<Outcome>}
  */
 export async function failRun(heldRun, error, end, withCause = heldRun.served) {
   const { runId, threadId } = heldRun;
   const events = [end ?? runErrorOf(error)];
   if (heldRun.tail === 0) events.unshift({ type: "RUN_STARTED", threadId, runId });
-  // During a replay of events (`replays`), each event is compared with the log, and no step record is added.
+  // During a replay of events, each event is compared with the log, and no step record is added.
   const storesCause = withCause && !heldRun.replays;
   const withRecord = () => events.toSpliced(-1, 0, stepRecord(agentFailureOf(error)));
   const isStored = storesCause && (await appendUnlessRefused(heldRun, withRecord()));

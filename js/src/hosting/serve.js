@@ -153,7 +153,6 @@ export class ServeLoop {
     // A host may keep a run that only waits for its children, for up to `stayMs`. That would keep the host from
     // becoming idle, so a host with `idleMs` does not do it.
     const stayMs = this.#options.idleMs === Infinity ? run.stayMs : 0;
-    // `adopt` makes a held run of the claimed one, and begins to renew its lease.
     const heldRun = this.#log._leases.adopt({ ...run, stayMs }, slot, this.#leaseRenewer);
     if (this.#stop.signal.aborted) {
       await heldRun.release().catch(() => {}); // the lease expires by itself

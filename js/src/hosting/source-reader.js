@@ -10,7 +10,7 @@ import { serializeEvent } from "../lease/append-size-limits.js";
 import { tooManyCutOffsError } from "../lease/held-run-errors.js";
 import { warnOnce } from "../warnings.js";
 /** @import { HeldRun, Nodes, Tenant } from "../types.js" */
-/** @import { Queue } from "./async-queue.js" */
+/** @import { AsyncQueue } from "./async-queue.js" */
 
 /**
  * @typedef {Object} SourceOptions
@@ -51,7 +51,7 @@ export class SourceReader {
 
   /**
    * Puts all events into a queue as JSON, and then ends the queue. It does not reject.
-   * @param {Queue<string>} queue
+   * @param {AsyncQueue<string>} queue
    * @param {Promise<unknown>} source
    */
   async readInto(queue, source) {
@@ -114,7 +114,6 @@ export class SourceReader {
   #track(event) {
     if (!this.hasEvents && this.#replays) this.#heldRun.replay(); // begins the comparison with the log
     this.lastEvent = event;
-    // `served` says that the host has claimed the run with `serve`.
     if (event.type === "TOOL_CALL_RESULT" && this.#replays && this.#heldRun.served) {
       warnOnce(
         "an agent that returns events has run a tool. After a crash, the next host runs all its tools again. Use steps, or `invoke` of an adapter.",

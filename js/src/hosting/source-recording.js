@@ -4,7 +4,7 @@ import { hasCode } from "../errors.js";
 import { isRefusedEvent } from "../lease/held-run-errors.js";
 import { onAbort } from "../platform/abort-signals.js";
 import { errorEvent } from "../records/terminal-event.js";
-import { Queue } from "./async-queue.js";
+import { AsyncQueue } from "./async-queue.js";
 import { failRun, statusOf } from "./run-ending.js";
 import { SourceReader } from "./source-reader.js";
 import { leaveRun } from "./stopped-run-cleanup.js";
@@ -24,8 +24,8 @@ const maxQueuedEvents = 1000;
  */
 export async function recordSource(nodes, heldRun, source, options) {
   const reader = new SourceReader(nodes, heldRun, options);
-  /** @type {Queue<string>} */
-  const queue = new Queue(maxQueuedEvents);
+  /** @type {AsyncQueue<string>} */
+  const queue = new AsyncQueue(maxQueuedEvents);
   const stopListening = onAbort(heldRun.signal, (reason) => queue.fail(reason));
   // This is not awaited, because an agent that does not listen to the signal may never end.
   const reading = reader.readInto(queue, source);
@@ -58,7 +58,7 @@ export async function recordSource(nodes, heldRun, source, options) {
  * @param {boolean} hasEvents whether the source has sent any
  */
 function failWithSourceError(heldRun, error, hasEvents) {
-  // `served`: the run comes from `serve`, so the cluster assigns it again if this host gives it up.
+  // The cluster assigns a served run again if this host gives it up.
   const servedAgentCouldNotBegin = heldRun.served && !hasEvents;
   if (!servedAgentCouldNotBegin) return failRun(heldRun, error);
   if (hasCode(error, "unreachable", "unavailable", "overloaded")) throw error; // the cluster's fault: give the run up

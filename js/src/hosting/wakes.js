@@ -14,7 +14,7 @@ const maxBytes = 16_384;
 const rereadMs = 1000;
 
 /** The error for a request that starts no work. The cluster logs its status, and sends the wake again. */
-export class Refusal extends Error {
+export class WakeError extends Error {
   /**
    * @param {number} status
    * @param {string} message
@@ -26,7 +26,7 @@ export class Refusal extends Error {
 }
 
 /** Returns the error of an invocation whose time was over before the cluster said whether there is work. */
-export const tooLateError = () => new Refusal(503, "the cluster has not responded within workMs");
+export const tooLateError = () => new WakeError(503, "the cluster has not responded within workMs");
 
 /**
  * Does the work of a wake, and returns its response.
@@ -36,7 +36,7 @@ export async function respond(work) {
   try {
     return Response.json({ runs: await work() });
   } catch (error) {
-    const isRejection = error instanceof Refusal;
+    const isRejection = error instanceof WakeError;
     const cause = error instanceof RunlogError ? error.code : "see its log";
     const { status, message } = isRejection ? error : { status: 503, message: `the host cannot work: ${cause}` };
     if (status === 405) return Response.json({ error: message }, { status, headers: { Allow: "POST" } });
@@ -77,24 +77,24 @@ export class WakeVerifier {
    * @param {AbortSignal} signal
    */
   async verify(request, served, signal) {
-    if (request.method !== "POST") throw new Refusal(405, "a wake is a POST request");
+    if (request.method !== "POST") throw new WakeError(405, "a wake is a POST request");
     const { timestamp, kid, ed25519 } = signatureOf(request);
     const signedAt = timestamp * 1000;
     if (Math.abs(Date.now() - signedAt) > toleranceMs)
-      throw new Refusal(401, "the signature is more than five minutes from the time of this host");
+      throw new WakeError(401, "the signature is more than five minutes from the time of this host");
     const body = await readBody(request);
     const signed = `${timestamp}.${body}`;
     const publicKey = bytesOf(await this.#keyOf(kid, signal));
     const key = await crypto.subtle.importKey("raw", publicKey, "Ed25519", false, ["verify"]);
     if (!(await crypto.subtle.verify("Ed25519", key, bytesOf(ed25519), new TextEncoder().encode(signed)))) {
-      throw new Refusal(401, "the signature does not fit the body. Give the handler the body as it has arrived");
+      throw new WakeError(401, "the signature does not fit the body. Give the handler the body as it has arrived");
     }
     checkRuns(JSON.parse(body).ready, served);
     // `need` rejects if the cluster is too old for this feature. An older leader ends its webhook request after 10 s,
     // which is too short for the work of a host.
     await this.#level.need(jobsLevel, "handler", signal);
     for (const [other, until] of this.#accepted) if (until < Date.now()) this.#accepted.delete(other);
-    if (this.#accepted.has(signed)) throw new Refusal(409, "this process has taken the same request before");
+    if (this.#accepted.has(signed)) throw new WakeError(409, "this process has taken the same request before");
     this.#accepted.set(signed, signedAt + toleranceMs);
   }
 
@@ -111,7 +111,7 @@ export class WakeVerifier {
       this.#keys = keys;
       this.#readAt = performance.now();
     }
-    return find() ?? Promise.reject(new Refusal(401, "the signature is not from the cluster of this client"));
+    return find() ?? Promise.reject(new WakeError(401, "the signature is not from the cluster of this client"));
   }
 }
 
@@ -124,7 +124,7 @@ function signatureOf(request) {
   const { t: timestamp = "", kid, ed25519 } = Object.fromEntries(parts.map((part) => part.trim().split("=")));
   // The 64 bytes of a signature have 86 characters in base64url.
   if (!/^\d{1,12}$/.test(timestamp) || !kid || !/^[\w-]{86}$/.test(ed25519))
-    throw new Refusal(401, "the request has no valid header Webhook-Signature");
+    throw new WakeError(401, "the request has no valid header Webhook-Signature");
   return { timestamp, kid, ed25519 };
 }
 
@@ -134,10 +134,10 @@ function signatureOf(request) {
  * @param {{ agent?: string, prefix: string }} served
  */
 function checkRuns(ready, { agent, prefix }) {
-  if (!ready) throw new Refusal(400, "the subscription watches streams. Give it the field `ready`");
+  if (!ready) throw new WakeError(400, "the subscription watches streams. Give it the field `ready`");
   const wanted = ready.prefix ?? "";
   if (ready.agent === agent && (wanted.startsWith(prefix) || prefix.startsWith(wanted))) return;
-  throw new Refusal(
+  throw new WakeError(
     400,
     `the subscription is for ${JSON.stringify(ready)}, but the handler serves ${JSON.stringify({ agent, prefix })}`,
   );
@@ -149,7 +149,7 @@ function checkRuns(ready, { agent, prefix }) {
  */
 async function readBody(request) {
   if (request.bodyUsed)
-    throw new Refusal(400, "the body was read before. Give the handler the request as it has arrived, or a clone");
+    throw new WakeError(400, "the body was read before. Give the handler the request as it has arrived, or a clone");
   const reader = request.body?.getReader();
   const decoder = new TextDecoder();
   let text = "";
@@ -157,7 +157,7 @@ async function readBody(request) {
     const { done, value } = await reader.read();
     if (done) break;
     text += decoder.decode(value, { stream: true });
-    if (text.length > maxBytes) throw new Refusal(413, "the request is too large for a wake");
+    if (text.length > maxBytes) throw new WakeError(413, "the request is too large for a wake");
   }
   return text + decoder.decode();
 }

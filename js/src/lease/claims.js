@@ -1,7 +1,5 @@
 // A host gets its runs with claims: long polls that return ready runs with their leases. Each claim has an idempotency
 // key. A retry with that key ends the claim's wait and returns the same runs, so none is lost with a response.
-//
-// In the options of a request, `attemptMs` is the timeout at one node, and `patienceMs` that of all attempts together.
 import { explainClaimError } from "../cluster/credential-checks.js";
 import { claimsLevel, lifetimesLevel } from "../cluster/levels.js";
 import { runPath } from "../cluster/api-paths.js";

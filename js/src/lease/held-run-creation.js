@@ -74,7 +74,7 @@ export async function requestLease(host, wanted) {
       headers: { "Idempotency-Key": crypto.randomUUID() },
       json: { runId, threadId, holder, leaseMs, takeoverMs, onBusy, parentRunId, metadata, retries, started: false },
     });
-    // If the run retries a failed one, `firstRunId` is the run with which the retries began. Its creator counts.
+    // A retry has the creator of the run with which the retries began.
     const { createdBy } = run.firstRunId ? await nodes.json(runPath(run.firstRunId), { signal, urgent: true }) : run;
     const heldRun = new HeldRun(nodes, appends, { ...run, createdBy, holder, leaseMs, takeoverMs, askedAt });
     // A test can advance the cluster's clock, and `skippedMs` says how far it has. Without a claim, step records have

@@ -117,7 +117,7 @@ export class HeldRun {
   test;
   /**
    * Lets a crash test end this host.
-   * @type {import("../testing/crash-points.js").Probe | undefined}
+   * @type {import("../testing/crash-points.js").CrashPointProbe | undefined}
    */
   probe;
 

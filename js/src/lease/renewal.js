@@ -14,7 +14,7 @@ const renewalsPerLease = 4;
 
 /**
  * Reports whether work on a run goes on, so that its lease must be renewed. After the work was stopped, that is still
- * so while the host waits for step functions that have not returned (`awaitsFunctions`).
+ * so while the host waits for step functions that have not returned.
  * @param {HeldRun} heldRun
  */
 export const needsLease = (heldRun) => !heldRun.signal.aborted || heldRun.awaitsFunctions;
@@ -139,7 +139,7 @@ export class LeaseRenewer {
     // `confirm` notes when the lease was last known to be valid.
     if (ok) heldRun.confirm?.(sentAt); // an older copy of this package lacks `confirm`
     if (cancelRequested) heldRun.stop(cancelledError(runId));
-    // An append in progress (`writes`) may have ended the run. Its response will tell.
+    // An append in progress may have ended the run. Its response will tell.
     if (code === "run_ended" && heldRun.writes) return;
     if (!ok) heldRun.stop(new RunlogError(code, `this process no longer has run ${runId}: ${code}`));
     // An idle run is held, but is neither written nor used as a lock. So no other code would forget it after its stop.

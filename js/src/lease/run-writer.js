@@ -148,8 +148,7 @@ export class RunWriter {
     await this.#sendInBatches(alignment.missing());
     if (alignment.done) this.#alignment = undefined;
     const hasWritten = this.#run.tail > tailBefore;
-    // `covered` is how far the comparison has come in the log.
-    return { tail: hasWritten ? this.#run.tail : alignment.covered, exact: false };
+    return { tail: hasWritten ? this.#run.tail : alignment.comparedUpTo, exact: false };
   }
 
   /**

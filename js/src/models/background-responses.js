@@ -28,13 +28,12 @@ export const isUnfinished = (request, body) =>
   Boolean(request.body.background) && ["queued", "in_progress"].includes(body?.status);
 
 /**
- * Reports whether a retrieval is a poll inside the function of another step (`outer`). Such a poll is not stored while
- * the response is unfinished. Otherwise each retry of the outer step would get the stored "in_progress" again.
- * `retrieves` is the `Background` that the request polls for.
+ * Reports whether a retrieval is a poll inside the function of another step. Such a poll is not stored while the
+ * response is unfinished. Otherwise each retry of the outer step would get the stored "in_progress" again.
  * @type {(scope: import("../types.js").Scope, request: ModelRequest) => boolean}
  */
-export const isPlainPoll = ({ outer }, { retrieves, streams }) =>
-  Boolean(outer && retrieves && !retrieves.hasEnded && !streams);
+export const isPlainPoll = ({ outer }, { polledResponse, streams }) =>
+  Boolean(outer && polledResponse && !polledResponse.hasEnded && !streams);
 
 /**
  * Reads the arguments of `fetch` as a retrieval. It returns undefined unless they retrieve a background response that
@@ -50,10 +49,10 @@ export function readRetrieval(steps, input, init) {
   if (!url || !id) return undefined;
   const method = init?.method ?? input.method ?? "GET";
   if (method.toUpperCase() !== "GET") return undefined;
-  const retrieves = findBackground(steps, id);
-  if (!retrieves) return undefined;
-  backgroundsOf(steps).set(retrieves.id, retrieves);
-  const { model } = retrieves;
+  const polledResponse = findBackground(steps, id);
+  if (!polledResponse) return undefined;
+  backgroundsOf(steps).set(polledResponse.id, polledResponse);
+  const { model } = polledResponse;
   const streams = url.searchParams.get("stream") === "true";
   const headers = new Headers(init?.headers ?? input.headers);
   return {
@@ -64,10 +63,10 @@ export function readRetrieval(steps, input, init) {
     model,
     text: id, // stands in for the text of the body
     streams,
-    isList: false, // it does not ask for a stream as a JSON array
+    wantsJsonArray: false, // it does not ask for a stream as a JSON array
     headers,
     signal: init?.signal ?? input.signal,
-    retrieves,
+    polledResponse,
   };
 }
 

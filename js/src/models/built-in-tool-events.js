@@ -78,7 +78,6 @@ export function emitExtras(writer, request, body, callIds) {
     else attempt.emit(...events);
   }
   return {
-    // `places` has the ids of the late extras, and `runId` the run that must append them.
     ...(late.length > 0 && { late: { runId: steps.runId, places: late } }),
     ...(openCalls.length > 0 && { openCalls }),
   };
@@ -139,7 +138,7 @@ export async function builtInResults(steps, { input, previous_response_id, conve
   for (const [sentId, item] of itemsByCall) {
     const id = openCallsOf(steps).get(sentId) ?? earlier.find((call) => call.id === sentId)?.id;
     openCallsOf(steps).delete(sentId);
-    // `toolPlaces` has the tool calls that get their result from a step.
+    // A call whose tool has begun gets its result from a step.
     if (id && !steps.toolPlaces.has(id)) events.push(resultEvent(id, JSON.stringify(item), { providerTool: true }));
   }
   return events;

@@ -85,7 +85,7 @@ function buildFetch(functionName, options) {
     // 2. Read the request. It counts if it goes to a model, or polls for a reply that OpenAI produces in the
     // background.
     const read = await readRequest(input, given);
-    const { init, isUnread: hasUnsupportedFormat } = read;
+    const { init, hasUnsupportedFormat } = read;
     const request = read.request ?? readRetrieval(steps, input, given);
     if (hasUnsupportedFormat) {
       const isInStep = Boolean(scope.outer); // that step then stores the outcome

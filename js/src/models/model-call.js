@@ -70,8 +70,8 @@ export class ModelCall {
    * @param {Settings} settings
    */
   constructor({ steps, scope }, request, send, settings) {
-    // A poll for a reply that is produced in the background (`retrieves`) is silent if the first request was.
-    const isSilent = request.retrieves?.isSilent ?? (settings.silent || isInTool(scope));
+    // A poll for a reply that is produced in the background is silent if the first request was.
+    const isSilent = request.polledResponse?.isSilent ?? (settings.silent || isInTool(scope));
     const library = new LibraryResponse();
     this.#context = { steps, scope, request, settings, library, isSilent, isFromQueue: isJob() };
     this.#fetcher = new ReplyFetcher(this.#context, send);

@@ -51,8 +51,6 @@ export function patchQueues() {
       prototype,
       "add",
       /** @this {unknown} */ function (/** @type {() => unknown} */ job, /** @type {unknown[]} */ ...options) {
-        // The marks identify the current run and step. `job` says that the code runs in a queue that runs may share. It
-        // is "bound" if the program has named the run itself, as with `bindToRun`, and otherwise "queued".
         const jobInThisRun = withContext({ marks: currentMarks(), job: isBound() ? "bound" : "queued" }, job);
         return add.call(this, jobInThisRun, ...options);
       },

@@ -1,5 +1,4 @@
-// When a host takes a run over, it gets the step records of the earlier hosts (`past.records`). This file finds the
-// model calls in them.
+// When a host takes a run over, it gets the step records of the earlier hosts. This file finds the model calls in them.
 //
 // A step has a start record, with its full name in `begin`, and an outcome record, with that name in `step`. A full
 // name such as `plan#1/model:A:B:C#2` has the prefix of the scope (the steps around it), a name, and a number.

@@ -5,7 +5,7 @@
 // next request. So the call is registered first, twice: the tool looks it up in the scope's *expected calls*, and the
 // next request in the run's *pairing* of calls and results.
 //
-// For Anthropic, this file also notes whether later requests may still repeat the reply's thinking (`trackThinking`).
+// For Anthropic, this file also notes whether later requests may still repeat the reply's thinking.
 import { tryParseJson } from "../json.js";
 import { finishExtras } from "./built-in-tool-events.js";
 import { expectedCallsOf } from "./tools/expected-tool-calls.js";
@@ -46,7 +46,7 @@ export async function deliverReply(context, reply, digests, { isReplayed }) {
 function isNewReply(request, { background }) {
   // Only the first request and the poll that has found the end have `background`.
   if (background) return background.hasEnded;
-  const isPoll = Boolean(request.retrieves);
+  const isPoll = Boolean(request.polledResponse);
   return !isPoll;
 }
 

@@ -4,7 +4,7 @@
 // "The library" is the provider's SDK that has called `fetch`. Say attempt 1 gets the head of a stream, and then breaks
 // off. The library has got that head at once, but no content. Attempt 2 succeeds, and its reply goes into the same
 // stream. If the last attempt fails too, its error goes there.
-import { markOf } from "../conversation/prompt-attachment-hashes.js";
+import { attachmentFieldsOf } from "../conversation/prompt-attachment-hashes.js";
 import { abortWith } from "../platform/abort-signals.js";
 import { longestTimerMs } from "../platform/timers.js";
 import { anthropic } from "./providers/anthropic.js";
@@ -56,9 +56,10 @@ export class ReplyFetcher {
     // The request can have results for the provider's built-in tools, which the conversation needs, too. A retry emits
     // them again. That is harmless, because the log drops a second result of a tool call.
     for (const result of await builtInResults(steps, request.body)) steps.stream(result);
-    const hasPrompt = !request.retrieves; // a poll for a reply that OpenAI produces in the background has none
+    const hasPrompt = !request.polledResponse; // a poll for a reply that OpenAI produces in the background has none
     // The mark lists the attachments of the prompt. Later runs learn from it which ones the model accepts.
-    if (hasPrompt) attempt.mark = await markOf(messagesIn(request.body), request.model, steps.expectedModels);
+    if (hasPrompt)
+      attempt.mark = await attachmentFieldsOf(messagesIn(request.body), request.model, steps.expectedModels);
     try {
       if (settings.storeInstructions && hasPrompt)
         await attempt.storeInstructions({ model: request.model, ...request.body });
@@ -85,8 +86,8 @@ export class ReplyFetcher {
   #readResponse(attempt, response, digests) {
     const { request, library } = this.#context;
     if (isEventStream(request, response)) library.openStream(keptHeaders(response));
-    const polledFor = request.retrieves;
-    if (polledFor) return this.#readPoll(attempt, response, digests, polledFor);
+    const { polledResponse } = request;
+    if (polledResponse) return this.#readPoll(attempt, response, digests, polledResponse);
     return this.#readAndEmit(attempt, response, digests);
   }
 

@@ -106,9 +106,9 @@ function readBody(request, body, step, liveEvents) {
  * @param {ModelRequest} request
  * @param {Json} body
  */
-function throwUnlessReply({ format, retrieves }, body) {
+function throwUnlessReply({ format, polledResponse }, body) {
   // A program that retrieves a background response gets it even if it has failed, because the program expects that.
-  if (!retrieves) throwErrorIn(body);
+  if (!polledResponse) throwErrorIn(body);
   if (format.isReply(body)) return;
   // A body with `usage` does come from a model, but in an unknown form. Another attempt would not help.
   const isTransient = false;

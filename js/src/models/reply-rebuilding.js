@@ -20,20 +20,20 @@ export async function rebuildBody(request, stored) {
     setEchoedFields([body], echoed, request.body);
     return { json: JSON.stringify(body) };
   }
-  // `packedStream` is the provider's original stream, compressed. Without it, a stream is generated from the frames.
+  // Without the provider's original stream, a stream is generated from the frames.
   const canUnpack = packedStream && "DecompressionStream" in globalThis;
   const stream = canUnpack ? await unpackFrames(packedStream, frames) : generateStream(request, frames);
   const responses = stream.map(({ response }) => response);
   setEchoedFields(responses, echoed, request.body);
-  return request.isList ? { json: JSON.stringify(stream) } : { events: request.format.encodeEvents(stream) };
+  return request.wantsJsonArray ? { json: JSON.stringify(stream) } : { events: request.format.encodeEvents(stream) };
 }
 
 /**
- * Generates a stream from the joined frames of a reply. A request for a JSON list (`isList`) gets them as they are.
+ * Generates a stream from the joined frames of a reply. A request for a JSON list gets them as they are.
  * @type {(request: ModelRequest, frames: Json[]) => Json[]}
  */
-export const generateStream = ({ format, body, isList }, frames) =>
-  isList ? frames : [...format.generateStream(frames, body)];
+export const generateStream = ({ format, body, wantsJsonArray }, frames) =>
+  wantsJsonArray ? frames : [...format.generateStream(frames, body)];
 
 /**
  * Sets the fields in which responses repeat their request. A field without a value becomes null.

@@ -14,10 +14,10 @@ import { responses } from "./providers/openai-responses.js";
  * @property {string} [model]
  * @property {string} text of the body
  * @property {boolean} streams whether it asks for server-sent events
- * @property {boolean} isList whether it asks for the frames of a stream as a JSON array
+ * @property {boolean} wantsJsonArray whether it asks for the frames of a stream as a JSON array
  * @property {Headers} headers
  * @property {AbortSignal | undefined} signal
- * @property {import("./background-responses.js").Background} [retrieves] the background response that it polls for
+ * @property {import("./background-responses.js").Background} [polledResponse] the background response that it polls for
  */
 
 const formats = [chat, responses, anthropic, gemini];
@@ -54,21 +54,20 @@ export function addressOf(input) {
  * body, so the caller must send the returned `init` instead of its own.
  * @param {any} input
  * @param {RequestInit} [init]
- * @returns {Promise<{ request?: ModelRequest, init?: RequestInit, isUnread?: boolean }>} `isUnread` says that it is a
- *   request to a model, but in a format that runlog cannot read
+ * @returns {Promise<{ request?: ModelRequest, init?: RequestInit, hasUnsupportedFormat?: boolean }>}
  */
 export async function readRequest(input, init) {
   const { url, format } = addressOf(input);
   const given = init?.body ?? undefined;
   if (!url || !isPost(input, init) || given instanceof FormData) return { init };
-  if (!format) return { init, isUnread: unsupportedPath.test(url.pathname) };
+  if (!format) return { init, hasUnsupportedFormat: unsupportedPath.test(url.pathname) };
 
   const bytes = typeof given === "string" ? given : await readBytes(input, given);
   const text = typeof bytes === "string" ? bytes : new TextDecoder().decode(bytes);
   const body = tryParseJson(text);
   const resendableInit = withResendableBody(init, bytes);
   if (!isObject(body)) return { init: resendableInit };
-  if (!format.isRequest(body)) return { init: resendableInit, isUnread: isOtherBedrockModel(url, body) };
+  if (!format.isRequest(body)) return { init: resendableInit, hasUnsupportedFormat: isOtherBedrockModel(url, body) };
 
   const request = { format, url, body, model: modelOf(url, body), text, ...streamingOf(format, url, body) };
   return { request: { ...request, ...headersAndSignalOf(input, init) }, init: resendableInit };
@@ -120,7 +119,7 @@ const modelOf = (url, body) => body.model ?? modelInPath.exec(url.pathname)?.[1]
  */
 function streamingOf(format, url, body) {
   const isGeminiStream = /streamGenerateContent\/?$/.test(url.pathname);
-  const isList = isGeminiStream && url.searchParams.get("alt") !== "sse";
-  const streams = format === gemini ? isGeminiStream && !isList : body.stream === true;
-  return { streams, isList };
+  const wantsJsonArray = isGeminiStream && url.searchParams.get("alt") !== "sse";
+  const streams = format === gemini ? isGeminiStream && !wantsJsonArray : body.stream === true;
+  return { streams, wantsJsonArray };
 }

@@ -34,8 +34,7 @@ export function digestsOf({ format, url, body, text, streams }) {
 }
 
 /**
- * Returns the digest A. `inputsOf` lists the conversation of a request: an entry with `calls` is a reply of the model,
- * one with `asks` is a user message, and any other one is a tool result.
+ * Returns the digest A.
  * @param {Pick<ModelRequest, "format" | "body" | "streams">} request
  */
 export function userMessageDigestOf({ format, body, streams }) {

@@ -143,7 +143,7 @@ class ModelCallMatcher {
   #canUse(request, call) {
     const fit = fitOf(request, call.digests);
     if (fit === fits.none) return false;
-    // Steps with the same name are numbered from 1, and `countOf` says how many of them this host has called.
+    // Steps with the same name are numbered from 1.
     const wasMadeOnThisHost = call.number <= this.#scope.countOf(call.name);
     return !wasMadeOnThisHost && fit >= this.#requiredFit(call);
   }

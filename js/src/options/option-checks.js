@@ -3,7 +3,7 @@
 // object that takes it, such as "ask".
 import { warnOnce } from "../warnings.js";
 import { warnOfValues } from "./value-warnings.js";
-import { adviceFor, optionIn } from "./option-mistakes.js";
+import { adviceFor, suggestedOptionIn } from "./option-mistakes.js";
 import { optionNames } from "./option-names.js";
 /** @import { OptionsOwner } from "./option-names.js" */
 
@@ -52,9 +52,9 @@ export function warnOfOptions(name, [options], advice = "It ignores them") {
 export function rejectMistakes(owner, options) {
   for (const name of unknownIn(owner, options)) {
     const advice = adviceFor(owner, name);
-    // `optionIn` is the option that was probably meant. If the program gives that one, too, the unknown name is no
-    // mistake for it, but just a further field of the object.
-    if (advice && /** @type {any} */ (options)[optionIn(advice)] === undefined)
+    // If the program also gives the suggested option, the unknown name is no mistake for it, but just a further field
+    // of the object.
+    if (advice && /** @type {any} */ (options)[suggestedOptionIn(advice)] === undefined)
       throw new TypeError(`runlog: ${unknownOptionMessage(owner, name)}`);
   }
 }

@@ -83,7 +83,8 @@ export function adviceFor(owner, name) {
     if (wrongNames.split(" ").includes(name)) return advice;
   }
   for (const [advice, wrongNames] of Object.entries(namesElsewhere)) {
-    if (names.includes(optionIn(advice)) && wrongNames.split(" ").map(stem).includes(stem(name))) return advice;
+    if (names.includes(suggestedOptionIn(advice)) && wrongNames.split(" ").map(stem).includes(stem(name)))
+      return advice;
   }
   return nearMiss(name, names);
 }
@@ -92,4 +93,4 @@ export function adviceFor(owner, name) {
  * Returns the option with which an advice begins.
  * @param {string} advice
  */
-export const optionIn = (advice) => advice.split(/[ :]/)[0];
+export const suggestedOptionIn = (advice) => advice.split(/[ :]/)[0];

@@ -22,7 +22,7 @@ import { publicText } from "../steps/public-error.js";
  * For each error that was built from a stored cause, the `refusal` of that cause.
  * @type {WeakMap<object, string>}
  */
-const refusals = new WeakMap();
+const tooLargeMessages = new WeakMap();
 
 const maxProperties = 32;
 const maxPropertyChars = 2000;
@@ -44,7 +44,7 @@ export function causeOf(error) {
       message: cut(typeof message === "string" ? message : textOf(error)),
       code: storableCode(code),
       status: Number.isSafeInteger(status) ? status : undefined,
-      refusal: hasCode(error, "too_large") ? cut(error.message) : refusals.get(error),
+      refusal: hasCode(error, "too_large") ? cut(error.message) : tooLargeMessages.get(error),
       members,
     };
   } catch {
@@ -63,7 +63,7 @@ export function standInFor({ name = "Error", message, code, status, members, ref
   const error = new ErrorClass(message);
   Object.defineProperty(error, "name", { value: name, writable: true, configurable: true });
   error.stack = stack ?? String(error);
-  if (refusal) refusals.set(error, refusal);
+  if (refusal) tooLargeMessages.set(error, refusal);
   if (publicPart) Object.defineProperty(error, publicText, { value: publicPart });
   Object.assign(error, members);
   if (code !== undefined) Object.assign(error, { code });

@@ -15,7 +15,7 @@ import { eventsEndingCall } from "./step-outcome.js";
 
 /**
  * Stores the failure of a step.
- * @param {Outbox} outbox
+ * @param {Outbox} appendQueue
  * @param {Subject} subject the step. Only a tool has a `call`. `notes` is what the step adds to the run's terminal
  *   event, and `context` what it has changed in the context object of its framework
  * @param {Attempt | undefined} attempt
@@ -23,22 +23,22 @@ import { eventsEndingCall } from "./step-outcome.js";
  * @param {string} [code] a reason for the failure other than an exception, such as a timeout. By default, the record
  *   gets the code of a failed inner step
  */
-export function storeError(outbox, { name, call, notes, context }, attempt, error, code) {
+export function storeError(appendQueue, { name, call, notes, context }, attempt, error, code) {
   const text = isRefusedEvent(error) ? `${error.code}: ${error.message}` : textOf(error);
   const result = call && eventsEndingCall(call, resultEvent(call.id, text, { failed: true }));
   const failure = { step: name, ...stepFailureOf(error), ...(code && { code }), error: text };
-  return storeFailure(outbox, { ...failure, notes, context, ...attempt?.mark, ...attempt?.cost }, result, attempt);
+  return storeFailure(appendQueue, { ...failure, notes, context, ...attempt?.mark, ...attempt?.cost }, result, attempt);
 }
 
 /**
  * Stores the failure of an attempt that is not the last one. `until` is the time of the next attempt, and `clock` lets
  * another host convert that time to its own clock.
- * @param {Outbox} outbox
+ * @param {Outbox} appendQueue
  * @param {Attempt} attempt
  * @param {{ name: string, until: number, clock?: import("../lease/clock.js").Stamp, error: unknown }} failure
  */
-export function storeRetry(outbox, attempt, { name, until, clock, error }) {
-  return outbox.store(() => [
+export function storeRetry(appendQueue, attempt, { name, until, clock, error }) {
+  return appendQueue.store(() => [
     ...attempt.withdrawn(),
     serializeEvent(
       stepRecord({ retry: name, until, clock, error: textOf(error), stack: stackOf(error), ...attempt.cost }),
@@ -48,15 +48,15 @@ export function storeRetry(outbox, attempt, { name, until, clock, error }) {
 
 /**
  * Stores that a step was cut off or has timed out, and does not run again.
- * @param {Outbox} outbox
+ * @param {Outbox} appendQueue
  * @param {Subject} subject
  * @param {Attempt} [attempt] that has timed out
  * @param {string} [code]
  */
-export function storeInterruption(outbox, { name, call, notes, context }, attempt, code) {
+export function storeInterruption(appendQueue, { name, call, notes, context }, attempt, code) {
   const result = call && eventsEndingCall(call, resultEvent(call.id, interruptedResult(code), { interrupted: true }));
   return storeFailure(
-    outbox,
+    appendQueue,
     { step: name, interrupted: true, code, notes, context, ...attempt?.cost },
     result,
     attempt,
@@ -65,32 +65,36 @@ export function storeInterruption(outbox, { name, call, notes, context }, attemp
 
 /**
  * Ends an attempt that was stopped without an outcome: withdraws its text, and stores its token usage.
- * @param {Outbox} outbox
+ * @param {Outbox} appendQueue
  * @param {Attempt} attempt
  */
-export async function storeCutOff(outbox, attempt) {
+export async function storeCutOff(appendQueue, attempt) {
   // Wait for the queued appends, because only a message whose START is in the log gets a withdrawal.
-  await outbox.drained();
+  await appendQueue.drained();
   const { usage } = attempt.cost;
   const events = [...attempt.withdrawn(), ...(usage ? [serializeEvent(stepRecord({ usage }))] : [])];
-  if (events.length > 0) await outbox.store(() => events);
+  if (events.length > 0) await appendQueue.store(() => events);
 }
 
 /**
  * Appends the record of a failure. If the log rejects the append of a tool, it tries again without the tool's result.
- * @param {Outbox} outbox
+ * @param {Outbox} appendQueue
  * @param {Finished} record
  * @param {string[] | undefined} result the events that end the call of a tool
  * @param {Attempt} [attempt]
  * @returns {Promise<Finished>}
  */
-async function storeFailure(outbox, record, result, attempt) {
+async function storeFailure(appendQueue, record, result, attempt) {
   try {
-    // The outbox calls this function when the earlier events are in the log, so that their messages can be withdrawn.
-    await outbox.store(() => [...(attempt?.withdrawn() ?? []), ...(result ?? []), serializeEvent(stepRecord(record))]);
+    // The queue calls this function when the earlier events are in the log, so that their messages can be withdrawn.
+    await appendQueue.store(() => [
+      ...(attempt?.withdrawn() ?? []),
+      ...(result ?? []),
+      serializeEvent(stepRecord(record)),
+    ]);
     return record;
   } catch (error) {
     if (!result || !isRefusedEvent(error)) throw error;
-    return storeFailure(outbox, record, undefined, attempt); // for example, the call has a result already
+    return storeFailure(appendQueue, record, undefined, attempt); // for example, the call has a result already
   }
 }

@@ -22,7 +22,6 @@ export class FailuresWithoutProgress {
   }
 
   get takeovers() {
-    // `leases` is the number of leases that the run has had, including this host's.
     return this.#heldRun.leases - this.#leasesWithoutTakeover;
   }
 

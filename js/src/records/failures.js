@@ -34,7 +34,7 @@ export function stepFailureOf(error) {
   return {
     error: textOf(error),
     stack: stackOf(error),
-    cause: { ...causeOf(innermost), public: publicIn(error) },
+    cause: { ...causeOf(innermost), public: publicErrorIn(error) },
     code,
     runId,
     by: blamedFor(error),
@@ -47,7 +47,7 @@ export function stepFailureOf(error) {
  */
 export function agentFailureOf(error) {
   const failed = wrappedIn(error).find((wrapped) => wrapped instanceof StepFailed);
-  const publicPart = { public: publicIn(error) };
+  const publicPart = { public: publicErrorIn(error) };
   // If a step has failed, the run that has called this agent gets the cause of that step.
   const cause = failed && { ...stepFailureOf(failed).cause, ...publicPart };
   return {
@@ -66,7 +66,7 @@ export function agentFailureOf(error) {
  * @param {unknown} error
  * @returns {Cause["public"]}
  */
-export function publicIn(error) {
+export function publicErrorIn(error) {
   try {
     const found = wrappedIn(error).map(publicTextOf).find(Boolean);
     return found && { code: cut(found.code), message: cut(found.message) };
@@ -87,7 +87,7 @@ function publicTextOf(error) {
  * Readers of the run may see it. It can also come from a step or a child. Other exceptions have none.
  * @param {unknown} error
  */
-export function refusalIn(error) {
+export function tooLargeMessageIn(error) {
   const { failure } = agentFailureOf(error);
   return (failure.cause ?? failure).refusal;
 }

@@ -81,8 +81,8 @@ export class Journal {
     this.withoutProgress = new FailuresWithoutProgress(heldRun);
     /** Whether the run resumes an interrupt. */
     this.resumes = resumes;
-    // A claimed run (`served`) gets its input from the cluster, and a new run from its caller. After any other
-    // takeover, only the RUN_STARTED in the log tells the input.
+    // A claimed run gets its input from the cluster, and a new run from its caller. After any other takeover, only the
+    // RUN_STARTED in the log tells the input.
     this.#knowsInput = heldRun.served || !heldRun.takenOver;
     // The claim is the node's response that gave this host the run. With `blank`, there were no records to read.
     if (!isClaimOutdated && heldRun.claim?.blank) {

@@ -4,10 +4,10 @@
 import { afterTurn } from "../platform/timers.js";
 
 /**
- * A queue of the optional results that the agent waits for. It delivers one in each iteration of the event loop
- * (`afterTurn`), so that the agent can react to a result before it gets the next.
+ * A queue of the optional results that the agent waits for. It delivers one in each iteration of the event loop, so
+ * that the agent can react to a result before it gets the next.
  */
-export class OptionalResults {
+export class OptionalResultOrder {
   /**
    * Sorted by `turn`, the position of a result in the original order.
    * @type {{ turn: number, handOver: () => void }[]}

@@ -113,7 +113,7 @@ export class ReplayCursor {
   /** @param {Recorded} step */
   #scheduleResult(step) {
     this.#isResultScheduled = true;
-    // `callIndex` is the position of the step's call. So this asks whether the result directly follows that call.
+    // Check whether the result directly follows the step's call.
     const isOnlyOpenStep = this.#owner.openCalls() === 1 && step.isCalled && step.callIndex === this.#position - 1;
     if (!isOnlyOpenStep || this.#entries.length <= manyEntries) return afterTurn(this.#handOverResult);
     // The only open step cannot race with another one, so a cheaper kind of turn is enough.

@@ -10,9 +10,9 @@ import { afterTurn } from "../platform/timers.js";
 import { RecordedModelCalls, isModelCall } from "./dropped-model-calls.js";
 import { MissingCallTimer } from "./missing-call-timer.js";
 import { recordedOrderOf } from "./recorded-order.js";
-import { OptionalResults } from "./optional-result-order.js";
+import { OptionalResultOrder } from "./optional-result-order.js";
 import { ReplayCursor } from "./replay-cursor.js";
-import { SameNameOrder } from "./same-name-warning.js";
+import { SameNameWarning } from "./same-name-warning.js";
 import { markCallbackSteps } from "./stream-callback-steps.js";
 /** @import { Recorded, Stored } from "./recorded-order.js" */
 
@@ -36,7 +36,7 @@ export class ReplayOrder {
    * @type {Promise<void> | undefined}
    */
   #lastHandOver;
-  /** @type {OptionalResults | undefined} */
+  /** @type {OptionalResultOrder | undefined} */
   #optionalResults;
 
   /**
@@ -58,7 +58,7 @@ export class ReplayOrder {
     /** Decides which recorded model calls this host may leave out, because their prompts have changed. */
     this.replies = new RecordedModelCalls(scope.prefix, records, this.#stepsByName);
     /** Detects steps with one name that this host calls in another order. */
-    this.earlyCalls = new SameNameOrder(this.#stepsByName, onReordered);
+    this.earlyCalls = new SameNameWarning(this.#stepsByName, onReordered);
     this.#entered = entered;
     this.#cursor = new ReplayCursor(entries, {
       scope,
@@ -139,7 +139,7 @@ export class ReplayOrder {
     } else if (optionalPosition === undefined) {
       afterTurn(deliver);
     } else {
-      this.#optionalResults ??= new OptionalResults();
+      this.#optionalResults ??= new OptionalResultOrder();
       this.#optionalResults.add(optionalPosition, deliver);
     }
   }

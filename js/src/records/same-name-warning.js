@@ -11,7 +11,7 @@ import { isModelCall } from "./dropped-model-calls.js";
 export const withoutNumber = (name) => name.slice(0, name.lastIndexOf("#"));
 
 /** Detects the first early step whose name is used more than once. */
-export class SameNameOrder {
+export class SameNameWarning {
   #recorded;
   #onReordered;
   /**

@@ -36,23 +36,23 @@ import { errorOf } from "./failures.js";
 
 /**
  * Stores the success of a step. It returns the value as a later host reads it.
- * @param {Outbox} outbox the run's queue of appends
+ * @param {Outbox} appendQueue
  * @param {Subject} subject
  * @param {Attempt} attempt
  * @param {unknown} value
  */
-export async function storeValue(outbox, { name, call, recall, exact, notes, context }, attempt, value) {
+export async function storeValue(appendQueue, { name, call, recall, exact, notes, context }, attempt, value) {
   if (!call) {
     const { json, types } = encode(value, exact, `the result of the step ${name}`);
     // `recall` needs the emitted events on a later host, so the record says how many of them precede it.
     const emitted = recall && attempt.emitted > 0 ? attempt.emitted : undefined;
     const record = { step: name, value: JSON.parse(json), types, emitted, notes, context, ...attempt.cost };
-    await outbox.store(() => [...attempt.kept(), serializeEvent(stepRecord(record))]);
+    await appendQueue.store(() => [...attempt.kept(), serializeEvent(stepRecord(record))]);
     return decode(record.value, types);
   }
   const result = resultEvent(call.id, value, call.metadata?.(value), exact);
   const isText = typeof value === "string";
-  await outbox.store(() => [
+  await appendQueue.store(() => [
     ...attempt.kept(),
     ...eventsEndingCall(call, result),
     serializeEvent(stepRecord({ step: name, result: isText ? "text" : "json", notes, context, ...attempt.cost })),
@@ -70,12 +70,16 @@ export const eventsEndingCall = ({ edit = [] }, result) => [...edit, result].map
 /**
  * Copies the outcome that a step has had in an earlier run, which resumed the same interrupt and did not finish, into
  * this run. It stores no events and no token usage, because the earlier run has them already.
- * @param {Outbox} outbox
+ * @param {Outbox} appendQueue
  * @param {object} begin the fields of the start record
  * @param {Finished} earlier
  * @returns {Promise<Finished>}
  */
-export async function storeCopy(outbox, begin, { step, value, types, error, cause, code, runId, interrupted, notes }) {
+export async function storeCopy(
+  appendQueue,
+  begin,
+  { step, value, types, error, cause, code, runId, interrupted, notes },
+) {
   const record = {
     step,
     value,
@@ -87,8 +91,8 @@ export async function storeCopy(outbox, begin, { step, value, types, error, caus
     interrupted,
     notes: notes?.filter(({ usage }) => !usage),
   };
-  const events = [outbox.beginEvent(step, begin), serializeEvent(stepRecord(record))];
-  await outbox.store(() => events);
+  const events = [appendQueue.beginEvent(step, begin), serializeEvent(stepRecord(record))];
+  await appendQueue.store(() => events);
   return record;
 }
 

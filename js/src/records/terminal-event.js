@@ -1,6 +1,6 @@
 // Builds the RUN_FINISHED or RUN_ERROR of an agent that uses steps.
 import { RunlogError } from "../errors.js";
-import { publicIn, refusalIn } from "./failures.js";
+import { publicErrorIn, tooLargeMessageIn } from "./failures.js";
 
 /**
  * @typedef {{ provider?: string, model?: string } & Record<string, string | number | undefined>} Usage
@@ -33,14 +33,17 @@ export function finishedEvent({ runId, threadId }, notes, usage) {
 
 /**
  * Returns the RUN_ERROR of an agent that uses steps. Readers do not get the text of an exception, because it can
- * contain what only the host may know. They do get that of a RunlogError, of a PublicError (`publicIn`), and the
- * message with which runlog has rejected something as too large (`refusalIn`).
+ * contain what only the host may know. They do get that of a RunlogError, of a PublicError, and the message with which
+ * runlog has rejected something as too large.
  * @param {unknown} error
  * @param {Usage[]} [usage]
  */
 export function errorEvent(error, usage = []) {
-  const publicError = error instanceof RunlogError ? error : publicIn(error);
-  const { message, code } = publicError ?? { message: refusalIn(error) ?? "The agent failed.", code: "agent_failed" };
+  const publicError = error instanceof RunlogError ? error : publicErrorIn(error);
+  const { message, code } = publicError ?? {
+    message: tooLargeMessageIn(error) ?? "The agent failed.",
+    code: "agent_failed",
+  };
   return { type: "RUN_ERROR", message, code, ...(usage.length > 0 && { usage }) };
 }
 

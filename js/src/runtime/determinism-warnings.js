@@ -42,7 +42,7 @@ export class SharedNames {
     const call = { burst: this.#currentBurst() };
     const other = this.#open.get(name);
     // A step with this name is open, and this call comes from another burst, which no step result has started. So a
-    // timer or a request has decided their order. Model calls that stream (`streams`) get no warning.
+    // timer or a request has decided their order. Model calls that stream get no warning.
     if (other && other.burst !== call.burst && !call.burst.isOrdered && !streams) {
       warnOnce(
         `branches without a fixed order share the step name ${name}, so they can get each other's results on a new host. Use different names, or put their timers and requests into steps.`,

@@ -103,8 +103,6 @@ export class InboxConsumers {
    * @param {WatchedPromise} watched
    */
   #stillWaits(consumer, watched) {
-    // `chained` is the promise that the consumer's `then` has returned. If a method such as `Promise.race` has called
-    // `then`, `combinator` is its name, and `settlers` are the `resolve` and `reject` of its promise.
     const { chained, settlers = [], combinator } = consumer;
     if (chained?.consumers.length) return this.#reachesAgent(chained);
     if (isSettled(consumer)) return false; // its race is over

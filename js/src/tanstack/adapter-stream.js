@@ -32,8 +32,8 @@ export async function* untilAborted(chunks, signal) {
 export const isEnd = ({ type }) => type === "RUN_FINISHED" || type === "RUN_ERROR";
 
 /**
- * Returns the usage entries of a model call: its provider, its model, and the tokens in its last chunk (`end`). Without
- * tokens, there is still one entry, which names the model.
+ * Returns the usage entries of a model call: its provider, its model, and the tokens in its last chunk. Without tokens,
+ * there is still one entry, which names the model.
  * @param {any} adapter
  * @param {any} [end]
  */

@@ -3,7 +3,7 @@
 //
 // `chat` is TanStack's agent loop, and a chunk is one of its AG-UI events. A reply is stored in two forms. The value of
 // the step is what the adapter sends. The conversation gets what `chat` yields after its middleware.
-import { markOf } from "../conversation/prompt-attachment-hashes.js";
+import { attachmentFieldsOf } from "../conversation/prompt-attachment-hashes.js";
 import { digest } from "../platform/digest.js";
 import { errorOf, failureIfIncomplete, isEnd, untilAborted, usageOf } from "./adapter-stream.js";
 import { beginModelStep } from "./open-model-step.js";
@@ -19,7 +19,7 @@ import { recordChunk, splitDeltas } from "./delta-merging.js";
  * `chat` asks the adapter for the next chunk only after it has yielded what the last one has caused. So everything that
  * it yields while `isReadingReply` is set belongs to this step. It starts tools only after the adapter has ended.
  */
-export class ModelCalls {
+export class DurableModel {
   #steps;
   /**
    * Writes the reply into the conversation. It is set while this host calls the model.
@@ -94,7 +94,7 @@ export class ModelCalls {
     this.hasRun = true;
     attempt.usage = usageOf(adapter);
     // These fields name the attachments of the prompt. From them, later runs learn which ones the model accepts.
-    attempt.mark = await markOf(options.messages, adapter.model);
+    attempt.mark = await attachmentFieldsOf(options.messages, adapter.model);
     /** @type {any[]} */
     const chunks = [];
     /** @type {import("./adapter-stream.js").Failure | undefined} */

@@ -17,7 +17,7 @@ import { ToolResults } from "./tool-results.js";
 const discoveryToolName = "__lazy__tool__discovery__";
 
 /** Wraps the tools of one `chat`. */
-export class ToolCalls {
+export class DurableTools {
   #steps;
   /** The names of the tools that must not run again after a crash. */
   #noRepeat;

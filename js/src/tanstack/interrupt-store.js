@@ -4,7 +4,7 @@
 //                           `{ interruptId, status, … }` for a decision. Reading applies them in order
 //   interrupt:ID            an index with one value: the thread of that interrupt
 //   interrupts-of-run:RUN   an index with one value: the thread of that run
-import { ValueList, streamNameOf } from "./stream-backed-lists.js";
+import { StreamBackedList, streamNameOf } from "./stream-backed-lists.js";
 
 /**
  * Returns the store.
@@ -13,7 +13,7 @@ import { ValueList, streamNameOf } from "./stream-backed-lists.js";
  * @returns {import("../../tanstack.js").RunlogPersistence["stores"]["interrupts"]}
  */
 export function interruptStore(nodes, prefix) {
-  const list = (/** @type {string[]} */ ...name) => new ValueList(nodes, streamNameOf(prefix, ...name));
+  const list = (/** @type {string[]} */ ...name) => new StreamBackedList(nodes, streamNameOf(prefix, ...name));
   const changesOf = (/** @type {string} */ threadId) => list("interrupts", threadId);
 
   /**

@@ -4,8 +4,8 @@
 import { withNeeds } from "../conversation/interrupts-and-decisions.js";
 import { resultEvent } from "../events.js";
 import { errorOf } from "./adapter-stream.js";
-import { ModelCalls } from "./durable-model.js";
-import { ToolCalls } from "./durable-tools.js";
+import { DurableModel } from "./durable-model.js";
+import { DurableTools } from "./durable-tools.js";
 import { approvalCheck } from "./restricted-approvals.js";
 import { resultOf } from "./result-chunks.js";
 /** @import { LoopSteps } from "../steps/agent-loop-steps.js" */
@@ -43,8 +43,8 @@ export class InvokeState {
   constructor(steps, execution, hasEarlierWork, options, noRepeat) {
     this.#steps = steps;
     this.#hasEarlierWork = hasEarlierWork;
-    this.model = new ModelCalls(steps);
-    this.tools = new ToolCalls(steps, execution, options, noRepeat);
+    this.model = new DurableModel(steps);
+    this.tools = new DurableTools(steps, execution, options, noRepeat);
     /** The options of `chat` that use steps. */
     this.options = { adapter: this.model.adapter(options.adapter), ...this.tools.options };
   }
@@ -129,7 +129,7 @@ export class InvokeState {
 
   /**
    * Whether the loop repeats what an earlier host has done. The log has the events of this part. It ends when this host
-   * really calls the model or runs a tool: `ModelCalls` or `ToolCalls` then sets its `hasRun`.
+   * really calls the model or runs a tool: `DurableModel` or `DurableTools` then sets its `hasRun`.
    */
   get #isReplaying() {
     return this.#hasEarlierWork && !this.model.hasRun && !this.tools.hasRun;

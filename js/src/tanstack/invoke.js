@@ -6,7 +6,7 @@
 // - If the user has sent a new message instead, the interrupt is *passed over*, and c1 gets a denial as its result.
 import { withoutOverruledDenials } from "../conversation/overruled-denials.js";
 import { withNotes } from "../conversation/rejected-attachment-notes.js";
-import { forModel } from "../conversation/untrusted-instructions.js";
+import { filterUntrustedInstructions } from "../conversation/untrusted-instructions.js";
 import { needsOf } from "../conversation/interrupts-and-decisions.js";
 import { rejectMistakes } from "../options/option-checks.js";
 import { withResults } from "../records/steps-of-earlier-resumes.js";
@@ -43,7 +43,6 @@ export async function invoke(run, chat, given) {
   checkArguments(chat, options, given);
   const execution = /** @type {Steps} */ (/** @type {any} */ (run)[stepsSymbol]);
   const loop = new LoopSteps(scope, "TanStack AI", { toolTimeoutMs, storeInstructions });
-  // `loop` runs the steps. `state` has the durable model and tools, which `state.options` passes to `chat`.
   const state = new InvokeState(loop, execution, continuesEarlierWork(run), options, noRepeat);
   await scope.ready();
 
@@ -65,7 +64,6 @@ export async function invoke(run, chat, given) {
   );
   // A new tool call must not get one of these ids, or an old decision could apply to it.
   state.model.takenIds = takenCallIds(history);
-  // `deny` stores each denial as a step, and returns the result events.
   const denials = await state.deny(passedOver.map(({ interrupt }) => interrupt.toolCallId));
   history.messages = withResults(history.messages, denials);
 
@@ -84,7 +82,7 @@ export async function invoke(run, chat, given) {
   // decided call, it gets the model's id back, because `chat` finds the decision by that id.
   const messages = usesHistory
     ? toChatMessages(withIdsInChat(readable, decidedCalls), { allowUntrustedInstructions })
-    : forModel(readable, allowUntrustedInstructions);
+    : filterUntrustedInstructions(readable, allowUntrustedInstructions);
 
   // `chat` must execute the approved calls whose decisions it gets, with the arguments that an approver has edited.
   const resumed = approved.filter((call) => decisionOn(call, resume.decisions));
@@ -112,7 +110,6 @@ export async function invoke(run, chat, given) {
   // The program's own controller ends the loop, too.
   loop.endWith(options.abortController?.signal);
   try {
-    // `follow` reads the chat to its end, and returns the model's text.
     const text = await loop.run(() => state.follow(startChat));
     tracker.onChatEnd();
     return text;

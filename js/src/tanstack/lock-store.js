@@ -23,8 +23,6 @@ export function lockStore(log, prefix) {
       try {
         return await work(heldRun.signal);
       } finally {
-        // `over` means that this process has ended or released the run. `use` is "claimed" from `claim` on, until the
-        // work begins to write the run.
         if (!heldRun.over && heldRun.use === "claimed") {
           // The work has not begun to write the run, so nothing else would release the lease.
           await heldRun.release().catch(() => {});

@@ -2,7 +2,7 @@
 // an append-only list, with only the difference: "keep the first 4 messages, and add these 2". When most stored
 // messages are outdated, a save has all messages again, and later reads begin there.
 import { Cache } from "../platform/cache.js";
-import { ValueList, streamNameOf } from "./stream-backed-lists.js";
+import { StreamBackedList, streamNameOf } from "./stream-backed-lists.js";
 /** @import { Client } from "../types.js" */
 
 /**
@@ -27,7 +27,7 @@ import { ValueList, streamNameOf } from "./stream-backed-lists.js";
 const outdatedSlack = 16;
 
 /** Reads the saves of threads. */
-export class SavedThreads {
+export class MessageSaves {
   #nodes;
   #prefix;
   /**
@@ -95,7 +95,7 @@ export class SavedThreads {
 
   /** @param {string} threadId */
   #listOf(threadId) {
-    return new ValueList(this.#nodes, streamNameOf(this.#prefix, "messages", threadId));
+    return new StreamBackedList(this.#nodes, streamNameOf(this.#prefix, "messages", threadId));
   }
 }
 

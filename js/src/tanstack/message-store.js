@@ -3,9 +3,9 @@
 //
 // TanStack does not save the unfinished reply of a run that was stopped or lost. `loadThread` adds it from the run's
 // log, until a save supersedes it. That save and all later ones name the run in their field `replaces`.
-import { SavedThreads, planSave, textsOf } from "./message-saves.js";
+import { MessageSaves, planSave, textsOf } from "./message-saves.js";
 import { mergeUnsavedMessages } from "./unsaved-reply-merge.js";
-import { lastRun, unsavedMessages } from "./unsaved-reply-recovery.js";
+import { newestUnqueuedRun, unsavedMessages } from "./unsaved-reply-recovery.js";
 /** @import { Client, RunInfo } from "../types.js" */
 
 /**
@@ -14,12 +14,14 @@ import { lastRun, unsavedMessages } from "./unsaved-reply-recovery.js";
  * @param {string} prefix
  */
 export function messageStore(log, prefix) {
-  const threads = new SavedThreads(log._nodes, prefix);
+  const threads = new MessageSaves(log._nodes, prefix);
   return {
     /** @type {(threadId: string) => Promise<any[]>} */
     async loadThread(threadId) {
-      // `lastRun` is the thread's newest run that has left the queue.
-      const [{ messages, replaces }, run] = await Promise.all([threads.load(threadId), lastRun(log, threadId)]);
+      const [{ messages, replaces }, run] = await Promise.all([
+        threads.load(threadId),
+        newestUnqueuedRun(log, threadId),
+      ]);
       return run && run.runId !== replaces ? mergeUnsavedMessages(messages, await unsavedMessages(log, run)) : messages;
     },
 
@@ -28,7 +30,7 @@ export function messageStore(log, prefix) {
       const texts = textsOf(messages);
       // If another process has saved meanwhile, the append fails, and the loop compares again.
       for (;;) {
-        const [previous, run] = await Promise.all([threads.lastSaved(threadId), lastRun(log, threadId)]);
+        const [previous, run] = await Promise.all([threads.lastSaved(threadId), newestUnqueuedRun(log, threadId)]);
         const replaces = run && isReplaced(run, texts.length, previous.texts.length) ? run.runId : previous.replaces;
         const save = planSave(previous, texts, replaces);
         if (!save) return;

@@ -1,7 +1,7 @@
 // Implements the store `metadata` of TanStack AI's persistence: a key-value store. Each key has an append-only list in
 // the cluster. The last entry counts: `{ value }`, or `{}` for a deleted key.
 import { hasCode } from "../errors.js";
-import { ValueList, streamNameOf } from "./stream-backed-lists.js";
+import { StreamBackedList, streamNameOf } from "./stream-backed-lists.js";
 
 /**
  * Returns the store.
@@ -11,7 +11,7 @@ import { ValueList, streamNameOf } from "./stream-backed-lists.js";
  */
 export function metadataStore(nodes, prefix) {
   const listOf = (/** @type {string} */ namespace, /** @type {string} */ key) =>
-    new ValueList(nodes, streamNameOf(prefix, "metadata", namespace, key));
+    new StreamBackedList(nodes, streamNameOf(prefix, "metadata", namespace, key));
   return {
     async get(namespace, key) {
       return (await listOf(namespace, key).last())?.value ?? null;

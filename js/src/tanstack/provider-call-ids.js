@@ -1,6 +1,6 @@
 // The ids of tool calls between a provider and TanStack AI. The log needs ids that are present, short and unique, and
 // some providers send others. This file replaces those in a reply, and maps them back in later prompts.
-import { asSent, numberedCalls, shortIdOf } from "../conversation/tool-call-ids.js";
+import { withoutReuseSuffix, numberedCalls, shortIdOf } from "../conversation/tool-call-ids.js";
 
 /** The field of a call's metadata with the provider's id, if that is too long for the log. */
 const originalIdField = "runlog.callId";
@@ -17,8 +17,8 @@ export function callIdCorrector(takenIds, messages, suffix) {
   const providerCalls = messages
     .flatMap(({ toolCalls }) => toolCalls ?? [])
     .filter(({ metadata }) => metadata?.providerExecuted);
-  // The transcript adds a suffix such as `--2` to a reused id, and `asSent` removes it. Both forms are taken.
-  const taken = new Set([...takenIds, ...providerCalls.flatMap(({ id }) => [id, asSent(id)])]);
+  // The transcript adds a suffix such as `--2` to a reused id. Both forms are taken.
+  const taken = new Set([...takenIds, ...providerCalls.flatMap(({ id }) => [id, withoutReuseSuffix(id)])]);
   const started = new Set();
   const nameCall = callNamer(suffix);
   return async (/** @type {any} */ chunk) => {

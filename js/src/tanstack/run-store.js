@@ -17,7 +17,6 @@ import { recordOf, toMetadata } from "./run-record.js";
  * @returns {import("../../tanstack.js").RunlogPersistence["stores"]["runs"]}
  */
 export function runStore(log) {
-  // Adds the prefix of the client's tenant to ids (`inCluster`, `sent`), and removes it again (`received`).
   const tenant = log._tenant;
   /**
    * @param {string} runId

@@ -1,6 +1,6 @@
 // The storage below the stores for TanStack AI: append-only lists of JSON values. Each list is a stream of the
 // cluster's Durable Streams API (`/v1/stream/NAME`), with one message for each value.
-import { ForeignAnswer } from "../cluster/proxy-responses.js";
+import { ProxyResponseError } from "../cluster/proxy-responses.js";
 import { fallback, hasCode } from "../errors.js";
 
 /** An offset of a stream is the number of messages before it, in 20 digits. */
@@ -13,7 +13,7 @@ const offsetOf = (/** @type {number} */ count) => String(count).padStart(20, "0"
  */
 async function requireNextOffset(response) {
   const next = response.headers.get("Stream-Next-Offset");
-  if (next === null) throw new ForeignAnswer(response, await response.text());
+  if (next === null) throw new ProxyResponseError(response, await response.text());
   return Number(next);
 }
 
@@ -30,7 +30,7 @@ export const streamNameOf = (prefix, ...parts) =>
  * A list of JSON values that only grows. It is kept as a Durable Stream, because streams do not appear among
  * the runs and threads of a cluster.
  */
-export class ValueList {
+export class StreamBackedList {
   #nodes;
   #path;
 

@@ -26,7 +26,7 @@ export function streamDurability(log, run, { attach = false, offset }) {
    * @type {any[]}
    */
   let notices = [];
-  /** @type {import("./stream-writer.js").Writer | undefined} */
+  /** @type {import("./stream-writer.js").StreamWriter | undefined} */
   let writer;
 
   return {

@@ -1,5 +1,5 @@
 // Writes the chunks (events) that TanStack AI's transports append as one run. TanStack opens a "log" for a run, appends
-// to it, and closes it. A `Writer` does that work. The parameter `log` is something else: the client of runlog.
+// to it, and closes it. The parameter `log` is something else: the client of runlog.
 //
 // Two things do not fit directly:
 //
@@ -15,7 +15,7 @@ import { dropHeldRun, findHeldRun } from "../lease/held-run-registry.js";
 
 /**
  * The writer of each held run. TanStack can open the log of one run several times, and these logs share the writer.
- * @type {WeakMap<HeldRun, Writer>}
+ * @type {WeakMap<HeldRun, StreamWriter>}
  */
 const writers = new WeakMap();
 
@@ -45,13 +45,13 @@ export async function openWriter(log, runId, threadId) {
   const heldRun = await log._leases.acquire(
     log._tenant.sent({ runId, threadId: existing?.threadId ?? threadId, waitMs: 30_000 }),
   );
-  const opened = new Writer(log, heldRun);
+  const opened = new StreamWriter(log, heldRun);
   writers.set(heldRun, opened);
   return opened;
 }
 
 /** Writes the chunks of a chat as one run. */
-export class Writer {
+export class StreamWriter {
   #log;
   #heldRun;
   #begun = false;

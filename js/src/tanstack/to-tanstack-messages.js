@@ -7,7 +7,7 @@
 import { conversationCacheOf } from "../cluster/conversation-cache.js";
 import { isRetry, isTaken } from "../events.js";
 import { readRun, runPath } from "../cluster/api-paths.js";
-import { forModel } from "../conversation/untrusted-instructions.js";
+import { filterUntrustedInstructions } from "../conversation/untrusted-instructions.js";
 import { isWithdrawal } from "../events.js";
 import { tryParseJson } from "../json.js";
 import { checkOptions } from "../options/option-checks.js";
@@ -57,7 +57,7 @@ export function toChatMessages(messages, options) {
   const { allowUntrustedInstructions } = checkOptions("toChatMessages", options);
   // A result with `interrupted` belongs to a tool call that was cut off, perhaps in the middle of its arguments.
   const cutOff = new Set(messages.filter(({ metadata }) => metadata?.interrupted).map(({ toolCallId }) => toolCallId));
-  return inOrderOfCalls(forModel(messages, allowUntrustedInstructions)).map((message) => {
+  return inOrderOfCalls(filterUntrustedInstructions(messages, allowUntrustedInstructions)).map((message) => {
     if (message.role !== "tool") {
       const hasCutOffCall = message.toolCalls?.some((/** @type {any} */ { id }) => cutOff.has(id));
       return hasCutOffCall ? withJsonArguments(message) : message;

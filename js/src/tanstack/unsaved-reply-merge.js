@@ -6,7 +6,7 @@
 //
 // Ids are not enough to find duplicates: not all versions of TanStack save them, and some models use the same ids in
 // each turn. So the content is compared too, and each saved message can match only one logged message.
-import { asSent } from "../conversation/tool-call-ids.js";
+import { withoutReuseSuffix } from "../conversation/tool-call-ids.js";
 
 /**
  * @param {any[]} saved
@@ -33,7 +33,7 @@ export function mergeUnsavedMessages(saved, logged) {
     const loggedCaller = [...indexes.keys()].findLast(hasCall);
     const callerAt = indexes.get(loggedCaller) ?? saved.findLastIndex(hasCall); // -1 if no message has the call
     // The log adds a suffix to a reused id. The saved copy of the caller can have the id as the model has sent it.
-    const id = hasCall(merged[callerAt]) ? result.toolCallId : asSent(result.toolCallId);
+    const id = hasCall(merged[callerAt]) ? result.toolCallId : withoutReuseSuffix(result.toolCallId);
     const isDuplicate = messagesUntilNextReply(merged, callerAt + 1).some(({ toolCallId }) => toolCallId === id);
     if (!isDuplicate) merged.push({ ...result, toolCallId: id });
   }
@@ -83,7 +83,7 @@ function isSame(saved, logged, isRecent) {
  * @param {any} loggedCall
  */
 function hasSameIdAndTool(savedCall, loggedCall) {
-  if (loggedCall === undefined || asSent(savedCall.id) !== asSent(loggedCall.id)) return false;
+  if (loggedCall === undefined || withoutReuseSuffix(savedCall.id) !== withoutReuseSuffix(loggedCall.id)) return false;
   return savedCall.function?.name === loggedCall.function.name;
 }
 

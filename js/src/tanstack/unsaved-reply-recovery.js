@@ -11,7 +11,7 @@ import { withJsonArguments } from "./to-tanstack-messages.js";
  * @param {string} threadId
  * @returns {Promise<RunInfo | undefined>}
  */
-export async function lastRun(log, threadId) {
+export async function newestUnqueuedRun(log, threadId) {
   return (await readThread(log._nodes, log._tenant.inCluster(threadId))).runs[0];
 }
 

@@ -15,7 +15,7 @@ import { tailChunks, toChatMessages } from "./to-tanstack-messages.js";
 export function runlogConnection(log) {
   if (typeof log?.submit !== "function")
     throw optionError("the argument of runlogConnection", "a client such as runlog(nodes)", log);
-  const connection = new Connection(log);
+  const connection = new UseChatConnection(log);
   return {
     // TanStack AI calls some of them without `this`
     connect: (...request) => connection.connect(...request),
@@ -25,7 +25,7 @@ export function runlogConnection(log) {
   };
 }
 
-class Connection {
+class UseChatConnection {
   #log;
   /**
    * The submitted runs, by the run id that TanStack AI has chosen. The cluster assigns another id, because a frontend's

@@ -1,6 +1,7 @@
 // A crash test runs an agent many times, and kills its host at another point each time: for example, before or after
-// the function of a step. The code that performs steps calls the hooks of a `Probe`, which turns them into these
-// points. A `Task` is one call of a step, and its scope is the code that has called it: the agent, or another step.
+// the function of a step. The code that performs steps calls the hooks of a `CrashPointProbe`, which turns them into
+// these points. A `Task` is one call of a step, and its scope is the code that has called it: the agent, or another
+// step.
 import { RunlogError } from "../errors.js";
 import { unlessAborted } from "../platform/timers.js";
 import { StepFailed } from "../steps/errors.js";
@@ -20,7 +21,7 @@ import { CallSite } from "./call-site.js";
  * Follows the steps of one run on one simulated host. It reports each point to the host. If the host dies there, the
  * run goes no further. The crash test reads the public fields, to check and compare its trials.
  */
-export class Probe {
+export class CrashPointProbe {
   #heldRun;
   #steps;
   #reached;
@@ -66,9 +67,8 @@ export class Probe {
   crash() {
     const heldRun = this.#heldRun;
     this.#crashed = true;
-    // `over` says that the host has already ended the run, or has given it up.
     if (heldRun.over) return;
-    // `drained` waits for the queued appends. `onRelease` would supply the records of a graceful release.
+    // `onRelease` would supply the records of a graceful release.
     void this.#steps.drained().then(() => {
       heldRun.onRelease = undefined;
       heldRun.stop(new RunlogError("released", "the crash test has ended this host"));

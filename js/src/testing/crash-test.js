@@ -110,7 +110,7 @@ async function tryPoints(runTrial, concurrency, status) {
 
 /**
  * Throws unless a trial without a crash ends with the expected status. `last` is the newest run in the agent's thread,
- * and `who` names a run in messages. It is empty for the first run.
+ * and `label` names a run in messages. It is empty for the first run.
  * @param {Outcome["report"]} report
  * @param {string | undefined} status
  */
@@ -118,7 +118,7 @@ function checkStatus({ last }, status) {
   if (status === undefined || last.status === status) return;
   const why = last.status === "waiting" ? "It ends with an interrupt. Pass answer." : (last.error ?? "");
   throw new Error(
-    `Without a crash, ${last.who || "the run"} ends as ${last.status}, not as ${status}.\n${why}`.trimEnd(),
+    `Without a crash, ${last.label || "the run"} ends as ${last.status}, not as ${status}.\n${why}`.trimEnd(),
   );
 }
 
@@ -142,7 +142,9 @@ function checkUsesSteps({ hosts, seen }) {
 function warnOfFailedRun({ runs, last }, status) {
   const failed = runs.find((run) => run.status === "failed" && (run !== last || status !== "failed"));
   if (failed)
-    console.warn(`runlog: in this crash test, ${failed.who || "the run"} fails even without a crash: ${failed.error}`);
+    console.warn(
+      `runlog: in this crash test, ${failed.label || "the run"} fails even without a crash: ${failed.error}`,
+    );
 }
 
 /** @param {{ text: string }} difference */

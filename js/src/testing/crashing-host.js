@@ -1,8 +1,9 @@
-// A simulated host of a crash test. It runs in the process of the test. Each of its runs has a `Probe`, which reports
-// the points at which a crash is possible, such as before and after each step. The host asks `diesAt` at each point.
+// A simulated host of a crash test. It runs in the process of the test. Each of its runs has a `CrashPointProbe`, which
+// reports the points at which a crash is possible, such as before and after each step. The host asks `diesAt` at each
+// point.
 import { findHeldRun } from "../lease/held-run-registry.js";
 import { stepsSymbol } from "../steps/scope.js";
-import { Probe } from "./crash-points.js";
+import { CrashPointProbe } from "./crash-points.js";
 /** @import { RecordContext, Task } from "../types.js" */
 
 /** @typedef {import("./crash-points.js").Point & { agent?: string }} Point `agent` is the name of a child */
@@ -14,7 +15,7 @@ export class CrashingHost {
   #death = new AbortController();
   /**
    * By the ids of their runs.
-   * @type {Map<string, Probe>}
+   * @type {Map<string, CrashPointProbe>}
    */
   probes = new Map();
   /**
@@ -50,9 +51,9 @@ export class CrashingHost {
     run.signal.throwIfAborted();
     if (!heldRun) throw new TypeError(`${holder} does not have run ${run.runId}`);
     // `test` shortens the wait for a recorded step that the agent does not call. A replay then waits only as long as
-    // the earlier hosts have existed (`earlierMs`), and a short grace period.
+    // the earlier hosts have existed, and a short grace period.
     heldRun.test = { earlierMs: performance.now() - this.#since };
-    const probe = new Probe(heldRun, steps, (point) => {
+    const probe = new CrashPointProbe(heldRun, steps, (point) => {
       if (this.#diesAt({ ...point, agent })) this.#die();
     });
     this.probes.set(run.runId, probe);

@@ -3,8 +3,7 @@
 // result, transcript and interrupts), and then the side effects that the agent has reported with their idempotency
 // keys.
 //
-// In all functions, `got` is from the trial under test, and `wanted` is from the trial that `baseline` names. A run's
-// `who` names it in messages, and is the same in both trials. A `line` is a location in the user's code, or empty.
+// A `line` is a location in the user's code, or empty.
 import { isDeepStrictEqual } from "node:util";
 import { cut, firstDifference, printed, without } from "./value-diff.js";
 /** @import { Report, RunReport } from "./trial-report.js" */
@@ -35,7 +34,7 @@ export function differenceOf(got, wanted, baseline, hasFixedKeys) {
   const difference = text ? { text } : differenceInEffects(got, wanted, baseline, hasFixedKeys);
   if (!difference || difference.advice) return difference;
   // The difference comes without advice. So explain it by the first step at which a run has diverged, if there is one.
-  const counterpartOf = (/** @type {RunReport} */ run) => got.runs.find(({ who }) => who === run.who) ?? run;
+  const counterpartOf = (/** @type {RunReport} */ run) => got.runs.find(({ label }) => label === run.label) ?? run;
   const divergence = wanted.runs.map((run) => divergenceOf(counterpartOf(run), run, baseline)).find(Boolean);
   return divergence ? { text: `${difference.text}\n${divergence}` } : difference;
 }
@@ -100,12 +99,12 @@ export const keysIn = ({ effects, withoutIds }, name) => withoutIds(effects.keys
 function differenceInRuns(got, wanted, baseline) {
   const left = [...got];
   for (const run of wanted) {
-    const at = left.findIndex(({ who }) => who === run.who);
-    if (at < 0) return `The test lacks ${cut(run.who)}, which exists ${baseline}.`;
+    const at = left.findIndex(({ label }) => label === run.label);
+    if (at < 0) return `The test lacks ${cut(run.label)}, which exists ${baseline}.`;
     const text = differenceInRun(left.splice(at, 1)[0], run, baseline);
-    if (text) return run.who ? `In ${cut(run.who)}: ${text}` : text;
+    if (text) return run.label ? `In ${cut(run.label)}: ${text}` : text;
   }
-  return left.length > 0 ? `The test has ${cut(left[0].who)}, which does not exist ${baseline}.` : undefined;
+  return left.length > 0 ? `The test has ${cut(left[0].label)}, which does not exist ${baseline}.` : undefined;
 }
 
 /**

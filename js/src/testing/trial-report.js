@@ -7,7 +7,7 @@ import { textOf } from "../steps/errors.js";
 
 /**
  * @typedef {Object} RunReport
- * @property {string} who names the run in messages. It is empty for the first one
+ * @property {string} label names the run in messages. It is empty for the first one
  * @property {string} status
  * @property {string} [code] of its error
  * @property {string} [error] only for messages. It is not compared
@@ -107,7 +107,7 @@ function runReportOf({ run, messages, interrupts, result }, trial, runs, calls) 
   // Each host that has executed the run has a probe, which has watched its steps.
   const probes = trial.hosts.all.flatMap((host) => host.probes.get(runId) ?? []);
   return {
-    who: nameOf(trial, run, runs),
+    label: nameOf(trial, run, runs),
     status,
     code: error?.code,
     error: error && (thrown === undefined ? error.message : textOf(thrown)),
@@ -129,9 +129,9 @@ function runReportOf({ run, messages, interrupts, result }, trial, runs, calls) 
  * @param {RunReport} b
  */
 function compareRuns(a, b) {
-  const sortKeyOf = (/** @type {RunReport} */ { who, status, result, transcript }) =>
-    JSON.stringify([who, status, result, transcript.map((message) => JSON.stringify(message)).sort()]);
-  return Number(a.who !== "") - Number(b.who !== "") || (sortKeyOf(a) < sortKeyOf(b) ? -1 : 1);
+  const sortKeyOf = (/** @type {RunReport} */ { label, status, result, transcript }) =>
+    JSON.stringify([label, status, result, transcript.map((message) => JSON.stringify(message)).sort()]);
+  return Number(a.label !== "") - Number(b.label !== "") || (sortKeyOf(a) < sortKeyOf(b) ? -1 : 1);
 }
 
 /**

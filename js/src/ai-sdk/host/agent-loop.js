@@ -11,7 +11,7 @@ import { canonicalJson, tryParseJson } from "../../json.js";
 import { textOf } from "../../steps/errors.js";
 import { LoopSteps } from "../../steps/agent-loop-steps.js";
 import { encode } from "../../value-codec.js";
-import { marked, markOf } from "../messages/event-metadata.js";
+import { asSdkMetadata, sdkFieldsOf } from "../messages/event-metadata.js";
 import { outputMetadata } from "../messages/tool-result-metadata.js";
 
 /**
@@ -81,7 +81,7 @@ export class AgentLoop {
    * Whether the SDK has a timeout for single tools. If so, the abort of a tool's signal must not end the whole loop.
    * invoke.js and durable-options.js set it from the SDK's option `timeout`.
    */
-  limitsTools = false;
+  hasSdkToolTimeout = false;
   /**
    * Whether the model must not be called. That is so if this run only closes older interrupts, while the newest tool
    * call still waits for its approval. A reply of the model would close that call. invoke.js sets it.
@@ -101,23 +101,22 @@ export class AgentLoop {
   /**
    * Returns the events that give a call of the last reply another name or input. It returns none if nothing changes.
    * @param {{ toolCallId: string, toolName: string, input: string }} call
-   * @param {import("../messages/event-metadata.js").Mark} [extraMark]
+   * @param {import("../messages/event-metadata.js").SdkFields} [extraFields]
    */
-  changeOf({ toolCallId, toolName, input }, extraMark) {
+  changeOf({ toolCallId, toolName, input }, extraFields) {
     const { parts, calls } = this.lastReply;
     const original = parts.find((part) => part.type === "tool-call" && part.toolCallId === toolCallId);
     const before = normalizeInput(original?.input.trim() || "{}");
     const after = normalizeInput(input);
     if (!original || (original.toolName === toolName && before === after)) return [];
-    // The "mark" is the call's `metadata["ai-sdk"]`, with the SDK's details for which AG-UI has no fields.
-    const mark = {
-      ...markOf(calls[toolCallId]),
+    const sdkFields = {
+      ...sdkFieldsOf(calls[toolCallId]),
       dynamic: this.tools?.[toolName]?.type === "dynamic" || undefined,
-      ...extraMark,
+      ...extraFields,
     };
     return callEvents({
       ...calls[toolCallId],
-      metadata: marked(mark),
+      metadata: asSdkMetadata(sdkFields),
       toolCallId,
       toolCallName: toolName,
       args: input,
@@ -147,7 +146,6 @@ export class AgentLoop {
     }
     await this.resultsStored;
     if (errors.length > 0) throw errors[0];
-    // `note` adds something to the run's terminal event.
     for (const interrupt of this.#approvals.values()) this.scope.note({ interrupt: withNeeds(interrupt, this.#needs) });
   }
 
@@ -251,5 +249,5 @@ const interruptFor = ({ approvalId, toolCall: { toolCallId, input }, reason, sig
   reason: "tool_approval",
   toolCallId,
   message: reason,
-  metadata: marked({ signature, input: JSON.parse(encode(input).json) }),
+  metadata: asSdkMetadata({ signature, input: JSON.parse(encode(input).json) }),
 });

@@ -4,7 +4,7 @@
 //   - The SDK trusts any approval in its messages, and a frontend can write those messages. `withRealApprovals` checks
 //     the approvals against the interrupts in the log. An interrupt is "restricted" if a decision on it needs the
 //     permission `write`.
-import { asSent } from "../../conversation/tool-call-ids.js";
+import { withoutReuseSuffix } from "../../conversation/tool-call-ids.js";
 import { isApprovedBy, isRestricted, denies } from "../../conversation/interrupts-and-decisions.js";
 /** @import { History } from "../../types.js" */
 
@@ -69,9 +69,8 @@ export async function withRealApprovals(messages, runId, readHistory, needsResum
 function isRealApproval({ approvalId }, { parts, history, runId, needsResumeForAll, approvedCalls }) {
   const requests = parts.filter((part) => part.type === "tool-approval-request" && part.approvalId === approvalId);
   const call = parts.findLast((part) => part.type === "tool-call" && part.toolCallId === requests[0]?.toolCallId);
-  // `asSent` removes the suffix, such as `--2`, that a transcript adds to a reused call id.
   const isAboutCall = (/** @type {any} */ { interrupt }) =>
-    call !== undefined && asSent(interrupt.toolCallId ?? "") === asSent(call.toolCallId);
+    call !== undefined && withoutReuseSuffix(interrupt.toolCallId ?? "") === withoutReuseSuffix(call.toolCallId);
   // The interrupts about the call count, too, so that an invented id does not hide the real one.
   const relevantInterrupts = history.interrupts.filter(
     (entry) => entry.interruptId === approvalId || isAboutCall(entry),

@@ -9,8 +9,8 @@ import { fallback } from "../../errors.js";
 import { tryParseJson } from "../../json.js";
 import { stepsSymbol } from "../../steps/scope.js";
 import { encode } from "../../value-codec.js";
-import { idIn, inputsOf, isExecutedElsewhere, partsFor } from "./approved-calls-in-prompt.js";
-import { markOf } from "../messages/event-metadata.js";
+import { callIdIn, inputsOf, isExecutedElsewhere, partsFor } from "./approved-calls-in-prompt.js";
+import { sdkFieldsOf } from "../messages/event-metadata.js";
 /** @import { ApprovedCall, ApprovedCalls } from "../../steps/approved-call-checks.js" */
 /** @import { History, Steps } from "../../types.js" */
 /** @import { AgentLoop } from "./agent-loop.js" */
@@ -23,7 +23,6 @@ import { markOf } from "../messages/event-metadata.js";
 export async function approvedCallsOf(run, readHistory) {
   const { runId } = run;
   const steps = /** @type {Steps} */ (run[stepsSymbol]);
-  // `resume` has the decisions that this run brings.
   const resume = await steps.decisions();
   // The host's credential can be limited to this one run. It may then not read the history.
   const history = resume.length > 0 && (await readHistory().catch(fallback(undefined, "forbidden")));
@@ -46,8 +45,7 @@ export async function approvedCallsOf(run, readHistory) {
  */
 export function dueCalls(runSteps, loop, calls, options) {
   const ownMessages = [options.messages, options.prompt].find(Array.isArray) ?? [];
-  // `executions` has the outcomes of the calls that this run has executed, by their ids in the messages (`idIn`).
-  const due = calls.filter((call) => !loop.scope.executions.has(idIn(ownMessages, call)));
+  const due = calls.filter((call) => !loop.scope.executions.has(callIdIn(ownMessages, call)));
   for (const call of due) checkGivenCall(runSteps.approved, call, ownMessages);
   return due;
 }
@@ -60,11 +58,10 @@ export function dueCalls(runSteps, loop, calls, options) {
  * @param {any[]} messages
  */
 function checkGivenCall(tracker, call, messages) {
-  // `request` is the call's approval request. `isDue` means that the messages have its approval, but no result.
   const { request, callPart, isDue } = partsFor(messages, call);
   if (!isDue) return;
-  // A tool's schema can transform the input: `inputSchemaInput` is the value before that, and `input` the one after.
-  // Both are compared as JSON values, as the log has them. Each may equal an approved form, or the approver's edit.
+  // The inputs before and after the schema's transform are compared as JSON values, as the log has them. Each may equal
+  // an approved form, or the approver's edit.
   for (const input of [callPart.input, request.inputSchemaInput ?? callPart.input]) {
     const given = { name: callPart.toolName, input: tryParseJson(encode(input ?? {}).json) };
     const approvedInputs = inputsOf(call);
@@ -88,7 +85,7 @@ export function expectCalls(tracker, calls, { tools, prompt, messages = prompt }
       tracker.settled.add(id);
     } else if (tool) {
       tracker.expect(call);
-    } else if (markOf(interrupt).input !== undefined && partsFor(given, call).isDue) {
+    } else if (sdkFieldsOf(interrupt).input !== undefined && partsFor(given, call).isDue) {
       // The tool is missing. Only an approval request of the SDK stores `input` in its interrupt. So the SDK had the
       // tool then, and a deploy has removed it since.
       tracker.expect(call);

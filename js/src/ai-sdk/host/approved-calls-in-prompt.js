@@ -11,7 +11,7 @@
 // that `interrupt`.
 import { canonicalJson, tryParseJson } from "../../json.js";
 import { encode } from "../../value-codec.js";
-import { markOf } from "../messages/event-metadata.js";
+import { sdkFieldsOf } from "../messages/event-metadata.js";
 /** @import { ApprovedCall } from "../../steps/approved-call-checks.js" */
 
 /**
@@ -68,8 +68,7 @@ export function isExecutedElsewhere(tool, messages, { interrupt }) {
  */
 export function inputsOf(call) {
   const sent = tryParseJson(call.arguments) ?? {};
-  // `markOf` reads `metadata["ai-sdk"]`, in which the interrupt has stored the input.
-  const { input = sent, inputSchemaInput = sent } = markOf(call.interrupt);
+  const { input = sent, inputSchemaInput = sent } = sdkFieldsOf(call.interrupt);
   return { input, inputSchemaInput };
 }
 
@@ -98,7 +97,7 @@ export function partsFor(messages, call) {
  * @param {ApprovedCall} call
  * @returns {string}
  */
-export const idIn = (messages, call) => partsFor(messages, call).callPart?.toolCallId ?? call.id;
+export const callIdIn = (messages, call) => partsFor(messages, call).callPart?.toolCallId ?? call.id;
 
 /**
  * Returns model messages in which the SDK finds a call as its approver saw it.

@@ -3,11 +3,7 @@
 //
 // The SDK gets texts live, as stream parts. But it starts a tool as soon as it gets the tool call, and a tool must not
 // run for a reply that a crash could still lose. So tool calls are buffered until the step record is stored.
-//
-// `loop` (agent-loop.js) is the state of one execution of the SDK's agent loop, and `loop.steps` runs its steps. An
-// `attempt` is one execution of a step's function: it streams the text to the log, and collects the events and the
-// tokens for the step record.
-import { markOf as attachmentFieldsOf } from "../../conversation/prompt-attachment-hashes.js";
+import { attachmentFieldsOf } from "../../conversation/prompt-attachment-hashes.js";
 import { unlessAborted } from "../../platform/timers.js";
 import { StepFailed, thrownIn } from "../../steps/errors.js";
 import { ModelReplyStream } from "./model-reply-stream.js";
@@ -148,14 +144,13 @@ class ModelCall {
     if (this.#loop.steps.storesInstructions)
       await attempt.storeInstructions({ model: this.#model.modelId, ...this.#options });
 
-    // Send the request. From then on, the SDK has a stream. `withNumberedCalls` makes the tool call ids unique.
+    // Send the request. From then on, the SDK has a stream.
     const { stream, ...response } = await unlessAborted(
       Promise.resolve(this.#model.doStream({ ...this.#options, prompt: withNumberedCalls(this.#options.prompt) })),
       abortSignal,
     );
     const reader = stream.getReader();
-    // The recorder writes the reply to the log, and `add` returns each part as the SDK must get it. New tool calls must
-    // not have the `takenIds`: those of earlier calls without a result.
+    // New tool calls must not have the ids of earlier calls without a result.
     const recorder = new ReplyRecorder(attempt, this.#loop.tools, this.#loop.takenIds);
     this.#openSdkStream(response, (reason) => reader.cancel(reason).catch(() => {}));
     try {

@@ -26,7 +26,7 @@ export function withSteps(loop, steering, options, noRepeat, replaceRejected) {
   loop.tools = tools;
   // `invoke` has recorded already whether the SDK limits the time of single tools. But the hook `prepareCall` of an SDK
   // agent can have added such a timeout since.
-  loop.limitsTools ||= (options.timeout?.toolMs ?? options.timeout?.tools) !== undefined;
+  loop.hasSdkToolTimeout ||= (options.timeout?.toolMs ?? options.timeout?.tools) !== undefined;
   trackContexts(loop, options);
   // If an earlier run resumed the same interrupt, apply what its finished tools have changed in the context objects.
   loop.scope.restoreEarlier(loop.context);

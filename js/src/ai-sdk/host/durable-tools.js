@@ -34,7 +34,7 @@ export function durableTool(loop, name, tool, repeat) {
     // This step stores the call's result, so the loop must not store it again when the SDK reports it.
     loop.executed.add(toolCallId);
     // Unless the SDK has timeouts for single tools, its signal aborts only when the whole loop must end.
-    if (!loop.limitsTools) steps.endWith(options.abortSignal);
+    if (!loop.hasSdkToolTimeout) steps.endWith(options.abortSignal);
 
     // The agent or an earlier `invoke` of this run may have executed an approved call already.
     const earlierOutcome = steps.reuse(toolCallId);
@@ -56,15 +56,15 @@ export function durableTool(loop, name, tool, repeat) {
 }
 
 /**
- * Returns the signal that a tool gets. A tool can have two timeouts: the SDK's (`limitsTools`) aborts `sdkSignal`, and
- * runlog's (`toolTimeoutMs`) aborts `step.signal`. Both signals also abort when the loop ends.
+ * Returns the signal that a tool gets. A tool can have two timeouts: the SDK's aborts `sdkSignal`, and runlog's
+ * (`toolTimeoutMs`) aborts `step.signal`. Both signals also abort when the loop ends.
  * @param {AgentLoop} loop
  * @param {AbortSignal} sdkSignal
  * @param {{ signal: AbortSignal }} step
  */
 function signalForTool(loop, sdkSignal, step) {
   if (loop.steps.toolTimeoutMs === undefined) return sdkSignal;
-  return loop.limitsTools ? AbortSignal.any([sdkSignal, step.signal]) : step.signal;
+  return loop.hasSdkToolTimeout ? AbortSignal.any([sdkSignal, step.signal]) : step.signal;
 }
 
 /**

@@ -3,8 +3,8 @@
 import { callIn } from "../../cluster/interrupt-call-lookup.js";
 import { callEvents } from "../../events.js";
 import { canonicalJson, isObject } from "../../json.js";
-import { idIn, inputsOf, isApprovedIn, isExecutedElsewhere, withInput } from "./approved-calls-in-prompt.js";
-import { markOf, marked } from "../messages/event-metadata.js";
+import { callIdIn, inputsOf, isApprovedIn, isExecutedElsewhere, withInput } from "./approved-calls-in-prompt.js";
+import { sdkFieldsOf, asSdkMetadata } from "../messages/event-metadata.js";
 import { jsonOf } from "./durable-tools.js";
 /** @import { ApprovedCall, ApprovedCalls } from "../../steps/approved-call-checks.js" */
 /** @import { History } from "../../types.js" */
@@ -45,7 +45,7 @@ export class EditedCalls {
     for (const call of calls.filter((one) => isEdited(one) && isApprovedIn(messages, one))) {
       const { input, obstacle } = await this.#inputOf(call, options, messages);
       if (obstacle === undefined) {
-        const id = idIn(messages, call);
+        const id = callIdIn(messages, call);
         messages = withInput(messages, call, input, call.editedArgs);
         this.events.set(id, editEvents(call, id, input, await this.#readHistory()));
       } else if (due.includes(call)) {
@@ -130,9 +130,7 @@ async function validated(schema, value) {
 function editEvents({ id, name, editedArgs }, toolCallId, input, { messages }) {
   const logged = callIn(messages, id);
   const caller = messages.find(({ toolCalls }) => toolCalls?.includes(logged));
-  // `markOf` reads `metadata["ai-sdk"]`, and `marked` builds it. There, `edited` tells readers that this call replaces
-  // the input of the earlier one.
-  const metadata = { ...logged?.metadata, ...marked({ ...markOf(logged), edited: true }) };
+  const metadata = { ...logged?.metadata, ...asSdkMetadata({ ...sdkFieldsOf(logged), edited: true }) };
   const args = jsonOf(input) ?? editedArgs;
   return callEvents({ parentMessageId: caller?.id, toolCallId, toolCallName: name, args, metadata });
 }

@@ -8,14 +8,14 @@
 //
 // `scope.changed(name)` guards a change of behaviour. It gives false in a run that an older version of this package has
 // taken past that point.
-import { forModel } from "../../conversation/untrusted-instructions.js";
+import { filterUntrustedInstructions } from "../../conversation/untrusted-instructions.js";
 import { onlyClosesOlder } from "../../conversation/interrupts-and-decisions.js";
 import { flagOf } from "../../options/value-checks.js";
 import { rejectMistakes } from "../../options/option-checks.js";
 import { scopeOf, stepsSymbol } from "../../steps/scope.js";
 import { withRealApprovals } from "./approval-guards.js";
 import { approvedCallsOf, dueCalls, expectCalls } from "./approved-call-enforcement.js";
-import { endOfReply, isApprovedIn, idIn, withCallAsShown } from "./approved-calls-in-prompt.js";
+import { endOfReply, isApprovedIn, callIdIn, withCallAsShown } from "./approved-calls-in-prompt.js";
 import { withSteps, attachmentReplacer } from "./durable-options.js";
 import { EditedCalls } from "./edited-calls.js";
 import { conversationOf, promptOf } from "./history-to-prompt.js";
@@ -47,9 +47,7 @@ export async function invoke(run, agent, given = {}) {
     storeInstructions,
     ...options
   } = given;
-  // `loop` is the state of this one `invoke`. Its `scope` is the caller: the agent, or the function of a step.
   const loop = new AgentLoop(scopeOf(run), { approvalsNeed, toolTimeoutMs, storeInstructions });
-  // `steering` adds the messages that the user sends while the loop runs.
   const steering = new Steering(run, loop, { steer, allowUntrustedInstructions });
   checkAgent(agent);
   rejectMistakes("invoke of the AI SDK", given);
@@ -64,8 +62,8 @@ export async function invoke(run, agent, given = {}) {
   try {
     await loop.scope.ready();
     const readHistory = cachedHistoryReader(run);
-    // `forModel` removes the system messages that a frontend has sent.
-    for (const name of messageOptionsIn(options)) options[name] = forModel(options[name], allowUntrustedInstructions);
+    for (const name of messageOptionsIn(options))
+      options[name] = filterUntrustedInstructions(options[name], allowUntrustedInstructions);
     const approvedCalls = await approvedCallsOf(run, readHistory);
     // This also fails the run if messages from the program change an approved call.
     const unexecutedCalls = dueCalls(runSteps, loop, approvedCalls, options);
@@ -91,7 +89,7 @@ export async function invoke(run, agent, given = {}) {
     for (const name of messageOptionsIn(options)) {
       const messages = approvedCalls.reduce(withCallAsShown, [...options[name]]);
       const end = endOfReply(messages);
-      loop.steps.approvedIds = new Set(approvedCalls.map((call) => idIn(messages, call)));
+      loop.steps.approvedIds = new Set(approvedCalls.map((call) => callIdIn(messages, call)));
       // The SDK sees an approval only in the last message. So later messages are withheld until the next model call.
       const hidesApproval = end < messages.length && approvedCalls.some((call) => isApprovedIn(messages, call));
       if (hidesApproval && (await loop.scope.changed("runlog.approved"))) steering.withheld = messages.splice(end);
@@ -107,7 +105,6 @@ export async function invoke(run, agent, given = {}) {
       // From here on, the run fails if it ends without a result for a call that the SDK must execute.
       expectCalls(runSteps.approved, unexecutedCalls, settings);
       const edited = await edits.apply(settings, approvedCalls, unexecutedCalls);
-      // `attachmentReplacer` puts a note in the place of each attachment that a model has rejected.
       return withSteps(loop, steering, edited, noRepeat, attachmentReplacer(runSteps, readHistory, steering));
     });
 
@@ -158,7 +155,7 @@ function cachedHistoryReader(run) {
 function followTimeouts(loop, signal, timeout) {
   const { totalMs, toolMs, tools } = typeof timeout === "number" ? { totalMs: timeout } : (timeout ?? {});
   // If the SDK has a timeout for single tools, the abort of one tool must not end the whole loop.
-  loop.limitsTools = (toolMs ?? tools) !== undefined;
+  loop.hasSdkToolTimeout = (toolMs ?? tools) !== undefined;
   loop.steps.endWith(signal);
   if (typeof totalMs === "number") loop.steps.endWith(AbortSignal.timeout(totalMs));
 }

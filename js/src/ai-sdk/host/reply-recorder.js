@@ -2,21 +2,22 @@
 // step record, as the stream parts that the provider has sent.
 //
 // AG-UI has no fields for some details of the SDK's parts, such as their order and provider metadata. Events carry
-// those in a "mark", which is `metadata["ai-sdk"]` (event-metadata.js).
+// those in `metadata["ai-sdk"]` (event-metadata.js).
 import { callEvents, resultEvent } from "../../events.js";
 import { toBase64 } from "../../value-codec.js";
 import { isCutOff } from "./cut-off-reply-check.js";
-import { marked } from "../messages/event-metadata.js";
+import { asSdkMetadata } from "../messages/event-metadata.js";
 import { outputMetadata } from "../messages/tool-result-metadata.js";
 /** @import { Attempt, Json, Kind } from "../../types.js" */
-/** @import { Mark } from "../messages/event-metadata.js" */
+/** @import { SdkFields } from "../messages/event-metadata.js" */
 
 /**
  * @typedef {Object} Recorded the value of the step of a model call
  * @property {any[]} parts the stream parts, with joined deltas. A file or a tool result can be large, so it is not
  *   stored twice. Its part has only the format ("text", "json", "url" or "data") instead of the content, and in `event`
  *   the index of the step's event that has the content
- * @property {Record<string, { parentMessageId: string, metadata: any }>} calls each tool call's message and mark, by id
+ * @property {Record<string, { parentMessageId: string, metadata: any }>} calls each tool call's message and metadata,
+ *   by id
  */
 
 /**
@@ -43,7 +44,7 @@ export class ReplyRecorder {
   #callIds = new Map();
   /**
    * Texts and reasoning, by kind and id.
-   * @type {Map<string, { messageId: string, mark: Mark }>}
+   * @type {Map<string, { messageId: string, sdkFields: SdkFields }>}
    */
   #textsById = new Map();
   /** The position of the next part in the reply. */
@@ -117,10 +118,10 @@ export class ReplyRecorder {
   }
 
   /**
-   * Returns the mark of the next part: the attempt that has produced it (`step`), and its position in the reply.
-   * @param {Mark} [more]
+   * Returns the SDK fields of the next part: the attempt that has produced it (`step`), and its position in the reply.
+   * @param {SdkFields} [more]
    */
-  #nextMark(more) {
+  #nextSdkFields(more) {
     return { step: this.#attempt.id, index: this.#nextIndex++, ...more };
   }
 
@@ -140,16 +141,16 @@ export class ReplyRecorder {
    */
   #streamPiece(kind, part) {
     const { delta = "", providerMetadata, citations } = part;
-    const { messageId, mark } = this.#messageFor(kind, part);
+    const { messageId, sdkFields } = this.#messageFor(kind, part);
     // Even an empty piece counts if it has metadata, because reasoning can consist of its signature only.
     if (delta !== "" || providerMetadata) {
-      this.#attempt.say(kind, messageId, delta, marked({ step: mark.step, index: mark.index }));
+      this.#attempt.say(kind, messageId, delta, asSdkMetadata({ step: sdkFields.step, index: sdkFields.index }));
       if (kind === "TEXT") this.#parentMessageId = messageId;
     }
-    // Metadata can come with any piece. It is collected in the mark, which the END event of the message carries.
+    // Metadata can come with any piece. It is collected in the SDK fields, which the END event of the message carries.
     if (providerMetadata || citations) {
-      Object.assign(mark, providerMetadata && { providerMetadata }, citations && { citations });
-      this.#attempt.endWith(messageId, marked(mark));
+      Object.assign(sdkFields, providerMetadata && { providerMetadata }, citations && { citations });
+      this.#attempt.endWith(messageId, asSdkMetadata(sdkFields));
     }
   }
 
@@ -161,7 +162,7 @@ export class ReplyRecorder {
   #messageFor(kind, { type, id }) {
     let message = this.#textsById.get(`${kind} ${id}`);
     if (!message || type.endsWith("-start")) {
-      message = { messageId: `${this.#attempt.id}-${this.#nextIndex}`, mark: this.#nextMark() };
+      message = { messageId: `${this.#attempt.id}-${this.#nextIndex}`, sdkFields: this.#nextSdkFields() };
       this.#textsById.set(`${kind} ${id}`, message);
     }
     return message;
@@ -193,7 +194,9 @@ export class ReplyRecorder {
     this.#callIds.set(part.toolCallId, toolCallId);
     const location = {
       parentMessageId: this.#parentMessageId,
-      metadata: marked(this.#nextMark({ providerMetadata, providerExecuted, dynamic, title, toolMetadata })),
+      metadata: asSdkMetadata(
+        this.#nextSdkFields({ providerMetadata, providerExecuted, dynamic, title, toolMetadata }),
+      ),
     };
     this.#calls.set(toolCallId, location);
     // A blank input is passed as "", which `callEvents` stores as `{}`.
@@ -222,7 +225,7 @@ export class ReplyRecorder {
     const metadata = {
       ...(isError && { failed: true }),
       ...outputMetadata(result),
-      ...marked(this.#nextMark({ providerMetadata })),
+      ...asSdkMetadata(this.#nextSdkFields({ providerMetadata })),
     };
     const format = typeof result === "string" ? "text" : "json";
     const indexOfNextEvent = this.#attempt.emitted;
@@ -247,7 +250,7 @@ export class ReplyRecorder {
       messageId,
       activityType: content.type,
       content,
-      metadata: marked(this.#nextMark()),
+      metadata: asSdkMetadata(this.#nextSdkFields()),
     });
     return part;
   }

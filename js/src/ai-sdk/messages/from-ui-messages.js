@@ -1,10 +1,6 @@
 // Converts UI messages of the AI SDK into AG-UI messages, for the input of a run. to-ui-messages.js does the reverse.
-//
-// The details for which AG-UI has no fields go into `metadata["ai-sdk"]`. That object is called the mark, and `marked`
-// wraps it as metadata. In a mark, `answerId` is the id that an app has chosen for the reply to a user message, and
-// `answer` is the id of the reply to which a part belongs.
 import { resultEvent } from "../../events.js";
-import { marked } from "./event-metadata.js";
+import { asSdkMetadata } from "./event-metadata.js";
 import { chosenReplyIds } from "../replies/reply-identity.js";
 import { noResultText, outputMetadata } from "./tool-result-metadata.js";
 
@@ -37,8 +33,9 @@ export function fromUserMessage(message) {
   const answerId = chosenReplyIds.get(message);
   const content = parts.flatMap((/** @type {any} */ part) => {
     const { providerMetadata, providerReference, filename } = part;
-    const mark = (providerMetadata ?? providerReference) && marked({ providerMetadata, providerReference });
-    if (part.type === "text") return [{ type: "text", text: part.text, metadata: mark }];
+    const sdkMetadata =
+      (providerMetadata ?? providerReference) && asSdkMetadata({ providerMetadata, providerReference });
+    if (part.type === "text") return [{ type: "text", text: part.text, metadata: sdkMetadata }];
     if (part.type !== "file") return [];
     // A data URL becomes plain base64, and any other URL stays as it is.
     const [prefix] = /^data:[^,]*;base64,/.exec(part.url) ?? [""];
@@ -47,7 +44,7 @@ export function fromUserMessage(message) {
       {
         type: /^(image|audio|video)\//.exec(part.mediaType)?.[1] ?? "document",
         source,
-        metadata: filename ? { filename, ...mark } : mark,
+        metadata: filename ? { filename, ...sdkMetadata } : sdkMetadata,
       },
     ];
   });
@@ -58,12 +55,12 @@ export function fromUserMessage(message) {
   const providerMetadata = isText
     ? parts.find((/** @type {any} */ part) => part.type === "text" && part.providerMetadata)?.providerMetadata
     : undefined;
-  const needsMark = (answerId ?? metadata ?? providerMetadata) !== undefined;
+  const needsSdkFields = (answerId ?? metadata ?? providerMetadata) !== undefined;
   return {
     id,
     role,
     content: isText ? content.map((/** @type {any} */ { text }) => text).join("") : content,
-    metadata: needsMark ? marked({ metadata, providerMetadata, answerId }) : undefined,
+    metadata: needsSdkFields ? asSdkMetadata({ metadata, providerMetadata, answerId }) : undefined,
   };
 }
 
@@ -78,12 +75,12 @@ function fromReply({ id: replyId, parts, metadata }) {
     if (type === "step-start") steps++;
     if (type === "step-start" || part.state === "input-streaming") return [];
     const id = `${replyId}-${index}`;
-    // Each "step-start" begins a model call of the reply. `step` is an id for the call that has sent this part.
+    // Each "step-start" begins a model call of the reply.
     const position = { step: `${replyId}-${steps}`, index };
     const message = {
       id,
       role: "assistant",
-      metadata: marked({ ...position, answer: replyId, metadata, providerMetadata, citations }),
+      metadata: asSdkMetadata({ ...position, answer: replyId, metadata, providerMetadata, citations }),
     };
     if (type === "text") return [{ ...message, content: text }];
     if (type === "reasoning") return [{ ...message, role: "reasoning", content: text }];
@@ -94,7 +91,7 @@ function fromReply({ id: replyId, parts, metadata }) {
 
 /**
  * @param {any} part
- * @param {import("./event-metadata.js").Mark} position
+ * @param {import("./event-metadata.js").SdkFields} position
  */
 function callOf(
   {
@@ -109,7 +106,7 @@ function callOf(
   },
   position,
 ) {
-  const mark = {
+  const sdkFields = {
     ...position,
     providerMetadata: callProviderMetadata,
     providerExecuted,
@@ -117,7 +114,12 @@ function callOf(
     title,
     toolMetadata,
   };
-  return { id, type: "function", function: { name, arguments: JSON.stringify(input ?? {}) }, metadata: marked(mark) };
+  return {
+    id,
+    type: "function",
+    function: { name, arguments: JSON.stringify(input ?? {}) },
+    metadata: asSdkMetadata(sdkFields),
+  };
 }
 
 /**
@@ -127,7 +129,7 @@ function callOf(
  */
 export function resultOf({ toolCallId, state, output, errorText, approval, resultProviderMetadata: providerMetadata }) {
   const message = (/** @type {unknown} */ value, /** @type {Record<string, unknown> | undefined} */ outcome) => {
-    const outcomeMetadata = providerMetadata ? { ...outcome, ...marked({ providerMetadata }) } : outcome;
+    const outcomeMetadata = providerMetadata ? { ...outcome, ...asSdkMetadata({ providerMetadata }) } : outcome;
     const { messageId: id, content, metadata } = resultEvent(toolCallId, value, outcomeMetadata);
     return [{ id, role: "tool", toolCallId, content, metadata }];
   };

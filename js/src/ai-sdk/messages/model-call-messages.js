@@ -6,7 +6,7 @@
 import { defined } from "./ui-message-parts.js";
 
 /** The two messages of one model call. Their parts are sorted by rank, and equal ranks keep their order. */
-export class ModelCall {
+export class ModelCallMessages {
   /** @type {Array<{ rank: number, part: object }>} */
   #assistantParts = [];
   /** @type {Array<{ rank: number, part: object }>} */

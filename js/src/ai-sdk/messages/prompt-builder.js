@@ -7,8 +7,8 @@
 //   tool message        result of `find`
 //   assistant message   text
 import { decode, typesKey } from "../../value-codec.js";
-import { markOf } from "./event-metadata.js";
-import { ModelCall, rankOfResult } from "./model-call-messages.js";
+import { sdkFieldsOf } from "./event-metadata.js";
+import { ModelCallMessages, rankOfResult } from "./model-call-messages.js";
 import { contentOf, toolCallPart, outputOf } from "./model-message-parts.js";
 import { partPositions } from "./to-ui-messages.js";
 import { defined } from "./ui-message-parts.js";
@@ -17,10 +17,10 @@ import { defined } from "./ui-message-parts.js";
 export class PromptBuilder {
   /**
    * The prompt in its order.
-   * @type {Array<{ message: any } | ModelCall>}
+   * @type {Array<{ message: any } | ModelCallMessages>}
    */
   #entries = [];
-  /** @type {Map<string | undefined, ModelCall>} */
+  /** @type {Map<string | undefined, ModelCallMessages>} */
   #modelCallsById = new Map();
   /** @type {ProviderResult[]} */
   #unplacedResults = [];
@@ -48,13 +48,13 @@ export class PromptBuilder {
   async addReply(parts) {
     // If a model call has sent nothing but the result of a provider's tool, the reply has no `step-start` for it. Such
     // results go into this extra model call at the end of the reply.
-    const extraModelCall = new ModelCall();
+    const extraModelCall = new ModelCallMessages();
     let modelCall = extraModelCall;
     for (const part of parts) {
       // The log says which model call has sent the part, and at which position.
       const { step: modelCallId, index = 0 } = partPositions.get(part) ?? {};
       if (part.type === "step-start") {
-        modelCall = new ModelCall();
+        modelCall = new ModelCallMessages();
         this.#entries.push(modelCall);
         this.#modelCallsById.set(modelCallId, modelCall);
       } else if (part.toolCallId === undefined) {
@@ -73,7 +73,7 @@ export class PromptBuilder {
       modelCall.addToAssistant(index, result);
     }
     return this.#entries
-      .flatMap((entry) => (entry instanceof ModelCall ? entry.messages() : [entry.message]))
+      .flatMap((entry) => (entry instanceof ModelCallMessages ? entry.messages() : [entry.message]))
       .filter(({ content }) => content.length > 0);
   }
 
@@ -108,8 +108,7 @@ export class PromptBuilder {
    * @param {Location} call
    */
   #addProviderResult(result, metadata, call) {
-    // `markOf` reads `metadata["ai-sdk"]`, which has the SDK's details for which AG-UI has no fields.
-    const { step: modelCallId, index = 0 } = markOf({ metadata });
+    const { step: modelCallId, index = 0 } = sdkFieldsOf({ metadata });
     if (modelCallId === undefined) call.modelCall.addToAssistant(call.index, result);
     else this.#unplacedResults.push({ result, modelCallId, index, extraModelCall: call.extraModelCall });
   }
@@ -117,9 +116,9 @@ export class PromptBuilder {
 
 /**
  * @typedef {Object} Location where a tool call is in its reply
- * @property {ModelCall} modelCall
+ * @property {ModelCallMessages} modelCall
  * @property {number} index its position in that model call, or 0 if the log does not say
- * @property {ModelCall} extraModelCall
+ * @property {ModelCallMessages} extraModelCall
  */
 
 /**
@@ -127,7 +126,7 @@ export class PromptBuilder {
  * @property {object} result
  * @property {string} modelCallId
  * @property {number} index its position in that model call
- * @property {ModelCall} extraModelCall
+ * @property {ModelCallMessages} extraModelCall
  */
 
 /**

@@ -1,7 +1,7 @@
 // Converts AG-UI messages into the messages that the AI SDK gives a model. It goes through UI messages, which already
 // join each call with its approval and result.
 import { leftOutNote } from "../../conversation/rejected-attachment-notes.js";
-import { forModel } from "../../conversation/untrusted-instructions.js";
+import { filterUntrustedInstructions } from "../../conversation/untrusted-instructions.js";
 import { hasSummary } from "../../events.js";
 import { checkOptions } from "../../options/option-checks.js";
 import { contentOf } from "./model-message-parts.js";
@@ -21,7 +21,7 @@ export async function toModelMessages(history, options) {
   const { messages: logged, interrupts } = Array.isArray(history) ? { messages: history, interrupts: [] } : history;
   const prompt = new PromptBuilder(logged, tools);
   const uiMessages = toUIMessages({
-    messages: forModel(logged, allowUntrustedInstructions).map(withPlainCalls),
+    messages: filterUntrustedInstructions(logged, allowUntrustedInstructions).map(withPlainCalls),
     interrupts,
   });
   for (const message of uiMessages) {

@@ -1,15 +1,14 @@
 // Converts AG-UI messages into UI messages of the AI SDK. AG-UI has a message for each text, reasoning and tool result.
 // The SDK has one message for a whole reply, with parts that are grouped by model call. It calls such a group a step.
 //
-// A "mark" is the `metadata["ai-sdk"]` of a message or a call (event-metadata.js). It has the SDK's details, such as
-// the model call and the position of a part. Messages that other frameworks have written have no marks. In stored names
-// and ids, "answer" means a reply.
-import { markOf } from "./event-metadata.js";
+// The SDK fields (event-metadata.js) have the model call and the position of a part. Messages that other frameworks
+// have written lack them. In stored names and ids, "answer" means a reply.
+import { sdkFieldsOf } from "./event-metadata.js";
 import { replyIdOf, withReplyId } from "../replies/reply-identity.js";
 import { CallOutcomes, withFinalState } from "./tool-call-parts.js";
 import { userParts, replyParts, defined } from "./ui-message-parts.js";
 /** @import { History } from "../../types.js" */
-/** @import { Mark } from "./event-metadata.js" */
+/** @import { SdkFields } from "./event-metadata.js" */
 
 /**
  * @typedef {{ id?: string, hasCalls: boolean, parts: Array<{ index: number, part: any }> }} ModelStep the parts of one
@@ -30,15 +29,15 @@ import { userParts, replyParts, defined } from "./ui-message-parts.js";
 /**
  * Where the parts of converted replies came from: `step` (the model call) for each `step-start` part, and `index` (the
  * position in that model call) for each other part. to-model-messages.js needs them to restore the order of a prompt.
- * @type {WeakMap<object, Mark>}
+ * @type {WeakMap<object, SdkFields>}
  */
 export const partPositions = new WeakMap();
 
 /**
- * Reports whether a part belongs to a new model call. Marks name the model call. Without marks, a new one begins at the
- * first part after a tool call that is not a tool call itself.
+ * Reports whether a part belongs to a new model call. The SDK fields name the model call. Without them, a new one
+ * begins at the first part after a tool call that is not a tool call itself.
  * @param {{ id?: string, hasCalls: boolean }} step the current one
- * @param {string | undefined} id the step in the part's mark
+ * @param {string | undefined} id the step in the part's SDK fields
  * @param {boolean} isCall
  */
 export const beginsStep = (step, id, isCall) => step.id !== id || (id === undefined && step.hasCalls && !isCall);
@@ -68,7 +67,6 @@ export function sourcedMessages(history) {
     interrupts = [],
     pendingToolCallIds = [],
   } = Array.isArray(history) ? { messages: history } : history;
-  // `calls` gives the part of each tool call its result and its approval.
   const calls = new CallOutcomes(messages, interrupts);
   /** @type {Draft[]} */
   const drafts = [];
@@ -76,10 +74,9 @@ export function sourcedMessages(history) {
   const repliesByCallId = new Map();
   for (const message of messages) {
     if (["user", "system", "developer"].includes(message.role)) drafts.push(userDraft(message));
-    // `from` is the message itself or one of its tool calls, whichever has the mark of the part.
-    for (const { from, part } of replyParts(message, calls)) {
+    for (const { origin, part } of replyParts(message, calls)) {
       const reply = replyDraftFor(message, drafts);
-      addPart(reply.steps, markOf(from), part);
+      addPart(reply.steps, sdkFieldsOf(origin), part);
       if (part.toolCallId !== undefined) repliesByCallId.set(part.toolCallId, reply);
     }
     // A tool result gives no part of its own, and belongs to the reply with its call.
@@ -103,19 +100,19 @@ export function sourcedMessages(history) {
  */
 function userDraft(message) {
   const { id, role, content } = message;
-  const { answerId, metadata, providerMetadata } = markOf(message);
+  const { answerId, metadata, providerMetadata } = sdkFieldsOf(message);
   const parts = userParts(content, providerMetadata);
   return { id, role: role === "user" ? role : "system", metadata, parts, answerId, sources: [] };
 }
 
 /**
- * Returns the reply that gets the parts of a message. It adds a new one if the last draft is no reply, or if the mark
- * names another reply. A mark names its reply (`answer`) if the message was imported, or copied to a new branch.
+ * Returns the reply that gets the parts of a message. It adds a new one if the last draft is no reply, or if the
+ * message names another reply. A message names its reply if it was imported, or copied to a new branch.
  * @param {any} message
  * @param {Draft[]} drafts
  */
 function replyDraftFor(message, drafts) {
-  const { answer: replyId, metadata } = markOf(message);
+  const { answer: replyId, metadata } = sdkFieldsOf(message);
   const last = drafts.at(-1);
   if (last?.role !== "assistant" || (replyId ?? last.id) !== last.id) {
     const id = replyId ?? last?.answerId ?? replyIdOf(last);
@@ -141,7 +138,7 @@ export function implicitlyDeniedCalls(history) {
 /**
  * Adds a part to the last model call of a reply, or to a new one.
  * @param {ModelStep[]} steps
- * @param {Mark} mark
+ * @param {SdkFields} sdkFields
  * @param {any} part
  */
 function addPart(steps, { step: id, index = 0 }, part) {
@@ -163,7 +160,7 @@ function addPart(steps, { step: id, index = 0 }, part) {
  * @param {string[]} pendingIds the calls that wait for the frontend
  */
 function partsOfSteps(steps, isLast, pendingIds) {
-  const withPosition = (/** @type {object} */ part, /** @type {Mark} */ position) => {
+  const withPosition = (/** @type {object} */ part, /** @type {SdkFields} */ position) => {
     partPositions.set(part, position);
     return part;
   };

@@ -5,12 +5,9 @@
 //   approval-requested    no result, and a pending interrupt
 //   approval-responded    no result, and an interrupt that is no longer pending
 //   output-available, output-error or output-denied, as the result says
-//
-// The *mark* of a call, an interrupt or a result is its `metadata["ai-sdk"]`, which `markOf` reads. It has the SDK's
-// details for which AG-UI has no fields.
 import { findCall } from "../../conversation/tool-call-ids.js";
 import { tryParseJson } from "../../json.js";
-import { markOf } from "./event-metadata.js";
+import { sdkFieldsOf } from "./event-metadata.js";
 import { noResultText, resultState } from "./tool-result-metadata.js";
 import { defined } from "./ui-message-parts.js";
 /** @import { History } from "../../types.js" */
@@ -50,15 +47,15 @@ export class CallOutcomes {
       dynamic,
       title,
       toolMetadata,
-    } = markOf(call);
+    } = sdkFieldsOf(call);
     const result = this.#results.get(toolCallId);
     const entry = this.#interrupts.get(toolCallId);
 
-    // A tool's schema can transform the arguments that the model has sent. The interrupt's mark then has both versions:
-    // `inputSchemaInput` as sent, and `input` as transformed. If an approver has edited the call, the mark is ignored,
-    // and the part shows the arguments of the call.
+    // A tool's schema can transform the arguments that the model has sent. The interrupt's metadata then has both
+    // versions: `inputSchemaInput` as sent, and `input` as transformed. If an approver has edited the call, that
+    // metadata is ignored, and the part shows the arguments of the call.
     const sent = tryParseJson(args) ?? {};
-    const { input = sent, inputSchemaInput = sent } = markOf(call).edited ? {} : markOf(entry?.interrupt);
+    const { input = sent, inputSchemaInput = sent } = sdkFieldsOf(call).edited ? {} : sdkFieldsOf(entry?.interrupt);
     const isTransformed = entry && JSON.stringify(input) !== JSON.stringify(inputSchemaInput);
     const approval = entry && approvalOf(entry, isTransformed ? inputSchemaInput : undefined);
     return {
@@ -69,7 +66,7 @@ export class CallOutcomes {
       title,
       toolMetadata,
       callProviderMetadata: providerMetadata,
-      resultProviderMetadata: markOf(result).providerMetadata,
+      resultProviderMetadata: sdkFieldsOf(result).providerMetadata,
       ...outcomeFields(toolCallId, approval, result),
     };
   }
@@ -111,7 +108,7 @@ function approvalOf({ interruptId, interrupt, status, response }, inputSchemaInp
   return defined({
     id: interruptId,
     requestReason: interrupt.message,
-    signature: markOf(interrupt).signature,
+    signature: sdkFieldsOf(interrupt).signature,
     inputSchemaInput,
     ...decision,
   });

@@ -1,6 +1,5 @@
 // A UI message of the AI SDK is a list of parts. This file converts the content of one AG-UI message into such parts.
-// Details that AG-UI has no fields for come from `metadata["ai-sdk"]`, which is called the mark (event-metadata.js).
-import { markOf } from "./event-metadata.js";
+import { sdkFieldsOf } from "./event-metadata.js";
 /** @import { CallOutcomes } from "./tool-call-parts.js" */
 
 /**
@@ -19,7 +18,7 @@ export function userParts(content, providerMetadata) {
  * @returns {object[]}
  */
 function userPart({ type, text, source, metadata }) {
-  const { providerMetadata, providerReference } = markOf({ metadata });
+  const { providerMetadata, providerReference } = sdkFieldsOf({ metadata });
   if (type === "text") return [defined({ type, text, providerMetadata })];
   if (source?.type !== "url" && source?.type !== "data") return [];
   const mediaType = source.mimeType ?? (type === "document" ? "application/octet-stream" : `${type}/*`);
@@ -36,30 +35,30 @@ function userPart({ type, text, source, metadata }) {
 }
 
 /**
- * Yields the parts that one AG-UI message adds to a reply. `from` is the message or tool call that has the part's mark.
+ * Yields the parts that one AG-UI message adds to a reply, each with the message or tool call that has its SDK fields.
  * @param {any} message
  * @param {CallOutcomes} calls
  */
 export function* replyParts(message, calls) {
   const { id, role, content, toolCalls } = message;
-  const { providerMetadata, citations } = markOf(message);
+  const { providerMetadata, citations } = sdkFieldsOf(message);
   if (role === "reasoning")
-    yield { from: message, part: { type: "reasoning", id, text: content, providerMetadata, state: "done" } };
-  if (role === "activity" && isPart(message)) yield { from: message, part: content };
+    yield { origin: message, part: { type: "reasoning", id, text: content, providerMetadata, state: "done" } };
+  if (role === "activity" && isPart(message)) yield { origin: message, part: content };
   if (role !== "assistant") return;
   if (content || providerMetadata)
-    yield { from: message, part: { type: "text", text: content ?? "", providerMetadata, citations, state: "done" } };
-  for (const call of toolCalls ?? []) yield { from: call, part: calls.partOf(call) };
+    yield { origin: message, part: { type: "text", text: content ?? "", providerMetadata, citations, state: "done" } };
+  for (const call of toolCalls ?? []) yield { origin: call, part: calls.partOf(call) };
 }
 
 /**
- * Reports whether the content of an activity (an AG-UI message with structured data) is a part of a UI message.
- * This adapter gives such an activity a mark with `step`. The durable fetch, which records the requests of any model
- * library, stores sources and files without a mark. Those are recognized by their type.
+ * Reports whether the content of an activity (an AG-UI message with structured data) is a part of a UI message. This
+ * adapter gives such an activity the SDK field `step`. The durable fetch, which records the requests of any model
+ * library, stores sources and files without SDK fields. Those are recognized by their type.
  * @param {any} activity
  */
 export const isPart = (activity) =>
-  markOf(activity).step !== undefined ||
+  sdkFieldsOf(activity).step !== undefined ||
   (activity.content?.type === activity.activityType &&
     /^(file|source-url|source-document)$/.test(activity.activityType));
 

@@ -10,13 +10,13 @@
 // request.
 import { conversationCacheOf } from "../../cluster/conversation-cache.js";
 import { takenMessagesIn, overlapDetector } from "./inbox-reply-splitting.js";
-/** @import { ChatRequests, Request } from "../transport/chat-request-queue.js" */
+/** @import { ChatRequestQueue, Request } from "../transport/chat-request-queue.js" */
 /** @import { Reply } from "./reply-identity.js" */
 
 /**
  * Yields the events of a reply, up to the next user message that its run takes from the inbox.
- * @param {ChatRequests} conversation the open `requests` and the `watchers` of the chat
- * @param {Request} request this sets its `isCut`, for which reply-stream.js ends the SDK's stream with a finish
+ * @param {ChatRequestQueue} conversation the open `requests` and the `watchers` of the chat
+ * @param {Request} request this sets its `endsBeforeRun`, for which reply-stream.js ends the SDK's stream with a finish
  * @param {Reply} reply
  * @returns {AsyncGenerator<any, void, void>}
  */
@@ -31,7 +31,7 @@ export async function* replyEvents(conversation, request, reply) {
   })) {
     const mayBeTaken = offset === 1 && event.type === "RUN_FINISHED"; // like B, which ends directly after its start
     if (mayBeTaken && (await followTake(conversation, reply, signal))) {
-      request.isCut = reply.isSilent;
+      request.endsBeforeRun = reply.isSilent;
       await conversation.refreshWatchers();
       if (!reply.isSilent) yield* replyEvents(conversation, request, reply);
       return;
@@ -39,8 +39,8 @@ export async function* replyEvents(conversation, request, reply) {
     // Like A, the run takes another user message. The take at `from` is excluded, because this reply begins with it.
     if (offset > from && takenMessagesIn(event)) {
       // The event's value names the run that was taken, like B.
-      request.isCut = await streamsReplyTo(conversation, event.value.runId);
-      if (request.isCut) return;
+      request.endsBeforeRun = await streamsReplyTo(conversation, event.value.runId);
+      if (request.endsBeforeRun) return;
     }
     // An event after a take can finish a part of the previous reply. This stream cannot change that reply, but a
     // watcher can.
@@ -52,7 +52,7 @@ export async function* replyEvents(conversation, request, reply) {
 /**
  * Checks whether another run has taken the reply's run from its inbox. If so, it changes `reply` to point into that
  * run, and returns true.
- * @param {ChatRequests} conversation
+ * @param {ChatRequestQueue} conversation
  * @param {Reply} reply
  * @param {AbortSignal} signal
  */
@@ -74,7 +74,7 @@ export async function followTake(conversation, reply, signal) {
 /**
  * Reports whether a watcher or another request will stream the reply to a taken run. If not, the current request
  * continues past the take.
- * @param {ChatRequests} conversation
+ * @param {ChatRequestQueue} conversation
  * @param {string} runId
  */
 async function streamsReplyTo(conversation, runId) {

@@ -6,7 +6,7 @@
  * @typedef {Object} Reply the reply that a request of a chat streams
  * @property {string} messageId
  * @property {any[]} parts the parts that earlier runs have added to the reply
- * @property {any[]} [first] chunks to stream first, which correct the frontend's copy of the reply
+ * @property {any[]} [correctionChunks] chunks to stream first, which correct the frontend's copy of the reply
  * @property {boolean} [isUnnamed] whether the stream leaves out `messageId`, so that the SDK keeps the id that it has
  * @property {string} [runId] the run's id in the cluster. It is absent if no run was created, because another tab has
  *   sent the same already, or has continued the chat

@@ -5,12 +5,12 @@ import { replyIdOf, replyOf } from "./reply-identity.js";
 import { toUIMessages } from "../messages/to-ui-messages.js";
 import { withFinalState } from "../messages/tool-call-parts.js";
 /** @import { Thread } from "../../types.js" */
-/** @import { ChatRequests } from "../transport/chat-request-queue.js" */
+/** @import { ChatRequestQueue } from "../transport/chat-request-queue.js" */
 /** @import { Reply } from "./reply-identity.js" */
 
 /**
  * Finds a reply of any age: among the thread's queued runs, in the newest run, or finished in the history.
- * @param {ChatRequests} chat the chat's state in the transport. `loaded` reads the part of the history that it shows
+ * @param {ChatRequestQueue} chat the chat's state in the transport
  * @param {Thread} thread
  * @param {string} id of the reply, or of its user message
  * @returns {Promise<Reply | undefined>}
@@ -21,7 +21,7 @@ export async function replyFor(chat, thread, id) {
   // A queued run writes the reply to the last of its messages.
   const queued = thread.queued?.findLast(({ messages }) => toUIMessages(messages).slice(-1).some(isMeant));
   if (queued) return replyOf(queued.runId, toUIMessages(queued.messages));
-  const logged = toUIMessages(await chat.loaded.read(thread));
+  const logged = toUIMessages(await chat.loadedHistory.read(thread));
   const at = logged.findLastIndex(isMeant);
   if (at < 0) return undefined;
   const isInNewestTurn = at >= logged.findLastIndex(({ role }) => role === "user");
@@ -35,7 +35,7 @@ export async function replyFor(chat, thread, id) {
 /**
  * Returns the reply that the newest run writes. If that run has taken queued user messages from its inbox, it is the
  * reply to the last of them.
- * @param {ChatRequests} chat
+ * @param {ChatRequestQueue} chat
  * @param {Thread} thread
  */
 export async function newestReply(chat, thread) {
@@ -45,5 +45,5 @@ export async function newestReply(chat, thread) {
   if (take) return replyAfter(run.runId, take);
   // Read the conversation as it was when the run began: `at: 1` includes only the run's first event, which has its
   // input. A run without events needs `at: 0`.
-  return replyOf(run.runId, toUIMessages(await chat.loaded.read(thread, { at: Math.min(run.tail, 1) })));
+  return replyOf(run.runId, toUIMessages(await chat.loadedHistory.read(thread, { at: Math.min(run.tail, 1) })));
 }

@@ -6,8 +6,8 @@ import { unlessAborted } from "../../platform/timers.js";
 import { addChunk } from "../transport/message-fingerprint.js";
 import { replyEvents } from "./reply-event-reader.js";
 import { ChunkTranslator } from "./to-ui-chunks.js";
-/** @import { ChatRequests, Request } from "../transport/chat-request-queue.js" */
-/** @import { MessageBaseline } from "../transport/edit-baseline.js" */
+/** @import { ChatRequestQueue, Request } from "../transport/chat-request-queue.js" */
+/** @import { EditBaseline } from "../transport/edit-baseline.js" */
 /** @import { Reply } from "./reply-identity.js" */
 
 /** Ends a reply early. After any other finish reason, `sendAutomaticallyWhen` could send the reply again. */
@@ -15,22 +15,23 @@ const earlyFinish = { type: "finish", finishReason: "interrupted" };
 
 /**
  * Yields the chunks of a reply.
- * @param {ChatRequests} conversation
- * @param {Request} request `isCut` says that its stream ends although the run can go on
+ * @param {ChatRequestQueue} conversation
+ * @param {Request} request
  * @param {Reply} reply its `parts` are those that earlier runs have added to it
- * @param {any[]} first the chunks to send before those of the run, such as the parts that earlier runs have written
- * @param {MessageBaseline} baseline
+ * @param {any[]} initialChunks the chunks to send before those of the run, such as the parts that earlier runs have
+ *   written
+ * @param {EditBaseline} baseline
  * @returns {AsyncGenerator<any, void, void>}
  */
-export async function* replyChunks(conversation, request, reply, first, baseline) {
+export async function* replyChunks(conversation, request, reply, initialChunks, baseline) {
   const { runId, messageId, parts, isSilent } = reply;
-  request.isCut = isSilent;
+  request.endsBeforeRun = isSilent;
   // A silent reply has nothing to stream, for example because the agent replies to two messages at once.
   if (isSilent) return yield earlyFinish;
   // A reply has no `runId` if no run was created, for example because another tab has continued the chat.
   if (runId) baseline.streaming(messageId);
   yield { type: "start", messageId: reply.isUnnamed ? undefined : messageId };
-  if (!runId) return yield* [...first, earlyFinish];
+  if (!runId) return yield* [...initialChunks, earlyFinish];
   const translator = new ChunkTranslator(parts);
   // A copy of the reply as the SDK builds it. In the end, it becomes part of the baseline.
   const replyMessage = { id: messageId, role: "assistant", parts: parts.map((part) => ({ ...part })) };
@@ -40,14 +41,14 @@ export async function* replyChunks(conversation, request, reply, first, baseline
       hasBegun = true;
       // Only now is it certain (`true`) that the chat has the reply, so the baseline may add an entry for it.
       baseline.streaming(messageId, true);
-      yield* first;
+      yield* initialChunks;
     }
     for (const chunk of translator.of(event)) {
       addChunk(replyMessage.parts, chunk);
       yield chunk;
     }
   }
-  if (request.isCut) yield earlyFinish;
+  if (request.endsBeforeRun) yield earlyFinish;
   if (!request.over.signal.aborted) baseline.streamed(replyMessage);
 }
 
@@ -86,8 +87,7 @@ export function streamOf(chunks, over) {
  */
 export function openingChunks(reply, hasWaited) {
   if (hasWaited && reply.runId && reply.parts.length === 0) return busyChunks;
-  // `first` has the chunks that correct the frontend's copy of the reply.
-  return reply.first ?? [];
+  return reply.correctionChunks ?? [];
 }
 
 /**

@@ -1,8 +1,7 @@
 // Translates the AG-UI events of a run into the chunks of a UI message stream, which `useChat` reads.
 //
-// In this file, a "step" is the SDK's word for the parts of one model call, and not a step of runlog. A "mark" is an
-// event's `metadata["ai-sdk"]`, which has the details that AG-UI has no fields for. A "withdrawal" is an END event that
-// takes a text or a call back, for example because its host has died in the middle of it.
+// In this file, a "step" is the SDK's word for the parts of one model call, and not a step of runlog. A "withdrawal" is
+// an END event that takes a text or a call back, for example because its host has died in the middle of it.
 //
 // Two properties of the SDK shape the code. It runs the frontend's tools (`onToolCall`) for each `tool-input-available`
 // chunk, so a call must get that chunk only once. And it can remove parts only with `reset-step`, which removes the
@@ -10,7 +9,7 @@
 import { findCall } from "../../conversation/tool-call-ids.js";
 import { isWithdrawal } from "../../events.js";
 import { tryParseJson } from "../../json.js";
-import { markOf } from "../messages/event-metadata.js";
+import { sdkFieldsOf } from "../messages/event-metadata.js";
 import { errorChunk } from "./hidden-parts.js";
 import { beginsStep } from "../messages/to-ui-messages.js";
 import { resultState } from "../messages/tool-result-metadata.js";
@@ -105,7 +104,7 @@ export class ChunkTranslator {
     } else if (edge === "CONTENT") {
       if (this.#openMessageIds.has(id)) yield this.#addToStep({ type: `${kind}-delta`, id, delta: event.delta });
     } else if (this.#openMessageIds.delete(id)) {
-      const { providerMetadata, citations } = markOf(event);
+      const { providerMetadata, citations } = sdkFieldsOf(event);
       if (isWithdrawal(event)) yield* this.#withdraw("id", id);
       else yield this.#addToStep({ type: `${kind}-end`, id, providerMetadata, citations });
     }
@@ -133,10 +132,10 @@ export class ChunkTranslator {
     const call = this.#openCalls.get(toolCallId);
     this.#openCalls.delete(toolCallId);
     // The log starts a call again when an approver has edited its input.
-    if (markOf(call?.start).edited) return yield* this.#edit(call?.start, call?.args);
+    if (sdkFieldsOf(call?.start).edited) return yield* this.#edit(call?.start, call?.args);
     // A call that starts again with the input that its schema has parsed is skipped: `onToolCall` must not get it
     // twice.
-    if (!call || markOf(call.start).parsed) return;
+    if (!call || sdkFieldsOf(call.start).parsed) return;
     if (isWithdrawal(end)) return yield* this.#withdraw("toolCallId", toolCallId);
     const {
       providerMetadata,
@@ -144,7 +143,7 @@ export class ChunkTranslator {
       dynamic,
       title,
       toolMetadata,
-    } = { ...markOf(call.start), ...markOf(end) };
+    } = { ...sdkFieldsOf(call.start), ...sdkFieldsOf(end) };
     const input = tryParseJson(call.args || "{}");
     // Arguments that are not JSON must not reach `onToolCall`. A repair or an error follows.
     const type = input === undefined ? "tool-input-start" : "tool-input-available";
@@ -170,7 +169,7 @@ export class ChunkTranslator {
   *#edit(start, inputTextDelta) {
     const toolCallId = findCall(this.#callIds, start.toolCallId);
     if (toolCallId === undefined) return; // the call is in an earlier reply
-    yield { type: "tool-input-start", toolCallId, toolName: start.toolCallName, dynamic: markOf(start).dynamic };
+    yield { type: "tool-input-start", toolCallId, toolName: start.toolCallName, dynamic: sdkFieldsOf(start).dynamic };
     yield { type: "tool-input-delta", toolCallId, inputTextDelta };
   }
 
@@ -180,7 +179,12 @@ export class ChunkTranslator {
     const toolCallId = findCall(this.#callIds, event.toolCallId);
     if (toolCallId === undefined) return; // the call is in an earlier reply
     const { state, ...outcome } = resultState(event);
-    const chunk = { type: `tool-${state}`, toolCallId, ...outcome, providerMetadata: markOf(event).providerMetadata };
+    const chunk = {
+      type: `tool-${state}`,
+      toolCallId,
+      ...outcome,
+      providerMetadata: sdkFieldsOf(event).providerMetadata,
+    };
     const isInLastStep = this.#step?.chunks.some((shown) => shown.toolCallId === toolCallId);
     // A result is kept only with its call, so that it is sent again after a `reset-step`.
     yield isInLastStep ? this.#addToStep(chunk) : chunk;
@@ -196,7 +200,7 @@ export class ChunkTranslator {
           approvalId: interrupt.id,
           toolCallId,
           reason: interrupt.message,
-          signature: markOf(interrupt).signature,
+          signature: sdkFieldsOf(interrupt).signature,
         };
     }
     // A cancelled run ends as "interrupted". With any other reason, `sendAutomaticallyWhen` could start it again.
@@ -205,7 +209,7 @@ export class ChunkTranslator {
 
   /**
    * Yields a chunk that adds a part. A `start-step` precedes it if it is the first part, or if it belongs to a new
-   * model call (`beginsStep`). But the part stays in the last step in three cases:
+   * model call. But the part stays in the last step in three cases:
    *   - That step is empty, because its parts were withdrawn.
    *   - A text or reasoning is still open. Its withdrawal may follow, and only the last step can lose parts.
    *   - The chunk starts a message of that step again, which is how the withdrawal of an ended message begins.
@@ -213,7 +217,7 @@ export class ChunkTranslator {
    * @param {any} chunk
    */
   *#newPart(event, chunk) {
-    const { step: modelCallId } = markOf(event);
+    const { step: modelCallId } = sdkFieldsOf(event);
     const isCall = chunk.toolCallId !== undefined;
     const staysInStep =
       this.#openMessageIds.size > 0 ||

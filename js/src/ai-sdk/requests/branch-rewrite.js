@@ -6,7 +6,7 @@
 // `ask` that says where the new run attaches: after a parent run, or at the start of the thread.
 import { branchPointFor } from "../../cluster/branch-point.js";
 import { fromUIMessage, resultOf } from "../messages/from-ui-messages.js";
-import { markOf, marked } from "../messages/event-metadata.js";
+import { sdkFieldsOf, asSdkMetadata } from "../messages/event-metadata.js";
 import { sourcedMessages } from "../messages/to-ui-messages.js";
 /** @import { Branch, Nodes, Thread } from "../../types.js" */
 /** @import { BranchPoint } from "../../cluster/branch-point.js" */
@@ -47,7 +47,7 @@ export class BranchRewrite {
    *   u1 a1' u2 a2      start of a branch    u1 a1' u2 a2
    *
    * In the last line, u1 is unchanged, but it is in the same run as a1. A branch can begin only at the end of a run, so
-   * u1 is sent again (`missing`).
+   * u1 is sent again.
    * @param {any[]} wanted UI messages. Those that stay are the objects of `logged`
    * @returns {Promise<{ messages: any[], branchPoint?: BranchPoint }>}
    */
@@ -55,7 +55,7 @@ export class BranchRewrite {
     const firstChange = this.logged.findIndex((message, i) => message !== wanted[i]);
     if (firstChange < 0) return { messages: wanted.slice(this.logged.length).flatMap(fromUIMessage) };
     const kept = wanted.slice(0, firstChange).flatMap((message) => this.#sources.get(message) ?? []);
-    // `missing` has the kept messages that come after the branch point, so the new run must bring them again.
+    // The new run must bring the kept messages that come after the branch point again.
     const { point: branchPoint, missing } = await branchPointFor(this.#nodes, this.#thread, this.branch, kept);
     return {
       branchPoint,
@@ -78,8 +78,10 @@ export class BranchRewrite {
     );
     const withReplyId = (/** @type {any} */ source) => {
       if (source.role === "tool") return source;
-      // `answer`, in `metadata["ai-sdk"]`, stores the id of the UI message to which this message belongs.
-      return { ...source, metadata: { ...source.metadata, ...marked({ ...markOf(source), answer: message.id }) } };
+      return {
+        ...source,
+        metadata: { ...source.metadata, ...asSdkMetadata({ ...sdkFieldsOf(source), answer: message.id }) },
+      };
     };
     return [...sources.map(withReplyId), ...denied.flatMap(resultOf)];
   }

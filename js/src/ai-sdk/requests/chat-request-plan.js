@@ -7,7 +7,7 @@
 import { readPlan } from "../../client/posted-messages-plan-reads.js";
 import { readBranch, readThread } from "../../cluster/thread-and-branch-reads.js";
 import { BranchRewrite } from "./branch-rewrite.js";
-import { markOf } from "../messages/event-metadata.js";
+import { sdkFieldsOf } from "../messages/event-metadata.js";
 import { fromUserMessage } from "../messages/from-ui-messages.js";
 import { lastStepOf } from "../messages/ui-message-parts.js";
 import { outputsIn } from "./frontend-decisions.js";
@@ -24,7 +24,7 @@ import { chosenReplyIds } from "../replies/reply-identity.js";
  * @param {Thread} thread
  */
 export async function planFor({ _nodes: nodes }, request, thread) {
-  const { messages, shown = messages, loaded, edit, endIn, oldChat, isNoResultError } = request;
+  const { messages, shown = messages, loadedHistory, edit, endIn, oldChat, isNoResultError } = request;
   const last = messages.at(-1);
   /** @type {import("../../conversation/posted-messages-plan.js").List} */
   const list = {
@@ -36,7 +36,7 @@ export async function planFor({ _nodes: nodes }, request, thread) {
     // The last message can already wait in the thread's queue. It is "resent" if only the id for its reply differs.
     compare(queued) {
       if (JSON.stringify(queued.content) !== JSON.stringify(fromUserMessage(last).content)) return "edited";
-      return markOf(queued).answerId === chosenReplyIds.get(last) ? "same" : "resent";
+      return sdkFieldsOf(queued).answerId === chosenReplyIds.get(last) ? "same" : "resent";
     },
     // If a request ends with a reply, reply-continuation-input.js reads the outputs for the last model call itself.
     resultsFor: ({ logged }) =>
@@ -56,7 +56,7 @@ export async function planFor({ _nodes: nodes }, request, thread) {
     {
       thread,
       // A frontend that has loaded only the last turns is compared with those.
-      newest: await (loaded?.read(thread) ?? readBranch(nodes, thread)),
+      newest: await (loadedHistory?.read(thread) ?? readBranch(nodes, thread)),
       convert: (branch) => new BranchRewrite(nodes, thread, branch),
       edit: (rewrite) => edit(rewrite.logged, thread, rewrite),
     },

@@ -23,9 +23,9 @@ import { sendUserMessage } from "./user-message-to-run.js";
  *   for a call without a result
  * @property {AbortSignal} [signal] no run is created after it has aborted
  * @property {object} [body]
- * @property {import("../transport/history-pagination.js").LoadedHistory} [loaded] the part of the thread that the
- *   frontend has
- * @property {AskOptions} [asking] the options for `ask`. They are set if, and only if, a route handler sends the
+ * @property {import("../transport/history-pagination.js").LoadedHistory} [loadedHistory] the part of the thread that
+ *   the frontend has
+ * @property {AskOptions} [routeOptions] the options for `ask`. They are set if, and only if, a route handler sends the
  *   request
  * @property {(logged: any[]) => number | undefined} [endIn] returns the index in `logged` after the last message that
  *   the frontend has. If it is set, a new user message continues from there, even if that is on an older branch

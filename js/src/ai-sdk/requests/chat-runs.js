@@ -10,16 +10,15 @@ import { tail } from "../../cluster/tail.js";
 /**
  * Creates a run in the thread of the chat, and returns the id that it has in the cluster.
  * @param {Client} log
- * @param {ChatRequest} request its `body` has the app's own fields, and `asking` a route handler's options for `ask`
+ * @param {ChatRequest} request
  * @param {object} input
  * @param {AskOptions} options
  */
-export async function ask(log, { chatId, body, asking, signal }, input, options) {
-  // `askAsAllowed` is `ask`, but it leaves out an `onBusy` that the frontend's ticket does not allow.
+export async function ask(log, { chatId, body, routeOptions, signal }, input, options) {
   const { runId } = await askAsAllowed(
     log,
     { ...input, forwardedProps: body },
-    { ...asking, signal, threadId: chatId, onBusy: "reject", ...options },
+    { ...routeOptions, signal, threadId: chatId, onBusy: "reject", ...options },
   );
   return log._tenant.inCluster(runId);
 }

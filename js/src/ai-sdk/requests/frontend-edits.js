@@ -12,7 +12,7 @@ import { fingerprintOf, differs } from "../transport/message-fingerprint.js";
 /** @import { Message } from "../transport/message-fingerprint.js" */
 
 /** The differences between the messages of a frontend and its baseline. The sets have message ids. */
-export class Edits {
+export class FrontendEdits {
   /** @type {Set<string>} */
   removed = new Set();
   /** @type {Set<string>} */
@@ -75,7 +75,7 @@ function inOrderOf(shownById, messages) {
 
 /**
  * Reports whether the frontend adds messages that the log lacks, other than a user message at the end of its list.
- * @param {Edits} edits
+ * @param {FrontendEdits} edits
  * @param {Message[]} logged
  */
 export function addsHistoryTo(edits, logged) {
@@ -88,7 +88,7 @@ export function addsHistoryTo(edits, logged) {
 /**
  * An app can give a chat initial messages, such as a greeting. They look added, but in a thread that has begun, the
  * history replaces them. This removes them from `added`. The user messages at the end are new, and stay.
- * @param {Edits} edits
+ * @param {FrontendEdits} edits
  */
 export function dropInitial(edits) {
   const end = edits.shown.findLastIndex(({ role }) => role !== "user") + 1;
@@ -102,16 +102,16 @@ export function dropInitial(edits) {
  *
  * For example, the log is u1 a1 u2 a2 u3 a3, and the frontend has u2 u3 a3. The compared range is u2 a2 u3, so a2
  * counts as removed. u1 and a1 do not: the frontend may just not have loaded them.
- * @param {Edits} edits
+ * @param {FrontendEdits} edits
  * @param {Message[]} logged
  */
 export function compareWithLog(edits, logged) {
-  // Without a baseline, every message of the frontend counts as added. `indexes` has their positions in the log.
-  const indexes = logged.flatMap(({ id }, i) => (edits.added.has(id) ? [i] : []));
+  // Without a baseline, every message of the frontend counts as added.
+  const addedIndexes = logged.flatMap(({ id }, i) => (edits.added.has(id) ? [i] : []));
   // A shared message that does not count as added is in a baseline. Then the edits are known already.
   const inBoth = logged.filter(({ id }) => edits.shown.some((shown) => shown.id === id));
-  if (indexes.length !== inBoth.length) return;
-  for (const message of logged.slice(indexes[0], indexes.at(-1) ?? 0)) {
+  if (addedIndexes.length !== inBoth.length) return;
+  for (const message of logged.slice(addedIndexes[0], addedIndexes.at(-1) ?? 0)) {
     const shown = edits.shown.find(({ id }) => id === message.id);
     if (!shown) edits.removed.add(message.id);
     else if (differs(fingerprintOf(message), fingerprintOf(shown))) edits.changed.add(message.id);

@@ -7,9 +7,9 @@ import { withReplyId } from "../replies/reply-identity.js";
 import { startOfLastStep } from "../messages/ui-message-parts.js";
 
 /**
- * Removes the approved calls without an interrupt from the last reply. It returns the new conversation (`messages`),
- * the reply's remaining `parts`, and the chunks that make the same change in the frontend (`first`). If there are no
- * such calls, it returns undefined.
+ * Removes the approved calls without an interrupt from the last reply. It returns the new conversation, the reply's
+ * remaining `parts`, and the chunks that make the same change in the frontend. If there are no such calls, it returns
+ * undefined.
  *
  * For example, if the last model call has a text and the calls c1 and c2, and only c1 is such a call, the text and c2
  * stay. If it has only the text and c1, both are removed.
@@ -24,7 +24,6 @@ export function withoutImportedApprovals(messages, replyMessage, { interrupts })
   const hasInterrupt = (/** @type {any} */ { approval }) =>
     interrupts.some(({ interruptId }) => interruptId === approval?.id);
   const isApprovedWithoutInterrupt = (/** @type {any} */ part) => {
-    // `part` is from the conversation, and `frontendPart` is the same call in `replyMessage`, with the user's decision.
     // An import denies open calls, so the state of `part` can also be `output-denied`.
     const frontendPart =
       ["approval-responded", "output-denied"].includes(part.state) && sameCall(replyMessage.parts, part);
@@ -51,6 +50,6 @@ export function withoutImportedApprovals(messages, replyMessage, { interrupts })
     messages: [...messages.slice(0, -2), ...lastTurn],
     parts,
     // The frontend drops the parts of the last model call, and then gets those again that stay.
-    first: [{ type: "reset-step" }, ...earlierChunks(kept)],
+    correctionChunks: [{ type: "reset-step" }, ...earlierChunks(kept)],
   };
 }

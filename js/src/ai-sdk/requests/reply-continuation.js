@@ -33,29 +33,27 @@ export async function sendDecisions(log, request, thread) {
   // A reply cannot be continued while a run is open, for example because another tab has continued it already.
   if (run && !run.ended) return { messageId: replyMessage.id, parts: replyMessage.parts };
   const plan = await planFor(log, request, thread);
-  // `rewrite.logged` is the conversation in the log, and `edited` is the one that the request wants. `rewrite.to`
-  // returns the `messages` that lead from one to the other, and a `branchPoint` if that takes a new branch.
   const { parent: rewrite, before: edited } = plan;
   const { branch } = rewrite;
   const reply = continuedReply(request, plan);
-  // Only a route handler on the app's server sets `request.asking`. Its messages can be rows of the app's own table,
-  // whose version the log must then store.
-  const versioned = (/** @type {any[]} */ messages) => (request.asking ? withRowVersion(messages, thread) : messages);
+  // Only a route handler on the app's server sets `request.routeOptions`. Its messages can be rows of the app's own
+  // table, whose version the log must then store.
+  const versioned = (/** @type {any[]} */ messages) =>
+    request.routeOptions ? withRowVersion(messages, thread) : messages;
 
   // Case 1: an imported chat ends with approvals that no run has requested. The reply continues without those calls.
   const withoutImported = withoutImportedApprovals(edited, replyMessage, thread);
   if (withoutImported) {
     const { messages, branchPoint } = await rewrite.to(withoutImported.messages);
-    const { parts, first } = withoutImported; // `first` has the chunks that remove the calls in the frontend, too
+    const { parts, correctionChunks } = withoutImported;
     return ask(
       log,
       request,
       { messages: versioned(messages), resume: cancellingResume(branch.interrupts) },
       branchPoint ?? {},
-    ).then((runId) => ({ ...reply, runId, parts, first }), fallback(reply, "thread_busy"));
+    ).then((runId) => ({ ...reply, runId, parts, correctionChunks }), fallback(reply, "thread_busy"));
   }
 
-  // `input` has what the frontend adds to the logged replies. It is undefined if that is nothing.
   const input = await continuationInput(log, run, plan, replyMessage);
   const hasNothingNew = rewrite.logged.at(-1)?.id === replyMessage.id && !input;
   const sendsEdits = !hasNothingNew && hasEditsUpTo(plan, replyMessage);
@@ -67,9 +65,8 @@ export async function sendDecisions(log, request, thread) {
   if (sendsEdits) {
     // A route handler does not trust the posted reply, and sends its checked copy. The transport sends the frontend's.
     const { messages, branchPoint } = await rewrite.to(
-      request.asking ? edited : [...edited.slice(0, -1), replyMessage],
+      request.routeOptions ? edited : [...edited.slice(0, -1), replyMessage],
     );
-    // `resumeOf` gives each open interrupt the user's decision, and cancels those without one.
     const editedInput = {
       messages: [...versioned(messages), ...plan.results],
       resume: resumeOf(branch, replyMessage.parts),
@@ -94,14 +91,14 @@ export async function sendDecisions(log, request, thread) {
  * @param {Plan} plan
  * @returns {Reply}
  */
-function continuedReply({ messages, messageId, asking }, { parent, results: lateOutputs }) {
+function continuedReply({ messages, messageId, routeOptions }, { parent, results: lateOutputs }) {
   // After a late output, `sendAutomaticallyWhen` continues the reply with that call, and not the last one.
   const isLate = lateOutputs.length > 0;
   const { id, parts } = messages.find((message) => isLate && message.id === messageId) ?? messages.at(-1);
   const logged = parent.logged.find((message) => message.id === id);
   // A route does not learn which reply that is, and a wrong id would overwrite another one.
-  const isUnnamed = isLate && asking !== undefined;
-  return { messageId: id, parts, isUnnamed, first: [...missedResultChunks(parts, logged?.parts ?? [])] };
+  const isUnnamed = isLate && routeOptions !== undefined;
+  return { messageId: id, parts, isUnnamed, correctionChunks: [...missedResultChunks(parts, logged?.parts ?? [])] };
 }
 
 /**

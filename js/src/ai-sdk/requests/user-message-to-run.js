@@ -26,12 +26,11 @@ import { withRowVersion } from "../routes/copied-row-version.js";
  * @returns {Promise<string>}
  */
 export async function sendUserMessage(log, request, knownThread) {
-  const { chatId, asking, signal } = request;
+  const { chatId, routeOptions, signal } = request;
   // A cluster of an older version, below `claimsLevel`, cannot queue runs.
   const [thread, canQueue] = await Promise.all([knownThread ?? threadOf(log, request), log._level.has(claimsLevel)]);
   const plan = await planFor(log, request, thread);
-  // `unqueued` has the queued runs that an edit replaces, the oldest first.
-  const editsQueue = plan.unqueued.length > 0;
+  const editsQueue = plan.queuedToCancel.length > 0;
   let runId = plan.repeats; // the existing run of a repeated request
   runId ??= await (editsQueue
     ? editQueued(log, request, thread, plan)
@@ -40,7 +39,7 @@ export async function sendUserMessage(log, request, knownThread) {
   if (!runId) return sendUserMessage(log, request); // the queue has changed, so plan again
   // After an edit, the replaced runs may still be open. They are cancelled only if the app has chosen the `onBusy` mode
   // "interrupt". A repeated request cancels them, too, because the first request may have failed at this point.
-  if (asking?.onBusy === "interrupt" && (plan.replaces || plan.repeats || editsQueue))
+  if (routeOptions?.onBusy === "interrupt" && (plan.replaces || plan.repeats || editsQueue))
     await cancelRunsBeforeEdit(log, { runId, threadId: chatId }, signal);
   return runId;
 }
@@ -50,7 +49,7 @@ export async function sendUserMessage(log, request, knownThread) {
  * undefined: the caller must then plan again. It returns an id if the edit has got its run at once.
  * @type {(log: Client, request: ChatRequest, thread: Thread, plan: Plan) => Promise<string | undefined>}
  */
-function editQueued(log, request, thread, { unqueued: replacedRuns }) {
+function editQueued(log, request, thread, { queuedToCancel: replacedRuns }) {
   const last = request.messages.at(-1);
   const [{ messages }] = replacedRuns;
   const editedAt = messages.findIndex(({ id }) => id === last.id);
@@ -76,11 +75,8 @@ async function startTurn(
   { parent: rewrite, before: earlier, results: toolOutputs, added, replaces: replacesTurns, dismissed: openInterrupts },
   canQueue,
 ) {
-  // `asking` has the options of a route handler, if one sends the request. `shown` has the frontend's messages.
-  const { asking, shown = [] } = request;
+  const { routeOptions, shown = [] } = request;
   const previous = earlier.at(-1);
-  // `messages` is what the log lacks of this conversation, and ends with the user message. If logged messages change,
-  // there is a `branchPoint`, and `messages` also has the copies that the new branch needs.
   const { messages, branchPoint } = await rewrite.to([...earlier, ...added]);
 
   // The outputs of the frontend's tools must follow their calls. On a new branch, `messages` has the copies of those
@@ -98,6 +94,6 @@ async function startTurn(
     log,
     request,
     { messages, resume: cancellingResume(openInterrupts) },
-    { ...(branchPoint ?? atEndOfBranch), ...(asking && { onBusy: asking.onBusy }) },
+    { ...(branchPoint ?? atEndOfBranch), ...(routeOptions && { onBusy: routeOptions.onBusy }) },
   );
 }

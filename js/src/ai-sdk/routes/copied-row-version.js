@@ -5,7 +5,7 @@
 // that continues the reply would count from 1 again, so the app would drop its save. To prevent that, the copy stores a
 // `rowVersion` of at least 2, which is added to the count.
 import { ordinalOf } from "../../cluster/deleted-thread-check.js";
-import { marked, markOf } from "../messages/event-metadata.js";
+import { asSdkMetadata, sdkFieldsOf } from "../messages/event-metadata.js";
 
 /**
  * Takes the messages with which a row comes back into the log, and returns them with a `rowVersion` in the last one.
@@ -18,7 +18,6 @@ export function withRowVersion(messages, { cursor }) {
   // The row's real version is not known here. But it cannot exceed the number of runs that the thread has ever had,
   // which is part of the thread's cursor.
   const runsOfThread = ordinalOf(cursor);
-  // `markOf` reads the adapter's own fields from a message's metadata, and `marked` makes metadata of such fields.
-  const metadata = { ...last.metadata, ...marked({ ...markOf(last), rowVersion: runsOfThread }) };
+  const metadata = { ...last.metadata, ...asSdkMetadata({ ...sdkFieldsOf(last), rowVersion: runsOfThread }) };
   return [...messages.slice(0, -1), { ...last, metadata }];
 }

@@ -24,7 +24,7 @@ import { toUIMessages, sourcedMessages } from "../messages/to-ui-messages.js";
  * That check cannot notice a deletion that came after retention had purged all runs.
  * @param {Nodes} nodes
  * @param {Thread} thread
- * @param {BranchRewrite} rewrite has the current branch as AG-UI messages (`branch`) and as UI messages (`logged`)
+ * @param {BranchRewrite} rewrite of the current branch
  * @param {any[]} kept the logged messages that the request does not replace
  * @param {any[]} rows
  */

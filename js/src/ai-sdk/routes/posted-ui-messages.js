@@ -2,7 +2,7 @@
 import { replyIdOf } from "../replies/reply-identity.js";
 
 /** A mistake of the frontend. It becomes an HTTP response with this status and message. */
-export class Refusal extends Error {
+export class BadRequestError extends Error {
   /**
    * @param {number} status
    * @param {string} message
@@ -36,7 +36,10 @@ export function checked(messages) {
   for (const message of messages) {
     const isValid = isMessage(message) && (isTurn(message) || isInstruction(message));
     if (!isValid)
-      throw new Refusal(400, `The earlier message with the id ${JSON.stringify(message?.id)} is no UI message.`);
+      throw new BadRequestError(
+        400,
+        `The earlier message with the id ${JSON.stringify(message?.id)} is no UI message.`,
+      );
   }
   return messages;
 }
@@ -47,8 +50,8 @@ export function checked(messages) {
  * - A table can number its rows. A number becomes a string.
  * - By default the SDK saves each reply with the id "". Such a reply gets an id derived from the message before it.
  *
- * For example, the ids 7, "" become "7", "7-answer". The last reply of `messages` can be posted again as `message`
- * (`repeatsRow`). Both copies then get the same id.
+ * For example, the ids 7, "" become "7", "7-answer". The last reply of `messages` can be posted again as `message`.
+ * Both copies then get the same id.
  * @param {any} posted
  */
 export function messagesOf(posted) {

@@ -49,11 +49,10 @@ export function requestOf(nodes, postedBody, options, hide) {
       checkAgainstLog(post, logged, thread, trusted);
       if (!fromTable) return logged;
 
-      // An edited user message replaces the logged messages from its position on. `kept` are those that stay.
+      // An edited user message replaces the logged messages from its position on.
       const isReply = last.role === "assistant";
       const kept = isReply ? logged : keptBefore(logged, last, later);
       if (!mayImportRows(post)) return kept;
-      // `missing` has the rows that the thread lacks, by their ids.
       const missing = await missingRows(nodes, thread, rewrite, kept, isReply ? [...earlier, last] : earlier);
       if (isReply) {
         // An import can begin a new branch, but an approval must stay on the branch of its interrupt. So rows are

@@ -5,12 +5,12 @@ import { tail } from "../../cluster/tail.js";
 import { hasCode } from "../../errors.js";
 import { checkName, flagOf, optionError } from "../../options/value-checks.js";
 import { checkOptions } from "../../options/option-checks.js";
-import { ChatRequests } from "../transport/chat-request-queue.js";
+import { ChatRequestQueue } from "../transport/chat-request-queue.js";
 import { send } from "../requests/chat-request-to-run.js";
 import { cancel } from "../requests/chat-runs.js";
 import { createFilter } from "../replies/hidden-parts.js";
 import { unlessDown } from "../requests/outage-timeout.js";
-import { Refusal } from "./posted-ui-messages.js";
+import { BadRequestError } from "./posted-ui-messages.js";
 import { replyFor } from "../replies/reply-lookup.js";
 import { requestOf } from "./route-body-to-request.js";
 /** @import { Client } from "../../types.js" */
@@ -58,17 +58,19 @@ export async function chatResponse(log, posted, options = {}) {
   try {
     const request = requestOf(log._nodes, posted, { answerId, body, onBusy, ...flags }, hide);
     const reply = await inChat(log, request.chatId, { waitMs, signal }, (thread, signal) =>
-      send(log, { ...request, body, signal, asking: { ...askOptions, onBusy } }, thread),
+      send(log, { ...request, body, signal, routeOptions: { ...askOptions, onBusy } }, thread),
     );
     // The app's signal `stopWith` cancels the run, also if it has aborted while the message was being sent.
     const stop = () => reply.runId && log.cancel(reply.runId).catch(console.error);
     if (stopWith?.aborted) await stop();
     stopWith?.addEventListener("abort", stop);
     // The stream gets no abort signal, and the default options.
-    return responseOf(await new ChatRequests(log, request.chatId).stream(Promise.resolve(reply), undefined, {}), hide);
+    return responseOf(
+      await new ChatRequestQueue(log, request.chatId).stream(Promise.resolve(reply), undefined, {}),
+      hide,
+    );
   } catch (error) {
-    // A `Refusal` is a mistake of the frontend. The response has the error's status, or 413 if the error has none.
-    if (error instanceof Refusal || hasCode(error, "too_large", "invalid_event"))
+    if (error instanceof BadRequestError || hasCode(error, "too_large", "invalid_event"))
       return new Response(error.message, { status: error.status ?? 413 });
     if (hasCode(error, "interrupt_outdated", "interrupt_not_pending"))
       return new Response(error.message, { status: 409 });
@@ -82,7 +84,6 @@ export async function chatResponse(log, posted, options = {}) {
  * @param {import("../../../ai-sdk.js").ResumeResponseOptions} [options]
  */
 export async function resumeResponse(log, id, options) {
-  // `lacks` is the id of a reply that the frontend is missing.
   const { lacks, endedWithinMs = 60_000, waitMs, signal, ...hidden } = checkOptions("resumeResponse", options);
   const hide = createFilter(hidden);
   if (typeof (lacks ?? "") !== "string") throw optionError("lacks", "the id of a message", lacks);
@@ -92,7 +93,7 @@ export async function resumeResponse(log, id, options) {
     return responseOf(chunks, hide);
   };
   return inChat(log, id, { waitMs, signal }, (thread) => {
-    const requests = new ChatRequests(log, id);
+    const requests = new ChatRequestQueue(log, id);
     if (!lacks) return requests.resume(undefined, endedWithinMs);
     // The missing reply is streamed from its start.
     return requests.stream(replyFor(requests, thread, lacks), undefined, { replays: true });
@@ -120,7 +121,6 @@ export async function stopChat(log, id, options) {
  */
 function inChat(log, id, waitOptions, work) {
   checkName("the id of a chat", id ?? null);
-  // `inCluster` adds the tenant's prefix.
   const threadId = log._tenant.inCluster(id);
   return unlessDown(log._nodes, threadId, waitOptions, async (signal) =>
     work(await afterHandover(log, threadId, signal), signal),

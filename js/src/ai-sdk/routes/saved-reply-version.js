@@ -13,7 +13,7 @@
 import { withPendingCalls } from "../../cluster/pending-call-reads.js";
 import { readBranch } from "../../cluster/thread-and-branch-reads.js";
 import { fallback } from "../../errors.js";
-import { markOf } from "../messages/event-metadata.js";
+import { sdkFieldsOf } from "../messages/event-metadata.js";
 import { sourcedMessages, toUIMessages } from "../messages/to-ui-messages.js";
 /** @import { Branch, Client, Thread } from "../../types.js" */
 
@@ -83,8 +83,8 @@ export async function replyAfterRun(log, thread, runId) {
  */
 function copiedVersionOf(uiMessages, sources) {
   const userMessageAndReply = uiMessages.slice(-2).flatMap((message) => sources.get(message));
-  const copied = userMessageAndReply.findLast((source) => markOf(source).rowVersion !== undefined);
-  return markOf(copied).rowVersion ?? 0;
+  const copied = userMessageAndReply.findLast((source) => sdkFieldsOf(source).rowVersion !== undefined);
+  return sdkFieldsOf(copied).rowVersion ?? 0;
 }
 
 /**

@@ -1,15 +1,14 @@
 // Implements `answerOf`, which returns a reply as an app saves it: as a row of its own table, with a version that grows
 // whenever the reply changes (saved-reply-version.js). If the run has changed earlier replies, it returns those, too.
 //
-// With the option `fromTable`, an app copies rows that the log lacks back into it. Such a *copied* reply has two fields
-// in the metadata that `markOf` reads: `answer` is its id, and `rowVersion` is an upper bound for the version of its
-// row.
+// With the option `fromTable`, an app copies rows that the log lacks back into it. Such a *copied* reply has its id and
+// an upper bound for the version of its row in its metadata.
 import { readBranch, readThread } from "../../cluster/thread-and-branch-reads.js";
 import { fallback } from "../../errors.js";
 import { checkName } from "../../options/value-checks.js";
 import { checkOptions } from "../../options/option-checks.js";
 import { createFilter } from "../replies/hidden-parts.js";
-import { markOf } from "../messages/event-metadata.js";
+import { sdkFieldsOf } from "../messages/event-metadata.js";
 import { repliesWithLateOutputs } from "./saved-earlier-replies.js";
 import { replyAfterRun, runOf } from "./saved-reply-version.js";
 import { toUIMessages } from "../messages/to-ui-messages.js";
@@ -29,7 +28,6 @@ export async function answerOf(log, runId, options) {
   const filtered = (/** @type {any} */ message) => ({ ...message, parts: message.parts.flatMap(hide) });
   const run = await runOf(log, runId);
   if (!run) return null;
-  // `inCluster` adds the tenant's prefix to an id.
   const thread = await readThread(log._nodes, log._tenant.inCluster(run.threadId));
   const idInCluster = log._tenant.inCluster(runId);
   if (run.skipped) return null; // it has left the queue without starting
@@ -63,7 +61,7 @@ async function unlessReplaced(log, thread, runId, message) {
   const { runIds } = await readBranch(log._nodes, thread, { page: { turns: 1 } });
   if (runIds.includes(runId)) return message;
   const newest = await readBranch(log._nodes, thread);
-  const hasCopy = newest.messages.some((source) => markOf(source).answer === message.id);
+  const hasCopy = newest.messages.some((source) => sdkFieldsOf(source).answer === message.id);
   return hasCopy ? toUIMessages(newest).find(({ id }) => id === message.id) : undefined;
 }
 
@@ -95,7 +93,7 @@ async function updatedPreviousReply(log, thread, { row: next, uiMessages, source
 
   // If the previous reply was copied back from the table, its last message has the version to continue from. The
   // runs that wrote it are not on this branch, so it takes `startedAt` from the reply after it.
-  const { rowVersion } = markOf(sources.get(message)?.at(-1));
+  const { rowVersion } = sdkFieldsOf(sources.get(message)?.at(-1));
   if (rowVersion !== undefined)
     return { message, questionId: uiMessages.at(-4)?.id, version: rowVersion + 1, startedAt: next.startedAt };
 

@@ -15,7 +15,7 @@ import { pause, unlessAborted } from "../../platform/timers.js";
 import { cancel } from "../requests/chat-runs.js";
 import { LoadedHistory } from "./history-pagination.js";
 import { TakeFinder } from "../replies/inbox-reply-splitting.js";
-import { MessageBaseline } from "./edit-baseline.js";
+import { EditBaseline } from "./edit-baseline.js";
 import { MessageSender } from "./message-sender.js";
 import { unlessDown } from "../requests/outage-timeout.js";
 import { earlierChunks } from "../replies/parts-to-chunks.js";
@@ -29,13 +29,13 @@ import { openingChunks, replyChunks, streamOf } from "../replies/reply-stream.js
  * @property {Promise<Reply | undefined>} begun resolves when the run exists, or with undefined if there is no reply
  * @property {Reply} [reply] the result of `begun`
  * @property {boolean} [streams] whether the request has had its turn, and the SDK has got the stream of its reply
- * @property {boolean} [isCut] whether the stream ends although its run can go on: the run has taken the next user
- *   message from its inbox, or the reply has nothing to stream. The stream of `replyChunks` sets it
+ * @property {boolean} [endsBeforeRun] whether the stream ends although its run can go on: the run has taken the next
+ *   user message from its inbox, or the reply has nothing to stream. The stream of `replyChunks` sets it
  * @property {AbortController} over is aborted when the request ends, for any reason
  */
 
 /** The open requests and the watchers of one conversation. */
-export class ChatRequests {
+export class ChatRequestQueue {
   #log;
   /** Counts the calls of `resume`, so that an abort by a second resume is not mistaken for the user's stop. */
   #resumeCount = 0;
@@ -55,11 +55,11 @@ export class ChatRequests {
   stopped = Promise.resolve();
   /**
    * Hands a reply or an error from a watcher to `resume`. The watcher sets it only while it calls `resumeStream`.
-   * @type {{ reply: Reply | Error, baseline: MessageBaseline } | undefined}
+   * @type {{ reply: Reply | Error, baseline: EditBaseline } | undefined}
    */
   joining;
   /** The baseline of a chat that is not watched. */
-  #unwatchedBaseline = new MessageBaseline();
+  #unwatchedBaseline = new EditBaseline();
 
   /**
    * @param {import("../../types.js").Client} log
@@ -73,7 +73,7 @@ export class ChatRequests {
     /** Finds out whether another run has taken the message of a queued run. */
     this.takes = new TakeFinder(log._nodes);
     /** The pages of the history that the chat has loaded. */
-    this.loaded = new LoadedHistory(log._nodes);
+    this.loadedHistory = new LoadedHistory(log._nodes);
   }
 
   /** The baseline of each chat that shows this conversation. */
@@ -129,7 +129,7 @@ export class ChatRequests {
    * @param {Promise<Reply | undefined>} begun
    * @param {AbortSignal | undefined} signal
    * @param {object} options
-   * @param {MessageBaseline} [options.baseline] the baseline of the chat that reads the reply
+   * @param {EditBaseline} [options.baseline] the baseline of the chat that reads the reply
    * @param {Request[]} [options.earlier] the requests that must end first. Even an error of this request waits for
    *   them, because their replies would hide it
    * @param {boolean} [options.replays] whether the chat builds the reply from its start, and so needs its earlier parts
@@ -189,7 +189,7 @@ export class ChatRequests {
       this.requests = this.requests.filter((open) => open !== request);
       this.version++;
       // A watcher must not stream this run a second time. After a cut, it may still join the rest of the run.
-      if (request.streams && !request.isCut) this.#markStreamed(request);
+      if (request.streams && !request.endsBeforeRun) this.#markStreamed(request);
       void this.refreshWatchers();
     });
     return request;

@@ -13,7 +13,7 @@
 //   - The thread is deleted. The chat then sends only its new message, until the cluster forgets the thread's id.
 import { checkCount, timeoutOf } from "../../options/value-checks.js";
 import { checkOptions, warnOfOptions } from "../../options/option-checks.js";
-import { ChatRequests } from "./chat-request-queue.js";
+import { ChatRequestQueue } from "./chat-request-queue.js";
 import { idOf, watchedChat } from "./ui-framework-chats.js";
 import { ThreadWatcher } from "./thread-watcher.js";
 
@@ -27,11 +27,11 @@ export function chatTransport(log, ...extra) {
   if (!log?._nodes) throw new TypeError("chatTransport: give the client that `runlog(urls)` returns");
   /**
    * The requests and the state of each chat, by its id.
-   * @type {Map<string, ChatRequests>}
+   * @type {Map<string, ChatRequestQueue>}
    */
   const conversations = new Map();
   const conversationOf = (/** @type {string} */ id) => {
-    const conversation = conversations.get(id) ?? new ChatRequests(log, id);
+    const conversation = conversations.get(id) ?? new ChatRequestQueue(log, id);
     conversations.set(id, conversation);
     return conversation;
   };
@@ -55,7 +55,7 @@ export function chatTransport(log, ...extra) {
       const [watcher] = conversations.get(id)?.watchers ?? [];
       if (!watcher) throw new TypeError("loadOlder: give a chat that is watched");
       await watcher.loadOlder();
-      return conversationOf(id).loaded.hasOlder;
+      return conversationOf(id).loadedHistory.hasOlder;
     },
   };
 }

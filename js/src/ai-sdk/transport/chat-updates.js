@@ -6,10 +6,6 @@
 // the run: it streams it into a2.
 //
 // The run can also *take* u3 from its inbox. Each take begins another reply in the same run, here a3.
-//
-// A `view` is one chat. Its `conversation` has the SDK's open requests, which send a message or resume a reply.
-// `conversation.loaded.read` returns the history, up to the offset `at` of a run if that is given. `withQueue` adds the
-// user messages that are queued or not yet sent. `thread.runs` begins with the newest run.
 import { readRun } from "../../cluster/api-paths.js";
 import { replyAfter, splitAt } from "../replies/inbox-reply-splitting.js";
 import { replyOf } from "../replies/reply-identity.js";
@@ -35,7 +31,7 @@ import { trailingUserMessages, concatUnique, withQueue, withReplyPlaceholder } f
 export async function updateWithoutRequest(view, thread) {
   const { conversation, readOptions } = view;
   const [run] = thread.runs;
-  // `tail` is the number of the run's events. A run without events has nothing to stream yet.
+  // A run without events has nothing to stream yet.
   const mustJoin = run?.tail > 0 && !view.streamed.has(run.runId);
   if (run && !run.ended && !mustJoin) return undefined; // the end of the run refreshes again
 
@@ -51,7 +47,7 @@ export async function updateWithoutRequest(view, thread) {
   }
   const messages = toUIMessages(
     // To join the run, the chat needs the history only up to its first event, which has the user message.
-    await conversation.loaded.read(thread, { ...readOptions, at: mustJoin ? 1 : undefined }),
+    await conversation.loadedHistory.read(thread, { ...readOptions, at: mustJoin ? 1 : undefined }),
   );
   if (!mustJoin) return () => showHistory(view, messages, thread);
   return () => {
@@ -90,7 +86,7 @@ export async function updateAroundRequest(view, { reply, streams: isStreaming, o
   if (skipped) return takenBy ? undefined : endRequest;
 
   // The request is about to stream. Show the history up to the start of its reply.
-  const branch = await conversation.loaded.read(thread, { ...readOptions, runId, at: from + 1 });
+  const branch = await conversation.loadedHistory.read(thread, { ...readOptions, runId, at: from + 1 });
   const messages = withReplyPlaceholder(toUIMessages(branch), reply);
   if (isNewest) return () => view.show(() => withQueue(view, messages, thread));
   return () => view.show((shown) => concatUnique(messages, trailingUserMessages(shown)));
@@ -133,7 +129,7 @@ function showQueueBehind(view, replyId, thread) {
  */
 async function updateWithTakes(view, reply, thread, takes, isStreaming) {
   const { conversation, readOptions } = view;
-  const branch = await conversation.loaded.read(thread, readOptions);
+  const branch = await conversation.loadedHistory.read(thread, readOptions);
   // In an open run, a tool call that a take has followed can still get its result. Given the first take, `splitAt`
   // shows such calls as open, and not as failed.
   const firstTakeIfOpen = thread.runs[0].ended ? undefined : takes[0];

@@ -2,7 +2,7 @@
 // chat: it sets its messages, makes it stream a reply, and calls the app's callbacks.
 import { withUnsentDecisions } from "../requests/frontend-decisions.js";
 import { dropInitial } from "../requests/frontend-edits.js";
-import { MessageBaseline } from "./edit-baseline.js";
+import { EditBaseline } from "./edit-baseline.js";
 import { toUIMessages } from "../messages/to-ui-messages.js";
 /** @import { Client, Json, Thread } from "../../types.js" */
 /** @import { Reply } from "../replies/reply-identity.js" */
@@ -29,7 +29,7 @@ export class ChatView {
    */
   streamed = new Set();
   /** The messages that the chat was last given. The differences from them are the frontend's edits. */
-  baseline = new MessageBaseline();
+  baseline = new EditBaseline();
   /** Whether the chat has got the history. */
   hasLoaded = false;
   /**
@@ -42,7 +42,7 @@ export class ChatView {
 
   /**
    * @param {Client} log
-   * @param {import("./chat-request-queue.js").ChatRequests} conversation
+   * @param {import("./chat-request-queue.js").ChatRequestQueue} conversation
    * @param {import("./ui-framework-chats.js").WatchedChat} chat
    * @param {import("../../../ai-sdk.js").WatchOptions} options
    * @param {(error: unknown) => void} onError
@@ -76,7 +76,7 @@ export class ChatView {
       return this.baseline.show(logged, edits);
     };
     this.chat.setMessages(withEdits);
-    const { hasOlder } = this.conversation.loaded;
+    const { hasOlder } = this.conversation.loadedHistory;
     if (hasOlder !== this.#hadOlder) this.#onOlder?.(hasOlder);
     this.#hadOlder = hasOlder;
   }

@@ -4,12 +4,12 @@
 //
 // In the examples, u1 and u2 are user messages, and a1 and a2 are replies.
 import { hasOutput, shownCall } from "../requests/frontend-decisions.js";
-import { Edits } from "../requests/frontend-edits.js";
+import { FrontendEdits } from "../requests/frontend-edits.js";
 import { fingerprintOf, differs } from "./message-fingerprint.js";
 /** @import { Fingerprint, Message } from "./message-fingerprint.js" */
 
 /** The messages that a frontend has got from the log, or has sent to it. */
-export class MessageBaseline {
+export class EditBaseline {
   /**
    * The fingerprints by message id, in the frontend's order. An undefined fingerprint means that changes of this
    * message are not edits, for example because the reply still streams.
@@ -21,14 +21,14 @@ export class MessageBaseline {
    * or upload can still end in `addToolOutput`, which looks like an edit. The first output must stay.
    * @type {Map<string, string[]>}
    */
-  #answeredElsewhere = new Map();
+  #resolvedElsewhere = new Map();
 
   /**
    * Compares the messages of the frontend with this baseline.
    * @param {Message[]} shown
    */
   editsIn(shown) {
-    const edits = new Edits(shown);
+    const edits = new FrontendEdits(shown);
     const ids = new Set(shown.map(({ id }) => id));
 
     // Find the removed, changed and added messages. A message without content, such as the placeholder of a reply, does
@@ -36,8 +36,8 @@ export class MessageBaseline {
     for (const id of this.#fingerprints.keys()) if (!ids.has(id)) edits.removed.add(id);
     for (const message of shown) {
       const fingerprint = this.#fingerprints.get(message.id);
-      const answered = this.#answeredElsewhere.get(message.id);
-      if (fingerprint && differs(fingerprint, fingerprintOf(message), answered)) edits.changed.add(message.id);
+      const resolvedCallIds = this.#resolvedElsewhere.get(message.id);
+      if (fingerprint && differs(fingerprint, fingerprintOf(message), resolvedCallIds)) edits.changed.add(message.id);
       if (!this.#fingerprints.has(message.id) && message.parts.some(({ type }) => type !== "step-start"))
         edits.added.add(message.id);
     }
@@ -57,10 +57,10 @@ export class MessageBaseline {
    * baseline is u1 a1 u2, and the result is u1 u2 x. So the next `editsIn` finds the same two edits again.
    * @param {Message[]} logged the messages to show. Most are built from the log, but the caller can keep some of the
    *   frontend's own message objects (those of `edits.shown`) in this list
-   * @param {Edits} edits
+   * @param {FrontendEdits} edits
    */
   show(logged, edits) {
-    this.#noteAnswered(logged, edits.shown);
+    this.#noteResolvedCalls(logged, edits.shown);
     // Unsent edits must stay edits, so the frontend's own objects get no new fingerprint. One that the frontend has
     // added stays out of the baseline, and each other one keeps its old fingerprint.
     const frontendObjects = new Set(edits.shown);
@@ -78,16 +78,16 @@ export class MessageBaseline {
   }
 
   /**
-   * Adds to `#answeredElsewhere`. The last reply is left out, because its open calls can be those of a server's tool.
+   * Adds to `#resolvedElsewhere`. The last reply is left out, because its open calls can be those of a server's tool.
    * @param {Message[]} logged
    * @param {Message[]} shown
    */
-  #noteAnswered(logged, shown) {
+  #noteResolvedCalls(logged, shown) {
     const lastReplyAt = shown.findLastIndex(({ role }) => role === "assistant");
     for (const message of shown.slice(0, lastReplyAt)) {
       for (const part of message.parts) {
         if (part.state !== "input-available" || !hasOutput(shownCall(logged, message, part))) continue;
-        this.#answeredElsewhere.set(message.id, [...(this.#answeredElsewhere.get(message.id) ?? []), part.toolCallId]);
+        this.#resolvedElsewhere.set(message.id, [...(this.#resolvedElsewhere.get(message.id) ?? []), part.toolCallId]);
       }
     }
   }

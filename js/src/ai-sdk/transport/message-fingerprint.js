@@ -1,6 +1,6 @@
 // To find out whether a frontend has edited a UI message, the chat transport compares fingerprints. A fingerprint has
 // only what a model reads of a message: its role, texts, files and tool calls. Changes of anything else are no edits.
-import { asSent } from "../../conversation/tool-call-ids.js";
+import { withoutReuseSuffix } from "../../conversation/tool-call-ids.js";
 import { startOfLastStep } from "../messages/ui-message-parts.js";
 
 /** @typedef {{ id: string, role: string, parts: any[] }} Message */
@@ -28,7 +28,7 @@ export const fingerprintOf = ({ role, parts }) => ({
     .filter(({ toolCallId }) => toolCallId !== undefined)
     .map(({ toolCallId, input, output }) => ({
       // Without the suffix, such as `--2`, that a transcript adds to a reused id.
-      id: asSent(toolCallId),
+      id: withoutReuseSuffix(toolCallId),
       input: JSON.stringify(input),
       output: JSON.stringify(output),
     })),
@@ -39,16 +39,16 @@ export const fingerprintOf = ({ role, parts }) => ({
  * a tool call does not count as an edit.
  * @param {Fingerprint} original
  * @param {Fingerprint} current
- * @param {string[]} [answered] the ids of calls whose output cannot be edited
+ * @param {string[]} [resolvedCallIds] the ids of calls whose output cannot be edited
  */
-export function differs(original, current, answered = []) {
+export function differs(original, current, resolvedCallIds = []) {
   // An input or output that the original lacks matches any value.
   const isKept = (/** @type {Fingerprint["calls"][number]} */ { id, input, output }) =>
     current.calls.some(
       (call) =>
         call.id === id &&
         (input ?? call.input) === call.input &&
-        ((output ?? call.output) === call.output || answered.map(asSent).includes(id)),
+        ((output ?? call.output) === call.output || resolvedCallIds.map(withoutReuseSuffix).includes(id)),
     );
   return original.content !== current.content || !original.calls.every(isKept);
 }

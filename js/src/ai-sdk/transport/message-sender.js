@@ -3,15 +3,14 @@
 // the messages that the chat was last given (edit-baseline.js).
 //
 // A chat is *watched* if the app has called `watch`, which loads the thread's history into it and keeps it up to date.
-// `Edits` has the chat's messages (`shown`), and says which of them are `added` or `changed`.
 import { wasDeleted } from "../../cluster/deleted-thread-check.js";
 import { RunlogError, hasCode } from "../../errors.js";
 import { send } from "../requests/chat-request-to-run.js";
 import { addsHistoryTo, compareWithLog, dropInitial } from "../requests/frontend-edits.js";
 /** @import { Client, Thread } from "../../types.js" */
-/** @import { ChatRequests } from "./chat-request-queue.js" */
-/** @import { Edits } from "../requests/frontend-edits.js" */
-/** @import { MessageBaseline } from "./edit-baseline.js" */
+/** @import { ChatRequestQueue } from "./chat-request-queue.js" */
+/** @import { FrontendEdits } from "../requests/frontend-edits.js" */
+/** @import { EditBaseline } from "./edit-baseline.js" */
 
 /** Sends the messages of one conversation, in their order. */
 export class MessageSender {
@@ -38,7 +37,7 @@ export class MessageSender {
 
   /**
    * @param {Client} log
-   * @param {ChatRequests} queue
+   * @param {ChatRequestQueue} queue
    */
   constructor(log, queue) {
     this.#log = log;
@@ -50,7 +49,7 @@ export class MessageSender {
    * that has sent the messages.
    * @param {any[]} messages
    * @param {any} request the other fields of the SDK's request
-   * @param {MessageBaseline[]} baselines of all chats that show the conversation
+   * @param {EditBaseline[]} baselines of all chats that show the conversation
    */
   send(messages, request, baselines) {
     const last = messages.at(-1);
@@ -95,13 +94,13 @@ export class MessageSender {
   #createRun(request) {
     const previousWork = Promise.all([this.#sending, this.#queue.stopped]);
     return this.#queue.unlessDown((signal) =>
-      previousWork.then(() => send(this.#log, { ...request, signal, loaded: this.#queue.loaded })),
+      previousWork.then(() => send(this.#log, { ...request, signal, loadedHistory: this.#queue.loadedHistory })),
     );
   }
 
   /**
    * Returns a function that applies the frontend's edits to the messages of the log.
-   * @param {Edits} edits
+   * @param {FrontendEdits} edits
    */
   #editFunction(edits) {
     const { nodes, watchers } = this.#queue;
@@ -132,7 +131,7 @@ export class MessageSender {
 /**
  * Finds the chat that has sent these messages. A request does not name it, and several chats can share a transport. So
  * it is the chat whose baseline differs least from the messages.
- * @param {MessageBaseline[]} baselines
+ * @param {EditBaseline[]} baselines
  * @param {any[]} messages
  */
 const closestBaseline = (baselines, messages) =>
@@ -142,7 +141,7 @@ const closestBaseline = (baselines, messages) =>
 
 /**
  * @param {any} message
- * @param {Edits} edits
+ * @param {FrontendEdits} edits
  */
 const isUnchangedUserMessage = (message, { added, changed }) =>
   message?.role === "user" && message.parts.length > 0 && !added.has(message.id) && !changed.has(message.id);

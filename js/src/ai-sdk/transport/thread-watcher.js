@@ -40,7 +40,7 @@ export class ThreadWatcher {
 
   /**
    * @param {Client} log
-   * @param {import("./chat-request-queue.js").ChatRequests} conversation
+   * @param {import("./chat-request-queue.js").ChatRequestQueue} conversation
    * @param {import("./ui-framework-chats.js").WatchedChat} chat
    * @param {import("../../../ai-sdk.js").WatchOptions} options
    */
@@ -52,8 +52,7 @@ export class ThreadWatcher {
       if (!this.#stop.signal.aborted) onError(error);
     };
     this.view = new ChatView(log, conversation, chat, options, this.onError, this.#readOptions);
-    // `loaded` is the part of the thread's history that the chats show. The option `turns` limits it.
-    if (conversation.loaded.turns !== turns) conversation.loaded = new LoadedHistory(log._nodes, turns);
+    if (conversation.loadedHistory.turns !== turns) conversation.loadedHistory = new LoadedHistory(log._nodes, turns);
     conversation.watchers.add(this);
     const firstLoad = this.#load(true);
     this.#loading = firstLoad.catch(() => {});
@@ -101,9 +100,9 @@ export class ThreadWatcher {
     const conversation = this.#conversation;
     const init = { signal: this.#stop.signal };
     const loading = this.#loading.then(async () => {
-      if (!conversation.loaded.hasOlder) return;
+      if (!conversation.loadedHistory.hasOlder) return;
       const thread = await readThread(conversation.nodes, conversation.threadId, init);
-      const older = await conversation.loaded.extend(thread, init).catch(fallback(undefined, "bad_request"));
+      const older = await conversation.loadedHistory.extend(thread, init).catch(fallback(undefined, "bad_request"));
       if (!older) {
         // An edit or retention has removed the turn at the cursor.
         await this.#load(false);

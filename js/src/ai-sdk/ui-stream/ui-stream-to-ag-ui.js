@@ -20,7 +20,7 @@ export async function* agentEvents(source, runId) {
     throw new TypeError("agentEvents: give the id of the run. The message ids begin with it");
   const isResult = typeof source?.toUIMessageStream === "function";
   const stream = isResult ? source.toUIMessageStream({ sendSources: true }) : source;
-  const translation = new Translation(runId);
+  const translation = new UIStreamTranslator(runId);
   const chunks = { [Symbol.asyncIterator]: () => /** @type {AsyncIterator<any>} */ (iterate(stream)) };
   for await (const chunk of chunks) {
     yield* translation.of(chunk);
@@ -30,7 +30,7 @@ export async function* agentEvents(source, runId) {
 }
 
 /** Turns the chunks of one stream into the events of one run. */
-class Translation {
+class UIStreamTranslator {
   #parts;
   #outcome = new StreamOutcome();
   /** Whether an `abort` or `error` chunk has ended the run. */

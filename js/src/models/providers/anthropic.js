@@ -91,7 +91,7 @@ function inputsIn({ role, content }) {
     content: block.content,
     failed: block.is_error,
   }));
-  // A message without tool results is a real user message. `asks` marks it as one, and has its text.
+  // A message without tool results is a real user message.
   return results.length > 0 ? results : [{ asks: textIn(content) }];
 }
 

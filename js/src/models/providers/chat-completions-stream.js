@@ -54,8 +54,8 @@ export class ChunkJoiner {
 
   /**
    * Reports whether the whole reply has arrived. Usually each choice then has a `finish_reason`, but some servers end
-   * the stream only with `[DONE]` (`isDone`). A gateway can also add `[DONE]` to half a reply. So it counts only if all
-   * tool arguments are valid JSON, and the requested usage has come.
+   * the stream only with `[DONE]`. A gateway can also add `[DONE]` to half a reply. So it counts only if all tool
+   * arguments are valid JSON, and the requested usage has come.
    * @type {import("../api-format.js").Joiner["isComplete"]}
    */
   isComplete(request, isDone) {

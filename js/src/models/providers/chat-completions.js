@@ -31,7 +31,7 @@ export const chat = {
 };
 
 /**
- * Reads a message of a request as a user message (`asks`), a reply with its tool calls, or a tool result.
+ * Reads a message of a request as a user message, a reply with its tool calls, or a tool result.
  * @param {Json} message
  * @returns {import("../api-format.js").Input[]}
  */

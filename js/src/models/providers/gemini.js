@@ -42,7 +42,7 @@ function inputsIn({ role, parts }) {
   const results = objectsIn(parts)
     .flatMap((part) => part.functionResponse ?? part.function_response ?? [])
     .map(resultOf);
-  // A message without tool results is a real user message. `asks` marks it as one, and has its text.
+  // A message without tool results is a real user message.
   return results.length > 0 ? results : [{ asks: textIn([parts].flat()) }];
 }
 

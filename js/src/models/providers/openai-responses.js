@@ -57,7 +57,7 @@ export const responses = {
 };
 
 /**
- * Reads an item of a request as a user message (`asks`), a tool result, or a part of a reply with its tool calls.
+ * Reads an item of a request as a user message, a tool result, or a part of a reply with its tool calls.
  * @param {Json} item
  * @returns {import("../api-format.js").Input[]}
  */

@@ -13,8 +13,7 @@ import { blocksOf, isThinking, metadataBySignature, signatureOf, withoutBlocks }
 const staleSetup = "stale";
 
 /**
- * Returns the registered thinking of a run. It maps each signature to the digest of its setup, if that is known. In
- * this file, `steps` (the object that runs the steps of a run) only serves as the key for that run.
+ * Returns the registered thinking of a run. It maps each signature to the digest of its setup, if that is known.
  * @type {(steps: object) => Map<string, string | undefined>}
  */
 const setupsOf = perObject(() => new Map());

@@ -7,7 +7,7 @@
 //   - If c1 is still pending, or was denied, the invocation throws `not_approved`.
 //   - An invocation with `{ order: 8 }` gets no match (undefined). It then runs as a *standalone step*, outside the
 //     conversation.
-import { asSent, shortIdOf } from "../../conversation/tool-call-ids.js";
+import { withoutReuseSuffix, shortIdOf } from "../../conversation/tool-call-ids.js";
 import { approves, denies } from "../../conversation/interrupts-and-decisions.js";
 import { RunlogError } from "../../errors.js";
 import { canonicalJson } from "../../json.js";
@@ -32,9 +32,9 @@ import { isRecorded, notApprovedError } from "./tool-call-matching.js";
  */
 export async function matchEarlierById(caller, sentId, invocation) {
   const calls = await openCallsFor(caller);
-  // The log shortens a very long id, and the transcript adds a suffix to a reused one, which `asSent` removes.
+  // The log shortens a very long id, and the transcript adds a suffix to a reused one.
   const id = (await shortIdOf(sentId)) ?? sentId;
-  const call = calls.find((open) => open.id === id || asSent(open.id) === id);
+  const call = calls.find((open) => open.id === id || withoutReuseSuffix(open.id) === id);
   if (!call) {
     // No open call has this id. But if an interrupt about it still lacks its approval, the tool must not run.
     const state = !isInTool(caller.scope) && (await undecidedInterruptAbout(caller.steps, id));
@@ -87,7 +87,6 @@ const openCallsFor = async ({ steps, scope }) =>
  * @param {EarlierCall} call
  */
 function isUnmatched({ steps, scope }, { id }) {
-  // `toolPlaces` has the calls whose tool has begun in this run, each with the prefix of the scope that runs it.
   const runsInOtherScope = (steps.toolPlaces.get(id) ?? scope.prefix) !== scope.prefix;
   if (runsInOtherScope) return false;
   const wasMatchedInThisScope = expectedCallsOf(scope).hasBegun(id);

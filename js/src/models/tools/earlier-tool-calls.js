@@ -3,8 +3,8 @@
 // In run 1, the model calls `refund` with the id c1, and the run ends with an interrupt to get an approval. Run 2
 // brings the decision `{ approved: true }`. For run 2, c1 is an *earlier call* in the state "approved".
 //
-// `steps` is the execution of the current run. Reading the calls also fills `steps.toolPlaces`, from which other files
-// learn that an earlier host of this run has begun a call's tool.
+// Reading the calls also fills `steps.toolPlaces`, from which other files learn that an earlier host of this run has
+// begun a call's tool.
 import { fallback } from "../../errors.js";
 import { tryParseJson } from "../../json.js";
 import { perObject } from "../../platform/per-object-cache.js";
@@ -100,7 +100,6 @@ async function readCalls(steps) {
  * @param {Json[]} calls
  */
 function restoreToolScopes(steps, calls) {
-  // `past` has the step records of earlier hosts. A start record has the step's full name in `begin`.
   for (const { begin: stepName = "" } of steps.past.records) {
     for (const { id } of calls) {
       // With the added "/", a step of the agent's own scope matches, too. Its prefix is empty.

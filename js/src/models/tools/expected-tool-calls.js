@@ -36,9 +36,9 @@ export const durableToolNames = new Set();
  * Returns the expected calls of a scope, which is the agent or the function of one step. Scopes do not share them,
  * because a new host skips finished steps, and would then match differently.
  */
-export const expectedCallsOf = perObject((/** @type {Scope} */ scope) => new ExpectedCalls(scope));
+export const expectedCallsOf = perObject((/** @type {Scope} */ scope) => new ExpectedToolCalls(scope));
 
-class ExpectedCalls {
+class ExpectedToolCalls {
   #scope;
   /**
    * The calls that wait for their invocation, newest reply first.

@@ -4,7 +4,7 @@
 //   pending, expired               nobody has decided
 //   closed                         another run has resumed the interrupt
 import { denies } from "../../conversation/interrupts-and-decisions.js";
-import { asSent, shortIdOf } from "../../conversation/tool-call-ids.js";
+import { withoutReuseSuffix, shortIdOf } from "../../conversation/tool-call-ids.js";
 import { fallback } from "../../errors.js";
 import { objectsIn } from "../providers/provider-json.js";
 /** @import { Json, Steps } from "../../types.js" */
@@ -26,12 +26,12 @@ export function statesOf(interrupts, decisions, calls) {
   return Promise.all(
     interrupts.map(async (entry) => {
       const { toolCallId } = entry.interrupt;
-      // The two ids of a call can differ: the log shortens a very long id (`shortIdOf`), and the transcript adds a
-      // suffix to a reused one, which `asSent` removes.
+      // The two ids of a call can differ: the log shortens a very long id, and the transcript adds a suffix to a reused
+      // one.
       const id = (await shortIdOf(toolCallId)) ?? toolCallId;
       const decision = decisions.find(({ interruptId }) => newest.get(interruptId) === entry);
       return {
-        call: calls.find((call) => call.id === id || asSent(call.id) === id),
+        call: calls.find((call) => call.id === id || withoutReuseSuffix(call.id) === id),
         state: stateOf(entry.status, decision),
         payload: decision?.payload,
       };

@@ -3,7 +3,7 @@
 //
 // The id is not enough, because providers repeat ids or give none, and libraries invent and drop them. So the name and
 // the arguments count, too.
-import { asSent } from "../../conversation/tool-call-ids.js";
+import { withoutReuseSuffix } from "../../conversation/tool-call-ids.js";
 import { nameAndArgsOf } from "./tool-results-in-requests.js";
 /** @import { SentResult } from "./tool-results-in-requests.js" */
 
@@ -82,8 +82,8 @@ function chooseAmongEqualFits(calls, sender) {
 function hasId(call, sentId, loggedId) {
   if (sentId === undefined) return false;
   if (!call.earlier) return call.sentId === sentId;
-  // A call of an earlier run has only its id in the conversation, which can have a suffix that `asSent` removes.
-  return [call.id, asSent(call.id)].includes(String(loggedId));
+  // A call of an earlier run has only its id in the conversation, which can have a suffix.
+  return [call.id, withoutReuseSuffix(call.id)].includes(String(loggedId));
 }
 
 /**

@@ -64,7 +64,7 @@ class ResultPairing {
       tracked.isDelivered = true;
       if (isSilentCall(call)) continue;
       this.callsWithoutResult.add(call.id);
-      // `toolPlaces` has the ids for which a durable tool has begun. A new call can reuse the id of a finished one.
+      // A new call can reuse the id of a finished one.
       const isNew = tracked === call;
       if (isNew) this.#steps.toolPlaces.delete(call.id);
     }

@@ -63,8 +63,8 @@ async function isFromHistory(steps, callIds, content) {
 }
 
 /**
- * Reports whether an interrupt about a call has no decision in this run. An earlier run can have raised it, or this one
- * (`asksAbout`).
+ * Reports whether an interrupt about a call has no decision in this run. An earlier run can have raised it, or this
+ * one.
  * @param {Steps} steps
  * @param {TrackedCall} call
  */
@@ -79,10 +79,9 @@ function hasUndecidedInterrupt(steps, { id, sentId, earlier }) {
  * @param {TrackedCall} call
  */
 function hasToolStep({ toolPlaces, executions, past }, { id, earlier, hasResult }) {
-  // Any of three is enough: the tool has begun in this run (`toolPlaces` has the scope of each such call), it has begun
-  // in an unfinished earlier run, or it has run after an approval (`executions` has those outcomes).
+  // The tool has begun in this run or in an unfinished earlier run, or it has run after an approval.
   if (toolPlaces.has(id) || earlier?.begunInEarlierRun || (earlier && executions.has(id))) return true;
-  // Or an earlier host has begun a step `tool:ID#N`, in any scope, and has not finished it. `past` has its records.
+  // Or an earlier host has begun a step `tool:ID#N`, in any scope, and has not finished it.
   const isOpen = (/** @type {string} */ step) => `/${step}`.includes(`/tool:${escaped(id)}#`) && !past.recordOf(step);
   return !hasResult && past.records.some(({ begin }) => begin && isOpen(begin));
 }

@@ -3,7 +3,7 @@
 //
 //   - `replaceRepeatedIds` changes the reply itself, so the provider's library sees the new ids
 //   - `reserveCallIds` chooses the ids for the conversation, which the library does not see
-import { asSent } from "../../conversation/tool-call-ids.js";
+import { withoutReuseSuffix } from "../../conversation/tool-call-ids.js";
 import { isObject } from "../../json.js";
 import { objectsIn } from "../providers/provider-json.js";
 /** @import { Json, ModelRequest } from "../../types.js" */
@@ -43,8 +43,7 @@ export function replaceRepeatedIds({ body }, reply, step, earlierCalls) {
   if (mustKeepIds(body)) return false;
   const usedIds = new Set([
     ...findToolCalls(body.messages ?? body.input).map(({ call, idField }) => call[idField]),
-    // `asSent` removes the suffix that the transcript adds to a reused id.
-    ...earlierCalls.map(({ id }) => asSent(id)),
+    ...earlierCalls.map(({ id }) => withoutReuseSuffix(id)),
   ]);
   let hasChanged = false;
   for (const [index, { call, idField }] of findToolCalls(reply.body ?? reply.frames).entries()) {
