@@ -2,14 +2,14 @@
 // provider has rejected an attachment.
 import { callOf, rejectionStatuses } from "./attachment-error-classification.js";
 /** @import { Call } from "./attachment-error-classification.js" */
-/** @import { EarlierRecords } from "./earlier-turn-records.js" */
+/** @import { EarlierTurnRecords } from "./earlier-turn-records.js" */
 
 /** Matches the names of the steps that call a model, such as "model#2" or "research#1/model#1". */
 const modelStep = /(^|\/)model[#:][^/]*$/;
 
 /**
  * Returns the calls of a run that have got a reply, or an error that an attachment may have caused. They are cached.
- * @param {EarlierRecords} earlier
+ * @param {EarlierTurnRecords} earlier
  * @param {string} runId
  */
 export const callsOf = (earlier, runId) => earlier.once(`calls ${runId}`, () => readCalls(earlier, runId));
@@ -18,7 +18,7 @@ export const callsOf = (earlier, runId) => earlier.once(`calls ${runId}`, () => 
 export const hasReply = ({ isAnswered }) => isAnswered;
 
 /**
- * @param {EarlierRecords} earlier
+ * @param {EarlierTurnRecords} earlier
  * @param {string} runId
  */
 async function readCalls(earlier, runId) {

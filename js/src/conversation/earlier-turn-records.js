@@ -18,7 +18,7 @@ const cacheOf = perObject(() => new Cache());
 const entryChars = 200;
 
 /** Reads the earlier runs for the host of one run. */
-export class EarlierRecords {
+export class EarlierTurnRecords {
   #nodes;
   #heldRun;
 

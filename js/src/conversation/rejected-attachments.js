@@ -12,7 +12,7 @@ import { callsOf, hasReply } from "./earlier-model-calls.js";
 import { attachmentsOf } from "./attachment-parts.js";
 import { attachmentNameOf } from "./prompt-attachment-hashes.js";
 /** @import { Json, Steps } from "../types.js" */
-/** @import { EarlierRecords } from "./earlier-turn-records.js" */
+/** @import { EarlierTurnRecords } from "./earlier-turn-records.js" */
 /** @import { EarlierRun } from "./rejected-attachment-detection.js" */
 /** @import { Call } from "./attachment-error-classification.js" */
 
@@ -56,7 +56,7 @@ export async function readAhead({ earlierRecords }, messages) {
 /**
  * Reads the earlier runs from the newest one back, and gives them to `detector`, the oldest first. It looks at the
  * model calls and not at the status of a run, because an agent can catch the error of a call.
- * @param {EarlierRecords} earlier
+ * @param {EarlierTurnRecords} earlier
  * @param {Json[]} messages
  * @param {number} currentTurn the index of the last user message
  * @param {RejectedAttachmentDetector} detector
@@ -112,7 +112,7 @@ function lastReplyIndexesOf(messages, runIds) {
 
 /**
  * Returns the id of the last message of an ended run, from the cache if possible.
- * @param {EarlierRecords} earlier
+ * @param {EarlierTurnRecords} earlier
  * @param {string} runId
  */
 const lastMessageIdOf = (earlier, runId) =>

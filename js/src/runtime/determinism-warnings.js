@@ -17,7 +17,7 @@ const nextTick =
  * A new host repeats the order of step results, and so of the calls that follow directly from a result. It cannot
  * repeat when a timer or a request outside steps ends.
  */
-export class SharedNames {
+export class SharedNameWarning {
   /**
    * The current burst: the promise reactions that run before the event loop continues. It `isOrdered` if the result of
    * a step has started it, because a new host then makes its calls in the same order.

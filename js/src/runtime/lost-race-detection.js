@@ -11,7 +11,7 @@ import { patchThen } from "./promise-consumers.js";
 /** @import { Task } from "../types.js" */
 
 /** Watches the steps of one scope, which is the agent or the function of a step. */
-export class Races {
+export class LostRaceDetector {
   /**
    * A *round* is the time between the ends of two steps, and this is the number of the current one. An agent calls all
    * entries of a race together, so only steps from the same round can be in one race.

@@ -10,7 +10,7 @@
 import { readInput } from "../cluster/agent-conversation-reads.js";
 import { readRun } from "../cluster/api-paths.js";
 import { readPrompt } from "../cluster/prompt-reads.js";
-import { EarlierRecords } from "../conversation/earlier-turn-records.js";
+import { EarlierTurnRecords } from "../conversation/earlier-turn-records.js";
 import { decisionsIn } from "../conversation/interrupts-and-decisions.js";
 import { readRejected } from "../conversation/rejected-attachments.js";
 import { serializeEvent } from "../lease/append-size-limits.js";
@@ -132,7 +132,7 @@ export class Steps {
     this.remains = runHandleOf(this);
     this.globalHooks = options.globalHooks;
     this.spans = new Spans(heldRun);
-    this.earlierRecords = new EarlierRecords(nodes, heldRun);
+    this.earlierRecords = new EarlierTurnRecords(nodes, heldRun);
 
     this.#agentScope = new Scope(this, heldRun.signal);
     // An uncaught exception in a callback of the agent halts the whole run.

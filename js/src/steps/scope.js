@@ -9,7 +9,7 @@
 // Without AsyncLocalStorage, a call of `run.step` after an `await` may come from any of these scopes. Such a call is
 // *doubtful*: it counts for the agent's scope, and its name may be used only once.
 import { enter } from "../runtime/async-context.js";
-import { Races } from "../runtime/lost-race-detection.js";
+import { LostRaceDetector } from "../runtime/lost-race-detection.js";
 import { LateCalls } from "./calls-after-stop.js";
 import { CodeChanges } from "./code-changes.js";
 import { stepMethodsOf } from "./step-starting-methods.js";
@@ -66,7 +66,7 @@ export class Scope {
   #changes;
   /** @type {Set<Promise<unknown>> | undefined} */
   #running;
-  /** @type {Races | undefined} */
+  /** @type {LostRaceDetector | undefined} */
   #races;
   /**
    * What this scope adds to the terminal event, such as interrupts. A new host skips a finished step, so the step's
@@ -301,7 +301,7 @@ export class Scope {
    * then not take the message, because nobody would get it.
    */
   get races() {
-    return (this.#races ??= new Races());
+    return (this.#races ??= new LostRaceDetector());
   }
 
   /**

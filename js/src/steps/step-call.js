@@ -5,7 +5,7 @@
 // *abandoned*, and the code that awaits it never continues.
 import { RunlogError } from "../errors.js";
 import { isBound } from "../runtime/async-context.js";
-import { SharedNames } from "../runtime/determinism-warnings.js";
+import { SharedNameWarning } from "../runtime/determinism-warnings.js";
 import { Abandoned } from "./errors.js";
 import { rejectAsAbortedEarlier, rejectingOnAbort } from "./inbox.js";
 /** @import { Finished, Parts, Task } from "../types.js" */
@@ -16,7 +16,7 @@ export class StepCalls {
   #performer;
   #startup;
   /** Warns if parallel calls share a step name. */
-  #sharedNames = new SharedNames();
+  #sharedNames = new SharedNameWarning();
 
   /**
    * @param {Parts} parts
