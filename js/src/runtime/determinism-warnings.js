@@ -17,7 +17,7 @@ const nextTick =
  * A new host repeats the order of step results, and so of the calls that follow directly from a result. It cannot
  * repeat when a timer or a request outside steps ends.
  */
-export class SharedNames {
+export class SharedNameWarning {
   /**
    * The current burst: the promise reactions that run before the event loop continues. It `isOrdered` if the result of
    * a step has started it, because a new host then makes its calls in the same order.
@@ -42,7 +42,7 @@ export class SharedNames {
     const call = { burst: this.#currentBurst() };
     const other = this.#open.get(name);
     // A step with this name is open, and this call comes from another burst, which no step result has started. So a
-    // timer or a request has decided their order. Model calls that stream (`streams`) get no warning.
+    // timer or a request has decided their order. Model calls that stream get no warning.
     if (other && other.burst !== call.burst && !call.burst.isOrdered && !streams) {
       warnOnce(
         `branches without a fixed order share the step name ${name}, so they can get each other's results on a new host. Use different names, or put their timers and requests into steps.`,

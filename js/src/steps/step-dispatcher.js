@@ -8,7 +8,7 @@
 import { RunlogError } from "../errors.js";
 import { outcomeOf } from "../records/step-outcome.js";
 import { isBound } from "../runtime/async-context.js";
-import { SharedNames } from "../runtime/determinism-warnings.js";
+import { SharedNameWarning } from "../runtime/determinism-warnings.js";
 import { Abandoned } from "./errors.js";
 import { rejectAsAbortedEarlier } from "./inbox.js";
 import { startingPointOf, takeEarlierStep } from "./step-starting-point.js";
@@ -31,7 +31,7 @@ export class StepDispatcher {
   #replayer;
   #runner;
   #waitSteps;
-  #sharedNames = new SharedNames();
+  #sharedNameWarning = new SharedNameWarning();
 
   /**
    * @param {Object} dependencies
@@ -73,7 +73,7 @@ export class StepDispatcher {
     const performed = this.#steps.ready().then(() => this.#replayOrPerform(task, isAfterThrow));
     // The probe of a crash test finds the user's line in the stack trace, so it must be called synchronously.
     const outcome = this.#heldRun.probe?.step(task, performed) ?? performed;
-    this.#sharedNames.watch(task, outcome);
+    this.#sharedNameWarning.watch(task, outcome);
     const ended = this.#steps.track(outcome, task);
 
     const returned = pendingIfAbandoned(task, this.#waitSteps.abortable(task, outcome));
@@ -109,7 +109,7 @@ export class StepDispatcher {
     const outcome = new Promise((resolve, reject) =>
       this.#replayer.replay(task, record, (isFailure, value) => {
         if (isFailure) outcome.catch(() => {}); // the log has the failure of a step that nobody awaits
-        this.#sharedNames.gotResult();
+        this.#sharedNameWarning.gotResult();
         reportEndToRaces();
         if (isFailure) reject(value);
         else resolve(value);
