@@ -21,7 +21,7 @@ import { onAbort, sharedSignal } from "./src/platform/abort-signals.js";
 import { currentRun } from "./src/runtime/async-context.js";
 import { StepFailed, StepInterrupted } from "./src/steps/errors.js";
 import { PublicError } from "./src/steps/public-error.js";
-import { Steps } from "./src/steps/execution.js";
+import { Execution } from "./src/steps/execution.js";
 /**
  * @import { AgentOrName, CheckOptions, Client, HandlerOptions, HeldRun, Options, RecordOptions, ServeContext,
  *   ServeOptions } from "./src/types.js"
@@ -145,7 +145,7 @@ export class Runlog extends PageClient {
    * @param {HeldRun} heldRun
    * @param {any} source an agent, or a source of events
    * @param {RecordOptions} options
-   * @param {(steps: Steps) => Promise<object>} [moreContext] returns further properties of the agent's context
+   * @param {(execution: Execution) => Promise<object>} [moreContext] returns further properties of the agent's context
    */
   _start(heldRun, source, options, moreContext) {
     const stopListening = onAbort(options.signal, (cause) => heldRun.stop(givenUpError(cause)));
@@ -158,7 +158,7 @@ export class Runlog extends PageClient {
     // The cluster counts the takeovers of a run that a claim has assigned.
     const maxTakeovers = heldRun.served ? Infinity : this.#settings.maxTakeovers;
     const maxCutOffs = this.#isInvocation ? this.#settings.maxTakeovers : Infinity;
-    const steps = new Steps(this._nodes, heldRun, {
+    const execution = new Execution(this._nodes, heldRun, {
       input: options.input,
       maxTakeovers,
       maxCutOffs,
@@ -168,12 +168,12 @@ export class Runlog extends PageClient {
       tenant: this._tenant,
     });
     const history = (/** @type {unknown} */ caller) =>
-      steps.keep(async () => {
+      execution.keep(async () => {
         const { messages, interrupts } = await readRunHistory(this._nodes, heldRun, {
           input: options.input,
-          forAdapter: caller === steps.approved,
+          forAdapter: caller === execution.approved,
         });
-        return this._tenant.received({ messages: await steps.completed(messages), interrupts });
+        return this._tenant.received({ messages: await execution.completed(messages), interrupts });
       });
     const context = {
       signal: heldRun.signal,
@@ -188,17 +188,17 @@ export class Runlog extends PageClient {
       metadata,
       tail: heldRun.tail,
       history,
-      ...steps.context(),
+      ...execution.context(),
     };
     const completeContext = async () => {
-      const moreProperties = (await moreContext?.(steps)) ?? {};
+      const moreProperties = (await moreContext?.(execution)) ?? {};
       // A getter may throw, so this copies the descriptors and reads no values.
       return Object.defineProperties(context, Object.getOwnPropertyDescriptors(moreProperties));
     };
     const start = () =>
-      typeof source === "function" ? steps.call(steps.spans.around(source), completeContext) : source;
+      typeof source === "function" ? execution.call(execution.spans.around(source), completeContext) : source;
     const recordOptions = { ...options, maxCutOffs, tenant: this._tenant };
-    const done = recordRun(this._nodes, heldRun, steps, start, recordOptions).finally(() => {
+    const done = recordRun(this._nodes, heldRun, execution, start, recordOptions).finally(() => {
       stopListening();
       dropHeldRun(heldRun);
     });

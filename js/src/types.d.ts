@@ -15,10 +15,10 @@ import type { Nodes } from "./cluster/nodes.js";
 import type { Tenant } from "./cluster/tenant.js";
 import type { HeldRun } from "./lease/held-run.js";
 import type { Leases } from "./lease/leases.js";
-import type { Steps } from "./steps/execution.js";
+import type { Execution } from "./steps/execution.js";
 
 export type * from "../index.js";
-export type { HeldRun, Level, Nodes, Steps, Tenant };
+export type { HeldRun, Level, Nodes, Execution, Tenant };
 export type { Branch, Position, Thread } from "./cluster/thread-and-branch-reads.js";
 export type { Init } from "./cluster/nodes.js";
 export type { Kind, Metadata } from "./events.js";
@@ -29,8 +29,8 @@ export type { Journal } from "./records/journal.js";
 export type { Note, Usage } from "./records/terminal-event.js";
 export type { Finished } from "./records/step-record.js";
 export type { Attempt } from "./steps/attempt.js";
-export type { Outbox } from "./steps/append-queue.js";
-export type { Task } from "./steps/task.js";
+export type { AppendQueue } from "./steps/append-queue.js";
+export type { StepCall } from "./steps/step-call.js";
 export type { Scope } from "./steps/scope.js";
 
 export type Json = Record<string, any>;
@@ -59,7 +59,7 @@ export interface Client extends Runlog {
     heldRun: HeldRun,
     agent: (context: any) => unknown,
     options: RecordOptions,
-    moreContext?: (steps: Steps) => Promise<object>,
+    moreContext?: (execution: Execution) => Promise<object>,
   ): Recording;
   readonly _leases: Leases;
 }

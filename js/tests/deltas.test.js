@@ -4,7 +4,7 @@ import { after, before, it } from "node:test";
 import { setImmediate as later } from "node:timers/promises";
 import { runlog } from "../index.js";
 import { AppendPacer } from "../src/cluster/append-pacing.js";
-import { Outbox } from "../src/steps/append-queue.js";
+import { AppendQueue } from "../src/steps/append-queue.js";
 import { eventsOf } from "./hosts.js";
 import { random, startCluster, until } from "./stage.js";
 
@@ -146,12 +146,12 @@ function paced(pace) {
       });
     });
   const run = () => {
-    const outbox = new Outbox(/** @type {any} */ ({ pace, appendWhole }));
+    const appendQueue = new AppendQueue(/** @type {any} */ ({ pace, appendWhole }));
     const speaker = {};
     return {
-      outbox,
+      appendQueue,
       say: (/** @type {string} */ delta) =>
-        outbox.streamText(speaker, { type: "TEXT_MESSAGE_CONTENT", messageId: "m", delta }),
+        appendQueue.streamText(speaker, { type: "TEXT_MESSAGE_CONTENT", messageId: "m", delta }),
     };
   };
   return { runs: [run(), run(), run()], appends, sent: async () => (await later(), appends.map(({ text }) => text)) };
@@ -175,12 +175,12 @@ it("lets the runs of a busy host take turns, and their text grow until then", as
   assert.deepEqual(await sent(), ["a", "b2", "c34", "1"]);
 });
 
-/** @type {Record<string, (outbox: Outbox) => unknown>} */
+/** @type {Record<string, (appendQueue: AppendQueue) => unknown>} */
 const urgent = {
-  "a result": (outbox) => outbox.store(() => ["{}"]),
-  "a start record": (outbox) => outbox.join("{}"),
-  "an inbox": (outbox) => outbox.storeUnchecked(async () => ["{}"]),
-  "the end of a run": (outbox) => outbox.drained(),
+  "a result": (appendQueue) => appendQueue.store(() => ["{}"]),
+  "a start record": (appendQueue) => appendQueue.join("{}"),
+  "an inbox": (appendQueue) => appendQueue.storeUnchecked(async () => ["{}"]),
+  "the end of a run": (appendQueue) => appendQueue.drained(),
 };
 for (const [what, write] of Object.entries(urgent)) {
   it(`does not let ${what} wait for the text of other runs`, async () => {
@@ -191,7 +191,7 @@ for (const [what, write] of Object.entries(urgent)) {
     (a.say("a"), b.say("b"));
     assert.deepEqual(await sent(), ["a"]);
     c.say("c");
-    (void write(b.outbox), void write(c.outbox));
+    (void write(b.appendQueue), void write(c.appendQueue));
     assert.deepEqual((await sent()).map(([first]) => first).sort(), ["a", "b", "c"]);
   });
 }

@@ -3,7 +3,7 @@ import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { runlog } from "../index.js";
 import { bindToRun, createDurableFetch, durableTool, fetchFor, historyFor } from "../models.js";
-import { stepsSymbol } from "../src/steps/scope.js";
+import { executionSymbol } from "../src/steps/scope.js";
 import { until } from "./stage.js";
 
 /** @typedef {import("../index.js").ServeContext} Run */
@@ -96,7 +96,7 @@ void log.serve(
   (run) => {
     seen.push({
       name: run.input.name,
-      parts: [run, run.input, run.signal, Reflect.get(run, stepsSymbol)].map((part) => new WeakRef(part)),
+      parts: [run, run.input, run.signal, Reflect.get(run, executionSymbol)].map((part) => new WeakRef(part)),
     });
     return agents[run.input.name][1](run);
   },

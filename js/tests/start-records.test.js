@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 import { setImmediate as later } from "node:timers/promises";
-import { Outbox } from "../src/steps/append-queue.js";
+import { AppendQueue } from "../src/steps/append-queue.js";
 
 it("gives each start record its own 20 ms, although quick steps share a timer", async (t) => {
   let now = 0;
@@ -11,7 +11,7 @@ it("gives each start record its own 20 ms, although quick steps share a timer", 
   /** @type {string[]} */
   const appends = [];
   const appendWhole = async (/** @type {string[]} */ events) => void appends.push(events.join());
-  const outbox = new Outbox(/** @type {any} */ ({ appendWhole, signal: new AbortController().signal }));
+  const appendQueue = new AppendQueue(/** @type {any} */ ({ appendWhole, signal: new AbortController().signal }));
   const sentWithin = async (/** @type {number} */ ms) => {
     now += ms;
     t.mock.timers.tick(ms);
@@ -19,18 +19,18 @@ it("gives each start record its own 20 ms, although quick steps share a timer", 
     return appends.splice(0);
   };
 
-  outbox.defer("begin a");
-  await outbox.store(() => ["result a"]);
+  appendQueue.defer("begin a");
+  await appendQueue.store(() => ["result a"]);
   assert.deepEqual(await sentWithin(15), ["begin a,result a"]);
-  outbox.defer("begin b");
+  appendQueue.defer("begin b");
   assert.deepEqual(await sentWithin(10), []);
-  outbox.defer("begin c");
+  appendQueue.defer("begin c");
   assert.deepEqual(await sentWithin(9), []);
   assert.deepEqual(await sentWithin(1), ["begin b,begin c"]);
 
-  outbox.defer("begin d");
-  await outbox.store(() => ["result d"]);
+  appendQueue.defer("begin d");
+  await appendQueue.store(() => ["result d"]);
   assert.deepEqual(await sentWithin(100), ["begin d,result d"]);
-  outbox.defer("begin e");
+  appendQueue.defer("begin e");
   assert.deepEqual(await sentWithin(20), ["begin e"]);
 });

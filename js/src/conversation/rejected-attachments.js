@@ -11,7 +11,7 @@ import { AttachmentRejectionState } from "./attachment-rejection-state.js";
 import { callsOf, hasReply } from "./earlier-model-calls.js";
 import { attachmentsOf } from "./attachment-parts.js";
 import { attachmentNameOf } from "./prompt-attachment-hashes.js";
-/** @import { Json, Steps } from "../types.js" */
+/** @import { Execution, Json } from "../types.js" */
 /** @import { EarlierTurnRecords } from "./earlier-turn-records.js" */
 /** @import { EarlierRun } from "./rejected-attachment-detection.js" */
 /** @import { Call } from "./attachment-error-classification.js" */
@@ -21,7 +21,7 @@ const notFound = -1;
 
 /**
  * Returns the attachments of earlier messages that a model has rejected.
- * @param {Steps} steps
+ * @param {Execution} execution
  * @param {Json[]} messages up to the user message of the run
  * @param {string} [model] without it, the calls of all models count
  */
@@ -45,7 +45,7 @@ export async function readRejected({ earlierRecords, runId }, messages, model) {
 
 /**
  * Prefetches the model calls of the previous run. Usually `readRejected` then needs no request.
- * @param {Steps} steps
+ * @param {Execution} execution
  * @param {Json[]} messages up to the user message of the run
  */
 export async function readAhead({ earlierRecords }, messages) {

@@ -8,7 +8,7 @@ import { unlessAborted } from "../platform/timers.js";
 import { endRunWithSteps } from "./run-ending.js";
 import { leaveRun } from "./stopped-run-cleanup.js";
 import { recordSource } from "./source-recording.js";
-/** @import { HeldRun, Nodes, Outcome, Steps } from "../types.js" */
+/** @import { Execution, HeldRun, Nodes, Outcome } from "../types.js" */
 
 /**
  * @typedef {import("./source-reader.js").SourceOptions & { result?: boolean }} Options with `result`, RUN_FINISHED
@@ -19,46 +19,46 @@ import { recordSource } from "./source-recording.js";
  * Calls an agent and writes its run, until the agent or the run ends. It does not reject.
  * @param {Nodes} nodes
  * @param {HeldRun} heldRun
- * @param {Steps} steps executes the steps of the run
+ * @param {Execution} execution
  * @param {() => any} agent
  * @param {Options} options
  * @returns {Promise<Outcome>}
  */
-export async function recordRun(nodes, heldRun, steps, agent, options) {
+export async function recordRun(nodes, heldRun, execution, agent, options) {
   const agentResult = (async () => agent())();
   // `halted` aborts when no step may begin. An agent that catches all errors might then never end.
-  const resultUnlessHalted = unlessAborted(agentResult, steps.halted);
+  const resultUnlessHalted = unlessAborted(agentResult, execution.halted);
   const runNeedsResult = Boolean(heldRun.claim?.callerRunId || options.result); // a child's caller waits for one
   try {
     const hasReturnedValue = await resultUnlessHalted.then(
-      (result) => isPlainValue(result, steps, runNeedsResult),
+      (result) => isPlainValue(result, execution, runNeedsResult),
       () => false,
     );
     heldRun.signal.throwIfAborted();
-    if (hasReturnedValue) void steps.ready(); // this sets `steps.used`, as the call of a step does
-    if (steps.used) return await endRunWithSteps(heldRun, steps, resultUnlessHalted, options.result);
+    if (hasReturnedValue) void execution.ready(); // this sets `execution.used`, as the call of a step does
+    if (execution.used) return await endRunWithSteps(heldRun, execution, resultUnlessHalted, options.result);
   } catch (error) {
     // The work has stopped, for example after a cancel or a lost lease. So no further step may begin.
-    steps.forbid();
+    execution.forbid();
     closeUnreadSource(agentResult);
     // Settles when the agent's code can have no further effect.
-    const codeEnded = steps.used ? steps.functionsReturned() : agentResult;
+    const codeEnded = execution.used ? execution.functionsReturned() : agentResult;
     return leaveRun(nodes, heldRun, error, codeEnded);
   }
 
-  switchToEvents(steps, resultUnlessHalted);
+  switchToEvents(execution, resultUnlessHalted);
   return recordSource(nodes, heldRun, agentResult, options);
 }
 
 /**
  * Tells a plain value from a source of events. Some results, such as an empty array, could be both.
  * @param {unknown} result
- * @param {Steps} steps
+ * @param {Execution} execution
  * @param {boolean} runNeedsResult
  */
-function isPlainValue(result, steps, runNeedsResult) {
+function isPlainValue(result, execution, runNeedsResult) {
   if (runNeedsResult) return !isSource(result); // in doubt, it is a value
-  if (!steps.hasAgent) return false; // the program has passed events instead of an agent function
+  if (!execution.hasAgent) return false; // the program has passed events instead of an agent function
   return isResult(result); // in doubt, it is a source
 }
 
@@ -72,14 +72,14 @@ function closeUnreadSource(agentResult) {
 
 /**
  * Declares that the agent returns events: it may call no steps, and its model requests do not become steps.
- * @param {Steps} steps
+ * @param {Execution} execution
  * @param {Promise<unknown>} agentResult
  */
-function switchToEvents(steps, agentResult) {
-  steps.forbid();
+function switchToEvents(execution, agentResult) {
+  execution.forbid();
   agentResult.then(
     () => {
-      steps.remains.returnsEvents = true;
+      execution.remains.returnsEvents = true;
     },
     () => {},
   );

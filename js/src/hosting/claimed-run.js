@@ -8,7 +8,7 @@ import { hasCode } from "../errors.js";
 import { inputsOf } from "./run-input.js";
 import { summarizing } from "./summarize-option.js";
 /** @import { Claimed } from "../lease/claims.js" */
-/** @import { Client, HeldRun, Outcome, ServeContext, ServeOptions, Steps } from "../types.js" */
+/** @import { Client, Execution, HeldRun, Outcome, ServeContext, ServeOptions } from "../types.js" */
 
 /**
  * @typedef {(context: ServeContext) => any} Agent
@@ -32,10 +32,10 @@ export async function executeClaimedRun(log, heldRun, run, agent, { onTakeover, 
   const stopRun = (/** @type {any} */ error) => heldRun.stop(error);
   const input = run.input ?? (await readInput(nodes, heldRun).catch(stopRun)) ?? {};
 
-  const readContext = async (/** @type {Steps} */ steps) => {
+  const readContext = async (/** @type {Execution} */ execution) => {
     // With `summarize`, the wrapped agent sets the messages itself. Otherwise `completed` adds the tool results of
     // earlier runs that resumed the same interrupt, and did not finish.
-    const messages = summarize ? [] : await steps.completed(await readMessages(nodes, heldRun, run));
+    const messages = summarize ? [] : await execution.completed(await readMessages(nodes, heldRun, run));
     const { metadata = {} } = run.metadata
       ? run
       : await readRun(nodes, run.runId, { signal: heldRun.signal, patienceMs: Infinity });

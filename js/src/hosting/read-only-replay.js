@@ -10,7 +10,7 @@ import { reorderedText } from "../records/same-name-warning.js";
 import { textOf } from "../steps/errors.js";
 import { ReadOnlyRun } from "./read-only-run.js";
 import { inputsOf } from "./run-input.js";
-/** @import { Checked, Client, HeldRun, RunInfo, Steps, Timer } from "../types.js" */
+/** @import { Checked, Client, Execution, HeldRun, RunInfo, Timer } from "../types.js" */
 
 /**
  * @typedef {Checked["diverged"][number]} Problem
@@ -42,25 +42,25 @@ export async function replayReadOnly(log, agent, run, { signal, declared }, befo
   const heldRun = new ReadOnlyRun(nodes, { ...run, createdBy });
   /**
    * Set when the agent is called.
-   * @type {Steps | undefined}
+   * @type {Execution | undefined}
    */
   let replayedSteps;
   /** @type {Timer | undefined} */
   let timer;
 
-  const readContext = async (/** @type {Steps} */ steps) => {
+  const readContext = async (/** @type {Execution} */ execution) => {
     // Skip a run without step records. Its agent may return events, and would then do real work.
-    if (!steps.used) throw deliberateStop("the run has no steps");
+    if (!execution.used) throw deliberateStop("the run has no steps");
     const [input = {}, messages] = await Promise.all([readInput(nodes, heldRun), readMessages(nodes, heldRun)]);
     const inputs = await inputsOf(nodes, heldRun, input, declared);
     const context = {
       takenOver: true,
-      messages: await steps.completed(messages),
+      messages: await execution.completed(messages),
       callerRunId: tenant.inProgram(run.callerRunId),
       callerStatus: run.callerStatus,
     };
-    timer = stopAtEndOfRecords(heldRun, steps);
-    replayedSteps = steps;
+    timer = stopAtEndOfRecords(heldRun, execution);
+    replayedSteps = execution;
     beforeAgent();
     return Object.assign(inputs, context);
   };
@@ -82,12 +82,12 @@ const deliberateStop = (message) => new RunlogError("released", message);
 /**
  * Stops the run when the agent has called all recorded steps, or its time is over. The caller clears the interval.
  * @param {HeldRun} heldRun
- * @param {Steps} steps
+ * @param {Execution} execution
  */
-function stopAtEndOfRecords(heldRun, steps) {
+function stopAtEndOfRecords(heldRun, execution) {
   const deadline = performance.now() + maxReplayMs;
   return setInterval(() => {
-    const hasCalledAllSteps = steps.missing === undefined;
+    const hasCalledAllSteps = execution.missing === undefined;
     if (hasCalledAllSteps || performance.now() > deadline) heldRun.stop(deliberateStop("the check is over"));
   }, pollMs);
 }
@@ -95,7 +95,7 @@ function stopAtEndOfRecords(heldRun, steps) {
 /**
  * @param {string} runId as the program knows it
  * @param {RunInfo} run
- * @param {Steps} steps after the replay
+ * @param {Execution} execution after the replay
  * @param {unknown} error with which the replay has failed, if it has
  * @returns {ReplayResult}
  */

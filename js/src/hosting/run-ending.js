@@ -9,39 +9,39 @@ import { isRefusedEvent } from "../lease/held-run-errors.js";
 import { unlessAborted } from "../platform/timers.js";
 import { agentFailureOf } from "../records/failures.js";
 import { errorEvent } from "../records/terminal-event.js";
-/** @import { HeldRun, Outcome, Steps } from "../types.js" */
+/** @import { Execution, HeldRun, Outcome } from "../types.js" */
 
 /**
  * Ends the run of an agent that uses steps, after the last of them.
  * @param {HeldRun} heldRun
- * @param {Steps} steps
+ * @param {Execution} execution
  * @param {Promise<unknown>} agentResult
  * @param {boolean | undefined} publishesResult whether RUN_FINISHED gets what the agent returns
  * @returns {Promise<Outcome>}
  */
-export async function endRunWithSteps(heldRun, steps, agentResult, publishesResult) {
+export async function endRunWithSteps(heldRun, execution, agentResult, publishesResult) {
   try {
     const hasReturned = await agentResult.then(
       () => true,
       () => false,
     );
-    const finishedEvent = await unlessAborted(steps.finish(hasReturned), heldRun.signal);
+    const finishedEvent = await unlessAborted(execution.finish(hasReturned), heldRun.signal);
     const result = await agentResult;
     if (isSource(result)) throw new TypeError("an agent that uses steps cannot return events. Use `step.emit`");
     const status = statusOf(finishedEvent);
-    const resultAsJson = storesResult(heldRun, status, publishesResult) ? await steps.answerOf(result) : undefined;
+    const resultAsJson = storesResult(heldRun, status, publishesResult) ? await execution.answerOf(result) : undefined;
     const events = checkOneAppend(lastEventsOf(finishedEvent, resultAsJson, publishesResult).map(serializeEvent));
     // The function of a step can still run after its step has ended.
-    if (steps.hasFunctions) await awaitFunctions(heldRun, steps, status);
+    if (execution.hasFunctions) await awaitFunctions(heldRun, execution, status);
     await heldRun.appendWhole(events);
     return { status, tail: heldRun.tail, ...(result !== undefined && { result }) };
   } catch (error) {
     heldRun.signal.throwIfAborted();
     // If this host's code does not fit the run's records, `giveBack` leaves the run to a host whose code may fit.
-    if (await steps.giveBack()) return { status: "released", tail: heldRun.tail, error };
-    if (steps.hasFunctions) await awaitFunctions(heldRun, steps, "failed");
+    if (await execution.giveBack()) return { status: "released", tail: heldRun.tail, error };
+    if (execution.hasFunctions) await awaitFunctions(heldRun, execution, "failed");
     // The exception goes into a step record only if the cluster hides such records from readers.
-    return failRun(heldRun, error, errorEvent(error, steps.usage), steps.hidesRecords);
+    return failRun(heldRun, error, errorEvent(error, execution.usage), execution.hidesRecords);
   }
 }
 
@@ -74,11 +74,11 @@ function lastEventsOf(finishedEvent, result, publishesResult) {
  * end with this status would start a deferred child, and only for a limited time. This rejects if the work on the run
  * stops meanwhile.
  * @param {HeldRun} heldRun one from an older copy of this package can lack `awaitFunctionsBefore`
- * @param {Steps} steps
+ * @param {Execution} execution
  * @param {Outcome["status"]} status
  */
-async function awaitFunctions(heldRun, steps, status) {
-  await heldRun.awaitFunctionsBefore?.(status, steps.functionsReturned());
+async function awaitFunctions(heldRun, execution, status) {
+  await heldRun.awaitFunctionsBefore?.(status, execution.functionsReturned());
   heldRun.signal.throwIfAborted();
 }
 

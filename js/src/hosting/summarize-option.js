@@ -2,7 +2,7 @@
 import { checkCount, optionError } from "../options/value-checks.js";
 import { checkOptions } from "../options/option-checks.js";
 import { isSource } from "../event-sources/source-iteration.js";
-import { stepsSymbol } from "../steps/scope.js";
+import { executionSymbol } from "../steps/scope.js";
 /** @import { Json, Summarize } from "../types.js" */
 
 /**
@@ -29,7 +29,7 @@ export function checkSummarize(options) {
 export function summarizing(agent, options, claimed) {
   if (!options) return agent;
   return async (run) => {
-    run.messages = await run[stepsSymbol].summarize(options, claimed);
+    run.messages = await run[executionSymbol].summarize(options, claimed);
     const result = await agent(run);
     // A source is a stream or a list of events, which an agent without steps returns.
     if (isSource(result))

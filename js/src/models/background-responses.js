@@ -7,7 +7,7 @@ import { perObject } from "../platform/per-object-cache.js";
 import { earlierReplies } from "./recorded-model-calls.js";
 import { addressOf } from "./request-recognition.js";
 import { responses } from "./providers/openai-responses.js";
-/** @import { Json, ModelRequest, Steps } from "../types.js" */
+/** @import { Execution, Json, ModelRequest } from "../types.js" */
 
 /**
  * @typedef {Object} Background a background response that this run has begun
@@ -38,20 +38,20 @@ export const isPlainPoll = ({ outer }, { polledResponse, streams }) =>
 /**
  * Reads the arguments of `fetch` as a retrieval. It returns undefined unless they retrieve a background response that
  * this run has begun, on this host or an earlier one. It also adds that response to `backgroundsOf`.
- * @param {Steps} steps
+ * @param {Execution} execution
  * @param {any} input
  * @param {RequestInit} [init]
  * @returns {ModelRequest | undefined}
  */
-export function readRetrieval(steps, input, init) {
+export function readRetrieval(execution, input, init) {
   const { url } = addressOf(input);
   const id = /\/responses\/([^/]+)\/?$/.exec(url?.pathname ?? "")?.[1];
   if (!url || !id) return undefined;
   const method = init?.method ?? input.method ?? "GET";
   if (method.toUpperCase() !== "GET") return undefined;
-  const polledResponse = findBackground(steps, id);
+  const polledResponse = findBackground(execution, id);
   if (!polledResponse) return undefined;
-  backgroundsOf(steps).set(polledResponse.id, polledResponse);
+  backgroundsOf(execution).set(polledResponse.id, polledResponse);
   const { model } = polledResponse;
   const streams = url.searchParams.get("stream") === "true";
   const headers = new Headers(init?.headers ?? input.headers);
@@ -73,12 +73,12 @@ export function readRetrieval(steps, input, init) {
 /**
  * Finds a response among those that earlier hosts have stored and those that this host has begun. The newest entry
  * counts, because a later one can have `hasEnded`.
- * @param {Steps} steps
+ * @param {Execution} execution
  * @param {string} idInUrl it can be percent-encoded
  */
-function findBackground(steps, idInUrl) {
-  const ofEarlierHosts = earlierReplies(steps).map(({ background }) => background);
-  return [...ofEarlierHosts, ...backgroundsOf(steps).values()].findLast(
+function findBackground(execution, idInUrl) {
+  const ofEarlierHosts = earlierReplies(execution).map(({ background }) => background);
+  return [...ofEarlierHosts, ...backgroundsOf(execution).values()].findLast(
     (background) => background && [background.id, encodeURIComponent(background.id)].includes(idInUrl),
   );
 }

@@ -17,7 +17,7 @@ import { extrasOf } from "./providers/built-in-tools-and-sources.js";
 import { objectsIn } from "./providers/provider-json.js";
 import { earlierReplies } from "./recorded-model-calls.js";
 import { generatedCallId } from "./tools/unique-tool-call-ids.js";
-/** @import { Attempt, Json, ModelRequest, Steps } from "../types.js" */
+/** @import { Attempt, Execution, Json, ModelRequest } from "../types.js" */
 /** @import { Reply } from "./reply-record.js" */
 
 /**
@@ -26,7 +26,7 @@ import { generatedCallId } from "./tools/unique-tool-call-ids.js";
  * @property {string} [messageId] missing for the result of a tool call from an earlier reply
  * @property {string} [callId]
  *
- * @typedef {{ steps: Steps, attempt: Attempt, liveEvents: import("./live-events.js").LiveEvents }} Writer
+ * @typedef {{ execution: Execution, attempt: Attempt, liveEvents: import("./live-events.js").LiveEvents }} Writer
  */
 
 /** The limits for the extras that share an append with the step record. */
@@ -46,7 +46,7 @@ const builtInResultType = /(?<!(function|custom_tool)_call)_(output|response)$/;
  * conversation.
  */
 const openCallsOf = perObject(
-  (/** @type {Steps} */ steps) => new Map(earlierReplies(steps).flatMap(({ openCalls = [] }) => openCalls)),
+  (/** @type {Execution} */ execution) => new Map(earlierReplies(execution).flatMap(({ openCalls = [] }) => openCalls)),
 );
 
 /**
@@ -59,7 +59,7 @@ const openCallsOf = perObject(
  * @returns {Pick<Reply, "late" | "openCalls">}
  */
 export function emitExtras(writer, request, body, callIds) {
-  const { steps, attempt } = writer;
+  const { execution, attempt } = writer;
   const chooseIds = idChooser(writer, callIds);
   const late = [];
   // Each entry has the provider's id of a call, and its id in the conversation.
@@ -78,7 +78,7 @@ export function emitExtras(writer, request, body, callIds) {
     else attempt.emit(...events);
   }
   return {
-    ...(late.length > 0 && { late: { runId: steps.runId, places: late } }),
+    ...(late.length > 0 && { late: { runId: execution.runId, places: late } }),
     ...(openCalls.length > 0 && { openCalls }),
   };
 }
@@ -89,13 +89,13 @@ export function emitExtras(writer, request, body, callIds) {
  * @param {string[]} programCallIds the ids of the reply's calls of the program's tools
  * @returns {(extra: import("./providers/built-in-tools-and-sources.js").Extra, at: number) => ExtraIds}
  */
-function idChooser({ steps, attempt, liveEvents }, programCallIds) {
+function idChooser({ execution, attempt, liveEvents }, programCallIds) {
   const takenIds = new Set(programCallIds);
   return ({ activity, id, name }, at) => {
     if (activity) return { at, messageId: liveEvents.newMessageId() }; // a source or a file
-    if (!name) return { at, callId: openCallsOf(steps).get(id) ?? String(id) }; // the result of an earlier call
+    if (!name) return { at, callId: openCallsOf(execution).get(id) ?? String(id) }; // the result of an earlier call
 
-    const canKeepId = typeof id === "string" && validCallId.test(id) && !takenIds.has(id) && !steps.hasCall(id);
+    const canKeepId = typeof id === "string" && validCallId.test(id) && !takenIds.has(id) && !execution.hasCall(id);
     const callId = canKeepId ? id : generatedCallId(attempt.step, programCallIds.length + at);
     takenIds.add(callId);
     // The call's `messageId` is that of its parent, an assistant message of the reply.
@@ -106,18 +106,18 @@ function idChooser({ steps, attempt, liveEvents }, programCallIds) {
 /**
  * Appends the late extras of a stored reply, unless the log has them, and registers its open built-in tool calls. Each
  * host calls it before the provider's library gets that reply.
- * @param {Steps} steps
+ * @param {Execution} execution
  * @param {ModelRequest} request
  * @param {Reply} reply
  */
-export async function finishExtras(steps, request, reply) {
-  for (const [sentId, id] of reply.openCalls ?? []) openCallsOf(steps).set(sentId, id);
+export async function finishExtras(execution, request, reply) {
+  for (const [sentId, id] of reply.openCalls ?? []) openCallsOf(execution).set(sentId, id);
   // The reply has no late extras, or another run has stored it.
-  if (reply.late?.runId !== steps.runId) return;
+  if (reply.late?.runId !== execution.runId) return;
   const extras = extrasOf(request, bodyOf(request, reply));
   // The first argument is an idempotency key, so that a later host does not append the extra again.
   for (const ids of reply.late.places)
-    await steps.storeOnce(`${reply.messageId} ${ids.at}`, eventsOf(extras[ids.at], ids));
+    await execution.storeOnce(`${reply.messageId} ${ids.at}`, eventsOf(extras[ids.at], ids));
 }
 
 /**
@@ -126,20 +126,20 @@ export async function finishExtras(steps, request, reply) {
  *
  * A tool call of an earlier run gets a result only if the provider keeps the conversation. If the request carries the
  * whole history instead, the result there is only a placeholder.
- * @param {Steps} steps
+ * @param {Execution} execution
  * @param {Json} request
  */
-export async function builtInResults(steps, { input, previous_response_id, conversation }) {
+export async function builtInResults(execution, { input, previous_response_id, conversation }) {
   const items = objectsIn(input).filter(({ type }) => builtInResultType.test(type));
   const providerKeepsConversation = previous_response_id || conversation;
-  const earlier = items.length > 0 && providerKeepsConversation ? await earlierCallsOf(steps) : [];
+  const earlier = items.length > 0 && providerKeepsConversation ? await earlierCallsOf(execution) : [];
   const itemsByCall = new Map(items.map((item) => [item.call_id ?? item.approval_request_id, item]));
   const events = [];
   for (const [sentId, item] of itemsByCall) {
-    const id = openCallsOf(steps).get(sentId) ?? earlier.find((call) => call.id === sentId)?.id;
-    openCallsOf(steps).delete(sentId);
+    const id = openCallsOf(execution).get(sentId) ?? earlier.find((call) => call.id === sentId)?.id;
+    openCallsOf(execution).delete(sentId);
     // A call whose tool has begun gets its result from a step.
-    if (id && !steps.toolPlaces.has(id)) events.push(resultEvent(id, JSON.stringify(item), { providerTool: true }));
+    if (id && !execution.toolPlaces.has(id)) events.push(resultEvent(id, JSON.stringify(item), { providerTool: true }));
   }
   return events;
 }

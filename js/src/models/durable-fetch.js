@@ -40,11 +40,11 @@ const originalFetch = globalThis.fetch;
 export function fetchFor(owner, options) {
   const marks = marksOf("the first argument of fetchFor", owner); // what identifies `owner` in an async context
   const durable = bindToMarks(marks, buildFetch("fetchFor", options));
-  const steps = marks[0]?.run.steps.deref(); // a run that has ended can be gone
-  if (steps) {
+  const execution = marks[0]?.run.steps.deref(); // a run that has ended can be gone
+  if (execution) {
     // From now on, the run warns if it ends without a model request, or after a failed one.
-    fetchUseOf(steps);
-    lastCallOf(steps);
+    fetchUseOf(execution);
+    lastCallOf(execution);
   }
   return (input, init) => durable(input, init, callerOf());
 }
@@ -80,25 +80,25 @@ function buildFetch(functionName, options) {
     const isModelUrl = addressOf(input).format !== undefined;
     if (isModelUrl) checkUse(caller);
     if (!caller || isInAdapterStep(caller)) return send(given);
-    const { steps, scope } = caller; // the run's execution, and the agent or step function that calls `fetch`
+    const { execution, scope } = caller; // the run's execution, and the agent or step function that calls `fetch`
 
     // 2. Read the request. It counts if it goes to a model, or polls for a reply that OpenAI produces in the
     // background.
     const read = await readRequest(input, given);
     const { init, hasUnsupportedFormat } = read;
-    const request = read.request ?? readRetrieval(steps, input, given);
+    const request = read.request ?? readRetrieval(execution, input, given);
     if (hasUnsupportedFormat) {
       const isInStep = Boolean(scope.outer); // that step then stores the outcome
       if (!isInStep) return usageErrorResponse(unsupportedFormatText);
-      fetchUseOf(steps).hasRequest = true;
+      fetchUseOf(execution).hasRequest = true;
     }
     if (!request) return send(init);
 
     // 3. Make it a step.
     warnIfSentFromInnerStep(caller, sender);
     // The agent can have imported p-queue since it began. The option `globalHooks` allows the patch.
-    if (steps.globalHooks && usesAsyncContext) patchQueues();
-    const runHasFinished = steps.isClosed && !scope.isStopped; // it has ended by itself, and was not aborted
+    if (execution.globalHooks && usesAsyncContext) patchQueues();
+    const runHasFinished = execution.isClosed && !scope.isStopped; // it has ended by itself, and was not aborted
     if (runHasFinished) return runEndedResponse(scope);
     // Inside a step, a poll is stored only if it finds the finished reply.
     if (isPlainPoll(scope, request)) {
@@ -107,7 +107,7 @@ function buildFetch(functionName, options) {
     }
     // Anthropic rejects thinking that was signed with another system prompt or other tools, so remove that. `changes`
     // has the options of `fetch` that send the new body.
-    const { body, changes } = await withoutStaleThinking(steps, request);
+    const { body, changes } = await withoutStaleThinking(execution, request);
     return new ModelCall(
       caller,
       { ...request, body },
@@ -143,7 +143,7 @@ const respondAfterEnd = (input, given, send) =>
  * @param {Caller | undefined} caller
  */
 function checkUse(caller) {
-  if (caller) fetchUseOf(caller.steps).hasRequest = true;
+  if (caller) fetchUseOf(caller.execution).hasRequest = true;
   if (!isInAdapterStep(caller)) warnIfUnbound(caller);
 }
 

@@ -11,7 +11,7 @@ import { RunlogError } from "../errors.js";
 import { interruptedResult } from "../events.js";
 import { canonicalJson } from "../json.js";
 import { digest } from "../platform/digest.js";
-import { stepOptionsOf, checkStepArguments } from "../steps/argument-checks.js";
+import { checkStepArguments, stepOptionsOf } from "../steps/argument-checks.js";
 import { StepInterrupted } from "../steps/errors.js";
 import { markSymbol } from "../steps/scope.js";
 import { matchEarlierByArguments, matchEarlierById } from "./tools/earlier-tool-call-matching.js";
@@ -53,7 +53,7 @@ export const durableTool = (/** @type {string} */ name, /** @type {Function} */ 
     // When the tool has ended, its call has a result, and a later call of the model may have the same id.
     return runner
       .tool(callId, work, toolOptions)
-      .finally(() => pairingOf(caller.steps).callsWithoutResult.delete(callId));
+      .finally(() => pairingOf(caller.execution).callsWithoutResult.delete(callId));
   };
 };
 
@@ -84,8 +84,8 @@ const toolCallIdIn = (context) =>
  * @param {string | undefined} id
  * @returns {id is string}
  */
-const isUnknownId = ({ steps, scope }, id) =>
-  id !== undefined && !steps.hasCall(id) && expectedCallsOf(scope).withSentId(id).length === 0;
+const isUnknownId = ({ execution, scope }, id) =>
+  id !== undefined && !execution.hasCall(id) && expectedCallsOf(scope).withSentId(id).length === 0;
 
 /**
  * Turns the error of a standalone step that was cut off into the result that tells the model so. Other errors pass.

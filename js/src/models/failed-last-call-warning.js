@@ -4,7 +4,7 @@ import { perObject } from "../platform/per-object-cache.js";
 import { isModelCall } from "../records/dropped-model-calls.js";
 import { warnOnce } from "../warnings.js";
 import { abortedCode } from "./model-error.js";
-/** @import { Steps } from "../types.js" */
+/** @import { Execution } from "../types.js" */
 
 /** @typedef {Pick<import("../records/step-record.js").Finished, "step" | "error" | "cause">} Outcome of a model call */
 
@@ -12,19 +12,19 @@ import { abortedCode } from "./model-error.js";
  * Returns the object in which the durable fetches of a run note how the last request of this host has ended. The first
  * call for a run also registers the check at its end.
  */
-export const lastCallOf = perObject((/** @type {Steps} */ steps) => {
+export const lastCallOf = perObject((/** @type {Execution} */ execution) => {
   /** @type {{ outcome?: Outcome }} */
   const lastCall = {};
   // `lastChecks` is missing if the run is from an older copy of this package.
-  steps.lastChecks?.push((pauses) => {
-    if (!pauses) warnIfFailed(steps.runId, lastCall.outcome ?? lastRecordedOutcome(steps));
+  execution.lastChecks?.push((pauses) => {
+    if (!pauses) warnIfFailed(execution.runId, lastCall.outcome ?? lastRecordedOutcome(execution));
   });
   return lastCall;
 });
 
 /**
  * Returns the last outcome that an earlier host has stored. It can be inside a step that this host has skipped.
- * @param {Steps} steps
+ * @param {Execution} execution
  */
 const lastRecordedOutcome = ({ past }) =>
   /** @type {Outcome | undefined} */ (past.records.findLast(({ step = "", retried }) => isModelCall(step) && !retried));

@@ -9,7 +9,7 @@ import { readAhead } from "../conversation/rejected-attachments.js";
 import { flagOf, optionError } from "../options/value-checks.js";
 import { checkOptions } from "../options/option-checks.js";
 import { digest } from "../platform/digest.js";
-import { scopeOf, stepsSymbol } from "../steps/scope.js";
+import { scopeOf, executionSymbol } from "../steps/scope.js";
 import { storeDenials } from "./tools/denial-storing.js";
 import { conversationOf } from "./tools/earlier-tool-calls.js";
 import { frameworks } from "./framework-histories.js";
@@ -19,7 +19,7 @@ import { isAsSigned } from "./providers/signed-thinking.js";
 import { registerThinking } from "./providers/stale-thinking.js";
 import { hasThinking, withoutThinking } from "./providers/thinking-blocks.js";
 /** @import { PromptQuery } from "../cluster/prompt-reads.js" */
-/** @import { Json, Steps } from "../types.js" */
+/** @import { Execution, Json } from "../types.js" */
 
 /** The range of `maxChars` that a node accepts. */
 const minCharsLimit = 1000;
@@ -44,20 +44,20 @@ export async function historyFor(run, api, options) {
   const scope = scopeOf(run);
   const { maxChars, model, withThinking } = checkArguments(api, options);
   await scope.ready();
-  const steps = /** @type {Steps} */ (/** @type {any} */ (run)[stepsSymbol]);
+  const execution = /** @type {Execution} */ (/** @type {any} */ (run)[executionSymbol]);
   // This run can add results to the tool calls of earlier runs. `storeDenials` adds those of denied calls, and returns
   // a log position that a step has stored. The prompt has only the results up to that position, so that every host
-  // gets the same prompt. `steps.keep` keeps the run on this host during a request.
-  const resultsEnd = await storeDenials(steps, scope);
-  const conversation = await steps.keep(() => conversationOf(steps));
+  // gets the same prompt.
+  const resultsEnd = await storeDenials(execution, scope);
+  const conversation = await execution.keep(() => conversationOf(execution));
   const query = { format: api, maxChars, model, resultsHead: resultsEnd?.runId, resultsAt: resultsEnd?.at };
-  const prompt = await steps.keep(() => promptAsFirstSent(steps, query, conversation));
+  const prompt = await execution.keep(() => promptAsFirstSent(execution, query, conversation));
   if (hasOnlyInstructionsLeft(prompt)) throw optionError("maxChars", "large enough for the newest message", maxChars);
   if (api === "anthropic" && hasThinking(prompt.messages)) {
     // Keep the thinking if it still follows the messages that it was signed with. `registerThinking` registers it, so
     // that the durable fetch can also check it against the system prompt and the tools of each request.
     if (withThinking && (await isAsSigned(prompt.messages, conversation)))
-      registerThinking(steps, prompt.messages, conversation);
+      registerThinking(execution, prompt.messages, conversation);
     else prompt.messages = withoutThinking(prompt.messages);
   }
   const [messagesField, systemField] = requestFields[api];
@@ -98,41 +98,41 @@ const hasOnlyInstructionsLeft = ({ omitted, messages }) =>
  * Returns the prompt in the form that earlier hosts of this run have sent. For the Responses API, an older version of
  * this package got placeholders instead of some files. The step names of model calls are digests of the prompt, so a
  * run that began with the older form must keep it to find its stored replies.
- * @param {Steps} steps
+ * @param {Execution} execution
  * @param {PromptQuery} query
  * @param {Json[]} conversation
  */
-async function promptAsFirstSent(steps, query, conversation) {
-  const prompt = await withoutRejected(steps, query, conversation);
+async function promptAsFirstSent(execution, query, conversation) {
+  const prompt = await withoutRejected(execution, query, conversation);
   const canDiffer =
-    query.format === "responses" && steps.past.records.length > 0 && prompt.messages.flatMap(filesOf).length > 0;
-  if (!canDiffer || (await wasRequested(steps, responses, { input: prompt.messages }))) return prompt;
+    query.format === "responses" && execution.past.records.length > 0 && prompt.messages.flatMap(filesOf).length > 0;
+  if (!canDiffer || (await wasRequested(execution, responses, { input: prompt.messages }))) return prompt;
   // No earlier host has sent the current form. `allFiles: false` requests the older form, to try that one.
-  const older = await withoutRejected(steps, { ...query, allFiles: false }, conversation);
-  return (await wasRequested(steps, responses, { input: older.messages })) ? older : prompt;
+  const older = await withoutRejected(execution, { ...query, allFiles: false }, conversation);
+  return (await wasRequested(execution, responses, { input: older.messages })) ? older : prompt;
 }
 
 /**
  * Returns the prompt with placeholder texts for the attachments that the model has rejected.
- * @param {Steps} steps
+ * @param {Execution} execution
  * @param {PromptQuery} query
  * @param {Json[]} conversation
  */
-async function withoutRejected(steps, query, conversation) {
-  // `readAhead` prefetches the records of the previous run, which `steps.rejected` needs below.
-  const [prompt] = await Promise.all([steps.prompt(query, conversation), readAhead(steps, conversation)]);
+async function withoutRejected(execution, query, conversation) {
+  // `readAhead` prefetches the records of the previous run, which `execution.rejected` needs below.
+  const [prompt] = await Promise.all([execution.prompt(query, conversation), readAhead(execution, conversation)]);
   if (prompt.messages.flatMap(filesOf).length === 0) return prompt;
   // `pictures` has the ids of the messages with generated images that the prompt shows as user attachments.
   const asInPrompt = conversation.map((message) =>
     prompt.pictures.includes(message.id) ? asAttachment(message) : message,
   );
-  const rejected = await steps.rejected(asInPrompt, query.model);
+  const rejected = await execution.rejected(asInPrompt, query.model);
   if (rejected.size === 0) return prompt;
   // Request the prompt again. The node puts placeholders instead of the parts that `leftOut` names.
   const partIds = asInPrompt.flatMap(({ id, content }) =>
     [content].flat().flatMap((part, at) => (rejected.has(part) ? [partIdOf(id, at)] : [])),
   );
-  return steps.prompt({ ...query, leftOut: (await Promise.all(partIds)).join() }, conversation);
+  return execution.prompt({ ...query, leftOut: (await Promise.all(partIds)).join() }, conversation);
 }
 
 /**

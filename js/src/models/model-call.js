@@ -23,7 +23,7 @@ import { setupDigestIn } from "./providers/signed-thinking.js";
 import { digestsOf } from "./step-names.js";
 import { pairingOf } from "./tools/tool-result-pairing.js";
 import { resultsDigestOf, resultsIn } from "./tools/tool-results-in-requests.js";
-/** @import { Cause, ModelRequest, Scope, Steps } from "../types.js" */
+/** @import { Cause, Execution, ModelRequest, Scope } from "../types.js" */
 /** @import { Reply } from "./reply-record.js" */
 
 /**
@@ -35,7 +35,7 @@ import { resultsDigestOf, resultsIn } from "./tools/tool-results-in-requests.js"
  * @property {boolean} [storeInstructions]
  *
  * @typedef {Object} CallContext what all parts of one model call need
- * @property {Steps} steps of the run
+ * @property {Execution} execution
  * @property {Scope} scope the agent, or the function of the step, that makes the call
  * @property {ModelRequest} request
  * @property {Settings} settings
@@ -69,11 +69,11 @@ export class ModelCall {
    * @param {(signal: AbortSignal) => Promise<Response>} send
    * @param {Settings} settings
    */
-  constructor({ steps, scope }, request, send, settings) {
+  constructor({ execution, scope }, request, send, settings) {
     // A poll for a reply that is produced in the background is silent if the first request was.
     const isSilent = request.polledResponse?.isSilent ?? (settings.silent || isInTool(scope));
     const library = new LibraryResponse();
-    this.#context = { steps, scope, request, settings, library, isSilent, isFromQueue: isJob() };
+    this.#context = { execution, scope, request, settings, library, isSilent, isFromQueue: isJob() };
     this.#fetcher = new ReplyFetcher(this.#context, send);
   }
 
@@ -136,7 +136,7 @@ export class ModelCall {
    * @param {Promise<Reply>} reply
    */
   #noteOutcome(step, reply) {
-    const lastCall = lastCallOf(this.#context.steps);
+    const lastCall = lastCallOf(this.#context.execution);
     reply.then(
       () => {
         if (this.#hasAttempted) lastCall.outcome = { step };
@@ -153,15 +153,15 @@ export class ModelCall {
    * @param {import("./tools/tool-results-in-requests.js").SentResult[]} results
    */
   async #storeResults(results) {
-    const { steps, scope, isSilent } = this.#context;
-    const pairing = pairingOf(steps);
-    if (results.length === 0 || scope.isStopped || steps.isClosed) return;
+    const { execution, scope, isSilent } = this.#context;
+    const pairing = pairingOf(execution);
+    if (results.length === 0 || scope.isStopped || execution.isClosed) return;
     // A tool that sends the conversation to a model must invent results for the open tool calls. Do not store these.
     if (isInTool(scope)) return;
     const pairingAndStoring = pairing.storeResults(scope, results, { resultsDigest: this.#digests.results, isSilent });
     const stopKeepingRun = scope.keepRun(); // the host must not release the run as one that only waits
     const storing = pairingAndStoring.finally(stopKeepingRun);
-    void steps.track(storing); // the run waits for this, even if the agent does not await its request
+    void execution.track(storing); // the run waits for this, even if the agent does not await its request
     const callIds = await storing;
     expectedCallsOf(scope).close(callIds);
   }

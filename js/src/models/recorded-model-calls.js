@@ -69,14 +69,14 @@ function startedCall({ prefix }, fullName, startIndex) {
 /**
  * Returns the replies that earlier hosts have stored, also inside steps that this host skips. Their long texts can
  * still be references to events (see text-deduplication.js).
- * @type {(steps: import("../types.js").Steps) => import("./reply-record.js").Reply[]}
+ * @type {(execution: import("../types.js").Execution) => import("./reply-record.js").Reply[]}
  */
 export const earlierReplies = ({ past }) =>
   past.records.filter(({ step = "", value }) => isModelCall(step) && value).map(({ value }) => unwrapped(value));
 
 /**
  * Reports whether an earlier host has sent a request with the same last user message.
- * @param {import("../types.js").Steps} steps
+ * @param {import("../types.js").Execution} execution
  * @param {ModelRequest["format"]} format
  * @param {ModelRequest["body"]} body
  */

@@ -25,10 +25,10 @@ import { pairingOf } from "./tools/tool-result-pairing.js";
  * @param {{ isReplayed: boolean }} origin whether the reply comes from an earlier host
  */
 export async function deliverReply(context, reply, digests, { isReplayed }) {
-  const { steps, scope, request, library } = context;
+  const { execution, scope, request, library } = context;
   const isNew = isNewReply(request, reply);
   const calls = isNew ? toolCallsOf(context, reply) : [];
-  if (isNew) pairingOf(steps).expect(request, reply, { resultsDigest: digests.results, isReplayed });
+  if (isNew) pairingOf(execution).expect(request, reply, { resultsDigest: digests.results, isReplayed });
 
   const preparing = prepareBody(context, reply, calls);
   const stopKeepingRun = scope.keepRun(); // the host must not release the run as one that only waits
@@ -64,8 +64,8 @@ const toolCallsOf = ({ request, isSilent }, reply) =>
  * @param {Reply} reply
  * @param {import("./tools/expected-tool-calls.js").ToolCall[]} calls
  */
-async function prepareBody({ steps, scope, request }, reply, calls) {
-  await finishExtras(steps, request, reply); // the calls of built-in tools, sources and files that the log still lacks
+async function prepareBody({ execution, scope, request }, reply, calls) {
+  await finishExtras(execution, request, reply); // the calls of built-in tools, sources and files that the log still lacks
   const body = await rebuildBody(request, reply);
   await expectedCallsOf(scope).expect(calls);
   return body;
@@ -78,8 +78,8 @@ async function prepareBody({ steps, scope, request }, reply, calls) {
  * @param {Reply} reply
  * @param {string | undefined} setup the digest of the present one. Like `signedWith`, only Anthropic's requests have it
  */
-function trackThinking({ steps, scope, request }, reply, setup) {
+function trackThinking({ execution, scope, request }, reply, setup) {
   // A later request may continue this reply at the provider without repeating its messages, so record its setup.
   if (setup) continueThread(scope, request.body, bodyOf(request, reply), reply.signedWith ?? setup);
-  if (reply.signedWith !== setup) markThinkingStale(steps, bodyOf(request, reply));
+  if (reply.signedWith !== setup) markThinkingStale(execution, bodyOf(request, reply));
 }

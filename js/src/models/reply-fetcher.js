@@ -44,22 +44,21 @@ export class ReplyFetcher {
   /**
    * Makes one attempt, and returns the reply in the form for the step record. It fails with a ModelError.
    * @param {Attempt} attempt
-   * @param {PromptDigests} digests hashes of the request's tool results (`results`) and, for Anthropic, of its
-   *   system prompt and tools (`setup`)
+   * @param {PromptDigests} digests
    */
   async fetch(attempt, digests) {
-    const { steps, request, settings, library } = this.#context;
+    const { execution, request, settings, library } = this.#context;
     const { signal, release } = attemptSignal(
       [attempt.step.signal, library.abortController.signal],
       settings.timeoutMs,
     );
     // The request can have results for the provider's built-in tools, which the conversation needs, too. A retry emits
     // them again. That is harmless, because the log drops a second result of a tool call.
-    for (const result of await builtInResults(steps, request.body)) steps.stream(result);
+    for (const result of await builtInResults(execution, request.body)) execution.stream(result);
     const hasPrompt = !request.polledResponse; // a poll for a reply that OpenAI produces in the background has none
     // The mark lists the attachments of the prompt. Later runs learn from it which ones the model accepts.
     if (hasPrompt)
-      attempt.mark = await attachmentFieldsOf(messagesIn(request.body), request.model, steps.expectedModels);
+      attempt.mark = await attachmentFieldsOf(messagesIn(request.body), request.model, execution.expectedModels);
     try {
       if (settings.storeInstructions && hasPrompt)
         await attempt.storeInstructions({ model: request.model, ...request.body });
@@ -99,12 +98,14 @@ export class ReplyFetcher {
    * @returns {Promise<Reply>}
    */
   async #readAndEmit(attempt, response, digests) {
-    const { steps, scope, request, isSilent } = this.#context;
+    const { execution, scope, request, isSilent } = this.#context;
     const { model } = request;
     const liveEvents = isSilent ? undefined : new LiveEvents(attempt);
     // A new tool call must not get the id of a call without a result, or it would replace that call in the transcript.
-    const takenIds = isSilent ? undefined : pairingOf(steps).callsWithoutResult;
-    const reply = await readReply(request, response, attempt.step, liveEvents, takenIds, () => earlierCallsOf(steps));
+    const takenIds = isSilent ? undefined : pairingOf(execution).callsWithoutResult;
+    const reply = await readReply(request, response, attempt.step, liveEvents, takenIds, () =>
+      earlierCallsOf(execution),
+    );
     this.#throwIfStreamIsMissing(reply);
     const body = bodyOf(request, reply);
     const calls = callsIn(request, reply);
@@ -113,14 +114,14 @@ export class ReplyFetcher {
     if (isUnfinished(request, reply.body)) {
       const background = { id: body.id, model, isSilent };
       // A poll names only the reply's id, and finds these facts by it.
-      backgroundsOf(steps).set(body.id, background);
+      backgroundsOf(execution).set(body.id, background);
       return { ...reply, background };
     }
     if (!liveEvents) return reply;
 
     // The texts have been streamed already. Emit the rest: the tool calls, and the extras, such as sources and files.
     const callIds = calls.map(({ id }) => id);
-    const extras = emitExtras({ steps, attempt, liveEvents }, request, body, callIds);
+    const extras = emitExtras({ execution, attempt, liveEvents }, request, body, callIds);
     liveEvents.emitToolCalls(calls);
     if (request.format === anthropic)
       liveEvents.addThinkingMetadata(await thinkingMetadataOf(scope, request.body, body));

@@ -12,10 +12,10 @@ import { workingAgents } from "../runtime/running-agent-registry.js";
 import { markSymbol } from "../steps/scope.js";
 import { isOfSummary } from "../steps/summary-steps.js";
 import { warnOnce } from "../warnings.js";
-/** @import { Scope, Steps } from "../types.js" */
+/** @import { Execution, Scope } from "../types.js" */
 
 /**
- * @typedef {{ steps: Steps, scope: Scope }} Caller where code runs: the execution of its run, and its scope in that run
+ * @typedef {{ execution: Execution, scope: Scope }} Caller where code runs
  */
 
 const advice = "Name the run with fetchFor(run) and bindToRun(tool, run)";
@@ -37,10 +37,10 @@ const boundRuns = new WeakSet();
  */
 export function callerOf() {
   const mark = currentMarks().at(-1);
-  const steps = mark?.run.steps.deref();
+  const execution = mark?.run.steps.deref();
   const scope = scopeAt(mark);
   if (!mark || mark.run.returnsEvents) return undefined;
-  return steps && scope ? { steps, scope } : "ended";
+  return execution && scope ? { execution, scope } : "ended";
 }
 
 /**
@@ -89,10 +89,11 @@ export function bindToMarks(marks, fn) {
  */
 export function warnIfUnbound(caller) {
   if (isBound()) return;
-  if (caller) boundRuns.delete(caller.steps.remains);
-  const isOtherUnboundRun = (/** @type {Steps} */ other) => other !== caller?.steps && !boundRuns.has(other.remains);
-  for (const steps of workingAgents.keys()) {
-    if (!isOtherUnboundRun(steps)) continue;
+  if (caller) boundRuns.delete(caller.execution.remains);
+  const isOtherUnboundRun = (/** @type {Execution} */ other) =>
+    other !== caller?.execution && !boundRuns.has(other.remains);
+  for (const execution of workingAgents.keys()) {
+    if (!isOtherUnboundRun(execution)) continue;
     if (!caller)
       return warnOnce(
         `a model or a durable tool was called outside all runs, although an agent works in this process. That call is no step. ${advice}`,

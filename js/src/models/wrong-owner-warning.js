@@ -13,7 +13,7 @@ import { warnOnce } from "../warnings.js";
  * @param {Caller | "ended" | undefined} sender where the async context says that `fetch` was called
  */
 export function warnIfSentFromInnerStep(owner, sender) {
-  if (typeof sender !== "object" || sender.steps !== owner.steps) return;
+  if (typeof sender !== "object" || sender.execution !== owner.execution) return;
   const { outer, prefix, ended } = sender.scope;
   const isInsideOwner = prefix !== owner.scope.prefix && prefix.startsWith(owner.scope.prefix);
   // A queue or a connection can keep the context of a step after its end.

@@ -4,7 +4,7 @@
 // old reply, the host can *drop* the recorded call, and continue.
 //
 // This file decides that for the function of one step. The agent's own scope drops nothing. The names of the dropped
-// calls are stored in the field `dropped` of the next start record (`begin`), so that later hosts drop them, too.
+// calls are stored in the field `dropped` of the next start record, so that later hosts drop them, too.
 
 /**
  * Reports whether a step is a request of the durable fetch, such as `chat#1/model:0a1b2c3d:4e5f6a7b:8c9d0e1f#1`.

@@ -10,12 +10,12 @@ import { isRefusedEvent } from "../lease/held-run-errors.js";
 import { stackOf, textOf } from "../steps/errors.js";
 import { stepFailureOf } from "./failures.js";
 import { eventsEndingCall } from "./step-outcome.js";
-/** @import { Attempt, Finished, Outbox } from "../types.js" */
+/** @import { AppendQueue, Attempt, Finished } from "../types.js" */
 /** @import { Subject } from "./step-outcome.js" */
 
 /**
  * Stores the failure of a step.
- * @param {Outbox} appendQueue
+ * @param {AppendQueue} appendQueue
  * @param {Subject} subject the step. Only a tool has a `call`. `notes` is what the step adds to the run's terminal
  *   event, and `context` what it has changed in the context object of its framework
  * @param {Attempt | undefined} attempt
@@ -33,7 +33,7 @@ export function storeError(appendQueue, { name, call, notes, context }, attempt,
 /**
  * Stores the failure of an attempt that is not the last one. `until` is the time of the next attempt, and `clock` lets
  * another host convert that time to its own clock.
- * @param {Outbox} appendQueue
+ * @param {AppendQueue} appendQueue
  * @param {Attempt} attempt
  * @param {{ name: string, until: number, clock?: import("../lease/clock.js").Stamp, error: unknown }} failure
  */
@@ -48,7 +48,7 @@ export function storeRetry(appendQueue, attempt, { name, until, clock, error }) 
 
 /**
  * Stores that a step was cut off or has timed out, and does not run again.
- * @param {Outbox} appendQueue
+ * @param {AppendQueue} appendQueue
  * @param {Subject} subject
  * @param {Attempt} [attempt] that has timed out
  * @param {string} [code]
@@ -65,7 +65,7 @@ export function storeInterruption(appendQueue, { name, call, notes, context }, a
 
 /**
  * Ends an attempt that was stopped without an outcome: withdraws its text, and stores its token usage.
- * @param {Outbox} appendQueue
+ * @param {AppendQueue} appendQueue
  * @param {Attempt} attempt
  */
 export async function storeCutOff(appendQueue, attempt) {
@@ -78,7 +78,7 @@ export async function storeCutOff(appendQueue, attempt) {
 
 /**
  * Appends the record of a failure. If the log rejects the append of a tool, it tries again without the tool's result.
- * @param {Outbox} appendQueue
+ * @param {AppendQueue} appendQueue
  * @param {Finished} record
  * @param {string[] | undefined} result the events that end the call of a tool
  * @param {Attempt} [attempt]

@@ -63,7 +63,7 @@ export class Journal {
    */
   storedInstructions = new Set();
   /**
-   * The idempotency keys of the events that `Steps.storeOnce` has stored outside steps.
+   * The idempotency keys of the events that `Execution.storeOnce` has stored outside steps.
    * @type {Set<string>}
    */
   storedOnce = new Set();

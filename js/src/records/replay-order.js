@@ -71,7 +71,7 @@ export class ReplayOrder {
   }
 
   /**
-   * Records that this host calls a step. For a new step, it returns these fields for the start record (`begin`):
+   * Records that this host calls a step. For a new step, it returns these fields for the start record:
    *   - `seen`: how many results the code has got. It is omitted if no other step is open, because the position of the
    *     record then implies it.
    *   - `ms`: how long this host has been in the scope. A later host gets at least as long to make the call.

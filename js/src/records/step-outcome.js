@@ -14,7 +14,7 @@ import { resultEvent, stepRecord } from "../events.js";
 import { serializeEvent } from "../lease/append-size-limits.js";
 import { decode, encode, typesKey } from "../value-codec.js";
 import { errorOf } from "./failures.js";
-/** @import { Attempt, Finished, Metadata, Outbox } from "../types.js" */
+/** @import { AppendQueue, Attempt, Finished, Metadata } from "../types.js" */
 
 /**
  * @typedef {Object} Subject the step whose outcome is stored
@@ -36,7 +36,7 @@ import { errorOf } from "./failures.js";
 
 /**
  * Stores the success of a step. It returns the value as a later host reads it.
- * @param {Outbox} appendQueue
+ * @param {AppendQueue} appendQueue
  * @param {Subject} subject
  * @param {Attempt} attempt
  * @param {unknown} value
@@ -70,7 +70,7 @@ export const eventsEndingCall = ({ edit = [] }, result) => [...edit, result].map
 /**
  * Copies the outcome that a step has had in an earlier run, which resumed the same interrupt and did not finish, into
  * this run. It stores no events and no token usage, because the earlier run has them already.
- * @param {Outbox} appendQueue
+ * @param {AppendQueue} appendQueue
  * @param {object} startFields
  * @param {Finished} earlier
  * @returns {Promise<Finished>}

@@ -3,18 +3,18 @@
 //
 // A connection or a timer keeps the async context in which it was made, often for the life of the process. If that
 // context referred to the scope, the whole run would stay in memory. So it has only a *mark*: a small object that
-// refers to the run weakly, and that is the key of the scope in the run's WeakMap `Steps.scopes`.
+// refers to the run weakly, and that is the key of the scope in the run's WeakMap `Execution.scopes`.
 //
 // The context also says whether the code is a job in a queue that several runs share. p-queue-patch.js sets that.
-/** @import { Steps } from "../types.js" */
+/** @import { Execution } from "../types.js" */
 
 /**
  * @typedef {Object} RunHandle what an async context knows of a run, also after its end
  * @property {string} runId
- * @property {{ deref(): Steps | undefined }} steps
+ * @property {{ deref(): Execution | undefined }} steps other copies of this package read it by this name
  * @property {boolean} [returnsEvents] its agent has returned events, and has not thrown or been stopped
  * @property {boolean} [isContained] its unhandled errors do not end the process
- * @typedef {{ run: RunHandle }} Mark stands for a scope in `Steps.scopes`
+ * @typedef {{ run: RunHandle }} Mark stands for a scope in `Execution.scopes`
  * @typedef {Object} Current the content of an async context
  * @property {Mark[]} marks one for each run, the innermost last. An agent can execute another run inside its own
  * @property {"queued" | "bound"} [job] set if the code may be a job in a queue that several runs share, such as a rate
@@ -66,12 +66,12 @@ export function followAgent() {
 
 /**
  * Returns a weak handle of a run. Older versions of Cloudflare Workers have no WeakRef, so there it is a strong one.
- * @param {Steps} steps
+ * @param {Execution} execution
  * @returns {RunHandle}
  */
-export const runHandleOf = (steps) => ({
-  runId: steps.runId,
-  steps: runtime.WeakRef ? new WeakRef(steps) : { deref: () => steps },
+export const runHandleOf = (execution) => ({
+  runId: execution.runId,
+  steps: runtime.WeakRef ? new WeakRef(execution) : { deref: () => execution },
 });
 
 export const currentMarks = () => storage.getStore()?.marks ?? [];
@@ -80,14 +80,13 @@ export const currentMarks = () => storage.getStore()?.marks ?? [];
  * Returns the scope of a mark, unless its run is gone.
  * @param {Mark | undefined} mark
  */
-export const scopeAt = (mark) => mark?.run.steps.deref()?.scopes.get(mark); // `mark.run` is a `RunHandle`
+export const scopeAt = (mark) => mark?.run.steps.deref()?.scopes.get(mark);
 
 /**
- * Returns the scope of a run in which the calling code runs, if any. `steps.remains` is the `RunHandle`, so named
- * because it remains after the run's end.
- * @param {Steps} steps
+ * Returns the scope of a run in which the calling code runs, if any.
+ * @param {Execution} execution
  */
-export const currentScope = (steps) => scopeAt(currentMarks().find(({ run }) => run === steps.remains));
+export const currentScope = (execution) => scopeAt(currentMarks().find(({ run }) => run === execution.remains));
 
 /** Returns the object that the innermost calling agent has got as its argument, the one with `step` and `tool`. */
 export const currentRun = () => currentMarks().at(-1)?.run.steps.deref()?.agentContext;

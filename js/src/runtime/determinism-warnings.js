@@ -3,7 +3,7 @@
 // break programs that work, so the host only warns.
 import { runPath } from "../cluster/api-paths.js";
 import { warnOnce } from "../warnings.js";
-/** @import { HeldRun, Nodes, Note, Task } from "../types.js" */
+/** @import { HeldRun, Nodes, Note, StepCall } from "../types.js" */
 
 /** @type {((callback: () => void) => void) | undefined} */
 const nextTick =
@@ -32,7 +32,7 @@ export class SharedNameWarning {
 
   /**
    * Records the call of a step. Call it before the agent gets `outcome`, so that this class sees the result first.
-   * @param {Task} task
+   * @param {StepCall} stepCall
    * @param {Promise<unknown>} outcome
    */
   watch({ name: numbered, streams }, outcome) {

@@ -11,7 +11,7 @@
 import { LostRaceGuess, competesWithInbox } from "./lost-race-guess.js";
 import { isSettled, tryToWin, watchConsumers } from "./promise-consumers.js";
 /** @import { Consumer, WatchedPromise } from "./promise-consumers.js" */
-/** @import { Task } from "../types.js" */
+/** @import { StepCall } from "../types.js" */
 
 export class InboxConsumers {
   #races;
@@ -60,21 +60,21 @@ export class InboxConsumers {
 
   /**
    * Records the call of another step.
-   * @param {Task} task
+   * @param {StepCall} stepCall
    */
-  called(task) {
-    this.#guess?.stepCalled(task);
+  called(stepCall) {
+    this.#guess?.stepCalled(stepCall);
   }
 
   /**
    * Records the end of another step. If that step may have won a race against the inbox, the guessing begins.
-   * @param {Task} task
+   * @param {StepCall} stepCall
    * @param {number} [roundOfCall] the round of the step's call. undefined for an aborted step, which has won no race
    */
-  ended(task, roundOfCall) {
-    const mayHaveWon = roundOfCall === this.#round && competesWithInbox(task);
-    if (mayHaveWon) this.#guess ??= new LostRaceGuess(task, () => this.#reportChange());
-    this.#guess?.stepEnded(task);
+  ended(stepCall, roundOfCall) {
+    const mayHaveWon = roundOfCall === this.#round && competesWithInbox(stepCall);
+    if (mayHaveWon) this.#guess ??= new LostRaceGuess(stepCall, () => this.#reportChange());
+    this.#guess?.stepEnded(stepCall);
   }
 
   close() {

@@ -8,7 +8,7 @@
 // still waits. For that, it must know when the other steps begin and end. This file tells it.
 import { InboxConsumers } from "./inbox-consumers.js";
 import { patchThen } from "./promise-consumers.js";
-/** @import { Task } from "../types.js" */
+/** @import { StepCall } from "../types.js" */
 
 /** Watches the steps of one scope, which is the agent or the function of a step. */
 export class LostRaceDetector {
@@ -26,36 +26,36 @@ export class LostRaceDetector {
 
   /**
    * Tracks a step from its call on. Call the returned function when the step ends, before the agent learns of that.
-   * @param {Task} task the call of the step. If the step only waits, `awaited` says for what
+   * @param {StepCall} stepCall
    * @param {Promise<unknown>} promise what the agent gets
    */
-  watch(task, promise) {
+  watch(stepCall, promise) {
     const roundOfCall = this.round;
-    for (const inbox of this.#openInboxes) inbox.called(task);
-    const isInboxWithoutSignal = task.awaited?.inbox && !task.awaited.signal;
+    for (const inbox of this.#openInboxes) inbox.called(stepCall);
+    const isInboxWithoutSignal = stepCall.awaited?.inbox && !stepCall.awaited.signal;
     if (!isInboxWithoutSignal) {
       // The patched `then` notices when this step enters or wins a race, in which an inbox can lose.
-      patchThen(promise, task);
-      return () => this.#stepEnded(task, roundOfCall);
+      patchThen(promise, stepCall);
+      return () => this.#stepEnded(stepCall, roundOfCall);
     }
     const consumers = new InboxConsumers(this, promise);
-    task.audience = consumers; // the inbox step asks it before it takes messages
+    stepCall.consumers = consumers; // the inbox step asks it before it takes messages
     this.#openInboxes.add(consumers);
     return () => {
       consumers.close();
       this.#openInboxes.delete(consumers);
-      this.#stepEnded(task, roundOfCall);
+      this.#stepEnded(stepCall, roundOfCall);
     };
   }
 
   /**
-   * @param {Task} task
+   * @param {StepCall} stepCall
    * @param {number} roundOfCall
    */
-  #stepEnded(task, roundOfCall) {
+  #stepEnded(stepCall, roundOfCall) {
     // An aborted inbox has won no race, and the agent has gone on before its end.
-    const isAborted = task.awaited?.signal?.aborted;
+    const isAborted = stepCall.awaited?.signal?.aborted;
     if (!isAborted) this.round++;
-    for (const inbox of this.#openInboxes) inbox.ended(task, isAborted ? undefined : roundOfCall);
+    for (const inbox of this.#openInboxes) inbox.ended(stepCall, isAborted ? undefined : roundOfCall);
   }
 }

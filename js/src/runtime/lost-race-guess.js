@@ -4,7 +4,7 @@
 //
 // This heuristic stays for the programs that rely on it: do not extend it.
 import { wasRaced } from "./promise-consumers.js";
-/** @import { Task, Timer } from "../types.js" */
+/** @import { StepCall, Timer } from "../types.js" */
 
 /**
  * If an agent has no open step for this time, it is taken to wait for its inbox. The host does not give up an idle run
@@ -14,11 +14,11 @@ const idleMs = 250;
 
 /**
  * Reports whether a step was in a race, or is a wait that agents often race against an inbox: a child or a time.
- * @param {Task} task
+ * @param {StepCall} stepCall
  */
-export function competesWithInbox(task) {
-  if (wasRaced(task)) return true;
-  const { call: childCall, until } = task.awaited ?? {};
+export function competesWithInbox(stepCall) {
+  if (wasRaced(stepCall)) return true;
+  const { call: childCall, until } = stepCall.awaited ?? {};
   return childCall ? !childCall.defer : until !== undefined;
 }
 
@@ -32,7 +32,7 @@ export class LostRaceGuess {
   #competitorNames;
   /**
    * The steps that were called since the race, and have not ended.
-   * @type {Set<Task>}
+   * @type {Set<StepCall>}
    */
   #openSteps = new Set();
   #isLooping = false;
@@ -43,7 +43,7 @@ export class LostRaceGuess {
   #onChange;
 
   /**
-   * @param {Task} winner the competing step that has ended first
+   * @param {StepCall} winner the competing step that has ended first
    * @param {() => void} onChange is called when `agentStillWaits` may have become true
    */
   constructor(winner, onChange) {
@@ -55,18 +55,18 @@ export class LostRaceGuess {
     return this.#isIdle || (this.#isLooping && !this.#hasOtherInbox);
   }
 
-  /** @param {Task} task */
-  stepCalled(task) {
+  /** @param {StepCall} stepCall */
+  stepCalled(stepCall) {
     this.stopTimer();
     this.#isIdle = false;
-    this.#openSteps.add(task);
-    if (task.awaited?.inbox) this.#hasOtherInbox = true;
-    if (!this.#isLooping) this.#detectLoop(task);
+    this.#openSteps.add(stepCall);
+    if (stepCall.awaited?.inbox) this.#hasOtherInbox = true;
+    if (!this.#isLooping) this.#detectLoop(stepCall);
   }
 
-  /** @param {Task} task */
-  stepEnded(task) {
-    this.#openSteps.delete(task);
+  /** @param {StepCall} stepCall */
+  stepEnded(stepCall) {
+    this.#openSteps.delete(stepCall);
     if (this.#openSteps.size > 0 || this.#isIdle) return;
     this.stopTimer();
     this.#idleTimer = setTimeout(() => {
@@ -81,14 +81,14 @@ export class LostRaceGuess {
 
   /**
    * The agent is in a loop if the name of a competing step comes again.
-   * @param {Task} task
+   * @param {StepCall} stepCall
    */
-  #detectLoop(task) {
-    const name = nameWithoutDigits(task);
+  #detectLoop(stepCall) {
+    const name = nameWithoutDigits(stepCall);
     if (this.#competitorNames.has(name)) {
       this.#isLooping = true;
       this.#onChange();
-    } else if (competesWithInbox(task)) {
+    } else if (competesWithInbox(stepCall)) {
       this.#competitorNames.add(name);
     }
   }
@@ -96,6 +96,6 @@ export class LostRaceGuess {
 
 /**
  * Returns what the names of a step in a loop have in common.
- * @param {Task} task
+ * @param {StepCall} stepCall
  */
 const nameWithoutDigits = ({ name }) => name.replace(/\d+/g, "");

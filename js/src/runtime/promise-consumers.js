@@ -5,7 +5,7 @@
 //
 // `Promise.race` passes the same two native functions to the `then` of all its entries: the `resolve` and `reject` of
 // its own promise. They are called *settlers* here. Once one entry has called a settler, the other entries have lost.
-/** @import { Task } from "../types.js" */
+/** @import { StepCall } from "../types.js" */
 
 /**
  * @typedef {Object} Consumer one `then` or `await` on a watched promise. For an `await`, no property is set
@@ -25,7 +25,7 @@ const { then: nativeThen } = Promise.prototype;
 const watchedPromises = new WeakMap();
 /** @type {WeakSet<Function>} */
 const calledSettlers = new WeakSet();
-/** @type {WeakSet<Task>} */
+/** @type {WeakSet<StepCall>} */
 const racedSteps = new WeakSet();
 /** The native `then` reads `constructor`, as `await` does. This flag tells the two apart. */
 let isInNativeThen = false;
@@ -52,7 +52,7 @@ export function watchConsumers(promise, onConsumer) {
  * Replaces the `then` of a promise, so that this file notices when the promise enters or wins a race.
  * @template T
  * @param {Promise<T>} promise
- * @param {Task} [step] the step from which the promise stems
+ * @param {StepCall} [step] the step from which the promise stems
  */
 export function patchThen(promise, step) {
   promise.then = /** @type {any} */ (then.bind(promise, step)); // a bound function adds no line to the stack
@@ -61,7 +61,7 @@ export function patchThen(promise, step) {
 
 /**
  * Reports whether a step was an entry of a race while an inbox was open.
- * @param {Task} step
+ * @param {StepCall} step
  */
 export const wasRaced = (step) => racedSteps.has(step);
 
@@ -91,7 +91,7 @@ export function tryToWin(resolveRace, promise) {
 /**
  * The patched `then`. It works like the native one, and records who waits.
  * @this {Promise<unknown>}
- * @param {Task | undefined} step
+ * @param {StepCall | undefined} step
  * @param {any} onValue
  * @param {any} onError
  */
@@ -100,7 +100,7 @@ function then(step, onValue, onError) {
   const settlers = settlersAmong(onValue, onError);
   const chained = callNativeThen(this, onValue, onError, settlers !== undefined);
 
-  // A stack trace is expensive, so look for a race only if this promise stems from an inbox (`watched`), or if the
+  // A stack trace is expensive, so look for a race only if this promise stems from an inbox, or if the
   // code that has called its step has an open inbox.
   const needsCaller = settlers && (watched || step?.scope.races.hasInbox);
   const combinator = needsCaller ? combinatorIn(new Error()) : undefined;

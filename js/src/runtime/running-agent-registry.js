@@ -1,9 +1,9 @@
 // Process-wide state about agents, for code that is not given a run, such as global hooks.
 
 /**
- * The agents that are running in this process, each by the `Steps` of its run. The value is a copy of the agent's
+ * The agents that are running in this process, each by the `Execution` of its run. The value is a copy of the agent's
  * `run.messages`, if it has any. It is a copy because the agent may trim its own list.
- * @type {Map<import("../steps/execution.js").Steps, unknown[] | undefined>}
+ * @type {Map<import("../steps/execution.js").Execution, unknown[] | undefined>}
  */
 export const workingAgents = new Map();
 

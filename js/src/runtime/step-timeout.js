@@ -7,7 +7,7 @@ import { StepFailed } from "../steps/errors.js";
 
 /** Limits one attempt of a step. */
 export class StepTimeout {
-  #task;
+  #stepCall;
   #controller;
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   #timer;
@@ -22,10 +22,10 @@ export class StepTimeout {
    */
   failure;
 
-  /** @param {import("../steps/task.js").Task} task */
-  constructor(task) {
-    this.#task = task;
-    this.#controller = childController(task.scope.signal);
+  /** @param {import("../steps/step-call.js").StepCall} stepCall */
+  constructor(stepCall) {
+    this.#stepCall = stepCall;
+    this.#controller = childController(stepCall.scope.signal);
     /** Aborts when the attempt times out, or the work around it stops. */
     this.signal = this.#controller.signal;
   }
@@ -35,7 +35,7 @@ export class StepTimeout {
    * wait for the inner steps that the failed attempt has left running.
    */
   start() {
-    const { timeoutMs, endsWith } = this.#task;
+    const { timeoutMs, endsWith } = this.#stepCall;
     if (endsWith?.aborted) return this.#loopEnded();
     endsWith?.addEventListener("abort", this.#loopEnded);
     if (timeoutMs === undefined) return;
@@ -45,13 +45,13 @@ export class StepTimeout {
 
   stop() {
     clearTimeout(this.#timer);
-    this.#task.endsWith?.removeEventListener("abort", this.#loopEnded);
+    this.#stepCall.endsWith?.removeEventListener("abort", this.#loopEnded);
   }
 
   /** @param {number} end */
   #waitUntil(end) {
     const leftMs = end - performance.now();
-    if (leftMs <= 0) return this.#expire(`after ${this.#task.timeoutMs} ms`);
+    if (leftMs <= 0) return this.#expire(`after ${this.#stepCall.timeoutMs} ms`);
     // One timer cannot be longer than `longestTimerMs`, so check the deadline again when it fires.
     this.#timer = setTimeout(() => this.#waitUntil(end), Math.min(Math.ceil(leftMs), longestTimerMs));
   }
@@ -60,7 +60,7 @@ export class StepTimeout {
 
   /** @param {string} when */
   #expire(when) {
-    const { name, scope } = this.#task;
+    const { name, scope } = this.#stepCall;
     // If the work around the step has stopped first, the attempt has not timed out.
     if (scope.signal.aborted || this.failure) return;
     const message = `the step ${name} has timed out ${when}`;

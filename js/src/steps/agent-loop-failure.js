@@ -7,7 +7,7 @@ import { causeIn, standInFor } from "../records/exception-codec.js";
 import { StepFailed, textOf } from "./errors.js";
 /** @import { Attempt, Scope } from "../types.js" */
 
-export class LoopFailure {
+export class AgentLoopFailure {
   #scope;
   /** The prefix of the error in the step that gives up. */
   #errorPrefix;

@@ -5,14 +5,14 @@
 import { timeoutCode } from "../events.js";
 import { flagOf, timeoutOf } from "../options/value-checks.js";
 import { abortWith, childController } from "../platform/abort-signals.js";
-import { LoopFailure, ignoreStepFailure } from "./agent-loop-failure.js";
+import { AgentLoopFailure, ignoreStepFailure } from "./agent-loop-failure.js";
 /** @import { Attempt, Scope } from "../types.js" */
 
 /**
  * The steps of one agent loop. When the loop ends early, its running tools time out, and it stores that it has given
  * up.
  */
-export class LoopSteps {
+export class AgentLoopSteps {
   #failure;
   /** @type {Set<Promise<unknown>>} */
   #running = new Set();
@@ -36,7 +36,7 @@ export class LoopSteps {
    */
   constructor(scope, framework, { toolTimeoutMs, storeInstructions }) {
     this.scope = scope;
-    this.#failure = new LoopFailure(scope, framework);
+    this.#failure = new AgentLoopFailure(scope, framework);
     this.toolTimeoutMs = timeoutOf("toolTimeoutMs", toolTimeoutMs);
     this.storesInstructions = flagOf("storeInstructions", storeInstructions);
     /** Aborts when the loop must end. */

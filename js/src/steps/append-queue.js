@@ -14,7 +14,7 @@ import { mergeDelta, sendLiveEvents, splitIntoDeltas } from "./live-events.js";
 import { DeferredStartRecords, fitTogether } from "./start-records.js";
 /** @import { Content, LiveEvent, LiveSource } from "./live-events.js" */
 
-export class Outbox {
+export class AppendQueue {
   #heldRun;
   /**
    * Resolves when the last append in the queue has ended.

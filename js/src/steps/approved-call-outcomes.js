@@ -4,10 +4,10 @@
 import { outcomeOf } from "../records/step-outcome.js";
 import { prefixOf } from "../records/step-record.js";
 import { escaped } from "./step-names.js";
-/** @import { Scope, Steps } from "../types.js" */
+/** @import { Execution, Scope } from "../types.js" */
 
 /**
- * @typedef {{ output?: unknown, metadata?: object, question?: unknown }} Execution the outcome of a tool, as TanStack's
+ * @typedef {{ output?: unknown, metadata?: object, question?: unknown }} ToolOutcome as TanStack's
  *   step `execute` stores it. `question` is set instead of `output` if the tool has asked for more input
  */
 
@@ -19,22 +19,22 @@ const stepNamesOf = (id) => [`tool:${id}`, `execute:${id}`];
 
 /** The outcomes of the tool calls that a model has requested in an earlier run, and that this run has executed. */
 export class ApprovedCallOutcomes {
-  #steps;
+  #execution;
   /**
    * The outcomes that this host has seen, by tool call id.
-   * @type {Map<string, () => Promise<Execution>>}
+   * @type {Map<string, () => Promise<ToolOutcome>>}
    */
   #outcomes = new Map();
 
-  /** @param {Steps} steps */
-  constructor(steps) {
-    this.#steps = steps;
+  /** @param {Execution} execution */
+  constructor(execution) {
+    this.#execution = execution;
   }
 
   /**
    * Stores the first outcome of a call. The loop or the scope that executes the call passes it here.
    * @param {string} id
-   * @param {() => Promise<Execution>} outcome
+   * @param {() => Promise<ToolOutcome>} outcome
    */
   keep(id, outcome) {
     if (!this.#outcomes.has(id)) this.#outcomes.set(id, outcome);
@@ -70,15 +70,15 @@ export class ApprovedCallOutcomes {
    * Finds the outcome in the step records. That is needed if the first loop ran inside a step that this host has
    * skipped.
    * @param {string} id
-   * @returns {(() => Promise<Execution>) | undefined}
+   * @returns {(() => Promise<ToolOutcome>) | undefined}
    */
   #findInRecords(id) {
-    const { past } = this.#steps;
+    const { past } = this.#execution;
     // The step can be in any scope, as in "plan#1/tool:c1#1", whose prefix is "plan#1/".
     const [toolName, executeName] = stepNamesOf(id).map((name) => `${escaped(name)}#1`);
     // A model of this run can have made a new call with the same id. The step of that call comes after the first model
     // call of its scope, and that of the approved call comes before it.
-    const isIdReused = this.#steps.hasCall(id);
+    const isIdReused = this.#execution.hasCall(id);
     const endedSteps = new Set();
     for (const { step: name = "" } of past.records) {
       const prefix = prefixOf(name);
@@ -87,7 +87,7 @@ export class ApprovedCallOutcomes {
       const record = past.recordOf(name);
       if (!record || (isIdReused && isAfterModelCall)) continue;
       if (name === prefix + toolName) return async () => ({ output: outcomeOf(record, { name, call: { id } }) });
-      if (name === prefix + executeName) return async () => /** @type {Execution} */ (outcomeOf(record, { name }));
+      if (name === prefix + executeName) return async () => /** @type {ToolOutcome} */ (outcomeOf(record, { name }));
     }
     return undefined;
   }

@@ -13,11 +13,11 @@ import { markSymbol } from "./scope.js";
 import { StreamedMessages } from "./streamed-messages.js";
 import { isOfSummary } from "./summary-steps.js";
 import { usageOf } from "./token-usage-check.js";
-/** @import { Json, Kind, Metadata, Outbox, Scope, Step, Usage } from "../types.js" */
+/** @import { AppendQueue, Json, Kind, Metadata, Scope, Step, Usage } from "../types.js" */
 
 /** One call of the function of a step. It streams the messages, and collects the other events for the record. */
 export class Attempt {
-  #outbox;
+  #appendQueue;
   #messages;
   /**
    * The serialized events that wait for the record.
@@ -51,7 +51,7 @@ export class Attempt {
   mark;
 
   /**
-   * @param {Outbox} outbox
+   * @param {AppendQueue} appendQueue
    * @param {Scope} scope of the steps inside this one
    * @param {Object} facts
    * @param {string} facts.id
@@ -62,12 +62,12 @@ export class Attempt {
    * @param {number} facts.attempt the number of the attempt, from 1
    * @param {AbortSignal} facts.signal
    */
-  constructor(outbox, scope, { id, name, toolCallIdsOfRun, storedInstructions, key, attempt, signal }) {
+  constructor(appendQueue, scope, { id, name, toolCallIdsOfRun, storedInstructions, key, attempt, signal }) {
     this.#name = name;
     this.#storedInstructions = storedInstructions;
     this.#toolCallIdsOfRun = toolCallIdsOfRun;
-    this.#outbox = outbox;
-    this.#messages = new StreamedMessages(outbox, this);
+    this.#appendQueue = appendQueue;
+    this.#messages = new StreamedMessages(appendQueue, this);
     /** The ids of the attempt's messages begin with it. No other attempt of any host has the same. */
     this.id = id;
     /**
@@ -119,7 +119,7 @@ export class Attempt {
   #progress(name, value = null) {
     if (typeof name !== "string") throw new TypeError(`the name of progress must be a string, not ${typeof name}`);
     // If the log rejects the event, the step must not fail.
-    if (!this.#isClosed) this.#outbox.join(serializeEvent({ type: "CUSTOM", name, value })).catch(() => {});
+    if (!this.#isClosed) this.#appendQueue.join(serializeEvent({ type: "CUSTOM", name, value })).catch(() => {});
   }
 
   /**
@@ -132,10 +132,11 @@ export class Attempt {
     const hash = await digest(JSON.stringify(instructions));
     if (this.#isClosed) return;
     const newInstructions = this.#storedInstructions.has(hash) ? undefined : instructions;
+    // The stored field `told` marks a record with instructions.
     const event = serializeEvent(stepRecord({ told: this.#name, digest: hash, ...newInstructions }));
     this.#storedInstructions.add(hash);
     // The event has its own source, so that its rejection does not fail this attempt.
-    this.#outbox.stream({ event, source: {} });
+    this.#appendQueue.stream({ event, source: {} });
   }
 
   /**

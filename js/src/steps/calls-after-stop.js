@@ -12,7 +12,7 @@ const maxRounds = 20;
 const maxRoundsOfJobs = 1000;
 
 /** Each scope has its own. */
-export class LateCalls {
+export class CallsAfterStop {
   #rounds = 0;
   /**
    * Resolves at the end of the current round. All calls in one turn of the event loop are one round.

@@ -9,7 +9,7 @@ import { ChildCalls } from "./child-calls.js";
 import { longNameChars } from "./write-ahead-start.js";
 import { storeWaitOutcome } from "./wait-outcome.js";
 import { endOf } from "./wait-polling.js";
-/** @import { HeldRun, Journal, Level, Outbox, Task, Tenant } from "../types.js" */
+/** @import { AppendQueue, HeldRun, Journal, Level, StepCall, Tenant } from "../types.js" */
 /** @import { WaitScheduler } from "./wait-scheduler.js" */
 /** @import { Child } from "./child-calls.js" */
 /** @import { ChildOptions } from "./wait-steps.js" */
@@ -17,7 +17,7 @@ import { endOf } from "./wait-polling.js";
 export class ChildStep {
   #heldRun;
   #journal;
-  #outbox;
+  #appendQueue;
   #waitScheduler;
   #level;
   #tenant;
@@ -27,15 +27,15 @@ export class ChildStep {
    * @param {Object} dependencies
    * @param {HeldRun} dependencies.heldRun
    * @param {Journal} dependencies.journal
-   * @param {Outbox} dependencies.outbox
+   * @param {AppendQueue} dependencies.appendQueue
    * @param {WaitScheduler} dependencies.waitScheduler
    * @param {Level} dependencies.level
    * @param {Tenant} dependencies.tenant
    */
-  constructor({ heldRun, journal, outbox, waitScheduler, level, tenant }) {
+  constructor({ heldRun, journal, appendQueue, waitScheduler, level, tenant }) {
     this.#heldRun = heldRun;
     this.#journal = journal;
-    this.#outbox = outbox;
+    this.#appendQueue = appendQueue;
     this.#waitScheduler = waitScheduler;
     this.#level = level;
     this.#tenant = tenant;
@@ -44,42 +44,42 @@ export class ChildStep {
 
   /**
    * Creates the child, unless an earlier host has done so, and returns the stored record of the step.
-   * @param {Task} task
+   * @param {StepCall} stepCall
    * @param {ChildOptions} options
    * @param {Promise<string>} idempotencyKey
    * @param {Promise<unknown> | undefined} startRecordStored
    */
-  async perform(task, options, idempotencyKey, startRecordStored) {
-    const creation = this.#create(task, options, idempotencyKey, startRecordStored);
+  async perform(stepCall, options, idempotencyKey, startRecordStored) {
+    const creation = this.#create(stepCall, options, idempotencyKey, startRecordStored);
     // After a takeover, the child may have ended long ago, and must then win `Promise.race([call, sleep])`. So no other
     // wait may end until the response has come.
     const [created] = await this.#waitScheduler.pauseDuring(Promise.all([creation, startRecordStored]));
-    if (options.defer) return storeWaitOutcome(this.#outbox, task, outcomeOfDefer(created));
+    if (options.defer) return storeWaitOutcome(this.#appendQueue, stepCall, outcomeOfDefer(created));
 
     // Even a child that has ended goes through `wait`, which sorts its end among the ends of the other waits.
     const knownEnd = created.ended ? endOf(created, this.#heldRun.clock) : undefined;
-    const end = await this.#waitScheduler.wait(task, { call: created.key }, knownEnd);
+    const end = await this.#waitScheduler.wait(stepCall, { call: created.key }, knownEnd);
     const child = end.child ?? created;
-    return storeWaitOutcome(this.#outbox, task, outcomeOfCall(child, this.#tenant));
+    return storeWaitOutcome(this.#appendQueue, stepCall, outcomeOfCall(child, this.#tenant));
   }
 
   /**
-   * @param {Task} task
+   * @param {StepCall} stepCall
    * @param {ChildOptions} options
    * @param {Promise<string>} idempotencyKey
    * @param {Promise<unknown> | undefined} startRecordStored
    */
-  #create(task, options, idempotencyKey, startRecordStored) {
-    const startRecordIfNeeded = this.#needsStartRecordFirst(task, options) ? startRecordStored : undefined;
+  #create(stepCall, options, idempotencyKey, startRecordStored) {
+    const startRecordIfNeeded = this.#needsStartRecordFirst(stepCall, options) ? startRecordStored : undefined;
     return Promise.all([idempotencyKey, startRecordIfNeeded, this.#checkClusterLevel(options)]).then(([key]) => {
-      task.scope.throwIfStopped();
+      stepCall.scope.throwIfStopped();
       return this.#children.start(key, options);
     });
   }
 
   /**
    * Reports whether the step's start record must be stored before the child is created.
-   * @param {Task} task
+   * @param {StepCall} stepCall
    * @param {ChildOptions} options
    */
   #needsStartRecordFirst({ name }, { defer }) {

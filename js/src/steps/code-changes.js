@@ -7,11 +7,11 @@
 // Any other run gets true, and stores that as a *marker* step, so that its later hosts get true as well.
 import { turn } from "../platform/timers.js";
 import { escaped } from "./step-names.js";
-/** @import { Scope, Steps } from "../types.js" */
+/** @import { Execution, Scope } from "../types.js" */
 
 /** Decides each change once for a scope. */
 export class CodeChanges {
-  #steps;
+  #execution;
   #scope;
   /**
    * Whether the scope takes the new path, by the name of the marker.
@@ -20,11 +20,11 @@ export class CodeChanges {
   #results = new Map();
 
   /**
-   * @param {Steps} steps
+   * @param {Execution} execution
    * @param {Scope} scope
    */
-  constructor(steps, scope) {
-    this.#steps = steps;
+  constructor(execution, scope) {
+    this.#execution = execution;
     this.#scope = scope;
   }
 
@@ -35,7 +35,7 @@ export class CodeChanges {
     if (!result) {
       result = this.#scope.ready().then(() => this.#choosePath(marker));
       // The run must not end before the marker is stored.
-      void this.#steps.track(result);
+      void this.#execution.track(result);
       this.#results.set(marker, result);
     }
     return result;
@@ -63,6 +63,6 @@ export class CodeChanges {
 
   /** @param {string} marker */
   #storeMarker(marker) {
-    return this.#steps.perform({ scope: this.#scope, name: marker, work: () => true, repeat: true });
+    return this.#execution.perform({ scope: this.#scope, name: marker, work: () => true, repeat: true });
   }
 }

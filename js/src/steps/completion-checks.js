@@ -3,13 +3,13 @@
 import { lifetimesLevel, retriesLevel } from "../cluster/levels.js";
 import { expectsApproval, isRestricted } from "../conversation/interrupts-and-decisions.js";
 import { warnOfUnknownCalls } from "../runtime/determinism-warnings.js";
-/** @import { HeldRun, Journal, Level, Nodes, Scope, Steps } from "../types.js" */
+/** @import { Execution, HeldRun, Journal, Level, Nodes, Scope } from "../types.js" */
 
 /**
  * Starts the checks one by one. The caller awaits each promise before it takes the next. This is a generator, because
  * an async function would delay the end of the run by further microtasks.
  * @param {Object} dependencies
- * @param {Steps} dependencies.steps
+ * @param {Execution} dependencies.execution
  * @param {Nodes} dependencies.nodes
  * @param {HeldRun} dependencies.heldRun
  * @param {Journal} dependencies.journal
@@ -17,17 +17,17 @@ import { warnOfUnknownCalls } from "../runtime/determinism-warnings.js";
  * @param {Scope} agentScope
  * @returns {Generator<unknown>}
  */
-export function* completionChecks({ steps, nodes, heldRun, journal, level }, agentScope) {
+export function* completionChecks({ execution, nodes, heldRun, journal, level }, agentScope) {
   const { test, signal } = heldRun;
   const isReplayCheck = test?.onlyReads;
   if (!test) yield warnOfUnknownCalls(nodes, heldRun, agentScope.notes, journal.toolCalls.ids);
   // Fail the run if it has approved a tool call, and has then skipped it.
-  if (!isReplayCheck) yield steps.approved.check((callId) => isExecutedOrInterrupted(steps, callId));
+  if (!isReplayCheck) yield execution.approved.check((callId) => isExecutedOrInterrupted(execution, callId));
 
   const interrupts = agentScope.notes.map(({ interrupt }) => interrupt);
   if (!isReplayCheck) {
     const endsWithInterrupt = interrupts.some(Boolean);
-    for (const check of steps.lastChecks) check(endsWithInterrupt);
+    for (const check of execution.lastChecks) check(endsWithInterrupt);
   }
 
   // An older node would ignore these options of an interrupt. For example, it would let everybody decide.
@@ -39,8 +39,8 @@ export function* completionChecks({ steps, nodes, heldRun, journal, level }, age
 /**
  * Reports whether an approved tool call has run, or is the subject of a new interrupt. If this run has made a new call
  * with the same id, the interrupt is about that call, and does not count.
- * @param {Steps} steps
+ * @param {Execution} execution
  * @param {string} callId
  */
-const isExecutedOrInterrupted = (steps, callId) =>
-  steps.toolPlaces.has(callId) || (steps.asksAbout(callId) && !steps.hasCall(callId));
+const isExecutedOrInterrupted = (execution, callId) =>
+  execution.toolPlaces.has(callId) || (execution.asksAbout(callId) && !execution.hasCall(callId));

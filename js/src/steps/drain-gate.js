@@ -1,7 +1,7 @@
 // A host that drains (shuts down gracefully) lets its running steps finish, and leaves new steps to the next host. But
 // a running step may need a new step to finish, such as one that is nested inside it. This file tells the two apart.
 import { onAbort } from "../platform/abort-signals.js";
-/** @import { HeldRun, Task } from "../types.js" */
+/** @import { HeldRun, StepCall } from "../types.js" */
 
 /**
  * Decides whether a step may begin. During a drain, a step may begin only if a running step waits for it. If the agent
@@ -13,7 +13,7 @@ export class DrainGate {
   #draining;
   /**
    * The steps that were admitted, and have not ended.
-   * @type {Set<Task>}
+   * @type {Set<StepCall>}
    */
   #running = new Set();
   /**
@@ -36,22 +36,22 @@ export class DrainGate {
   /**
    * Does the work of a step. If the step may not begin, it rejects when the run is released.
    * @template T
-   * @param {Task} task
+   * @param {StepCall} stepCall
    * @param {() => Promise<T>} work
    */
-  async admit(task, work) {
-    if (this.#draining.aborted && !this.#isAwaited(task)) {
+  async admit(stepCall, work) {
+    if (this.#draining.aborted && !this.#isAwaited(stepCall)) {
       const { signal } = this.#heldRun;
       signal.throwIfAborted();
-      this.#openSteps.blockByDrain(task);
+      this.#openSteps.blockByDrain(stepCall);
       this.#released ??= new Promise((_, reject) => onAbort(signal, reject));
       return this.#released;
     }
-    this.#running.add(task);
+    this.#running.add(stepCall);
     try {
       return await work();
     } finally {
-      this.#running.delete(task);
+      this.#running.delete(stepCall);
     }
   }
 
@@ -59,7 +59,7 @@ export class DrainGate {
    * Reports whether a running step may be waiting for a new one. That is so if the new step is nested inside it, or if
    * the runtime cannot tell. It is also so if the running step is a stream that only advances while the
    * agent reads it, because the reading code may await the new step.
-   * @param {Task} task
+   * @param {StepCall} stepCall
    */
   #isAwaited({ name, doubtful }) {
     return [...this.#running].some((step) => doubtful || step.pulled || name.startsWith(`${step.name}/`));

@@ -3,7 +3,7 @@
 import { hasCode } from "../errors.js";
 import { stepRecord } from "../events.js";
 import { serializeEvent } from "../lease/append-size-limits.js";
-/** @import { HeldRun, Journal, Json, Outbox } from "../types.js" */
+/** @import { AppendQueue, HeldRun, Journal, Json } from "../types.js" */
 
 /**
  * Appends events, unless a host has done so with the same key. It returns:
@@ -12,17 +12,17 @@ import { serializeEvent } from "../lease/append-size-limits.js";
  *   - undefined if it has not tried to append: `events` is empty, or this host only reads the run.
  * @param {HeldRun} heldRun
  * @param {Journal} journal
- * @param {Outbox} outbox
+ * @param {AppendQueue} appendQueue
  * @param {string} key
  * @param {Json[]} events
  * @returns {Promise<string | undefined>}
  */
-export async function storeOnce(heldRun, journal, outbox, key, events) {
+export async function storeOnce(heldRun, journal, appendQueue, key, events) {
   const toolCallIds = journal.toolCalls.ids;
   if (journal.storedOnce.has(key)) return "stored";
   if (events.length === 0 || heldRun.test?.onlyReads) return undefined;
   journal.storedOnce.add(key);
-  const outcome = await outbox
+  const outcome = await appendQueue
     .store(() => [...events, stepRecord({ shown: key })].map(serializeEvent))
     .then(
       () => "stored",

@@ -25,7 +25,7 @@ import { currentScope, followAgent, isJob, runHandleOf } from "../runtime/async-
 import { beforeAgents, workingAgents } from "../runtime/running-agent-registry.js";
 import { containUnhandledErrors } from "../runtime/unhandled-errors.js";
 import { plainJson } from "../value-codec.js";
-import { Outbox } from "./append-queue.js";
+import { AppendQueue } from "./append-queue.js";
 import { ApprovedCalls } from "./approved-call-checks.js";
 import { ApprovedCallOutcomes } from "./approved-call-outcomes.js";
 import { ChildStep } from "./child-step.js";
@@ -45,7 +45,7 @@ import { readHistoryAndDecisions, withEarlierResults } from "./run-conversation.
 import { runMethodsOf } from "./run-methods.js";
 import { RunStartup } from "./run-startup.js";
 import { RunningFunctions } from "./running-functions.js";
-import { Scope, markSymbol, stepsSymbol } from "./scope.js";
+import { Scope, markSymbol, executionSymbol } from "./scope.js";
 import { StepDispatcher } from "./step-dispatcher.js";
 import { StepReplayer } from "./step-replayer.js";
 import { StepRunner } from "./step-runner.js";
@@ -53,7 +53,7 @@ import { summarize } from "./summary-steps.js";
 import { spentSoFar } from "./token-usage.js";
 import { WaitScheduler } from "./wait-scheduler.js";
 import { WaitSteps } from "./wait-steps.js";
-/** @import { HeldRun, History, Json, Level, Nodes, Position, Summarize, Task, Tenant } from "../types.js" */
+/** @import { HeldRun, History, Json, Level, Nodes, Position, StepCall, Summarize, Tenant } from "../types.js" */
 /** @import { StartupOptions } from "./run-startup.js" */
 
 /**
@@ -65,12 +65,12 @@ import { WaitSteps } from "./wait-steps.js";
  */
 
 /** The work of one host in a run with steps, from the reading of the journal to the end of the last step. */
-export class Steps {
+export class Execution {
   #nodes;
   #heldRun;
   #options;
   #journal;
-  #outbox;
+  #appendQueue;
   #openSteps;
   #waitScheduler;
   #functions;
@@ -171,8 +171,8 @@ export class Steps {
     const hasDecisions = options.input?.resume?.length > 0;
     const slot = new ConcurrencySlot(heldRun);
     this.#journal = new Journal(nodes, heldRun, hasDecisions);
-    this.#outbox = new Outbox(heldRun);
-    this.#openSteps = new OpenSteps(heldRun, this.#outbox, slot, options.draining);
+    this.#appendQueue = new AppendQueue(heldRun);
+    this.#openSteps = new OpenSteps(heldRun, this.#appendQueue, slot, options.draining);
     this.#waitScheduler = new WaitScheduler(heldRun, halt, this.#openSteps, slot);
     this.#functions = new RunningFunctions(heldRun.signal);
     this.#startup = new RunStartup(heldRun, this.#journal, this.#openSteps, options);
@@ -181,7 +181,7 @@ export class Steps {
     /**
      * Returns the promise that the agent gets for a step. It is bound and not wrapped, because a crash test finds the
      * user's line among the few frames of a stack trace.
-     * @type {(task: Task) => Promise<any>}
+     * @type {(stepCall: StepCall) => Promise<any>}
      */
     this.perform = dispatcher.perform.bind(dispatcher);
 
@@ -198,31 +198,31 @@ export class Steps {
   #createDispatcher(slot) {
     const heldRun = this.#heldRun;
     const journal = this.#journal;
-    const outbox = this.#outbox;
+    const appendQueue = this.#appendQueue;
     const waitScheduler = this.#waitScheduler;
     const { draining, level, tenant } = this.#options;
     const drainGate = new DrainGate(heldRun, this.#openSteps, draining);
-    const childStep = new ChildStep({ heldRun, journal, outbox, waitScheduler, level, tenant });
-    const inboxStep = new InboxStep(new Inbox(heldRun, outbox), outbox, waitScheduler);
+    const childStep = new ChildStep({ heldRun, journal, appendQueue, waitScheduler, level, tenant });
+    const inboxStep = new InboxStep(new Inbox(heldRun, appendQueue), appendQueue, waitScheduler);
     return new StepDispatcher({
-      steps: this,
+      execution: this,
       heldRun,
       startup: this.#startup,
       journal,
       openSteps: this.#openSteps,
       slot,
-      replayer: new StepReplayer(journal, outbox, this.#halt),
+      replayer: new StepReplayer(journal, appendQueue, this.#halt),
       runner: new StepRunner({
-        steps: this,
+        execution: this,
         heldRun,
         journal,
-        outbox,
+        appendQueue,
         slot,
         drainGate,
         waitScheduler,
         functions: this.#functions,
       }),
-      waitSteps: new WaitSteps({ clock: this.clock, outbox, drainGate, waitScheduler, childStep, inboxStep }),
+      waitSteps: new WaitSteps({ clock: this.clock, appendQueue, drainGate, waitScheduler, childStep, inboxStep }),
     });
   }
 
@@ -230,7 +230,7 @@ export class Steps {
 
   /** Returns the methods that steps add to the agent's `run` argument: `step`, `tool`, `sleep` and so on. */
   context() {
-    return { [stepsSymbol]: this, [markSymbol]: this.#agentScope.mark, ...runMethodsOf(this, this.#functions) };
+    return { [executionSymbol]: this, [markSymbol]: this.#agentScope.mark, ...runMethodsOf(this, this.#functions) };
   }
 
   /**
@@ -279,7 +279,7 @@ export class Steps {
   #installHooks() {
     const heldRun = this.#heldRun;
     if (this.globalHooks) containUnhandledErrors(this.remains);
-    heldRun.onRelease = () => eventsBeforeRelease(heldRun, this.#journal, this.#outbox, this.#functions);
+    heldRun.onRelease = () => eventsBeforeRelease(heldRun, this.#journal, this.#appendQueue, this.#functions);
     heldRun.separateAppendsOnRelease = () => resultsBeforeRelease(heldRun, this.fallbackResults);
   }
 
@@ -302,7 +302,7 @@ export class Steps {
       if (returned) await this.#agentScope.order.replayed().catch(() => {});
       await turn(); // the code that has got the last stored result may call the next step
       if (!this.#pendingSteps.isEmpty) await this.#pendingSteps.allEnded();
-      await this.#outbox.drained();
+      await this.#appendQueue.drained();
       this.#halt.signal.throwIfAborted(); // also if the agent has caught it
       await this.fallbackResults.storeWithheld(this);
     } finally {
@@ -313,7 +313,13 @@ export class Steps {
 
     if (returned) {
       const checks = completionChecks(
-        { steps: this, nodes: this.#nodes, heldRun: this.#heldRun, journal: this.#journal, level: this.#options.level },
+        {
+          execution: this,
+          nodes: this.#nodes,
+          heldRun: this.#heldRun,
+          journal: this.#journal,
+          level: this.#options.level,
+        },
         this.#agentScope,
       );
       for (const check of checks) await check;
@@ -481,7 +487,7 @@ export class Steps {
     await this.ready();
     heldRun.view = { summarized: true };
     const summarized = await summarize(
-      { steps: this, nodes: this.#nodes, heldRun, journal: this.#journal },
+      { execution: this, nodes: this.#nodes, heldRun, journal: this.#journal },
       options,
       claimed,
     );
@@ -506,7 +512,7 @@ export class Steps {
    * @param {unknown} event
    */
   stream(event) {
-    this.#outbox.stream({ event: serializeEvent(event), source: {} });
+    this.#appendQueue.stream({ event: serializeEvent(event), source: {} });
   }
 
   /**
@@ -515,7 +521,7 @@ export class Steps {
    * @param {Json[]} events
    */
   storeOnce(key, events) {
-    return storeOnce(this.#heldRun, this.#journal, this.#outbox, key, events);
+    return storeOnce(this.#heldRun, this.#journal, this.#appendQueue, key, events);
   }
 
   /**
@@ -528,7 +534,7 @@ export class Steps {
 
   /** Resolves when all that the steps have given to the log so far is written or refused. */
   drained() {
-    return this.#outbox.drained();
+    return this.#appendQueue.drained();
   }
 
   // The state of the run

@@ -56,11 +56,11 @@ export class FallbackResults {
 
   /**
    * Stores the results of the finished tools, when the agent and its steps have ended.
-   * @param {import("../types.js").Steps} steps
+   * @param {import("../types.js").Execution} execution
    */
-  async storeWithheld(steps) {
+  async storeWithheld(execution) {
     for (const [id, { events, hasFinished }] of this.#calls) {
-      if (hasFinished) await steps.storeOnce(`withheld ${id}`, events);
+      if (hasFinished) await execution.storeOnce(`withheld ${id}`, events);
       this.#calls.delete(id);
     }
   }

@@ -3,14 +3,14 @@
 //
 // A replay has a cost, and the agent may be in code outside steps. So the host releases the run only for a long wait or
 // during a drain, and only some time after the last result.
-/** @import { Clock, HeldRun, Task } from "../types.js" */
+/** @import { Clock, HeldRun, StepCall } from "../types.js" */
 /** @import { Wait } from "./wait-scheduler.js" */
 
 /**
  * @typedef {Object} WaitingRun a run in which no step works. Its times are those of `performance.now`
  * @property {HeldRun} heldRun
- * @property {Map<Task, Wait>} waits the steps that wait
- * @property {Array<Pick<Task, "repeat">>} outerSteps the steps that are open because a step inside them waits.
+ * @property {Map<StepCall, Wait>} waits the steps that wait
+ * @property {Array<Pick<StepCall, "repeat">>} outerSteps the steps that are open because a step inside them waits.
  * @property {boolean} hasAgentLoop whether the agent loop of a framework runs. It works between its steps
  * @property {boolean} isDraining
  * @property {boolean} isBlockedByDrain whether the drain has kept a step from starting
@@ -55,7 +55,7 @@ export function decideRelease(run) {
     return { action: "sleep", wake: wakeConditions(waits, firstDeadline, clock) };
   // During a drain, a run without outer steps goes to the next host. A run with outer steps does so only if the wait
   // inside them is long, and the next host may run them again.
-  const mayGiveUp = (/** @type {Pick<Task, "repeat">} */ { repeat }) => repeat && isLongWait;
+  const mayGiveUp = (/** @type {Pick<StepCall, "repeat">} */ { repeat }) => repeat && isLongWait;
   if (run.isDraining && run.outerSteps.every(mayGiveUp)) return { action: "handOver" };
   return { action: "keep", reviewInMs: maySleep && isLongWait ? releaseInMs : undefined };
 }

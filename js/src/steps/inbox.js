@@ -10,7 +10,7 @@ import { turn } from "../platform/timers.js";
 import { onAbort } from "../platform/abort-signals.js";
 import { warnOnce } from "../warnings.js";
 import { Abandoned } from "./errors.js";
-/** @import { HeldRun, Outbox, Task } from "../types.js" */
+/** @import { AppendQueue, HeldRun, StepCall } from "../types.js" */
 
 /** Thrown if the agent no longer waits for an inbox. */
 class NotAwaited extends Error {}
@@ -18,7 +18,7 @@ class NotAwaited extends Error {}
 /** Takes the messages of the runs that are queued behind a run, for one step after another. */
 export class Inbox {
   #heldRun;
-  #outbox;
+  #appendQueue;
   /**
    * Resolves when the last call of `take` has ended.
    * @type {Promise<unknown>}
@@ -27,44 +27,44 @@ export class Inbox {
 
   /**
    * @param {HeldRun} heldRun
-   * @param {Outbox} outbox
+   * @param {AppendQueue} appendQueue
    */
-  constructor(heldRun, outbox) {
+  constructor(heldRun, appendQueue) {
     this.#heldRun = heldRun;
-    this.#outbox = outbox;
+    this.#appendQueue = appendQueue;
   }
 
   /**
    * Stores the queued messages and the record of a step in one append, which also ends the queued runs. It returns
    * their inputs, or an empty list if none is queued. If the agent no longer waits, it stores nothing and returns
    * undefined.
-   * @param {Task} task
+   * @param {StepCall} stepCall
    */
-  take(task) {
-    const inputs = this.#queueEnd.then(() => this.#take(task));
+  take(stepCall) {
+    const inputs = this.#queueEnd.then(() => this.#take(stepCall));
     this.#queueEnd = inputs.catch(() => {});
     return inputs;
   }
 
   /**
-   * @param {Task} task
+   * @param {StepCall} stepCall
    * @returns {Promise<unknown[] | undefined>}
    */
-  async #take(task) {
+  async #take(stepCall) {
     let rejectedEvents;
     for (;;) {
       // This request only reads. `events` are the events that end the queued runs when they are appended.
       const { inputs, events } = await this.#heldRun.request("/inbox", { json: {} });
       if (!inputs?.length) return [];
       try {
-        await this.#outbox.storeUnchecked(async () => {
-          await throwUnlessAwaited(task);
-          return [...events, serializeEvent(stepRecord({ step: task.name, value: inputs }))];
+        await this.#appendQueue.storeUnchecked(async () => {
+          await throwUnlessAwaited(stepCall);
+          return [...events, serializeEvent(stepRecord({ step: stepCall.name, value: inputs }))];
         });
         return inputs;
       } catch (error) {
         // Nothing was stored, so an abort counts again.
-        task.isDecided = false;
+        stepCall.isDecided = false;
         if (error instanceof NotAwaited) return undefined;
         // One of the queued runs may have been cancelled since the response. So try again, unless the log has rejected
         // the same events before.
@@ -78,21 +78,21 @@ export class Inbox {
 /**
  * Throws if the agent no longer waits for an inbox. It first lets the agent react to the results of its other steps,
  * because one of them may win a race against the inbox, or make the agent return.
- * @param {Task} task
+ * @param {StepCall} stepCall
  */
-async function throwUnlessAwaited(task) {
+async function throwUnlessAwaited(stepCall) {
   await turn();
-  await task.scope.order.handedOver;
+  await stepCall.scope.order.handedOver;
   await turn();
-  task.scope.throwIfStopped();
+  stepCall.scope.throwIfStopped();
   // The code that has called the inbox has returned or thrown, so nobody would get the messages.
-  if (task.scope.abandons(task)) throw new Abandoned();
-  const isStillAwaited = task.audience?.wants() ?? !task.awaited?.signal?.aborted;
-  task.isDecided = isStillAwaited;
+  if (stepCall.scope.abandons(stepCall)) throw new Abandoned();
+  const isStillAwaited = stepCall.consumers?.wants() ?? !stepCall.awaited?.signal?.aborted;
+  stepCall.isDecided = isStillAwaited;
   if (isStillAwaited) return;
-  if (task.audience)
+  if (stepCall.consumers)
     warnOnce(
-      `the inbox ${task.name} holds a message back, because it seems to have lost a race. Give it a signal, which says how long it listens.`,
+      `the inbox ${stepCall.name} holds a message back, because it seems to have lost a race. Give it a signal, which says how long it listens.`,
       "a lost inbox",
     );
   throw new NotAwaited();
@@ -101,21 +101,21 @@ async function throwUnlessAwaited(task) {
 /**
  * Returns the outcome of an inbox, but rejects when its signal aborts before it has a result. The rejection does not
  * wait for the log, so the agent continues at the same point on each host.
- * @param {Task} task
+ * @param {StepCall} stepCall
  * @param {AbortSignal} signal
  * @param {Promise<unknown>} outcome
  * @param {import("./wait-scheduler.js").WaitScheduler} waitScheduler
  */
-export function rejectingOnAbort(task, signal, outcome, waitScheduler) {
-  const { scope, name } = task;
+export function rejectingOnAbort(stepCall, signal, outcome, waitScheduler) {
+  const { scope, name } = stepCall;
   const ready = scope.ready();
   return new Promise((resolve, reject) => {
     const abort = () =>
       void ready.then(() => {
         // End the step's wait for a message, so that the step sees the abort.
-        waitScheduler.wake(task);
+        waitScheduler.wake(stepCall);
         // The abort comes too late if the result is on its way to the log, or an earlier host has stored it.
-        if (!task.isDecided && !scope.past.recordOf(name)) reject(signal.reason);
+        if (!stepCall.isDecided && !scope.past.recordOf(name)) reject(signal.reason);
       }, reject);
     void outcome.then(resolve, reject).finally(onAbort(signal, abort));
   });
@@ -124,7 +124,7 @@ export function rejectingOnAbort(task, signal, outcome, waitScheduler) {
 /**
  * Rejects for an inbox that was aborted on an earlier host. It waits for the end of the replay first, so that the
  * agent's own signal can abort the inbox before that.
- * @param {Task} task
+ * @param {StepCall} stepCall
  */
 export async function rejectAsAbortedEarlier({ scope }) {
   await scope.order.replayed().then(turn);

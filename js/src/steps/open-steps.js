@@ -11,20 +11,20 @@ import { turn } from "../platform/timers.js";
 import { warnOnce } from "../warnings.js";
 import { decideRelease, waitsForChildren, waitsOnlyForAbortableInboxes } from "./idle-release.js";
 import { WorkCounter } from "./work-counter.js";
-/** @import { HeldRun, Outbox, Task, Timer } from "../types.js" */
+/** @import { AppendQueue, HeldRun, StepCall, Timer } from "../types.js" */
 /** @import { Wait } from "./wait-scheduler.js" */
 
-/** @typedef {Pick<Task, "name" | "repeat">} Work */
+/** @typedef {Pick<StepCall, "name" | "repeat">} Work */
 
 export class OpenSteps {
   #heldRun;
-  #outbox;
+  #appendQueue;
   #slot;
   #draining;
   /** @type {Set<Work>} */
   #busy = new Set();
   replaying = new WorkCounter();
-  /** @type {Map<Task, Wait>} */
+  /** @type {Map<StepCall, Wait>} */
   #waits = new Map();
   /** Whether a drain has kept a step from starting. */
   #isBlockedByDrain = false;
@@ -45,13 +45,13 @@ export class OpenSteps {
 
   /**
    * @param {HeldRun} heldRun
-   * @param {Outbox} outbox
+   * @param {AppendQueue} appendQueue
    * @param {import("./concurrency-slot.js").ConcurrencySlot} slot
    * @param {AbortSignal} draining aborts when a drain begins
    */
-  constructor(heldRun, outbox, slot, draining) {
+  constructor(heldRun, appendQueue, slot, draining) {
     this.#heldRun = heldRun;
-    this.#outbox = outbox;
+    this.#appendQueue = appendQueue;
     this.#slot = slot;
     this.#draining = draining;
   }
@@ -110,32 +110,32 @@ export class OpenSteps {
 
   /**
    * Says that a step only waits from now on.
-   * @param {Task} task
+   * @param {StepCall} stepCall
    * @param {Wait} wait
    */
-  beginWait(task, wait) {
-    this.#busy.delete(task);
-    this.#waits.set(task, wait);
-    const isAbortableInbox = Boolean(task.awaited?.signal);
+  beginWait(stepCall, wait) {
+    this.#busy.delete(stepCall);
+    this.#waits.set(stepCall, wait);
+    const isAbortableInbox = Boolean(stepCall.awaited?.signal);
     if (isAbortableInbox) this.#progressAt = performance.now();
     this.review();
   }
 
   /**
    * Says that the wait of a step is over.
-   * @param {Task} task
+   * @param {StepCall} stepCall
    */
-  endWait(task) {
-    this.#waits.delete(task);
-    this.#busy.add(task);
+  endWait(stepCall) {
+    this.#waits.delete(stepCall);
+    this.#busy.add(stepCall);
   }
 
   /**
    * Says that a step must wait for the next host.
-   * @param {Task} task
+   * @param {StepCall} stepCall
    */
-  blockByDrain(task) {
-    this.#busy.delete(task);
+  blockByDrain(stepCall) {
+    this.#busy.delete(stepCall);
     this.#isBlockedByDrain = true;
     this.review();
   }
@@ -147,7 +147,7 @@ export class OpenSteps {
     this.#isReviewScheduled = true;
     // Let the agent react for one turn of the event loop, and then wait until the log has all queued appends.
     void turn()
-      .then(() => this.#outbox.drained())
+      .then(() => this.#appendQueue.drained())
       .then(() => {
         this.#isReviewScheduled = false;
         if (!this.#heldRun.signal.aborted && this.#onlyWaits()) this.#releaseOrKeep();
@@ -212,11 +212,11 @@ export class OpenSteps {
 
 /**
  * Returns the names of all steps inside which some steps were called. For `a#1/b#1/c#1`, these are `a#1/b#1` and `a#1`.
- * @param {Iterable<Task>} tasks
+ * @param {Iterable<StepCall>} stepCalls
  */
-function namesOfStepsAround(tasks) {
+function namesOfStepsAround(stepCalls) {
   const names = new Set();
-  for (const { scope } of tasks) {
+  for (const { scope } of stepCalls) {
     for (let step = scope.outer; step; step = step.parent.outer) names.add(step.name);
   }
   return names;

@@ -4,7 +4,7 @@ import { hasCode } from "../errors.js";
 import { cancelledResult, resultEvent, stepRecord } from "../events.js";
 import { serializeEvent } from "../lease/append-size-limits.js";
 import { reportedUsage } from "../records/terminal-event.js";
-/** @import { HeldRun, Journal, Outbox } from "../types.js" */
+/** @import { AppendQueue, HeldRun, Journal } from "../types.js" */
 /** @import { FallbackResults } from "./fallback-results.js" */
 /** @import { RunningFunctions } from "./running-functions.js" */
 
@@ -12,11 +12,11 @@ import { reportedUsage } from "../records/terminal-event.js";
  * Returns the serialized events of the host's last append.
  * @param {HeldRun} heldRun
  * @param {Journal} journal
- * @param {Outbox} outbox
+ * @param {AppendQueue} appendQueue
  * @param {RunningFunctions} functions
  */
-export function eventsBeforeRelease(heldRun, journal, outbox, functions) {
-  const startRecords = outbox.takeDeferred();
+export function eventsBeforeRelease(heldRun, journal, appendQueue, functions) {
+  const startRecords = appendQueue.takeDeferred();
   const events = [...unrecordedUsage(functions), ...stopEvents(heldRun, journal, functions)];
   return [...startRecords, ...events.map(serializeEvent)];
 }

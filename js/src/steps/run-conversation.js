@@ -5,7 +5,7 @@ import { readInput } from "../cluster/agent-conversation-reads.js";
 import { readRunHistory } from "../cluster/run-history-reads.js";
 import { hasOpenCalls, withResults } from "../records/steps-of-earlier-resumes.js";
 import { escaped } from "./step-names.js";
-/** @import { HeldRun, History, Journal, Json, Nodes, Steps } from "../types.js" */
+/** @import { Execution, HeldRun, History, Journal, Json, Nodes } from "../types.js" */
 
 /**
  * Reads the messages, the interrupts and the decisions with which the run has begun.
@@ -26,19 +26,19 @@ export function readHistoryAndDecisions(nodes, heldRun, journal) {
 
 /**
  * Returns a conversation to which the tool results of earlier runs are added.
- * @param {Steps} steps
+ * @param {Execution} execution
  * @param {Journal} journal
  * @param {Json[]} messages up to the run's user message
  */
-export async function withEarlierResults(steps, journal, messages) {
-  if (!steps.used) {
+export async function withEarlierResults(execution, journal, messages) {
+  if (!execution.used) {
     // An agent without steps needs the journal only if a tool call of the conversation lacks its result.
     if (!hasOpenCalls(messages)) return messages;
-    await journal.peek(); // reads the step records without setting `steps.used`
+    await journal.peek(); // reads the step records without setting `execution.used`
   }
   // An agent that gets the results of earlier runs counts as one that uses steps. `ready` reads the whole journal, and
   // appends those of the results that the log lacks.
-  if (!steps.isClosed && (steps.used || journal.earlier.results.length > 0)) await steps.ready();
+  if (!execution.isClosed && (execution.used || journal.earlier.results.length > 0)) await execution.ready();
   const fromEarlierRuns = journal.earlier.results.map(({ event, toolCallId }) => ({ ...event, toolCallId }));
   return withResults(messages, [...resultsOfOlderVersion(journal), ...fromEarlierRuns]);
 }

@@ -9,28 +9,28 @@ import { checkStepArguments, inboxOf, nameOf, sleepOf, stepOptionsOf } from "./a
 import { callOf, deferOf } from "./child-argument-checks.js";
 import { StepInterrupted } from "./errors.js";
 import { expiryOf } from "./interrupt-expiry.js";
-/** @import { Attempt, Clock, PlainRunner, RecordContext, Scope, Steps } from "../types.js" */
+/** @import { Attempt, Clock, Execution, PlainRunner, RecordContext, Scope } from "../types.js" */
 /** @import { RunningFunctions } from "./running-functions.js" */
 
 /** @typedef {PlainRunner & Pick<RecordContext, "interrupt" | "usage" | "isReplaying">} RunMethods */
 
 /**
- * @param {Steps} steps
+ * @param {Execution} execution
  * @param {RunningFunctions} functions
  * @returns {RunMethods}
  */
-export function runMethodsOf(steps, functions) {
+export function runMethodsOf(execution, functions) {
   const methodsOfCaller = () => {
-    const scope = steps.scope();
-    const mayBeInsideStep = !followsAwait && !currentScope(steps) && functions.attemptsInProgress > 0;
-    return stepMethodsOf(scope, steps.clock, mayBeInsideStep);
+    const scope = execution.scope();
+    const mayBeInsideStep = !followsAwait && !currentScope(execution) && functions.attemptsInProgress > 0;
+    return stepMethodsOf(scope, execution.clock, mayBeInsideStep);
   };
 
   return {
     step: (name, fn, options) => methodsOfCaller().step(name, fn, options),
     tool: (callId, fn, options) => methodsOfCaller().tool(callId, fn, options),
     changed: (name) => methodsOfCaller().changed(name),
-    isReplaying: () => steps.isReplaying,
+    isReplaying: () => execution.isReplaying,
     sleep: (...given) => methodsOfCaller().sleep(...given),
     inbox: (name, options) => methodsOfCaller().inbox(name, options),
     call: (name, input, options) => methodsOfCaller().call(name, input, options),
@@ -41,7 +41,7 @@ export function runMethodsOf(steps, functions) {
         throw new TypeError("run.usage takes the name of a step. To count tokens, call step.usage inside a step");
       warnOfOptions("run.usage", extra);
       // The count is a step, so that a new host gets the same numbers.
-      return methodsOfCaller().step(nameOf("usage", name), ({ signal }) => steps.readUsage(signal));
+      return methodsOfCaller().step(nameOf("usage", name), ({ signal }) => execution.readUsage(signal));
     },
 
     interrupt: (id, details) => {
@@ -55,9 +55,9 @@ export function runMethodsOf(steps, functions) {
       } = checkOptions("interrupt", details);
       if (typeof id !== "string" || id === "") throw new TypeError("interrupt: give an id");
       // An interrupt after the end of the agent is a mistake of the program, unless the run was halted.
-      if (steps.isClosed && !steps.halted.aborted) throw new TypeError(steps.closedReason);
-      const scope = steps.scope();
-      const expiresAtOnNodes = steps.clock.expiry(expiryOf(expiresAt));
+      if (execution.isClosed && !execution.halted.aborted) throw new TypeError(execution.closedReason);
+      const scope = execution.scope();
+      const expiresAtOnNodes = execution.clock.expiry(expiryOf(expiresAt));
       const interrupt = { id, reason, message, toolCallId, expiresAt: expiresAtOnNodes };
       const restricted = withNeeds(interrupt, needsOf("needs", needs));
       scope.note({ interrupt: withExpects(restricted, expects) });

@@ -3,7 +3,7 @@
 // A function cannot be killed. After a timeout, or when the host stops, its attempt ends at once, but the function may
 // continue. So attempts and functions are counted separately.
 import { WorkCounter } from "./work-counter.js";
-/** @import { Attempt, Task } from "../types.js" */
+/** @import { Attempt, StepCall } from "../types.js" */
 
 export class RunningFunctions {
   #hostStopped;
@@ -27,24 +27,24 @@ export class RunningFunctions {
   }
 
   /**
-   * @param {Task} task
+   * @param {StepCall} stepCall
    * @param {Attempt} attempt
    */
-  beginAttempt(task, attempt) {
+  beginAttempt(stepCall, attempt) {
     this.attemptsInProgress++;
     this.unrecordedAttempts.add(attempt);
-    if (task.call) this.toolCallIds.add(task.call.id);
+    if (stepCall.call) this.toolCallIds.add(stepCall.call.id);
   }
 
   /**
-   * @param {Task} task
+   * @param {StepCall} stepCall
    * @param {Attempt} attempt
    */
-  endAttempt(task, attempt) {
+  endAttempt(stepCall, attempt) {
     this.attemptsInProgress--;
     // A stopped host stores no record of the attempt, so release-events.js needs both sets for the host's last append.
     if (this.#hostStopped.aborted) return;
-    if (task.call) this.toolCallIds.delete(task.call.id);
+    if (stepCall.call) this.toolCallIds.delete(stepCall.call.id);
     this.unrecordedAttempts.delete(attempt);
   }
 }

@@ -10,16 +10,16 @@
 // *doubtful*: it counts for the agent's scope, and its name may be used only once.
 import { enter } from "../runtime/async-context.js";
 import { LostRaceDetector } from "../runtime/lost-race-detection.js";
-import { LateCalls } from "./calls-after-stop.js";
+import { CallsAfterStop } from "./calls-after-stop.js";
 import { CodeChanges } from "./code-changes.js";
 import { stepMethodsOf } from "./run-methods.js";
 import { StepNumbers, escaped } from "./step-names.js";
 import { WorkCounter } from "./work-counter.js";
 /** @import { ChangeTracker, Watch } from "../context/change-tracker.js" */
-/** @import { Attempt, Metadata, Note, PlainRunner, Steps, Task } from "../types.js" */
+/** @import { Attempt, Execution, Metadata, Note, PlainRunner, StepCall } from "../types.js" */
 
 /** The property of an agent's context that has its execution. */
-export const stepsSymbol = Symbol.for("@runlog/client/1/steps");
+export const executionSymbol = Symbol.for("@runlog/client/1/steps");
 /** The property of an agent's context, and of a step, that identifies its scope. See `Mark` in async-context.js. */
 export const markSymbol = Symbol.for("@runlog/client/1/mark");
 
@@ -30,9 +30,9 @@ export const markSymbol = Symbol.for("@runlog/client/1/mark");
  * @returns {Scope}
  */
 export function scopeOf(run) {
-  if (!run?.[stepsSymbol])
+  if (!run?.[executionSymbol])
     throw new TypeError("the first argument must be the context that `record` or `serve` gives to the agent");
-  return run[stepsSymbol].scope();
+  return run[executionSymbol].scope();
 }
 
 /**
@@ -44,18 +44,18 @@ export function scopeOf(run) {
  * @property {Watch} [watch] tracks the changes of a framework's context object
  * @property {boolean} [isModelCall] an adapter calls a model in it
  * @typedef {{ runId: string, name: string }} Origin where a step first began. Its idempotency key comes from there
- * @typedef {Partial<Pick<Task, "repeat" | "retry" | "timeoutMs" | "endsWith" | "hurriesWith" | "exact" | "doubtful" |
- *   "watch">>} Options of a step
+ * @typedef {Partial<Pick<StepCall, "repeat" | "retry" | "timeoutMs" | "endsWith" | "hurriesWith" | "exact" |
+ *   "doubtful" | "watch">>} Options of a step
  */
 
 /**
  * The agent, or the function of one step. It numbers the names of the steps directly inside it.
  *
  * Most steps have no steps inside them, so a scope allocates its collections lazily. That matters because its entry in
- * the WeakMap `Steps.scopes` keeps it in memory until the next full garbage collection.
+ * the WeakMap `Execution.scopes` keeps it in memory until the next full garbage collection.
  */
 export class Scope {
-  #steps;
+  #execution;
   /** When this host entered the scope. The replay order needs it. */
   #entered = performance.now();
   /** @type {import("../records/replay-order.js").ReplayOrder | undefined} */
@@ -82,7 +82,7 @@ export class Scope {
   /** Counts the steps that wait for their turn to return a result of an earlier host. They are not in `running`. */
   replaying = new WorkCounter();
   /** Rejects the steps that are called after this scope has stopped, or the run has ended. */
-  refusals = new LateCalls();
+  refusals = new CallsAfterStop();
   /**
    * Ends the code of this scope with an error, from outside that code.
    * @type {(error: unknown) => void}
@@ -90,17 +90,17 @@ export class Scope {
   crash = () => {};
 
   /**
-   * @param {Steps} steps
+   * @param {Execution} execution
    * @param {AbortSignal} signal aborts when the host stops, or when this step or one around it times out
    * @param {Outer} [outer]
    */
-  constructor(steps, signal, outer) {
+  constructor(execution, signal, outer) {
     this.signal = signal;
-    this.#steps = steps;
+    this.#execution = execution;
     this.outer = outer;
     // The mark refers to the run only weakly, so a timer that outlives the run does not keep it in memory.
-    this.mark = { run: steps.remains };
-    steps.scopes.set(this.mark, this);
+    this.mark = { run: execution.remains };
+    execution.scopes.set(this.mark, this);
     /** What the names of the steps in this scope begin with. */
     this.prefix = outer ? `${outer.name}/` : "";
   }
@@ -111,7 +111,7 @@ export class Scope {
    * Resolves when steps can begin. If it is too late for that, it ends as a step would: it rejects or never settles.
    */
   ready() {
-    return this.#steps.refusal(this) ?? this.#steps.ready();
+    return this.#execution.refusal(this) ?? this.#execution.ready();
   }
 
   /**
@@ -119,14 +119,14 @@ export class Scope {
    * @template T
    * @param {string} name
    * @param {(attempt: Attempt) => T | PromiseLike<T>} work
-   * @param {Options & Pick<Task, "streams" | "pulled" | "callId" | "recall" | "usageOf" | "onAbandoned">} [options]
+   * @param {Options & Pick<StepCall, "streams" | "pulled" | "callId" | "recall" | "usageOf" | "onAbandoned">} [options]
    *   `callId`: the step executes this tool call, but stores no TOOL_CALL_RESULT. `recall` is called only on a later
    *   host. step-call.js describes the others
    * @returns {Promise<T>}
    */
   step(name, work, options = {}) {
     const { repeat = true, doubtful, watch = this.outer?.watch } = options;
-    return this.#steps.perform({
+    return this.#execution.perform({
       scope: this,
       name: this.#numberedName(name, doubtful),
       work,
@@ -146,10 +146,10 @@ export class Scope {
    */
   tool(callId, work, { repeat = true, doubtful, watch = this.outer?.watch, metadata, edit, ...options } = {}) {
     // At its end, the run checks that each approved tool call was executed. It needs to know in which scope.
-    this.#steps.toolPlaces.set(callId, this.prefix);
+    this.#execution.toolPlaces.set(callId, this.prefix);
     // A tool call gets only one TOOL_CALL_RESULT. The durable `fetch` may have stored it from a request to the model.
-    const callWithoutResult = this.#steps.hasResultOfRequest(callId) ? undefined : { id: callId, metadata, edit };
-    const outcome = this.#steps.perform({
+    const callWithoutResult = this.#execution.hasResultOfRequest(callId) ? undefined : { id: callId, metadata, edit };
+    const outcome = this.#execution.perform({
       scope: this,
       name: this.#numberedName(`tool:${callId}`, doubtful),
       doubtful,
@@ -161,7 +161,7 @@ export class Scope {
       ...options,
     });
     // Keep the outcome of a call that a person has approved, so that another agent loop does not execute it again.
-    const isFromInterruptedRun = !this.#steps.hasCall(callId);
+    const isFromInterruptedRun = !this.#execution.hasCall(callId);
     if (isFromInterruptedRun) this.executions.keep(callId, async () => ({ output: await outcome }));
     return outcome;
   }
@@ -173,7 +173,7 @@ export class Scope {
    * @param {boolean} [doubtful]
    */
   wait(name, awaited, doubtful) {
-    return this.#steps.perform({
+    return this.#execution.perform({
       scope: this,
       name: this.#numberedName(name, doubtful),
       doubtful,
@@ -187,9 +187,9 @@ export class Scope {
    * @param {string} change
    */
   changed(change) {
-    const refusal = this.#steps.refusal(this);
+    const refusal = this.#execution.refusal(this);
     if (refusal) return refusal;
-    this.#changes ??= new CodeChanges(this.#steps, this);
+    this.#changes ??= new CodeChanges(this.#execution, this);
     return this.#changes.takesNewPath(change);
   }
 
@@ -199,7 +199,7 @@ export class Scope {
    * @returns {PlainRunner}
    */
   forUsers(doubtful) {
-    return stepMethodsOf(this, this.#steps.clock, doubtful);
+    return stepMethodsOf(this, this.#execution.clock, doubtful);
   }
 
   /**
@@ -273,11 +273,11 @@ export class Scope {
    * halted, for example, if this host's code does not fit the step records of earlier hosts.
    */
   get isStopped() {
-    return this.signal.aborted || this.#steps.halted.aborted;
+    return this.signal.aborted || this.#execution.halted.aborted;
   }
 
   get stopReason() {
-    return (this.signal.aborted ? this.signal : this.#steps.halted).reason;
+    return (this.signal.aborted ? this.signal : this.#execution.halted).reason;
   }
 
   throwIfStopped() {
@@ -303,7 +303,7 @@ export class Scope {
 
   /**
    * Reports whether this scope gives up a step that waits.
-   * @param {Task} task
+   * @param {StepCall} stepCall
    */
   abandons({ awaited }) {
     if (this.ended === undefined) return false;
@@ -337,19 +337,19 @@ export class Scope {
   }
 
   toString() {
-    return `${this.outer ? `the step ${this.outer.name} in ` : ""}run ${this.#steps.runId}`;
+    return `${this.outer ? `the step ${this.outer.name} in ` : ""}run ${this.#execution.runId}`;
   }
 
   // Replay
 
   /** The step history: what earlier hosts have recorded. It is known when `ready` has resolved. */
   get past() {
-    return this.outer?.past ?? this.#steps.past;
+    return this.outer?.past ?? this.#execution.past;
   }
 
   /** Makes the steps of this scope return in their recorded order. Use it only after `ready` has resolved. */
   get order() {
-    return (this.#order ??= this.#steps.orderOf(this, this.#entered));
+    return (this.#order ??= this.#execution.orderOf(this, this.#entered));
   }
 
   /** Whether this host has not yet repeated all that an earlier host has done in this scope. */
@@ -370,7 +370,7 @@ export class Scope {
    * @returns {import("./approved-call-outcomes.js").ApprovedCallOutcomes}
    */
   get executions() {
-    return this.#steps.executions;
+    return this.#execution.executions;
   }
 
   /**
@@ -378,7 +378,7 @@ export class Scope {
    * its framework. That loop works between its steps, so the host must not release the run as one that only waits.
    */
   keepRun() {
-    return this.#steps.loop();
+    return this.#execution.loop();
   }
 
   /**
@@ -387,7 +387,7 @@ export class Scope {
    * @param {() => unknown} getResult
    */
   answerWith(result, getResult) {
-    this.#steps.answers.set(result, getResult);
+    this.#execution.answers.set(result, getResult);
   }
 
   /**
@@ -396,7 +396,7 @@ export class Scope {
    * @param {ChangeTracker} context
    */
   restoreEarlier(context) {
-    context.restoreEarlier(this.#steps.takeEarlierTools());
+    context.restoreEarlier(this.#execution.takeEarlierTools());
   }
 
   /**
@@ -404,6 +404,6 @@ export class Scope {
    * @param {unknown} event
    */
   stream(event) {
-    this.#steps.stream(event);
+    this.#execution.stream(event);
   }
 }

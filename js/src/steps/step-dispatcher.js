@@ -12,7 +12,7 @@ import { SharedNameWarning } from "../runtime/determinism-warnings.js";
 import { Abandoned } from "./errors.js";
 import { rejectAsAbortedEarlier } from "./inbox.js";
 import { startingPointOf, takeEarlierStep } from "./step-starting-point.js";
-/** @import { Finished, HeldRun, Journal, Steps, Task } from "../types.js" */
+/** @import { Execution, Finished, HeldRun, Journal, StepCall } from "../types.js" */
 /** @import { ConcurrencySlot } from "./concurrency-slot.js" */
 /** @import { OpenSteps } from "./open-steps.js" */
 /** @import { RunStartup } from "./run-startup.js" */
@@ -22,7 +22,7 @@ import { startingPointOf, takeEarlierStep } from "./step-starting-point.js";
 
 /** Turns each call of a step into the promise that its caller gets. */
 export class StepDispatcher {
-  #steps;
+  #execution;
   #heldRun;
   #startup;
   #journal;
@@ -35,7 +35,7 @@ export class StepDispatcher {
 
   /**
    * @param {Object} dependencies
-   * @param {Steps} dependencies.steps
+   * @param {Execution} dependencies.execution
    * @param {HeldRun} dependencies.heldRun
    * @param {RunStartup} dependencies.startup
    * @param {Journal} dependencies.journal
@@ -45,8 +45,8 @@ export class StepDispatcher {
    * @param {StepRunner} dependencies.runner
    * @param {WaitSteps} dependencies.waitSteps
    */
-  constructor({ steps, heldRun, startup, journal, openSteps, slot, replayer, runner, waitSteps }) {
-    this.#steps = steps;
+  constructor({ execution, heldRun, startup, journal, openSteps, slot, replayer, runner, waitSteps }) {
+    this.#execution = execution;
     this.#heldRun = heldRun;
     this.#startup = startup;
     this.#journal = journal;
@@ -58,27 +58,27 @@ export class StepDispatcher {
   }
 
   /**
-   * @param {Task} task
+   * @param {StepCall} stepCall
    * @returns {Promise<any>}
    */
-  perform(task) {
-    const { scope } = task;
-    const refusal = this.#steps.refusal(scope);
+  perform(stepCall) {
+    const { scope } = stepCall;
+    const refusal = this.#execution.refusal(scope);
     if (refusal) return refusal;
 
-    const record = this.#recordForFastPath(task);
-    if (record) return this.#fastPath(task, record);
+    const record = this.#recordForFastPath(stepCall);
+    if (record) return this.#fastPath(stepCall, record);
 
     const isAfterThrow = scope.ended === "failed";
-    const performed = this.#steps.ready().then(() => this.#replayOrPerform(task, isAfterThrow));
+    const performed = this.#execution.ready().then(() => this.#replayOrPerform(stepCall, isAfterThrow));
     // The probe of a crash test finds the user's line in the stack trace, so it must be called synchronously.
-    const outcome = this.#heldRun.probe?.step(task, performed) ?? performed;
-    this.#sharedNameWarning.watch(task, outcome);
-    const ended = this.#steps.track(outcome, task);
+    const outcome = this.#heldRun.probe?.step(stepCall, performed) ?? performed;
+    this.#sharedNameWarning.watch(stepCall, outcome);
+    const ended = this.#execution.track(outcome, stepCall);
 
-    const returned = pendingIfAbandoned(task, this.#waitSteps.abortable(task, outcome));
+    const returned = pendingIfAbandoned(stepCall, this.#waitSteps.abortable(stepCall, outcome));
     // An inbox that loses a `Promise.race` against this step must not take a message.
-    const reportEndToRaces = scope.races.watch(task, returned);
+    const reportEndToRaces = scope.races.watch(stepCall, returned);
     void ended.then(reportEndToRaces);
     return returned;
   }
@@ -86,7 +86,7 @@ export class StepDispatcher {
   /**
    * Returns the stored outcome of a step, if this host has read the step records already. A host that only checks the
    * agent's code against a run always takes the general path.
-   * @param {Task} task
+   * @param {StepCall} stepCall
    */
   #recordForFastPath({ scope, name }) {
     if (!this.#startup.isDone || this.#heldRun.test) return undefined;
@@ -96,18 +96,18 @@ export class StepDispatcher {
 
   /**
    * Replays a step with only one promise. A run that wakes replays all its steps, and promises are most of that cost.
-   * @param {Task} task
+   * @param {StepCall} stepCall
    * @param {Finished} record
    */
-  #fastPath(task, record) {
-    const { scope } = task;
-    scope.order.call(task.name, task.streams);
+  #fastPath(stepCall, record) {
+    const { scope } = stepCall;
+    scope.order.call(stepCall.name, stepCall.streams);
     // The step is open until its turn comes. Meanwhile its scope must not end, and the run must not be released.
     scope.replaying.up();
     this.#openSteps.beginReplay();
     /** @type {Promise<unknown>} */
     const outcome = new Promise((resolve, reject) =>
-      this.#replayer.replay(task, record, (isFailure, value) => {
+      this.#replayer.replay(stepCall, record, (isFailure, value) => {
         if (isFailure) outcome.catch(() => {}); // the log has the failure of a step that nobody awaits
         this.#sharedNameWarning.gotResult();
         reportEndToRaces();
@@ -117,17 +117,17 @@ export class StepDispatcher {
         this.#openSteps.endReplay();
       }),
     );
-    const reportEndToRaces = scope.races.watch(task, outcome);
+    const reportEndToRaces = scope.races.watch(stepCall, outcome);
     return outcome;
   }
 
   /**
    * The general path, after the step records are read.
-   * @param {Task} task
+   * @param {StepCall} stepCall
    * @param {boolean} isAfterThrow whether the step was called after the code of its scope had thrown
    */
-  #replayOrPerform(task, isAfterThrow) {
-    const { scope, name, streams } = task;
+  #replayOrPerform(stepCall, isAfterThrow) {
+    const { scope, name, streams } = stepCall;
     // The start record says where the call stands among the results of its scope, so that a later host can repeat that.
     const positionInOrder = scope.order.call(name, streams);
     const startFields = { late: isAfterThrow || undefined, ...positionInOrder };
@@ -135,21 +135,21 @@ export class StepDispatcher {
     // The agent has cancelled this step on an earlier host. An inbox with a signal rejects again, and any other step
     // never returns.
     if (scope.past.isCancelled(name))
-      return task.awaited?.signal ? rejectAsAbortedEarlier(task) : Promise.reject(new Abandoned());
-    return this.#openSteps.during(task, () =>
-      record ? this.#replayer.storedOutcome(task, record) : this.#performUnfinished(task, startFields),
+      return stepCall.awaited?.signal ? rejectAsAbortedEarlier(stepCall) : Promise.reject(new Abandoned());
+    return this.#openSteps.during(stepCall, () =>
+      record ? this.#replayer.storedOutcome(stepCall, record) : this.#performUnfinished(stepCall, startFields),
     );
   }
 
   /**
    * Performs a step that has no outcome in this run. It first waits until the scope has replayed its stored results.
-   * @param {Task} task
+   * @param {StepCall} stepCall
    * @param {object} startFields
    */
-  async #performUnfinished(task, startFields) {
-    const { name, scope, awaited } = task;
+  async #performUnfinished(stepCall, startFields) {
+    const { name, scope, awaited } = stepCall;
     scope.throwIfStopped();
-    const earlier = takeEarlierStep(this.#journal, task);
+    const earlier = takeEarlierStep(this.#journal, stepCall);
     await scope.order.replayed();
     // A read-only check of the agent's code only replays the records. This step would be new work, so the check ends.
     if (this.#heldRun.test?.onlyReads)
@@ -160,30 +160,30 @@ export class StepDispatcher {
     // Abandon the step if a failed attempt of its outer step has called it, and the outer step has been retried since.
     if (scope.ended === "retried") throw new Abandoned();
 
-    const start = startingPointOf(this.#heldRun, task, earlier, startFields);
+    const start = startingPointOf(this.#heldRun, stepCall, earlier, startFields);
     // An earlier run has resumed the same interrupt, and has finished this step before it failed.
     const inherited = start.past.recordOf(name);
-    if (inherited) return this.#replayer.inheritOutcome(task, start.startFields, inherited);
-    if (!task.repeat && start.past.isCutOff(name))
-      return this.#replayer.endAsInterrupted(task, start.startFields, earlier);
-    if (!awaited) return this.#runner.perform(task, start);
-    return outcomeOf(await this.#waitSteps.perform(task, awaited, start), task);
+    if (inherited) return this.#replayer.inheritOutcome(stepCall, start.startFields, inherited);
+    if (!stepCall.repeat && start.past.isCutOff(name))
+      return this.#replayer.endAsInterrupted(stepCall, start.startFields, earlier);
+    if (!awaited) return this.#runner.perform(stepCall, start);
+    return outcomeOf(await this.#waitSteps.perform(stepCall, awaited, start), stepCall);
   }
 }
 
 /**
  * Returns a promise that settles as `outcome` does, but stays pending if the step is abandoned.
- * @param {Task} task
+ * @param {StepCall} stepCall
  * @param {Promise<unknown>} outcome
  */
-function pendingIfAbandoned(task, outcome) {
+function pendingIfAbandoned(stepCall, outcome) {
   const returned = outcome.catch((error) => {
     if (!(error instanceof Abandoned)) throw error;
     // The caller may be a job in a queue that several runs share, such as a rate limiter, and `bindToRun` or `fetchFor`
     // has bound it to this run. It gets an error, because a job that never returns would block that queue.
-    if (task.scope.ended && isBound())
+    if (stepCall.scope.ended && isBound())
       throw new RunlogError("run_ended", "the agent or the step of this job has ended");
-    return new Promise(() => task.onAbandoned?.());
+    return new Promise(() => stepCall.onAbandoned?.());
   });
   returned.catch(() => {}); // the log has the failure of a step that nobody awaits
   return returned;

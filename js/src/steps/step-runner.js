@@ -11,7 +11,7 @@ import { Attempt } from "./attempt.js";
 import { endFailedAttempt, subjectOf } from "./failed-attempt.js";
 import { Scope } from "./scope.js";
 import { mustStoreStartFirst } from "./write-ahead-start.js";
-/** @import { Finished, HeldRun, Journal, Outbox, Steps, Task } from "../types.js" */
+/** @import { AppendQueue, Execution, Finished, HeldRun, Journal, StepCall } from "../types.js" */
 /** @import { ConcurrencySlot } from "./concurrency-slot.js" */
 /** @import { DrainGate } from "./drain-gate.js" */
 /** @import { RunningFunctions } from "./running-functions.js" */
@@ -19,9 +19,9 @@ import { mustStoreStartFirst } from "./write-ahead-start.js";
 
 /**
  * @typedef {Object} AttemptState one attempt, with all that belongs to it
- * @property {Task} task
+ * @property {StepCall} stepCall
  * @property {Attempt} attempt
- * @property {Scope} inner
+ * @property {Scope} innerScope
  * @property {StepTimeout} [timeout]
  * @property {number} failures of the attempts before it
  * @property {Finished["context"]} [context] what it has changed in the context object of a framework
@@ -32,10 +32,10 @@ import { mustStoreStartFirst } from "./write-ahead-start.js";
  */
 
 export class StepRunner {
-  #steps;
+  #execution;
   #heldRun;
   #journal;
-  #outbox;
+  #appendQueue;
   #slot;
   #drainGate;
   #waitScheduler;
@@ -45,20 +45,20 @@ export class StepRunner {
 
   /**
    * @param {Object} dependencies
-   * @param {Steps} dependencies.steps
+   * @param {Execution} dependencies.execution
    * @param {HeldRun} dependencies.heldRun
    * @param {Journal} dependencies.journal
-   * @param {Outbox} dependencies.outbox
+   * @param {AppendQueue} dependencies.appendQueue
    * @param {ConcurrencySlot} dependencies.slot
    * @param {DrainGate} dependencies.drainGate
    * @param {WaitScheduler} dependencies.waitScheduler
    * @param {RunningFunctions} dependencies.functions
    */
-  constructor({ steps, heldRun, journal, outbox, slot, drainGate, waitScheduler, functions }) {
-    this.#steps = steps;
+  constructor({ execution, heldRun, journal, appendQueue, slot, drainGate, waitScheduler, functions }) {
+    this.#execution = execution;
     this.#heldRun = heldRun;
     this.#journal = journal;
-    this.#outbox = outbox;
+    this.#appendQueue = appendQueue;
     this.#slot = slot;
     this.#drainGate = drainGate;
     this.#waitScheduler = waitScheduler;
@@ -67,11 +67,11 @@ export class StepRunner {
 
   /**
    * Calls the function of a step until an attempt stores its outcome.
-   * @param {Task} task
+   * @param {StepCall} stepCall
    * @param {import("./step-starting-point.js").Start} start
    */
-  async perform(task, { past, origin, startFields, key: computeKey }) {
-    const { name, scope, watch } = task;
+  async perform(stepCall, { past, origin, startFields, key: computeKey }) {
+    const { name, scope, watch } = stepCall;
     const { clock } = this.#heldRun;
     const pendingKey = computeKey();
     // Continue where earlier hosts have stopped.
@@ -79,17 +79,20 @@ export class StepRunner {
     let attempt = past.attemptsOf(name) + 1;
     let failures = past.failuresOf(name);
     for (;;) {
-      if (retryAt !== undefined) await this.#delay(task, retryAt);
-      const end = await this.#drainGate.admit(task, async () => {
+      if (retryAt !== undefined) await this.#delay(stepCall, retryAt);
+      const end = await this.#drainGate.admit(stepCall, async () => {
         const facts = { key: await pendingKey, number: attempt, failures };
         scope.throwIfStopped();
-        if (mustStoreStartFirst(this.#heldRun, this.#journal, this.#outbox, task, attempt)) {
-          await this.#outbox.storeStartRecord(name, task.repeat ? startFields : { ...startFields, once: true });
+        if (mustStoreStartFirst(this.#heldRun, this.#journal, this.#appendQueue, stepCall, attempt)) {
+          await this.#appendQueue.storeStartRecord(
+            name,
+            stepCall.repeat ? startFields : { ...startFields, once: true },
+          );
         } else {
-          this.#outbox.defer(this.#outbox.startRecord(name, startFields));
+          this.#appendQueue.defer(this.#appendQueue.startRecord(name, startFields));
         }
-        const outer = { parent: scope, name, past, origin, watch, isModelCall: task.streams };
-        return this.#attempt(this.#prepare(task, outer, facts));
+        const outer = { parent: scope, name, past, origin, watch, isModelCall: stepCall.streams };
+        return this.#attempt(this.#prepare(stepCall, outer, facts));
       });
       if (!end.retry) return end.value;
       retryAt = end.retry.until;
@@ -103,41 +106,41 @@ export class StepRunner {
 
   /**
    * Waits for the time of the next attempt.
-   * @param {Task} task
+   * @param {StepCall} stepCall
    * @param {number} until
    */
-  async #delay(task, until) {
-    const { hurriesWith } = task;
+  async #delay(stepCall, until) {
+    const { hurriesWith } = stepCall;
     // A delay that is skipped still goes through the scheduler, which orders it among the other waits that are over.
     const alreadyOver = { at: 0 };
-    const wake = () => this.#waitScheduler.wake(task);
-    if (hurriesWith?.aborted) await this.#waitScheduler.wait(task, { until }, alreadyOver);
-    else await this.#waitScheduler.wait(task, { until }).finally(onAbort(hurriesWith, wake));
+    const wake = () => this.#waitScheduler.wake(stepCall);
+    if (hurriesWith?.aborted) await this.#waitScheduler.wait(stepCall, { until }, alreadyOver);
+    else await this.#waitScheduler.wait(stepCall, { until }).finally(onAbort(hurriesWith, wake));
   }
 
   /**
    * Creates the scope, the timeout and the `Attempt` for one call of the function.
-   * @param {Task} task
+   * @param {StepCall} stepCall
    * @param {import("./scope.js").Outer} outer
    * @param {{ key: string, number: number, failures: number }} facts
    * @returns {AttemptState}
    */
-  #prepare(task, outer, { key, number, failures }) {
+  #prepare(stepCall, outer, { key, number, failures }) {
     const { runId, epoch } = this.#heldRun;
-    task.scope.throwIfStopped();
-    const timeout = task.timeoutMs !== undefined || task.endsWith ? new StepTimeout(task) : undefined;
-    const { signal } = timeout ?? task.scope;
-    const inner = new Scope(this.#steps, signal, outer);
-    const attempt = new Attempt(this.#outbox, inner, {
+    stepCall.scope.throwIfStopped();
+    const timeout = stepCall.timeoutMs !== undefined || stepCall.endsWith ? new StepTimeout(stepCall) : undefined;
+    const { signal } = timeout ?? stepCall.scope;
+    const innerScope = new Scope(this.#execution, signal, outer);
+    const attempt = new Attempt(this.#appendQueue, innerScope, {
       id: `${runId}-${epoch}-${++this.#attempts}`,
-      name: task.name,
+      name: stepCall.name,
       toolCallIdsOfRun: this.#journal.toolCalls.ids,
       storedInstructions: this.#journal.storedInstructions,
       key,
       attempt: number,
       signal,
     });
-    return { task, attempt, inner, timeout, failures };
+    return { stepCall, attempt, innerScope, timeout, failures };
   }
 
   /**
@@ -151,12 +154,12 @@ export class StepRunner {
       const { probe } = this.#heldRun;
       // A crash test can end this host before or after the function.
       const work = () => this.#callFunction(state);
-      value = await (probe?.attempt(state.task, state.attempt, work) ?? work());
-      value = await storeValue(this.#outbox, subjectOf(state), state.attempt, value);
+      value = await (probe?.attempt(state.stepCall, state.attempt, work) ?? work());
+      value = await storeValue(this.#appendQueue, subjectOf(state), state.attempt, value);
     } catch (error) {
-      return endFailedAttempt(this.#heldRun, this.#outbox, state, state.timeout?.failure ?? error);
+      return endFailedAttempt(this.#heldRun, this.#appendQueue, state, state.timeout?.failure ?? error);
     }
-    await state.task.scope.order.live();
+    await state.stepCall.scope.order.live();
     return { value };
   }
 
@@ -165,23 +168,24 @@ export class StepRunner {
    * @param {AttemptState} state
    */
   async #callFunction(state) {
-    const { task, attempt, inner, timeout } = state;
-    const { name, repeat, work, watch } = task;
+    const { stepCall, attempt, innerScope, timeout } = state;
+    const { name, repeat, work, watch } = stepCall;
     watch?.context.begin(name, repeat);
-    this.#functions.beginAttempt(task, attempt);
+    this.#functions.beginAttempt(stepCall, attempt);
     try {
       timeout?.start();
-      const workInSpan = () => this.#steps.spans.inAttempt(name, () => this.#countUntilReturn(() => work?.(attempt)));
-      const value = await inner.run(workInSpan);
+      const workInSpan = () =>
+        this.#execution.spans.inAttempt(name, () => this.#countUntilReturn(() => work?.(attempt)));
+      const value = await innerScope.run(workInSpan);
       timeout?.stop();
-      this.#steps.end(inner, "returned");
+      this.#execution.end(innerScope, "returned");
       // The function must have repeated all inner steps that earlier hosts have recorded.
-      if (inner.hasSteps) await inner.order.replayed();
+      if (innerScope.hasSteps) await innerScope.order.replayed();
       return value;
     } finally {
       timeout?.stop();
-      if (!inner.ended) this.#steps.end(inner, "failed");
-      this.#functions.endAttempt(task, attempt);
+      if (!innerScope.ended) this.#execution.end(innerScope, "failed");
+      this.#functions.endAttempt(stepCall, attempt);
       attempt.close();
       this.#journal.addUsage(attempt.cost.usage);
       // The run may have given up its concurrency slot while an inner step waited for a child.

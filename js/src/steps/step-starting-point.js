@@ -7,7 +7,7 @@
 import { firstRunOf } from "../cluster/agent-conversation-reads.js";
 import { digest } from "../platform/digest.js";
 /** @import { EarlierStep } from "../records/steps-of-earlier-resumes.js" */
-/** @import { HeldRun, Journal, Task } from "../types.js" */
+/** @import { HeldRun, Journal, StepCall } from "../types.js" */
 
 /**
  * @typedef {Object} Start the starting point of a step that has no outcome in this run
@@ -21,7 +21,7 @@ import { digest } from "../platform/digest.js";
  * Returns the earlier step of a step, if any. That of a tool is found by the id of the tool call. It is found only
  * once, because a model can reuse the id for a new call.
  * @param {Journal} journal
- * @param {Task} task
+ * @param {StepCall} stepCall
  */
 export function takeEarlierStep({ earlier, toolCalls }, { name, callId, scope }) {
   const step = callId === undefined ? earlier.step(name) : earlier.takeTool(callId);
@@ -32,7 +32,7 @@ export function takeEarlierStep({ earlier, toolCalls }, { name, callId, scope })
 
 /**
  * @param {HeldRun} heldRun
- * @param {Task} task
+ * @param {StepCall} stepCall
  * @param {EarlierStep | undefined} earlier
  * @param {object} startFields
  * @returns {Start}
@@ -53,7 +53,7 @@ export function startingPointOf(heldRun, { name, scope, callId, repeat }, earlie
 
 /**
  * If the step around this one continues an earlier step, this returns the step with the same name inside that one.
- * @param {Task["scope"]} scope
+ * @param {StepCall["scope"]} scope
  * @param {string} name
  */
 function originInOuterStep(scope, name) {

@@ -2,7 +2,7 @@
 // they end depends on the attempt: after a success each gets an END, and after a failure a withdrawal.
 import { withdrawal } from "../events.js";
 import { serializeEvent } from "../lease/append-size-limits.js";
-/** @import { Kind, Metadata, Outbox } from "../types.js" */
+/** @import { AppendQueue, Kind, Metadata } from "../types.js" */
 
 /**
  * @typedef {Object} Message
@@ -13,17 +13,17 @@ import { serializeEvent } from "../lease/append-size-limits.js";
  */
 
 export class StreamedMessages {
-  #outbox;
+  #appendQueue;
   #source;
   /** @type {Map<string, Message>} */
   #byId = new Map();
 
   /**
-   * @param {Outbox} outbox the run's queue of appends
+   * @param {AppendQueue} appendQueue
    * @param {import("./live-events.js").LiveSource} source gets the error if the log rejects an event
    */
-  constructor(outbox, source) {
-    this.#outbox = outbox;
+  constructor(appendQueue, source) {
+    this.#appendQueue = appendQueue;
     this.#source = source;
   }
 
@@ -38,7 +38,7 @@ export class StreamedMessages {
     if (!this.#byId.has(messageId)) this.#start(kind, messageId, metadata);
     if (delta === "") return;
     const type = kind === "TEXT" ? "TEXT_MESSAGE_CONTENT" : "REASONING_MESSAGE_CONTENT";
-    this.#outbox.streamText(this.#source, { type, messageId, delta });
+    this.#appendQueue.streamText(this.#source, { type, messageId, delta });
   }
 
   /**
@@ -51,7 +51,7 @@ export class StreamedMessages {
     this.#byId.set(messageId, message);
     const role = kind === "TEXT" ? "assistant" : "reasoning";
     const event = serializeEvent({ type: `${kind}_MESSAGE_START`, messageId, role, metadata });
-    this.#outbox.stream({ event, source: this.#source, onStored: () => (message.isStartStored = true) });
+    this.#appendQueue.stream({ event, source: this.#source, onStored: () => (message.isStartStored = true) });
   }
 
   /**

@@ -3,7 +3,7 @@
 // the text. Each summary is a step (`%summary#1`, `%summary#2`, …), so that a new host does not write it again.
 import { readSummarized } from "../cluster/agent-conversation-reads.js";
 import { summaryType } from "../events.js";
-/** @import { Attempt, HeldRun, Journal, Json, Nodes, Steps, Summarize } from "../types.js" */
+/** @import { Attempt, Execution, HeldRun, Journal, Json, Nodes, Summarize } from "../types.js" */
 /** @import { NextSummary, StoredSummary } from "../cluster/agent-conversation-reads.js" */
 
 const prefix = "%summary#";
@@ -18,16 +18,16 @@ export const isOfSummary = (name) => name.startsWith(prefix);
  * Replays the summary steps of earlier hosts, and writes the summaries that are due. It returns the short conversation:
  * the messages, with a summary instead of the older ones.
  * @param {Object} dependencies of a run whose steps are ready
- * @param {Steps} dependencies.steps
+ * @param {Execution} dependencies.execution
  * @param {Nodes} dependencies.nodes
  * @param {HeldRun} dependencies.heldRun
  * @param {Journal} dependencies.journal
  * @param {Summarize} options
  * @param {Json[]} [claimed] the short conversation, if the node has sent it along with the run. No summary is due then
  */
-export async function summarize({ steps, nodes, heldRun, journal }, { aboveChars, keepChars, write }, claimed) {
-  const scope = steps.scope();
-  const recordedSteps = steps.past.records.flatMap(stepNameIn);
+export async function summarize({ execution, nodes, heldRun, journal }, { aboveChars, keepChars, write }, claimed) {
+  const scope = execution.scope();
+  const recordedSteps = execution.past.records.flatMap(stepNameIn);
   const limits = { aboveChars, keepChars };
   // No new summary begins in a run that resumes an interrupt, or after the agent has begun its own steps.
   const mayBegin = !journal.resumes && recordedSteps.every(isOfSummary);
@@ -39,7 +39,7 @@ export async function summarize({ steps, nodes, heldRun, journal }, { aboveChars
     let due;
     if (!recordedSteps.includes(name)) {
       if (claimed && !newest) return claimed;
-      const { messages, nextSummary } = await steps.keep(() =>
+      const { messages, nextSummary } = await execution.keep(() =>
         readSummarized(nodes, heldRun, newest, mayBegin ? limits : {}),
       );
       if (!nextSummary) return messages;
@@ -51,7 +51,7 @@ export async function summarize({ steps, nodes, heldRun, journal }, { aboveChars
       const text = await write(/** @type {any[]} */ (due.messages), step);
       return { runId: heldRun.runId, messageId: emitSummary(step, text, due) };
     };
-    newest = (await steps.perform({ scope, name, work, repeat: true })) ?? newest;
+    newest = (await execution.perform({ scope, name, work, repeat: true })) ?? newest;
   }
 }
 

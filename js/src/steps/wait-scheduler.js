@@ -4,7 +4,7 @@
 import { Abandoned } from "./errors.js";
 import { WaitPoller, endOf, needsPolling } from "./wait-polling.js";
 import { WaitResolutionOrder } from "./wait-resolution-order.js";
-/** @import { HeldRun, Task, Timer } from "../types.js" */
+/** @import { HeldRun, StepCall, Timer } from "../types.js" */
 /** @import { Child } from "./child-calls.js" */
 
 /**
@@ -22,7 +22,9 @@ import { WaitResolutionOrder } from "./wait-resolution-order.js";
  * @property {Child} [child]
  */
 
-/** @typedef {{ task: Task, wait: Wait, resolve: (end: End) => void, reject: (why: unknown) => void }} OpenWait */
+/**
+ * @typedef {{ stepCall: StepCall, wait: Wait, resolve: (end: End) => void, reject: (why: unknown) => void }} OpenWait
+ */
 
 /** A timer can drift from the clock, and cannot be set far ahead. So the clock is read again after this time. */
 const rereadMs = 10_000;
@@ -70,22 +72,22 @@ export class WaitScheduler {
 
   /**
    * Resolves when a wait is over. Waits that are over together resolve in the order of their times.
-   * @param {Task} task
+   * @param {StepCall} stepCall
    * @param {Wait} wait
    * @param {End} [end] if the caller knows that it is over
    * @returns {Promise<End>}
    */
-  wait(task, wait, end) {
+  wait(stepCall, wait, end) {
     return new Promise((resolve, reject) => {
-      if (isDropped(task)) throw whyDropped(task);
+      if (isDropped(stepCall)) throw whyDropped(stepCall);
       // Only a crash test has a probe. It may end this host here.
-      this.#heldRun.probe?.waits(task);
-      const open = { task, wait, resolve, reject };
+      this.#heldRun.probe?.waits(stepCall);
+      const open = { stepCall, wait, resolve, reject };
       const { until = Infinity } = wait;
       // A wait that is already over also goes through `#end`, so that it is sorted among the others.
       if (end || until <= this.#heldRun.clock.now()) return this.#end(open, end ?? { at: until });
       this.#open.add(open);
-      this.#openSteps.beginWait(task, wait);
+      this.#openSteps.beginWait(stepCall, wait);
       if (until < this.#timerAt) this.#setTimer(until);
       if (needsPolling(open.wait)) this.#poller.restart();
     });
@@ -108,19 +110,19 @@ export class WaitScheduler {
 
   /**
    * Ends the wait of a step early, as if a message had come. An inbox does this when its signal aborts.
-   * @param {Task} task
+   * @param {StepCall} stepCall
    */
-  wake(task) {
-    for (const open of this.#open) if (open.task === task) this.#end(open, { at: 0, message: true });
+  wake(stepCall) {
+    for (const open of this.#open) if (open.stepCall === stepCall) this.#end(open, { at: 0, message: true });
     this.readClock();
   }
 
   /** Ends the waits of the scopes that have ended or were stopped. */
   abandon() {
-    const dropped = [...this.#open].filter(({ task }) => isDropped(task));
+    const dropped = [...this.#open].filter(({ stepCall }) => isDropped(stepCall));
     for (const open of dropped) {
       this.#close(open);
-      open.reject(whyDropped(open.task));
+      open.reject(whyDropped(open.stepCall));
     }
     if (dropped.length > 0) this.readClock();
   }
@@ -163,9 +165,9 @@ export class WaitScheduler {
    */
   #end(open, end) {
     this.#close(open);
-    const { task, resolve, reject } = open;
+    const { stepCall, resolve, reject } = open;
     this.#resolutionOrder.add(end, () => {
-      if (isDropped(task)) reject(whyDropped(task));
+      if (isDropped(stepCall)) reject(whyDropped(stepCall));
       else resolve(end);
     });
   }
@@ -173,15 +175,15 @@ export class WaitScheduler {
   /** @param {OpenWait} open */
   #close(open) {
     if (this.#open.delete(open) && needsPolling(open.wait)) this.#poller.restart();
-    this.#openSteps.endWait(open.task);
+    this.#openSteps.endWait(open.stepCall);
   }
 }
 
 /**
  * Reports whether a step stops waiting, because the agent or the step that has called it has stopped or ended.
- * @param {Task} task
+ * @param {StepCall} stepCall
  */
-const isDropped = (task) => task.scope.isStopped || task.scope.abandons(task);
+const isDropped = (stepCall) => stepCall.scope.isStopped || stepCall.scope.abandons(stepCall);
 
-/** @param {Task} task */
+/** @param {StepCall} stepCall */
 const whyDropped = ({ scope }) => (scope.isStopped ? scope.stopReason : new Abandoned());

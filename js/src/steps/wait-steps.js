@@ -6,7 +6,7 @@ import { isRefusedEvent } from "../lease/held-run-errors.js";
 import { storeError } from "../records/failed-step-outcome.js";
 import { rejectingOnAbort } from "./inbox.js";
 import { storeWaitOutcome } from "./wait-outcome.js";
-/** @import { Clock, Finished, Outbox, Task } from "../types.js" */
+/** @import { AppendQueue, Clock, Finished, StepCall } from "../types.js" */
 /** @import { ChildStep } from "./child-step.js" */
 /** @import { DrainGate } from "./drain-gate.js" */
 /** @import { InboxStep } from "./inbox-step.js" */
@@ -33,7 +33,7 @@ import { storeWaitOutcome } from "./wait-outcome.js";
 
 export class WaitSteps {
   #clock;
-  #outbox;
+  #appendQueue;
   #drainGate;
   #waitScheduler;
   #childStep;
@@ -42,15 +42,15 @@ export class WaitSteps {
   /**
    * @param {Object} dependencies
    * @param {Clock} dependencies.clock
-   * @param {Outbox} dependencies.outbox
+   * @param {AppendQueue} dependencies.appendQueue
    * @param {DrainGate} dependencies.drainGate
    * @param {WaitScheduler} dependencies.waitScheduler
    * @param {ChildStep} dependencies.childStep
    * @param {InboxStep} dependencies.inboxStep
    */
-  constructor({ clock, outbox, drainGate, waitScheduler, childStep, inboxStep }) {
+  constructor({ clock, appendQueue, drainGate, waitScheduler, childStep, inboxStep }) {
     this.#clock = clock;
-    this.#outbox = outbox;
+    this.#appendQueue = appendQueue;
     this.#drainGate = drainGate;
     this.#waitScheduler = waitScheduler;
     this.#childStep = childStep;
@@ -59,49 +59,49 @@ export class WaitSteps {
 
   /**
    * Waits, stores the outcome, and returns its record.
-   * @param {Task} task
+   * @param {StepCall} stepCall
    * @param {Awaited} awaited
    * @param {Start} start
    */
-  perform(task, awaited, start) {
-    return this.#drainGate.admit(task, () => this.#waitAndStore(task, awaited, start));
+  perform(stepCall, awaited, start) {
+    return this.#drainGate.admit(stepCall, () => this.#waitAndStore(stepCall, awaited, start));
   }
 
   /**
    * Returns the outcome of a step as its caller gets it. That of an inbox also rejects when its signal aborts.
-   * @param {Task} task
+   * @param {StepCall} stepCall
    * @param {Promise<unknown>} outcome
    */
-  abortable(task, outcome) {
-    const signal = task.awaited?.signal;
-    return signal ? rejectingOnAbort(task, signal, outcome, this.#waitScheduler) : outcome;
+  abortable(stepCall, outcome) {
+    const signal = stepCall.awaited?.signal;
+    return signal ? rejectingOnAbort(stepCall, signal, outcome, this.#waitScheduler) : outcome;
   }
 
   /**
-   * @param {Task} task
+   * @param {StepCall} stepCall
    * @param {Awaited} awaited
    * @param {Start} start
    * @returns {Promise<Finished>}
    */
-  async #waitAndStore(task, awaited, { startFields, key }) {
-    const { until, startRecordStored } = this.#begin(task, awaited, startFields);
+  async #waitAndStore(stepCall, awaited, { startFields, key }) {
+    const { until, startRecordStored } = this.#begin(stepCall, awaited, startFields);
     try {
-      if (awaited.call) return await this.#childStep.perform(task, awaited.call, key(), startRecordStored);
+      if (awaited.call) return await this.#childStep.perform(stepCall, awaited.call, key(), startRecordStored);
       await startRecordStored;
-      if (awaited.inbox) return await this.#inboxStep.perform(task, until);
-      await this.#waitScheduler.wait(task, { until });
-      return await storeWaitOutcome(this.#outbox, task, { value: null });
+      if (awaited.inbox) return await this.#inboxStep.perform(stepCall, until);
+      await this.#waitScheduler.wait(stepCall, { until });
+      return await storeWaitOutcome(this.#appendQueue, stepCall, { value: null });
     } catch (error) {
       if (!failsOnlyTheStep(error, awaited)) throw error;
-      const record = await storeError(this.#outbox, task, undefined, error); // no function has run, so there is no attempt
-      await task.scope.order.live();
+      const record = await storeError(this.#appendQueue, stepCall, undefined, error); // no function has run, so there is no attempt
+      await stepCall.scope.order.live();
       return record;
     }
   }
 
   /**
    * Finds the deadline, and writes the start record, unless an earlier host has stored one with the same deadline.
-   * @param {Task} task
+   * @param {StepCall} stepCall
    * @param {Awaited} awaited
    * @param {object} startFields
    * @returns {{ until?: number, startRecordStored?: Promise<void> }}
@@ -116,7 +116,7 @@ export class WaitSteps {
       untilToStore === undefined ? startFields : { ...startFields, until: untilToStore, clock: this.#clock.stamp };
     const hasStartRecord = scope.order.hasCall(name) && untilToStore === untilOfEarlierHost;
     if (hasStartRecord) return { until };
-    return { until, startRecordStored: this.#outbox.join(this.#outbox.startRecord(name, fields)) };
+    return { until, startRecordStored: this.#appendQueue.join(this.#appendQueue.startRecord(name, fields)) };
   }
 }
 

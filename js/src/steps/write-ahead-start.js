@@ -1,7 +1,7 @@
 // Decides whether the start record of a step must be in the log before its function runs. Usually the function runs at
 // once, which saves a round trip. If the host then dies, the log may not show that the step has begun. The rules here
 // are the cases in which that would do harm.
-/** @import { HeldRun, Journal, Outbox, Task } from "../types.js" */
+/** @import { AppendQueue, HeldRun, Journal, StepCall } from "../types.js" */
 
 /** The log may refuse the start record of a step with a longer name. */
 export const longNameChars = 10_000;
@@ -9,11 +9,11 @@ export const longNameChars = 10_000;
 /**
  * @param {HeldRun} heldRun
  * @param {Journal} journal
- * @param {Outbox} outbox
- * @param {Task} task
+ * @param {AppendQueue} appendQueue
+ * @param {StepCall} stepCall
  * @param {number} attempt its number, from 1
  */
-export function mustStoreStartFirst(heldRun, journal, outbox, { scope, name, repeat, callId }, attempt) {
+export function mustStoreStartFirst(heldRun, journal, appendQueue, { scope, name, repeat, callId }, attempt) {
   // A step that must not be repeated needs the proof that it has begun.
   if (!repeat) return true;
   // Without a recently confirmed lease, another host may have the run.
@@ -28,6 +28,6 @@ export function mustStoreStartFirst(heldRun, journal, outbox, { scope, name, rep
   const isToolCallOfOtherRun = callId !== undefined && !journal.toolCalls.ids.has(callId);
   if (journal.mayResume || isToolCallOfOtherRun) return true;
   // The step may kill each of its hosts. Without a stored start record, the number of its attempt might never grow.
-  const isFirstStepAfterTakeover = heldRun.leases > 1 && !outbox.hasMadeStartRecord;
+  const isFirstStepAfterTakeover = heldRun.leases > 1 && !appendQueue.hasMadeStartRecord;
   return attempt > 1 || isFirstStepAfterTakeover;
 }

@@ -10,7 +10,7 @@ import { beginModelStep } from "./open-model-step.js";
 import { callIdCorrector, withNumberedCalls } from "./provider-call-ids.js";
 import { ReplyRecorder } from "./reply-recorder.js";
 import { recordChunk, splitDeltas } from "./delta-merging.js";
-/** @import { LoopSteps } from "../steps/agent-loop-steps.js" */
+/** @import { AgentLoopSteps } from "../steps/agent-loop-steps.js" */
 /** @import { OpenStep } from "./open-model-step.js" */
 
 /**
@@ -37,7 +37,7 @@ export class DurableModel {
    */
   takenIds = new Set();
 
-  /** @param {LoopSteps} steps */
+  /** @param {AgentLoopSteps} steps */
   constructor(steps) {
     this.#steps = steps;
   }

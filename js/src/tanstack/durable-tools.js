@@ -11,7 +11,7 @@ import { escaped } from "../steps/step-names.js";
 import { withResultsInTheirTurns } from "./older-turn-interrupts.js";
 import { ToolInvocation, inputRequestOf, outputOf, validateOutput } from "./tool-invocation.js";
 import { ToolResults } from "./tool-results.js";
-/** @import { Attempt, Json, Steps } from "../types.js" */
+/** @import { Attempt, Execution, Json } from "../types.js" */
 
 /** TanStack's own tool for finding lazy tools. It changes the state of the loop, so each host must run it. */
 const discoveryToolName = "__lazy__tool__discovery__";
@@ -41,8 +41,8 @@ export class DurableTools {
   context = new ChangeTracker();
 
   /**
-   * @param {import("../steps/agent-loop-steps.js").LoopSteps} steps
-   * @param {Steps} execution of the whole run
+   * @param {import("../steps/agent-loop-steps.js").AgentLoopSteps} steps
+   * @param {Execution} execution
    * @param {Json} options of `chat`
    * @param {string[]} noRepeat
    */
@@ -129,7 +129,7 @@ export class DurableTools {
       return invocation.run(attempt);
     };
     try {
-      const earlierExecution = this.#reuseExecution(toolCallId);
+      const earlierExecution = this.#reuseOutcome(toolCallId);
       if (earlierExecution) return outputOf(await earlierExecution, context);
       if (this.#resultCanChange(tool, toolCallId)) {
         const stored = await this.results.hold(
@@ -172,14 +172,14 @@ export class DurableTools {
    * returns that outcome, so that one approval does not run the tool twice.
    * @param {string} toolCallId
    */
-  #reuseExecution(toolCallId) {
-    const execution = this.#steps.reuse(toolCallId);
-    if (!execution) return undefined;
+  #reuseOutcome(toolCallId) {
+    const outcome = this.#steps.reuse(toolCallId);
+    if (!outcome) return undefined;
     // That loop can have failed before it stored the result.
     const { scope } = this.#steps;
     const lacksResult = scope.countOf(`execute:${toolCallId}`) > scope.countOf(`result:${toolCallId}`);
     if (!lacksResult) this.results.storedIds.add(toolCallId);
-    return execution;
+    return outcome;
   }
 
   /**

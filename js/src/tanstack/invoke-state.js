@@ -8,8 +8,8 @@ import { DurableModel } from "./durable-model.js";
 import { DurableTools } from "./durable-tools.js";
 import { approvalCheck } from "./restricted-approvals.js";
 import { resultOf } from "./result-chunks.js";
-/** @import { LoopSteps } from "../steps/agent-loop-steps.js" */
-/** @import { History, Json, Steps } from "../types.js" */
+/** @import { AgentLoopSteps } from "../steps/agent-loop-steps.js" */
+/** @import { Execution, History, Json } from "../types.js" */
 
 /** Follows one call of `chat`, from its first chunk to the end of the run. */
 export class InvokeState {
@@ -34,8 +34,8 @@ export class InvokeState {
   #error;
 
   /**
-   * @param {LoopSteps} steps
-   * @param {Steps} execution of the whole run
+   * @param {AgentLoopSteps} steps
+   * @param {Execution} execution
    * @param {boolean} hasEarlierWork
    * @param {Json} options
    * @param {string[]} noRepeat the names of the tools that must not run again after a crash

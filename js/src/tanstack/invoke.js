@@ -10,8 +10,8 @@ import { filterUntrustedInstructions } from "../conversation/untrusted-instructi
 import { needsOf } from "../conversation/interrupts-and-decisions.js";
 import { rejectMistakes } from "../options/option-checks.js";
 import { withResults } from "../records/steps-of-earlier-resumes.js";
-import { LoopSteps } from "../steps/agent-loop-steps.js";
-import { scopeOf, stepsSymbol } from "../steps/scope.js";
+import { AgentLoopSteps } from "../steps/agent-loop-steps.js";
+import { scopeOf, executionSymbol } from "../steps/scope.js";
 import { idInChatOf, withCallAsShown } from "./approved-call-enforcement.js";
 import { trackApprovedCalls } from "./approved-call-tracker.js";
 import { approverEdits } from "./approver-edits.js";
@@ -21,7 +21,7 @@ import { withWaitingCallsClosed } from "./older-turn-interrupts.js";
 import { applyLayouts } from "./reply-layout.js";
 import { approvedCallsOf, decisionOn, passedOverInterrupts, planResume } from "./resume-decisions.js";
 import { toChatMessages } from "./to-tanstack-messages.js";
-/** @import { Json, RecordContext, Steps } from "../types.js" */
+/** @import { Execution, Json, RecordContext } from "../types.js" */
 
 /**
  * Runs a chat. tanstack.d.ts describes it.
@@ -41,8 +41,8 @@ export async function invoke(run, chat, given) {
   // `scopeOf` also marks the agent as one with steps. From here on an error fails the run, and no other host tries it.
   const scope = scopeOf(run);
   checkArguments(chat, options, given);
-  const execution = /** @type {Steps} */ (/** @type {any} */ (run)[stepsSymbol]);
-  const loop = new LoopSteps(scope, "TanStack AI", { toolTimeoutMs, storeInstructions });
+  const execution = /** @type {Execution} */ (/** @type {any} */ (run)[executionSymbol]);
+  const loop = new AgentLoopSteps(scope, "TanStack AI", { toolTimeoutMs, storeInstructions });
   const state = new InvokeState(loop, execution, continuesEarlierWork(run), options, noRepeat);
   await scope.ready();
 

@@ -4,7 +4,7 @@
 import { withTexts } from "../records/text-deduplication.js";
 import { StepFailed } from "../steps/errors.js";
 import { isEnd, usageOf } from "./adapter-stream.js";
-/** @import { LoopSteps } from "../steps/agent-loop-steps.js" */
+/** @import { AgentLoopSteps } from "../steps/agent-loop-steps.js" */
 /** @import { Attempt } from "../types.js" */
 
 /**
@@ -18,7 +18,7 @@ import { isEnd, usageOf } from "./adapter-stream.js";
 /**
  * Begins the step of a model call. It returns the stored chunks if an earlier host has finished that step. Otherwise
  * it returns the open step, which the caller must end.
- * @param {LoopSteps} steps
+ * @param {AgentLoopSteps} steps
  * @param {any} adapter
  * @returns {Promise<any[] | OpenStep>}
  */
@@ -37,7 +37,7 @@ export async function beginModelStep(steps, adapter) {
 }
 
 /**
- * @param {LoopSteps} steps
+ * @param {AgentLoopSteps} steps
  * @param {any} adapter
  * @param {AbortSignal} signal
  * @returns {Promise<any[] | OpenStep>}

@@ -9,7 +9,7 @@
 import { callIn } from "../cluster/interrupt-call-lookup.js";
 import { closesOtherBranch, onlyClosesOlder } from "../conversation/interrupts-and-decisions.js";
 import { checkGivenCall, idInChatOf } from "./approved-call-enforcement.js";
-/** @import { History, Json, Steps } from "../types.js" */
+/** @import { Execution, History, Json } from "../types.js" */
 /** @import { ApprovedCall } from "../steps/approved-call-checks.js" */
 
 /**
@@ -73,15 +73,15 @@ export function passedOverInterrupts({ messages, interrupts }) {
 
 /**
  * Returns the calls that the run has approved. It throws if one of them cannot run.
- * @param {Steps} steps the run's steps. Their `approved` tracks the approved calls that the run must execute
+ * @param {Execution} execution
  * @param {History} history
  * @param {string} runId
  * @param {Json} options of `chat`. Its messages can have a call that the history has lost
  */
-export async function approvedCallsOf(steps, history, runId, { messages }) {
-  const calls = await steps.approved.find(
+export async function approvedCallsOf(execution, history, runId, { messages }) {
+  const calls = await execution.approved.find(
     history,
-    { runId, resume: await steps.decisions() },
+    { runId, resume: await execution.decisions() },
     { isRequest: ({ metadata }) => metadata?.kind === "approval" },
   );
   for (const call of calls) {
@@ -89,10 +89,11 @@ export async function approvedCallsOf(steps, history, runId, { messages }) {
     // call, but they cannot undo a result.
     const cannotRun = call.isClosed && (!messages || callHasResult(history, call.interrupt.id));
     // `reject` also fails the run, so the agent cannot catch the error and go on.
-    if (cannotRun) throw steps.approved.reject(call);
+    if (cannotRun) throw execution.approved.reject(call);
     // The program's messages must have the call as it was approved, or `checkGivenCall` throws. That no longer matters
     // if this run has executed the call already. `executions` knows a call by the id that it had in `chat`.
-    if (messages && !steps.executions.has(idInChatOf(call.interrupt))) checkGivenCall(steps.approved, call, messages);
+    if (messages && !execution.executions.has(idInChatOf(call.interrupt)))
+      checkGivenCall(execution.approved, call, messages);
   }
   return calls;
 }

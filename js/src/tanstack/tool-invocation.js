@@ -68,7 +68,7 @@ export class ToolInvocation {
 
 /**
  * Gives `chat` the output of a tool, or throws the tool's request for input. Records store that request as `question`.
- * @param {import("../steps/approved-call-outcomes.js").Execution} execution
+ * @param {import("../steps/approved-call-outcomes.js").ToolOutcome} outcome
  * @param {any} context of the tool
  */
 export function outputOf({ output, metadata, question }, context) {

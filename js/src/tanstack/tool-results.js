@@ -9,8 +9,8 @@
 import { timeoutCode } from "../events.js";
 import { StepFailed, StepInterrupted } from "../steps/errors.js";
 import { chunkOf, resultOf } from "./result-chunks.js";
-/** @import { Execution } from "../steps/approved-call-outcomes.js" */
-/** @import { Attempt, Json, Scope, Steps } from "../types.js" */
+/** @import { ToolOutcome } from "../steps/approved-call-outcomes.js" */
+/** @import { Attempt, Execution, Json, Scope } from "../types.js" */
 
 /** The tool results of one `chat`. */
 export class ToolResults {
@@ -45,8 +45,8 @@ export class ToolResults {
   isAfterModelCall = false;
 
   /**
-   * @param {import("../steps/agent-loop-steps.js").LoopSteps} steps
-   * @param {Steps} execution of the whole run
+   * @param {import("../steps/agent-loop-steps.js").AgentLoopSteps} steps
+   * @param {Execution} execution
    * @param {Json[]} middleware of the program
    */
   constructor(steps, execution, middleware) {
@@ -59,12 +59,12 @@ export class ToolResults {
   /**
    * Runs a tool in the step `execute:ID`, which holds its result back.
    * @param {string} id
-   * @param {(attempt: Attempt) => Promise<Execution>} work
+   * @param {(attempt: Attempt) => Promise<ToolOutcome>} work
    * @param {Parameters<Scope["step"]>[2]} options
    */
   async hold(id, work, options) {
     const fallbacks = this.#needsFallback(id) ? this.#fallbacks : undefined;
-    const noteEnd = (/** @type {Execution} */ { question } = {}) => {
+    const noteEnd = (/** @type {ToolOutcome} */ { question } = {}) => {
       if (question)
         fallbacks?.delete(id); // the tool waits for input, so its call stays open
       else fallbacks?.setFinished(id, this.edits.get(id));
@@ -72,18 +72,18 @@ export class ToolResults {
     // A cancel can arrive while the step's record is stored. So the function itself notes its end, too.
     const trackedWork = (/** @type {Attempt} */ attempt) => {
       fallbacks?.setRunning(id);
-      const noteUnlessCutOff = (/** @type {Execution} */ execution = {}) => {
-        if (!attempt.step.signal.aborted) noteEnd(execution);
+      const noteUnlessCutOff = (/** @type {ToolOutcome} */ outcome = {}) => {
+        if (!attempt.step.signal.aborted) noteEnd(outcome);
       };
-      const outcome = work(attempt);
-      void outcome.then(noteUnlessCutOff, () => noteUnlessCutOff());
-      return outcome;
+      const running = work(attempt);
+      void running.then(noteUnlessCutOff, () => noteUnlessCutOff());
+      return running;
     };
     this.#heldIds.add(id);
     try {
-      const execution = await this.#steps.step(`execute:${id}`, trackedWork, { ...options, callId: id });
-      noteEnd(execution);
-      return execution;
+      const outcome = await this.#steps.step(`execute:${id}`, trackedWork, { ...options, callId: id });
+      noteEnd(outcome);
+      return outcome;
     } catch (error) {
       if (isErrorOfTool(error)) noteEnd();
       throw error;

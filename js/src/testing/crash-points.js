@@ -1,12 +1,12 @@
 // A crash test runs an agent many times, and kills its host at another point each time: for example, before or after
 // the function of a step. The code that performs steps calls the hooks of a `CrashPointProbe`, which turns them into
-// these points. A `Task` is one call of a step, and its scope is the code that has called it: the agent, or another
+// these points. A `StepCall` is one call of a step, and its scope is the code that has called it: the agent, or another
 // step.
 import { RunlogError } from "../errors.js";
 import { unlessAborted } from "../platform/timers.js";
 import { StepFailed } from "../steps/errors.js";
 import { CallSite } from "./call-site.js";
-/** @import { Attempt, HeldRun, Steps, Task } from "../types.js" */
+/** @import { Attempt, Execution, HeldRun, StepCall } from "../types.js" */
 
 /**
  * @typedef {Object} Point where a host can die
@@ -23,12 +23,12 @@ import { CallSite } from "./call-site.js";
  */
 export class CrashPointProbe {
   #heldRun;
-  #steps;
+  #execution;
   #reached;
   #crashed = false;
   /**
    * The steps that were called and have no outcome.
-   * @type {Map<Task, CallSite>}
+   * @type {Map<StepCall, CallSite>}
    */
   open = new Map();
   /** Whether two steps of one scope were open at the same time. */
@@ -46,18 +46,18 @@ export class CrashPointProbe {
 
   /**
    * @param {HeldRun} heldRun
-   * @param {Steps} steps
+   * @param {Execution} execution
    * @param {(point: Point) => void} reached is called at each point, and may call `crash`
    */
-  constructor(heldRun, steps, reached) {
+  constructor(heldRun, execution, reached) {
     this.#heldRun = heldRun;
-    this.#steps = steps;
+    this.#execution = execution;
     this.#reached = reached;
     heldRun.probe = this;
     // A host releases a run that only sleeps, and the next host replays the agent. Even a run without a crash would
     // then show the mistakes that the test looks for. `loop()` prevents that release. It is meant for the agent loop of
     // a framework, and here that state never ends.
-    steps.loop();
+    execution.loop();
   }
 
   /**
@@ -69,7 +69,7 @@ export class CrashPointProbe {
     this.#crashed = true;
     if (heldRun.over) return;
     // `onRelease` would supply the records of a graceful release.
-    void this.#steps.drained().then(() => {
+    void this.#execution.drained().then(() => {
       heldRun.onRelease = undefined;
       heldRun.stop(new RunlogError("released", "the crash test has ended this host"));
     });
@@ -77,20 +77,20 @@ export class CrashPointProbe {
 
   /**
    * Follows a step from its call to its outcome.
-   * @param {Task} task
+   * @param {StepCall} stepCall
    * @param {Promise<unknown>} outcome
    */
-  step(task, outcome) {
-    this.sawParallelSteps ||= [...this.open.keys()].some(({ scope }) => scope === task.scope);
+  step(stepCall, outcome) {
+    this.sawParallelSteps ||= [...this.open.keys()].some(({ scope }) => scope === stepCall.scope);
     const line = new CallSite();
-    this.open.set(task, line);
+    this.open.set(stepCall, line);
     /** @type {Called} */
-    const called = { step: task.name, line };
+    const called = { step: stepCall.name, line };
     // Only a step inside another step has a scope with an `outer`.
-    if (!task.scope.outer) this.called.push(called);
+    if (!stepCall.scope.outer) this.called.push(called);
     const ended = (/** @type {boolean} */ isStored) => {
-      this.open.delete(task);
-      return isStored ? this.#pass("stored", task, line) : undefined;
+      this.open.delete(stepCall);
+      return isStored ? this.#pass("stored", stepCall, line) : undefined;
     };
     return outcome.then(
       async (value) => {
@@ -107,29 +107,29 @@ export class CrashPointProbe {
 
   /**
    * Follows one call of the function of a step.
-   * @param {Task} task
+   * @param {StepCall} stepCall
    * @param {Attempt} attempt
    * @param {() => Promise<unknown>} work
    */
-  async attempt(task, attempt, work) {
+  async attempt(stepCall, attempt, work) {
     this.keys.push(attempt.step.key);
     // The first text of the attempt is a point, too. So patch `say`, which streams text, for one call.
     const { say } = attempt;
     attempt.say = (...text) => {
       attempt.say = say;
       attempt.say(...text);
-      if (this.open.has(task)) this.#report("text", task);
+      if (this.open.has(stepCall)) this.#report("text", stepCall);
     };
-    await this.#pass("before", task);
-    return work().finally(() => this.#pass("after", task));
+    await this.#pass("before", stepCall);
+    return work().finally(() => this.#pass("after", stepCall));
   }
 
   /**
    * Reports that a step begins to wait.
-   * @param {Task} task
+   * @param {StepCall} stepCall
    */
-  waits(task) {
-    this.#report("waits", task);
+  waits(stepCall) {
+    this.#report("waits", stepCall);
   }
 
   /** Reports that the terminal event is about to be stored. */
@@ -140,20 +140,20 @@ export class CrashPointProbe {
   /**
    * Resolves if the host survives a point. Otherwise it rejects when the run has stopped.
    * @param {Point["kind"]} kind
-   * @param {Task} [task]
+   * @param {StepCall} [stepCall]
    * @param {CallSite} [line]
    */
-  async #pass(kind, task, line) {
-    this.#report(kind, task, line);
+  async #pass(kind, stepCall, line) {
+    this.#report(kind, stepCall, line);
     if (this.#crashed) await unlessAborted(new Promise(() => {}), this.#heldRun.signal);
   }
 
   /**
    * @param {Point["kind"]} kind
-   * @param {Task} [task]
+   * @param {StepCall} [stepCall]
    * @param {CallSite} [line]
    */
-  #report(kind, task, line = task && this.open.get(task)) {
-    if (!this.#crashed && !this.#heldRun.signal.aborted) this.#reached({ kind, step: task?.name ?? "", line });
+  #report(kind, stepCall, line = stepCall && this.open.get(stepCall)) {
+    if (!this.#crashed && !this.#heldRun.signal.aborted) this.#reached({ kind, step: stepCall?.name ?? "", line });
   }
 }

@@ -2,9 +2,9 @@
 // reports the points at which a crash is possible, such as before and after each step. The host asks `diesAt` at each
 // point.
 import { findHeldRun } from "../lease/held-run-registry.js";
-import { stepsSymbol } from "../steps/scope.js";
+import { executionSymbol } from "../steps/scope.js";
 import { CrashPointProbe } from "./crash-points.js";
-/** @import { RecordContext, Task } from "../types.js" */
+/** @import { RecordContext, StepCall } from "../types.js" */
 
 /** @typedef {import("./crash-points.js").Point & { agent?: string }} Point `agent` is the name of a child */
 
@@ -20,7 +20,7 @@ export class CrashingHost {
   probes = new Map();
   /**
    * The steps with `repeat: false` that were open at the death.
-   * @type {Task[]}
+   * @type {StepCall[]}
    */
   interrupted = [];
 
@@ -46,14 +46,14 @@ export class CrashingHost {
    * @param {string} [agent] the name of the agent, if the run is a child
    */
   attach(run, holder, agent) {
-    const steps = /** @type {any} */ (run)[stepsSymbol];
-    const heldRun = findHeldRun(steps.runId, holder);
+    const execution = /** @type {any} */ (run)[executionSymbol];
+    const heldRun = findHeldRun(execution.runId, holder);
     run.signal.throwIfAborted();
     if (!heldRun) throw new TypeError(`${holder} does not have run ${run.runId}`);
     // `test` shortens the wait for a recorded step that the agent does not call. A replay then waits only as long as
     // the earlier hosts have existed, and a short grace period.
     heldRun.test = { earlierMs: performance.now() - this.#since };
-    const probe = new CrashPointProbe(heldRun, steps, (point) => {
+    const probe = new CrashPointProbe(heldRun, execution, (point) => {
       if (this.#diesAt({ ...point, agent })) this.#die();
     });
     this.probes.set(run.runId, probe);

@@ -4,7 +4,7 @@
 // crash.
 import { currentMarks, scopeAt } from "../runtime/async-context.js";
 import { CallSite } from "./call-site.js";
-/** @import { Scope, Task } from "../types.js" */
+/** @import { Scope, StepCall } from "../types.js" */
 /** @import { CrashingHost } from "./crashing-host.js" */
 
 /**
@@ -62,7 +62,7 @@ export class Effects {
   /** The names of the effects of the steps that a crash has interrupted. */
   get ofInterruptedSteps() {
     return this.#all
-      .filter(({ host, scope }) => host.interrupted.some((task) => isInside(scope, task)))
+      .filter(({ host, scope }) => host.interrupted.some((stepCall) => isInside(scope, stepCall)))
       .map(({ name }) => name);
   }
 
@@ -114,12 +114,13 @@ const stepOf = ({ scope }) => scope?.outer?.name;
 /**
  * Reports whether a scope is the function of a step, or is inside that function.
  * @param {Reported["scope"]} scope
- * @param {Task} task
+ * @param {StepCall} stepCall
  * @returns {boolean}
  */
-function isInside(scope, task) {
+function isInside(scope, stepCall) {
   const outer = scope?.outer;
   return (
-    outer !== undefined && ((outer.parent === task.scope && outer.name === task.name) || isInside(outer.parent, task))
+    outer !== undefined &&
+    ((outer.parent === stepCall.scope && outer.name === stepCall.name) || isInside(outer.parent, stepCall))
   );
 }

@@ -9,7 +9,7 @@ import { cut, firstDifference, printed, without } from "./value-diff.js";
 /** @import { Report, RunReport } from "./trial-report.js" */
 
 /** @typedef {{ text: string, advice?: string }} Difference */
-/** @typedef {RunReport["steps"][number]} StepCall */
+/** @typedef {RunReport["steps"][number]} ReportedStep */
 
 /**
  * Returns the first difference between two trials, if any.
@@ -53,7 +53,7 @@ function divergenceOf(got, wanted, baseline) {
   for (const call of got.steps) {
     const at = unmatched.findIndex(({ step }) => step === call.step);
     if (at < 0 || (at > 0 && isOrdered)) {
-      const isSkipped = (/** @type {StepCall} */ expected) => !got.steps.some(({ step }) => step === expected.step);
+      const isSkipped = (/** @type {ReportedStep} */ expected) => !got.steps.some(({ step }) => step === expected.step);
       return unexpectedCall(call, isOrdered ? unmatched[0] : unmatched.find(isSkipped), baseline);
     }
     const [expected] = unmatched.splice(at, 1);
@@ -64,8 +64,8 @@ function divergenceOf(got, wanted, baseline) {
 }
 
 /**
- * @param {StepCall} got
- * @param {StepCall | undefined} wanted the step that the agent should have called instead, if any
+ * @param {ReportedStep} got
+ * @param {ReportedStep | undefined} wanted the step that the agent should have called instead, if any
  * @param {string} baseline
  */
 function unexpectedCall({ step, line }, wanted, baseline) {
@@ -74,8 +74,8 @@ function unexpectedCall({ step, line }, wanted, baseline) {
 }
 
 /**
- * @param {StepCall} got
- * @param {StepCall} wanted
+ * @param {ReportedStep} got
+ * @param {ReportedStep} wanted
  * @param {string} baseline
  */
 function differenceInStepResult({ step, line, value }, wanted, baseline) {

@@ -7,13 +7,13 @@ import { inspect } from "node:util";
 import { Runlog } from "../../index.js";
 import { withFirstInput } from "../hosting/run-input.js";
 import { isSource } from "../event-sources/source-iteration.js";
-import { stepsSymbol } from "../steps/scope.js";
+import { executionSymbol } from "../steps/scope.js";
 import { InterruptResumer } from "./interrupt-resumer.js";
 import { TrialHosts } from "./trial-hosts.js";
 import { msUntilDue, isAboutToWork, obstacleOf, onlyWaits } from "./trial-waits.js";
 import { directFetch } from "./unmocked-fetch.js";
 /** @import { Agent, CrashTestOptions, Effect } from "../../testing.js" */
-/** @import { Client, RunInfo, ServeContext, Steps } from "../types.js" */
+/** @import { Client, Execution, RunInfo, ServeContext } from "../types.js" */
 /** @import { Point } from "./crashing-host.js" */
 
 /**
@@ -180,21 +180,21 @@ export class Trial {
     // The user has probably written a child as `(effect) => async (run) => …`, which is the form of the tested agent.
     if (typeof result === "function" && name !== testedAgent)
       this.#testFailure ??= { error: new TypeError(`crashTest: agents.${name} returns a function. ${childUsage}`) };
-    /** @type {Steps} */
-    const steps = /** @type {any} */ (run)[stepsSymbol];
+    /** @type {Execution} */
+    const execution = /** @type {any} */ (run)[executionSymbol];
     // An agent without steps that returns a source of events has no result.
-    const hasResult = !host.signal.aborted && (steps.used || !isSource(result));
-    if (hasResult) seen.result = () => comparableResult(steps, result);
+    const hasResult = !host.signal.aborted && (execution.used || !isSource(result));
+    if (hasResult) seen.result = () => comparableResult(execution, result);
     return result;
   }
 }
 
 /**
  * Returns the result of an agent as JSON, or as text if JSON cannot represent it.
- * @param {Steps} steps
+ * @param {Execution} execution
  * @param {unknown} result
  */
-function comparableResult(steps, result) {
+function comparableResult(execution, result) {
   const asText = () => inspect(result, { depth: null, maxArrayLength: null, maxStringLength: null, sorted: true });
-  return steps.answerOf(result).catch(asText);
+  return execution.answerOf(result).catch(asText);
 }

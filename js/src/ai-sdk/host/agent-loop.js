@@ -9,7 +9,7 @@ import { needsOf, withNeeds } from "../../conversation/interrupts-and-decisions.
 import { callEvents, resultEvent } from "../../events.js";
 import { canonicalJson, tryParseJson } from "../../json.js";
 import { textOf } from "../../steps/errors.js";
-import { LoopSteps } from "../../steps/agent-loop-steps.js";
+import { AgentLoopSteps } from "../../steps/agent-loop-steps.js";
 import { encode } from "../../value-codec.js";
 import { asSdkMetadata, sdkFieldsOf } from "../messages/event-metadata.js";
 import { outputMetadata } from "../messages/tool-result-metadata.js";
@@ -95,7 +95,7 @@ export class AgentLoop {
   constructor(scope, { approvalsNeed, ...options }) {
     this.#needs = needsOf("approvalsNeed", approvalsNeed);
     this.scope = scope;
-    this.steps = new LoopSteps(scope, "The AI SDK", options);
+    this.steps = new AgentLoopSteps(scope, "The AI SDK", options);
   }
 
   /**

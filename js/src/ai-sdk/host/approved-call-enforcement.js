@@ -2,17 +2,16 @@
 // approved call exactly once, with the input that the approver saw. This file finds the approved calls of a run, and
 // makes the run fail if the AI SDK would change or skip one.
 //
-// The `tracker` (approved-call-checks.js) does the failing, so that an agent cannot go on by catching the error. It is
-// the run's `steps.approved`.
+// approved-call-checks.js does the failing, so that an agent cannot go on by catching the error.
 import { withoutOverruledDenials } from "../../conversation/overruled-denials.js";
 import { fallback } from "../../errors.js";
 import { tryParseJson } from "../../json.js";
-import { stepsSymbol } from "../../steps/scope.js";
+import { executionSymbol } from "../../steps/scope.js";
 import { encode } from "../../value-codec.js";
 import { callIdIn, inputsOf, isExecutedElsewhere, partsFor } from "./approved-calls-in-prompt.js";
 import { sdkFieldsOf } from "../messages/event-metadata.js";
 /** @import { ApprovedCall, ApprovedCalls } from "../../steps/approved-call-checks.js" */
-/** @import { History, Steps } from "../../types.js" */
+/** @import { Execution, History } from "../../types.js" */
 /** @import { AgentLoop } from "./agent-loop.js" */
 
 /**
@@ -22,13 +21,13 @@ import { sdkFieldsOf } from "../messages/event-metadata.js";
  */
 export async function approvedCallsOf(run, readHistory) {
   const { runId } = run;
-  const steps = /** @type {Steps} */ (run[stepsSymbol]);
-  const resume = await steps.decisions();
+  const execution = /** @type {Execution} */ (run[executionSymbol]);
+  const resume = await execution.decisions();
   // The host's credential can be limited to this one run. It may then not read the history.
   const history = resume.length > 0 && (await readHistory().catch(fallback(undefined, "forbidden")));
   if (!history) return [];
   // A failed run can have stored a denial as the result of a call that this run approves. That denial does not count.
-  return steps.approved.find(
+  return execution.approved.find(
     withoutOverruledDenials(history, runId),
     { runId, resume },
     { isYes: (payload) => payload?.approved === true },
@@ -38,7 +37,7 @@ export async function approvedCallsOf(run, readHistory) {
 /**
  * Returns the approved calls that the run has not executed yet. It fails the run if the program's own messages change
  * one of them.
- * @param {Steps} runSteps
+ * @param {Execution} runSteps
  * @param {AgentLoop} loop
  * @param {ApprovedCall[]} calls
  * @param {any} options

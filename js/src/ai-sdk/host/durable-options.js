@@ -7,7 +7,7 @@ import { durableModel } from "./durable-model.js";
 import { silentModel } from "./silent-model.js";
 import { durableTool, durableRepair } from "./durable-tools.js";
 import { rejectUnrecordedOptions, checkNoRepeat } from "./invoke-argument-checks.js";
-/** @import { Steps } from "../../types.js" */
+/** @import { Execution } from "../../types.js" */
 /** @import { AgentLoop } from "./agent-loop.js" */
 /** @import { Steering } from "./steering.js" */
 
@@ -69,12 +69,12 @@ export function withSteps(loop, steering, options, noRepeat, replaceRejected) {
 /**
  * Returns a function that replaces the attachments which a model has rejected with a short note. Each model call can
  * have another model.
- * @param {Steps} steps
+ * @param {Execution} execution
  * @param {() => Promise<{ messages: any[] }>} history
  * @param {Steering} steering its `taken` has the messages that the user has sent during this reply
  * @returns {(prompt: any[], model: any) => Promise<any[]>}
  */
-export function attachmentReplacer(steps, history, { taken }) {
+export function attachmentReplacer(execution, history, { taken }) {
   const rejectedByModel = new Map();
   // For each message with notes, the message without them. The SDK passes the notes of one model call on to the next.
   const originals = new WeakMap();
@@ -82,7 +82,7 @@ export function attachmentReplacer(steps, history, { taken }) {
     const prompt = given.map((message) => originals.get(message) ?? message);
     if (prompt.flatMap(attachmentsOf).length === 0) return prompt;
     const { messages } = await history();
-    if (!rejectedByModel.has(modelId)) rejectedByModel.set(modelId, await steps.rejected(messages, modelId));
+    if (!rejectedByModel.has(modelId)) rejectedByModel.set(modelId, await execution.rejected(messages, modelId));
     const noted = withNotes(prompt, [...messages, ...taken], rejectedByModel.get(modelId));
     noted.forEach((message, at) => originals.set(message, prompt[at]));
     return noted;

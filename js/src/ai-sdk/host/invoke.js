@@ -12,7 +12,7 @@ import { filterUntrustedInstructions } from "../../conversation/untrusted-instru
 import { onlyClosesOlder } from "../../conversation/interrupts-and-decisions.js";
 import { flagOf } from "../../options/value-checks.js";
 import { rejectMistakes } from "../../options/option-checks.js";
-import { scopeOf, stepsSymbol } from "../../steps/scope.js";
+import { scopeOf, executionSymbol } from "../../steps/scope.js";
 import { withRealApprovals } from "./approval-guards.js";
 import { approvedCallsOf, dueCalls, expectCalls } from "./approved-call-enforcement.js";
 import { endOfReply, isApprovedIn, callIdIn, withCallAsShown } from "./approved-calls-in-prompt.js";
@@ -22,7 +22,7 @@ import { conversationOf, promptOf } from "./history-to-prompt.js";
 import { checkAgent, rejectUnrecordedOptions } from "./invoke-argument-checks.js";
 import { AgentLoop } from "./agent-loop.js";
 import { Steering } from "./steering.js";
-/** @import { Steps } from "../../types.js" */
+/** @import { Execution } from "../../types.js" */
 
 /**
  * The steps of the runs that are in an `invoke`. A run can have only one at a time.
@@ -55,7 +55,7 @@ export async function invoke(run, agent, given = {}) {
   // If the run has stopped, `ready` rejects with the reason, or never settles.
   if (loop.scope.isStopped) await loop.scope.ready();
 
-  const runSteps = run[stepsSymbol]; // the state of the whole run
+  const runSteps = run[executionSymbol]; // the state of the whole run
   lockRun(runSteps);
   // The SDK works between its steps. Until `releaseRun` is called, the host does not release the run as idle.
   const releaseRun = loop.scope.keepRun();
@@ -119,7 +119,7 @@ export async function invoke(run, agent, given = {}) {
   }
 }
 
-/** @param {Steps} runSteps */
+/** @param {Execution} runSteps */
 function lockRun(runSteps) {
   if (invoking.has(runSteps))
     throw new TypeError("invoke: another invoke of this run has not ended. Inside a tool, call the AI SDK directly");
@@ -140,7 +140,7 @@ function cachedHistoryReader(run) {
   /** @type {ReturnType<typeof run.history> | undefined} */
   let history;
   return () => {
-    history ??= run[stepsSymbol].approved.historyOf(run);
+    history ??= run[executionSymbol].approved.historyOf(run);
     return history;
   };
 }

@@ -8,10 +8,10 @@
 // that has called `invoke`: the agent, or the function of a step. One scope can run several loops.
 import { turn } from "../../platform/timers.js";
 import { perObject } from "../../platform/per-object-cache.js";
-import { stepsSymbol } from "../../steps/scope.js";
+import { executionSymbol } from "../../steps/scope.js";
 import { toModelMessages } from "../messages/to-model-messages.js";
 import { resultPartsOf, withLateResults } from "./late-results-in-prompt.js";
-/** @import { Json, RecordContext, Steps } from "../../types.js" */
+/** @import { Execution, Json, RecordContext } from "../../types.js" */
 
 /**
  * Returns the list of the messages that the loops of a scope have taken from the inbox. These loops share the list.
@@ -104,11 +104,11 @@ export class Steering {
    * @param {Json[]} inputs
    */
   async #newMessagesOf(inputs) {
-    /** @type {Steps} */
-    const steps = Reflect.get(this.#run, stepsSymbol);
+    /** @type {Execution} */
+    const execution = Reflect.get(this.#run, executionSymbol);
     // This is `run.history()`, which ends with the run's user message. It throws if the run approves a call that can no
     // longer run. With `historyOf`, that fails the run even if the agent catches the error.
-    const history = await steps.approved.historyOf(this.#run);
+    const history = await execution.approved.historyOf(this.#run);
     const knownIds = new Set([...history.messages, ...this.taken].map(({ id }) => id));
     const { runId, retryOf } = this.#run;
     const isFromThisReply = (/** @type {any} */ { id, role }) => {

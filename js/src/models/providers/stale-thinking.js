@@ -14,40 +14,40 @@ const staleSetup = "stale";
 
 /**
  * Returns the registered thinking of a run. It maps each signature to the digest of its setup, if that is known.
- * @type {(steps: object) => Map<string, string | undefined>}
+ * @type {(execution: object) => Map<string, string | undefined>}
  */
 const setupsOf = perObject(() => new Map());
 
 /**
  * Registers the thinking of a history that `historyFor` returns.
- * @param {object} steps
+ * @param {object} execution
  * @param {Json[]} history as Anthropic's messages
  * @param {Json[]} conversation the same as AG-UI messages
  */
-export function registerThinking(steps, history, conversation) {
+export function registerThinking(execution, history, conversation) {
   const setups = metadataBySignature(conversation, signedWithKey);
   for (const signature of blocksOf(history).filter(isThinking).map(signatureOf))
-    setupsOf(steps).set(signature, setups.get(signature));
+    setupsOf(execution).set(signature, setups.get(signature));
 }
 
 /**
  * Registers the thinking of a replayed reply that an earlier host got with another setup.
- * @param {object} steps
+ * @param {object} execution
  * @param {Json} reply
  */
-export function markThinkingStale(steps, { content }) {
-  for (const block of objectsIn(content).filter(isThinking)) setupsOf(steps).set(signatureOf(block), staleSetup);
+export function markThinkingStale(execution, { content }) {
+  for (const block of objectsIn(content).filter(isThinking)) setupsOf(execution).set(signatureOf(block), staleSetup);
 }
 
 /**
  * Returns the body of a request, without all registered thinking if some of it is stale. `changes` then has the options
  * of `fetch` that send this body.
- * @param {object} steps
+ * @param {object} execution
  * @param {ModelRequest} request
  * @returns {Promise<{ body: Json, changes?: RequestInit }>}
  */
-export async function withoutStaleThinking(steps, { body, headers: given }) {
-  const setups = setupsOf(steps);
+export async function withoutStaleThinking(execution, { body, headers: given }) {
+  const setups = setupsOf(execution);
   // The signature of an AWS request covers the body, so the body must not change.
   if (setups.size === 0 || given.get("authorization")?.startsWith("AWS4-")) return { body };
   const isRegistered = (/** @type {Json} */ block) => isThinking(block) && setups.has(signatureOf(block));

@@ -8,21 +8,21 @@ import { resultEvent } from "../../events.js";
 import { StepFailed } from "../../steps/errors.js";
 import { escaped } from "../../steps/step-names.js";
 import { earlierCallsOf, isDeniedOrCancelled } from "./earlier-tool-calls.js";
-/** @import { Position, Scope, Steps } from "../../types.js" */
+/** @import { Execution, Position, Scope } from "../../types.js" */
 /** @import { EarlierCall } from "./earlier-tool-calls.js" */
 
 /**
  * Runs these steps, and returns the position. It returns undefined if this run is to give no earlier call a result.
- * @param {Steps} steps
+ * @param {Execution} execution
  * @param {Scope} scope
  * @returns {Promise<Position | undefined>}
  */
-export async function storeDenials(steps, scope) {
-  const calls = await earlierCallsOf(steps);
+export async function storeDenials(execution, scope) {
+  const calls = await earlierCallsOf(execution);
   const deniedCalls = calls.filter((call) => isDeniedOrCancelled(call) && !call.begunInEarlierRun);
   for (const call of deniedCalls) {
     if (wasLeftOutByOlderVersion(scope, call)) continue;
-    const events = denialEventsOf(steps, call);
+    const events = denialEventsOf(execution, call);
     await scope
       .step(`denial:${call.id}`, (attempt) => attempt.emit(...events))
       // The step fails only if the call has a result already. That failure is ignored.
@@ -30,7 +30,7 @@ export async function storeDenials(steps, scope) {
     call.hasDenial = true;
   }
   if (calls.some(({ isDue, begunInEarlierRun }) => isDue || begunInEarlierRun))
-    return scope.step("history:results", () => steps.position());
+    return scope.step("history:results", () => execution.position());
 }
 
 /**
@@ -44,11 +44,11 @@ function wasLeftOutByOlderVersion(scope, call) {
 }
 
 /**
- * @param {Steps} steps
+ * @param {Execution} execution
  * @param {EarlierCall} call
  */
-function denialEventsOf(steps, { id, hasDenial }) {
-  const begunInThisRun = steps.toolPlaces.has(id);
+function denialEventsOf(execution, { id, hasDenial }) {
+  const begunInThisRun = execution.toolPlaces.has(id);
   if (hasDenial || begunInThisRun) return [];
   return [resultEvent(id, { status: "denied" }, { denied: true })];
 }

@@ -37,7 +37,7 @@ export async function matchEarlierById(caller, sentId, invocation) {
   const call = calls.find((open) => open.id === id || withoutReuseSuffix(open.id) === id);
   if (!call) {
     // No open call has this id. But if an interrupt about it still lacks its approval, the tool must not run.
-    const state = !isInTool(caller.scope) && (await undecidedInterruptAbout(caller.steps, id));
+    const state = !isInTool(caller.scope) && (await undecidedInterruptAbout(caller.execution, id));
     if (state) throw notApprovedError(id, state);
     return undefined;
   }
@@ -78,16 +78,16 @@ export async function matchEarlierByArguments(caller, invocation) {
  * invokes, or after the scope has stopped or the run's steps have closed.
  * @param {Caller} caller
  */
-const openCallsFor = async ({ steps, scope }) =>
-  isInTool(scope) || scope.isStopped || steps.isClosed ? [] : earlierCallsOf(steps);
+const openCallsFor = async ({ execution, scope }) =>
+  isInTool(scope) || scope.isStopped || execution.isClosed ? [] : earlierCallsOf(execution);
 
 /**
  * Reports whether a call is still free for an invocation.
  * @param {Caller} caller
  * @param {EarlierCall} call
  */
-function isUnmatched({ steps, scope }, { id }) {
-  const runsInOtherScope = (steps.toolPlaces.get(id) ?? scope.prefix) !== scope.prefix;
+function isUnmatched({ execution, scope }, { id }) {
+  const runsInOtherScope = (execution.toolPlaces.get(id) ?? scope.prefix) !== scope.prefix;
   if (runsInOtherScope) return false;
   const wasMatchedInThisScope = expectedCallsOf(scope).hasBegun(id);
   if (wasMatchedInThisScope) return false;
@@ -151,9 +151,9 @@ const isSpecificEnough = (call, args) => hasValues(call.args) || !hasValues(pars
  * @returns {Match | undefined}
  */
 function assign(caller, call, invocation, { isAmbiguous }) {
-  const { steps, scope } = caller;
+  const { execution, scope } = caller;
   const { id, begunInEarlierRun, payloads, interruptState } = call;
-  const begunInThisRun = steps.toolPlaces.has(id);
+  const begunInThisRun = execution.toolPlaces.has(id);
   const isFirstStart = !begunInEarlierRun && !begunInThisRun;
   if (isFirstStart && ranAsStandaloneStep(caller, invocation)) return undefined;
   // Without this error, the run that gets the approval would run the tool a second time.
@@ -163,7 +163,7 @@ function assign(caller, call, invocation, { isAmbiguous }) {
   if (isFirstStart) warnUnlessClearApproval(payloads);
 
   // Claim the call, so that `isUnmatched` is false for every later invocation.
-  steps.toolPlaces.set(id, scope.prefix);
+  execution.toolPlaces.set(id, scope.prefix);
   expectedCallsOf(scope).markBegun(call);
   return { callId: id, isDenied: payloads.some(denies) };
 }
@@ -174,9 +174,9 @@ function assign(caller, call, invocation, { isAmbiguous }) {
  * @param {Caller} caller
  * @param {Invocation} invocation
  */
-const ranAsStandaloneStep = ({ steps, scope }, { standaloneStep }) =>
+const ranAsStandaloneStep = ({ execution, scope }, { standaloneStep }) =>
   // `standaloneStep` is the name that the invocation's step has if no call matches.
-  isRecorded(scope, standaloneStep) || Boolean(steps.earlier.step(scope.nextName(standaloneStep)));
+  isRecorded(scope, standaloneStep) || Boolean(execution.earlier.step(scope.nextName(standaloneStep)));
 
 /** @param {unknown[]} payloads of the decisions about a call */
 function warnUnlessClearApproval(payloads) {

@@ -3,7 +3,7 @@
 // In run 1, the model calls `refund` with the id c1, and the run ends with an interrupt to get an approval. Run 2
 // brings the decision `{ approved: true }`. For run 2, c1 is an *earlier call* in the state "approved".
 //
-// Reading the calls also fills `steps.toolPlaces`, from which other files learn that an earlier host of this run has
+// Reading the calls also fills `execution.toolPlaces`, from which other files learn that an earlier host of this run has
 // begun a call's tool.
 import { fallback } from "../../errors.js";
 import { tryParseJson } from "../../json.js";
@@ -12,7 +12,7 @@ import { workingAgents } from "../../runtime/running-agent-registry.js";
 import { escaped } from "../../steps/step-names.js";
 import { objectsIn } from "../providers/provider-json.js";
 import { decisiveState, statesOf } from "./tool-call-interrupt-states.js";
-/** @import { Json, Steps } from "../../types.js" */
+/** @import { Execution, Json } from "../../types.js" */
 /** @import { InterruptState } from "./tool-call-interrupt-states.js" */
 
 /**
@@ -31,32 +31,32 @@ const readCallsOnce = perObject(readCalls);
 
 /**
  * Returns the calls of earlier runs to which this run may give results, those of the newest message first.
- * @param {Steps} steps
+ * @param {Execution} execution
  */
-export function earlierCallsOf(steps) {
-  const calls = readCallsOnce(steps).catch(fallback([], "forbidden")); // the credential may not cover earlier runs
-  void steps.track(calls); // the run waits for this, even if the agent does not await its tool
-  return steps.keep(() => calls); // meanwhile, the host does not release the run as one that only waits
+export function earlierCallsOf(execution) {
+  const calls = readCallsOnce(execution).catch(fallback([], "forbidden")); // the credential may not cover earlier runs
+  void execution.track(calls); // the run waits for this, even if the agent does not await its tool
+  return execution.keep(() => calls); // meanwhile, the host does not release the run as one that only waits
 }
 
 /**
  * Returns the messages up to the user message of a run. An agent of `serve` has them already.
- * @param {Steps} steps
+ * @param {Execution} execution
  */
-export async function conversationOf(steps) {
-  const messagesOfAgent = workingAgents.get(steps);
-  await steps.ready();
-  return objectsIn(messagesOfAgent ?? (await steps.history()).messages);
+export async function conversationOf(execution) {
+  const messagesOfAgent = workingAgents.get(execution);
+  await execution.ready();
+  return objectsIn(messagesOfAgent ?? (await execution.history()).messages);
 }
 
 /**
  * Reads the earlier calls from the conversation and its interrupts.
- * @param {Steps} steps
+ * @param {Execution} execution
  * @returns {Promise<EarlierCall[]>}
  */
-async function readCalls(steps) {
-  const messages = await conversationOf(steps);
-  const begunIds = steps.earlier.callIds;
+async function readCalls(execution) {
+  const messages = await conversationOf(execution);
+  const begunIds = execution.earlier.callIds;
   const resultKinds = new Map(
     messages.map(({ toolCallId, metadata }) => [toolCallId, metadata?.denied === true ? "denial" : "result"]),
   );
@@ -69,12 +69,12 @@ async function readCalls(steps) {
   const openCalls = callsByReply.flat().filter(({ id }) => begunIds.has(id) || resultKinds.get(id) !== "result");
   if (openCalls.length === 0) return [];
 
-  const { interrupts, resume } = await steps.history();
+  const { interrupts, resume } = await execution.history();
   const decisions = objectsIn(resume);
   const interruptStates = await statesOf(interrupts, decisions, callsByReply.flat());
-  restoreToolScopes(steps, openCalls);
+  restoreToolScopes(execution, openCalls);
   for (const entry of interruptStates) {
-    if (entry.call && entry.state === "denied" && wasTakenForApproval(steps, entry.call.id, entry.payload))
+    if (entry.call && entry.state === "denied" && wasTakenForApproval(execution, entry.call.id, entry.payload))
       entry.state = "approved";
   }
   return openCalls.map((call) => {
@@ -94,18 +94,18 @@ async function readCalls(steps) {
 }
 
 /**
- * Records in which scope an earlier host of this run has begun the tool of each call. `steps.toolPlaces` maps the id of
- * a call to the prefix of that scope. For example, the step `outer#1/tool:c1#1` maps `c1` to `outer#1/`.
- * @param {Steps} steps
+ * Records in which scope an earlier host of this run has begun the tool of each call. For example,
+ * the step `outer#1/tool:c1#1` maps `c1` to `outer#1/`.
+ * @param {Execution} execution
  * @param {Json[]} calls
  */
-function restoreToolScopes(steps, calls) {
-  for (const { begin: stepName = "" } of steps.past.records) {
+function restoreToolScopes(execution, calls) {
+  for (const { begin: stepName = "" } of execution.past.records) {
     for (const { id } of calls) {
       // With the added "/", a step of the agent's own scope matches, too. Its prefix is empty.
       if (!`/${stepName}`.endsWith(`/tool:${escaped(id)}#1`)) continue;
       const scopePrefix = stepName.slice(0, stepName.lastIndexOf("/") + 1);
-      steps.toolPlaces.set(id, scopePrefix);
+      execution.toolPlaces.set(id, scopePrefix);
     }
   }
 }
@@ -113,7 +113,7 @@ function restoreToolScopes(steps, calls) {
 /**
  * Reports whether an older version of this package took a denial such as `{ approved: 0 }` for an approval, and began
  * the tool. The call must then count as approved, or the replay of the run would diverge.
- * @param {Steps} steps
+ * @param {Execution} execution
  * @param {string} id of the call
  * @param {any} payload
  */

@@ -7,7 +7,7 @@ import { denies } from "../../conversation/interrupts-and-decisions.js";
 import { withoutReuseSuffix, shortIdOf } from "../../conversation/tool-call-ids.js";
 import { fallback } from "../../errors.js";
 import { objectsIn } from "../providers/provider-json.js";
-/** @import { Json, Steps } from "../../types.js" */
+/** @import { Execution, Json } from "../../types.js" */
 
 /** @typedef {(typeof statesByPriority)[number]} InterruptState */
 
@@ -58,13 +58,13 @@ export const decisiveState = (interruptsOfCall) =>
 
 /**
  * Returns the state of the newest interrupt about a tool call, unless there is none or this run has a decision for it.
- * @param {Steps} steps
+ * @param {Execution} execution
  * @param {string} id
  */
-export async function undecidedInterruptAbout(steps, id) {
-  const reading = steps.history().catch(fallback({ interrupts: [], resume: [] }, "forbidden"));
-  void steps.track(reading); // the run does not end meanwhile, and `keep` prevents its release
-  const { interrupts, resume } = await steps.keep(() => reading);
+export async function undecidedInterruptAbout(execution, id) {
+  const reading = execution.history().catch(fallback({ interrupts: [], resume: [] }, "forbidden"));
+  void execution.track(reading); // the run does not end meanwhile, and `keep` prevents its release
+  const { interrupts, resume } = await execution.keep(() => reading);
   const interruptStates = await statesOf(interrupts, objectsIn(resume), [{ id }]);
   // Only the entries of the interrupts about this tool call have a `call`.
   const state = interruptStates.findLast(({ call }) => call)?.state;

@@ -43,7 +43,7 @@ import { pairingOf } from "./tool-result-pairing.js";
  * @returns {Match | undefined}
  */
 export function matchCallOfThisRun(caller, invocation) {
-  const { steps, scope } = caller;
+  const { execution, scope } = caller;
   const unexpectedId = unexpectedIdOf(caller, invocation);
   if (unexpectedId !== undefined && gotResultFromRequest(caller, unexpectedId))
     return { step: invocation.standaloneStep };
@@ -53,7 +53,7 @@ export function matchCallOfThisRun(caller, invocation) {
   const call = preferredCall(scope, calls);
   // `id` is the call's id in the conversation. The library can know it under another one, the `sentId`.
   const idInLibrary = call.sentId || call.id;
-  const awaitsApproval = steps.asksAbout(idInLibrary);
+  const awaitsApproval = execution.asksAbout(idInLibrary);
   if (awaitsApproval) throw notApprovedError(call.id, "pending");
 
   const choice = choose(scope, call, invocation, isCertain);
@@ -68,9 +68,9 @@ export function matchCallOfThisRun(caller, invocation) {
  * @param {Caller} caller
  * @param {Invocation} invocation
  */
-function unexpectedIdOf({ steps, scope }, { id }) {
+function unexpectedIdOf({ execution, scope }, { id }) {
   if (id === undefined || expectedCallsOf(scope).withSentId(id).length > 0) return undefined;
-  return steps.hasCall(id) ? id : undefined;
+  return execution.hasCall(id) ? id : undefined;
 }
 
 /**
@@ -79,8 +79,8 @@ function unexpectedIdOf({ steps, scope }, { id }) {
  * @param {Caller} caller
  * @param {string} id
  */
-const gotResultFromRequest = ({ steps, scope }, id) =>
-  pairingOf(steps).hasResultFromRequest(id) && !isRecorded(scope, `tool:${id}`);
+const gotResultFromRequest = ({ execution, scope }, id) =>
+  pairingOf(execution).hasResultFromRequest(id) && !isRecorded(scope, `tool:${id}`);
 
 /**
  * A unique id decides. Otherwise the calls of this tool with the most similar arguments are the candidates.

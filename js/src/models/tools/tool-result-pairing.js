@@ -16,7 +16,7 @@ import { formatNamed } from "../request-recognition.js";
 import { findCallOfResult, isSilentCall } from "./tool-result-matching.js";
 import { resultKeyOf, storeResult } from "./tool-result-storing.js";
 import { nameAndArgsOf } from "./tool-results-in-requests.js";
-/** @import { ModelRequest, Scope, Steps } from "../../types.js" */
+/** @import { Execution, ModelRequest, Scope } from "../../types.js" */
 /** @import { Reply } from "../reply-record.js" */
 /** @import { Sender, TrackedCall } from "./tool-result-matching.js" */
 /** @import { SentResult } from "./tool-results-in-requests.js" */
@@ -25,10 +25,10 @@ import { nameAndArgsOf } from "./tool-results-in-requests.js";
 const replyOfEarlierRun = "";
 
 /** Returns the pairing of a run. */
-export const pairingOf = perObject((/** @type {Steps} */ steps) => new ResultPairing(steps));
+export const pairingOf = perObject((/** @type {Execution} */ execution) => new ResultPairing(execution));
 
 class ResultPairing {
-  #steps;
+  #execution;
   /**
    * All tracked calls, also paired and silent ones, by their reply, id, name and arguments.
    * @type {Map<string, TrackedCall>}
@@ -37,17 +37,17 @@ class ResultPairing {
   #idsLeftWithoutResultByEarlierHosts;
   #hasTrackedSkippedSteps = false;
 
-  /** @param {Steps} steps that are ready */
-  constructor(steps) {
-    this.#steps = steps;
+  /** @param {Execution} execution that is ready */
+  constructor(execution) {
+    this.#execution = execution;
     /**
      * The ids of the calls that lack a result now. A new call must not get such an id, because the log would take both
      * calls for the same one.
      */
-    this.callsWithoutResult = steps.unansweredCalls ?? new Set(); // an older copy of this package lacks that set
+    this.callsWithoutResult = execution.unansweredCalls ?? new Set(); // an older copy of this package lacks that set
     this.#idsLeftWithoutResultByEarlierHosts = new Set(this.callsWithoutResult);
-    // With this, `steps` can tell whether `storeResults` has stored the result of a call.
-    steps.resultKeyOf = (id) => resultKeyOf(this.#newestWithId(id));
+    // With this, the execution can tell whether `storeResults` has stored the result of a call.
+    execution.resultKeyOf = (id) => resultKeyOf(this.#newestWithId(id));
   }
 
   /**
@@ -66,7 +66,7 @@ class ResultPairing {
       this.callsWithoutResult.add(call.id);
       // A new call can reuse the id of a finished one.
       const isNew = tracked === call;
-      if (isNew) this.#steps.toolPlaces.delete(call.id);
+      if (isNew) this.#execution.toolPlaces.delete(call.id);
     }
   }
 
@@ -90,7 +90,7 @@ class ResultPairing {
       if (sender.isSilent && !isSilentCall(call)) continue;
       // `storeResult` also sets the call's `isPaired` and `hasResult`. It gives false if the call does not get this
       // result, as when the step of a durable tool stores one.
-      if (await storeResult(this.#steps, call, result)) pairedIds.push(call.id);
+      if (await storeResult(this.#execution, call, result)) pairedIds.push(call.id);
     }
     return pairedIds;
   }
@@ -100,7 +100,7 @@ class ResultPairing {
    * @param {string} id
    */
   hasResultFromRequest(id) {
-    const hasToolStep = this.#steps.toolPlaces.has(id);
+    const hasToolStep = this.#execution.toolPlaces.has(id);
     return !hasToolStep && this.#newestWithId(id)?.hasResult === true;
   }
 
@@ -120,7 +120,7 @@ class ResultPairing {
    */
   #trackCallsOfSkippedSteps() {
     this.#hasTrackedSkippedSteps = true;
-    const calls = earlierReplies(this.#steps)
+    const calls = earlierReplies(this.#execution)
       .filter(isComplete)
       .flatMap((reply) => this.#callsIn({ format: formatNamed(reply.format) }, reply, true));
     const newestById = new Map(calls.filter((call) => !isSilentCall(call)).map((call) => [call.id, call]));
@@ -137,9 +137,9 @@ class ResultPairing {
    * requests of other runs have only placeholders for these results.
    */
   async #trackCallsOfEarlierRuns() {
-    const calls = await earlierCallsOf(this.#steps);
+    const calls = await earlierCallsOf(this.#execution);
     if (calls.length === 0) return;
-    const decisions = (await this.#steps.history()).resume ?? [];
+    const decisions = (await this.#execution.history()).resume ?? [];
     if (decisions.length === 0) return;
     for (const earlier of calls) {
       const { id, name } = earlier;

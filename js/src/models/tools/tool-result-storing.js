@@ -10,7 +10,7 @@ import { conversationOf, isDeniedOrCancelled } from "./earlier-tool-calls.js";
 import { durableToolNames } from "./expected-tool-calls.js";
 import { isSilentCall } from "./tool-result-matching.js";
 import { contentOf } from "./tool-results-in-requests.js";
-/** @import { Steps } from "../../types.js" */
+/** @import { Execution } from "../../types.js" */
 /** @import { TrackedCall } from "./tool-result-matching.js" */
 
 /** Part of each text that a node puts into a history instead of a result. */
@@ -22,23 +22,23 @@ const durabilityAdvice =
 
 /**
  * Stores a result, unless its call gets one in another way. It reports whether the call's result is this one.
- * @param {Steps} steps
+ * @param {Execution} execution
  * @param {TrackedCall} call
  * @param {import("./tool-results-in-requests.js").SentResult} sent
  */
-export async function storeResult(steps, call, { id: sentId, result }) {
+export async function storeResult(execution, call, { id: sentId, result }) {
   const content = contentOf(result);
   // A history can have an old denial or a placeholder for an earlier run's call. The call then stays unpaired, so that
   // a later request can still bring its real result.
-  if (call.earlier && (await isFromHistory(steps, [call.id, sentId], content))) return false;
+  if (call.earlier && (await isFromHistory(execution, [call.id, sentId], content))) return false;
   call.isPaired = true;
-  if (isSilentCall(call) || hasUndecidedInterrupt(steps, call) || hasToolStep(steps, call)) return false;
+  if (isSilentCall(call) || hasUndecidedInterrupt(execution, call) || hasToolStep(execution, call)) return false;
 
   const isDenied = call.earlier !== undefined && isDeniedOrCancelled(call.earlier);
   // If the log has the result already, there are no events, and `storeOnce` appends nothing.
   const events = call.hasResult ? [] : [{ ...resultEvent(call.id, "", metadataOf(result, isDenied)), content }];
   call.hasResult = true;
-  const outcome = await steps.storeOnce(resultKeyOf(call), events);
+  const outcome = await execution.storeOnce(resultKeyOf(call), events);
   warnAbout(outcome, call.name, isDenied);
   return true;
 }
@@ -52,12 +52,12 @@ export const resultKeyOf = (call) => `result ${call?.replyId} ${call?.id}`;
 /**
  * Reports whether a result only comes from the history, and not from the tool. Until the tool of an earlier run's call
  * has run, the history has an old denial or a placeholder for it.
- * @param {Steps} steps
+ * @param {Execution} execution
  * @param {Array<string | undefined>} callIds
  * @param {unknown} content
  */
-async function isFromHistory(steps, callIds, content) {
-  const messages = await conversationOf(steps);
+async function isFromHistory(execution, callIds, content) {
+  const messages = await conversationOf(execution);
   const oldResults = messages.filter(({ toolCallId }) => toolCallId && callIds.includes(toolCallId));
   return String(content).includes(placeholderResultText) || oldResults.some((message) => message.content === content);
 }
@@ -65,17 +65,17 @@ async function isFromHistory(steps, callIds, content) {
 /**
  * Reports whether an interrupt about a call has no decision in this run. An earlier run can have raised it, or this
  * one.
- * @param {Steps} steps
+ * @param {Execution} execution
  * @param {TrackedCall} call
  */
-function hasUndecidedInterrupt(steps, { id, sentId, earlier }) {
+function hasUndecidedInterrupt(execution, { id, sentId, earlier }) {
   if (["pending", "expired", "closed"].includes(earlier?.interruptState ?? "")) return true;
-  return steps.asksAbout(id) || steps.asksAbout(sentId ?? id);
+  return execution.asksAbout(id) || execution.asksAbout(sentId ?? id);
 }
 
 /**
  * Reports whether the step of a durable tool gives a call its result, on any host.
- * @param {Steps} steps
+ * @param {Execution} execution
  * @param {TrackedCall} call
  */
 function hasToolStep({ toolPlaces, executions, past }, { id, earlier, hasResult }) {

@@ -3,7 +3,7 @@
 /** @import { Awaited } from "./wait-steps.js" */
 
 /**
- * @typedef {Object} Fields those of a `Task` beyond `Subject`, which has its name
+ * @typedef {Object} Fields those of a `StepCall` beyond `Subject`, which has its name
  * @property {Scope} scope the code that has called it: the agent, or the function of another step
  * @property {(attempt: Attempt) => unknown} [work] its function
  * @property {Awaited} [awaited] instead of `work`: the time, message or child that it waits for
@@ -20,10 +20,10 @@
  * @property {string} [callId] for the step of a tool, the id of its tool call
  * @property {(value: any) => Usage[]} [usageOf] finds the tokens in a result that an older version has stored
  * @property {import("../context/change-tracker.js").Watch} [watch] tracks the changes of a framework's context object
- * @property {import("../runtime/inbox-consumers.js").InboxConsumers} [audience] of an inbox without an AbortSignal:
+ * @property {import("../runtime/inbox-consumers.js").InboxConsumers} [consumers] of an inbox without an AbortSignal:
  *   finds out whether any code still awaits the inbox, or whether it has lost a race
  * @property {boolean} [isDecided] the result of an inbox is on its way to the log, so an abort comes too late
- * @typedef {import("../records/step-outcome.js").Subject & Fields} Task
+ * @typedef {import("../records/step-outcome.js").Subject & Fields} StepCall
  */
 
 export {};
