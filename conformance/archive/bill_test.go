@@ -7,7 +7,6 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"testing"
 
 	"github.com/runlog/runlog/client"
@@ -48,7 +47,7 @@ func TestWholeBill(t *testing.T) {
 	c.command(true, "stats --thread "+likeAChild, " 4300 ", `--thread-prefix "`+likeAChild+`/"`)
 	c.command(true, "stats --thread-prefix "+likeAChild+"/", " 21 ")
 	c.command(true, "threads --no-children --max 2 --prefix acme", "\nacme2:chat ", "\n"+likeAChild+" ")
-	blocks := slices.DeleteFunc(sqlOf(t, "howto/inspect.md"), isFinishedCalls)
+	blocks := sqlOf(t, "howto/inspect.md")
 	db := database{program(t, "duckdb"), filepath.Join(dir, must(c.Client.Cluster(ctx))(t).ClusterID), blocks[0][1]}
 	db.expect(t, blocks[4][1], [][]any{{"acme", "m", 4321, 4}, {"acme2", "m", 650_000, 2}})
 }

@@ -38,7 +38,7 @@ func TestQueries(t *testing.T) {
 	t.Parallel()
 	duckdb, ctx, dir := program(t, "duckdb"), t.Context(), t.TempDir()
 	c := newCluster(t, 1, "--archive", dir).restart()
-	blocks := slices.DeleteFunc(sqlOf(t, "howto/inspect.md"), isFinishedCalls)
+	blocks := sqlOf(t, "howto/inspect.md")
 	queries := []func([]apiRun) [][]any{endings, frequentErrors, toolFigures, tokens, questions}
 	if len(blocks) != 1+len(queries) {
 		t.Fatalf("the page has %d blocks of SQL", len(blocks))
@@ -108,8 +108,8 @@ func TestFinishedCalls(t *testing.T) {
 		}
 	}
 	c.archiveAll(runs)
-	blocks := sqlOf(t, "howto/inspect.md")
-	views := blocks[0][1] + blocks[slices.IndexFunc(blocks, isFinishedCalls)][1]
+	blocks := sqlOf(t, "reference/operations.md")
+	views := sqlOf(t, "howto/inspect.md")[0][1] + blocks[slices.IndexFunc(blocks, isFinishedCalls)][1]
 	db := database{duckdb, filepath.Join(dir, must(c.Client.Cluster(t.Context()))(t).ClusterID), views}
 	db.expect(t, "FROM finished_calls ORDER BY thread_id, (arguments->'n')::INT", want)
 }

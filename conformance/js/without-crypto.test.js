@@ -25,7 +25,7 @@ const {
 });
 
 /** The globals that the table about React Native names. */
-const needed = readFileSync(`${import.meta.dirname}/../../docs/howto/chat.md`, "utf8")
+const needed = readFileSync(`${import.meta.dirname}/../../docs/reference/packages.md`, "utf8")
   .split("### React Native")[1]
   .split("\n## ")[0]
   .split("\n")

@@ -33,7 +33,7 @@ func TestFind(t *testing.T) {
 		"high memory usage":                 "reference/limits.md#high-memory-usage",
 		"disk space not freed after delete": "reference/retention.md#when-disk-space-is-freed",
 		"number of retries for one step":    "howto/steps.md#retry-a-step-with-backoff",
-		"rename a thread":                   "howto/chat.md#rename-a-thread-or-change-its-metadata",
+		"rename a thread":                   "howto/chat.md#rename-a-thread",
 		"Cloudflare R2":                     "reference/operations.md#s3-compatible-object-storage",
 	} {
 		if first := firstHits(text, entries); !slices.Contains(first, want) {
@@ -42,7 +42,7 @@ func TestFind(t *testing.T) {
 	}
 }
 
-// Nine in ten questions find their answer. Each new section moves the ranks of others, so a few may miss it.
+// Nine in ten central questions find their answer. Each new section moves the ranks of others, so the list stays short.
 //
 // A line of testdata/questions.txt has a section and a question that it answers (model-labelled). The subjects come from
 // public issues of similar systems. The manual was edited for these questions, so new ones are found less often.

@@ -50,7 +50,7 @@ func TestUpgradeOfAnApplication(t *testing.T) {
 		npm install $NODE_URL/js/client.tgz
 		pip install` + firstWheel + application)
 	// A copy of the application keeps its old packages.
-	sh("mkdir kept; cp -r package*.json node_modules kept; cd kept\n" + commandsIn(t, source+"/docs/howto/upgrade.md", "Packages from a URL"))
+	sh("mkdir kept; cp -r package*.json node_modules kept; cd kept\n" + commandsIn(t, source+"/docs/reference/compatibility.md", "Packages from a URL"))
 	upgrade(g, node)
 	sh("rm -r cache; cd kept; npm ci; pip install --force-reinstall vendor/*.whl; diff -r node_modules/@runlog ../node_modules/@runlog\n" + application)
 	sh(commandsIn(t, source+"/js/README.md", "Install") + commandsIn(t, source+"/python/README.md", "Install") + application + hasNewCode)
