@@ -136,8 +136,16 @@ func (d *Dispatch) AwaitStart(now Time) Await {
 	return Await{}
 }
 
-// Unheard reports whether the run is queued or was skipped. Then no agent has seen its messages, and they are in no history.
-func (d *Dispatch) Unheard() bool { return d != nil && (d.Turn == TurnQueued || d.Turn == TurnSkipped) }
+// QueuedOrSkipped reports whether the run waits in its thread's queue, or has ended without getting its turn. Then no agent has
+// seen its messages, and they are in no history.
+func (d *Dispatch) QueuedOrSkipped() bool {
+	return d != nil && (d.Turn == TurnQueued || d.Turn == TurnSkipped)
+}
+
+// Unheard calls [Dispatch.QueuedOrSkipped].
+//
+// Deprecated: Use [Dispatch.QueuedOrSkipped].
+func (d *Dispatch) Unheard() bool { return d.QueuedOrSkipped() }
 
 // Passed reports whether the forced retry of an earlier run has bypassed this one: see [RetryNote.Passed]. Then the messages
 // of this run are not on the retry's branch.

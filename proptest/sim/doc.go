@@ -12,7 +12,7 @@
 //   - Every run ends, and fails only for a reason in its program.
 //   - When the cause of a failure is gone, a retry completes.
 //   - No effect begins below a cancelled run.
-//   - Each effect has one key, no finished step runs again, and each message is heard once.
+//   - Each effect has one key, no finished step runs again, and each message is received once.
 //   - Limits hold, and no wait ends early.
 //   - Readers get the transcript of a run without faults.
 //   - A consumer that uses Sync and dies now and then has exactly the runs, metadata and transcripts of the cluster.

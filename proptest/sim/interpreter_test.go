@@ -212,11 +212,11 @@ func (x interpreter) wait(ctx context.Context, it *program.Place) (value string,
 		return "", steps.Defer(ctx, it.Name, x.childOf(it.Child), on...)
 	}
 	inputs, err := steps.Inbox(ctx, it.Name, millis(it.WaitMs))
-	var heard []string
+	var received []string
 	for _, in := range inputs {
-		heard = append(heard, in.Messages[0].Text())
+		received = append(received, in.Messages[0].Text())
 	}
-	return strings.Join(heard, " "), err
+	return strings.Join(received, " "), err
 }
 
 func (x interpreter) childOf(job *program.Job) steps.Child {

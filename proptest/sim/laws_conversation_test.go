@@ -12,22 +12,22 @@ import (
 	"github.com/runlog/runlog/proptest/sim/program"
 )
 
-// messagesAreHeardOnce: a message is heard by one inbox, or becomes a turn. It can stay unheard only after a cancel, or if the run
-// that took it did not finish.
-func messagesAreHeardOnce(c court) {
+// messagesAreReceivedOnce: a message is received by one inbox, or becomes a turn. It can be lost only after a cancel, or if the
+// run that took it did not finish.
+func messagesAreReceivedOnce(c court) {
 	for _, a := range c.asks {
 		r := c.run(event.RunID(a.job.Label))
-		heard := where(c.outcomes, func(o *outcome) bool {
+		received := where(c.outcomes, func(o *outcome) bool {
 			return o.Op == program.OpInbox && slices.Contains(strings.Fields(o.value), a.job.Label)
 		})
-		inboxes, turns := len(groups(heard, func(o *outcome) string { return o.Label })), min(len(c.staysOf(r)), 1)
+		inboxes, turns := len(groups(received, func(o *outcome) string { return o.Label })), min(len(c.staysOf(r)), 1)
 		switch taker := c.runs[r.last.TakenBy]; {
 		case r.changes == nil:
 			c.objects(a.thread, "%s has no run", a.job.Label)
 		case inboxes+turns > 1:
-			c.objects(a.thread, "%s has %d turns, and is heard by %v", a.job.Label, turns, heard)
+			c.objects(a.thread, "%s has %d turns, and is received by %v", a.job.Label, turns, received)
 		case taker != nil && inboxes == 0 && slices.ContainsFunc(c.created, func(later *run) bool { return later.finished() && slices.Contains(c.chain(later), taker) }):
-			c.objects(a.thread, "%s has taken %s, and its agent has not heard it", taker.id, a.job.Label)
+			c.objects(a.thread, "%s has taken %s, and its agent has not received it", taker.id, a.job.Label)
 		}
 	}
 }
@@ -126,24 +126,25 @@ func checkTools(c court, r *run, outcomes []*outcome) {
 	}
 }
 
-// checkUserMessages: a branch has messages of the user once and in order, and all that its agents have heard.
+// checkUserMessages: a branch has messages of the user once and in order, and all that its agents have received.
 func checkUserMessages(c court, r *run) {
 	if slices.Contains(c.passed, r.id) { // its branch is abandoned
 		return
 	}
-	unheard := func(label string) bool { // it has ended before a host had it. A retry that went first leaves it on another branch
+	endedWithoutHost := func(label string) bool { // a retry that went first leaves such a run on another branch
 		asked := c.run(event.RunID(label))
 		return !asked.last.Skipped && asked.first(event.ChangeAcquired) == nil
 	}
-	got := texts(where(r.result.messages, func(m client.Message) bool { return m.Role == "user" && !unheard(m.Text()) }))
+	got := texts(where(r.result.messages, func(m client.Message) bool { return m.Role == "user" && !endedWithoutHost(m.Text()) }))
 	var want []string
 	for _, a := range c.asks {
 		asked := c.run(event.RunID(a.job.Label))
-		heardIn := asked
+		receivedIn := asked
 		if asked.last.Skipped {
-			heardIn = c.runs[asked.last.TakenBy]
+			receivedIn = c.runs[asked.last.TakenBy]
 		}
-		if a.thread == r.thread && heardIn != nil && !unheard(a.job.Label) && c.hadTurnBefore(heardIn, r) && !slices.Contains(c.passed, heardIn.id) {
+		if a.thread == r.thread && receivedIn != nil && !endedWithoutHost(a.job.Label) &&
+			c.hadTurnBefore(receivedIn, r) && !slices.Contains(c.passed, receivedIn.id) {
 			want = append(want, a.job.Label)
 		}
 	}

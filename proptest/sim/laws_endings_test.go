@@ -228,7 +228,7 @@ func cancelsStopEverything(c court) {
 			knew := slices.ContainsFunc(lease, func(got change) bool {
 				return got.Change.Change == event.ChangeAcquired && got.Epoch == a.stay.Epoch && got.Offset > stop.Offset
 			})
-			late := a.began.at > stop.seen.at+reach && !c.disturbed(a.stay.host, stop.seen.at, a.began.at) && !c.endedUnheard(a)
+			late := a.began.at > stop.seen.at+reach && !c.disturbed(a.stay.host, stop.seen.at, a.began.at) && !c.endedBeforeCancelWatch(a)
 			if (knew || late) && (a.stay.RunID == r.id || c.isBelow(a, r, stop)) {
 				c.objects(r.thread, "%v begins %v after the stop of %s", a, a.began.at-stop.seen.at, r.id)
 			}
@@ -236,9 +236,9 @@ func cancelsStopEverything(c court) {
 	}
 }
 
-// endedUnheard reports whether the run of an attempt has ended before its host began to ask for cancels. That host learns of
-// the end from its next renewal.
-func (h *history) endedUnheard(a *attempt) bool {
+// endedBeforeCancelWatch reports whether the run of an attempt has ended before its host began to ask for cancels. That host
+// learns of the end from its next renewal.
+func (h *history) endedBeforeCancelWatch(a *attempt) bool {
 	const asksAfter = 50 * time.Millisecond
 	r := h.runs[a.stay.RunID]
 	return r.end() != nil && slices.ContainsFunc(r.acquisitions(), func(got change) bool {

@@ -41,7 +41,7 @@ var laws = []law{
 	{"no wait ends early", noWaitEndsEarly},
 	{"timeouts come in time", timeoutsComeInTime},
 
-	{"each message is heard once", messagesAreHeardOnce},
+	{"each message is received once", messagesAreReceivedOnce},
 	{"a thread has one run at a time", runsTakeTurns},
 	{"readers see no fault", readersSeeNoFault},
 

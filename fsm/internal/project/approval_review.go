@@ -67,9 +67,8 @@ func (rd *ProjectionReader) reviewApprovals(ctx context.Context, thread event.Th
 		return err
 	}
 	defer closeAll(all)
-	// Unheard runs are queued or were skipped, so no agent has seen their messages. The messages of a queued run can still
-	// become a part of the resuming run's history. So only the skipped runs, which have ended, are left out.
-	runs := slices.DeleteFunc(slices.Clone(all), func(s *state.RunRead) bool { return s.Run.Dispatch.Unheard() && s.Run.Ended() })
+	// Queued runs stay, because their messages can still become a part of the resuming run's history.
+	runs := slices.DeleteFunc(slices.Clone(all), func(s *state.RunRead) bool { return isSkipped(s.Run) })
 	for at, interrupted := range runs {
 		if interrupts := approved[interrupted.Run.SID]; interrupts != nil {
 			if err := rd.reviewCalls(ctx, runs[:at+1], runs[at+1:], interrupts); err != nil {

@@ -68,7 +68,7 @@ func predecessor(turns []*state.RunRead, i int) event.RunID {
 func isRoot(r *stored.Run) bool { return r.Parent == r.ID }
 
 // isQueued reports whether a run waits in its thread's queue. isSkipped reports whether it has ended without leaving that queue.
-func isQueued(r *stored.Run) bool  { return r.Dispatch.Unheard() && !r.Ended() }
-func isSkipped(r *stored.Run) bool { return r.Dispatch.Unheard() && r.Ended() }
+func isQueued(r *stored.Run) bool  { return r.Dispatch.QueuedOrSkipped() && !r.Ended() }
+func isSkipped(r *stored.Run) bool { return r.Dispatch.QueuedOrSkipped() && r.Ended() }
 
 func byCreation(a, b *state.RunRead) int { return slices.Compare(a.Run.SID[:], b.Run.SID[:]) }

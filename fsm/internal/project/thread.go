@@ -128,10 +128,12 @@ func (rd *ProjectionReader) threadBefore(ctx context.Context, s *state.RunRead) 
 	return runs[:n:n], nil
 }
 
-// runsInHistory returns the runs whose messages belong to a history: all but those that are queued or were skipped (Unheard).
+// runsInHistory returns the runs whose messages belong to a history.
 // The run with the id alwaysKept stays in any case. The caller must still close all runs.
 func runsInHistory(runs []*state.RunRead, alwaysKept event.RunID) []*state.RunRead {
-	return slices.DeleteFunc(slices.Clone(runs), func(s *state.RunRead) bool { return s.Run.Dispatch.Unheard() && s.Run.ID != alwaysKept })
+	return slices.DeleteFunc(slices.Clone(runs), func(s *state.RunRead) bool {
+		return s.Run.Dispatch.QueuedOrSkipped() && s.Run.ID != alwaysKept
+	})
 }
 
 func closeAll(runs []*state.RunRead) {

@@ -140,8 +140,8 @@ func (rd *ProjectionReader) foldThreadToOnce(ctx context.Context, id event.Threa
 	if runs = runsInHistory(runs, ""); len(runs) == 0 {
 		return projection.New(projection.KindTranscript), begun, nil
 	}
-	// The last run is queued or was skipped, so runsInHistory has left it out. The transcript ends with the whole run before it.
-	if last.Dispatch.Unheard() {
+	// runsInHistory has left such a run out, so the transcript ends with the whole run before it.
+	if last.Dispatch.QueuedOrSkipped() {
 		to = runs[len(runs)-1].Run.Tail
 	}
 	fold, err = rd.foldRuns(ctx, runs, projection.KindTranscript, to)
@@ -195,9 +195,8 @@ func (t *threadTranscript) extend(ctx context.Context, s *state.RunRead, to even
 	if to > s.Run.Tail {
 		return &event.OffsetOutOfRange{Offset: to, Tail: s.Run.Tail}
 	}
-	// An Unheard run is queued or was skipped, and is in no transcript. This one was skipped, because no cursor comes after a
-	// queued run.
-	if s.Run.Dispatch.Unheard() {
+	// A skipped run is in no transcript. The run cannot be queued, because no cursor comes after a queued run.
+	if s.Run.Dispatch.QueuedOrSkipped() {
 		t.at.Offset = to
 		return nil
 	}

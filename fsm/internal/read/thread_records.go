@@ -107,10 +107,9 @@ func (room *pageRoom) isLeft() bool { return room.records > 0 && room.bytes > 0 
 
 // fill adds the events of a run to a page, beginning at the cursor at, while there is room.
 func (room *pageRoom) fill(ctx context.Context, page *event.ThreadRecordPage, run *state.RunRead, at event.ThreadCursor, prefetcher *ThreadPrefetch) error {
-	// An Unheard run is one whose messages no agent has seen: it is queued, or has ended before its turn. Its events are left
-	// out. A queued run comes after an open one, where the read stops. So this run has ended, and the cursor only moves to its
-	// end.
-	if run.Run.Dispatch.Unheard() {
+	// The events of a skipped run are left out, so the cursor only moves to its end. The read reaches no queued run, because it
+	// stops at the open run before it.
+	if run.Run.Dispatch.QueuedOrSkipped() {
 		end := event.ThreadCursor{Ordinal: at.Ordinal, Offset: run.Run.Tail}
 		if CompareCursors(page.Next, end) < 0 && run.Run.Ended() {
 			page.Next = end

@@ -141,9 +141,9 @@ func (t *ThreadSnapshot) cursor() (event.ThreadCursor, error) {
 		return event.ThreadCursor{Ordinal: futureOrdinal(t.state, t.head.Next)}, err
 	}
 	end := event.ThreadCursor{Ordinal: ordinalOf(t.state, r), Offset: r.Tail}
-	// Go back over the skipped runs. Unheard means queued or skipped, and here no run is queued, because none is open. If a
-	// deleted run comes before the skipped ones, the cursor stays at the thread's end.
-	for r.Dispatch.Unheard() && r.Ordinal > 0 {
+	// Go back over the skipped runs. No run is queued, because none is open. If a deleted run comes before the skipped ones,
+	// the cursor stays at the thread's end.
+	for r.Dispatch.QueuedOrSkipped() && r.Ordinal > 0 {
 		if r, err = t.at(r.Ordinal - 1); err != nil || r == nil {
 			return end, err
 		}

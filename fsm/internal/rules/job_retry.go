@@ -80,7 +80,7 @@ func inheritSettings(c *event.CreateRun, failed *stored.Run) {
 
 // delayUntilRetryEnds makes a run wait again that got its turn when the run before it failed.
 func delayUntilRetryEnds(tx *transaction, r *stored.Run) {
-	if isStillQueued := r.Dispatch.Unheard(); isStillQueued {
+	if r.Dispatch.QueuedOrSkipped() {
 		return
 	}
 	r = writableRun(tx, r)

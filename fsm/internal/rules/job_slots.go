@@ -57,9 +57,8 @@ func leaveSlot(tx *transaction, r *stored.Run) error {
 // passSlotOn is called after a run has ended, was released, or has yielded its slot. If the run had a concurrency limit, a slot is
 // free now. Any run that waits for this limit could take it. Only one of them is announced as ready, because there can be very many.
 func passSlotOn(tx *transaction, r *stored.Run) error {
-	// A run without a limit has no slot. Nor has one that ended while it still waited (Deferred), or before its turn in its
-	// thread (Unheard).
-	if !r.Dispatch.Limited() || r.Ended() && (r.Dispatch.Deferred() || r.Dispatch.Unheard()) {
+	// A run without a limit has no slot. Nor has one that ended while it still waited, or before its turn in its thread.
+	if !r.Dispatch.Limited() || r.Ended() && (r.Dispatch.Deferred() || r.Dispatch.QueuedOrSkipped()) {
 		return nil
 	}
 	// Free slots go to the oldest waiting runs. With three free slots, for example, the two oldest could start before this slot

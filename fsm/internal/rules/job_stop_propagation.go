@@ -16,7 +16,7 @@ func cancelChildren(tx *transaction, r *stored.Run, withinMs int64) error {
 	switch {
 	case tx.level < event.LevelEndings:
 		return cancelOpenChildren(tx, r, withinMs)
-	case r.Dispatch.Unheard(): // r is queued or has ended before its turn, so it has continued no call
+	case r.Dispatch.QueuedOrSkipped(): // r has continued no call
 		return nil
 	case r.Dispatch.TimedOut():
 		return stopCalls(tx, r.Thread, r.Work(), event.StopTimeout, withinMs)

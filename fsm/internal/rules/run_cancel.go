@@ -57,7 +57,7 @@ func requestStop(tx *transaction, r *stored.Run, why event.Stop, withinMs int64)
 
 // awaitsFirstTurn reports whether r is queued behind another run of its thread, or is a deferred child whose caller has not ended.
 func awaitsFirstTurn(r *stored.Run) bool {
-	return r.Dispatch.Unheard() || r.Dispatch.OrZero().Await.Caller
+	return r.Dispatch.QueuedOrSkipped() || r.Dispatch.OrZero().Await.Caller
 }
 
 // skipTurn records that r never gets its turn. The index of open runs is not told, so r never competes for a concurrency slot.

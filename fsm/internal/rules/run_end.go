@@ -55,9 +55,9 @@ func handleRunEnd(tx *transaction, r *stored.Run) error {
 	if err := passTurnOn(tx, r.Thread); err != nil {
 		return err
 	}
-	// Unheard says that no agent has seen the run: it has ended in the queue, or was skipped. So it gives no result to a caller.
+	// No agent has seen a skipped run, so it gives no result to a caller.
 	// But its end changes the thread's queue, and another run of the thread can be waiting for a message from that queue.
-	if r.Dispatch.Unheard() {
+	if r.Dispatch.QueuedOrSkipped() {
 		return queueChanged(tx, r.Thread)
 	}
 	return wakeCallers(tx, r)

@@ -77,8 +77,8 @@ func (sc *scan) sumThread(ctx context.Context, id event.ThreadID, fromStart bool
 
 // withRun adds a run to the summary of its thread.
 func (sc *scan) withRun(ctx context.Context, summary projection.ThreadSummary, r read.ListedRun) (projection.ThreadSummary, error) {
-	// The run is queued or was skipped, so it is not a part of the conversation.
-	if r.Dispatch.Unheard() {
+	// Such a run is not a part of the conversation.
+	if r.Dispatch.QueuedOrSkipped() {
 		return summary, nil
 	}
 	read, err := r.Read(sc.finder.state)

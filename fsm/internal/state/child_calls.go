@@ -93,7 +93,7 @@ func findResumingRun(s *State, r *stored.Run) (_ *stored.Run, ended bool, err er
 			break
 		}
 		// Some runs are no part of the call: a user's message in the child's thread, and a run that has never got its turn.
-		if !hasCallerRun(next) || next.Dispatch.Unheard() {
+		if !hasCallerRun(next) || next.Dispatch.QueuedOrSkipped() {
 			continue
 		}
 		r, deleted = next, false

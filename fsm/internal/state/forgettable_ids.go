@@ -59,10 +59,9 @@ func MayBeCalledAgain(s *State, id event.RunID, child stored.StreamID) (bool, er
 // lastTurn returns the newest run of a thread that a host has seen, or nil if that run is deleted.
 func lastTurn(s *State, thread event.ThreadID) (*stored.Run, error) {
 	t, err := s.FindThread(thread)
-	// Go back from the newest position, past the runs that never got a host, and those that are queued or were skipped (Unheard).
 	// Stop at a deleted run, for which findAt returns nil. Give up after maxScannedRuns positions, and return nil.
 	for n := t.Next; n > t.First && t.Next-n <= maxScannedRuns; n-- {
-		if r, err := findAt(s, thread, n-1); r == nil || !IsUnclaimedMessage(r) && !r.Dispatch.Unheard() {
+		if r, err := findAt(s, thread, n-1); r == nil || !IsUnclaimedMessage(r) && !r.Dispatch.QueuedOrSkipped() {
 			return r, err
 		}
 	}

@@ -20,8 +20,7 @@ func LeaseView(r *stored.Run) event.LeaseView {
 		v.TakeoverMs = r.WindowMs
 	}
 	switch {
-	// The run is queued in its thread, or was skipped.
-	case r.Dispatch.Unheard():
+	case r.Dispatch.QueuedOrSkipped():
 		v.TakeoverMs = nil // there is nothing to decide before its turn
 	// The run was created for a claim, so the lessor can offer it to hosts.
 	case r.Offered():

@@ -110,8 +110,8 @@ func (l *laterRunSearch) isNewTurn(r *stored.Run) bool {
 		return true
 	}
 	// No host has got the message. It counts only if it was sent to a thread that was not busy, and has got its turn.
-	isRetry, isQueuedOrSkipped := r.First() != "", r.Dispatch.Unheard()
-	return !isRetry && r.StartedAt >= l.busyUntil && !isQueuedOrSkipped
+	isRetry := r.First() != ""
+	return !isRetry && r.StartedAt >= l.busyUntil && !r.Dispatch.QueuedOrSkipped()
 }
 
 func (l *laterRunSearch) result() AfterFailure {
