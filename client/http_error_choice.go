@@ -45,10 +45,9 @@ func isUnconnected(err error) bool {
 }
 
 // withProxy adds to the error of an attempt which HTTP proxy the environment has chosen for server at, because that proxy
-// may be the cause. It adds nothing if the error is the response of a node, or if the program has passed an HTTP client
-// (ownTransport is then false: it means the transport of this package).
+// may be the cause. It adds nothing if the error is the response of a node, or if the program has passed an HTTP client.
 func (s *servers) withProxy(at uint32, err error) error {
-	if !s.ownTransport || isProblem(err) && asProxyResponse(err) == nil || errors.As(err, new(event.Refusal)) {
+	if !s.hasDefaultTransport || isProblem(err) && asProxyResponse(err) == nil || errors.As(err, new(event.Refusal)) {
 		return err
 	}
 	return webproxy.Explain(err, s.all[at])

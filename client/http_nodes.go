@@ -39,8 +39,8 @@ type servers struct {
 	level atomic.Uint64
 	// authorization is the header that every request has. It is empty for an open cluster.
 	authorization string
-	// ownTransport says that http is from newTransport, and so uses the proxy of the environment.
-	ownTransport bool
+	// The default transport is from newTransport, and uses the proxy of the environment.
+	hasDefaultTransport bool
 }
 
 func newServers(cfg Config) (*servers, error) {
@@ -54,8 +54,8 @@ func newServers(cfg Config) (*servers, error) {
 		credential = "Bearer " + credential
 	}
 	s := &servers{
-		authorization: credential,
-		ownTransport:  cfg.HTTPClient == nil,
+		authorization:       credential,
+		hasDefaultTransport: cfg.HTTPClient == nil,
 
 		// Reads, writes and cancels each have their own slots.
 		short:                 shortRequests{newSlots(), newSlots(), newSlots()},

@@ -42,7 +42,7 @@ func (x *execution) awaitAgent(returned <-chan error) error {
 	case err := <-returned:
 		return err
 	case <-x.handle.Context().Done():
-	case <-x.overdue:
+	case <-x.drainTimedOut:
 	case <-time.After(returnWithin - urgentWithin):
 	}
 	// In any case, the agent gets urgentWithin more.
@@ -59,26 +59,26 @@ const (
 	// freeRefusals is how many calls of a scope are rejected at once. Each later one takes refusalPause.
 	freeRefusals = 100
 	refusalPause = 5 * time.Millisecond
-	// brakeFor is how long calls are slowed down. It is less than urgentWithin, so deferred functions run before Run returns.
-	brakeFor = 250 * time.Millisecond
+	// slowDownFor is how long calls are slowed down. It is less than urgentWithin, so deferred functions run before Run returns.
+	slowDownFor = 250 * time.Millisecond
 )
 
-// brake ends a loop that ignores the errors of its steps after the work has stopped.
-type brake struct {
+// loopGuard ends a loop that ignores the errors of its steps after the work has stopped.
+type loopGuard struct {
 	refusals atomic.Int64
 	once     sync.Once
 	since    time.Time
 }
 
-// apply counts a rejected call. The first freeRefusals calls return at once, and later ones are slowed down. After brakeFor,
+// apply counts a rejected call. The first freeRefusals calls return at once, and later ones are slowed down. After slowDownFor,
 // apply ends the calling goroutine, whose deferred functions then run. The delay spares an agent with many goroutines that
 // make only a few calls each: they are done before it is over.
-func (b *brake) apply() {
-	if b.refusals.Add(1) <= freeRefusals {
+func (g *loopGuard) apply() {
+	if g.refusals.Add(1) <= freeRefusals {
 		return
 	}
-	b.once.Do(func() { b.since = time.Now() })
-	if time.Since(b.since) >= brakeFor {
+	g.once.Do(func() { g.since = time.Now() })
+	if time.Since(g.since) >= slowDownFor {
 		runtime.Goexit()
 	}
 	time.Sleep(refusalPause)

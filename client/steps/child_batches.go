@@ -17,8 +17,8 @@ const (
 	maxCallBytes = 500_000
 )
 
-// children creates the child runs of an execution.
-type children struct {
+// childBatcher creates the child runs of an execution.
+type childBatcher struct {
 	lock fifoLock // held while a goroutine sends
 
 	mu      sync.Mutex
@@ -38,14 +38,14 @@ type newChild struct {
 }
 
 // create stores the start record of a call, and creates its run.
-func (cs *children) create(c *newChild) error {
-	cs.mu.Lock()
-	cs.waiting = append(cs.waiting, c)
-	cs.mu.Unlock()
+func (b *childBatcher) create(c *newChild) error {
+	b.mu.Lock()
+	b.waiting = append(b.waiting, c)
+	b.mu.Unlock()
 	// The goroutine with the lock sends the waiting calls of all goroutines. So another one may have sent c already.
-	defer cs.lock.acquire()()
+	defer b.lock.acquire()()
 	for !c.sent {
-		batch := cs.next()
+		batch := b.next()
 		err := sendCalls(c.step.outer.execution, batch)
 		for _, c := range batch {
 			c.sent, c.err = true, err
@@ -55,19 +55,19 @@ func (cs *children) create(c *newChild) error {
 }
 
 // next removes the calls for one request from those that wait.
-func (cs *children) next() []*newChild {
-	cs.mu.Lock()
-	defer cs.mu.Unlock()
+func (b *childBatcher) next() []*newChild {
+	b.mu.Lock()
+	defer b.mu.Unlock()
 	n, bytes := 0, 0
-	for ; n < min(len(cs.waiting), maxCalls); n++ {
-		c := cs.waiting[n]
+	for ; n < min(len(b.waiting), maxCalls); n++ {
+		c := b.waiting[n]
 		bytes += len(c.call.Input) + len(c.call.Metadata) + len(c.begin.Begin)
 		if bytes > maxCallBytes && n > 0 {
 			break
 		}
 	}
-	batch := cs.waiting[:n:n]
-	cs.waiting = append([]*newChild(nil), cs.waiting[n:]...)
+	batch := b.waiting[:n:n]
+	b.waiting = append([]*newChild(nil), b.waiting[n:]...)
 	return batch
 }
 

@@ -111,7 +111,7 @@ func (t stepCall) createChild(begin record, call client.NewCall) (event.Call, er
 		return event.Call{}, err
 	}
 	c := &newChild{step: t, begin: begin, call: call}
-	err := x.children.create(c)
+	err := x.childBatcher.create(c)
 	return c.state, err
 }
 

@@ -23,11 +23,11 @@ const defaultDrainWithin = 25 * time.Second
 // long enough to get past one node that does not respond. If the requests fail, the leases expire.
 const cleanupTimeout = 2500 * time.Millisecond
 
-// timeDrain starts the timer of a drain. When the drain has used up its time, the timer calls overdue.
+// timeDrain starts the timer of a drain. When the drain has used up its time, the timer calls timedOut.
 //
 // The result cleanup is the context for the requests with which a host cleans up, such as releases. It outlives ctx, and ends
-// cleanupTimeout after the call of overdue. The caller must call end, and then wait for goroutines.
-func (c Config) timeDrain(ctx context.Context, goroutines *sync.WaitGroup, overdue func()) (cleanup context.Context, end func()) {
+// cleanupTimeout after the call of timedOut. The caller must call end, and then wait for goroutines.
+func (c Config) timeDrain(ctx context.Context, goroutines *sync.WaitGroup, timedOut func()) (cleanup context.Context, end func()) {
 	cleanup, end = context.WithCancel(context.WithoutCancel(ctx))
 	if c.Drain == nil {
 		return cleanup, end
@@ -36,7 +36,7 @@ func (c Config) timeDrain(ctx context.Context, goroutines *sync.WaitGroup, overd
 		select {
 		case <-c.Drain:
 			if sleep.For(cleanup, cmp.Or(c.DrainWithin, defaultDrainWithin)) == nil {
-				overdue()
+				timedOut()
 				_ = sleep.For(cleanup, cleanupTimeout)
 				end()
 			}
@@ -48,11 +48,11 @@ func (c Config) timeDrain(ctx context.Context, goroutines *sync.WaitGroup, overd
 
 // limitDrain stops the work when a drain has used up its time. The caller must call the result.
 func (x *execution) limitDrain() (end func()) {
-	overdue := make(chan struct{})
-	x.overdue = overdue
+	timedOut := make(chan struct{})
+	x.drainTimedOut = timedOut
 	x.writer.cleanupCtx, end = x.config.timeDrain(x.writer.ctx, &x.goroutines, func() {
 		x.writer.stop(ErrDrained)
-		close(overdue)
+		close(timedOut)
 	})
 	// A claimed run comes from Serve, which probes once for all of its runs.
 	if x.claimed == nil && x.config.Drain != nil {
@@ -86,7 +86,7 @@ func (s *scope) admit() error {
 	x := s.execution
 	if s.parent != nil || !x.config.draining() {
 		// The step may start. If the run has given up its concurrency slots during a wait, it first takes them back.
-		return x.yielding.reacquire()
+		return x.slotYielder.reacquire()
 	}
 	// When all open steps are held back or only wait, openSteps stops the work, which ends the writer's context.
 	x.openSteps.change(func() { x.openSteps.heldBack++ })

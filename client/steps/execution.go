@@ -29,7 +29,7 @@ type execution struct {
 	claimed    *client.ClaimedRun // nil if the program has acquired the run itself
 	clock      clock
 	writer     *runWriter
-	traceSpans *traceSpans  // for tracing
+	traceSpans *traceSpans
 	journal    *journal     // the step records of earlier hosts. nil until prepare has read them
 	earlier    *earlierRuns // steps to reuse, from failed runs that resumed the same interrupt
 	probe      probe.Probe  // nil outside a crash test
@@ -41,15 +41,15 @@ type execution struct {
 
 	summarized *client.Transcript // the conversation with [Summarize], set before the agent starts
 
-	openSteps  *openSteps
-	yielding   slotYielder // frees the run's concurrency slots while it only waits for its children
-	children   children
-	inboxLock  fifoLock
-	waiterOnce sync.Once                       // starts the goroutine that ends the run's waits, such as sleeps
-	goroutines sync.WaitGroup                  // they end with the context of the writer
-	overdue    <-chan struct{}                 // closed when a drain has used up its time
-	returned   atomic.Pointer[json.RawMessage] // the value of [Return]
-	hostNamed  atomic.Bool                     // a step record has the name of this host already
+	openSteps     *openSteps
+	slotYielder   slotYielder
+	childBatcher  childBatcher
+	inboxLock     fifoLock
+	schedulerOnce sync.Once
+	goroutines    sync.WaitGroup // they end with the context of the writer
+	drainTimedOut <-chan struct{}
+	returned      atomic.Pointer[json.RawMessage] // the value of [Return]
+	hostNamed     atomic.Bool                     // a step record has the name of this host already
 
 	// functions counts the user code that is still running. The agent itself counts until it calls its first step, or
 	// returns. uncountAgent ends that, and may be called again.
@@ -70,8 +70,8 @@ func newExecution(host context.Context, c Config, w *runWriter, hostSlot *slot) 
 		config: c, hostCtx: host, logger: slog.Default(), handle: w.handle, writer: w,
 		openSteps: newOpenSteps(w), inboxLock: newFIFOLock(), uncountAgent: func() {}, unstored: map[*Step]int{},
 	}
-	x.yielding.x, x.yielding.hostSlot, x.yielding.lock = x, hostSlot, newFIFOLock()
-	x.children.lock = newFIFOLock()
+	x.slotYielder.x, x.slotYielder.hostSlot, x.slotYielder.lock = x, hostSlot, newFIFOLock()
+	x.childBatcher.lock = newFIFOLock()
 	if hostSlot != nil {
 		x.claimed, x.logger = &hostSlot.claimed, hostSlot.logger
 	}
@@ -119,6 +119,6 @@ func (x *execution) requireLevel(level event.Level, feature string) (tooOld erro
 func (x *execution) close() {
 	x.writer.close()
 	// Use up the Once, so that an agent that is still running cannot start a goroutine after the Wait.
-	x.waiterOnce.Do(func() {})
+	x.schedulerOnce.Do(func() {})
 	x.goroutines.Wait()
 }

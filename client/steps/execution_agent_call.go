@@ -21,9 +21,9 @@ const warnAfter = 10 * time.Second
 
 // runAgent returns the result of [Config.Run]. began is when the host began to read the run.
 func runAgent(x *execution, agent func(context.Context) error, began time.Time) error {
-	// The root scope numbers the steps that the agent calls directly. Their idempotency keys contain the run id in source. For a
+	// The root scope numbers the steps that the agent calls directly. Their idempotency keys contain the run id in origin. For a
 	// retry, that is the run that failed first, so the keys stay the same.
-	root := newScope(x, nil, "", source{runID: firstRun(x.handle.Run())})
+	root := newScope(x, nil, "", origin{runID: firstRun(x.handle.Run())})
 	root.order.caughtUp = x.timeReplay(began) // warns if the replay of the earlier hosts' steps was slow
 	// The agent counts as running user code until it calls its first step; see running_functions.go.
 	x.uncountAgent = x.functions.begin()

@@ -29,9 +29,8 @@ func (x *execution) leave(why error) error {
 		return why
 	}
 	x.storeRest(ctx) // buffered start records, and the token usage of unfinished attempts
-	if d, ok := errors.AsType[*departure](why); ok {
-		// The run only waits. Release it until its wait is over.
-		return x.depart(ctx, d)
+	if waiting, ok := errors.AsType[*waitingError](why); ok {
+		return x.releaseWaiting(ctx, waiting)
 	}
 	if errors.Is(why, ErrDiverged) {
 		return x.leaveDiverged(ctx, why)

@@ -51,7 +51,7 @@ func (x *execution) giveBack(ctx context.Context, why error) error {
 			releaseRecorded = true
 		}
 		if err == nil {
-			err = x.handle.GiveBack(ctx, x.yielding.hostSlot.instance, why.Error())
+			err = x.handle.GiveBack(ctx, x.slotYielder.hostSlot.instance, why.Error())
 		}
 		// If an attempt without a response has succeeded, its retry finds that the run has another host, or has ended.
 		if err == nil || unknown && isLost(err) {

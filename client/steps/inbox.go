@@ -71,12 +71,12 @@ func Inbox(ctx context.Context, name string, d time.Duration) ([]Input, error) {
 		// Check the inbox. If it is empty, t.park blocks until a message comes or the time is over. Then check again. r.Step is
 		// set when takeInbox has stored the step's outcome.
 		//
-		// One goroutine, the run's [waiter], wakes parked waits one at a time. w.settle lets it wake the next. In the first
+		// The [waitScheduler] wakes parked waits one at a time. w.settle lets it wake the next. In the first
 		// round, w is only a placeholder that was never parked, and w.settle does nothing.
 		for w := (&wait{message: true}); ; {
 			r, err := t.takeInbox(ctx, clock.now().UnixMilli() >= int64(until))
 			if r.Step != "" {
-				// The waiter pauses before it wakes a wait of another kind than lastEndedWait, because the two may be in a race.
+				// The scheduler pauses before it wakes a wait of another kind than lastEndedWait, because the two may be in a race.
 				// It sets that field only for waits that it wakes itself, so it would miss an inbox whose first check succeeds.
 				t.outer.execution.openSteps.lastEndedWait.Store(w)
 			}

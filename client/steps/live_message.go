@@ -15,10 +15,10 @@ const maxDeltaBytes = 64 << 10
 // maxDeltas limits the deltas that wait for an append.
 const maxDeltas = event.MaxBatchEvents / 2
 
-// liveText streams the messages and the progress of one attempt of a step. A [span] identifies each message. Text that arrives
+// liveMessages streams the messages and the progress of one attempt of a step. A [span] identifies each message. Text that arrives
 // during an append shares the next one. One goroutine at a time (send) appends the queue, which is the field waiting. Writers
 // block while the queue is full.
-type liveText struct {
+type liveMessages struct {
 	writer *runWriter
 	muted  bool // drop the messages, and stream only progress. It is set for the steps that summarize a long chat
 
@@ -42,14 +42,14 @@ type delta struct {
 	progress *event.Event
 }
 
-func newLiveText(w *runWriter) *liveText {
-	l := &liveText{writer: w}
+func newLiveMessages(w *runWriter) *liveMessages {
+	l := &liveMessages{writer: w}
 	l.changed.L = &l.mu
 	return l
 }
 
 // write adds text to a message. It waits while too much text is unsent.
-func (l *liveText) write(message span, text string) {
+func (l *liveMessages) write(message span, text string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	text = l.partial[message] + text
@@ -77,7 +77,7 @@ func (l *liveText) write(message span, text string) {
 }
 
 // begin queues the START of a message, so that the message has its position in the transcript even if it never gets text.
-func (l *liveText) begin(message span, metadata fields) {
+func (l *liveMessages) begin(message span, metadata fields) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for l.sending && l.isFull() {
@@ -91,7 +91,7 @@ func (l *liveText) begin(message span, metadata fields) {
 
 // report streams a valid progress event. A large one waits until the queue is empty, and has an append of its own. If that
 // append is rejected, only this event is dropped.
-func (l *liveText) report(e event.Event) {
+func (l *liveMessages) report(e event.Event) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	large := len(e.Raw) > maxDeltaBytes
@@ -111,10 +111,10 @@ func (l *liveText) report(e event.Event) {
 	}
 }
 
-func (l *liveText) isFull() bool { return l.bytes >= maxDeltaBytes || len(l.waiting) >= maxDeltas }
+func (l *liveMessages) isFull() bool { return l.bytes >= maxDeltaBytes || len(l.waiting) >= maxDeltas }
 
 // afterFirst is for crash tests. It makes the first write of text wait until that text is stored, and then call f.
-func (l *liveText) afterFirst(f func()) {
+func (l *liveMessages) afterFirst(f func()) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.first = f
@@ -122,7 +122,7 @@ func (l *liveText) afterFirst(f func()) {
 
 // callFirst removes the function of afterFirst, waits until the queue is stored, and calls the function. The caller holds the
 // mutex.
-func (l *liveText) callFirst() {
+func (l *liveMessages) callFirst() {
 	first := l.first
 	for l.first = nil; l.sending; {
 		l.changed.Wait()
@@ -141,7 +141,7 @@ func wholeCharacters(text string) int {
 }
 
 // add makes text wait for the next append. The caller holds the mutex.
-func (l *liveText) add(message span, text string) {
+func (l *liveMessages) add(message span, text string) {
 	if n := len(l.waiting); n == 0 || l.waiting[n-1].message != message {
 		l.waiting = append(l.waiting, delta{message: message})
 	}
@@ -152,7 +152,7 @@ func (l *liveText) add(message span, text string) {
 }
 
 // wake starts to send what waits. The caller holds the mutex.
-func (l *liveText) wake() {
+func (l *liveMessages) wake() {
 	if !l.sending {
 		l.sending = true
 		go l.send() // close waits for it
@@ -160,7 +160,7 @@ func (l *liveText) wake() {
 }
 
 // send appends until no text waits.
-func (l *liveText) send() {
+func (l *liveMessages) send() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for len(l.waiting) > 0 && l.err == nil {
@@ -193,7 +193,7 @@ func (l *liveText) send() {
 }
 
 // close waits until all text is stored, and accepts no more. It returns the messages that are open in the log.
-func (l *liveText) close() ([]span, error) {
+func (l *liveMessages) close() ([]span, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.closed = true

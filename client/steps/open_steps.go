@@ -17,7 +17,7 @@ var errReturned = errors.New("steps: the agent has returned, so no step can begi
 // openSteps tracks the open steps of a run. A step is open from its call until it returns. It belongs to a scope: the agent, or
 // the function of the step that has called it. The host needs the open steps for three decisions:
 //
-//   - If all of them only wait, the waiter (the goroutine of wait_scheduler.go) can release the run.
+//   - If all of them only wait, the scheduler can release the run.
 //   - In a drain, which is a graceful stop of the host, the work on the run ends when no step can finish any more.
 //   - After the agent has returned, the run can end when no step is open.
 //
@@ -25,8 +25,8 @@ var errReturned = errors.New("steps: the agent has returned, so no step can begi
 // start, or it encloses other open steps.
 type openSteps struct {
 	writer        *runWriter
-	changed       chan struct{}        // gets a token after a change that can concern the waiter
-	lastEndedWait atomic.Pointer[wait] // the wait that has got its result last. The waiter compares the next one with it
+	changed       chan struct{}        // gets a token after a change that can concern the scheduler
+	lastEndedWait atomic.Pointer[wait] // the wait that has got its result last. The scheduler compares the next one with it
 
 	mu        sync.Mutex
 	exited    sync.Cond // signalled when the last open step of a scope returns
@@ -34,10 +34,10 @@ type openSteps struct {
 	named     map[string]bool // the open steps. A call that only keeps the run on its host, such as History, has the name ""
 	enclosing int             // open steps whose function runs, and has an open step inside it
 	heldBack  int             // open steps that a drain does not let start. drain.go counts them
-	parked    waits           // open steps that wait
+	parked    waitList        // open steps that wait
 	closed    bool            // no step can begin
 	// unusedResults estimates how many goroutines are busy between two steps. It rises when a step returns, and falls when a
-	// step is called, but not below 0. While it is above 0, the waiter waits longer before it releases the run.
+	// step is called, but not below 0. While it is above 0, the scheduler waits longer before it releases the run.
 	unusedResults int
 	lastChange    time.Time // when change was last called
 }
@@ -48,7 +48,7 @@ func newOpenSteps(w *runWriter) *openSteps {
 	return a
 }
 
-// change calls f with the mutex, and wakes the waiter. It also ends the work of a draining host when nothing more can finish.
+// change calls f with the mutex, and wakes the scheduler. It also ends the work of a draining host when nothing more can finish.
 func (a *openSteps) change(f func()) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -62,7 +62,7 @@ func (a *openSteps) change(f func()) {
 	a.wake()
 }
 
-// wake makes the waiter check the waits again.
+// wake makes the scheduler check the waits again.
 func (a *openSteps) wake() {
 	select {
 	case a.changed <- struct{}{}:
@@ -159,7 +159,7 @@ func (a *openSteps) close() {
 	a.closed = true
 }
 
-// park adds a wait to those that the waiter watches.
+// park adds a wait to those that the scheduler watches.
 func (a *openSteps) park(w *wait) { a.change(func() { a.parked = append(a.parked, w) }) }
 
 // recordArrivals tells the parked waits which children have ended, and whether a message has come.

@@ -156,7 +156,7 @@ func replay(hostCtx context.Context, c *client.Client, config Config, agent Agen
 		return checkOutcome{}, err
 	}
 	// root is the scope of the agent's function. root.order has the stored steps that the agent must call again.
-	root := newScope(x, nil, "", source{runID: firstRun(run)})
+	root := newScope(x, nil, "", origin{runID: firstRun(run)})
 	if !root.continued {
 		// The run has no stored steps to compare with.
 		return checkOutcome{}, nil

@@ -59,7 +59,7 @@ func (x *execution) awaitFunctionsBefore(ctx context.Context, end event.Status) 
 }
 
 // awaitFunctionsWhile waits until no function runs. Meanwhile it polls the run, and returns early if waits is false for it.
-// It also returns when ctx ends, or when the host's graceful shutdown (a drain) has used up its time, which closes x.overdue.
+// It also returns when ctx ends, or when a drain has used up its time.
 func (x *execution) awaitFunctionsWhile(ctx context.Context, waits func(event.Run) bool) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -70,7 +70,7 @@ func (x *execution) awaitFunctionsWhile(ctx context.Context, waits func(event.Ru
 	}
 	x.goroutines.Go(func() {
 		select {
-		case <-x.overdue:
+		case <-x.drainTimedOut:
 			cancel()
 		case <-ctx.Done():
 		}

@@ -25,7 +25,7 @@ type scope struct {
 	execution *execution
 	parent    *scope // nil for the agent
 	prefix    string // of the names of its steps: "outer#1/", or empty for the agent
-	source    source
+	origin    origin
 	inTool    bool // it is, or is inside, a tool
 	once      bool // it is, or is inside, a step with NoRepeat
 	began     time.Time
@@ -34,8 +34,8 @@ type scope struct {
 	order     *replayOrder  // the calls of earlier hosts that it must repeat
 	returned  chan struct{} // closed when its function has returned
 	failed    atomic.Bool   // it has returned an error
-	brake     brake         // ends a loop that keeps calling steps after the work has stopped
-	openNames openNames     // for the warning about parallel steps with the same name
+	loopGuard loopGuard
+	openNames openNames // for the warning about parallel steps with the same name
 
 	// The following are protected by the mutex of openSteps.
 	open     int  // steps directly inside it
@@ -49,17 +49,17 @@ type scope struct {
 	lastOutcome string                          // the step that has returned to it last
 }
 
-// source is the run and the name under which a step first began. The step's idempotency key comes from them. Usually that is
+// origin is the run and the name under which a step first began. The step's idempotency key comes from them. Usually that is
 // this run. The exception: a person approves a tool call, and the run fails while the tool works. A later run then executes the
-// same approved call. It must use the same key, so the source of that tool, and of the steps in it, is in the failed run.
-type source struct {
+// same approved call. It must use the same key, so the origin of that tool, and of the steps in it, is in the failed run.
+type origin struct {
 	runID     event.RunID
 	name      string        // empty for the agent
 	histories stepHistories // of the earlier run
 }
 
-// inner returns the source of a step inside this one. local is its numbered name.
-func (s source) inner(local string) source {
+// inner returns the origin of a step inside this one. local is its numbered name.
+func (s origin) inner(local string) origin {
 	s.name = innerPrefix(s.name) + local
 	return s
 }
@@ -73,12 +73,12 @@ func innerPrefix(name string) string {
 }
 
 // newScope returns the scope of a step, or that of the agent if name is empty.
-func newScope(x *execution, parent *scope, name string, from source) *scope {
+func newScope(x *execution, parent *scope, name string, from origin) *scope {
 	prefix := innerPrefix(name)
-	// These are the steps that earlier hosts have called in this scope: first those in the source's run, then those in this run.
+	// These are the steps that earlier hosts have called in this scope: first those in the origin's run, then those in this run.
 	expected := append(from.histories.expected(innerPrefix(from.name)), x.journal.expected(prefix)...)
 	return &scope{
-		execution: x, parent: parent, prefix: prefix, source: from, began: time.Now(), continued: len(expected) > 0,
+		execution: x, parent: parent, prefix: prefix, origin: from, began: time.Now(), continued: len(expected) > 0,
 		order: newReplayOrder(expected), returned: make(chan struct{}), uses: map[string]int{}, changes: map[string]func() (bool, error){},
 	}
 }
@@ -86,7 +86,7 @@ func newScope(x *execution, parent *scope, name string, from source) *scope {
 // newScope returns the scope of the step's next attempt.
 func (t stepCall) newScope() *scope {
 	outer := t.outer
-	s := newScope(outer.execution, outer, t.name(), t.source)
+	s := newScope(outer.execution, outer, t.name(), t.origin)
 	// The attempt inherits inTool, once and the deadline from the scope around it. Only a tool has a callID. The step's own
 	// timeout can only make the deadline earlier.
 	s.inTool, s.once, s.deadline = outer.inTool || t.callID != "", outer.once || !t.mayRepeat, outer.deadline
@@ -97,13 +97,13 @@ func (t stepCall) newScope() *scope {
 }
 
 // history returns what earlier hosts have stored about a step directly in this scope. local is its numbered name. If the scope
-// continues one of a failed run (see [source]), the attempts and the outcome in that run count, too.
+// continues one of a failed run (see [origin]), the attempts and the outcome in that run count, too.
 func (s *scope) history(local string) stepHistory {
-	merged, inSource := s.execution.journal.history(s.prefix+local), s.source.histories.steps[s.source.inner(local).name]
+	merged, inOrigin := s.execution.journal.history(s.prefix+local), s.origin.histories.steps[s.origin.inner(local).name]
 	// following adds up the attempts of both runs. Until this run begins one, the step is as the earlier run has left it.
-	merged = merged.following(inSource)
-	merged.outcome = cmp.Or(merged.outcome, inSource.outcome)
-	merged.cancelled = merged.cancelled || inSource.cancelled
+	merged = merged.following(inOrigin)
+	merged.outcome = cmp.Or(merged.outcome, inOrigin.outcome)
+	merged.cancelled = merged.cancelled || inOrigin.cancelled
 	return merged
 }
 
@@ -115,14 +115,14 @@ func (s *scope) enter(ctx context.Context) context.Context {
 }
 
 // scopeOf returns the scope of ctx. Each function of this package that an agent calls begins here. So this is also where
-// the brake slows down, and then ends, a goroutine that keeps calling after the work has stopped.
+// the loop guard slows down, and then ends, a goroutine that keeps calling after the work has stopped.
 func scopeOf(ctx context.Context) (*scope, error) {
 	s, ok := ctx.Value(scopeKey{}).(*scope)
 	if !ok {
 		return nil, errNoScope
 	}
 	if s.stopped() != nil {
-		s.brake.apply()
+		s.loopGuard.apply()
 	}
 	return s, nil
 }

@@ -21,7 +21,7 @@ type Step struct {
 	Attempt int
 
 	ids    messageIDs
-	live   *liveText
+	live   *liveMessages
 	tokens tokens
 
 	mu             sync.Mutex

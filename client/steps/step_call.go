@@ -25,10 +25,10 @@ type stepCall struct {
 
 	// The following are set by inherit. An "earlier run" has resumed the same interrupt as this run, and has then failed.
 	history        stepHistory // what is stored about the step
-	source         source      // the run and the name under which it first began
-	key            string      // the idempotency key
-	earlierOutcome *record     // of this step in an earlier run
-	hasResult      bool        // an earlier run has given the tool call a result
+	origin         origin
+	key            string  // the idempotency key
+	earlierOutcome *record // of this step in an earlier run
+	hasResult      bool    // an earlier run has given the tool call a result
 }
 
 // nextStepCall returns the next step with a user's name in the scope of ctx.

@@ -6,10 +6,10 @@ import "github.com/runlog/runlog/event"
 // approves a refund, and run 2 begins to pay it and fails. The user approves again, which starts run 3. Run 2 is then an "earlier
 // run", and the refund in run 3 gets its idempotency key, its attempts and its outcome.
 
-// inherit sets the history and the idempotency key of a step, and its source: the run and the name under which it first began.
+// inherit sets the history, the origin and the idempotency key of a step.
 func (t *stepCall) inherit() {
-	t.history, t.source = t.outer.history(t.local), t.outer.source.inner(t.local)
-	t.key = event.StepKey(t.source.runID, t.source.name)
+	t.history, t.origin = t.outer.history(t.local), t.outer.origin.inner(t.local)
+	t.key = event.StepKey(t.origin.runID, t.origin.name)
 	if t.callID != "" {
 		t.inheritTool()
 		return
@@ -44,7 +44,7 @@ func (t *stepCall) inheritTool() {
 		return
 	}
 	before := earlier.histories.steps[earlier.Name]
-	t.source = source{earlier.RunID, earlier.Name, earlier.histories}
+	t.origin = origin{earlier.RunID, earlier.Name, earlier.histories}
 	t.key = event.StepKey(earlier.RunID, earlier.Name)
 	t.history = inThisRun.following(before)
 	t.earlierOutcome = before.outcome

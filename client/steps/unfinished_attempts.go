@@ -17,7 +17,7 @@ func (x *execution) newStep(key string, attempt int) *Step {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	x.attempts++
-	s := &Step{Key: key, Attempt: attempt, live: newLiveText(x.writer)}
+	s := &Step{Key: key, Attempt: attempt, live: newLiveMessages(x.writer)}
 	s.ids.first = fmt.Sprintf("%s-%d-%d", x.handle.Run().RunID, x.handle.Epoch(), x.attempts)
 	x.unstored[s] = x.attempts
 	return s

@@ -12,12 +12,12 @@ import (
 
 var errAbandoned = errors.New("steps: the function that has begun this wait has returned")
 
-// wait is the blocked part of a step that waits for a time, a message or a child run. One goroutine of the run, the [waiter], ends
+// wait is the blocked part of a step that waits for a time, a message or a child run. The [waitScheduler] ends
 // the waits one after another, so that their results are stored in the order in which they have ended. For a sleep:
 //
 //  1. The step calls park, which registers the wait and blocks.
-//  2. When the time has come, the waiter closes the channel over, and park returns.
-//  3. The step stores its result and calls settle. Only then does the waiter end the next wait.
+//  2. When the time has come, the scheduler closes the channel over, and park returns.
+//  3. The step stores its result and calls settle. Only then does the scheduler end the next wait.
 type wait struct {
 	until     event.Time // on the clock of the execution, or noTime
 	message   bool       // it waits for a message in the run's inbox
@@ -45,7 +45,7 @@ func (t stepCall) park(ctx context.Context, w *wait) error {
 	t.reach(probe.Waits) // a crash test can kill the host here
 	x.openSteps.park(w)
 	t.resumed() // the scope's other waits may have been held back until this one is registered
-	x.startWaiter()
+	x.startWaitScheduler()
 
 	// The wait is given up when the function that has called the step returns. For a pause between attempts, the channel stays
 	// nil, so its case never fires.
@@ -69,7 +69,7 @@ func (t stepCall) park(ctx context.Context, w *wait) error {
 	if ctx.Err() != nil && !t.outer.expired() {
 		// The run may have yielded its concurrency slots for the wait. The agent now goes on working, so it needs them back.
 		// reacquire fails only if the work has stopped, and t.outer.stopped below returns that error.
-		_ = x.yielding.reacquire()
+		_ = x.slotYielder.reacquire()
 	}
 	return cmp.Or(t.outer.stopped(), t.outer.abandoned(ctx))
 }
@@ -100,7 +100,7 @@ func (s *scope) abandoned(ctx context.Context) error {
 	}
 }
 
-// settle tells the waiter that the step has stored its result, or has given up. It never blocks, also for a wait that was
+// settle tells the scheduler that the step has stored its result, or has given up. It never blocks, also for a wait that was
 // not parked.
 func (w *wait) settle() {
 	select {

@@ -9,12 +9,12 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// waits are the blocked waits of one run, in the order in which they have begun. Each waits for a time, a message or a child run.
-// The methods give the [waiter], the goroutine that ends them, what it needs for its decisions.
-type waits []*wait
+// waitList has the blocked waits of one run, in the order in which they have begun. Each waits for a time, a message or a child
+// run. The methods give the [waitScheduler] what it needs for its decisions.
+type waitList []*wait
 
 // awaited returns the messages and children that the cluster must watch for, and the earliest time of the waits, or noTime.
-func (ws waits) awaited() (a client.Awaited, until event.Time) {
+func (ws waitList) awaited() (a client.Awaited, until event.Time) {
 	for _, w := range ws {
 		a.Message = a.Message || w.message && w.messageAt == noTime
 		if w.key != "" && !w.call.Ended {
@@ -31,7 +31,7 @@ func (ws waits) awaited() (a client.Awaited, until event.Time) {
 }
 
 // recordArrivals gives the waits what the cluster has reported. A message counts as having come at messageAt.
-func (ws waits) recordArrivals(arrived client.Arrived, messageAt event.Time) {
+func (ws waitList) recordArrivals(arrived client.Arrived, messageAt event.Time) {
 	ended := map[string]event.Call{}
 	for _, c := range arrived.Calls {
 		ended[c.Key] = c
@@ -47,7 +47,7 @@ func (ws waits) recordArrivals(arrived client.Arrived, messageAt event.Time) {
 }
 
 // firstOver returns the wait that has been over for the longest time, or nil.
-func (ws waits) firstOver(now time.Time) (first *wait) {
+func (ws waitList) firstOver(now time.Time) (first *wait) {
 	for _, w := range ws {
 		at := w.overSince(now)
 		// If the scope is about to continue a wait of an earlier host, that one may have ended first.
@@ -65,7 +65,7 @@ func (ws waits) firstOver(now time.Time) (first *wait) {
 
 // competitors is for a wait w that is over. If its timer has ended it, the message or child of another wait may have come before,
 // although the cluster has not reported that yet. competitors returns those messages and children.
-func (ws waits) competitors(w *wait) client.Awaited {
+func (ws waitList) competitors(w *wait) client.Awaited {
 	if w.hasArrival() {
 		return client.Awaited{}
 	}
@@ -78,7 +78,7 @@ func (ws waits) competitors(w *wait) client.Awaited {
 func (w *wait) hasArrival() bool { return w.call.Ended || w.messageAt != noTime }
 
 // finishInDrain reports whether a host that drains should let one of the waits finish, so that the step around it can finish, too.
-func (ws waits) finishInDrain() bool {
+func (ws waitList) finishInDrain() bool {
 	return slices.ContainsFunc(ws, func(w *wait) bool {
 		soon := w.scope.execution.clock.after(keepFor) // the longest wait for which a host keeps a run
 		switch {
@@ -92,6 +92,6 @@ func (ws waits) finishInDrain() bool {
 }
 
 // needHost reports whether one of the waits needs this host.
-func (ws waits) needHost() bool {
+func (ws waitList) needHost() bool {
 	return slices.ContainsFunc(ws, func(w *wait) bool { return w.needsHost })
 }

@@ -20,7 +20,7 @@ const watchFor = 10 * time.Second
 // messageKey stands for a message in a list whose other keys name children.
 const messageKey = ""
 
-// waitPoller belongs to the [waiter], the goroutine that ends the waits of a run. No other goroutine calls it.
+// waitPoller belongs to the [waitScheduler]. No other goroutine calls it.
 type waitPoller struct {
 	x        *execution
 	requests sync.WaitGroup
@@ -34,7 +34,7 @@ type waitPoller struct {
 }
 
 // cover makes the long poll cover all that is awaited. It returns the time after which it must be called again. If nothing is left
-// to do, that is clockCheck, the waiter's regular interval.
+// to do, that is clockCheck, the scheduler's regular interval.
 func (p *waitPoller) cover(awaited client.Awaited) time.Duration {
 	keys := awaited.Calls
 	if awaited.Message {

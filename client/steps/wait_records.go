@@ -25,7 +25,7 @@ func performWait[T any](ctx context.Context, t stepCall, do body) (T, error) {
 	if err == errAbandoned {
 		// This goroutine has outlived the agent or the step that has started it. Each of its further waits also fails at once, so a
 		// loop that ignores these errors would spin.
-		t.outer.brake.apply() // slows such a loop, and then ends its goroutine
+		t.outer.loopGuard.apply()
 	}
 	return result, err
 }

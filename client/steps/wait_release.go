@@ -18,14 +18,14 @@ import (
 // failure. A host calls the agent again when the wait is over.
 var ErrWaiting = errors.New("the run waits without a host")
 
-// departure is ErrWaiting with what the run waits for.
-type departure struct {
+// waitingError is ErrWaiting with what the run waits for.
+type waitingError struct {
 	awaited client.Awaited // messages and children
 	until   event.Time     // on the host's clock, or noTime
 }
 
-func (*departure) Error() string        { return ErrWaiting.Error() }
-func (*departure) Is(target error) bool { return target == ErrWaiting }
+func (*waitingError) Error() string        { return ErrWaiting.Error() }
+func (*waitingError) Is(target error) bool { return target == ErrWaiting }
 
 const (
 	// keepFor is the longest wait for which a host keeps a run.
@@ -99,9 +99,9 @@ func (r waitingRun) decide() releaseDecision {
 	return releaseUntilOver
 }
 
-// depart releases a run that waits. It returns the result of Run.
-func (x *execution) depart(ctx context.Context, d *departure) error {
-	until := d.until
+// releaseWaiting releases a run that waits. It returns the result of Run.
+func (x *execution) releaseWaiting(ctx context.Context, waiting *waitingError) error {
+	until := waiting.until
 	if until != noTime {
 		// The cluster accepts a time of at most MaxStartMs (400 days) ahead. The host that gets the run then waits for the rest.
 		const margin = time.Hour
@@ -110,14 +110,14 @@ func (x *execution) depart(ctx context.Context, d *departure) error {
 	}
 	maybeReleased := false
 	for {
-		err := x.handle.ReleaseUntil(ctx, until, d.awaited)
+		err := x.handle.ReleaseUntil(ctx, until, waiting.awaited)
 		maybeReleased = maybeReleased || errors.Is(err, client.ErrOutcomeUnknown)
 		// An attempt without a response may have released the run, and a host may have claimed it since. That is a success, which
 		// shows in one of two ways. The retry finds the lease lost. Or this same host has claimed the run again, and has ended
 		// the context of the old work (hostCtx) with that error.
 		claimedAgain := maybeReleased && (isLost(err) || isLost(context.Cause(x.hostCtx)))
 		if err == nil || claimedAgain {
-			return fmt.Errorf("%w: %w", client.ErrReleased, d)
+			return fmt.Errorf("%w: %w", client.ErrReleased, waiting)
 		}
 		if !isTransient(err) || x.config.draining() || sleep.For(x.hostCtx, retryPause) != nil {
 			return err
