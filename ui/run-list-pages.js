@@ -4,7 +4,7 @@ import { get, withCursor } from "./api/request.js";
 
 /** @import { Run } from "./types.d.ts" */
 
-export class RunPages {
+export class RunListPages {
   /** @type {Run[] | undefined} undefined until the first page has arrived */
   runs;
   /** @type {string | undefined} */

@@ -9,14 +9,14 @@ import { threadsLink } from "./search/threads-by-metadata.js";
 import { followChanges, throttled } from "./api/change-feed.js";
 import { summaryHeads } from "./list-cells.js";
 import { waits } from "./wait-status.js";
-import { RunPages } from "./run-list-pages.js";
+import { RunListPages } from "./run-list-pages.js";
 import { runRow } from "./run-list-row.js";
 
 /** @import { Frame } from "./types.d.ts" */
 
 // The filters of this view. The type `Route` in search/filters.js explains the fields.
 const route = {
-  labels: {
+  chipLabels: {
     ...ofThread,
     holder: "holder",
     lease: "lease",
@@ -25,8 +25,8 @@ const route = {
     minDurationMs: "runs that lasted at least",
   },
   hidesChildren: true,
-  controlled: ["status", "prefix", "wait"],
-  usual: "all",
+  filtersWithControls: ["status", "prefix", "wait"],
+  defaultPeriod: "all",
 };
 const statuses = ["running", "waiting", "completed", "failed", "lost", "cancelled"];
 const pageSize = 100;
@@ -75,7 +75,7 @@ class RunListView {
     this.frame = frame;
     this.causes = new FailureCauses(frame.draw);
     this.bulk = new BulkActions(frame);
-    this.pages = new RunPages((runs) => {
+    this.pages = new RunListPages((runs) => {
       this.causes.read(runs); // loads the errors of the failed runs, which the API's list lacks
       frame.draw();
     });

@@ -74,7 +74,7 @@ export function turnsOf({ messages, messagesOmitted, messageRunIds = [], runIds 
 }
 
 /** Draws the notes "Version 2 of 3" with their links. Runs that follow the same run are versions of each other. */
-export class Versions {
+export class VersionNotes {
   /**
    * The run that each run follows, the oldest first. It is "" at the beginning of a branch.
    * @type {Map<string, string>}

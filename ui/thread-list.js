@@ -50,9 +50,7 @@ class ThreadListView {
   /** @param {Frame} frame */
   constructor(frame) {
     this.frame = frame;
-    // The options of Filters: no extra chips (`labels`), an input of this view for `prefix` (`controlled`), no threads
-    // of child runs by default, and no limit on the period by default (`usual`).
-    const route = { labels: {}, controlled: ["prefix"], hidesChildren: true, usual: "all" };
+    const route = { chipLabels: {}, filtersWithControls: ["prefix"], hidesChildren: true, defaultPeriod: "all" };
     this.filters = new Filters(frame.query, route, () => this.#filtersChanged());
   }
 

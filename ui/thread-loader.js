@@ -2,7 +2,7 @@
 // the chain of runs that leads to one run. A run's summary is its title with its counts of tool calls and tokens.
 import { inTurnOrder, readBranch } from "./thread-branch.js";
 import { get, getExact, threadPath } from "./api/request.js";
-import { InterruptCalls } from "./interrupts/tool-call-loader.js";
+import { ToolCallLoader } from "./interrupts/tool-call-loader.js";
 
 /** @import { Run, Stats, Thread } from "./types.d.ts" */
 
@@ -22,7 +22,7 @@ export class ThreadLoader {
   constructor(threadId, head) {
     this.path = threadPath(threadId);
     this.head = head;
-    this.calls = new InterruptCalls(threadId);
+    this.calls = new ToolCallLoader(threadId);
   }
 
   /** @returns {Promise<LoadedThread>} */

@@ -6,7 +6,7 @@ import { post, threadPath } from "./api/request.js";
 
 /** @import { Frame, Thread } from "./types.d.ts" */
 
-export class Title {
+export class ThreadTitle {
   #editing = false;
   /** Whether the next drawing selects the text of the input, because the form has just opened. */
   #focus = false;

@@ -1,7 +1,7 @@
 // The left column of the thread view: the messages of one branch. Notes between them show other versions of a turn,
 // failed turns, and where a summary replaces the older messages for the model.
 import { html, nothing } from "./libraries/lit-html/lit-html.js";
-import { isSummary, firstMessageAfterSummary, Versions } from "./thread-branch.js";
+import { isSummary, firstMessageAfterSummary, VersionNotes } from "./thread-branch.js";
 import { FailureCauses } from "./list-failure-causes.js";
 import { FailedTurns } from "./failed-turns.js";
 import { LatestRequest } from "./api/latest-request.js";
@@ -58,7 +58,7 @@ export class ThreadTranscript {
   draw({ thread, branch }, runs) {
     const causes = this.#causes;
     const { messages, messagesOmitted: omitted = 0, messageRunIds = [] } = branch;
-    const versions = new Versions(branch, runs);
+    const versions = new VersionNotes(branch, runs);
     // `want` returns the last loaded value. It loads again when its key changes, so with each new summary.
     const summaryMessagesKey = messages.flatMap((m, i) => (isSummary(m) ? [m.id, messageRunIds[i]] : [])).join();
     const modelViewStart = this.#modelViewStart.want(summaryMessagesKey);

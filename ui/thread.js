@@ -12,7 +12,7 @@ import { follow } from "./api/stream.js";
 import { decidedList, isDecided } from "./interrupts/resolved-list.js";
 import { InterruptCards } from "./interrupts/cards.js";
 import { interruptEntries } from "./interrupts/entry.js";
-import { Title } from "./thread-title.js";
+import { ThreadTitle } from "./thread-title.js";
 import { ThreadTranscript } from "./thread-transcript.js";
 import { status } from "./wait-status.js";
 import { summariesOf, ThreadLoader } from "./thread-loader.js";
@@ -56,7 +56,7 @@ class ThreadView {
     this.summaries = new LatestRequest((/** @type {string} */ _) => summariesOf(frame.id), frame.draw, frame.fail);
     this.reloadSoon = throttled(() => this.#load(), frame.fail);
     this.cards = new InterruptCards(frame, this.reloadSoon);
-    this.title = new Title(frame, () => this.#load());
+    this.title = new ThreadTitle(frame, () => this.#load());
   }
 
   async #load() {

@@ -12,10 +12,10 @@ import { Problem, runPath, send } from "../api/request.js";
 /**
  * @typedef {object} Action
  * @property {string} verb the label of its button
- * @property {string} done the word for a run that it has changed
- * @property {string} needless the words for a run that did not need it
+ * @property {string} changedLabel the word for a run that it has changed
+ * @property {string} unchangedLabel the words for a run that did not need it
  * @property {string} effect the explanation in the dialog that asks for confirmation
- * @property {boolean} [leavesInterrupts] the dialog offers to cancel open interrupts, too. By default they stay
+ * @property {boolean} [leavesInterruptsOpen] the dialog offers to cancel open interrupts, too. By default they stay
  * @property {string[]} statuses of the runs that it can change
  * @property {(runs: ListedRun[], query: URLSearchParams) => ListedRun[][]} rounds
  *   selects the runs to change, and groups them into rounds. A round ends before the next begins
@@ -27,10 +27,10 @@ import { Problem, runPath, send } from "../api/request.js";
 export const actions = [
   {
     verb: "Cancel",
-    done: "cancelled",
-    needless: "had ended",
+    changedLabel: "cancelled",
+    unchangedLabel: "had ended",
     statuses: ["running"],
-    leavesInterrupts: true,
+    leavesInterruptsOpen: true,
     effect:
       "Waiting runs end at once, and hosts are asked to end theirs. A cancel also reaches the children of a run. Deferred children still run, because they clean up.",
     rounds: cancelRounds,
@@ -38,8 +38,8 @@ export const actions = [
   },
   {
     verb: "Retry",
-    done: "retried",
-    needless: "retried before",
+    changedLabel: "retried",
+    unchangedLabel: "retried before",
     statuses: ["failed", "lost"],
     effect:
       "Each failed or lost run continues in a new run. Finished steps do not run again. Children continue with the retry of their caller. A retry can keep a failure, and then end with its old error. The page of that retry names the steps, and can try them again.",

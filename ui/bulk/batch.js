@@ -22,7 +22,7 @@ export class Batch {
   total = 0;
   done = 0;
   /** How many runs needed no change, for example because they had ended before the cancel. */
-  needless = 0;
+  unchanged = 0;
   /** @type {{runId: string, why: string}[]} */
   refused = [];
   /** Whether the last request got no response. */
@@ -116,7 +116,7 @@ export class Batch {
    */
   async #countInterrupts() {
     // The filter `wait` selects only open runs, and a run with an interrupt has ended.
-    if (!this.action.leavesInterrupts || this.query.has("wait")) return;
+    if (!this.action.leavesInterruptsOpen || this.query.has("wait")) return;
     const interruptedRuns = [];
     const selected = new Set(this.#runs.map((r) => r.runId));
     try {
@@ -160,7 +160,7 @@ export class Batch {
       try {
         const hasChanged = await this.action.send(runId, this.withInterrupts);
         if (hasChanged) this.done++;
-        else this.needless++;
+        else this.unchanged++;
         this.stalled = false;
       } catch (e) {
         // The node has responded if the archive fails or the thread's queue is full. These count as refusals, so that

@@ -106,15 +106,14 @@ function dialogContent(batch, leave) {
 function confirmationTitle({ phase, action, total, openInterrupts }) {
   if (phase === "counting") return `Counting… ${count(total, "run")} so far`;
   if (total > 0) return `${action.verb} ${count(total, "run")}?`;
-  return openInterrupts ? "No run of this filter is open" : `No run of this filter can be ${action.done}`;
+  return openInterrupts ? "No run of this filter is open" : `No run of this filter can be ${action.changedLabel}`;
 }
 
 /** @param {Batch} batch */
 function confirmation(batch) {
   const { phase, action } = batch;
   const title = confirmationTitle(batch);
-  // A cancel leaves the interrupts of ended runs open (`leavesInterrupts`), unless the user includes them.
-  const choice = phase === "asking" && action.leavesInterrupts ? interruptsChoice(batch) : nothing;
+  const choice = phase === "asking" && action.leavesInterruptsOpen ? interruptsChoice(batch) : nothing;
   return html`<h2 id="bulk-title" aria-live="polite">${title}</h2><p>${action.effect}</p>${choice}`;
 }
 
@@ -137,15 +136,14 @@ function openInterruptsWarning(n) {
 }
 
 /**
- * Shows the counts, as in "7 of 9 runs: 5 cancelled, 2 had ended". `done` and `needless` count the runs that were
- * changed and those that needed no change. `action.done` and `action.needless` are the words for them.
+ * Shows the counts, as in "7 of 9 runs: 5 cancelled, 2 had ended".
  * @param {Batch} batch
  */
-function progress({ phase, action, total, done, needless, refused, stalled, openInterrupts }) {
-  const handled = done + needless + refused.length;
+function progress({ phase, action, total, done, unchanged, refused, stalled, openInterrupts }) {
+  const handled = done + unchanged + refused.length;
   const parts = [
-    `${number(done)} ${action.done}`,
-    needless > 0 && `${number(needless)} ${action.needless}`,
+    `${number(done)} ${action.changedLabel}`,
+    unchanged > 0 && `${number(unchanged)} ${action.unchangedLabel}`,
     refused.length > 0 && `${number(refused.length)} refused`,
   ];
   const ending = handled < total ? "Stopped" : "Done";

@@ -7,9 +7,9 @@ import { isSameCall, reviewedCalls } from "./langchain-review-parser.js";
 
 /** @typedef {{id: string, function: {name: string, arguments: string}, runId?: string}} MadeCall */
 /**
- * The newest interrupt about a call. `guardsCall` says that the call runs only after an approval. If it is false,
- * the tool itself may have raised the interrupt, and it can continue after a denial.
- * @typedef {Interrupt & {isDenied: boolean, guardsCall: boolean}} Approval
+ * The newest interrupt about a call. If the call needs no approval, the tool itself may have raised the interrupt,
+ * and it can continue after a denial.
+ * @typedef {Interrupt & {isDenied: boolean, callNeedsApproval: boolean}} Approval
  */
 
 /**
@@ -24,12 +24,16 @@ export function approvalsOf(calls, interrupts) {
   for (const entry of interrupts) {
     const reviewed = reviewedCalls(entry);
     const isDenied = entry.status === "cancelled" || isDenial(entry);
-    const guardsCall = entry.interrupt.metadata?.["runlog.expects"] === "approval";
+    const callNeedsApproval = entry.interrupt.metadata?.["runlog.expects"] === "approval";
     // First the call that the interrupt names. If there are reviewed calls, a denial is only about those. For example,
     // the interrupt of a subagent names the outer call that runs the subagent, and that call goes on after a denial.
-    approvals.set(entry.interrupt.toolCallId, { ...entry, isDenied: isDenied && reviewed.length === 0, guardsCall });
+    approvals.set(entry.interrupt.toolCallId, {
+      ...entry,
+      isDenied: isDenied && reviewed.length === 0,
+      callNeedsApproval,
+    });
     for (const { call, position } of matchReviewedCalls(entry, reviewed, calls))
-      approvals.set(call.id, { ...entry, isDenied: isDenied || rejects(entry, position), guardsCall: true });
+      approvals.set(call.id, { ...entry, isDenied: isDenied || rejects(entry, position), callNeedsApproval: true });
   }
   return approvals;
 }

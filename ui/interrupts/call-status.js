@@ -61,8 +61,8 @@ function statusWithResult(result, approval, working) {
     const isApprovedNow = status === "denied" && !approval.isDenied && working.has(approval.byRunId);
     return isApprovedNow ? "running" : status;
   }
-  // `guardsCall` means that the call runs only after an approval. After a denial, its result can only report that.
-  return approval.isDenied && approval.guardsCall ? "denied" : status;
+  // A call that needs an approval does not run after a denial, so its result can only report that.
+  return approval.isDenied && approval.callNeedsApproval ? "denied" : status;
 }
 
 /**

@@ -8,7 +8,7 @@ import { keyOf } from "./entry.js";
 /** @import { Interrupt, InterruptEntry, Thread } from "../types.d.ts" */
 
 /** Reads each call once, from the list of all interrupts. */
-export class InterruptCalls {
+export class ToolCallLoader {
   /** @type {Map<string, InterruptEntry["toolCall"]>} */
   #calls = new Map();
 

@@ -15,7 +15,7 @@ import { awaited } from "../wait-status.js";
  */
 
 /** Gives out the notes in the order of their offsets, while the messages are drawn from the oldest to the newest. */
-export class Notes {
+export class TranscriptNotes {
   /**
    * @param {Outline} outline
    * @param {number} offset the shown moment

@@ -6,7 +6,7 @@ import { clock, count, exactClock } from "../text/format.js";
 import { toolCall } from "./tool-call.js";
 import { contentText } from "../text/message-content.js";
 import { earlierCall } from "./calls-across-runs.js";
-import { Notes } from "./transcript-notes.js";
+import { TranscriptNotes } from "./transcript-notes.js";
 import { messageBody } from "./message-body.js";
 
 /** @import { Call, CallStatus, Drawn, Message, MessageTiming, Run } from "../types.d.ts" */
@@ -37,7 +37,7 @@ export function transcript(props) {
   const standalone = withoutResults(messages, omitted);
   const wanted = find.toLowerCase();
   const visibleMessages = wanted ? standalone.filter((m) => searchableText(m, results).includes(wanted)) : standalone;
-  const notes = outline && !wanted ? new Notes(outline, run.tail, omitted > 0) : undefined;
+  const notes = outline && !wanted ? new TranscriptNotes(outline, run.tail, omitted > 0) : undefined;
 
   /** @param {Message} m */
   const drawMessage = (m) => {

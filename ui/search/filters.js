@@ -36,11 +36,11 @@ const filtersThatShowChildren = ["callerRunId", "threadId", "agent", "wait", "ho
 
 /**
  * @typedef {object} Route describes the filters of the API route that a view reads
- * @property {{[name: string]: string}} labels the words for the filters that are shown as chips. A chip has a button
+ * @property {{[name: string]: string}} chipLabels by the name of the filter. A chip has a button
  *   that removes its filter
- * @property {string[]} [controlled] the filters for which the view has its own controls
+ * @property {string[]} [filtersWithControls] the filters for which the view has its own controls
  * @property {boolean} [hidesChildren] child runs are hidden, unless the user asks for them or they have failed
- * @property {string} usual the period that the API uses if a request names none, as a key of `periods`
+ * @property {string} defaultPeriod the period that the API uses if a request names none, as a key of `periods`
  */
 
 /** The filters by the thread of a run. */
@@ -75,12 +75,12 @@ export class Filters {
    * @param {Route} route
    * @param {() => void} changed
    */
-  constructor(query, { labels, controlled = [], hidesChildren = false, usual }, changed) {
+  constructor(query, { chipLabels, filtersWithControls = [], hidesChildren = false, defaultPeriod }, changed) {
     this.hidesChildren = hidesChildren && hasLevel(lifetimesLevel);
     this.query = query;
-    this.labels = labels;
-    this.controlled = controlled;
-    this.usual = usual;
+    this.chipLabels = chipLabels;
+    this.filtersWithControls = filtersWithControls;
+    this.defaultPeriod = defaultPeriod;
     this.changed = changed;
   }
 
@@ -88,12 +88,12 @@ export class Filters {
   get last() {
     const last = this.query.get("last") ?? "";
     if (this.query.get("since")) return "";
-    return Object.hasOwn(periods, last) ? last : this.usual;
+    return Object.hasOwn(periods, last) ? last : this.defaultPeriod;
   }
 
   /** The chosen period, if a request must name it. Otherwise it is "". */
   get #unusualPeriod() {
-    return this.last === this.usual ? "" : this.last;
+    return this.last === this.defaultPeriod ? "" : this.last;
   }
 
   /**
@@ -103,13 +103,13 @@ export class Filters {
    */
   #label(name) {
     if (name.startsWith(metadataPrefix)) return `${name.slice(metadataPrefix.length)} =`;
-    return new Map(Object.entries({ ...commonLabels, ...this.labels })).get(name);
+    return new Map(Object.entries({ ...commonLabels, ...this.chipLabels })).get(name);
   }
 
   /** @param {string} name of a filter */
   #isSupported(name) {
     if (levels[name]) return hasLevel(levels[name]);
-    const routeAlwaysHadIt = Object.hasOwn(this.labels, name) || this.controlled.includes(name);
+    const routeAlwaysHadIt = Object.hasOwn(this.chipLabels, name) || this.filtersWithControls.includes(name);
     return routeAlwaysHadIt || isUpgraded();
   }
 
@@ -117,7 +117,7 @@ export class Filters {
   #filtersInQuery() {
     return [...this.query].filter(([name, value]) => {
       if (name.startsWith(metadataPrefix)) return true;
-      return value !== "" && (this.#label(name) || this.controlled.includes(name));
+      return value !== "" && (this.#label(name) || this.filtersWithControls.includes(name));
     });
   }
 
@@ -163,7 +163,7 @@ export class Filters {
 
   /** @param {string} last */
   #choosePeriod(last) {
-    this.set({ last: last === this.usual ? "" : last, since: "", until: "" });
+    this.set({ last: last === this.defaultPeriod ? "" : last, since: "", until: "" });
   }
 
   // The controls
@@ -214,7 +214,7 @@ export class Filters {
 
   /** Draws the filters without a control of their own: their chips, their form, and warnings for unsupported ones. */
   others() {
-    const filters = this.#filtersInQuery().filter(([name]) => !this.controlled.includes(name));
+    const filters = this.#filtersInQuery().filter(([name]) => !this.filtersWithControls.includes(name));
     const working = filters.filter(([name]) => this.#isSupported(name));
     const ignored = filters.map(([name]) => name).filter((name) => !this.#isSupported(name));
     if (this.#unusualPeriod && !this.#isSupported("since")) ignored.push("last");
@@ -235,7 +235,7 @@ export class Filters {
 
   #form() {
     return filterForm(
-      (name) => Boolean(this.labels[name]) && this.#isSupported(name),
+      (name) => Boolean(this.chipLabels[name]) && this.#isSupported(name),
       ({ metadata, minDurationMs, others }) => {
         // `set` would remove a metadata filter with an empty value.
         if (metadata) this.query.set(metadataPrefix + metadata.name, metadata.value);

@@ -34,7 +34,7 @@ export async function open(frame) {
   };
   const again = () => load().catch(frame.fail);
   // Without a chosen period, the API counts the last 24 hours.
-  const filters = new Filters(frame.query, { labels: ofEvents, usual: "24h" }, again);
+  const filters = new Filters(frame.query, { chipLabels: ofEvents, defaultPeriod: "24h" }, again);
   const tools = new ToolTable(frame, filters);
   await load();
   frame.show("Tools and tokens", () => {
