@@ -13,7 +13,7 @@ from ._cluster._nodes import logger
 from ._cluster._paginated_lists import read_rows
 from ._cluster._tenant import Tenant
 from ._hosted_run_state import Host
-from ._read_only_replay import Finding, ReadOnlyReplay
+from ._read_only_replay import ReadOnlyReplay, ReplayResult
 from ._run import Agent
 
 _MAX_PARALLEL_REPLAYS = 16
@@ -57,7 +57,7 @@ class Checked:
 async def check(host: Host, agent: Agent, name: str | None, prefix: str, limit: int | None) -> Checked:
     """Replays the oldest `limit` open runs of the host's tenant that have this agent `name` and this `prefix`."""
     slots = asyncio.Semaphore(_MAX_PARALLEL_REPLAYS)
-    replays: list[asyncio.Task[Finding | None]] = []
+    replays: list[asyncio.Task[ReplayResult | None]] = []
     left_out_by_agent = Counter[str | None]()
     try:
         async for run in read_rows(host.nodes, "runs", {"status": "running", "order": "asc"}):
@@ -80,7 +80,7 @@ async def check(host: Host, agent: Agent, name: str | None, prefix: str, limit: 
 
 async def _start_replay(
     host: Host, run: JsonObject, agent: Agent, slots: asyncio.Semaphore
-) -> asyncio.Task[Finding | None]:
+) -> asyncio.Task[ReplayResult | None]:
     """Starts a replay when one of the slots for parallel replays is free. The replay says when it frees that slot."""
     await slots.acquire()
     replay = ReadOnlyReplay(host, run, agent)
@@ -95,17 +95,17 @@ def _warn_if_all_left_out(left_out_by_agent: Counter[str | None]) -> None:
         logger.warning(warning, left_out_by_agent.total(), next(iter(left_out_by_agent)))
 
 
-def _result_of(findings: list[Finding | None], left_out: int, tenant: Tenant) -> Checked:
-    """Sums up the replays. A skipped run has None instead of a finding."""
-    compared = [finding for finding in findings if finding]
+def _result_of(results: list[ReplayResult | None], left_out: int, tenant: Tenant) -> Checked:
+    """Sums up the replays. None stands for a skipped run."""
+    compared = [result for result in results if result]
     diverged, reordered = [], []
-    for finding in compared:
-        run_id = tenant.in_program(finding.run_id)
-        if finding.divergence:
-            diverged.append(Diverged(run_id, *finding.divergence))
-        if finding.reordering:
-            reordered.append(Reordered(run_id, *finding.reordering))
-    return Checked(len(compared), diverged, left_out, reordered, skipped=len(findings) - len(compared))
+    for result in compared:
+        run_id = tenant.in_program(result.run_id)
+        if result.divergence:
+            diverged.append(Diverged(run_id, *result.divergence))
+        if result.reordering:
+            reordered.append(Reordered(run_id, *result.reordering))
+    return Checked(len(compared), diverged, left_out, reordered, skipped=len(results) - len(compared))
 
 
 def _has_prefix(run: JsonObject, prefix: str) -> bool:

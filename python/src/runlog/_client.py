@@ -48,7 +48,7 @@ from ._cluster._levels import (
 )
 from ._cluster._nodes import Nodes, logger
 from ._cluster._paginated_lists import read_rows
-from ._cluster._run_filter import Filter, Metadata, period_of, query_of
+from ._cluster._run_filter import Metadata, RunFilter, period_of, query_of
 from ._cluster._run_reads import find_run, read_completed, read_events, read_unset_of_result
 from ._cluster._tenant import Tenant
 from ._cluster._thread_tail import follow_thread
@@ -611,7 +611,7 @@ class Client:
     async def schedules(self, *, prefix: str | None = None) -> AsyncIterator[dict[str, Any]]:
         """Yields the schedules whose id begins with `prefix`, in order of their ids."""
         await self._levels.require(LEVEL_11_JOBS, "schedules")
-        async for schedule in self._list("schedules", Filter(), self._tenant.selection(prefix)):
+        async for schedule in self._list("schedules", RunFilter(), self._tenant.selection(prefix)):
             yield schedule
 
     async def unschedule(self, schedule_id: str) -> None:
@@ -734,7 +734,7 @@ class Client:
         `children=False` leaves out the threads of child runs. It needs level 15.
         """
         query = self._tenant.selection(prefix) | {"summary": summary or None}
-        filter = Filter(metadata, since, until, name_of_agent(agent), children=flag_of(children, "children"))
+        filter = RunFilter(metadata, since, until, name_of_agent(agent), children=flag_of(children, "children"))
         return self._list("threads", filter, query)
 
     def runs(
@@ -758,7 +758,7 @@ class Client:
         min_ms = None if min_duration is None else milliseconds(seconds_of(min_duration, "min_duration"))
         query = self._tenant.selection(prefix, thread_id, thread_prefix)
         query |= {"status": status, "summary": summary or None}
-        return self._list("runs", Filter(metadata, since, until, name_of_agent(agent), thread_prefix, min_ms), query)
+        return self._list("runs", RunFilter(metadata, since, until, name_of_agent(agent), thread_prefix, min_ms), query)
 
     async def interrupts(
         self,
@@ -776,7 +776,7 @@ class Client:
         if thread_id is not None or agent is not None:
             await self._levels.require(LEVEL_10_ENDINGS, "the thread or the agent in a request for interrupts")
         query = self._tenant.selection(prefix, thread_id) | {"status": status, "agent": name_of_agent(agent)}
-        async for interrupt in self._list("interrupts", Filter(), query):
+        async for interrupt in self._list("interrupts", RunFilter(), query):
             yield interrupt
 
     async def changes(
@@ -875,7 +875,9 @@ class Client:
         """
         runs = self._tenant.selection(prefix, thread_id, thread_prefix)
         runs |= {"status": status, "tool": tool} | period_of(since, until)
-        runs |= await query_of(Filter(metadata, agent=name_of_agent(agent), thread_prefix=thread_prefix), self._levels)
+        runs |= await query_of(
+            RunFilter(metadata, agent=name_of_agent(agent), thread_prefix=thread_prefix), self._levels
+        )
         return self._received(await self._nodes.read("/v1/search", runs, q=words, limit=limit, cursor=cursor))
 
     async def stats(
@@ -900,7 +902,9 @@ class Client:
         """
         runs = self._tenant.selection(prefix, thread_id, thread_prefix)
         runs |= {"status": status, "tool": tool} | period_of(since, until)
-        runs |= await query_of(Filter(metadata, agent=name_of_agent(agent), thread_prefix=thread_prefix), self._levels)
+        runs |= await query_of(
+            RunFilter(metadata, agent=name_of_agent(agent), thread_prefix=thread_prefix), self._levels
+        )
         return await self._nodes.read("/v1/stats", runs)
 
     async def cancel(self, run_id: str, *, reason: str | None = None, within: float | timedelta | None = None) -> None:
@@ -956,7 +960,7 @@ class Client:
                 return None
         return str(uuid.uuid5(uuid.NAMESPACE_OID, f"{thread_id or ''} {key}") if key else uuid.uuid4())
 
-    async def _list(self, name: str, filter: Filter, query: Query) -> AsyncIterator[Any]:
+    async def _list(self, name: str, filter: RunFilter, query: Query) -> AsyncIterator[Any]:
         async for row in read_rows(self._nodes, name, query | await query_of(filter, self._levels)):
             yield self._received(row)
 

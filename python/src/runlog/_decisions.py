@@ -69,7 +69,7 @@ async def read_decisions(execution: Execution) -> tuple[list[Decision], list[Jso
     earlier_run_ids = {*branch["runIds"][:-1]}  # the last id is that of this run, or of a retry's first run
     by_id = {interrupt["interruptId"]: interrupt for interrupt in interrupts}
     # The decisions are in the input of RUN_STARTED.
-    resume = (journal.started or {})["input"]["resume"] if journal.has_decisions else ()
+    resume = (journal.started or {})["input"]["resume"] if journal.resumes_interrupts else ()
     decisions = []
     for resumed in resume:
         id = resumed["interruptId"]

@@ -25,7 +25,7 @@ from ._runtime._deferred_cancels import uninterrupted
 from ._runtime._exit_guard import contain_exits
 from ._runtime._task_factory import current_run, watch_tasks, working_runs
 from ._runtime._thread_origins import watch_threads
-from ._steps._wait_scheduler import Waits
+from ._steps._wait_scheduler import WaitScheduler
 from ._stopped_run_cleanup import leave_stopped_run
 
 
@@ -63,10 +63,10 @@ class Hosting:
         try:
             await _WorkOrStop(work, self._held_run)
             # The run can stop while its terminal event is on its way. Only the result of that append says how the run
-            # has ended, so wait for it. `last_requests` limits the time of that wait.
+            # has ended, so wait for it.
             if self._ending:
                 with contextlib.suppress(asyncio.TimeoutError):
-                    await self._host.leases.last_requests.send(asyncio.wait([work]))
+                    await self._host.leases.drain_deadline.send(asyncio.wait([work]))
             if work.done() and not work.cancelled():
                 return work.result()
         except asyncio.CancelledError:
@@ -86,7 +86,7 @@ class Hosting:
         if self._host.global_hooks:
             watch_tasks(self._held_run.loop)
             watch_threads()
-        self._host.test_clock.watch(self._held_run, self._idle_waits)
+        self._host.test_clock.watch(self._held_run, self._scheduler_if_writer_is_idle)
         # The agent's task gets a context that names the run. Tasks and threads that the agent starts inherit it.
         context = copy_context()
         context.run(current_run.set, self._held_run)
@@ -172,14 +172,13 @@ class Hosting:
         self._host.test_clock.forget(self._held_run)
         self._host.leases.drop(self._held_run)
         if self._hosted.execution:
-            self._hosted.execution.waits.close()
+            self._hosted.execution.wait_scheduler.close()
             for racer in self._hosted.execution.race_tasks:
                 racer.cancel()
         await self._hosted.writer.close()
 
-    def _idle_waits(self) -> Waits | None:
-        """Returns the waits of the run for the test clock, if all its events are stored."""
-        return self._hosted.execution.waits if self._hosted.execution and self._hosted.writer.is_idle else None
+    def _scheduler_if_writer_is_idle(self) -> WaitScheduler | None:
+        return self._hosted.execution.wait_scheduler if self._hosted.execution and self._hosted.writer.is_idle else None
 
 
 class _WorkOrStop(asyncio.Future[None]):

@@ -38,7 +38,7 @@ class Problem(NamedTuple):
     message: str
 
 
-class Finding(NamedTuple):
+class ReplayResult(NamedTuple):
     """The result of a replay that had records to compare."""
 
     run_id: str
@@ -65,7 +65,7 @@ class ReadOnlyReplay(AppendBatcher):
         self.slot_freed: asyncio.Future[None] = self._held_run.loop.create_future()
         """Only a few replays run at once. This is done when the next may begin: this one has ended, or is slow."""
 
-    async def run(self) -> Finding | None:
+    async def run(self) -> ReplayResult | None:
         """Replays the run up to the end of its records. Returns None if the run is skipped."""
         hosting = asyncio.create_task(Hosting(self._host, self._held_run).run(self._call))
         try:
@@ -88,7 +88,7 @@ class ReadOnlyReplay(AppendBatcher):
         # There was nothing to compare if the run has no steps, or if the agent has not replayed its graph's records.
         if not divergence and (execution.has_unreplayed_graph or not _has_steps(execution)):
             return None
-        return Finding(self._held_run.run_id, divergence, _reordering(execution))
+        return ReplayResult(self._held_run.run_id, divergence, _reordering(execution))
 
     async def _wait_for_end_of_records(self, hosting: asyncio.Task[Outcome]) -> None:
         """Polls until the agent has repeated all records, has ended, or has used up `_AGENT_TIMEOUT`."""
@@ -162,7 +162,7 @@ def _not_reached(step: str, fatal_error: RunlogError | None, error: BaseExceptio
 
 
 def _reordering(execution: Execution) -> Problem | None:
-    step = execution.scopes.agent.early_calls.reordered
+    step = execution.scopes.agent.same_name_warning.reordered
     return Problem(step, REORDERED % step) if step else None
 
 

@@ -25,9 +25,9 @@ from ._runtime._threads import in_loop
 from ._step import Step
 from ._steps._code_changes import changed
 from ._steps._execution import Execution
-from ._steps._function_step import StepOptions, perform
+from ._steps._function_step import StepOptions, run_step
 from ._steps._race import race
-from ._steps._scope import escape
+from ._steps._scope import escape_step_name
 from ._steps._usage_so_far import spent_so_far
 from ._steps._wait_steps import call_child, sleep, take_inbox
 from ._typed import (
@@ -116,7 +116,6 @@ class Run(Generic[RunInput]):
 
     def __init__(self, execution: Execution, tenant: Tenant | None = None) -> None:
         self._execution, self._tenant = execution, tenant or Tenant()
-        # `in_program` removes the tenant's prefix from an id.
         held_run, in_program = execution.held_run, self._tenant.in_program
         self.run_id = in_program(held_run.run_id)
         self.thread_id = in_program(held_run.thread_id)
@@ -165,8 +164,8 @@ class Run(Generic[RunInput]):
         Take the arguments of an approved call from the `toolCall` of its interrupt, because `messages` can change. If
         this run approves a call of a replaced branch, this raises RunlogError with the code `interrupt_outdated`.
         """
-        await self._on_host(self._execution.read_messages())
-        interrupts = await self._on_host(read_interrupts(self._execution))
+        await self._in_host_loop(self._execution.read_messages())
+        interrupts = await self._in_host_loop(read_interrupts(self._execution))
         return {
             "messages": cast(list[Message], [*self.messages]),
             "interrupts": cast(list[Interrupt], [*map(self._tenant.received, interrupts)]),
@@ -206,9 +205,8 @@ class Run(Generic[RunInput]):
         `timeout` limits each attempt. `fn` is then cancelled, and the attempt fails with the code `step_timeout`, also
         if `fn` goes on. With `repeat=False`, no further attempt follows, and this raises StepInterrupted.
         """
-        # `escape` encodes `%`, `/` and `#`, which structure the full names of steps.
         options = self._options(repeat, None, retry, timeout)
-        return await self._on_host(perform(self._execution, escape(name), fn, options))
+        return await self._in_host_loop(run_step(self._execution, escape_step_name(name), fn, options))
 
     @overload
     async def tool(
@@ -246,7 +244,7 @@ class Run(Generic[RunInput]):
         After a timeout, its `reason` is `timeout`.
         """
         options = self._options(repeat, call_id, retry, timeout)
-        return await self._on_host(perform(self._execution, f"tool:{escape(call_id)}", fn, options))
+        return await self._in_host_loop(run_step(self._execution, f"tool:{escape_step_name(call_id)}", fn, options))
 
     async def sleep(self, name: str, time: float | timedelta | datetime) -> None:
         """Waits for a number of seconds, a timedelta, or until a datetime with a time zone. It never ends earlier.
@@ -255,7 +253,7 @@ class Run(Generic[RunInput]):
         seconds, the host releases it and cancels the agent. Any host calls the agent again when the wait is over.
         """
         until = end_of(time, self._execution.held_run.clock)
-        await self._on_host(sleep(self._execution, name, until))
+        await self._in_host_loop(sleep(self._execution, name, until))
 
     async def inbox(
         self, name: str, *, wait: float | timedelta = 0.0, keep_listening: bool = False
@@ -271,7 +269,9 @@ class Run(Generic[RunInput]):
         An inbox that is cancelled while it stores messages still returns them, also inside `asyncio.wait_for`.
         """
         seconds = seconds_left(wait, "wait")
-        return await self._on_host(take_inbox(self._execution, escape(name), seconds, listens=keep_listening))
+        return await self._in_host_loop(
+            take_inbox(self._execution, escape_step_name(name), seconds, listens=keep_listening)
+        )
 
     async def race(self, *branches: Awaitable[Any]) -> tuple[int, Any]:
         """Returns the index and the result of the branch that ends first, or raises its exception.
@@ -281,7 +281,7 @@ class Run(Generic[RunInput]):
         """
         if not branches or not all(map(inspect.isawaitable, branches)):
             raise TypeError("race takes coroutines or tasks, each as an argument of its own")
-        return await self._on_host(race(self._execution, branches))
+        return await self._in_host_loop(race(self._execution, branches))
 
     @overload
     async def call(
@@ -308,7 +308,7 @@ class Run(Generic[RunInput]):
         code `step_timeout`.
         """
         fields = _child_fields(input, agent, metadata, limit=checked_limit(limit), timeoutMs=timeout_ms(timeout))
-        returned, unset = await self._on_host(call_child(self._execution, name, fields))
+        returned, unset = await self._in_host_loop(call_child(self._execution, name, fields))
         result = read_typed_result(returned, agent)
         restore_unset(result, unset)
         return result
@@ -351,14 +351,14 @@ class Run(Generic[RunInput]):
             raise ValueError(f"on must be a list with some of the statuses {get_args(EndStatus)}, not {on!r}")
         ends = {} if on is None else {"on": sorted({*on})}
         fields = _child_fields(input, agent, None, limit=checked_limit(limit), defer=ends)
-        await self._on_host(call_child(self._execution, name, fields))
+        await self._in_host_loop(call_child(self._execution, name, fields))
 
     async def changed(self, name: str) -> bool:
         """Returns whether this run takes the new path at a point where the agent's steps have changed.
 
         It is False if a host with the old code has passed this point. All later hosts get the same result.
         """
-        return await self._on_host(changed(self._execution, escape(name)))
+        return await self._in_host_loop(changed(self._execution, escape_step_name(name)))
 
     async def usage(self, name: str) -> UsageSoFar:
         """Returns the tokens of this run, with those of its children that have ended. So an agent can keep a budget.
@@ -372,7 +372,7 @@ class Run(Generic[RunInput]):
         async def read(_: Step) -> UsageSoFar:
             return await spent_so_far(self._execution)
 
-        return cast(UsageSoFar, await self._on_host(perform(self._execution, escape(name), read)))
+        return cast(UsageSoFar, await self._in_host_loop(run_step(self._execution, escape_step_name(name), read)))
 
     def is_replaying(self) -> bool:
         """Returns whether an earlier host has got further than the caller is now, in the agent or in the caller's step.
@@ -421,7 +421,7 @@ class Run(Generic[RunInput]):
         backoff = Backoff.of(retry)
         return StepOptions(repeat, call_id, backoff, timeout_of(timeout), keeps_types=True, is_exact=is_exact)
 
-    async def _on_host(self, work: Coroutine[Any, Any, T]) -> T:
+    async def _in_host_loop(self, work: Coroutine[Any, Any, T]) -> T:
         """Awaits work in the host's event loop, unless the caller may not use the run."""
         held_run = self._execution.held_run
         if held_run.pid != os.getpid():
@@ -450,7 +450,7 @@ def with_typed_input(fn: "Agent", agent: AnyAgent | None) -> "Agent":
         run._execution.typed_agent = agent
         # Check the input now, except in a run that resumes an interrupt. That run inherits fields from the first input,
         # which can have been deleted, and the agent may not need them.
-        if not run._execution.journal.has_decisions:
+        if not run._execution.journal.resumes_interrupts:
             run.input = build_input(run._execution, run._input, run.run_id)
         return await fn(run)
 

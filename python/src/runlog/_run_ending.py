@@ -38,7 +38,7 @@ async def finish_steps(execution: Execution, *, agent_has_returned: bool) -> Non
     An agent that has returned must first have made all the step calls that earlier hosts have recorded.
     """
     execution.scopes.agent_has_raised = not agent_has_returned
-    execution.waits.end_agent(returned=agent_has_returned)
+    execution.wait_scheduler.end_agent(returned=agent_has_returned)
     if agent_has_returned:
         with suppress(RunlogError):  # such as `steps_diverged`. The run fails with that error anyway
             await execution.scopes.agent.caught_up()

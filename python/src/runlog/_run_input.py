@@ -22,47 +22,47 @@ from ._unset_input_fields import restore_input
 _WHY_UNKNOWN = "the run that began this work is deleted, this credential may not read it, or the node is too old"
 
 
-def build_input(execution: Execution, own_json: JsonObject, run_id: str) -> Any:
-    """Returns `Run.input`. `own_json` is the input in the run's RUN_STARTED."""
+def build_input(execution: Execution, own_input_json: JsonObject, run_id: str) -> Any:
+    """Returns `Run.input`. `own_input_json` is the input in the run's RUN_STARTED."""
     journal = execution.journal
-    if not execution.typed_agent or not journal.has_decisions:
-        return _own_input(execution, own_json)
+    if not execution.typed_agent or not journal.resumes_interrupts:
+        return _own_input(execution, own_input_json)
     if journal.first_input is None:
         logger.warning("the input of run %s has only the fields of the decision: %s", run_id, _WHY_UNKNOWN)
         try:
-            return _own_input(execution, own_json)
+            return _own_input(execution, own_input_json)
         except TypeError as error:
             raise TypeError(f"the input has only the fields of the decision: {_WHY_UNKNOWN}. So {error}") from error
     # `messages` is not inherited, because the conversation has them already.
     inherited = {name: part for name, part in journal.first_input.items() if name != "messages"}
-    value = read_input(copy.deepcopy(inherited) | own_json, execution.typed_agent)
+    value = read_input(copy.deepcopy(inherited) | own_input_json, execution.typed_agent)
     # Restore the unset fields in two parts: for the inherited fields from the first run, and then for the run's own.
-    restore_input(value, journal.first_input, journal.first_unset, without={*own_json, "messages"})
-    return _with_own_unset(execution, own_json, value)
+    restore_input(value, journal.first_input, journal.first_unset, without={*own_input_json, "messages"})
+    return _with_own_unset(execution, own_input_json, value)
 
 
-def build_first_input(execution: Execution, own_json: JsonObject) -> Any:
+def build_first_input(execution: Execution, own_input_json: JsonObject) -> Any:
     """Returns `Run.first_input`."""
     journal = execution.journal
-    if not journal.has_decisions:
-        return _own_input(execution, own_json)
+    if not journal.resumes_interrupts:
+        return _own_input(execution, own_input_json)
     if journal.first_input is None:
         raise RunlogError("no_first_input", _WHY_UNKNOWN)
     value = read_input(journal.first_input, execution.typed_agent)
     return restore_input(value, journal.first_input, journal.first_unset)
 
 
-def _own_input(execution: Execution, own_json: JsonObject) -> Any:
-    return _with_own_unset(execution, own_json, read_input(own_json, execution.typed_agent))
+def _own_input(execution: Execution, own_input_json: JsonObject) -> Any:
+    return _with_own_unset(execution, own_input_json, read_input(own_input_json, execution.typed_agent))
 
 
-def _with_own_unset(execution: Execution, own_json: JsonObject, value: Any) -> Any:
+def _with_own_unset(execution: Execution, own_input_json: JsonObject, value: Any) -> Any:
     """Restores which fields of the run's own input were not set.
 
     The run's metadata lists them. A deferred child (a run that `run.defer` has created) has no metadata. For it, the
     host has read that list into `journal.first_unset`. After a decision, that attribute belongs to the first run.
     """
     journal = execution.journal
-    of_deferred_child = None if journal.has_decisions else journal.first_unset
+    of_deferred_child = None if journal.resumes_interrupts else journal.first_unset
     unset = (execution.held_run.metadata or {}).get(UNSET, of_deferred_child)
-    return restore_input(value, own_json, unset)
+    return restore_input(value, own_input_json, unset)

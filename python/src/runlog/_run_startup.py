@@ -41,7 +41,7 @@ async def start_up(hosted: HostedRun) -> Execution:
 async def _wait_for_turn(held_run: HeldRun) -> None:
     """Waits until the run may begin on this host.
 
-    If this process had the same run with an older lease (`replaced`), that work must end first. A run of `serve` also
+    If this process had the same run with an older lease, that work must end first. A run of `serve` also
     needs one of the slots that the option `concurrency` allows.
     """
     if held_run.replaced:
@@ -81,7 +81,7 @@ async def _read_missing_fields(nodes: Nodes, held_run: HeldRun, journal: Journal
     # - A run that resumes interrupts continues the work of an earlier run, and needs that run's input.
     # - A child from `run.defer`, the only run with a `callerStatus`, needs `first_unset`: the fields of a pydantic
     #   input that its sender has not set. Other runs usually have these in their metadata, but this child has none.
-    if journal.has_decisions or held_run.run.get("callerStatus"):
+    if journal.resumes_interrupts or held_run.run.get("callerStatus"):
         journal.first_input, journal.first_unset = await read_first_input(nodes, held_run.run_id)
 
 
@@ -104,7 +104,7 @@ def _stop_diverged(held_run: HeldRun, error: RunlogError) -> None:
     """Stops a claimed run whose agent has diverged from its records.
 
     Another host may have the right code. It must not find records of how this agent has handled the error. In a crash
-    test (`probe.is_test`), the host keeps the run.
+    test, the host keeps the run.
     """
-    if held_run.claim and not held_run.probe.is_test:
+    if held_run.claim and not held_run.probe.is_crash_test:
         held_run.stop(error)

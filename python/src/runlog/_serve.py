@@ -143,7 +143,7 @@ class Serving:
         except RunlogError as error:
             logger.error("cannot serve run %s: %s", held_run.run_id, error)
             return
-        if held_run.probe.is_test:  # a crash test gets the outcome instead of the logger
+        if held_run.probe.is_crash_test:  # a crash test gets the outcome instead of the logger
             held_run.probe.ended(outcome.error)
         elif outcome.status == "failed":
             logger.error("the agent of run %s failed", held_run.run_id, exc_info=outcome.error)
@@ -173,8 +173,7 @@ class Serving:
             claiming.cancel()  # the HTTP client can miss a cancel while it connects
         with contextlib.suppress(asyncio.TimeoutError):
             requested_at = time.monotonic()
-            # `last_requests` limits the time of a request.
-            for run in await self._leases.last_requests.send(self._claims.end_pending()):
+            for run in await self._leases.drain_deadline.send(self._claims.end_pending()):
                 self._release_unstarted(self._leases.adopt(run, requested_at, claimed=True))
 
     def _release_runs(self) -> None:
@@ -189,7 +188,7 @@ class Serving:
             await asyncio.wait([*self._tasks])
         if may_have_claimed:
             with contextlib.suppress(asyncio.TimeoutError):
-                await self._leases.last_requests.send(self._claims.leave(), _LEAVE_TIME)
+                await self._leases.drain_deadline.send(self._claims.leave(), _LEAVE_TIME)
 
 
 async def _let_agents_begin() -> None:

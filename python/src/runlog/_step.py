@@ -24,10 +24,10 @@ from ._lease._live_message import LiveMessage
 from ._lease._run_writer import RunWriter
 from ._option_names import with_checked_methods
 from ._records._steps_of_earlier_resumes import StepOrigin
-from ._records._unordered_replay import StepsByName
+from ._records._unordered_replay import UnorderedReplay
 from ._usage_fields import checked_usage
 
-# The name of the step that summarizes a conversation. No step of a user has it, because `escape` encodes "%".
+# The name of the step that summarizes a conversation. No step of a user has it, because `%` is escaped.
 SUMMARY_STEP = "%summary"
 
 
@@ -104,7 +104,7 @@ class Attempt:
         """The context in which the function was called."""
         self.uses: Counter[str] = Counter()
         """How often each name was used for a step inside this one."""
-        self.order: StepsByName | None = None
+        self.order: UnorderedReplay | None = None
         """The order of the steps inside this one."""
 
         # What it has produced.

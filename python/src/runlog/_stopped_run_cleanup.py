@@ -8,7 +8,7 @@ The reason of the stop is a RunlogError. Its code decides what the host still wr
 - `cancelled`: the host closes what is open, and has the cluster end the run.
 - `released`: the host gives up its lease, because it shuts down or the run only waits.
 
-These final requests go through `last_requests.send`, which limits their time.
+These final requests go through `drain_deadline.send`, which limits their time.
 """
 
 import asyncio
@@ -72,18 +72,18 @@ async def _cancel_tasks(hosted: HostedRun, agent_task: asyncio.Task[Any]) -> Non
 async def _fail_or_offer_to_other_code(hosted: HostedRun, reason: RunlogError) -> Stop:
     # If a request fails, the next host meets the same error and ends the run.
     with contextlib.suppress(RunlogError, asyncio.TimeoutError):
-        if await hosted.host.leases.last_requests.send(_offer_to_other_code(hosted, reason)):
+        if await hosted.host.leases.drain_deadline.send(_offer_to_other_code(hosted, reason)):
             return Stop("released", reason)
         await delay_end(hosted, "failed")  # the end can start other work, which must not overlap with running steps
-        await hosted.host.leases.last_requests.send(store_failure(hosted, reason))
+        await hosted.host.leases.drain_deadline.send(store_failure(hosted, reason))
     return Stop("failed", reason)
 
 
 async def _offer_to_other_code(hosted: HostedRun, reason: RunlogError) -> bool:
     """Leaves a run whose records this code cannot follow to other hosts. It returns False if the run must fail."""
     # Only diverged steps can fit the code of another host, and only a claimed run is offered to other hosts.
-    # A crash test (`probe.is_test`) lets the run fail instead.
-    if reason.code != "steps_diverged" or not hosted.held_run.claim or hosted.held_run.probe.is_test:
+    # A crash test lets the run fail instead.
+    if reason.code != "steps_diverged" or not hosted.held_run.claim or hosted.held_run.probe.is_crash_test:
         return False
     # A cluster below this level cannot take a run back.
     if not await hosted.host.levels.has(LEVEL_11_JOBS):
@@ -100,7 +100,9 @@ async def _report_stop(hosted: HostedRun, reason: RunlogError) -> Stop:
     has_ended = reason.code in ("run_ended", "run_deleted")
     run: JsonObject = {}  # stays empty if the run is still open, or if the request fails
     with contextlib.suppress(RunlogError, asyncio.TimeoutError):
-        run = await hosted.host.leases.last_requests.send(_ended_run(hosted) if has_ended else _release(hosted, reason))
+        run = await hosted.host.leases.drain_deadline.send(
+            _ended_run(hosted) if has_ended else _release(hosted, reason)
+        )
     # The timeout of a run reaches its host as a cancel. Only the error of the ended run tells them apart.
     if (run.get("error") or {}).get("code") == RUN_TIMEOUT:
         return Stop("failed", RunlogError(RUN_TIMEOUT, f"run {run_id} has timed out", run))

@@ -19,7 +19,7 @@ from ._run import Agent, Run
 from ._runtime._user_functions import call
 from ._step import SUMMARY_STEP, Step
 from ._steps._execution import Execution
-from ._steps._function_step import perform
+from ._steps._function_step import run_step
 
 
 @dataclass(frozen=True)
@@ -77,45 +77,44 @@ class _Summaries:
         execution, journal = self._execution, self._execution.journal
         recorded_steps = {*journal.attempt_counts, *journal.finished}
         has_agent_begun = any(not name.startswith(SUMMARY_STEP) for name in recorded_steps)
-        resumes_interrupt = journal.has_decisions
+        resumes_interrupt = journal.resumes_interrupts
         may_write = not has_agent_begun and not resumes_interrupt
         # Later reads of the prompt, as for a framework's history, must also get the short conversation.
         execution.branch_query["summarized"] = True
         for number in itertools.count(1):
             if f"{SUMMARY_STEP}#{number}" in recorded_steps:
-                await self._perform_step(due=None)
+                await self._perform_step(next_summary=None)
                 continue
             if is_short_already and not self._newest_summary:
                 return
             branch = await self._read(self._limits if may_write else {})
-            due = branch.get("nextSummary")
-            if not due:
+            next_summary = branch.get("nextSummary")
+            if not next_summary:
                 self._use_branch(branch)
                 return
-            await self._perform_step(due)
+            await self._perform_step(next_summary)
 
-    async def _perform_step(self, due: JsonObject | None) -> None:
-        """`due` is the node's `nextSummary`, or None for a step that an earlier host has begun."""
-        written = await perform(self._execution, SUMMARY_STEP, functools.partial(self._write_summary, due))
+    async def _perform_step(self, next_summary: JsonObject | None) -> None:
+        """`next_summary` is None for a step that an earlier host has begun."""
+        written = await run_step(self._execution, SUMMARY_STEP, functools.partial(self._write_summary, next_summary))
         self._newest_summary = written or self._newest_summary
 
-    async def _write_summary(self, due: JsonObject | None, step: Step) -> JsonObject | None:
+    async def _write_summary(self, next_summary: JsonObject | None, step: Step) -> JsonObject | None:
         """The function of the step. It returns the ids of the new summary, or None if none is due."""
-        if not due:  # an earlier host has died in this step
-            due = (await self._read(self._limits)).get("nextSummary")
-        if not due:
+        if not next_summary:  # an earlier host has died in this step
+            next_summary = (await self._read(self._limits)).get("nextSummary")
+        if not next_summary:
             return None  # the earlier host had a lower `above_chars`, so a summary was due only there
-        text = await call(functools.partial(self._write, due["messages"]), step)
+        text = await call(functools.partial(self._write, next_summary["messages"]), step)
         if not isinstance(text, str) or not text.strip():
             raise TypeError("the function `write` of Summarize must return a text that is not empty")
-        id, content = str(uuid.uuid4()), {"text": text, "before": due["before"]}
+        id, content = str(uuid.uuid4()), {"text": text, "before": next_summary["before"]}
         step.emit({"type": "ACTIVITY_SNAPSHOT", "messageId": id, "activityType": SUMMARY, "content": content})
         return {"runId": self._execution.held_run.run_id, "messageId": id}
 
     async def _read(self, limits: JsonObject) -> JsonObject:
         """Reads the summarized conversation. With `limits`, the node also says whether a summary is due."""
         nodes, held_run = self._execution.nodes, self._execution.held_run
-        # `first_run_id` is this run. In a retry, it is the failed run whose work the retry continues.
         run_id, query = held_run.first_run_id, limits | {"summarized": True}
         if self._newest_summary:
             # End the conversation directly after the newest summary (`atSummary`), instead of at an offset (`at`).

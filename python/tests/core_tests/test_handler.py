@@ -208,7 +208,7 @@ async def test_the_examples_of_the_guide(stage: Stage, model_url: str, monkeypat
 @pytest.mark.parametrize("silent", [1, 2])
 async def test_a_drain_beside_silent_nodes(stage: Stage, silent: int, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("runlog._cluster._retry_policy._RESPONSE_TIME", 600)  # the test hangs if it needs this time
-    monkeypatch.setattr("runlog._lease._drain_deadline.LastRequests.send.__defaults__", (600,))
+    monkeypatch.setattr("runlog._lease._drain_deadline.DrainDeadline.send.__defaults__", (600,))
     began, silence, over = threading.Event(), threading.Event(), threading.Event()
 
     def fault(*_: str) -> str | None:

@@ -51,7 +51,7 @@ async def test_a_timeout_keeps_the_run_and_expires_on_each_host(stage: Stage, li
 async def test_a_timeout_that_expires_while_the_host_decides_prevents_the_release(stage: Stage) -> None:
     async def agent(run: runlog.Run) -> int:
         async def expire(timeout: Any, turns: int) -> None:
-            while not run._execution.waits._open:
+            while not run._execution.wait_scheduler._open:
                 await asyncio.sleep(0)
             for _ in range(turns):
                 await asyncio.sleep(0)

@@ -47,7 +47,6 @@ class RejectedAttachmentDetector:
         """Rule 1: counts a rejected prompt against an attachment, and replaces the attachment after enough of them."""
         attachment, call = suspect
         has_led_to_reply = attachment.has_succeeded_with_model and has_reply(attachment, run, self._messages)
-        # `call.blamed` is what the error points to: "attachment", "size", "setting" or "unknown".
         is_blamed = call.blamed == "attachment" or (call.blamed == "size" and not has_led_to_reply)
         is_certain = is_blamed and call.reason not in self._unrelated_reasons
         # The weaker the evidence, the more rejections the attachment survives.

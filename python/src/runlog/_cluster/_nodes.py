@@ -29,7 +29,7 @@ from ._rejections import LookUp, resolve_rejection
 from ._request_failures import OLD_CLUSTER_CODES, TRANSIENT_STATUSES, unreachable_error
 from ._request_headers import ClientHeaders, encode_headers
 from ._request_slots import RequestSlotPools
-from ._retry_policy import Retries, pause_time, read_timeout_without_retry
+from ._retry_policy import RetryPolicy, pause_time, read_timeout_without_retry
 
 T = TypeVar("T")
 
@@ -151,15 +151,15 @@ class Nodes:
         is_poll = wait > 0
         needs_no_slot = urgent or is_poll
         slots = self._slot_pools.slots_for(method, path, headers, at_once=needs_no_slot)
-        retries = Retries(
+        retry_policy = RetryPolicy(
             path, self.count, wait=wait, retry_timeout=retry_timeout, is_outcome_unknown=is_outcome_unknown
         )
         detector = self.rejection_detector
         while True:
             # The wait for a slot extends the deadline, as long as other requests get responses.
-            retries.deadline = await slots.take(retries.deadline)
+            retry_policy.deadline = await slots.take(retry_policy.deadline)
             url = self.current
-            timeout = retries.begin_attempt(len(content))
+            timeout = retry_policy.begin_attempt(len(content))
             try:
                 with slots.attempt():
                     request = Request(method, url, path, encode_headers(headers), content, timeout, is_movable=is_poll)
@@ -168,36 +168,38 @@ class Nodes:
             except InvalidRequest:
                 raise RunlogError("bad_request", "a key or a producer contains control characters") from None
             except NoAnswer as error:
-                failure = retries.record_no_response(url, error)
+                failure = retry_policy.record_no_response(url, error)
             else:
                 result = json_of(method, path, response, data)
                 if result is not None:  # a node has responded with a success
                     detector.record_success()
                     return result
                 # This raises an error that no retry can cure, and returns any other.
-                failure = detector.error_of(response, data, retries.proxy_responses, len(content))
-                retries.record_failed_response(response.status, failure)
-                rejection = detector.rejection(response.status, retries.proxy_responses, len(content), polls=is_poll)
+                failure = detector.error_of(response, data, retry_policy.proxy_responses, len(content))
+                retry_policy.record_failed_response(response.status, failure)
+                rejection = detector.rejection(
+                    response.status, retry_policy.proxy_responses, len(content), is_long_poll=is_poll
+                )
                 if rejection:
-                    return await resolve_rejection(rejection, retries.is_outcome_unknown, look_up)
+                    return await resolve_rejection(rejection, retry_policy.is_outcome_unknown, look_up)
                 if failure.code in final_codes:
                     raise failure
-            await self._prepare_retry(url, failure, retries, extra_time)
+            await self._prepare_retry(url, failure, retry_policy, extra_time)
 
     async def _prepare_retry(
-        self, url: str, failure: RunlogError, retries: Retries, extra_time: Callable[[], float]
+        self, url: str, failure: RunlogError, retry_policy: RetryPolicy, extra_time: Callable[[], float]
     ) -> None:
         """Leaves the node at which an attempt has failed. It raises the failure if the request gives up."""
         self.switch_from(url)
         # Abort the long polls at a silent address, so that they are retried. Even if that is the only address, a proxy
         # behind it can send the retries to another node.
-        if retries.was_node_silent:
+        if retry_policy.was_node_silent:
             await self._transport.abandon(url, only_movable=True)
-        decision = retries.decide(failure, extra_time)
+        decision = retry_policy.decide(failure, extra_time)
         if decision == "give up":
             raise failure
         if decision == "pause":
-            await self._pause(retries.earlier_pauses, failure)
+            await self._pause(retry_policy.earlier_pauses, failure)
 
     async def when_upgraded(self, request: Callable[[], Awaitable[T]], warning: str) -> T:
         """Repeats a request until a node is new enough for it. It logs the warning once."""

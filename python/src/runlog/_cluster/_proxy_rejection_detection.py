@@ -78,16 +78,18 @@ class RejectionDetector:
             raise failure
         return failure
 
-    def rejection(self, status: int, streak: ProxyResponseStreak, size: int, *, polls: bool) -> RunlogError | None:
+    def rejection(
+        self, status: int, streak: ProxyResponseStreak, size: int, *, is_long_poll: bool
+    ) -> RunlogError | None:
         """Returns an error if a proxy rejects a request of this size for good.
 
-        `polls` says that the request is a long poll. Such a request never counts as blocked by a firewall.
+        A long poll never counts as blocked by a firewall.
         """
         if streak.count < self._address_count:  # another address may still pass the request on
             return None
         if _is_over_limit(status, size):
             return RunlogError("too_large", "a proxy rejected the request as too large")
-        if not polls and self._is_blocked_by_firewall(streak, size):
+        if not is_long_poll and self._is_blocked_by_firewall(streak, size):
             # The error has the same code as for a large body, because callers treat both alike.
             detail = f"a proxy keeps rejecting this request with the status {status}, although it passes others on"
             return RunlogError("too_large", detail)

@@ -31,7 +31,7 @@ _MIN_PAUSE, _MAX_PAUSE, _MAX_DOUBLINGS = 0.05, 2.0, 6  # of the backoff after al
 _TRUST_HINT = "Give the client an access file, or name the cluster's ca.crt in SSL_CERT_FILE"
 
 
-class Retries:
+class RetryPolicy:
     """What the attempts of one request have shown so far."""
 
     def __init__(

@@ -14,7 +14,7 @@ Metadata = Mapping[str, str | int | float | bool]
 _LAST_YEAR_AS_ZERO = 1985
 
 
-class Filter(NamedTuple):
+class RunFilter(NamedTuple):
     """The filters that an older node would ignore. Each needs a minimum level, the version of the cluster's rules."""
 
     metadata: Metadata | None = None
@@ -26,7 +26,7 @@ class Filter(NamedTuple):
     children: bool = True
 
 
-async def query_of(filter: Filter, levels: Levels) -> Query:
+async def query_of(filter: RunFilter, levels: Levels) -> Query:
     """Returns the parameters for a filter. It raises RunlogError if a node would ignore one of them."""
     query = period_of(filter.since, filter.until)
     if filter.agent is not None:

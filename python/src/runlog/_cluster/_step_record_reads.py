@@ -48,13 +48,13 @@ class StepRecords:
 
 
 async def read_step_records(
-    nodes: Nodes, run_id: str, thread_id: str, *, resumes: bool, retry_timeout: float = 30.0
+    nodes: Nodes, run_id: str, thread_id: str, *, resumes_interrupts: bool, retry_timeout: float = 30.0
 ) -> StepRecords:
     """Returns the step records of a run.
 
     It waits until all nodes have a version with step records. An older node would show their content to readers.
 
-    `resumes` says that the run resumes interrupts. An earlier run may have resumed the same ones, and this run needs
+    If the run resumes interrupts, an earlier run may have resumed the same ones, and this run needs
     its steps. Older nodes do not report those, so this then also waits for a node that does.
     """
     found = StepRecords()
@@ -74,7 +74,7 @@ async def read_step_records(
         page = cast(RecordsPage, await nodes.read(path, query, retry_timeout=retry_timeout))
         # An older node does not report earlier runs. That is harmless only if no earlier run has resumed the
         # interrupts.
-        lacks_earlier_runs = resumes and not offset and "earlier" not in page
+        lacks_earlier_runs = resumes_interrupts and not offset and "earlier" not in page
         if lacks_earlier_runs and not await _is_first_resume(nodes, run_id, thread_id):
             raise RunlogError("upgrade_pending", f"{url} does not report the steps of earlier runs")
         return page

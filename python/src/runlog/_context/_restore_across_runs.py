@@ -13,7 +13,7 @@ from .._api_types import JsonObject
 from .._cluster._nodes import logger
 from .._step import Step
 from .._steps._execution import Execution
-from .._steps._function_step import StepOptions, perform
+from .._steps._function_step import StepOptions, run_step
 from ._change_tracker import change_tracker_of, check_size, context_lost
 from ._diff_application import carry_changes
 from ._snapshot import snapshot
@@ -68,7 +68,7 @@ class LastingContexts:
             if "value" in record:
                 self._apply(context, StoredChanges(self._execution.held_run.run_id, record["value"]))
 
-        await perform(self._execution, CONTEXT_STEP, merge, StepOptions(recall=restore))
+        await run_step(self._execution, CONTEXT_STEP, merge, StepOptions(on_replay=restore))
 
     def _merge(self, context: object, changes: list[StoredChanges]) -> list[Change]:
         """Applies the changes, and returns one list that has the same effect.

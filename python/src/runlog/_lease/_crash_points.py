@@ -22,7 +22,7 @@ class CrashProbe:
     A test gives the run a subclass, whose methods can stop the run.
     """
 
-    is_test = False
+    is_crash_test = False
     """Whether this is a crash test. The host then keeps the run during long waits, and if the agent diverges."""
 
     def step(self, name: str, *, repeat: bool, ordered: bool) -> AbstractContextManager[None]:

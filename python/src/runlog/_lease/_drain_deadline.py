@@ -37,7 +37,7 @@ async def avoid_silent_nodes(nodes: Nodes) -> None:
             probe_timeout *= _GROWTH_WITHOUT_RESPONSE if has_no_response else _GROWTH_WITH_RESPONSE
 
 
-class LastRequests:
+class DrainDeadline:
     """Limits the time of the requests that follow the work on a run, such as its release.
 
     If they fail, the runs are not released, and other hosts get them when their leases expire.

@@ -91,6 +91,7 @@ class HeldRun:
         self.drain_began: asyncio.Future[None] = self.loop.create_future()
         self.stopped: asyncio.Future[RunlogError] = self.loop.create_future()
         self.dropped = asyncio.Event()
+        """Set once this process is done with the run."""
         self.cleanup_time = _CLEANUP_TIME
         """How long the host waits for user code that it has cancelled."""
         self.waits_for: JsonObject | None = None

@@ -21,7 +21,7 @@ from .._cluster._request_failures import OLD_CLUSTER_CODES
 from .._errors import RunlogError
 from ._acquisition import LeaseRequests, WantedRun, retry_while_busy
 from ._cancel_watch import CancelWatch
-from ._drain_deadline import LastRequests, avoid_silent_nodes
+from ._drain_deadline import DrainDeadline, avoid_silent_nodes
 from ._held_run import HeldRun
 from ._renewal import Renewer
 
@@ -39,7 +39,7 @@ class Leases:
         self.lease, self.takeover = lease, takeover
         self.is_invocation = False
         """Whether they belong to such an invocation, whose time is limited."""
-        self.last_requests = LastRequests()
+        self.drain_deadline = DrainDeadline()
         """Limits the time of the requests that follow the work on a run, such as its release."""
         self._nodes, self._holder_name = nodes, holder
         self._acquiring: set[str] = set()  # the ids of the runs for which a request for a lease is in progress
@@ -215,7 +215,7 @@ class Leases:
                 held_run.is_cut_off = True  # a run fails if too many invocations in a row have no time to finish a step
         self._release_all()
         # Give up on the releases if the number of held runs stops falling.
-        self.last_requests.abort_when_stalled(lambda: len(self._held_runs))
+        self.drain_deadline.abort_when_stalled(lambda: len(self._held_runs))
 
     def _release_all(self) -> None:
         self._must_release = True

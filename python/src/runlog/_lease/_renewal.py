@@ -25,10 +25,9 @@ _THREAD_END_TIME = 0.5
 class Renewer:
     """Renews each lease for as long as its run is in `held_runs`."""
 
-    def __init__(self, nodes: Nodes, lease: float, held_runs: dict[str, HeldRun]) -> None:
-        """`lease` is the time for which a lease is valid, in seconds."""
+    def __init__(self, nodes: Nodes, lease_seconds: float, held_runs: dict[str, HeldRun]) -> None:
         self._nodes = nodes
-        self._interval = lease / 4
+        self._interval = lease_seconds / 4
         self._held_runs = held_runs
         self._stopped = threading.Event()
         self._thread: threading.Thread | None = None

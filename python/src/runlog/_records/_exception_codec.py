@@ -30,15 +30,15 @@ _MAX_EXCEPTIONS = 10  # in a group and the groups inside it
 _GROUP_MODULES = ("builtins", "exceptiongroup")
 
 
-def cause_of(error: BaseException, room: int = _MAX_EXCEPTIONS) -> JsonObject:
-    """Encodes an exception. `room` is the most exceptions that the result may contain, including this one.
+def cause_of(error: BaseException, max_exceptions: int = _MAX_EXCEPTIONS) -> JsonObject:
+    """Encodes an exception. `max_exceptions` counts this one, too.
 
     A group with only one exception gets the `code` and `status` of that exception.
     """
     # For runlog's wrapper `Exited`, encode the SystemExit that the user's code has raised.
     error = original_of(error)
     cls = type(error)
-    inner_causes = _causes_in_group(error, room - 1)
+    inner_causes = _causes_in_group(error, max_exceptions - 1)
     sole_inner_cause = inner_causes[0] if len(inner_causes) == 1 else {}
     cause = {
         "name": cut(cls.__name__),
@@ -62,7 +62,7 @@ def exception_of(cause: JsonObject) -> BaseException:
     for name in names:
         with contextlib.suppress(Exception):  # for example, the class belongs to a C extension
             if cls := loaded_class(name, BaseException):
-                return _recreate(cls, cause, is_base=name is not names[0])
+                return _recreate(cls, cause, is_base_class=name is not names[0])
     return Exception(cause["message"])
 
 
@@ -71,10 +71,10 @@ def cut(text: str) -> str:
     return text.encode(errors="backslashreplace")[:MAX_TEXT_BYTES].decode(errors="ignore")
 
 
-def _causes_in_group(error: BaseException, room: int) -> list[JsonObject]:
+def _causes_in_group(error: BaseException, max_exceptions: int) -> list[JsonObject]:
     """Encodes the exceptions of a group, which share the room equally."""
-    inner_errors = exceptions_in(error)[:room]
-    return [cause_of(inner, room // len(inner_errors)) for inner in inner_errors]
+    inner_errors = exceptions_in(error)[:max_exceptions]
+    return [cause_of(inner, max_exceptions // len(inner_errors)) for inner in inner_errors]
 
 
 def _base_names_of(cls: type) -> list[str] | None:
@@ -83,8 +83,8 @@ def _base_names_of(cls: type) -> list[str] | None:
     return [class_name(base) for base in cls.__mro__[1:] if issubclass(base, BaseException)]
 
 
-def _recreate(cls: Any, cause: JsonObject, *, is_base: bool) -> BaseException:
-    """Creates an exception with the stored message. `is_base` says that `cls` is only a base of the stored class."""
+def _recreate(cls: Any, cause: JsonObject, *, is_base_class: bool) -> BaseException:
+    """Creates an exception with the stored message."""
     message = cause["message"]
     # A standard exception group needs its inner exceptions as an argument of its constructor.
     if cause.get("exceptions") and cls.__module__ in _GROUP_MODULES and cls.__name__.endswith("ExceptionGroup"):
@@ -93,7 +93,7 @@ def _recreate(cls: Any, cause: JsonObject, *, is_base: bool) -> BaseException:
         )
         return group
     # Use the class itself if its `__str__` gives the stored message. It may not, because `__init__` has not run.
-    if not is_base:
+    if not is_base_class:
         error = _instance(cls, cause)
         if cut(message_of(error)) == message:
             return error

@@ -103,7 +103,7 @@ class Journal:
     _first_start_offset_by_call_id: dict[str, float] = field(default_factory=dict)
 
     @property
-    def has_decisions(self) -> bool:
+    def resumes_interrupts(self) -> bool:
         """Whether the run resumes interrupts of an earlier run."""
         input = (self.started or {}).get("input")
         return isinstance(input, dict) and bool(input.get("resume"))

@@ -1,7 +1,7 @@
 """Reads the log of a run into a `Journal`, when a host has acquired the run.
 
 That takes two requests: one for the visible events (`_journal_event_reading.py`), and one for the hidden step records.
-For a new run, the claim with which `serve` has got it (`held_run.claim`) can make both unnecessary.
+For a new run, the claim with which `serve` has got it can make both unnecessary.
 
 The records come in three groups: `rows` of this run, those of the failed runs that it has `retried`, and those of
 `earlier` runs that have resumed the same interrupts.
@@ -23,7 +23,7 @@ async def read_journal(nodes: Nodes, held_run: HeldRun) -> Journal:
     """Reads a run that this host has acquired."""
     journal = Journal()
     events = await read_run_events(nodes, held_run, journal)
-    records = await _read_records(nodes, held_run, resumes=journal.has_decisions)
+    records = await _read_records(nodes, held_run, resumes_interrupts=journal.resumes_interrupts)
     # The duration of the replay is measured from the arrival of the first records.
     journal.first_read_at = records.first_read_at
     _index_records_of_other_runs(journal, held_run, records)
@@ -34,13 +34,13 @@ async def read_journal(nodes: Nodes, held_run: HeldRun) -> Journal:
     return journal
 
 
-async def _read_records(nodes: Nodes, held_run: HeldRun, *, resumes: bool) -> StepRecords:
-    """Reads the step records. Only a run that `resumes` interrupts can have earlier runs."""
+async def _read_records(nodes: Nodes, held_run: HeldRun, *, resumes_interrupts: bool) -> StepRecords:
+    """Reads the step records. Only a run that resumes interrupts can have earlier runs."""
     claim = held_run.claim or {}
     has_no_records = claim.get("records") == [] and claim.get("earlier") == [] and not held_run.is_retry
     if has_no_records:
         return StepRecords()
-    return await read_step_records(nodes, held_run.run_id, held_run.thread_id, resumes=resumes)
+    return await read_step_records(nodes, held_run.run_id, held_run.thread_id, resumes_interrupts=resumes_interrupts)
 
 
 def _index_records_of_other_runs(journal: Journal, held_run: HeldRun, read: StepRecords) -> None:

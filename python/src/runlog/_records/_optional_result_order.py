@@ -14,7 +14,7 @@ import heapq
 from ._event_loop_turns import after_reactions
 
 
-class OptionalResults:
+class OptionalResultOrder:
     """A priority queue of the steps that wait to return an optional result."""
 
     def __init__(self) -> None:

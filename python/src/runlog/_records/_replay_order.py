@@ -22,10 +22,10 @@ from ._dropped_model_calls import RecordedModelCalls, is_model_call
 from ._event_loop_turns import after_reactions, has_work, let_code_run
 from ._fatal_state import FatalState
 from ._missing_call_timer import MissingCallTimer
-from ._optional_result_order import OptionalResults
-from ._same_name_warning import EarlyCalls
+from ._optional_result_order import OptionalResultOrder
+from ._same_name_warning import SameNameWarning
 from ._scope_history import HistoryEntry
-from ._unordered_replay import StepsByName
+from ._unordered_replay import UnorderedReplay
 
 GRACE = 10.0
 """How many seconds longer than an earlier host the code may take to repeat a recorded call or cancel."""
@@ -35,7 +35,7 @@ _SHORT_GRACE = 2.0  # instead of GRACE, in a crash test or in a read-only check 
 _RESULTS_PER_YIELD = 32
 
 
-class ReplayOrder(StepsByName):
+class ReplayOrder(UnorderedReplay):
     """Replays the history of one scope, and records the order of the new calls, cancels and results.
 
     The base class has `recorded`, the names of all steps in the history, and `_history`, the part that is left to
@@ -55,7 +55,7 @@ class ReplayOrder(StepsByName):
         self.replies = replies
         """Knows the recorded model calls that the code need not repeat ("drops"), because their prompt has changed."""
         # Calls `on_reordered` if steps with the same name may get each other's results.
-        self.early_calls = EarlyCalls(self.recorded, on_reordered)
+        self.same_name_warning = SameNameWarning(self.recorded, on_reordered)
         self.on_replayed: Callable[[], None] = lambda: None
         """Is called when this host has caught up with the earlier ones."""
         self._fatal = fatal  # holds the error, if any, with which the run must fail. `check` raises it
@@ -69,7 +69,7 @@ class ReplayOrder(StepsByName):
         self._results_seen = 0
         self._open_steps: dict[str, int] = {}  # for each: `_results_seen` at its call
         self._new_result_lock = asyncio.Lock()  # lets new results pass one at a time
-        self._optional = OptionalResults()
+        self._optional = OptionalResultOrder()
 
         # The state of the replay.
         self._replaying = bool(entries)
@@ -82,7 +82,7 @@ class ReplayOrder(StepsByName):
         """Records that the code calls a step, and returns extra fields for the step's first `begin` record."""
         self._history.mark_called(name)
         # A call is early if the result that preceded it on the earlier host is still to come.
-        self.early_calls.call(name, is_early=self._history.is_call_early(name))
+        self.same_name_warning.call(name, is_early=self._history.is_call_early(name))
         if is_model_call(name):
             self._drop_replaced_model_calls(name)
         # `seen` tells a later host how many results the code had got at this call. If no other step is open and the
@@ -92,7 +92,6 @@ class ReplayOrder(StepsByName):
         if name in self.recorded:  # an earlier host has stored its first `begin`
             return {}
         fields: JsonObject = {} if is_only_step else {"seen": self._results_seen}
-        # `take_fields` gives the list of dropped model calls, if that has changed since it was last stored.
         return fields | self._elapsed_field() | self.replies.take_fields()
 
     def cancel(self, name: str) -> JsonObject | None:

@@ -17,7 +17,7 @@ REORDERED = (
 )
 
 
-class EarlyCalls:
+class SameNameWarning:
     """Watches the calls of one scope, and reports the first early one whose name is used more than once."""
 
     def __init__(self, recorded: Collection[str], on_reordered: Callable[[str], None]) -> None:

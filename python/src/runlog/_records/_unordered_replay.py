@@ -17,7 +17,7 @@ from ._remaining_history import RemainingHistory
 from ._scope_history import HistoryEntry
 
 
-class StepsByName:
+class UnorderedReplay:
     """Enforces no order, so its methods that would wait for the order return at once."""
 
     def __init__(self, entries: Sequence[HistoryEntry]) -> None:

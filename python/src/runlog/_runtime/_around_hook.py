@@ -19,18 +19,18 @@ T = TypeVar("T")
 
 
 def hooked_in_thread(
-    held_run: HeldRun | None, attempt: Attempt | None, work: Callable[[], T], *, is_job: bool = False
+    held_run: HeldRun | None, attempt: Attempt | None, work: Callable[[], T], *, is_executor_job: bool = False
 ) -> T:
     """Calls a function inside the hook of a run, in a worker thread.
 
-    `is_job` marks a job of the event loop's executor. If the hook is only async, such a job runs without it instead of
-    failing, because asyncio resolves host names with such jobs.
+    If the hook is only async, a job of the event loop's executor runs without it instead of failing, because asyncio
+    resolves host names with such jobs.
     """
     if not held_run or not held_run.around_hook:
         return work()
     manager = held_run.around_hook(attempt, True)  # True: in a thread
     if not isinstance(manager, AbstractContextManager):
-        if is_job and isinstance(manager, AbstractAsyncContextManager):
+        if is_executor_job and isinstance(manager, AbstractAsyncContextManager):
             return work()
         wanted = "a synchronous context manager if scope.in_thread is true"
         raise TypeError(f"around must return {wanted}, not {type(manager).__name__}")

@@ -2,7 +2,7 @@
 
 One process hosts many runs, so the tasks of one agent must not harm the process. For each such task, the factory:
 
-- wraps the coroutine (`_Guarded`), so that `sys.exit()` fails only the task;
+- wraps the coroutine, so that `sys.exit()` fails only the task;
 - replaces `cancel` (`TaskCancel`), to count cancels. It also lets the process exit if a task ignores its cancel after
   its work is *given up*: its run has stopped, or nobody needs the outcome of its step;
 - lets `_lost_race_detection.py` observe whether anybody still awaits the task.
@@ -87,7 +87,7 @@ async def freeze() -> NoReturn:
     A task that the factory has not wrapped cannot be ended in this way. It stays suspended for ever.
     """
     task = this_task()
-    if isinstance(work := task.get_coro(), _Guarded):
+    if isinstance(work := task.get_coro(), _ExitGuardedCoroutine):
         work.is_frozen = True
         # Garbage collection would close the coroutine, and so run its code again. `keep_alive` holds a reference to it.
         keep_alive(work)
@@ -100,10 +100,10 @@ async def freeze() -> NoReturn:
 
 
 class _Factory:
-    """The task factory. `given` is the one that the program had set, if any."""
+    """The task factory. It wraps the one that the program had set, if any."""
 
-    def __init__(self, given: Any) -> None:
-        self._given = given
+    def __init__(self, previous_factory: Any) -> None:
+        self._previous_factory = previous_factory
 
     def __getattr__(self, name: str) -> Any:
         """Exposes the attributes of the program's factory, but only outside runs.
@@ -111,17 +111,21 @@ class _Factory:
         anyio recognizes an eager factory by these attributes, and then bypasses it. In a run, it must use this factory.
         """
         # Inside a run, the lookup on None raises AttributeError.
-        return getattr(None if current_run.get() else self._given, name)
+        return getattr(None if current_run.get() else self._previous_factory, name)
 
     def __call__(self, loop: asyncio.AbstractEventLoop, work: Any, **options: Any) -> Any:
         context = copy_context() if options.get("context") is None else options["context"]
         held_run = context.get(current_run)
         if held_run and asyncio.iscoroutine(work):
-            work = _Guarded(work)
+            work = _ExitGuardedCoroutine(work)
         # The tasks of `asyncio.as_completed` start in no fixed order. They are marked, for a warning if two of them use
         # the same step name.
         with marking_unordered_task() if held_run else contextlib.nullcontext():
-            task: Any = self._given(loop, work, **options) if self._given else asyncio.Task(work, loop=loop, **options)
+            task: Any = (
+                self._previous_factory(loop, work, **options)
+                if self._previous_factory
+                else asyncio.Task(work, loop=loop, **options)
+            )
         if held_run:
             watch_races(task)
             task.cancel = TaskCancel(task, held_run, context.get(current_attempt))
@@ -154,7 +158,7 @@ class TaskCancel:
         return self._held_run.has_stopped or (self._attempt is not None and self._attempt.is_given_up)
 
 
-class _Guarded(Coroutine[Any, Any, Any]):
+class _ExitGuardedCoroutine(Coroutine[Any, Any, Any]):
     """Wraps the coroutine of a task. It turns SystemExit into an ordinary exception, and supports `freeze`."""
 
     def __init__(self, work: Any) -> None:

@@ -64,7 +64,6 @@ def watch_threads() -> None:
             return submit(pool, fn, *arguments, **options)
         work = functools.partial(fn, *arguments, **options)
         is_default_executor = pool._thread_name_prefix == "asyncio"
-        # `dropped` is set once this process is done with the run.
         if is_default_executor and not held_run.dropped.is_set():
             job = _submit_to_own_pool(held_run, context, work, pool._max_workers)
         else:  # the program's pool may start a thread now, which must not belong to this run for ever
@@ -80,8 +79,7 @@ def _submit_to_own_pool(held_run: HeldRun, context: Context, work: Callable[[], 
     attempt = context.get(current_attempt)
     if attempt and attempt.returned:
         attempt = None
-    # `hooked_in_thread` runs the job inside the client's hook `around`, if there is one.
-    hooked = functools.partial(hooked_in_thread, held_run, attempt, work, is_job=True)
+    hooked = functools.partial(hooked_in_thread, held_run, attempt, work, is_executor_job=True)
     in_new_context = functools.partial(Context().run, _with_origin, context, hooked)  # no variable outlasts the job
     return submit_job(held_run, attempt, in_new_context, pool_size)
 

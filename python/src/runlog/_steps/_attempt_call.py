@@ -16,18 +16,23 @@ from ._execution import Execution
 
 
 async def call_function(
-    execution: Execution, attempt: Attempt, fn: Callable[[Step], Any], timeout: float | None, *, may_be_left: bool
+    execution: Execution,
+    attempt: Attempt,
+    fn: Callable[[Step], Any],
+    timeout: float | None,
+    *,
+    detaches_on_cancel: bool,
 ) -> Any:
     """Calls the function, and returns its value.
 
     If an earlier host has recorded steps inside this step, this also waits until the function has called them again.
 
-    With `may_be_left`, a cancel ends the call even if the function keeps running.
+    With `detaches_on_cancel`, a cancel ends the call even if the function keeps running.
     """
     work = functools.partial(call, fn, attempt.step)
     # Only a function in a separate task ("detached") can be left behind after a timeout or a cancel. A step inside a
     # detached step gets its own task, too.
-    needs_own_task = timeout or may_be_left or (attempt.outer and attempt.outer.is_detached)
+    needs_own_task = timeout or detaches_on_cancel or (attempt.outer and attempt.outer.is_detached)
     try:
         if needs_own_task:
             value = await run_detached(execution.open_steps, execution.held_run, attempt, work, timeout)

@@ -55,7 +55,6 @@ class AttemptRecorder:
     async def store_failure(self, error_fields: JsonObject) -> JsonObject:
         """Stores the step's final failure."""
         attempt = self._attempt
-        # `prompt_mark` lists the attachments in the prompt of a model call. Later runs use it to find rejected ones.
         record = attempt.record(**error_fields, **attempt.prompt_mark)
         append = self._execution.store_failure(attempt.failure_events(), record, self._call_id)
         return await self._await_append(record, append)
@@ -94,12 +93,14 @@ class AttemptRecorder:
         execution, attempt = self._execution, self._attempt
         # The next attempt replaces this one. `_open_steps.py` reads the flag for the steps inside the attempt.
         attempt.is_superseded = True
-        execution.waits.recheck()  # abandons the waits inside the attempt
+        execution.wait_scheduler.recheck()  # abandons the waits inside the attempt
         timer = None
         if time_left is not None:
             timer = execution.held_run.call_later(time_left, execution.open_steps.cut_off, attempt)
         try:
-            await execution.open_steps.wait_until(lambda: not execution.waits.activity.has_steps_inside(attempt.name))
+            await execution.open_steps.wait_until(
+                lambda: not execution.wait_scheduler.activity.has_steps_inside(attempt.name)
+            )
         finally:
             if timer:
                 timer.cancel()

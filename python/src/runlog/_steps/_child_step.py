@@ -68,9 +68,8 @@ class ChildStep(WaitStepCall):
             await wait_requests.require(LEVEL_11_JOBS, "the metadata of a call")
         if "timeoutMs" in request:
             await wait_requests.require(LEVEL_10_ENDINGS, "the timeout of a call")
-        # `_surroundings` has the steps around the caller, and says whether the host may release the run meanwhile.
         wait = Wait(self.name, self._surroundings, child_request=request)
-        await self.execution.waits.wait(wait)
+        await self.execution.wait_scheduler.wait(wait)
         return wait.child_state
 
     async def _store_outcome(self, state: JsonObject) -> JsonObject:

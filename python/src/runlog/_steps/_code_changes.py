@@ -11,13 +11,13 @@ For example, a deploy adds `if await run.changed("tax"): ...` between the steps 
 from .._records._event_loop_turns import let_code_run
 from .._step import Step
 from ._execution import Execution
-from ._function_step import perform
+from ._function_step import run_step
 
 
 async def changed(execution: Execution, escaped_name: str) -> bool:
-    """Returns whether the caller takes the new path. `escaped_name` is the name of the change after `escape`."""
+    """Returns whether the caller takes the new path."""
     scopes = execution.scopes
-    marker = f"%changed:{escaped_name}"  # no step of the user has this name, because `escape` replaces a `%`
+    marker = f"%changed:{escaped_name}"  # no step of the user has this name, because `%` is escaped
     order = scopes.order()  # knows which recorded calls this host has not repeated yet
     choices = order.change_markers  # the earlier results of `changed` in this scope
 
@@ -32,7 +32,7 @@ async def changed(execution: Execution, escaped_name: str) -> bool:
     has_old_code_passed = order.has_unrepeated_calls and not scopes.is_recorded(marker)
     choices[marker] = not has_old_code_passed
     if choices[marker]:
-        await perform(execution, marker, _true)
+        await run_step(execution, marker, _true)
     return choices[marker]
 
 

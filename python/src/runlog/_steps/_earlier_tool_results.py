@@ -12,11 +12,10 @@ from ._execution import Execution
 
 async def publish_results_at_start(execution: Execution) -> None:
     """Appends the results before the agent begins, and adds them to its messages."""
-    # `has_decisions` says whether this run resumes interrupts.
-    earlier_steps, has_decisions = execution.journal.earlier_steps, execution.journal.has_decisions
+    earlier_steps, resumes_interrupts = execution.journal.earlier_steps, execution.journal.resumes_interrupts
     # A tool call can have only one result in a run. After a new decision on an interrupt, a graph may run its tool
     # again. So the old results of a graph's tools are published only at the end.
-    await _publish(execution, [tool for tool in earlier_steps.tools if not (has_decisions and tool.is_of_graph)])
+    await _publish(execution, [tool for tool in earlier_steps.tools if not (resumes_interrupts and tool.is_of_graph)])
     if earlier_steps.tools:
         await execution.read_messages()
         earlier_steps.add_results(execution.branch["messages"])

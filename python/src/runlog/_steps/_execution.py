@@ -37,7 +37,7 @@ from .._typed import AnyAgent
 from ._framework import current_framework
 from ._scope import Scopes
 from ._wait_requests import WaitRequests
-from ._wait_scheduler import Waits
+from ._wait_scheduler import WaitScheduler
 
 T = TypeVar("T")
 
@@ -104,7 +104,9 @@ class Execution:
 
         # The waits and the races.
         self.wait_requests = WaitRequests(nodes, levels, held_run)
-        self.waits = Waits(self.wait_requests, held_run, self.drain_gate, replayed_steps=len(journal.attempt_counts))
+        self.wait_scheduler = WaitScheduler(
+            self.wait_requests, held_run, self.drain_gate, replayed_steps=len(journal.attempt_counts)
+        )
         self.inbox_lock = asyncio.Lock()
         """Lets only one inbox step at a time take the queued messages."""
         self.race_tasks: set[asyncio.Task[Any]] = set()
@@ -123,7 +125,7 @@ class Execution:
             await asyncio.wait([self.held_run.stopped])
             raise asyncio.CancelledError
         # The run may have given up its concurrency slots for its children. Wait until it has them again.
-        await self.waits.slots.are_held.wait()
+        await self.wait_scheduler.slots.are_held.wait()
         if not self.held_run.draining:
             return
         if self.drain_gate.steps.intersection(self.scopes.enclosing()):
@@ -150,7 +152,7 @@ class Execution:
         """Returns the run and the name with which a step first began."""
         return self.journal.earlier_steps.origin_of(name) or StepOrigin(self.held_run.first_run_id, name)
 
-    def with_host(self, begin: JsonObject) -> JsonObject:
+    def with_host_name_once(self, begin: JsonObject) -> JsonObject:
         """Adds the host's name to the first `begin` record that this host stores. Later ones stay as they are."""
         if self._has_named_host:
             return begin
@@ -162,16 +164,15 @@ class Execution:
         if call_id:
             self.begun_calls.add(call_id)
         if may_defer and self._is_safe_to_defer_begin(call_id):
-            self.writer.defer(step_record(self.with_host(record)))
+            self.writer.defer(step_record(self.with_host_name_once(record)))
         else:
-            await self.commit([], self.with_host(record))
+            await self.commit([], self.with_host_name_once(record))
 
     def _is_safe_to_defer_begin(self, call_id: str | None) -> bool:
         # Suppose that this run resumes an interrupt, begins the approved tool, and fails. The next run that resumes the
         # interrupt must find the `begin`: it gives the step its idempotency key, and limits what that run may do.
-        resumes_interrupts = self.journal.has_decisions
         is_call_of_earlier_run = call_id is not None and call_id not in self.has_result_by_call_id
-        if resumes_interrupts or is_call_of_earlier_run:
+        if self.journal.resumes_interrupts or is_call_of_earlier_run:
             return False
         # Without a recently confirmed lease, another host may have the run. Only an append would show that.
         return self.held_run.is_lease_fresh and not self.held_run.has_stopped
@@ -275,7 +276,7 @@ class Execution:
         check_pause(scope, [name for name in self.journal.attempt_counts if name not in self.steps_that_outlast_pauses])
 
     def _warn_if_replay_was_slow(self) -> None:
-        if not self.held_run.is_read_only and not self.held_run.probe.is_test:
+        if not self.held_run.is_read_only and not self.held_run.probe.is_crash_test:
             check_replay(
                 self.held_run.run_id, len(self.journal.attempt_counts), time.monotonic() - self.journal.first_read_at
             )

@@ -36,9 +36,9 @@ class StepOptions:
     """The id of a tool call. With it, the step is a tool."""
     backoff: Backoff = field(default_factory=Backoff)
     timeout: float | None = None
-    may_be_left: bool = False
+    detaches_on_cancel: bool = False
     """Whether a cancel ends the step even if its function keeps running. A step with a timeout always ends."""
-    recall: Callable[[JsonObject], None] = lambda _: None
+    on_replay: Callable[[JsonObject], None] = lambda _: None
     """Gets the record with which the step has ended on another host, or in an earlier run."""
     keeps_types: bool = False
     """Whether the result may contain types that JSON lacks, such as dataclasses."""
@@ -46,10 +46,10 @@ class StepOptions:
     """Whether tuples and non-string keys in the result keep their types, although JSON could convert them."""
 
 
-async def perform(
+async def run_step(
     execution: Execution, escaped_name: str, fn: Callable[[Step], Any], options: StepOptions | None = None
 ) -> Any:
-    """Runs or replays a step, and returns its result. `escaped_name` is its name after `escape`."""
+    """Runs or replays a step, and returns its result."""
     if not callable(fn):
         raise TypeError(f"a step needs a function that takes the step, not {type(fn).__name__}")
     return await _FunctionStep(execution, escaped_name, fn, options or StepOptions()).run()
@@ -66,7 +66,7 @@ class _FunctionStep(StepCall):
     def __init__(
         self, execution: Execution, escaped_name: str, fn: Callable[[Step], Any], options: StepOptions
     ) -> None:
-        super().__init__(execution, escaped_name, options.recall, repeat=options.repeat, call_id=options.call_id)
+        super().__init__(execution, escaped_name, options.on_replay, repeat=options.repeat, call_id=options.call_id)
         self._fn, self._options = fn, options
         self._pause_exceptions = current_framework.get().pauses
         self._recorder: AttemptRecorder | None = None  # of the latest attempt
@@ -89,7 +89,7 @@ class _FunctionStep(StepCall):
         # If a host of this run has begun the step again, as older versions do, later records can build on that.
         return None if self.execution.journal.attempt_counts[self.name] else outcome
 
-    async def _produce(self, begin: JsonObject) -> Any:
+    async def _produce_outcome(self, begin: JsonObject) -> Any:
         """Runs attempts until one stores an outcome. `StepCall` calls this with the first `begin` record."""
         execution = self.execution
         while True:
@@ -103,8 +103,7 @@ class _FunctionStep(StepCall):
             with execution.drain_gate.running(attempt):
                 end = await self._run_attempt(attempt, begin)
             if "retry" not in end.stored_record:
-                # `_hand_over` returns the step's value or raises its error, when it is this step's turn.
-                return await self._hand_over(end.stored_record, end.error)
+                return await self._return_in_order(end.stored_record, end.error)
             # Only the first `begin` record has the fields that describe the call.
             begin = {"begin": self.name}
 
@@ -115,7 +114,7 @@ class _FunctionStep(StepCall):
         if until is not None:
             # The steps and the parts of a framework around this wait decide whether the host may release the run.
             surroundings = surroundings_of_caller(execution.scopes, execution.drain_gate)
-            await execution.waits.wait(Wait(self.name, surroundings, until, is_backoff=True))
+            await execution.wait_scheduler.wait(Wait(self.name, surroundings, until, is_backoff=True))
 
     async def _run_attempt(self, attempt: Attempt, begin: JsonObject) -> _AttemptEnd:
         recorder = self._recorder = AttemptRecorder(self.execution, attempt, self._call_id)
@@ -155,7 +154,9 @@ class _FunctionStep(StepCall):
         # step has one. Inside a framework, it has none.
         if isinstance(self.order, ReplayOrder):
             attempt.order = execution.scopes.new_order(f"{self.name}/")
-        return await call_function(execution, attempt, self._fn, options.timeout, may_be_left=options.may_be_left)
+        return await call_function(
+            execution, attempt, self._fn, options.timeout, detaches_on_cancel=options.detaches_on_cancel
+        )
 
     async def _store_error(self, recorder: AttemptRecorder, attempt: Attempt, error: Exception) -> JsonObject:
         """Stores either the step's final failure, or the time of its next attempt."""

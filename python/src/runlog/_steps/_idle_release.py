@@ -55,8 +55,8 @@ class IdleRelease:
         """
         held_run = self._held_run
         is_long = seconds_left > SHORT_WAIT
-        # A crash test (`probe.is_test`) keeps the run even during a long wait.
-        is_useful = held_run.draining or (is_long and not held_run.probe.is_test)
+        # A crash test keeps the run even during a long wait.
+        is_useful = held_run.draining or (is_long and not held_run.probe.is_crash_test)
         if not is_useful:
             return False
         is_inside_step = any(map(_is_inside_running_code, waits))

@@ -31,7 +31,7 @@ class InboxStep(WaitStepCall):
     """One call of the inbox."""
 
     def __init__(self, execution: Execution, escaped_name: str, until: int | None, listens: bool) -> None:
-        """`escaped_name` is the step's name as records spell it. `until` is the deadline, or None if it does not wait.
+        """`until` is the deadline, or None if it does not wait.
 
         With `listens`, the program promises to await the step even after a lost race.
         """
@@ -58,7 +58,9 @@ class InboxStep(WaitStepCall):
         execution = self.execution
         while True:
             if self._until is not None:
-                await execution.waits.wait(Wait(self.name, self._surroundings, self._until, self._has_lost_race))
+                await execution.wait_scheduler.wait(
+                    Wait(self.name, self._surroundings, self._until, self._has_lost_race)
+                )
             async with execution.inbox_lock:
                 is_over = self._until is None or self._until <= execution.held_run.clock.now()
                 if record := await self._take(may_be_empty=is_over):
@@ -72,8 +74,8 @@ class InboxStep(WaitStepCall):
             if not inbox["inputs"] and not may_be_empty:
                 return None
             # If the agent, or the step that has called the inbox, has returned, nobody would get the messages.
-            # `_surroundings` has the steps around this one. `Abandoned` ends the step like a cancel, but has no record.
-            if self.execution.waits.has_returned(self._surroundings):
+            # `Abandoned` ends the step like a cancel, but has no record.
+            if self.execution.wait_scheduler.has_returned(self._surroundings):
                 raise Abandoned
 
             record = {"step": self.name, "value": inbox["inputs"]}

@@ -42,7 +42,7 @@ class OpenInbox:
         self.is_dismissed = True
 
 
-class Inboxes:
+class RaceInboxes:
     """The inboxes of one scope."""
 
     def __init__(self) -> None:

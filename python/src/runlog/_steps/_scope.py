@@ -21,12 +21,12 @@ from .._records._journal import Journal
 from .._records._replay_order import ReplayOrder
 from .._records._same_name_warning import REORDERED
 from .._records._scope_history import entries_of
-from .._records._unordered_replay import StepsByName
+from .._records._unordered_replay import UnorderedReplay
 from .._runtime._determinism_warnings import check_name
 from .._step import Attempt, current_attempt
 from .._warnings import warn_once
 from ._framework import NO_FRAMEWORK, current_framework
-from ._race_inboxes import Inboxes
+from ._race_inboxes import RaceInboxes
 
 
 class Scopes:
@@ -37,9 +37,9 @@ class Scopes:
         self.agent = self.new_order("")
         """The replay order of the agent's scope, which has the steps outside other steps."""
         self.agent_has_raised = False  # set by `_run_ending.py` when the agent has ended
-        self._unordered_scopes: dict[str, StepsByName] = {}  # the scopes inside frameworks, by prefix
+        self._unordered_scopes: dict[str, UnorderedReplay] = {}  # the scopes inside frameworks, by prefix
         self._uses: Counter[str] = Counter()  # how often each name was used outside steps
-        self._inboxes = weakref.WeakKeyDictionary[StepsByName, Inboxes]()
+        self._inboxes = weakref.WeakKeyDictionary[UnorderedReplay, RaceInboxes]()
         # The memory of `check_name`, which warns if several coroutines of an `as_completed` use one step name.
         self._name_users: dict[str, object] = {}
 
@@ -88,7 +88,7 @@ class Scopes:
         # An optional step is from a failed run that this run retries. The agent may call it, but need not.
         return numbered in self.order().recorded or self._journal.is_optional(numbered)
 
-    def order(self) -> StepsByName:
+    def order(self) -> UnorderedReplay:
         """Returns the object that gives the steps of the caller's scope their stored results.
 
         Outside frameworks, it is a `ReplayOrder`, the subclass that also keeps the recorded order.
@@ -98,7 +98,7 @@ class Scopes:
         # Inside a framework, steps are matched with their records only by name.
         prefix = self._prefix()
         if prefix not in self._unordered_scopes:
-            self._unordered_scopes[prefix] = StepsByName(entries_of(self._journal.records_by_scope.get(prefix, ())))
+            self._unordered_scopes[prefix] = UnorderedReplay(entries_of(self._journal.records_by_scope.get(prefix, ())))
         return self._unordered_scopes[prefix]
 
     def is_replaying(self) -> bool:
@@ -114,9 +114,9 @@ class Scopes:
         by_name = self._unordered_scopes.get(prefix)
         return by_name.has_unreplayed_steps if by_name else bool(self._journal.records_by_scope.get(prefix))
 
-    def inboxes(self) -> Inboxes:
+    def inboxes(self) -> RaceInboxes:
         """Returns the object that tracks the scope's inbox steps, which wait for a user message."""
-        return self._inboxes.setdefault(self.order(), Inboxes())
+        return self._inboxes.setdefault(self.order(), RaceInboxes())
 
     def new_order(self, prefix: str) -> ReplayOrder:
         """Returns the order for a scope that this host enters."""
@@ -140,9 +140,9 @@ class Scopes:
             return prefix
         if outer and outer.framework_scope == part:  # the name of the outer step has the part already
             return prefix
-        return f"{prefix}{escape(part)}#1/"
+        return f"{prefix}{escape_step_name(part)}#1/"
 
-    def _order_outside_frameworks(self) -> StepsByName | None:
+    def _order_outside_frameworks(self) -> UnorderedReplay | None:
         if current_framework.get() is not NO_FRAMEWORK:
             return None
         outer = self.attempt()
@@ -154,7 +154,7 @@ class Scopes:
             warn_once(f"run %s: {REORDERED}", self._held_run.run_id, step, about=name)
 
 
-def escape(name: str) -> str:
+def escape_step_name(name: str) -> str:
     """Returns a name without the characters that structure the names of step records."""
     if not isinstance(name, str):
         raise TypeError(f"a name or an id must be a str, not {type(name).__name__}")

@@ -29,20 +29,20 @@ class StepActivity:
         """When a step has last ended, at any depth."""
         gate.on_change = self._on_gate_change
 
-    def begin_step(self, name: str, *, of_agent: bool) -> None:
-        """Records the call of a step. `of_agent` says that it is not inside another step."""
+    def begin_step(self, name: str, *, is_top_level: bool) -> None:
+        """Records the call of a step."""
         self._open.add(name)
         self._working.add(name)
-        if of_agent:
+        if is_top_level:
             self.last_result_at = -math.inf
         self._notify()
 
-    def end_step(self, name: str, *, of_agent: bool) -> None:
+    def end_step(self, name: str, *, is_top_level: bool) -> None:
         """Records that a step has returned or raised."""
         self._open.discard(name)
         self._working.discard(name)
         self.last_step_end_at = time.monotonic()
-        if of_agent:
+        if is_top_level:
             self.last_result_at = self.last_step_end_at
         self._notify()
 
@@ -67,7 +67,6 @@ class StepActivity:
 
     def only_waits(self, waits: list[Wait]) -> bool:
         """Returns whether each step and each part waits, or has one of `waits` inside it."""
-        # The `surroundings` of a wait are the attempts and the parts inside which it waits.
         waiting_attempts = {attempt for wait in waits for attempt in wait.surroundings.attempts}
         waiting_parts = {part for wait in waits for part in wait.surroundings.parts}
         running_attempts_and_parts = self._gate.steps

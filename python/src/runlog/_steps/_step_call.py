@@ -9,8 +9,6 @@ tool that must not repeat. `StepCall.finish` looks at what has happened before:
     a framework's part has stored it, and has then paused       copies it into this run
     an attempt has begun, and a crash has cut it off            stores that the step was interrupted
     nothing                                                     lets the subclass produce the outcome
-
-A *fatal* error (`execution.fatal`) fails the run even if the agent catches it. `fatal.check()` raises it, if it is set.
 """
 
 import asyncio
@@ -40,22 +38,19 @@ class StepCall(ABC):
         self,
         execution: Execution,
         escaped_name: str,
-        recall: Callable[[JsonObject], None] = lambda _: None,
+        on_replay: Callable[[JsonObject], None] = lambda _: None,
         *,
         repeat: bool = True,
         call_id: str | None = None,
     ) -> None:
-        """`escaped_name` is the step's own name, as records spell it. Only a tool has a `call_id`, that of its call.
-
-        `recall` gets the step's last record if the step has ended on another host or in an earlier run.
-        """
+        """`StepOptions` describes `on_replay`, `repeat` and `call_id`."""
         scopes = execution.scopes
         self.execution = execution
         self.name = scopes.next_name(escaped_name)
         self.order = scopes.order()
         """Hands results to the calling code one at a time, in the order of the log."""
         self._outer = scopes.attempt()
-        self._recall = recall
+        self._on_replay = on_replay
         self._repeat = repeat
         self._call_id = call_id
 
@@ -66,7 +61,7 @@ class StepCall(ABC):
 
         # Register the step: for the end of the run, for the decision to release the run, and for races.
         running = open_steps.begin_step(self.name, self._outer)
-        execution.waits.activity.begin_step(self.name, of_agent=not self._outer)
+        execution.wait_scheduler.activity.begin_step(self.name, is_top_level=not self._outer)
         execution.tasks_around_step[self.name] = (*racers_around.get(), this_task())
         try:
             # The probe lets a crash test end this host at the step. It compares the order of steps only outside
@@ -78,7 +73,7 @@ class StepCall(ABC):
             pass
         finally:
             execution.tasks_around_step.pop(self.name, None)
-            execution.waits.activity.end_step(self.name, of_agent=not self._outer)
+            execution.wait_scheduler.activity.end_step(self.name, is_top_level=not self._outer)
             open_steps.end(running)
         # The abandoned wait ends with a cancel. Its task could catch that, and call steps for ever. So these cancels
         # are counted, and `count_rejection` blocks the task after too many.
@@ -104,10 +99,10 @@ class StepCall(ABC):
             return await self._store_earlier_outcome(begin, earlier_outcome)
         if not self._repeat and self._may_have_had_effect(earlier):
             return await self._store_interruption(begin, earlier)
-        return await self._produce(begin)
+        return await self._produce_outcome(begin)
 
     @abstractmethod
-    async def _produce(self, begin: JsonObject) -> Any:
+    async def _produce_outcome(self, begin: JsonObject) -> Any:
         """Stores the outcome of a step that has none, and returns its result when it is its turn."""
 
     async def _outcome_before_pause(self) -> JsonObject | None:
@@ -154,8 +149,7 @@ class StepCall(ABC):
 
     async def _store_earlier_outcome(self, begin: JsonObject, outcome: JsonObject) -> Any:
         """Stores the outcome that the step has had in an earlier run."""
-        # `with_host` adds the host's name to the first `begin` record that this host stores.
-        await self.execution.commit([step_record(self.execution.with_host(begin))], outcome)
+        await self.execution.commit([step_record(self.execution.with_host_name_once(begin))], outcome)
         await self.order.new_result(self.name)
         return self._replay_outcome(outcome)
 
@@ -170,12 +164,12 @@ class StepCall(ABC):
         record = {"step": self.name, "interrupted": True}
         # If the step began in an earlier run, this run lacks its `begin`. And if the conversation has a result for the
         # tool call already, the call must not get a second one.
-        begins = [step_record(self.execution.with_host(begin))] if earlier else []
+        begins = [step_record(self.execution.with_host_name_once(begin))] if earlier else []
         has_result = earlier is not None and earlier.has_result_in_branch
         await self.execution.store_failure(begins, record, None if has_result else self._call_id)
-        return await self._hand_over(record)
+        return await self._return_in_order(record)
 
-    async def _hand_over(self, record: JsonObject, raised: Exception | None = None) -> Any:
+    async def _return_in_order(self, record: JsonObject, raised: Exception | None = None) -> Any:
         """Returns the result of a record that this host has just stored."""
         if self._outer:  # a retry or a framework can run the outer step again on this host
             self.execution.journal.add_inner_outcome(record)
@@ -187,7 +181,7 @@ class StepCall(ABC):
         """Returns the result of a record from another host or run, and restores its `notes` for RUN_FINISHED."""
         for note in record.get("notes") or ():
             self.execution.add_note(note)
-        self._recall(record)
+        self._on_replay(record)
         return self._result_of(record)
 
     def _result_of(self, record: JsonObject, raised: Exception | None = None) -> Any:
@@ -228,12 +222,11 @@ class StepCall(ABC):
     def _record_cancel(self) -> None:
         """Handles a cancel by the agent: stores it, or applies the record that an earlier host has stored."""
         journal = self.execution.journal
-        # `order.cancel` returns the record to store, or None if none is needed, as when the log has the step's end.
         cancel = None if journal.is_optional(self.name) else self.order.cancel(self.name)
         if cancel:
             self.execution.writer.stream(step_record(cancel | self._cancel_fields()))
         elif record := journal.cancelled.get(self.name) or journal.finished.get(self.name):
-            self._recall(record)
+            self._on_replay(record)
 
     def _cancel_fields(self) -> JsonObject:
         """Returns what an integration adds to the record of a cancel."""

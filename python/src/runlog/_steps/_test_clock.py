@@ -14,7 +14,7 @@ from .._cluster._api_paths import milliseconds
 from .._cluster._nodes import Nodes
 from .._errors import RunlogError
 from .._lease._held_run import HeldRun
-from ._wait_scheduler import Waits
+from ._wait_scheduler import WaitScheduler
 
 _WAIT = 20.0  # seconds for which the node keeps the request open
 
@@ -24,14 +24,14 @@ class TestClockFollower:
 
     def __init__(self, nodes: Nodes) -> None:
         self._nodes = nodes
-        self._runs: dict[HeldRun, Callable[[], Waits | None]] = {}
+        self._runs: dict[HeldRun, Callable[[], WaitScheduler | None]] = {}
         self._skipped = 0  # milliseconds
         self._task: asyncio.Task[None] | None = None
 
-    def watch(self, held_run: HeldRun, waits: Callable[[], Waits | None]) -> None:
-        """Adds a run. `waits` returns the run's waits if they are all that is left of its work, and otherwise None."""
+    def watch(self, held_run: HeldRun, get_scheduler: Callable[[], WaitScheduler | None]) -> None:
+        """Adds a run. `get_scheduler` returns None while the run has other work than its waits."""
         if held_run.clock.can_skip:
-            self._runs[held_run] = waits
+            self._runs[held_run] = get_scheduler
             # The long poll can report a skip before the response that gives the run to this host has arrived.
             held_run.clock.skip_to(self._skipped)
             self._task = self._task or asyncio.create_task(self._follow())
@@ -46,9 +46,9 @@ class TestClockFollower:
         round_number = 0
         while self._task is asyncio.current_task():
             waiting = []
-            for held_run, get_waits in self._runs.items():
-                waits = get_waits()
-                if waits and waits.is_idle:
+            for held_run, get_scheduler in self._runs.items():
+                wait_scheduler = get_scheduler()
+                if wait_scheduler and wait_scheduler.is_idle:
                     waiting.append({"runId": held_run.run_id, "epoch": held_run.epoch})
             body = {"round": round_number, "waiting": waiting, "waitMs": milliseconds(_WAIT)}
             try:

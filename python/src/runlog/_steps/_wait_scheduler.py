@@ -9,7 +9,7 @@ One task runs a *round* whenever something has changed. For example, an agent ra
 
 A wait is *abandoned* if the code that began it has returned without awaiting it.
 
-The poller (`WaitPoller`) updates the waits from the cluster. A wait `is_new` until the poller has created its child, or
+The `WaitPoller` updates the waits from the cluster. A wait `is_new` until the poller has created its child, or
 has looked for a queued message. It `has_event` once its message has come or its child has ended. Its `end_time` is the
 time of that event or its deadline `until`, whichever is earlier, in milliseconds on the run's clock.
 """
@@ -39,7 +39,7 @@ _POLLING_PAUSE = 1.0  # during a long poll: the client can switch to another nod
 _UNAWAITED_PAUSE = 0.1  # while the agent does not await an open inbox: it can await that inbox again
 
 
-class Waits:
+class WaitScheduler:
     """The waits of one run, and the task that runs the rounds.
 
     An agent can have thousands of running children. A round visits only `representatives()`: all open waits, except

@@ -20,7 +20,6 @@ class WaitStepCall(StepCall):
     """One call of a step that waits. `until` is its deadline, if it has one."""
 
     def __init__(self, execution: Execution, escaped_name: str, until: int | None = None) -> None:
-        """`escaped_name` is the step's name, with `%`, `/` and `#` percent-encoded."""
         super().__init__(execution, escaped_name)
         self._until = until
         # The steps and the parts of a framework, such as graph nodes, inside which this step is called. They decide
@@ -31,7 +30,7 @@ class WaitStepCall(StepCall):
     async def _wait(self) -> JsonObject:
         """Waits, and returns the step's record when it is stored."""
 
-    async def _produce(self, begin: JsonObject) -> Any:
+    async def _produce_outcome(self, begin: JsonObject) -> Any:
         """Begins or continues the wait, and returns the step's result. `StepCall` calls it if no outcome is stored."""
         await self.execution.wait_until_step_may_begin()
         # A new host expects the agent's own steps in their recorded order. But a step that a framework calls is found
@@ -46,14 +45,14 @@ class WaitStepCall(StepCall):
         except (RunlogError, ValueError) as error:  # for example, the log does not take the value
             record = await self._store(error=describe(error), cause=cause_of(error))
         # This returns the record's value or raises its error, when the replay order gives this step its turn.
-        return await self._hand_over(record)
+        return await self._return_in_order(record)
 
     async def _store_begin(self, begin: JsonObject) -> None:
         execution = self.execution
         if self._until is not None:
             begin |= execution.held_run.clock.wait_fields(self._until)
         execution.journal.add_record(begin)
-        await execution.writer.commit_shared(step_record(execution.with_host(begin)))
+        await execution.writer.commit_shared(step_record(execution.with_host_name_once(begin)))
 
     async def _store(self, **outcome: Any) -> JsonObject:
         record = {"step": self.name, **outcome}

@@ -8,14 +8,14 @@ from .._api_types import JsonObject
 from ._child_step import ChildResult, ChildStep
 from ._execution import Execution
 from ._inbox_step import InboxStep
-from ._scope import escape
+from ._scope import escape_step_name
 from ._wait import Wait
 from ._wait_step_call import WaitStepCall
 
 
 async def sleep(execution: Execution, name: str, until: int) -> None:
     """Runs a step that waits until a time on the run's clock, in milliseconds."""
-    await _SleepStep(execution, escape(name), until).run()
+    await _SleepStep(execution, escape_step_name(name), until).run()
 
 
 async def call_child(execution: Execution, name: str, fields: JsonObject) -> ChildResult:
@@ -23,7 +23,7 @@ async def call_child(execution: Execution, name: str, fields: JsonObject) -> Chi
 
     It does not wait for a deferred child, which begins only after this run has ended.
     """
-    result: ChildResult = await ChildStep(execution, escape(name), fields).run()
+    result: ChildResult = await ChildStep(execution, escape_step_name(name), fields).run()
     return result
 
 
@@ -32,7 +32,7 @@ async def take_inbox(
 ) -> list[JsonObject]:
     """Runs an inbox step that waits up to `wait` seconds, and returns the inputs that it takes.
 
-    `escaped_name` is its name after `escape`, so an integration can pass a name that no user step can have. An inbox
+    The caller escapes the name, so an integration can pass a name that no user step can have. An inbox
     takes no messages if the agent seems to have stopped awaiting it, as after a lost race. With `listens`, it takes
     them.
     """
@@ -45,5 +45,5 @@ class _SleepStep(WaitStepCall):
     """Ends at the time that the first host has stored."""
 
     async def _wait(self) -> JsonObject:
-        await self.execution.waits.wait(Wait(self.name, self._surroundings, self._until))
+        await self.execution.wait_scheduler.wait(Wait(self.name, self._surroundings, self._until))
         return await self._store(value=None)

@@ -1,7 +1,7 @@
 """Checks that the input or the result of a TypedAgent survives the round trip through JSON.
 
 The receiver rebuilds the value from JSON and the annotation, and could silently get another value. So the sender does
-the same first, and compares the original (`sent`) with the rebuilt value (`got`). A difference raises TypeError.
+the same first, and compares the original with the rebuilt value. A difference raises TypeError.
 
 Typical causes are a date or a tuple in a field of type `Any`, a SecretStr, a subclass that the annotation lacks, and a
 validator that changes a value each time. A conversion that the annotation asks for is fine: for example, the sender
@@ -30,7 +30,7 @@ def check_arrival(value: Any, data: Any, annotation: Any, location: Location, *,
     If the JSON does not fit the annotation, `must_fit` raises that error. Without it, each field is checked alone.
     """
     try:
-        got = from_json(data, annotation, location)
+        rebuilt = from_json(data, annotation, location)
     except Exception:  # a validator can raise anything
         if must_fit:
             raise
@@ -38,26 +38,26 @@ def check_arrival(value: Any, data: Any, annotation: Any, location: Location, *,
             for cls in classes_in(annotation):
                 _check_readable_fields(value, data, cls, location)
     else:
-        check_same_value(value, got, classes_in(annotation), location)
-        _warn_of_factories(value, got, location, set())
+        check_same_value(value, rebuilt, classes_in(annotation), location)
+        _warn_of_factories(value, rebuilt, location, set())
 
 
-def _check_readable_fields(sent: Any, data: JsonObject, cls: type, location: Location) -> None:
+def _check_readable_fields(original: Any, data: JsonObject, cls: type, location: Location) -> None:
     """Compares the fields that `cls` can read, for a value that it cannot read as a whole."""
     annotations = field_annotations(cls)
     names_by_alias = field_names_by_alias(cls)
-    is_dict_for_class = isinstance(sent, Mapping) and not issubclass(cls, Mapping)
-    for key, part in _fields_by_json_key(sent):
+    is_dict_for_class = isinstance(original, Mapping) and not issubclass(cls, Mapping)
+    for key, part in _fields_by_json_key(original):
         name = names_by_alias.get(key, key)
         if name not in annotations or key not in data:
             continue  # `cls` does not read this field, or the sender has not written it
         if is_dict_for_class and not has_objects(part):
             continue  # a plain value in a dict is constructor input, which the class may change
         try:
-            got = _read_field(data[key], cls, name)
+            rebuilt = _read_field(data[key], cls, name)
         except Exception:  # whoever reads the whole value gets the error
             continue
-        check_same_value(part, got, classes_in(annotations[name]), Part(location, f".{name}"))
+        check_same_value(part, rebuilt, classes_in(annotations[name]), Part(location, f".{name}"))
 
 
 def _fields_by_json_key(value: Any) -> Iterator[tuple[Any, Any]]:
@@ -75,12 +75,16 @@ def _read_field(data: Any, cls: type, name: str) -> Any:
     return adapter.validate_json(to_text(data))
 
 
-def _warn_of_factories(sent: Any, got: Any, location: Location, seen: set[int]) -> None:
+def _warn_of_factories(original: Any, rebuilt: Any, location: Location, seen: set[int]) -> None:
     """Warns of each defaultdict that has lost its factory. `==` does not compare factories."""
-    if isinstance(sent, defaultdict) and isinstance(got, defaultdict) and sent.default_factory != got.default_factory:
+    if (
+        isinstance(original, defaultdict)
+        and isinstance(rebuilt, defaultdict)
+        and original.default_factory != rebuilt.default_factory
+    ):
         warn_once(LOST_FACTORY, str(location))
-    seen.add(id(sent))  # an excluded field can lead back to its owner
-    arrived = parts_of(got)
-    for path, part in parts_of(sent).items():
-        if path in arrived and id(part) not in seen and not isinstance(part, str | int | float):
-            _warn_of_factories(part, arrived[path], Part(location, path), seen)
+    seen.add(id(original))  # an excluded field can lead back to its owner
+    rebuilt_parts = parts_of(rebuilt)
+    for path, part in parts_of(original).items():
+        if path in rebuilt_parts and id(part) not in seen and not isinstance(part, str | int | float):
+            _warn_of_factories(part, rebuilt_parts[path], Part(location, path), seen)

@@ -9,8 +9,8 @@ The record has the value as JSON, and a *shape* with the types that JSON loses.
 
 Programs rely on the JSON form in the last row. `_shape_despite_json_form` has the exceptions.
 
-`Splitter.split` takes a value apart into JSON and its full shape, and `join` puts the two together again. A shape has
-only the names of classes. `join` finds the classes in `Splitter.classes`, or raises LookupError.
+`TypedJsonEncoder.split` takes a value apart into JSON and its full shape, and `join` puts the two together again.
+A shape has only the names of classes. `join` finds the classes in `TypedJsonEncoder.classes`, or raises LookupError.
 """
 
 import functools
@@ -27,7 +27,7 @@ from ._annotations import from_json
 from ._error_paths import with_location
 from ._return_annotation import classes_at_any_depth, return_annotation_of
 from ._typed_json_decoding import join
-from ._typed_json_encoding import Splitter
+from ._typed_json_encoding import TypedJsonEncoder
 
 _FORMS_OF_JSON = (
     "the function of a step returns %s, but the agent gets lists for tuples, and texts as keys. To keep them, return "
@@ -41,27 +41,27 @@ class ResultCodec:
 
     def __init__(self, fn: Callable[..., Any], *, exact: bool = False) -> None:
         """With `exact`, each value gets its full shape, and none is reduced to its JSON form."""
-        self._fn, self._exact, self._splitter = fn, exact, Splitter(self._is_annotated)
+        self._fn, self._exact, self._encoder = fn, exact, TypedJsonEncoder(self._is_annotated)
 
     def write(self, value: Any) -> tuple[str, JsonObject]:
         """Returns the JSON text and the shape of a value. It raises an exception unless `read` can read them."""
         try:
             return self._write(value)
         except (TypeError, ValueError) as error:
-            raise with_location(error, value, "the result", lambda part: self._splitter.split(part)[0]) from None
+            raise with_location(error, value, "the result", lambda part: self._encoder.split(part)[0]) from None
 
     def warn_of_losses(self, step: str) -> None:
         """Names the attributes that `write` has left out."""
-        if lost := ", ".join(sorted(self._splitter.lost)):
+        if lost := ", ".join(sorted(self._encoder.lost)):
             warn_once(_LOST, step, lost, about=lost)
 
     def read(self, step: str, data: Any, shape: JsonObject) -> Any:
         """Returns a stored value. If its class has moved or has another name now, the annotation is used instead."""
         annotation = self._annotation
         for cls in classes_in(annotation):
-            self._splitter.classes.add(cls)
+            self._encoder.classes.add(cls)
         try:
-            return join(data, shape, self._splitter.classes)
+            return join(data, shape, self._encoder.classes)
         except LookupError as error:
             if annotation is Any:
                 advice = "Import it, or annotate what the function returns"
@@ -72,14 +72,14 @@ class ResultCodec:
         try:
             text = to_text(value)
         except TypeError:
-            data, shape = self._splitter.split(value)
+            data, shape = self._encoder.split(value)
             text = to_text(data)
         else:
             if _is_plain(value):
                 return text, {}
-            shape = self._splitter.split(value)[1] if self._exact else self._shape_despite_json_form(value, text)
+            shape = self._encoder.split(value)[1] if self._exact else self._shape_despite_json_form(value, text)
         if shape:
-            join(json.loads(text), shape, self._splitter.classes)  # fail now if a later host could not read it
+            join(json.loads(text), shape, self._encoder.classes)  # fail now if a later host could not read it
         return text, shape
 
     def _shape_despite_json_form(self, value: Any, text: str) -> JsonObject:
@@ -88,7 +88,7 @@ class ResultCodec:
         It is empty unless an exception applies.
         """
         with suppress(ValueError):  # two keys are the same in JSON
-            full_shape = self._splitter.split(value)[1]
+            full_shape = self._encoder.split(value)[1]
             if self._keeps_subclasses(value, text) or self._keeps_named_tuples(value, text):
                 return full_shape
         with suppress(Exception):  # an annotation that does not fit must not fail a step
@@ -97,7 +97,7 @@ class ResultCodec:
 
     def _keeps_subclasses(self, value: Any, text: str) -> bool:
         """`Counter({"a": 1})` stays a Counter, because it equals its JSON form. So does an annotated subclass."""
-        subclasses = self._splitter.subclasses  # those of built-in classes that `split` has met
+        subclasses = self._encoder.subclasses  # those of built-in classes that `split` has met
         if not subclasses:
             return False
         return json.loads(text) == value or any(map(self._is_annotated, subclasses))
@@ -117,7 +117,7 @@ class ResultCodec:
             for_agent = _json_form(rebuilt)
             if for_agent != rebuilt:
                 warn_once(_FORMS_OF_JSON, self._annotation)
-            return self._splitter.split(for_agent)[1]
+            return self._encoder.split(for_agent)[1]
         return {}
 
     def _is_annotated(self, cls: type) -> bool:

@@ -63,7 +63,7 @@ class ClassesByName:
         return cls
 
 
-class Splitter:
+class TypedJsonEncoder:
     """Takes values apart. It collects `subclasses` and `lost` for `_step_results.py`, which warns of the losses."""
 
     def __init__(self, is_annotated: Callable[[type], bool] = lambda _: False) -> None:
@@ -169,7 +169,7 @@ class Splitter:
         return data, shape | {"class": self.classes.add(cls)}
 
 
-class _PortableSplitter(Splitter):
+class _PortableEncoder(TypedJsonEncoder):
     """Writes JSON for a reader that gets no shape. So a pydantic model is written in the form that it validates."""
 
     def split(self, value: Any) -> tuple[Any, JsonObject]:
@@ -185,7 +185,7 @@ def to_json(value: Any) -> Any:
     with suppress(TypeError):
         return json.loads(to_text(value))
     try:
-        return json.loads(to_text(_PortableSplitter().split(value)[0]))
+        return json.loads(to_text(_PortableEncoder().split(value)[0]))
     except RecursionError:
         raise ValueError("Circular reference detected") from None
 

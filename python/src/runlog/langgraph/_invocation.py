@@ -38,12 +38,12 @@ from ._resume._decision_consent import Decisions
 from ._resume._pending_resume_values import unused_decisions
 from ._resume._reopened_interrupts import ReopenedInterrupts
 from ._resume._stale_decisions import check_decisions
-from ._resume._tool_call_recovery import EarlierCalls
-from ._state._invocation_checkpointer import InvocationSaver
+from ._resume._tool_call_recovery import ToolCallRecovery
+from ._state._invocation_checkpointer import InvocationCheckpointer
 from ._state._state_store import StateStore
 from ._tools._durable_tools import ToolCalls
 from ._transcript._live_events import LiveEvents
-from ._transcript._subgraph_visibility import Subgraphs
+from ._transcript._subgraph_visibility import SubgraphVisibility
 from ._transcript._unsaved_replies import UnsavedReplies
 
 
@@ -84,9 +84,11 @@ class Invocation:
         self._steering = SteeringMessages(store, steer=options.steer)
         self._usage = UsageRecorder(store, stores_instructions=options.stores_instructions)
         self._unsaved_replies = UnsavedReplies(store.execution, store.own_runs)
-        self._live_events = LiveEvents(store.execution, self._unsaved_replies, Subgraphs(graph), store.hidden_messages)
+        self._live_events = LiveEvents(
+            store.execution, self._unsaved_replies, SubgraphVisibility(graph), store.hidden_messages
+        )
 
-        self._saver = InvocationSaver(store, graph, name, self._live_events, self._steering)
+        self._saver = InvocationCheckpointer(store, graph, name, self._live_events, self._steering)
         self._contexts, self._drain = self._saver.contexts, self._saver.drain
         self._graph = graph.copy({"checkpointer": self._saver})
         self._config = merge_configs(config, {"configurable": {"thread_id": self._thread_id}})
@@ -215,14 +217,15 @@ class Invocation:
         self, start: _Start, resumed: ReopenedInterrupts | None, invoke_input: Any, context: Any
     ) -> None:
         """Runs the graph until it ends or pauses, and once more if user messages are still waiting at its end."""
-        # `earlier` continues the tool calls of failed runs, or gives their results. `calls` runs tools as steps.
-        earlier = EarlierCalls(self._saver, self._live_events, self._contexts, resumed.calls() if resumed else None)
+        recovery = ToolCallRecovery(
+            self._saver, self._live_events, self._contexts, resumed.calls() if resumed else None
+        )
         calls = ToolCalls(
             self._saver,
             self._live_events,
             self._contexts,
             self._drain,
-            earlier,
+            recovery,
             start.decisions,
             self._options.tool_timeout,
         )
@@ -240,7 +243,7 @@ class Invocation:
         others = (
             self._live_events,
             calls,
-            calls.node_steps,
+            calls.steps_before_interrupt,
             self._contexts,
             self._usage,
             self._saver.limit_counters,

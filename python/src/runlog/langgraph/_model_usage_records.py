@@ -3,7 +3,7 @@
 These step records serve only for usage reports and the tree of steps. A new host never replays them, because it gets
 the replies from the graph's state.
 
-They cost no append of their own. A start record goes with the run's next append (`writer.defer`). An outcome waits in
+They cost no append of their own. A start record goes with the run's next append. An outcome waits in
 `store.model_calls` for the graph's next commit, and `store_rest` writes those that are left at the end.
 """
 
@@ -22,7 +22,7 @@ from .._events import step_record, without_none
 from .._records._exception_codec import cause_of
 from .._records._failures import attempt_fields
 from .._rejected_attachments import prompt_mark_of
-from .._steps._scope import escape
+from .._steps._scope import escape_step_name
 from ._namespaces import node_names
 from ._state._state_lineage import GRAPH_STEP
 from ._state._state_store import StateStore
@@ -66,13 +66,13 @@ class UsageRecorder(BaseCallbackHandler):
     def on_chat_model_start(self, serialized: Any, messages: Any, *, run_id: uuid.UUID, **details: Any) -> None:
         settings = details.get("metadata") or {}
         nodes = "|".join(node_names(settings.get("langgraph_checkpoint_ns", "")))
-        name = f"{_SCOPE}{escape(nodes[-_NODE_CHARS:])}#1/model#{next(self._numbers)}"
+        name = f"{_SCOPE}{escape_step_name(nodes[-_NODE_CHARS:])}#1/model#{next(self._numbers)}"
 
         # `messages` has one prompt. The mark names the attachments in its user messages.
         user_messages = [{"content": one.content} for one in messages[0] if one.type in ("human", "chat")]
         mark = prompt_mark_of(self._execution, user_messages, settings.get("ls_model_name"))
         self._calls[run_id] = _ModelCall(name, settings, time.monotonic(), mark)
-        self._execution.writer.defer(step_record(self._execution.with_host({"begin": name})))
+        self._execution.writer.defer(step_record(self._execution.with_host_name_once({"begin": name})))
 
         if self._stores_instructions:
             system = [one.content for one in messages[0] if _is_instruction(one)]

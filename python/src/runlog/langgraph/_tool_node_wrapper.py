@@ -64,16 +64,15 @@ def durable_tools(
 
     async def wrap(request: ToolCallRequest, execute: Execute) -> Result:
         config, name = request.runtime.config, request.tool_call["name"]
-        # `calls` is the object that runs the tool calls of one `invoke` as steps.
-        if (calls := calls_of(config)) is None:  # the graph was not started by `invoke`
+        if (tool_calls := calls_of(config)) is None:  # the graph was not started by `invoke`
             if name in options.no_repeat and isinstance(checkpointer_of(config), Saver):
                 raise ValueError(f"no_repeat protects the tool {name} only if runlog.langgraph.invoke runs the graph")
             if current_run.get():
                 warn_once("durable_tools protects the tool %s only if runlog.langgraph.invoke runs its graph", name)
             return await execute(request)
-        with calls.fatal():  # an exception ends `invoke`, even if the ToolNode catches it
+        with tool_calls.fatal():  # an exception ends `invoke`, even if the ToolNode catches it
             options.check()
-        return await calls.perform(request, execute, options.no_repeat)
+        return await tool_calls.perform(request, execute, options.no_repeat)
 
     return wrap
 
@@ -144,7 +143,7 @@ def _make_sync_wrapper(node: ToolNode) -> Callable[..., Any]:
                 return original_sync_wrapper(tool_request, execute)
             return execute(tool_request)
 
-        if (calls := calls_of(request.runtime.config)) is None:  # the graph was not started by `invoke`
+        if (tool_calls := calls_of(request.runtime.config)) is None:  # the graph was not started by `invoke`
             return execute_as_unpatched(request)
         run_tool = execute if is_from_create_agent else execute_as_unpatched
 
@@ -155,23 +154,23 @@ def _make_sync_wrapper(node: ToolNode) -> Callable[..., Any]:
             try:
                 return await async_wrapper(request, run_tool_in_thread)
             except GraphInterrupt as interrupt:
-                tool_interrupts = calls.interrupts_of(request.runtime.config["configurable"]["checkpoint_ns"])
+                tool_interrupts = tool_calls.interrupts_of(request.runtime.config["configurable"]["checkpoint_ns"])
                 # A subclass gets no placeholder, because it may read the results, or run its calls in order.
                 if not tool_interrupts or type(node) is not ToolNode:
                     raise
                 _deferred_interrupts.get().append(interrupt)
                 return ToolMessage("", tool_call_id="")  # a placeholder: `_run_sync_node` raises, and so drops it
 
-        return wait_for(calls.loop, call_async_wrapper)
+        return wait_for(tool_calls.loop, call_async_wrapper)
 
     return sync_wrapper
 
 
 def _run_sync_node(run: Callable[..., Any], input: Any, config: RunnableConfig, **arguments: Any) -> Any:
     """Calls `run`, the original function of a ToolNode. Then it raises the interrupts of all tool calls together."""
-    if (calls := calls_of(config)) is None:
+    if (tool_calls := calls_of(config)) is None:
         return run(input, config, **arguments)
-    require_thread(calls.loop)  # raises in the run's event loop, which the tool calls would block
+    require_thread(tool_calls.loop)  # raises in the run's event loop, which the tool calls would block
     deferred: list[GraphInterrupt] = []
     token = _deferred_interrupts.set(deferred)
     try:
@@ -186,7 +185,7 @@ def _run_sync_node(run: Callable[..., Any], input: Any, config: RunnableConfig, 
         _deferred_interrupts.reset(token)
     # `deferred` has the single exceptions. `interrupts_of` returns one exception with the interrupts of all tool calls.
     if deferred:
-        raise calls.interrupts_of(config["configurable"].get("checkpoint_ns", "")) or deferred[0]
+        raise tool_calls.interrupts_of(config["configurable"].get("checkpoint_ns", "")) or deferred[0]
     return results
 
 

@@ -79,7 +79,6 @@ def wait_for(run: Run[Any], work: Coroutine[Any, Any, T], what: str, advice: str
     if not rejection and running_loop() is execution.held_run.loop:
         # Libraries catch exceptions, and give those of tools to the model. This one must reach the programmer.
         detail = f"{what} is called in the event loop, where it cannot wait for a step. {advice}"
-        # `fail` makes the run fail, even if the error is caught.
         rejection = execution.fail(RunlogError("blocking_call", f"{detail}, or call it through asyncio.to_thread"))
     if rejection:
         work.close()

@@ -18,7 +18,7 @@ from .._runtime._threads import in_loop
 from .._runtime._user_functions import call
 from .._step import Step, current_step
 from .._steps._execution import Execution
-from .._steps._function_step import StepOptions, perform
+from .._steps._function_step import StepOptions, run_step
 from .._values._signatures import signature_of
 from ._calling_run import run_of_caller, wait_for
 from ._providers._provider_json import without
@@ -109,7 +109,7 @@ def _decorated(fn: Any, name: str | None, options: StepOptions) -> Any:
         invocation = tool.invocation_with(arguments, named)
         work = tool.perform(run._execution, invocation, lambda _: in_loop(caller_loop, tool.call(arguments, named)))
         # Steps run in the host's event loop, which can belong to another thread than the caller's.
-        return await run._on_host(work)
+        return await run._in_host_loop(work)
 
     @functools.wraps(fn)
     def blocking(*arguments: Any, **named: Any) -> Any:
@@ -162,7 +162,7 @@ class _Tool:
         repeat = self._options.repeat and call_id not in execution.singleton(EarlierCalls).interrupts.denied_call_ids
         options = dataclasses.replace(self._options, call_id=call_id, repeat=repeat)
         try:
-            return await perform(execution, step_name, function, options)
+            return await run_step(execution, step_name, function, options)
         except StepFailed as failure:
             raised = failure.__cause__
             # A failure with a code, such as a timeout, comes from runlog and not from the tool. It stays a StepFailed.

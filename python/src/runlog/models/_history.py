@@ -52,10 +52,9 @@ async def history_for(
     """
     _check_arguments(run, format, model)
     query = {"format": format, "maxChars": max_chars, "model": model}
-    # `_on_host` runs the work in the host's event loop, which can belong to another thread than the caller's.
-    await run._on_host(run._execution.read_messages())
+    await run._in_host_loop(run._execution.read_messages())
     conversation = run._execution.branch["messages"]
-    prompt = await run._on_host(_read(run._execution, query, conversation))
+    prompt = await run._in_host_loop(_read(run._execution, query, conversation))
     messages, system = prompt["messages"], prompt.get("system")
     if prompt["omitted"] and _has_only_instructions(messages):
         raise ValueError(f"max_chars must be large enough for the newest message, not {max_chars}")

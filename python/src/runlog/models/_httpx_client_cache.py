@@ -40,9 +40,8 @@ class _ClientKey(NamedTuple):
 class HttpxClientCache:
     """A cache with one client of each class for each process and event loop, because connections belong to these."""
 
-    def __init__(self, transport: Any = None) -> None:
-        """`transport` is the program's own httpx transport, if it has given one. All clients then send through it."""
-        self._transport, self._lock = transport, threading.Lock()
+    def __init__(self, user_transport: Any = None) -> None:
+        self._user_transport, self._lock = user_transport, threading.Lock()
         self._clients: dict[_ClientKey, Any] = {}
 
     def get(self, package: Any, class_name: str) -> Any:
@@ -71,7 +70,7 @@ class HttpxClientCache:
         If the program has given its own transport, the context stays, because that transport may need the current step.
         """
         work = send(*arguments)
-        if self._transport is not None:
+        if self._user_transport is not None:
             return await work
         return await outside_runs().run(asyncio.create_task, work)
 
@@ -87,7 +86,7 @@ class HttpxClientCache:
         no_cookies = CookieJar(DefaultCookiePolicy(allowed_domains=[]))
         limits = package.Limits(**_LIMITS)
         client_class = getattr(package, class_name)
-        return client_class(transport=self._transport, limits=limits, cookies=no_cookies)
+        return client_class(transport=self._user_transport, limits=limits, cookies=no_cookies)
 
     def _drop_clients_of_closed_loops(self) -> None:
         for key in [*self._clients]:
@@ -96,7 +95,7 @@ class HttpxClientCache:
 
     def _loop_for(self, class_name: str) -> asyncio.AbstractEventLoop | None:
         """Returns the event loop to which a client is tied. Only an async client with its own connections has one."""
-        return running_loop() if class_name == "AsyncClient" and self._transport is None else None
+        return running_loop() if class_name == "AsyncClient" and self._user_transport is None else None
 
 
 async def _close_with_loop(client: Any) -> AsyncGenerator[None, None]:

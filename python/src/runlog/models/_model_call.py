@@ -18,7 +18,7 @@ from .._retry import Backoff
 from .._run import Run
 from .._step import Attempt, Step
 from .._steps._execution import Execution
-from .._steps._function_step import StepOptions, perform
+from .._steps._function_step import StepOptions, run_step
 from ._built_in_tool_events import ExtraEvents
 from ._calling_run import ADVICE
 from ._failed_last_call_warning import CallOutcome, LastModelCall
@@ -107,7 +107,7 @@ class _ModelCall:
 
         options = StepOptions(backoff=self._settings.backoff, timeout=self._settings.timeout)
         try:
-            stored: StoredReply = await perform(self._execution, await self._step_name(), call_model, options)
+            stored: StoredReply = await run_step(self._execution, await self._step_name(), call_model, options)
         except StepFailed as failure:
             self._note_outcome(has_failed=True, status=failure.cause.status)
             raise

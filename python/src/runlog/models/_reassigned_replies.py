@@ -10,7 +10,7 @@ from typing import NamedTuple
 from .._errors import RunlogError
 from .._warnings import warn_once
 from ._request_recognition import Digests
-from ._request_similarity import Fit, fit_of
+from ._request_similarity import Similarity, similarity_of
 
 AMBIGUOUS_REQUESTS = (
     "Several requests to a model have the same last user message, and their prompts have changed since an earlier "
@@ -28,25 +28,25 @@ class ReassignedReply(NamedTuple):
     """The request of this host that has got the reply: "Shorten the mail"."""
 
     @property
-    def fit(self) -> Fit:
+    def similarity(self) -> Similarity:
         """How well the receiver fits the recorded request."""
-        return fit_of(self.receiver, self.recorded)
+        return similarity_of(self.receiver, self.recorded)
 
-    def check_against(self, request: Digests, best_other_fit: Fit) -> None:
+    def check_against(self, request: Digests, best_other_similarity: Similarity) -> None:
         """Raises if the reply could belong to a later request: "Translate the mail".
 
-        `best_other_fit` is how well that request fits the recorded steps that it can still take.
+        `best_other_similarity` is how well that request fits the recorded steps that it can still take.
         """
-        if fit_of(request, self.recorded) > self.fit:
+        if similarity_of(request, self.recorded) > self.similarity:
             raise RunlogError("steps_diverged", AMBIGUOUS_REQUESTS)
-        if best_other_fit > self.fit:
+        if best_other_similarity > self.similarity:
             return  # the request has a better step of its own
-        fit_with_receiver = fit_of(request, self.receiver)
-        if fit_with_receiver < self.fit:
+        similarity_to_receiver = similarity_of(request, self.receiver)
+        if similarity_to_receiver < self.similarity:
             return  # it is further from the recorded request than the receiver is
-        if fit_with_receiver < Fit.SAME_BUT_TIMES:
+        if similarity_to_receiver < Similarity.SAME_BUT_TIMES:
             raise RunlogError("steps_diverged", AMBIGUOUS_REQUESTS)
-        if fit_with_receiver == Fit.SAME_BUT_TIMES:  # that is usual in a polling loop, so only warn
+        if similarity_to_receiver == Similarity.SAME_BUT_TIMES:  # that is usual in a polling loop, so only warn
             warn_once(
                 "several requests to a model differ only in their times, so a new host has given them the stored "
                 "replies in their order. If that order can change, put each into its own step"

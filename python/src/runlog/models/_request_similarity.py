@@ -5,7 +5,7 @@ from enum import IntEnum
 from ._request_recognition import Digests
 
 
-class Fit(IntEnum):
+class Similarity(IntEnum):
     """How many digests of two requests agree, from the coarsest. The examples change "Be brief. Order 7, at 09:00"."""
 
     NONE = 0
@@ -19,14 +19,14 @@ class Fit(IntEnum):
     EQUAL = 4
 
 
-def fit_of(first: Digests, second: Digests) -> Fit:
+def similarity_of(first: Digests, second: Digests) -> Similarity:
     """Compares two requests by their digests."""
     if first.turn != second.turn:
-        return Fit.NONE
+        return Similarity.NONE
     if first.shape != second.shape:
-        return Fit.SAME_TURN
+        return Similarity.SAME_TURN
     if first.timeless != second.timeless:
-        return Fit.SAME_SHAPE
+        return Similarity.SAME_SHAPE
     if first.whole != second.whole:
-        return Fit.SAME_BUT_TIMES
-    return Fit.EQUAL
+        return Similarity.SAME_BUT_TIMES
+    return Similarity.EQUAL

@@ -26,7 +26,7 @@ from .._records._journal import Journal
 from .._records._scope_history import entries_of
 from ._reassigned_replies import AMBIGUOUS_REQUESTS, ReassignedReply
 from ._request_recognition import Digests
-from ._request_similarity import Fit, fit_of
+from ._request_similarity import Similarity, similarity_of
 
 MAX_SIBLING_WAIT = 1.0
 """How many seconds a changed request waits for parallel requests, which may fit a recorded step better."""
@@ -57,7 +57,7 @@ class StepNames:
         self._journal, self._model_calls = journal, model_calls
         self._untaken_steps = _recorded_steps(journal, prefix)
         self._waiting_requests = Counter[Digests]()  # those in `_let_siblings_choose`
-        # The stored replies that changed requests have taken. Each has the `fit` of the request that took it.
+        # The stored replies that changed requests have taken. Each has the `similarity` of the request that took it.
         self._reassigned_replies: list[ReassignedReply] = []
 
     async def name_for(self, request: Digests) -> str:
@@ -65,10 +65,10 @@ class StepNames:
         is_changed = not any(step.digests == request for step in self._untaken_steps)
         if is_changed:
             await self._let_siblings_choose(request)
-            best_fit = _best_fit(request, self._candidates(request))
+            best_similarity = _best_similarity(request, self._candidates(request))
             # Raise `steps_diverged` if a reply that another changed request has taken could belong to this one.
             for reply in self._reassigned_replies:
-                reply.check_against(request, best_fit)
+                reply.check_against(request, best_similarity)
 
         candidates = self._candidates(request)
         if not candidates:
@@ -90,9 +90,9 @@ class StepNames:
         began = time.monotonic()
         try:
             while candidates := self._candidates(request):
-                fit = fit_of(request, candidates[0].digests)
+                similarity = similarity_of(request, candidates[0].digests)
                 # If another request has already changed as much, a better fit is unlikely to come. So wait less.
-                is_usual = any(reply.fit <= fit for reply in self._reassigned_replies)
+                is_usual = any(reply.similarity <= similarity for reply in self._reassigned_replies)
                 if time.monotonic() - began >= (_SHORT_WAIT if is_usual else MAX_SIBLING_WAIT):
                     return
                 await asyncio.sleep(_SHORT_WAIT)
@@ -102,23 +102,23 @@ class StepNames:
     def _candidates(self, request: Digests) -> list[_RecordedStep]:
         """Returns the best of the steps that a request may take, the oldest first."""
         allowed = [step for step in self._untaken_steps if self._may_take(request, step)]
-        best_fit = _best_fit(request, allowed)
-        return [step for step in allowed if fit_of(request, step.digests) == best_fit]
+        best_similarity = _best_similarity(request, allowed)
+        return [step for step in allowed if similarity_of(request, step.digests) == best_similarity]
 
     def _may_take(self, request: Digests, step: _RecordedStep) -> bool:
-        fit = fit_of(request, step.digests)
-        if fit < self._required_fit(step):
+        similarity = similarity_of(request, step.digests)
+        if similarity < self._required_similarity(step):
             return False
-        return not any(fit_of(waiting, step.digests) > fit for waiting in self._waiting_requests)
+        return not any(similarity_of(waiting, step.digests) > similarity for waiting in self._waiting_requests)
 
-    def _required_fit(self, step: _RecordedStep) -> Fit:
+    def _required_similarity(self, step: _RecordedStep) -> Similarity:
         if step.name in self._model_calls.dropped:  # its prompt can depend on another dropped reply
-            return Fit.SAME_BUT_TIMES
+            return Similarity.SAME_BUT_TIMES
         if step.name in self._model_calls.droppable:
             is_inherited_from_failed_run = "retried" in self._journal.finished.get(step.name, ())
             if is_inherited_from_failed_run:
-                return Fit.SAME_SHAPE  # a reworded prompt may be the fix for the failure, and needs a new reply
-        return Fit.SAME_TURN
+                return Similarity.SAME_SHAPE  # a reworded prompt may be the fix for the failure, and needs a new reply
+        return Similarity.SAME_TURN
 
     def _is_guess(self, request: Digests, candidates: list[_RecordedStep]) -> bool:
         """Returns whether it would be arbitrary to give the first candidate to this request."""
@@ -139,8 +139,8 @@ def _recorded_steps(journal: Journal, prefix: str) -> list[_RecordedStep]:
     ]
 
 
-def _best_fit(request: Digests, steps: list[_RecordedStep]) -> Fit:
-    return max((fit_of(request, step.digests) for step in steps), default=Fit.NONE)
+def _best_similarity(request: Digests, steps: list[_RecordedStep]) -> Similarity:
+    return max((similarity_of(request, step.digests) for step in steps), default=Similarity.NONE)
 
 
 def _name_of(digests: Digests) -> str:

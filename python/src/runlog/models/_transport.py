@@ -91,7 +91,7 @@ class DurableTransport(_AnyTransport):  # type: ignore[misc]
             return in_loop(callers_loop, self._clients.call_outside_run(send_async, client, request, exchange))
 
         try:
-            return _httpx_response(request, await run._on_host(respond(run, parsed, self._settings, send)))
+            return _httpx_response(request, await run._in_host_loop(respond(run, parsed, self._settings, send)))
         except (StepFailed, RunlogError) as error:
             return error_response(request, error)
 

@@ -18,7 +18,7 @@ from .._decisions import Decision, outdated_error
 from .._events import object_in
 from .._step import Step
 from .._steps._execution import Execution
-from .._steps._function_step import perform
+from .._steps._function_step import run_step
 from ._agent_discovery import team_of
 from ._approval_requests import requests_of
 from ._approved_calls import check_performed, is_due, result_of
@@ -67,7 +67,7 @@ class Approvals:
                 **self._context_changes.dump(),  # how the user's context object has changed during this `invoke`
             }
 
-        await perform(self._execution, APPROVALS_STEP, store)
+        await run_step(self._execution, APPROVALS_STEP, store)
         for request in requests:
             # A note becomes a part of the run's RUN_FINISHED.
             self._execution.add_note({"interrupt": request.interrupt(metadata)})
@@ -109,7 +109,6 @@ class Approvals:
         The checks wait until then because a later `invoke` can still run these calls.
         """
         decisions = [*self._decisions.values()]
-        # `remaining` has the paused turns that this run brings decisions for, and that no `resume` has taken yet.
         for turn in await self._execution.singleton(PausedTurns).remaining():
             decisions += [decision for decision in turn.decisions.values() if self._has_tool_of(decision)]
         checks = [functools.partial(check_performed, self._execution, decision) for decision in decisions]

@@ -36,7 +36,6 @@ def check_edit(execution: Execution, decision: Decision, item: ToolApprovalItem)
     edited = decision.payload.get("editedArgs") if isinstance(decision.payload, dict) else None
     if edited is not None and edited != _arguments(item.arguments):
         cause = f"The decision about the interrupt {decision.id} has editedArgs, which this SDK cannot apply."
-        # `execution.fail` makes the run fail, even if the agent catches the error.
         raise execution.fail(_EditNotSupported("edit_not_supported", f"{cause} Approve the call as it is, or deny it."))
 
 
@@ -54,7 +53,6 @@ def check_performed(execution: Execution, decision: Decision) -> None:
     """Fails a run at its end if an approved call has no step, no result and no new interrupt."""
     # Collect the ids of the tool calls whose tool has begun, that have a result, or that have a new interrupt.
     handled = execution.begun_calls | {id for id, has_result in execution.has_result_by_call_id.items() if has_result}
-    # `notes` has what the run will put into RUN_FINISHED, including the interrupts that it has raised.
     handled |= {note["interrupt"].get("toolCallId") for note in execution.notes if "interrupt" in note}
     if is_due(execution, decision) and handled.isdisjoint({decision.call_id, without_suffix(decision.call_id)}):
         execution.fail(

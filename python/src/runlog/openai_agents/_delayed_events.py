@@ -14,7 +14,7 @@ from agents import MessageOutputItem, RunResult
 from .._api_types import JsonObject
 from .._step import Attempt, Step
 from .._steps._execution import Execution
-from .._steps._function_step import perform
+from .._steps._function_step import run_step
 from ._delayed_tool_results import DelayedToolResults
 from ._input_guardrail_gate import InputGuardrailGate
 from ._reply_codec import reply_value
@@ -67,7 +67,7 @@ class DelayedEvents:
         async def publish(step: Step) -> None:
             ReplyRecorder(step._work, self._execution).finish(reply)
 
-        await perform(self._execution, _REPLY_STEP, publish)
+        await run_step(self._execution, _REPLY_STEP, publish)
 
 
 def _needs_timeout_record(attempt: Attempt) -> bool:

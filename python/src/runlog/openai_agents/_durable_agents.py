@@ -36,7 +36,7 @@ def config_of(given: RunConfig | dict[str, Any] | None) -> RunConfig:
     return RunConfig(**given) if isinstance(given, dict) else original_of(given) or RunConfig()
 
 
-class DurableCopies:
+class DurableAgents:
     """The copies for one invocation, which is one call of the SDK's `Runner`."""
 
     def __init__(self, invocation: Invocation, wrap_model: Callable[[Model], Model]) -> None:
@@ -78,7 +78,6 @@ class DurableCopies:
 
     async def _begin_turn(self, agent: Agent[Any], context: RunContextWrapper[Any]) -> list[Any]:
         """Returns the tools of an agent, also those of MCP servers. The SDK calls this at the start of each turn."""
-        # `invocation.agent` is the user's agent that has the turn.
         original = self._invocation.agent = original_of(agent)
         if id(original) not in self._agents:  # a clone with changed fields, which `agent` has not checked
             check_agent(self._invocation, original)

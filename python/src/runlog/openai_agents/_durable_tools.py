@@ -18,7 +18,7 @@ from .._errors import STEP_TIMEOUT, StepFailed, StepInterrupted
 from .._events import INTERRUPTED, TIMED_OUT
 from .._runtime._user_functions import await_if_needed
 from .._step import Attempt
-from .._steps._scope import escape
+from .._steps._scope import escape_step_name
 from ._guardrails import durable_guardrails, durable_output_guardrails
 from ._invoke_state import Invocation
 from ._private_api import sdk_tools, skip_output_schema, validation_changes
@@ -96,7 +96,7 @@ class _Call:
         invocation = self._invocation
         try:
             return await invocation.step(
-                f"tool:{escape(self._id)}",
+                f"tool:{escape_step_name(self._id)}",
                 self._attempt,
                 label=self._tool.name,
                 context=self._context.context,
@@ -104,7 +104,7 @@ class _Call:
                 # The step publishes its result for this call. Readers do not see the calls of an inner agent.
                 call_id=self._id if invocation.is_top_level else None,
                 timeout=self._timeout(),
-                recall=self._record.update,
+                on_replay=self._record.update,
             )
         except StepFailed as failure:
             text = _text_for_model(failure)

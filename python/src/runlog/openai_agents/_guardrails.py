@@ -20,14 +20,14 @@ from .._api_types import JsonObject
 from .._runtime._threads import in_loop
 from .._runtime._user_functions import await_if_needed
 from .._step import Attempt
-from .._steps._scope import escape
+from .._steps._scope import escape_step_name
 from ._invoke_state import Invocation
 from ._tool_output_codec import decoded, encoded
 from ._tool_step_value import may_be_checked_as_final_output
 
 
 def durable_guardrails(invocation: Invocation, guardrails: list[Any] | None) -> list[Any]:
-    """Returns copies of some guardrails, whose functions run as steps. `invocation` is one call of `Runner`."""
+    """Returns copies of some guardrails, whose functions run as steps."""
     return [_durable(invocation, guardrail) for guardrail in guardrails or ()]
 
 
@@ -79,9 +79,9 @@ class _Check:
         self._invocation, self._guardrail, self._label, self._arguments = invocation, guardrail, label, arguments
         self._is_of_agent = isinstance(guardrail, InputGuardrail | OutputGuardrail)
         self._sdk_context = arguments[0] if self._is_of_agent else arguments[0].context
-        self._step_name = f"%guardrail:{escape(label)}"  # no step of the user can begin like that: `%` is escaped
+        self._step_name = f"%guardrail:{escape_step_name(label)}"  # in the names of the user's steps, `%` is escaped
         if not self._is_of_agent:
-            self._step_name += f":{escape(self._sdk_context.tool_call_id)}"
+            self._step_name += f":{escape_step_name(self._sdk_context.tool_call_id)}"
         self._outputs_on_this_host: list[Any] = []  # the guardrail's own output, or empty if the step is replayed
 
     async def perform(self) -> Any:

@@ -18,7 +18,7 @@ from agents import Agent, Handoff, HandoffInputData, RunContextWrapper
 from .._api_types import JsonObject
 from .._runtime._user_functions import await_if_needed
 from .._step import Attempt
-from .._steps._scope import escape
+from .._steps._scope import escape_step_name
 from ._agent_discovery import targets_of
 from ._delayed_events import DelayedEvents
 from ._invoke_state import Invocation
@@ -85,12 +85,12 @@ class _HandoffCall:
         # shortens a long id, as the events do.
         call_id = invocation.id_of_step(next(call.call_id for call in invocation.calls if call.name == tool_name))
         text = await invocation.step(
-            f"tool:{escape(call_id)}",
+            f"tool:{escape_step_name(call_id)}",
             self._attempt,
             label=tool_name,
             context=self._context.context,
             call_id=call_id if invocation.is_top_level else None,
-            recall=self._record.update,  # gets the record if an earlier host has stored it
+            on_replay=self._record.update,  # gets the record if an earlier host has stored it
         )
         if invocation.delayed_events:
             invocation.delayed_events.tool_results.mark_published(call_id)

@@ -19,7 +19,7 @@ from .._errors import StepFailed
 from .._runtime._threads import in_loop
 from .._step import Attempt, Step
 from .._steps._execution import Execution
-from .._steps._function_step import StepOptions, perform
+from .._steps._function_step import StepOptions, run_step
 from .._tool_call_ids import logged_id
 from ._delayed_events import DelayedEvents
 
@@ -106,14 +106,14 @@ class Invocation:
         repeat: bool = True,
         call_id: str | None = None,
         timeout: float | None = None,
-        recall: Callable[[JsonObject], None] = lambda _: None,
+        on_replay: Callable[[JsonObject], None] = lambda _: None,
     ) -> Any:
         """Returns the stored value of a step, or runs the user's code in it. It keeps the changes of `context`.
 
         - `label` names that code in errors.
         - Without `repeat`, the code does not run again if a host dies in it.
         - `call_id` is the tool call that gets the step's result.
-        - `recall` gets the step's record if an earlier host has stored it.
+        - `on_replay` gets the step's record if an earlier host has stored it.
 
         The caller can have an event loop of its own: a tool in a thread may run an agent.
         """
@@ -141,12 +141,11 @@ class Invocation:
         def restore(record: JsonObject) -> None:
             """Applies the context changes of a step that an earlier host has stored."""
             tracker.restore(record)
-            recall(record)
+            on_replay(record)
 
-        # With `may_be_left`, a cancel ends the step even if the user's code keeps running.
-        options = StepOptions(repeat, call_id, timeout=timeout, may_be_left=True, recall=restore)
+        options = StepOptions(repeat, call_id, timeout=timeout, detaches_on_cancel=True, on_replay=restore)
         try:
-            return await in_loop(execution.held_run.loop, perform(execution, self.prefix + name, call, options))
+            return await in_loop(execution.held_run.loop, run_step(execution, self.prefix + name, call, options))
         except StepFailed as failure:
             raise for_the_sdk(failure) from None
 

@@ -16,7 +16,7 @@ from .._rejected_attachments import prompt_mark_of
 from .._retry import Backoff
 from .._runtime._threads import in_loop
 from .._step import Step
-from .._steps._function_step import StepOptions, perform
+from .._steps._function_step import StepOptions, run_step
 from ._invoke_state import Invocation, for_the_sdk
 from ._reply_codec import response_of
 from ._stream_reply_collection import ModelStream, name_of_model, usage_of_model
@@ -69,10 +69,9 @@ class ModelStep:
         attempts = 2 if self._invocation.is_top_level else 1
         backoff = Backoff(attempts=attempts, delay=0, when=lambda _: self._streams[-1].is_broken)
         while True:
-            # `recall` gets the step's record if an earlier host has stored it.
-            options = StepOptions(backoff=backoff, recall=self._count_tokens_of_old_record)
+            options = StepOptions(backoff=backoff, on_replay=self._count_tokens_of_old_record)
             try:
-                return await perform(self._execution, self._name, self._attempt, options)
+                return await run_step(self._execution, self._name, self._attempt, options)
             except StepFailed as failure:
                 if not self._may_call_again():
                     raise for_the_sdk(failure) from None

@@ -19,9 +19,9 @@ from .._api_types import JsonObject
 from .._errors import StepInterrupted
 from .._runtime._thread_origins import context_of_caller
 from .._steps._execution import Execution
-from .._steps._scope import escape
+from .._steps._scope import escape_step_name
 from .._warnings import warn_once
-from ._durable_agents import DurableCopies, config_of, original_of
+from ._durable_agents import DurableAgents, config_of, original_of
 from ._invoke_state import Invocation, current_caller
 from ._model_proxy import ModelProxy
 from ._model_step import CallModel, ModelArguments, ModelStep
@@ -100,13 +100,13 @@ def _prepared(agent: Agent[Any], input: Any, options: dict[str, Any]) -> Iterato
         config, prefix = config_of(options.get("run_config")), _prefix_of(caller.execution, agent, input)
         check_inner_run(caller, config)
         invocation = Invocation(caller, config, original_of(agent), prefix)
-        copies = DurableCopies(invocation, lambda model: _InnerModel(model, invocation))
-        options["run_config"] = copies.config()
+        durable_agents = DurableAgents(invocation, lambda model: _InnerModel(model, invocation))
+        options["run_config"] = durable_agents.config()
         if options.get("session") is not None:
             options["session"] = DurableSession(invocation, options["session"])
         if isinstance(input, RunState):  # the agent resumes after approvals, so its state must use the copies, too
-            copies.adopt(input)
-        yield copies.agent(agent)
+            durable_agents.adopt(input)
+        yield durable_agents.agent(agent)
 
 
 def _began_without_inner_agents(execution: Execution) -> bool:
@@ -126,7 +126,9 @@ def _prefix_of(execution: Execution, agent: Agent[Any], input: Any) -> str:
         # A resumed agent is identified by the tool calls that have waited for approvals.
         input = [[item.name, item.call_id, item.arguments] for item in input.get_interruptions()]
     content = input.encode(errors="surrogatepass") if isinstance(input, str) else to_json(input, fallback=repr)
-    numbered = execution.scopes.next_name(f"{_PREFIX}{escape(agent.name)}:{hashlib.sha256(content).hexdigest()[:12]}")
+    numbered = execution.scopes.next_name(
+        f"{_PREFIX}{escape_step_name(agent.name)}:{hashlib.sha256(content).hexdigest()[:12]}"
+    )
     # Drop the prefix of the scope, and keep the number: "tool#1/%agent:NAME:HASH#2" gives "%agent:NAME:HASH:2:".
     return numbered.rpartition("/")[2].replace("#", ":") + ":"
 

@@ -39,7 +39,7 @@ class PausedTurns:
         """Returns the shared list, the newest run first. It raises if the run approves a call of another branch."""
         async with self._lock:
             if self._turns is None:
-                self._turns = await self._read() if self._execution.journal.has_decisions else []
+                self._turns = await self._read() if self._execution.journal.resumes_interrupts else []
             return self._turns
 
     async def take_newest(self, agent_name: str) -> PausedTurn | None:
@@ -73,7 +73,6 @@ class PausedTurns:
                 raise self._execution.fail(outdated_error(decision.id))
         turns = []
         for run_id in reversed(dict.fromkeys(interrupt["runId"] for interrupt in interrupts)):
-            # `entry` is the decision's interrupt as the thread lists it, with the id of the run that has raised it.
             of_run = {decision.id: decision for decision in decisions if decision.entry.get("runId") == run_id}
             if of_run:
                 turns += await self._turns_of(run_id, of_run)
@@ -91,9 +90,9 @@ class PausedTurns:
     async def _values_of(self, run_id: str) -> list[JsonObject]:
         """Returns the values of a run's `APPROVALS_STEP` steps, including those from the runs that it retries."""
         nodes, held_run = self._execution.nodes, self._execution.held_run
-        # `resumes=False`, because the steps of other runs that have resumed the same interrupts are not needed here.
+        # The steps of other runs that have resumed the same interrupts are not needed here.
         records = await read_step_records(
-            nodes, run_id, held_run.thread_id, resumes=False, retry_timeout=held_run.retry_timeout
+            nodes, run_id, held_run.thread_id, resumes_interrupts=False, retry_timeout=held_run.retry_timeout
         )
         retried = [stored["event"] for stored in records.retried]
         own = [record for _offset, _epoch, _time, record in records.rows]

@@ -66,7 +66,6 @@ class ReplyRecorder:
 
     def _add_layout_to_text(self, layout: JsonObject) -> None:
         self._attempt.text.start()
-        # `end_metadata` has the metadata for each message's END event, which is stored with the step record.
         self._attempt.end_metadata.setdefault(self._attempt.text.id, {}).update(layout)
 
     def _reasoning_index(self, output_index: object) -> int:

@@ -40,7 +40,7 @@ def store_outcome(
             return held
         # A cancel can arrive while the record is stored. The tool has finished all the same.
         invocation.delayed_events.tool_results.hold(call_id, held[HELD])
-        if not invocation.execution.journal.has_decisions:
+        if not invocation.execution.journal.resumes_interrupts:
             return held
         check_size([to_bytes(held)])  # the record of a failure would have this field, too
         attempt.record_fields |= held

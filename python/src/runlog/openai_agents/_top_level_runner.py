@@ -14,7 +14,7 @@ from .._runtime._deferred_cancels import uninterrupted
 from .._runtime._user_functions import await_if_needed
 from .._step import current_step
 from ._delayed_events import DelayedEvents
-from ._durable_agents import DurableCopies
+from ._durable_agents import DurableAgents
 from ._durable_model import DurableModel
 from ._invoke_state import Caller, Invocation, current_caller
 from ._nested_agents import install_runner_wrapper
@@ -32,8 +32,10 @@ class TopLevelRunner:
         invocation = Invocation(caller, config, agent, delayed_events=events)
         self.invocation = invocation
         self._delayed_events = events
-        self._copies = DurableCopies(invocation, lambda model: DurableModel(model, invocation, events, outer_step))
-        self._copies.agent(agent)  # makes the copies now, which checks the agents
+        self._durable_agents = DurableAgents(
+            invocation, lambda model: DurableModel(model, invocation, events, outer_step)
+        )
+        self._durable_agents.agent(agent)  # makes the copies now, which checks the agents
 
     def input_guardrails_of(self, agent: Agent[Any]) -> list[InputGuardrail[Any]]:
         """Returns the guardrails that check the input if `agent` replies first."""
@@ -41,8 +43,8 @@ class TopLevelRunner:
 
     def adopt(self, state: RunState[Any], open_calls: set[str], denied_calls: set[str]) -> None:
         """Makes a stored state continue with the durable copies. Its open tool calls get their results in this run."""
-        self._copies.adopt(state)
-        # `_copies.adopt` has put the handoffs of the state's last reply into `invocation.calls`.
+        self._durable_agents.adopt(state)
+        # `_durable_agents.adopt` has put the handoffs of the state's last reply into `invocation.calls`.
         handoff_calls = {call.call_id for call in self.invocation.calls}
         self._delayed_events.tool_results.expect(open_calls | handoff_calls, denied_calls)
 
@@ -55,14 +57,14 @@ class TopLevelRunner:
         # The gate holds the first reply back until this many guardrails have passed the input.
         self._delayed_events.input_gate.expect(len(guardrails))
         options["run_config"] = self._config_with_input_filter(steering)
-        return await self._run_and_publish(self._copies.agent(agent), input, options)
+        return await self._run_and_publish(self._durable_agents.agent(agent), input, options)
 
     def _config_with_input_filter(self, steering: SteeringMessages) -> RunConfig:
         """Returns the `run_config`, with a filter that runs before each model call, ahead of the user's own filter.
 
         The filter publishes the pending tool results, and inserts new user messages into the input.
         """
-        config = self._copies.config()
+        config = self._durable_agents.config()
         users_filter = config.call_model_input_filter
         events = self._delayed_events
 

@@ -34,7 +34,7 @@ def line_of_caller() -> str:
 def coroutines_of(task: asyncio.Task[Any]) -> Iterator[Any]:
     """Yields the chain of coroutines that a task awaits, the outermost first."""
     coroutine: Any = task.get_coro()
-    coroutine = getattr(coroutine, "_work", coroutine)  # unwraps the `_Guarded` of runlog's task factory
+    coroutine = getattr(coroutine, "_work", coroutine)  # unwraps the `_ExitGuardedCoroutine` of runlog's task factory
     while getattr(coroutine, "cr_frame", None):
         yield coroutine
         coroutine = coroutine.cr_await

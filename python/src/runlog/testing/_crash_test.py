@@ -169,7 +169,6 @@ class _CrashTest:
             await self._scheduler.start(new_trials)
             if not self._scheduler.running:
                 break
-            # `endings` returns as soon as some trials have ended.
             for trial, ending in (await self._scheduler.endings()).items():
                 failure_by_trial[trial] = _failure_of(trial, ending, wanted, fixed_keys)
         for failure in failure_by_trial.values():

@@ -26,7 +26,7 @@ from ._set_loop_detection import SetLoopDetector
 class RunProbe(CrashProbe):
     """Follows one run on one host. Its attributes collect what the test's report needs."""
 
-    is_test = True
+    is_crash_test = True
 
     def __init__(self, host: CrashingHost, execution: Execution, child_agent: str | None) -> None:
         self.execution = execution

@@ -111,20 +111,24 @@ class Trial:
         if not self._host_is_idle():
             return None
         activity_count = self._activity_count
-        waits_by_run_id = {probe.held_run.run_id: probe.execution.waits for probe in self.probes_of_held_runs()}
+        schedulers_by_run_id = {
+            probe.held_run.run_id: probe.execution.wait_scheduler for probe in self.probes_of_held_runs()
+        }
         await self._list_runs()
         open_runs = self.open_runs()
-        if any(self._has_work(run, is_held=run["runId"] in waits_by_run_id) for run in open_runs):
+        if any(self._has_work(run, is_held=run["runId"] in schedulers_by_run_id) for run in open_runs):
             return None
         if await self._run_creator.resume_interrupts(self.runs):
             return None
         # Ask the cluster once for messages and ended children, because the long poll may not have reported them yet.
-        await asyncio.gather(*(waits.refresh() for waits in waits_by_run_id.values()), return_exceptions=True)
+        await asyncio.gather(
+            *(scheduler.refresh() for scheduler in schedulers_by_run_id.values()), return_exceptions=True
+        )
         self._activity_at_check = activity_count
         timeouts = _seconds_until_timeouts(open_runs, time_of_log)
         if not self.is_still_idle:
             return None
-        return min([math.inf, *timeouts, *(waits.seconds_left for waits in waits_by_run_id.values())])
+        return min([math.inf, *timeouts, *(scheduler.seconds_left for scheduler in schedulers_by_run_id.values())])
 
     async def stop(self) -> None:
         """Cancels the runs that are left. Otherwise each later move of the shared clock would wait for them."""
@@ -145,7 +149,7 @@ class Trial:
     def _host_is_idle(self) -> bool:
         # In each run, all steps only wait, and no append is pending.
         return all(
-            probe.execution.waits.is_idle and probe.execution.writer.is_idle and not probe.held_run.has_stopped
+            probe.execution.wait_scheduler.is_idle and probe.execution.writer.is_idle and not probe.held_run.has_stopped
             for probe in self.probes_of_held_runs()
         )
 

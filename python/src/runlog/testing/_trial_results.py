@@ -45,7 +45,7 @@ class Report:
     effects: Effects
     keys: dict[str, list[str]]
     """The idempotency keys of each effect, with placeholders for ids."""
-    is_interrupted: bool
+    has_interrupted_steps: bool
     """Whether the crash has cut off a step with `repeat=False`."""
 
 
@@ -64,7 +64,7 @@ async def report_of(trial: Trial) -> Report:
         last=main_thread_reports[-1],
         effects=trial.effects,
         keys=_masked_keys(trial.effects, reporter.ids),
-        is_interrupted=any(host.interrupted_steps for host in trial.hosts),
+        has_interrupted_steps=any(host.interrupted_steps for host in trial.hosts),
     )
 
 

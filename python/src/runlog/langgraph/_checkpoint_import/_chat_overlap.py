@@ -126,7 +126,6 @@ def _matches(stored: list[ChatMessage], logged: list[ChatMessage], is_complete: 
 
 def _overlap_before(old: OldTurns, cut: int, covered: list[ChatMessage]) -> Overlap:
     """Moves the cut back to the start of its turn, because a state exists only for the end of a whole turn."""
-    # `ends` has the last checkpoint of each turn, and a message's `turn` is the index of its turn.
     turn_count = len(old.ends)
     kept_turns = old.messages[cut].turn if cut < len(old.messages) else turn_count
     # A turn can begin with several user messages. The graph must get those before the cut again.
@@ -141,7 +140,7 @@ def _overlap_before(old: OldTurns, cut: int, covered: list[ChatMessage]) -> Over
 def _ids_without_suffix(messages: list[ChatMessage], suffix: list[ChatMessage]) -> list[str]:
     """Returns the ids of `messages`, without the last ones that repeat `suffix`."""
     for message in reversed(suffix):
-        if messages and (message.id == messages[-1].id or message.reads_like(messages[-1])):
+        if messages and (message.id == messages[-1].id or message.has_same_role_and_text(messages[-1])):
             messages = messages[:-1]
     return [message.id for message in messages if message.id]
 

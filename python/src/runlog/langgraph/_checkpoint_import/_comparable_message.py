@@ -16,8 +16,9 @@ class ChatMessage(NamedTuple):
     is_user_input: bool
     """Whether a user has written it. A node can also add messages with the role `user`."""
     turn: int = 0
+    """The index of its turn."""
 
-    def reads_like(self, other: "ChatMessage") -> bool:
+    def has_same_role_and_text(self, other: "ChatMessage") -> bool:
         """Compares without the ids."""
         return self.role == other.role and self.text == other.text
 
@@ -51,6 +52,6 @@ def appended_messages(before: list[ChatMessage], after: list[ChatMessage]) -> li
     # For messages without ids, find the longest end of `before` with which `after` begins.
     for count in range(min(len(before), len(after)), shared_end, -1):
         pairs = zip(before[-count:], after, strict=False)
-        if all(old.id == new.id if old.id and new.id else old.reads_like(new) for old, new in pairs):
+        if all(old.id == new.id if old.id and new.id else old.has_same_role_and_text(new) for old, new in pairs):
             return after[count:]
     return after[shared_end:]

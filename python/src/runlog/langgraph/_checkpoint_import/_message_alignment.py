@@ -1,6 +1,6 @@
 """Aligns the messages in the log (`logged`) with those in an app's old checkpointer (`stored`), by ids or by texts.
 
-Two messages are *equal* if they have the same role and text (`reads_like`).
+Two messages are *equal* if they have the same role and text.
 
 In the examples, `Q1` and `Q2` are user messages, and `A1` and `A2` are replies of the assistant.
 """
@@ -42,7 +42,7 @@ def align_by_ids(stored: list[ChatMessage], logged: list[ChatMessage]) -> list[M
         # Look for an equal text in the old chat, from the end of the match up to the next user message.
         start = found[0].stored_end
         near = enumerate(stored[start : next_user_input(stored, start) + 1], start + 1)
-        if equal_at := [position for position, old in near if old.reads_like(message)]:
+        if equal_at := [position for position, old in near if old.has_same_role_and_text(message)]:
             found = [Match(logged_end=count, stored_end=equal_at[0])]
     return found
 
@@ -56,14 +56,14 @@ def align_by_texts(stored: list[ChatMessage], logged: list[ChatMessage]) -> list
     """
     no_match = Match()
     best: list[Match] = []
-    # The table has a row for each logged message, and a column for each stored one. `above` is the previous row.
-    above = [no_match] * (len(stored) + 1)
+    # The table has a row for each logged message, and a column for each stored one.
+    previous_row = [no_match] * (len(stored) + 1)
     for count, message in enumerate(logged, 1):
         row = [no_match]
         for position, old in enumerate(stored, 1):
             paired = no_match
-            if old.reads_like(message):
-                last, is_reply = above[position - 1], message.role == "assistant"
+            if old.has_same_role_and_text(message):
+                last, is_reply = previous_row[position - 1], message.role == "assistant"
                 paired = Match(
                     last.score + _PAIR_SCORE,
                     last.has_reply or is_reply,
@@ -76,8 +76,8 @@ def align_by_texts(stored: list[ChatMessage], logged: list[ChatMessage]) -> list
                 elif paired.score == best[0].score:
                     best.append(paired)
             # Matches compare by their score first. The options: pair both messages, or skip one of them.
-            row.append(max(paired, _skipping(row[-1], old), _skipping(above[position], message)))
-        above = row
+            row.append(max(paired, _skipping(row[-1], old), _skipping(previous_row[position], message)))
+        previous_row = row
     return best
 
 

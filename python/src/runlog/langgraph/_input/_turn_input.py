@@ -21,7 +21,7 @@ from ..._run import Run
 from .._checkpoint_import._chat_import import covered_by_copy
 from .._message_lookup import results_in
 from .._namespaces import Graph
-from .._state._invocation_checkpointer import InvocationSaver
+from .._state._invocation_checkpointer import InvocationCheckpointer
 from .._state._whole_channel_values import replaces_by_id, stores_its_value
 from ._conversation_tool_results import missing_results
 from ._finished_tool_writes import keep_writes
@@ -43,7 +43,7 @@ class Turn(NamedTuple):
 class TurnInput:
     """Builds the inputs for one call of `invoke`. `graph` must have `saver` as its checkpointer."""
 
-    def __init__(self, run: Run[Any], graph: Graph, saver: InvocationSaver) -> None:
+    def __init__(self, run: Run[Any], graph: Graph, saver: InvocationCheckpointer) -> None:
         self._run, self._graph, self._saver = run, graph, saver
         self._store = saver.store
         self._held_run = saver.store.execution.held_run

@@ -68,7 +68,7 @@ def graph_messages_for(
 def _unfinished_messages(saver: Saver) -> list[Any]:
     """Returns the messages of unfinished graphs, and those that a rollback has taken back."""
     lists = [saved.checkpoint["channel_values"].get("messages") for _, saved in saver.stored.unfinished()]
-    return lists + [saver.load(taken.messages) for taken in saver.store.state.taken_back_messages.values()]
+    return lists + [saver.load(taken.messages) for taken in saver.store.state.rolled_back_messages.values()]
 
 
 def _replies_after(last: AIMessage | None, store: StateStore, conversation: Sequence[JsonObject]) -> list[JsonObject]:

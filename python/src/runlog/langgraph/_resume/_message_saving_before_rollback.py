@@ -28,7 +28,7 @@ from .._state._record_format import Operation
 async def save_messages_since(state_at_interrupt: GraphState, saver: Saver) -> list[Operation]:
     """Returns an operation for each channel that has got messages since the interrupt.
 
-    The log calls this operation `untold`. It puts the messages into the state's `taken_back_messages`.
+    The log calls this operation `untold`. It puts the messages into the state's `rolled_back_messages`.
     """
     state, conversation = saver.store.state, saver.store.execution.recent_messages
     chat = await _whole_chat(saver, conversation)
@@ -40,7 +40,7 @@ async def save_messages_since(state_at_interrupt: GraphState, saver: Saver) -> l
             before = saver.load(stored)
             if not _is_conversation(before) or not (last_id := before[-1].id):
                 continue  # the messages are inserted after the last old one, which is found by its id
-            waiting = state.taken_back_messages.get((namespace, channel))
+            waiting = state.rolled_back_messages.get((namespace, channel))
             in_chat = chat[chat_ids.index(last_id) :] if channel == "messages" and last_id in chat_ids else []
             after = [*(saver.load(waiting.messages) if waiting else ()), *_newest(saver, namespace, channel), *in_chat]
             if messages := _with_all_results(new_replies(after, known=before), conversation):

@@ -20,9 +20,9 @@ async def unused_decisions(graph: Graph, store: StateStore) -> Decisions:
         # LangGraph would apply the decision to that new interrupt, which no person has seen yet.
         if id in store.state.superseded_interrupts:
             continue
-        # `raised_in` has the last run that has raised the interrupt. Only a run that has ended as `waiting` has shown
-        # it to a person. If another run, such as this one, has raised it again, the decision is not passed on.
-        if await _has_ended_as_waiting(store, store.state.raised_in[id]):
+        # Only a run that has ended as `waiting` has shown the interrupt to a person.
+        # If another run, such as this one, has raised it again, the decision is not passed on.
+        if await _has_ended_as_waiting(store, store.state.last_raising_run[id]):
             decisions[id] = decision
     return decisions | await _as_rejections(graph, store, decisions)
 

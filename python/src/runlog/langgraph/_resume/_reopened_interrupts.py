@@ -88,7 +88,6 @@ class ReopenedInterrupts:
     async def _continue_or_roll_back(self, live_events: LiveEvents) -> "ReopenedInterrupts":
         """Handles case 1 or 2, and returns the object for the resulting state."""
         store = self._store
-        # `invocations` has the stored calls of `invoke` of each run.
         is_first_invocation = not store.state.invocations.get(self._execution.held_run.run_id)
         tools = self._execution.journal.earlier_steps.tools if is_first_invocation else []
         # An older version has left failed runs out of the graph's state.
@@ -144,7 +143,10 @@ class ReopenedInterrupts:
         if is_about_call and not self._state_at_interrupt.waits_for(self._execution.held_run.thread_id, interrupt_id):
             return True
         # Otherwise, check whether another run lies between the one that raised it and the first one with decisions.
-        return self._store.state.raised_in[interrupt_id] not in (self._last_run_before_decisions(), *self.run_ids)
+        return self._store.state.last_raising_run[interrupt_id] not in (
+            self._last_run_before_decisions(),
+            *self.run_ids,
+        )
 
     def _last_run_before_decisions(self) -> str:
         return self._store.history.changes[self._first_after_interrupt - 1].run_id

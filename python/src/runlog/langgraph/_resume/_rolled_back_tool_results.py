@@ -56,7 +56,7 @@ def settle_operations(written: Iterable[Any], effects: dict[str, JsonObject]) ->
     return [["settle", call_id] for call_id, effect in effects.items() if message_id_of(call_id, effect) in ids]
 
 
-def insert_taken_back(messages: list[Any], last_id: str, taken_back_messages: list[BaseMessage]) -> bool:
+def insert_taken_back(messages: list[Any], last_id: str, rolled_back_messages: list[BaseMessage]) -> bool:
     """Inserts the messages that a rollback has removed ("taken back") into `messages`, in place.
 
     They go after `last_id`, which is the last message before the interrupt, and after its tool results.
@@ -79,7 +79,7 @@ def insert_taken_back(messages: list[Any], last_id: str, taken_back_messages: li
     if _has_open_calls(messages[:position]):
         return False
 
-    new = new_replies(taken_back_messages, known=messages)
+    new = new_replies(rolled_back_messages, known=messages)
     # A model's prompt must not end with an assistant message.
     while position == len(messages) and new and new[-1].type == "ai":
         new.pop()

@@ -18,7 +18,7 @@ from .._tools._tool_call import checksum_of
 from ._decision_consent import Decisions, consent_in
 
 
-class NodeSteps(BaseCallbackHandler):
+class StepsBeforeInterrupt(BaseCallbackHandler):
     """Finds the steps that a node has finished before an interrupt. As a handler, it sees the calls of its models."""
 
     run_inline = True

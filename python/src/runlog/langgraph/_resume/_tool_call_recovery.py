@@ -30,7 +30,7 @@ from ._tool_calls_since_interrupt import StartedCalls
 from ._tool_rerun_rules import StartedCall
 
 
-class EarlierCalls:
+class ToolCallRecovery:
     """The calls of failed runs, in one invocation."""
 
     def __init__(

@@ -31,7 +31,7 @@ class NewTurn(NamedTuple):
 
 
 @dataclass
-class Commit:
+class CommitBatch:
     """The content of one append."""
 
     operations: list[Operation] = field(default_factory=list)
@@ -52,7 +52,7 @@ class Commit:
     def __post_init__(self) -> None:
         self._size = sum(len(to_bytes(event)) for event in self.events)
 
-    def join(self, other: "Commit") -> bool:
+    def join(self, other: "CommitBatch") -> bool:
         """Merges the next commit into this one, and returns whether that was possible.
 
         A commit with a tool's record is never merged, because an append has one record for its operations. Corrections

@@ -47,7 +47,7 @@ class NodeToolResult(NamedTuple):
     result: StoredValue
 
 
-class TakenBack(NamedTuple):
+class RolledBackMessages(NamedTuple):
     """The messages that a rollback has removed from a channel."""
 
     last_id: str
@@ -83,7 +83,7 @@ class GraphState:
         """What nodes have written into LangGraph's runtime context: by run, call of `invoke` and namespace."""
 
         # Interrupts.
-        self.raised_in: dict[str, str] = {}
+        self.last_raising_run: dict[str, str] = {}
         """For each interrupt, the last run that has raised it."""
         self.superseded_interrupts: set[str] = set()
         """The interrupts whose node has raised a later interrupt with another id."""
@@ -115,7 +115,7 @@ class GraphState:
         # returns the state to the interrupt. But `pay` cannot be undone: it is an *effect*.
         self.effects: dict[str, JsonObject] = {}
         """By tool call id: what became of the call (the fields of a `StartedCall`), until the graph has its result."""
-        self.taken_back_messages: dict[tuple[str, str], TakenBack] = {}
+        self.rolled_back_messages: dict[tuple[str, str], RolledBackMessages] = {}
         """By namespace and channel, until a checkpoint has these messages again."""
         self.republished_in: defaultdict[int, set[str]] = defaultdict(set)
         """By the index of a failed run's step record: the runs that have published its messages again.
@@ -153,9 +153,9 @@ class GraphState:
             case ["settle", call_id]:  # an effect's tool runs again, or the graph has got its result
                 self.effects.pop(call_id, None)
             case ["untold", namespace, channel, last_id, messages]:  # a rollback has removed these messages
-                self.taken_back_messages[namespace, channel] = TakenBack(last_id, messages)
+                self.rolled_back_messages[namespace, channel] = RolledBackMessages(last_id, messages)
             case ["told", namespace, channel]:  # a checkpoint has those messages again
-                self.taken_back_messages.pop((namespace, channel), None)
+                self.rolled_back_messages.pop((namespace, channel), None)
             case ["shown", index]:  # this run has published the messages of that step record again
                 self.republished_in[index].add(run_id)
             case ["context", invocation, namespace, _call_id, change]:
@@ -172,7 +172,7 @@ class GraphState:
         self.earlier_runs, self.earlier_hidden_digests = facts["runs"], facts["hidden"]
         self.known_transcript = facts["known"]
         self.deleted_threads, self.given_messages = {*facts["deletedThreads"]}, {*facts["given"]}
-        self.raised_in, self.superseded_interrupts = {**facts["raisedIn"]}, {*facts["superseded"]}
+        self.last_raising_run, self.superseded_interrupts = {**facts["raisedIn"]}, {*facts["superseded"]}
         self.paused_in = {(thread, namespace): run_id for thread, namespace, run_id in facts["pausedIn"]}
 
     def _apply_checkpoint(self, thread: str, namespace: str, id: str, checkpoint: SavedCheckpoint) -> None:
@@ -211,9 +211,9 @@ class GraphState:
         """Records the interrupts that the tool call `paused_call`, or the node `paused_task`, has raised.
 
         For example, a node raises `i1` in run `r1`. Run `r2` resumes it, and the same task then raises `i2`. Now
-        `raised_in` is `{i1: r1, i2: r2}`, and `superseded_interrupts` is `{i1}`.
+        `last_raising_run` is `{i1: r1, i2: r2}`, and `superseded_interrupts` is `{i1}`.
         """
-        self.raised_in.update(dict.fromkeys(interrupt_ids, run_id))
+        self.last_raising_run.update(dict.fromkeys(interrupt_ids, run_id))
         if paused_call:
             self.tool_interrupts[paused_call] = interrupt_ids
         if paused_task:

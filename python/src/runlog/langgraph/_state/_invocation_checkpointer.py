@@ -36,7 +36,7 @@ from ._stored_checkpoints import config_of, thread_and_namespace
 from ._untracked_middleware_state import LimitCounters
 
 
-class InvocationSaver(Saver):
+class InvocationCheckpointer(Saver):
     """Replaces the checkpointer of a graph. It keeps the graph's serializer, and the classes that it may load."""
 
     def __init__(
@@ -218,7 +218,7 @@ class InvocationSaver(Saver):
     def _insert_taken_back(self, namespace: str, checkpoint: Checkpoint) -> list[str]:
         """Puts messages that a rollback has removed into the checkpoint again, and returns the changed channels."""
         changed = []
-        for (saved_namespace, channel), (last_id, stored) in self.store.state.taken_back_messages.items():
+        for (saved_namespace, channel), (last_id, stored) in self.store.state.rolled_back_messages.items():
             if saved_namespace != namespace:
                 continue
             messages = checkpoint["channel_values"].get(channel)

@@ -44,14 +44,13 @@ class RuntimeContexts(BaseCallbackHandler):
 
     run_inline = True  # LangChain calls `on_chain_start` directly, and not in a thread of its executor
 
-    def __init__(self, saver: _Saver, invocation: str) -> None:
-        """`invocation` is the name of the call of `invoke`. A run can have several."""
+    def __init__(self, saver: _Saver, invocation_name: str) -> None:
         self.run_ids = [saver.store.execution.held_run.run_id]
         """The runs whose changes count. A context lasts for one run, and for those that continue it after a failure.
 
         `Invocation` replaces the list if this run resumes interrupts.
         """
-        self._saver, self._invocation = saver, invocation
+        self._saver, self._invocation_name = saver, invocation_name
         self._lock = threading.RLock()
         self._watches: dict[str, ContextWatch] = {}  # by the namespace of the graph
         self._nodes: dict[str, Work] = {}  # by namespace
@@ -63,7 +62,9 @@ class RuntimeContexts(BaseCallbackHandler):
             if context is None or any(watch.context is context for watch in self._watches.values()):
                 return  # a subgraph usually has the context of its outer graph, which is watched already
             by_run = self._saver.store.state.context_changes
-            stored = [one for run_id in self.run_ids for one in by_run.get((run_id, self._invocation, namespace), ())]
+            stored = [
+                one for run_id in self.run_ids for one in by_run.get((run_id, self._invocation_name, namespace), ())
+            ]
             self._apply(context, stored)
             self._watches[namespace] = ContextWatch(context, self._work_around_code_of(namespace))
 
@@ -101,7 +102,6 @@ class RuntimeContexts(BaseCallbackHandler):
                 return True
             self._check_for_changes()
             nothing_else_runs = self._running <= nodes  # a later write would count as possibly theirs, too
-            # `writers` are the nodes and tools that may have made changes which are not stored yet.
             may_have_written = any(nodes & watch.writers for watch in self._watches.values())
             return nothing_else_runs and not may_have_written
 
@@ -152,7 +152,7 @@ class RuntimeContexts(BaseCallbackHandler):
             # An entry has the changes since the last entry, and names the other work that may have made them.
             if entry := watch.take_entry(work):
                 stored = self._saver.dump(json.dumps(entry))
-                operations.append(["context", self._invocation, namespace, work.call_id, stored])
+                operations.append(["context", self._invocation_name, namespace, work.call_id, stored])
         return operations
 
     def _check_for_changes(self) -> None:

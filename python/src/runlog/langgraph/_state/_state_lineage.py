@@ -81,7 +81,7 @@ class StateLineage:
             step_name = str(record.get("step", record.get("begin")))
             if encoded_operations(record) or "/tool:" in f"/{step_name}":
                 runs[stored["runId"]].append(record)
-            if execution.journal.has_decisions and "/" in step_name:
+            if execution.journal.resumes_interrupts and "/" in step_name:
                 inner_records.append(stored)
         runs_with_state = {run_id: records for run_id, records in runs.items() if any(map(encoded_operations, records))}
         return cls(execution, runs_with_state, inner_records)

@@ -23,7 +23,7 @@ from .._resume._failed_resumes import FailedResumes
 from .._resume._run_decisions import RunDecisions
 from .._transcript._hidden_messages import HiddenMessages
 from .._transcript._message_corrections import Correction, correction_events
-from ._commit_batch import Commit, CounterUpdate, NewTurn, take_model_calls
+from ._commit_batch import CommitBatch, CounterUpdate, NewTurn, take_model_calls
 from ._earlier_checkpoints import add_earlier_checkpoints
 from ._earlier_runs import describe_runs, read_earlier_runs
 from ._graph_state import GraphState
@@ -66,7 +66,7 @@ class StateStore:
         """Step records of finished model calls, with their token usage. `UsageRecorder` adds them, from any thread."""
         self.find_known_transcript: Callable[[], str | None] = lambda: self.state.known_transcript
         """Returns `GraphState.known_transcript` for a new whole state."""
-        self._open_batch: Commit | None = None  # the newest commit, until its append begins
+        self._open_batch: CommitBatch | None = None  # the newest commit, until its append begins
         self._lock = asyncio.Lock()  # held during the load and during each append
 
         # The first record of this run links to the previous run, so that a reader notices a missing run.
@@ -86,16 +86,16 @@ class StateStore:
 
     def decisions(self) -> Decisions:
         """Returns this run's decisions on the interrupts that the state has."""
-        return self.run_decisions.for_graph(self.state.raised_in)
+        return self.run_decisions.for_graph(self.state.last_raising_run)
 
     def resume_values(self) -> Decisions:
         """Returns `decisions` in the form in which the graph gets them."""
-        return self.run_decisions.as_resume_values(self.state.raised_in)
+        return self.run_decisions.as_resume_values(self.state.last_raising_run)
 
     def failed_resumes(self) -> FailedResumes:
         """Returns the lookup for the runs that have resumed the state's interrupts, and failed."""
         assert self.lineage is not None
-        return FailedResumes(self.execution, self.lineage, self.state.raised_in)
+        return FailedResumes(self.execution, self.lineage, self.state.last_raising_run)
 
     async def load(self) -> None:
         """Computes the state from the records of the branch. Only the first call does anything."""
@@ -103,7 +103,7 @@ class StateStore:
             if self.lineage:
                 return
             lineage = await StateLineage.read(self.execution)
-            if self.execution.journal.has_decisions:
+            if self.execution.journal.resumes_interrupts:
                 await self.run_decisions.read_interrupts()
             self.own_runs = lineage.own_runs
             chain = lineage.of_branch()
@@ -113,7 +113,9 @@ class StateStore:
             # it builds on the state of `r2`.
             is_first_to_store = self.own_runs.isdisjoint(chain)
             if is_first_to_store and self.decisions():
-                sibling_chain = await FailedResumes(self.execution, lineage, self.state.raised_in).sibling_of(chain)
+                sibling_chain = await FailedResumes(self.execution, lineage, self.state.last_raising_run).sibling_of(
+                    chain
+                )
                 if sibling_chain:
                     chain = sibling_chain
                     self._build(chain)
@@ -167,7 +169,7 @@ class StateStore:
         With `expects_checkpoint`, the append waits briefly so that the next checkpoint can share it. The append
         continues if the caller is cancelled, because later records could not be decoded without this one.
         """
-        commit = Commit(
+        commit = CommitBatch(
             [*self.deferred_operations, *operations],
             [*events],
             record,
@@ -183,7 +185,7 @@ class StateStore:
             self._open_batch = commit
         await asyncio.shield(self._open_batch.stored)
 
-    async def _store_batch(self, commit: Commit) -> None:
+    async def _store_batch(self, commit: CommitBatch) -> None:
         """Waits for the earlier appends and for an expected checkpoint. Then it closes the batch and appends it."""
         async with self._lock:
             for _ in range(_TURNS_TO_CHECKPOINT):
@@ -199,10 +201,10 @@ class StateStore:
             operations = self.format.split(commit.operations)
             while not self.format.fits():
                 # Store a part of the bytes first, without operations.
-                await self._append(Commit(), self.format.split([]))
+                await self._append(CommitBatch(), self.format.split([]))
             await self._append(commit, operations)
 
-    async def _append(self, commit: Commit, operations: str) -> None:
+    async def _append(self, commit: CommitBatch, operations: str) -> None:
         """Makes one append. `operations` is the JSON that `RecordFormat.split` has returned."""
         record = self._record_for(commit, self.format.encode(operations))
         await self._append_record(commit, record)
@@ -212,14 +214,19 @@ class StateStore:
         assert self.lineage is not None
         held_run = self.execution.held_run
         # A later rollback returns to the run before a resume. A retry is not at its place in the order of creation.
-        if self._record_count or not self._previous_run or self.execution.journal.has_decisions or held_run.is_retry:
+        if (
+            self._record_count
+            or not self._previous_run
+            or self.execution.journal.resumes_interrupts
+            or held_run.is_retry
+        ):
             return False
         # A whole state drops the tool calls of `invoke`. A turn of another thread does not end those.
         if turn.thread_id != held_run.thread_id and any(self.state.invocations.values()):
             return False
         return is_due(self.lineage.costs_since(self._whole_state_run))
 
-    async def _append_whole_state(self, commit: Commit, turn: NewTurn) -> None:
+    async def _append_whole_state(self, commit: CommitBatch, turn: NewTurn) -> None:
         facts = {
             "runs": describe_runs(self.execution, self.run_ids),
             "hidden": self.hidden_messages.digests(),
@@ -236,14 +243,14 @@ class StateStore:
         await self._append_record(commit, record)
         self._apply(record | {"partTexts": parts}, self.execution.held_run.run_id)
 
-    async def _append_record(self, commit: Commit, record: JsonObject) -> None:
+    async def _append_record(self, commit: CommitBatch, record: JsonObject) -> None:
         # This removes as many records from `model_calls` as fit into the append.
         events = [*take_model_calls(self.model_calls), *commit.events]
         make_corrections = functools.partial(self._correction_events, commit.corrections)
         await self.execution.commit(events, record, make_corrections if commit.corrections else None)
         self._record_count += 1
 
-    def _record_for(self, commit: Commit, encoded: str) -> JsonObject:
+    def _record_for(self, commit: CommitBatch, encoded: str) -> JsonObject:
         record: JsonObject
         if commit.record:
             record = {**commit.record, "graph": encoded}

@@ -35,19 +35,24 @@ class StoredCheckpoints:
             pending_writes=[(task_id, channel, self._load(value)) for (task_id, _), (channel, value) in writes.items()],
         )
 
-    def select(self, wanted: dict[str, Any], before: str | None) -> Iterator[tuple[str, str, str]]:
+    def select(self, configurable: dict[str, Any], before: str | None) -> Iterator[tuple[str, str, str]]:
         """Yields the thread, the namespace and the id of each matching checkpoint, the newest of each graph first.
 
-        It serves the checkpointer's method `alist`. `wanted` is the `configurable` of a config: its `thread_id`,
+        It serves the checkpointer's method `alist`. In `configurable`, the fields `thread_id`,
         `checkpoint_ns` and `checkpoint_id` are optional filters. `before` is the id at which the list is cut off.
         """
         for (thread, namespace), checkpoints in [*self._store.state.checkpoints.items()]:
-            if str(wanted.get("thread_id", thread)) != thread or wanted.get("checkpoint_ns") not in (None, namespace):
+            if str(configurable.get("thread_id", thread)) != thread or configurable.get("checkpoint_ns") not in (
+                None,
+                namespace,
+            ):
                 continue
             ids = [*checkpoints]
             if before:  # LangGraph's checkpoint ids sort by time, which helps if `before` is unknown here
                 ids = ids[: ids.index(before)] if before in checkpoints else [id for id in ids if id < before]
-            yield from ((thread, namespace, id) for id in reversed(ids) if wanted.get("checkpoint_id") in (None, id))
+            yield from (
+                (thread, namespace, id) for id in reversed(ids) if configurable.get("checkpoint_id") in (None, id)
+            )
 
     def unfinished(self) -> Iterator[tuple[str, CheckpointTuple]]:
         """Yields the newest checkpoint of the outer graph, and those of the subgraphs that have begun since then."""

@@ -31,15 +31,14 @@ class LimitCounters(BaseCallbackHandler):
 
     run_inline = True
 
-    def __init__(self, store: StateStore, invocation: str) -> None:
-        """`invocation` is the name of that call of `invoke`, which is the same on each host."""
-        self._invocation = invocation
+    def __init__(self, store: StateStore, invocation_name: str) -> None:
+        self._invocation_name = invocation_name
         self._running_nodes: dict[uuid.UUID, str] = {}  # their namespaces
         self._unstored: dict[str, JsonObject] = {}  # by the id of the task
         self._earlier: dict[str, JsonObject] = {}  # the counters that earlier hosts have stored, by namespace
         for change in store.history.changes:
             for name, namespace, counters in change.record.get("counters", ()):
-                if name == invocation and change.run_id == store.execution.held_run.run_id:
+                if name == invocation_name and change.run_id == store.execution.held_run.run_id:
                     self._earlier[namespace] = self._earlier.get(namespace, {}) | counters
 
     def on_chain_start(self, serialized: Any, inputs: Any, *, run_id: uuid.UUID, **details: Any) -> None:
@@ -57,7 +56,7 @@ class LimitCounters(BaseCallbackHandler):
         # The graph has continued on this host, so the counters of earlier hosts must not be restored again.
         self._earlier.pop(namespace, None)
         counters = self._unstored.pop(task_id, None)
-        return [[self._invocation, namespace, counters]] if counters else []
+        return [[self._invocation_name, namespace, counters]] if counters else []
 
     def writes(self, namespace: str) -> list[PendingWrite]:
         """Returns the writes that restore a graph's counters from earlier hosts. They belong to no graph node."""

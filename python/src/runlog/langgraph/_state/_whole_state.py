@@ -62,14 +62,14 @@ def whole_state_operation(
         for (task_id, index), (channel, value) in state.writes.get((thread, namespace, id), {}).items():
             operations.append(["writes", thread, namespace, id, task_id, [[index, channel, value]]])
     operations = [*with_references(operations, format)]
-    for (namespace, channel), (last_id, messages) in state.taken_back_messages.items():
+    for (namespace, channel), (last_id, messages) in state.rolled_back_messages.items():
         if any(namespace == kept_namespace for _, kept_namespace in kept):
             operations.append(["untold", namespace, channel, last_id, format.reference(messages)])
 
     facts = facts | {
         "deletedThreads": [*state.deleted_threads],
         "given": [*state.given_messages],
-        "raisedIn": state.raised_in,
+        "raisedIn": state.last_raising_run,
         "superseded": [*state.superseded_interrupts],
         "pausedIn": [[*graph, run_id] for graph, run_id in state.paused_in.items() if graph in kept],
     }

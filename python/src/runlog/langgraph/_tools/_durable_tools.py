@@ -26,7 +26,7 @@ from ..._api_types import JsonObject
 from ..._records._failures import has_failed_a_step
 from ..._runtime._task_factory import this_task
 from ..._steps._framework import current_framework
-from ..._steps._scope import escape
+from ..._steps._scope import escape_step_name
 from ..._tool_call_ids import logged_id
 from .._callback_handler_group import handlers_in
 from .._drain import DrainHandler
@@ -34,8 +34,8 @@ from .._message_lookup import results_in
 from .._namespaces import graph_of, node_namespace
 from .._resume._decision_consent import Decisions
 from .._resume._human_in_the_loop import edit_of
-from .._resume._steps_before_interrupt import NodeSteps
-from .._resume._tool_call_recovery import EarlierCalls
+from .._resume._steps_before_interrupt import StepsBeforeInterrupt
+from .._resume._tool_call_recovery import ToolCallRecovery
 from .._state._checkpointer import Saver
 from .._state._runtime_context import RuntimeContexts
 from .._steps_in_nodes import framework_for_nodes
@@ -59,7 +59,7 @@ class ToolCalls(BaseCallbackHandler):
         live_events: LiveEvents,
         contexts: RuntimeContexts,
         drain: DrainHandler,
-        earlier: EarlierCalls,
+        recovery: ToolCallRecovery,
         decisions: Decisions,
         timeout: float | None,
     ) -> None:
@@ -67,14 +67,14 @@ class ToolCalls(BaseCallbackHandler):
         self._store = saver.store
         self._execution = saver.store.execution
         self._live_events = live_events
-        self._earlier = earlier  # the calls that failed runs have begun since the interrupt that this run resumes
+        self._recovery = recovery  # the calls that failed runs have begun since the interrupt that this run resumes
         self._keys = CallKeys()
         self._interrupts = ToolInterrupts(saver, decisions)
-        self._steps = ToolSteps(saver, live_events, contexts, drain, earlier, self._interrupts, timeout)
+        self._steps = ToolSteps(saver, live_events, contexts, drain, recovery, self._interrupts, timeout)
         # The run's event loop. The wrapper of a ToolNode passes its calls from other threads to it.
         self.loop = self._execution.held_run.loop
-        self.node_steps = NodeSteps(saver.store, earlier.made_since_interrupt)
-        self._framework = framework_for_nodes(saver.store, drain, self.node_steps)
+        self.steps_before_interrupt = StepsBeforeInterrupt(saver.store, recovery.made_since_interrupt)
+        self._framework = framework_for_nodes(saver.store, drain, self.steps_before_interrupt)
         self._fatal: Exception | None = None  # ends this `invoke`. The run goes on if the agent catches it
         # By the namespace of a node, and the id of a tool call. A running call holds its lock.
         self._locks: defaultdict[str, defaultdict[str, asyncio.Lock]] = defaultdict(lambda: defaultdict(asyncio.Lock))
@@ -187,12 +187,12 @@ class ToolCalls(BaseCallbackHandler):
             # Suppose that a run has executed an approved call and failed, and a person now denies or edits that call.
             # It has happened anyway, so the node must return its real result, without a notice that an edit has run.
             # Both calls change `outputs` in place.
-            self._earlier.replace_rejections(outputs)
-            self._earlier.remove_edit_notices(outputs)
+            self._recovery.replace_rejections(outputs)
+            self._recovery.remove_edit_notices(outputs)
 
     def on_chain_error(self, error: BaseException, *, run_id: uuid.UUID, **_: Any) -> None:
         if (namespace := self._nodes.pop(run_id, None)) and isinstance(error, GraphInterrupt):
-            self._execution.warn_of_steps_before_pause(scope=f"{escape(namespace)}#1")
+            self._execution.warn_of_steps_before_pause(scope=f"{escape_step_name(namespace)}#1")
 
     def on_tool_start(self, serialized: JsonObject, input_str: str, **details: Any) -> None:
         if error := unwrapped_tool_error(serialized.get("name", ""), details):

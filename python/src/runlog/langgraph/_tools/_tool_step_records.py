@@ -57,8 +57,7 @@ class ToolStepRecords:
         if call.id in self._store.state.effects:  # a failed run has begun this call, too
             operations.append(["settle", call.id])  # drops the outcome that it had there
         if operations:
-            # `with_host` adds the host's name, if this is its first begin record.
-            await self._store.commit(operations, record=self._execution.with_host(record))
+            await self._store.commit(operations, record=self._execution.with_host_name_once(record))
         else:
             await self._execution.begin(record, call.published_id, may_defer=call.repeat)
 

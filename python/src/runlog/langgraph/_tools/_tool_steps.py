@@ -20,9 +20,9 @@ from ..._records._failures import error_fields, failed_result, mark_failed_step,
 from ..._runtime._around_hook import hooked_in_task
 from ..._runtime._user_functions import run_detached
 from ..._step import Attempt
-from ..._steps._scope import escape
+from ..._steps._scope import escape_step_name
 from .._drain import DrainHandler
-from .._resume._tool_call_recovery import EarlierCalls
+from .._resume._tool_call_recovery import ToolCallRecovery
 from .._state._checkpointer import Saver
 from .._state._record_format import Operation
 from .._state._runtime_context import RuntimeContexts
@@ -48,7 +48,7 @@ class ToolSteps:
     _live_events: LiveEvents
     _contexts: RuntimeContexts
     _drain: DrainHandler
-    _earlier: EarlierCalls
+    _recovery: ToolCallRecovery
     """The tool calls that failed runs have begun since the interrupt."""
     _interrupts: ToolInterrupts
     _timeout: float | None
@@ -65,11 +65,10 @@ class ToolSteps:
         """Returns the result that a call has got before, or runs its tool."""
         state = self._store.state
         if call.key in state.tool_results:  # the node is running again
-            # `replay` returns the result, and repeats the tool's writes to the graph's state.
             return call.replay(self._saver.load(state.tool_results[call.key]))
 
         # A failed run can have run the tool, before a person changed the decision on the call.
-        old_result: Result | None = self._earlier.take_old_result(call)
+        old_result: Result | None = self._recovery.take_old_result(call)
         if old_result is not None:
             await self._records.store_without_attempt(call, old_result)
             return call.replay(old_result)
@@ -88,13 +87,13 @@ class ToolSteps:
 
         A counter would not work: a new host skips finished nodes, so it does not see their uses of the id.
         """
-        names = (f"tool:{escape(call_id)}#{number}" for number in itertools.count(1))
+        names = (f"tool:{escape_step_name(call_id)}#{number}" for number in itertools.count(1))
         return next(name for name in names if name not in self._execution.journal.finished)
 
     async def _end_as_interrupted(self, name: str, call: DurableCall) -> Result:
         result = call.error(INTERRUPTED)
         # The call has its result now, so the next call with this id must not continue a failed run's step.
-        self._earlier.forget(call.id)
+        self._recovery.forget(call.id)
         await self._records.store_without_attempt(call, result, {"step": name, "interrupted": True})
         return result
 
@@ -103,7 +102,7 @@ class ToolSteps:
         await self._execution.wait_until_step_may_begin(lambda: self._drain.cut_off(call.namespace))
         self._drain.let_finish(call.namespace)
         # If a failed run has begun this call, the step takes over its idempotency key, attempts and inner steps.
-        self._earlier.continue_step(name, call.id)
+        self._recovery.continue_step(name, call.id)
         attempt = self._execution.new_attempt(name)
         gate, probe = self._execution.drain_gate, self._execution.held_run.probe
         # A drain waits for the attempt while it is in the gate. The probe lets a crash test end this host at the step.

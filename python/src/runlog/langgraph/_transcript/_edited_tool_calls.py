@@ -72,5 +72,4 @@ def _newest_call(transcript: list[JsonObject], call_id: str) -> tuple[str, JsonO
 
 
 def _correction_to(message: VisibleMessage) -> Correction:
-    # `later=0` selects the newest message that fits.
-    return Correction(id="", before=message, later=0, after=message)  # only a user message needs the `id`
+    return Correction(id="", before=message, later_duplicates=0, after=message)  # only a user message needs the `id`

@@ -20,7 +20,7 @@ from .._channel_messages import Key, keyed_messages
 from ._hidden_messages import HiddenMessages
 from ._message_corrections import Correction
 from ._messages_to_ag_ui import VisibleMessage, visible_form
-from ._subgraph_visibility import Subgraphs
+from ._subgraph_visibility import SubgraphVisibility
 
 MessagesByChannel = dict[str, dict[Key, VisibleMessage]]
 
@@ -46,7 +46,7 @@ class Channel(NamedTuple):
 class KnownMessages:
     """The known messages of one call of `invoke`. It is not thread-safe."""
 
-    def __init__(self, subgraphs: Subgraphs, hidden: HiddenMessages) -> None:
+    def __init__(self, subgraphs: SubgraphVisibility, hidden: HiddenMessages) -> None:
         self.subgraphs, self.hidden = subgraphs, hidden
         self.by_key: dict[Key, KnownMessage] = {}
         """The key is the id of the message. For a dictionary or tuple without one, it is Python's `id()`, an int."""
@@ -124,8 +124,10 @@ class KnownMessages:
         before = self.by_key[key].visible
         equal = [other for other, known in self.by_key.items() if known.visible == before and not self.is_hidden(known)]
         # Int keys do not count, because `record_converted` can have added the same message again.
-        later = sum(isinstance(other, str) for other in equal[equal.index(key) + 1 :])
+        later_duplicates = sum(isinstance(other, str) for other in equal[equal.index(key) + 1 :])
         if replacement is None:
-            return Correction(id=str(key), before=before, later=later, after=None)
+            return Correction(id=str(key), before=before, later_duplicates=later_duplicates, after=None)
         after = visible_form(replacement)
-        return Correction(id=str(key), before=before, later=later, after=after, content=replacement.content)
+        return Correction(
+            id=str(key), before=before, later_duplicates=later_duplicates, after=after, content=replacement.content
+        )

@@ -32,7 +32,7 @@ from ._known_messages import KnownMessages
 from ._messages_to_ag_ui import VisibleMessage, ensure_call_ids, visible_form
 from ._provisional_replies import StreamedReplies
 from ._reader_updates import ReaderUpdates
-from ._subgraph_visibility import Subgraphs
+from ._subgraph_visibility import SubgraphVisibility
 from ._unsaved_replies import UnsavedReplies
 
 _MIDDLEWARE_NODES = (".before_agent", ".before_model", ".after_model", ".after_agent")
@@ -47,7 +47,7 @@ class LiveEvents(BaseCallbackHandler):
         self,
         execution: Execution,
         unsaved_replies: UnsavedReplies,
-        subgraphs: Subgraphs,
+        subgraphs: SubgraphVisibility,
         hidden_messages: HiddenMessages,
     ) -> None:
         lock = threading.RLock()

@@ -27,7 +27,7 @@ class Correction(NamedTuple):
     """Its id in the graph."""
     before: VisibleMessage
     """What readers have seen of it: its role, its text and its tool calls."""
-    later: int
+    later_duplicates: int
     """How many messages with the same content follow it. This tells equal messages apart."""
     after: VisibleMessage | None
     """None if the message was removed."""
@@ -54,7 +54,7 @@ def correction_events(corrections: Sequence[Correction], transcript: list[JsonOb
 def _find(correction: Correction, transcript: list[JsonObject], run_id: str) -> JsonObject | None:
     """Returns the message of the transcript to which a correction applies.
 
-    For example, the transcript has three replies with the text "OK". With `later=1`, this returns the second one.
+    For example, the transcript has three replies with the text "OK". `later_duplicates=1` selects the second one.
     """
     before = correction.before
     if before.role == "user":  # only a user message has the same id in the graph and in the transcript
@@ -65,7 +65,7 @@ def _find(correction: Correction, transcript: list[JsonObject], run_id: str) -> 
     if correction.is_of_subagent:
         # `writing_run_of` returns None unless this run has written the message.
         found = [message for message in found if is_from_subagent(message) and writing_run_of(message, [run_id])]
-    return found[correction.later] if correction.later < len(found) else None
+    return found[correction.later_duplicates] if correction.later_duplicates < len(found) else None
 
 
 def _user_message(transcript: list[JsonObject], id: str) -> JsonObject | None:

@@ -116,8 +116,7 @@ class _Diff:
     def _remove_from_subagent(self, key: Key, old: KnownMessage) -> None:
         """Removes the newest message of a subagent with this text, so that readers do not see the text twice."""
         if is_text(old.visible):
-            # `later` is the number of equal messages after the one to correct. `after=None` removes it.
-            removal = Correction(id=str(key), before=old.visible, later=0, after=None, is_of_subagent=True)
+            removal = Correction(id=str(key), before=old.visible, later_duplicates=0, after=None, is_of_subagent=True)
             self.changes.corrections.append(removal)
 
     def _is_internal_copy(self, old: KnownMessage, new: KnownMessage) -> bool:

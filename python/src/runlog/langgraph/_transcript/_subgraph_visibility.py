@@ -21,7 +21,7 @@ from .._namespaces import Graph, graphs_down_to, node_names
 _NAME_CHARACTERS = 50  # keeps a `subagentRunId` below the limit of 256 bytes
 
 
-class Subgraphs:
+class SubgraphVisibility:
     """Classifies the subgraphs of one call of `invoke`, by their namespaces."""
 
     def __init__(self, graph: Graph) -> None:

@@ -31,15 +31,19 @@ class ToolResultEvents:
         """Records that readers have a result from an earlier run."""
         self._published_earlier.add(result.id)
 
-    def events(self, namespace: str, result: ToolMessage, same_append: Sequence[JsonObject] = ()) -> list[JsonObject]:
-        """Returns the event with a result, if readers need it. `same_append` are the events right before it."""
+    def events(
+        self, namespace: str, result: ToolMessage, preceding_events: Sequence[JsonObject] = ()
+    ) -> list[JsonObject]:
+        """Returns the event with a result, if readers need it."""
         call_id = logged_id(result.tool_call_id)
         if self._known.is_call_hidden(namespace, call_id):  # readers have not got the call either
             self._known.hidden.add(visible_form(result))
             return []
         if not call_id or result.id in self._published_earlier:
             return []
-        is_id_reused = any(one["type"] == "TOOL_CALL_START" and one["toolCallId"] == call_id for one in same_append)
+        is_id_reused = any(
+            one["type"] == "TOOL_CALL_START" and one["toolCallId"] == call_id for one in preceding_events
+        )
         if self._execution.has_result_by_call_id.get(call_id) and not is_id_reused:
             return []
         content = result_for_readers(result.content)

@@ -163,6 +163,8 @@ def _removal(reply: JsonObject, transcript: list[JsonObject]) -> Correction:
     """Returns the correction that removes a reply from the transcript."""
     # A correction finds its message by the text, and by the number of equal replies that follow.
     equal = [one for one in transcript[transcript.index(reply) + 1 :] if one.get("content") == reply["content"]]
-    later = sum(one["role"] == "assistant" and not one.get("toolCalls") for one in equal)
+    later_duplicates = sum(one["role"] == "assistant" and not one.get("toolCalls") for one in equal)
     before = VisibleMessage("assistant", reply["content"])
-    return Correction(id="", before=before, later=later, after=None)  # the reply has no id in the graph
+    return Correction(
+        id="", before=before, later_duplicates=later_duplicates, after=None
+    )  # the reply has no id in the graph

@@ -11,8 +11,8 @@ from ..._errors import StepFailed
 from ..._events import result_event
 from ..._step import Step
 from ..._steps._execution import Execution
-from ..._steps._function_step import perform
-from ..._steps._scope import escape
+from ..._steps._function_step import run_step
+from ..._steps._scope import escape_step_name
 from ._earlier_tool_calls import EarlierCalls
 from ._tool_call_interrupt_states import has_begun_in_any_scope
 
@@ -40,7 +40,7 @@ async def store_denials(execution: Execution) -> JsonObject | None:
         return {"runId": run_id, "at": run["tail"]}
 
     # This is a step, because a new host would otherwise read a later offset, and build another prompt.
-    offset: JsonObject = await perform(execution, _OFFSET_STEP, read_offset)
+    offset: JsonObject = await run_step(execution, _OFFSET_STEP, read_offset)
     return offset
 
 
@@ -57,4 +57,4 @@ async def _store_denial(execution: Execution, call_id: str) -> None:
             step.emit(result_event(call_id, '{"status":"denied"}', {"denied": True}))
 
     with suppress(StepFailed):  # the log rejects it only if the call has a result
-        await perform(execution, escape(denial_step), deny)
+        await run_step(execution, escape_step_name(denial_step), deny)

@@ -10,7 +10,7 @@ from typing import NamedTuple
 from ..._api_types import JsonObject
 from ..._errors import RunlogError
 from ..._steps._execution import Execution
-from ..._steps._scope import escape
+from ..._steps._scope import escape_step_name
 from .._providers._provider_json import objects_in
 from ._tool_call_interrupt_states import UNDECIDED_STATES, ToolCallInterrupts, state_of_call
 
@@ -31,7 +31,7 @@ class EarlierCall(NamedTuple):
     @property
     def step(self) -> str:
         """The name of the step of its tool."""
-        return f"tool:{escape(self.id)}"
+        return f"tool:{escape_step_name(self.id)}"
 
     @property
     def is_denied(self) -> bool:
@@ -98,7 +98,7 @@ class EarlierCalls:
                 arguments=call_by_id[call_id].function.get("arguments", ""),
                 interrupt_state=state_of_call(call_id, interrupts),
                 has_begun=call_id in begun_ids,
-                is_due=journal.has_decisions or call_by_id[call_id].is_in_last_reply,
+                is_due=journal.resumes_interrupts or call_by_id[call_id].is_in_last_reply,
             )
             for call_id in open_ids
         ]

@@ -9,7 +9,7 @@ import time
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
 
-from ..._steps._scope import escape
+from ..._steps._scope import escape_step_name
 from .._api_format import ToolCall
 from ._tool_argument_similarity import leaves_of
 
@@ -27,7 +27,7 @@ class ExpectedCall:
 
     id: str
     """The id in the log."""
-    sent_id: str | None
+    provider_id: str | None
     """The id that the library knows."""
     name: str
     arguments: str
@@ -43,7 +43,7 @@ class ExpectedCall:
     @property
     def step(self) -> str:
         """The name of the step of its tool."""
-        return f"{'call' if self.is_silent else 'tool'}:{escape(self.id)}"
+        return f"{'call' if self.is_silent else 'tool'}:{escape_step_name(self.id)}"
 
 
 async def let_equal_calls_begin(

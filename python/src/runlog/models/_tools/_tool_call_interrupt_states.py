@@ -13,7 +13,7 @@ from ..._api_types import JsonObject
 from ..._approval_payload import denies, has_approved_value
 from ..._decisions import Decision, read_decisions
 from ..._steps._execution import Execution
-from ..._steps._scope import escape
+from ..._steps._scope import escape_step_name
 from ..._tool_call_ids import logged_id, without_suffix
 
 UNDECIDED_STATES = ("pending", "expired", "closed")
@@ -85,7 +85,7 @@ def state_of_call(call_id: str, interrupts: list[CallInterrupt]) -> str | None:
 
 def has_begun_in_any_scope(execution: Execution, step: str) -> bool:
     """Returns whether a step with this name has begun, in the agent or inside another step."""
-    ending = f"/{escape(step)}#1"  # steps are numbered, and `#1` is the first one with this name in its scope
+    ending = f"/{escape_step_name(step)}#1"  # steps are numbered, and `#1` is the first one with this name in its scope
     return any(f"/{full_name}".endswith(ending) for full_name in execution.journal.attempt_counts)
 
 

@@ -5,7 +5,7 @@ A *durable tool* is a function of the user that runs as a step. A *tool call* is
 
 This module matches by the call's id if the library has passed one, and otherwise by name and arguments. A tool call is
 *free* until an invocation *takes* it, by beginning the step that is named after the call. A call has two ids: `id` in
-the log, and `sent_id`, which the library knows. It is *silent* if its reply is kept out of the conversation.
+the log, and `provider_id`, which the library knows. It is *silent* if its reply is kept out of the conversation.
 
 An invocation runs as one of three steps:
 
@@ -155,11 +155,11 @@ class ToolCallMatcher:
         """Raises if this run has raised an interrupt about the call. Only a later run can have the approval."""
         # The notes are what the run will add to its RUN_FINISHED, including its interrupts.
         for note in self._execution.notes:
-            if note.get("interrupt", {}).get("toolCallId") == (call.sent_id or call.id):
+            if note.get("interrupt", {}).get("toolCallId") == (call.provider_id or call.id):
                 raise not_approved_error(call.id, "pending")
 
     def _has_same_id(self, call: ExpectedCall) -> bool:
-        return bool(self._invocation.call_id) and call.sent_id == self._invocation.call_id
+        return bool(self._invocation.call_id) and call.provider_id == self._invocation.call_id
 
     def _is_in_conversation(self, call_id: str) -> bool:
         return call_id in self._execution.has_result_by_call_id

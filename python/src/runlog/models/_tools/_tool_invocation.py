@@ -10,7 +10,7 @@ from contextlib import suppress
 from typing import Any, NamedTuple
 
 from ..._errors import RunlogError
-from ..._steps._scope import escape
+from ..._steps._scope import escape_step_name
 from ..._values._typed_json_encoding import to_json
 from .._request_recognition import digest
 from ._earlier_tool_calls import EarlierCall
@@ -47,7 +47,7 @@ class ToolInvocation:
         self.leaves = leaves_of(json_arguments)
         """The scalar values in the arguments, with their names."""
         arguments_digest = digest(json.dumps(json_arguments, sort_keys=True))
-        self.standalone_step = ToolStep(escape(f"call:{name}:{arguments_digest}"), call_id=None)
+        self.standalone_step = ToolStep(escape_step_name(f"call:{name}:{arguments_digest}"), call_id=None)
         """The step as which it runs if no tool call matches."""
 
     def distance_to(self, call: ExpectedCall | EarlierCall) -> Distance:

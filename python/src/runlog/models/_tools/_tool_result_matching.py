@@ -19,7 +19,7 @@ class TrackedCall:
 
     id: str
     """The id of the tool call in the conversation."""
-    sent_id: str | None
+    provider_id: str | None
     """The id that the provider gave the tool call, if any."""
     name: str
     fingerprint: str
@@ -43,7 +43,7 @@ class TrackedCall:
         """Returns whether an id in a request refers to this tool call."""
         if id and self.earlier:
             return logged_id(id) in (self.id, without_suffix(self.id))
-        return bool(id) and id == self.sent_id
+        return bool(id) and id == self.provider_id
 
 
 def match_new_result(
@@ -56,7 +56,7 @@ def match_new_result(
     id, fingerprint = sent.id, sent.fingerprint
 
     def is_candidate(call: TrackedCall) -> bool:
-        both_have_ids = bool(id and call.sent_id)
+        both_have_ids = bool(id and call.provider_id)
         return call.has_id(id) or (call.fingerprint == fingerprint and not both_have_ids)
 
     # Narrow the candidates, by the strongest evidence first.

@@ -55,8 +55,7 @@ class ResultPairing:
         self._track_calls_of_earlier_hosts()
         await self._track_calls_of_earlier_runs()
         position = position_of(results)
-        # `sent_id` is the provider's id of a call. A call is *paired* once its result has been found.
-        unpaired_provider_ids = {call.sent_id for call in self._calls.values() if not call.is_paired}
+        unpaired_provider_ids = {call.provider_id for call in self._calls.values() if not call.is_paired}
         for sent in results:
             if sent.is_after_last_reply:
                 call = match_new_result(self._calls.values(), sent, position, is_silent=is_silent)
@@ -95,11 +94,11 @@ class ResultPairing:
 
         Any other run does not execute those tool calls, so its requests have only placeholders for their results.
         """
-        if self._execution.journal.has_decisions:
+        if self._execution.journal.resumes_interrupts:
             for call in await self._execution.singleton(EarlierCalls).all():
                 tracked = TrackedCall(
                     id=call.id,
-                    sent_id=None,
+                    provider_id=None,
                     name=call.name,
                     fingerprint=fingerprint_of(call.name, call.arguments),
                     reply_id=_REPLY_OF_EARLIER_RUN,
@@ -117,7 +116,7 @@ def _calls_in(stored: StoredReply, parser: ApiFormat) -> list[TrackedCall]:
     return [
         TrackedCall(
             id=log_id,
-            sent_id=call.id,
+            provider_id=call.id,
             name=call.name,
             fingerprint=fingerprint_of(call.name, call.arguments),
             reply_id=stored.get("messageId"),

@@ -13,7 +13,7 @@ from ..._events import result_event
 from ..._lease._append_sender import REJECTIONS
 from ..._result_parts import result_content
 from ..._steps._execution import Execution
-from ..._steps._scope import escape
+from ..._steps._scope import escape_step_name
 from ..._warnings import warn_once
 from .._providers._provider_json import objects_in
 from ._expected_tool_calls import durable_tool_names
@@ -61,7 +61,6 @@ def _has_undecided_interrupt(execution: Execution, call: TrackedCall) -> bool:
     """Returns whether the call still waits for a person: its interrupt has no decision in this run, or is new."""
     if call.earlier and call.earlier.interrupt_state in UNDECIDED_STATES:
         return True
-    # `notes` has what the run will put into RUN_FINISHED, including the interrupts that it has raised.
     interrupted_ids = (note["interrupt"].get("toolCallId") for note in execution.notes if "interrupt" in note)
     return any(id and (id == call.id or call.has_id(id)) for id in interrupted_ids)
 
@@ -84,7 +83,7 @@ def _step_will_store_result(execution: Execution, call: TrackedCall) -> bool:
 
 def _steps_of(call: TrackedCall, full_names: Iterable[str]) -> list[str]:
     """Selects the steps that run the tool of a call, such as `plan#1/tool:c1#1`."""
-    marker = f"/tool:{escape(call.id)}#"
+    marker = f"/tool:{escape_step_name(call.id)}#"
     return [full_name for full_name in full_names if marker in f"/{full_name}"]
 
 
