@@ -22,9 +22,9 @@ from ._run_ending import build_completion, finish_steps, store_failure
 from ._run_startup import start_up
 from ._runtime._around_hook import hooked_in_task
 from ._runtime._deferred_cancels import uninterrupted
-from ._runtime._exit_guard import contain_exits
 from ._runtime._task_factory import current_run, watch_tasks, working_runs
 from ._runtime._thread_origins import watch_threads
+from ._runtime._user_functions import contain_exits
 from ._steps._wait_scheduler import WaitScheduler
 from ._stopped_run_cleanup import leave_stopped_run
 

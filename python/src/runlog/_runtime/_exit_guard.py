@@ -1,19 +1,16 @@
 """Keeps user code from ending the host's process by accident, and from keeping that process alive.
 
-A host serves many runs. So `sys.exit()` in one tool must fail only that tool (`is_accident`, `contain_exits`). And a
-task that ignores its cancel must not block the shutdown (`disown`, `keep_alive`).
+A host serves many runs. So `sys.exit()` in one tool must fail only that tool. And a task that ignores its cancel
+must not block the shutdown.
 """
 
 import asyncio
 import atexit
 import signal
 import traceback
-from collections.abc import Awaitable
-from typing import Any, TypeVar
+from typing import Any
 
-from .._errors import Exited, exceptions_in
-
-T = TypeVar("T")
+from .._errors import exceptions_in
 
 _unfinished: set[object] = set()  # tasks and coroutines that may never end
 
@@ -30,16 +27,6 @@ def is_accident(error: BaseException) -> bool:
         return not _is_from_signal_handler(error)
     # An exception group is an accident unless it contains a request to stop. Cancels inside it do not count.
     return all(isinstance(one, asyncio.CancelledError) or is_accident(one) for one in exceptions_in(error))
-
-
-async def contain_exits(work: Awaitable[T]) -> T:
-    """Awaits user code, and wraps a failure that is not an Exception, such as SystemExit, in `Exited`."""
-    try:
-        return await work
-    except BaseException as error:
-        if isinstance(error, Exception) or not is_accident(error):
-            raise
-        raise Exited(error) from error
 
 
 def disown(task: asyncio.Task[Any]) -> None:

@@ -11,13 +11,14 @@ import inspect
 from collections.abc import Awaitable, Callable
 from typing import Any, TypeVar
 
+from .._errors import Exited
 from .._lease._held_run import HeldRun
 from .._records._event_loop_turns import let_code_run
 from .._records._failures import timeout_error
 from .._step import Attempt, Step
 from ._around_hook import hooked_in_task
 from ._deferred_cancels import catch_cancel
-from ._exit_guard import contain_exits
+from ._exit_guard import is_accident
 from ._open_steps import OpenSteps
 from ._task_factory import cancel_count
 from ._threads import in_thread
@@ -59,7 +60,7 @@ async def run_attached(attempt: Attempt, work: Callable[[], Awaitable[T]]) -> T:
     try:
         # While the work runs, it is the current attempt, a crash test can see it, and it counts as a running function.
         with attempt.as_current(), held_run.probe.attempt(attempt.name, attempt.step.key), held_run.functions.running():
-            return await contain_exits(work())  # wraps a failure such as SystemExit in an Exception
+            return await contain_exits(work())
     except asyncio.CancelledError as error:
         # Pass a real cancel on. If the task's cancel count is unchanged, the function has raised the error by itself.
         # Python 3.10 may have no count (None). Then each cancel counts as real.
@@ -89,6 +90,16 @@ async def run_detached(
                 await let_code_run()  # its `finally` blocks can count tokens
                 raise attempt.timeout
     return _outcome_of(held_run, attempt, task, cancel)
+
+
+async def contain_exits(work: Awaitable[T]) -> T:
+    """Awaits user code, and wraps a failure that is not an Exception, such as SystemExit, in `Exited`."""
+    try:
+        return await work
+    except BaseException as error:
+        if isinstance(error, Exception) or not is_accident(error):
+            raise
+        raise Exited(error) from error
 
 
 async def await_if_needed(result: Any) -> Any:

@@ -1,23 +1,25 @@
 """A step that runs a function of the user, as `Run.step` and `Run.tool` do.
 
 The base class `StepCall` returns a stored outcome if there is one. Otherwise this module runs attempts. Each attempt
-stores a `begin` record, calls the function (`_attempt_call.py`), and stores how it has ended (`_attempt_records.py`):
-with a value, with the final failure, or with `retry`. After `retry`, the step waits and begins the next attempt.
+stores a `begin` record, calls the function, and stores how it has ended (`_attempt_records.py`): with a value, with
+the final failure, or with `retry`. After `retry`, the step waits and begins the next attempt.
 """
 
+import asyncio
 import functools
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
 from .._api_types import JsonObject
+from .._errors import RunlogError
 from .._records._failures import error_fields, timeout_fields, unstored_fields
 from .._records._replay_order import ReplayOrder
 from .._records._steps_of_earlier_resumes import EarlierStep
 from .._retry import Backoff
+from .._runtime._user_functions import call, run_attached, run_detached
 from .._step import Attempt, Step
 from .._values._step_results import ResultCodec
-from ._attempt_call import call_function, check_tool_call_is_open
 from ._attempt_records import AttemptRecorder
 from ._execution import Execution
 from ._framework import current_framework
@@ -146,17 +148,41 @@ class _FunctionStep(StepCall):
         await self.execution.begin(begin, self._call_id, may_defer=may_defer)
 
     async def _call_function(self, attempt: Attempt) -> Any:
+        """Returns the function's value, once the function has called all inner steps that an earlier host recorded.
+
+        The function can catch any exception, also a cancel and the run's fatal error. So this raises them again.
+        """
         execution, options = self.execution, self._options
         execution.fatal.check()
         if self._call_id:
-            check_tool_call_is_open(execution, attempt, self._call_id)
+            _check_tool_call_is_open(execution, attempt, self._call_id)
         # A replay order makes a new host return stored results in their old order. The inner steps get one only if this
         # step has one. Inside a framework, it has none.
         if isinstance(self.order, ReplayOrder):
             attempt.order = execution.scopes.new_order(f"{self.name}/")
-        return await call_function(
-            execution, attempt, self._fn, options.timeout, detaches_on_cancel=options.detaches_on_cancel
-        )
+
+        work = functools.partial(call, self._fn, attempt.step)
+        # Only a function in a separate task can be left behind after a timeout or a cancel.
+        needs_own_task = options.timeout or options.detaches_on_cancel or (attempt.outer and attempt.outer.is_detached)
+        try:
+            if needs_own_task:
+                value = await run_detached(execution.open_steps, execution.held_run, attempt, work, options.timeout)
+            else:
+                value = await run_attached(attempt, work)
+        except Exception:
+            if execution.held_run.has_stopped:  # the function has turned its cancel into another exception
+                raise asyncio.CancelledError from None
+            self._raise_fatal_error_of_inner_step(attempt)
+            raise
+
+        if attempt.order:
+            await attempt.order.caught_up()
+        self._raise_fatal_error_of_inner_step(attempt)
+        return value
+
+    def _raise_fatal_error_of_inner_step(self, attempt: Attempt) -> None:
+        if attempt.fails_run:
+            self.execution.fatal.check()
 
     async def _store_error(self, recorder: AttemptRecorder, attempt: Attempt, error: Exception) -> JsonObject:
         """Stores either the step's final failure, or the time of its next attempt."""
@@ -190,3 +216,19 @@ class _FunctionStep(StepCall):
     def _cancel_fields(self) -> JsonObject:
         """Returns the fields for the record that is stored if the agent cancels this step."""
         return self._recorder.cancel_fields if self._recorder else {}
+
+
+def _check_tool_call_is_open(execution: Execution, attempt: Attempt, call_id: str) -> None:
+    """Raises if a tool call has a result. The log would reject a second one, so the tool must not have its effect.
+
+    There is one exception. A program can send the model a result for a call whose tool has not run, and runlog copies
+    that result from the request into the log. It is only a placeholder. So the tool may still run once, and its value
+    goes only into the step's record.
+    """
+    if not execution.has_result_by_call_id.get(call_id):
+        return
+    # A copied result is published under the key `result CALL_ID`. `#1` marks the first step with this name.
+    has_placeholder = f"result {call_id}" in execution.journal.published_keys and attempt.name.endswith("#1")
+    if not has_placeholder:
+        raise RunlogError("invalid_event", f"call {call_id} has a result. To try again, use the option retry")
+    attempt.withholds_result = True

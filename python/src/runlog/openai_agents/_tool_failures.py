@@ -12,8 +12,7 @@ from agents.tool import ToolErrorFunction
 from agents.tool_context import ToolContext
 
 from .._errors import Exited, StepInterrupted
-from .._runtime._exit_guard import contain_exits
-from .._runtime._user_functions import await_if_needed
+from .._runtime._user_functions import await_if_needed, contain_exits
 from .._step import Attempt
 from ._private_api import sdk_tools
 
