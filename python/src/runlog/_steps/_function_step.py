@@ -1,23 +1,25 @@
 """A step that runs a function of the user, as `Run.step` and `Run.tool` do.
 
 The base class `StepCall` returns a stored outcome if there is one. Otherwise this module runs attempts. Each attempt
-stores a `begin` record, calls the function (`_attempt_call.py`), and stores how it has ended (`_attempt_records.py`):
-with a value, with the final failure, or with `retry`. After `retry`, the step waits and begins the next attempt.
+stores a `begin` record, calls the function, and stores how it has ended (`_attempt_records.py`): with a value, with
+the final failure, or with `retry`. After `retry`, the step waits and begins the next attempt.
 """
 
+import asyncio
 import functools
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
 from .._api_types import JsonObject
+from .._errors import RunlogError
 from .._records._failures import error_fields, timeout_fields, unstored_fields
 from .._records._replay_order import ReplayOrder
 from .._records._steps_of_earlier_resumes import EarlierStep
 from .._retry import Backoff
+from .._runtime._user_functions import call, run_attached, run_detached
 from .._step import Attempt, Step
 from .._values._step_results import ResultCodec
-from ._attempt_call import call_function, check_tool_call_is_open
 from ._attempt_records import AttemptRecorder
 from ._execution import Execution
 from ._framework import current_framework
@@ -36,9 +38,9 @@ class StepOptions:
     """The id of a tool call. With it, the step is a tool."""
     backoff: Backoff = field(default_factory=Backoff)
     timeout: float | None = None
-    may_be_left: bool = False
+    detaches_on_cancel: bool = False
     """Whether a cancel ends the step even if its function keeps running. A step with a timeout always ends."""
-    recall: Callable[[JsonObject], None] = lambda _: None
+    on_replay: Callable[[JsonObject], None] = lambda _: None
     """Gets the record with which the step has ended on another host, or in an earlier run."""
     keeps_types: bool = False
     """Whether the result may contain types that JSON lacks, such as dataclasses."""
@@ -46,10 +48,10 @@ class StepOptions:
     """Whether tuples and non-string keys in the result keep their types, although JSON could convert them."""
 
 
-async def perform(
+async def run_step(
     execution: Execution, escaped_name: str, fn: Callable[[Step], Any], options: StepOptions | None = None
 ) -> Any:
-    """Runs or replays a step, and returns its result. `escaped_name` is its name after `escape`."""
+    """Runs or replays a step, and returns its result."""
     if not callable(fn):
         raise TypeError(f"a step needs a function that takes the step, not {type(fn).__name__}")
     return await _FunctionStep(execution, escaped_name, fn, options or StepOptions()).run()
@@ -66,7 +68,7 @@ class _FunctionStep(StepCall):
     def __init__(
         self, execution: Execution, escaped_name: str, fn: Callable[[Step], Any], options: StepOptions
     ) -> None:
-        super().__init__(execution, escaped_name, options.recall, repeat=options.repeat, call_id=options.call_id)
+        super().__init__(execution, escaped_name, options.on_replay, repeat=options.repeat, call_id=options.call_id)
         self._fn, self._options = fn, options
         self._pause_exceptions = current_framework.get().pauses
         self._recorder: AttemptRecorder | None = None  # of the latest attempt
@@ -89,7 +91,7 @@ class _FunctionStep(StepCall):
         # If a host of this run has begun the step again, as older versions do, later records can build on that.
         return None if self.execution.journal.attempt_counts[self.name] else outcome
 
-    async def _produce(self, begin: JsonObject) -> Any:
+    async def _produce_outcome(self, begin: JsonObject) -> Any:
         """Runs attempts until one stores an outcome. `StepCall` calls this with the first `begin` record."""
         execution = self.execution
         while True:
@@ -103,8 +105,7 @@ class _FunctionStep(StepCall):
             with execution.drain_gate.running(attempt):
                 end = await self._run_attempt(attempt, begin)
             if "retry" not in end.stored_record:
-                # `_hand_over` returns the step's value or raises its error, when it is this step's turn.
-                return await self._hand_over(end.stored_record, end.error)
+                return await self._return_in_order(end.stored_record, end.error)
             # Only the first `begin` record has the fields that describe the call.
             begin = {"begin": self.name}
 
@@ -115,7 +116,7 @@ class _FunctionStep(StepCall):
         if until is not None:
             # The steps and the parts of a framework around this wait decide whether the host may release the run.
             surroundings = surroundings_of_caller(execution.scopes, execution.drain_gate)
-            await execution.waits.wait(Wait(self.name, surroundings, until, is_backoff=True))
+            await execution.wait_scheduler.wait(Wait(self.name, surroundings, until, is_backoff=True))
 
     async def _run_attempt(self, attempt: Attempt, begin: JsonObject) -> _AttemptEnd:
         recorder = self._recorder = AttemptRecorder(self.execution, attempt, self._call_id)
@@ -147,15 +148,41 @@ class _FunctionStep(StepCall):
         await self.execution.begin(begin, self._call_id, may_defer=may_defer)
 
     async def _call_function(self, attempt: Attempt) -> Any:
+        """Returns the function's value, once the function has called all inner steps that an earlier host recorded.
+
+        The function can catch any exception, also a cancel and the run's fatal error. So this raises them again.
+        """
         execution, options = self.execution, self._options
         execution.fatal.check()
         if self._call_id:
-            check_tool_call_is_open(execution, attempt, self._call_id)
+            _check_tool_call_is_open(execution, attempt, self._call_id)
         # A replay order makes a new host return stored results in their old order. The inner steps get one only if this
         # step has one. Inside a framework, it has none.
         if isinstance(self.order, ReplayOrder):
             attempt.order = execution.scopes.new_order(f"{self.name}/")
-        return await call_function(execution, attempt, self._fn, options.timeout, may_be_left=options.may_be_left)
+
+        work = functools.partial(call, self._fn, attempt.step)
+        # Only a function in a separate task can be left behind after a timeout or a cancel.
+        needs_own_task = options.timeout or options.detaches_on_cancel or (attempt.outer and attempt.outer.is_detached)
+        try:
+            if needs_own_task:
+                value = await run_detached(execution.open_steps, execution.held_run, attempt, work, options.timeout)
+            else:
+                value = await run_attached(attempt, work)
+        except Exception:
+            if execution.held_run.has_stopped:  # the function has turned its cancel into another exception
+                raise asyncio.CancelledError from None
+            self._raise_fatal_error_of_inner_step(attempt)
+            raise
+
+        if attempt.order:
+            await attempt.order.caught_up()
+        self._raise_fatal_error_of_inner_step(attempt)
+        return value
+
+    def _raise_fatal_error_of_inner_step(self, attempt: Attempt) -> None:
+        if attempt.fails_run:
+            self.execution.fatal.check()
 
     async def _store_error(self, recorder: AttemptRecorder, attempt: Attempt, error: Exception) -> JsonObject:
         """Stores either the step's final failure, or the time of its next attempt."""
@@ -189,3 +216,19 @@ class _FunctionStep(StepCall):
     def _cancel_fields(self) -> JsonObject:
         """Returns the fields for the record that is stored if the agent cancels this step."""
         return self._recorder.cancel_fields if self._recorder else {}
+
+
+def _check_tool_call_is_open(execution: Execution, attempt: Attempt, call_id: str) -> None:
+    """Raises if a tool call has a result. The log would reject a second one, so the tool must not have its effect.
+
+    There is one exception. A program can send the model a result for a call whose tool has not run, and runlog copies
+    that result from the request into the log. It is only a placeholder. So the tool may still run once, and its value
+    goes only into the step's record.
+    """
+    if not execution.has_result_by_call_id.get(call_id):
+        return
+    # A copied result is published under the key `result CALL_ID`. `#1` marks the first step with this name.
+    has_placeholder = f"result {call_id}" in execution.journal.published_keys and attempt.name.endswith("#1")
+    if not has_placeholder:
+        raise RunlogError("invalid_event", f"call {call_id} has a result. To try again, use the option retry")
+    attempt.withholds_result = True
