@@ -32,7 +32,7 @@ func TestContextHasCommit(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for path := range strings.SplitSeq(string(tracked)+".git/HEAD", "\x00") {
+	for path := range strings.SplitSeq(string(tracked)+".git/refs/heads/pki", "\x00") {
 		if isIgnored(path) {
 			t.Errorf("the build lacks %s: add it to .dockerignore", path)
 		}
