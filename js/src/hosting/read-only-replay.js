@@ -44,7 +44,7 @@ export async function replayReadOnly(log, agent, run, { signal, declared }, befo
    * Set when the agent is called.
    * @type {Execution | undefined}
    */
-  let replayedSteps;
+  let replayedExecution;
   /** @type {Timer | undefined} */
   let timer;
 
@@ -60,7 +60,7 @@ export async function replayReadOnly(log, agent, run, { signal, declared }, befo
       callerStatus: run.callerStatus,
     };
     timer = stopAtEndOfRecords(heldRun, execution);
-    replayedSteps = execution;
+    replayedExecution = execution;
     beforeAgent();
     return Object.assign(inputs, context);
   };
@@ -68,7 +68,7 @@ export async function replayReadOnly(log, agent, run, { signal, declared }, befo
   const { runId, done } = log._start(heldRun, agent, { signal }, readContext);
   const { error } = await done.finally(() => clearInterval(timer));
   // If the agent was called, its error belongs to the result. Otherwise the run was skipped, or could not be read.
-  if (replayedSteps) return problemsOf(runId, run, replayedSteps, error);
+  if (replayedExecution) return problemsOf(runId, run, replayedExecution, error);
   const isSkipped = !error || hasCode(error, "released", "run_not_found", "run_deleted");
   return isSkipped ? undefined : Promise.reject(error);
 }

@@ -61,8 +61,7 @@
 /**
  * @typedef {UserMessage | ModelMessage | Result} Input an entry of a request's conversation. Step names have digests of
  *   these, so the names of their fields must stay
- * @typedef {{ asks: string }} UserMessage `asks` is its text. The field keeps this name, because stored step names
- *   contain a digest of the object
+ * @typedef {{ asks: string }} UserMessage `asks` is its text
  * @typedef {{ calls: SentCall[] }} ModelMessage
  * @typedef {{ id?: unknown, name: unknown, args: unknown }} SentCall a call as a later request repeats it
  * @typedef {{ id?: unknown, name?: unknown, content: unknown, failed?: boolean }} Result `content` is a text or a list

@@ -63,7 +63,7 @@ export function readRetrieval(execution, input, init) {
     model,
     text: id, // stands in for the text of the body
     streams,
-    wantsJsonArray: false, // it does not ask for a stream as a JSON array
+    wantsJsonArray: false,
     headers,
     signal: init?.signal ?? input.signal,
     polledResponse,

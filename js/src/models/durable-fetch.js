@@ -80,7 +80,7 @@ function buildFetch(functionName, options) {
     const isModelUrl = addressOf(input).format !== undefined;
     if (isModelUrl) checkUse(caller);
     if (!caller || isInAdapterStep(caller)) return send(given);
-    const { execution, scope } = caller; // the run's execution, and the agent or step function that calls `fetch`
+    const { execution, scope } = caller;
 
     // 2. Read the request. It counts if it goes to a model, or polls for a reply that OpenAI produces in the
     // background.

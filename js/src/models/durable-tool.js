@@ -23,8 +23,8 @@ import { pairingOf } from "./tools/tool-result-pairing.js";
 
 /** @type {typeof import("../../models.js").durableTool} */
 export const durableTool = (/** @type {string} */ name, /** @type {Function} */ fn, /** @type {any} */ options) => {
-  checkStepArguments("durableTool", "a name", name, fn); // throws if the arguments are invalid
-  stepOptionsOf("tool", options); // the same for the options
+  checkStepArguments("durableTool", "a name", name, fn);
+  stepOptionsOf("tool", options); // throws if the options are invalid
   durableToolNames.add(name);
 
   return async (/** @type {any} */ args, /** @type {any[]} */ ...context) => {

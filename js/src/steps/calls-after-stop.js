@@ -11,7 +11,7 @@ const maxRounds = 20;
  */
 const maxRoundsOfJobs = 1000;
 
-/** Each scope has its own. */
+/** Each scope has one instance. */
 export class CallsAfterStop {
   #rounds = 0;
   /**

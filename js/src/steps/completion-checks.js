@@ -30,10 +30,11 @@ export function* completionChecks({ execution, nodes, heldRun, journal, level },
     for (const check of execution.lastChecks) check(endsWithInterrupt);
   }
 
+  const maxWaitMs = Infinity; // an outage of the cluster must not fail the run
   // An older node would ignore these options of an interrupt. For example, it would let everybody decide.
   if (interrupts.some(expectsApproval))
-    yield level.need(lifetimesLevel, "an interrupt that expects an approval", signal, Infinity);
-  if (interrupts.some(isRestricted)) yield level.need(retriesLevel, "an interrupt that needs write", signal, Infinity);
+    yield level.need(lifetimesLevel, "an interrupt that expects an approval", signal, maxWaitMs);
+  if (interrupts.some(isRestricted)) yield level.need(retriesLevel, "an interrupt that needs write", signal, maxWaitMs);
 }
 
 /**

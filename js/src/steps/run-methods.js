@@ -22,6 +22,7 @@ import { expiryOf } from "./interrupt-expiry.js";
 export function runMethodsOf(execution, functions) {
   const methodsOfCaller = () => {
     const scope = execution.scope();
+    // Without AsyncLocalStorage, the scope is lost after an `await`.
     const mayBeInsideStep = !followsAwait && !currentScope(execution) && functions.attemptsInProgress > 0;
     return stepMethodsOf(scope, execution.clock, mayBeInsideStep);
   };
@@ -69,7 +70,7 @@ export function runMethodsOf(execution, functions) {
  * Returns the methods that start steps in a scope.
  * @param {Scope} scope
  * @param {Clock} clock
- * @param {boolean} [doubtful]
+ * @param {boolean} [doubtful] whether the caller may be inside another step
  * @returns {PlainRunner}
  */
 export function stepMethodsOf(scope, clock, doubtful) {

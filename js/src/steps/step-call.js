@@ -3,7 +3,7 @@
 /** @import { Awaited } from "./wait-steps.js" */
 
 /**
- * @typedef {Object} Fields those of a `StepCall` beyond `Subject`, which has its name
+ * @typedef {Object} Fields what a `StepCall` adds to `Subject`
  * @property {Scope} scope the code that has called it: the agent, or the function of another step
  * @property {(attempt: Attempt) => unknown} [work] its function
  * @property {Awaited} [awaited] instead of `work`: the time, message or child that it waits for

@@ -17,8 +17,8 @@ export const isOfSummary = (name) => name.startsWith(prefix);
 /**
  * Replays the summary steps of earlier hosts, and writes the summaries that are due. It returns the short conversation:
  * the messages, with a summary instead of the older ones.
- * @param {Object} dependencies of a run whose steps are ready
- * @param {Execution} dependencies.execution
+ * @param {Object} dependencies
+ * @param {Execution} dependencies.execution must be ready
  * @param {Nodes} dependencies.nodes
  * @param {HeldRun} dependencies.heldRun
  * @param {Journal} dependencies.journal

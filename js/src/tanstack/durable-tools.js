@@ -129,8 +129,8 @@ export class DurableTools {
       return invocation.run(attempt);
     };
     try {
-      const earlierExecution = this.#reuseOutcome(toolCallId);
-      if (earlierExecution) return outputOf(await earlierExecution, context);
+      const earlierOutcome = this.#reuseOutcome(toolCallId);
+      if (earlierOutcome) return outputOf(await earlierOutcome, context);
       if (this.#resultCanChange(tool, toolCallId)) {
         const stored = await this.results.hold(
           toolCallId,

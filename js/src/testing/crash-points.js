@@ -1,7 +1,6 @@
 // A crash test runs an agent many times, and kills its host at another point each time: for example, before or after
 // the function of a step. The code that performs steps calls the hooks of a `CrashPointProbe`, which turns them into
-// these points. A `StepCall` is one call of a step, and its scope is the code that has called it: the agent, or another
-// step.
+// these points.
 import { RunlogError } from "../errors.js";
 import { unlessAborted } from "../platform/timers.js";
 import { StepFailed } from "../steps/errors.js";

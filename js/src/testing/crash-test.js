@@ -109,8 +109,7 @@ async function tryPoints(runTrial, concurrency, status) {
 }
 
 /**
- * Throws unless a trial without a crash ends with the expected status. `last` is the newest run in the agent's thread,
- * and `label` names a run in messages. It is empty for the first run.
+ * Throws unless a trial without a crash ends with the expected status.
  * @param {Outcome["report"]} report
  * @param {string | undefined} status
  */

@@ -37,15 +37,15 @@ export async function approvedCallsOf(run, readHistory) {
 /**
  * Returns the approved calls that the run has not executed yet. It fails the run if the program's own messages change
  * one of them.
- * @param {Execution} runSteps
+ * @param {Execution} execution
  * @param {AgentLoop} loop
  * @param {ApprovedCall[]} calls
  * @param {any} options
  */
-export function dueCalls(runSteps, loop, calls, options) {
+export function dueCalls(execution, loop, calls, options) {
   const ownMessages = [options.messages, options.prompt].find(Array.isArray) ?? [];
   const due = calls.filter((call) => !loop.scope.executions.has(callIdIn(ownMessages, call)));
-  for (const call of due) checkGivenCall(runSteps.approved, call, ownMessages);
+  for (const call of due) checkGivenCall(execution.approved, call, ownMessages);
   return due;
 }
 

@@ -4,7 +4,7 @@
 //
 // Most of the preparation concerns approvals. For example, run 1 has ended with a request to approve
 // `pay({ euros: 5 })`, and this run has got the approval. The SDK must find that call in its messages, and execute it
-// before the model runs. `runSteps.approved` tracks these calls, and fails the run if one is changed or skipped.
+// before the model runs. `execution.approved` tracks these calls, and fails the run if one is changed or skipped.
 //
 // `scope.changed(name)` guards a change of behaviour. It gives false in a run that an older version of this package has
 // taken past that point.
@@ -55,8 +55,8 @@ export async function invoke(run, agent, given = {}) {
   // If the run has stopped, `ready` rejects with the reason, or never settles.
   if (loop.scope.isStopped) await loop.scope.ready();
 
-  const runSteps = run[executionSymbol]; // the state of the whole run
-  lockRun(runSteps);
+  const execution = run[executionSymbol];
+  lockRun(execution);
   // The SDK works between its steps. Until `releaseRun` is called, the host does not release the run as idle.
   const releaseRun = loop.scope.keepRun();
   try {
@@ -66,18 +66,18 @@ export async function invoke(run, agent, given = {}) {
       options[name] = filterUntrustedInstructions(options[name], allowUntrustedInstructions);
     const approvedCalls = await approvedCallsOf(run, readHistory);
     // This also fails the run if messages from the program change an approved call.
-    const unexecutedCalls = dueCalls(runSteps, loop, approvedCalls, options);
+    const unexecutedCalls = dueCalls(execution, loop, approvedCalls, options);
 
     // Without messages from the program, the prompt is the history of the run.
     if (options.messages === undefined && options.prompt === undefined) {
       const { conversation, deniedIds, openIds } = conversationOf(run, await readHistory(), steering);
-      options.messages = await promptOf(runSteps.approved, approvedCalls, conversation, {
+      options.messages = await promptOf(execution.approved, approvedCalls, conversation, {
         tools: options.tools ?? agent.tools,
         allowUntrustedInstructions,
       });
       // The user can decide on an older interrupt while the newest tool call still waits for its approval. A new reply
       // would close that call, so `isIdle` keeps the loop from calling the model.
-      const newestCallStillWaits = onlyClosesOlder(conversation, run.runId, await runSteps.decisions());
+      const newestCallStillWaits = onlyClosesOlder(conversation, run.runId, await execution.decisions());
       loop.isIdle = newestCallStillWaits && (await loop.scope.changed("runlog.idle"));
       // Store a denial as the result of each denied call.
       for (const toolCallId of deniedIds) loop.deny(toolCallId);
@@ -98,14 +98,14 @@ export async function invoke(run, agent, given = {}) {
 
     // Start the SDK, with the approvers' edits applied, and with each model call and tool call as a step.
     followTimeouts(loop, options.abortSignal, options.timeout ?? agent.settings?.timeout);
-    const edits = new EditedCalls(runSteps.approved, readHistory, flagOf("allowUntrustedEdits", allowUntrustedEdits));
+    const edits = new EditedCalls(execution.approved, readHistory, flagOf("allowUntrustedEdits", allowUntrustedEdits));
     // For each edited call, the events that write its new input to the log.
     loop.edits = edits.events;
     const result = await start(agent, { ...options, abortSignal: loop.steps.signal }, async (settings) => {
       // From here on, the run fails if it ends without a result for a call that the SDK must execute.
-      expectCalls(runSteps.approved, unexecutedCalls, settings);
+      expectCalls(execution.approved, unexecutedCalls, settings);
       const edited = await edits.apply(settings, approvedCalls, unexecutedCalls);
-      return withSteps(loop, steering, edited, noRepeat, attachmentReplacer(runSteps, readHistory, steering));
+      return withSteps(loop, steering, edited, noRepeat, attachmentReplacer(execution, readHistory, steering));
     });
 
     // Read its stream to the end. `loop.steps.run` stores an error, so that a new host fails at the same point.
@@ -113,17 +113,17 @@ export async function invoke(run, agent, given = {}) {
     storeOutputIfReturned(result, loop, agent, options);
     return result;
   } finally {
-    invoking.delete(runSteps);
+    invoking.delete(execution);
     loop.steps.close();
     releaseRun();
   }
 }
 
-/** @param {Execution} runSteps */
-function lockRun(runSteps) {
-  if (invoking.has(runSteps))
+/** @param {Execution} execution */
+function lockRun(execution) {
+  if (invoking.has(execution))
     throw new TypeError("invoke: another invoke of this run has not ended. Inside a tool, call the AI SDK directly");
-  invoking.add(runSteps);
+  invoking.add(execution);
 }
 
 /**

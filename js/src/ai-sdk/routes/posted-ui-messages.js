@@ -2,7 +2,7 @@
 import { replyIdOf } from "../replies/reply-identity.js";
 
 /** A mistake of the frontend. It becomes an HTTP response with this status and message. */
-export class BadRequestError extends Error {
+export class FrontendRequestError extends Error {
   /**
    * @param {number} status
    * @param {string} message
@@ -36,7 +36,7 @@ export function checked(messages) {
   for (const message of messages) {
     const isValid = isMessage(message) && (isTurn(message) || isInstruction(message));
     if (!isValid)
-      throw new BadRequestError(
+      throw new FrontendRequestError(
         400,
         `The earlier message with the id ${JSON.stringify(message?.id)} is no UI message.`,
       );

@@ -7,7 +7,7 @@
 // the rows of its own table into `messages`. In the example, u1 is a user message, and a1 is its reply.
 import { isRestricted } from "../../conversation/interrupts-and-decisions.js";
 import { sameCall } from "../requests/frontend-decisions.js";
-import { BadRequestError, isName, isMessage, isInstruction, isTurn, messagesOf } from "./posted-ui-messages.js";
+import { FrontendRequestError, isName, isMessage, isInstruction, isTurn, messagesOf } from "./posted-ui-messages.js";
 import { withReplyId } from "../replies/reply-identity.js";
 /** @import { ChatResponseOptions } from "../../../ai-sdk.js" */
 /** @import { Thread } from "../../types.js" */
@@ -35,7 +35,7 @@ export function readPost(posted, { answerId, trusted, fromTable, fromPage }) {
   }
   const all = messagesOf(posted).filter((message) => trusted || !isInstruction(message));
   if (!isName(posted?.id) || !isTurn(all.at(-1)) || !isMessage(all.at(-1))) {
-    throw new BadRequestError(
+    throw new FrontendRequestError(
       400,
       "The request needs an id, and UI messages that end with one of the user or the assistant.",
     );
@@ -56,14 +56,15 @@ export function readPost(posted, { answerId, trusted, fromTable, fromPage }) {
  */
 export function checkAgainstLog({ all, last }, logged, thread, trusted) {
   if ([...logged, ...all].some((message) => message?.id === last.id && message.role !== last.role))
-    throw new BadRequestError(400, "A message with another role has this id.");
+    throw new FrontendRequestError(400, "A message with another role has this id.");
   if (trusted) return;
   const decides = (/** @type {string} */ id) =>
     last.parts.some((/** @type {any} */ { approval }) => approval?.id === id && approval.approved !== undefined);
   const decidesRestricted = thread.interrupts.some(
     ({ interruptId, interrupt, status }) => status === "pending" && isRestricted(interrupt) && decides(interruptId),
   );
-  if (decidesRestricted) throw new BadRequestError(403, "A decision for this interrupt needs the permission write.");
+  if (decidesRestricted)
+    throw new FrontendRequestError(403, "A decision for this interrupt needs the permission write.");
 }
 
 /**
@@ -77,7 +78,8 @@ export function checkedLast({ all, earlier, last, hasSeparateLast }, trusted) {
   // table lacks the reply, and its whole content would be the frontend's.
   const stored = all[earlier.length];
   const isOnlyFromFrontend = hasSeparateLast && earlier.length === all.length - 1;
-  if (!isMessage(stored) || isOnlyFromFrontend) throw new BadRequestError(400, "The earlier messages lack this reply.");
+  if (!isMessage(stored) || isOnlyFromFrontend)
+    throw new FrontendRequestError(400, "The earlier messages lack this reply.");
   return withDecisions(stored, last);
 }
 

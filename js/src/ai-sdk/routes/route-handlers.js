@@ -10,7 +10,7 @@ import { send } from "../requests/chat-request-to-run.js";
 import { cancel } from "../requests/chat-runs.js";
 import { createFilter } from "../replies/hidden-parts.js";
 import { unlessDown } from "../requests/outage-timeout.js";
-import { BadRequestError } from "./posted-ui-messages.js";
+import { FrontendRequestError } from "./posted-ui-messages.js";
 import { replyFor } from "../replies/reply-lookup.js";
 import { requestOf } from "./route-body-to-request.js";
 /** @import { Client } from "../../types.js" */
@@ -70,7 +70,7 @@ export async function chatResponse(log, posted, options = {}) {
       hide,
     );
   } catch (error) {
-    if (error instanceof BadRequestError || hasCode(error, "too_large", "invalid_event"))
+    if (error instanceof FrontendRequestError || hasCode(error, "too_large", "invalid_event"))
       return new Response(error.message, { status: error.status ?? 413 });
     if (hasCode(error, "interrupt_outdated", "interrupt_not_pending"))
       return new Response(error.message, { status: 409 });

@@ -188,7 +188,7 @@ export class ChatRequestQueue {
     request.over.signal.addEventListener("abort", () => {
       this.requests = this.requests.filter((open) => open !== request);
       this.version++;
-      // A watcher must not stream this run a second time. After a cut, it may still join the rest of the run.
+      // A watcher must not stream this run a second time. If the stream has ended early, it may still join the rest.
       if (request.streams && !request.endsBeforeRun) this.#markStreamed(request);
       void this.refreshWatchers();
     });

@@ -3,8 +3,8 @@
 // In run 1, the model calls `refund` with the id c1, and the run ends with an interrupt to get an approval. Run 2
 // brings the decision `{ approved: true }`. For run 2, c1 is an *earlier call* in the state "approved".
 //
-// Reading the calls also fills `execution.toolPlaces`, from which other files learn that an earlier host of this run has
-// begun a call's tool.
+// Reading the calls also fills `execution.toolPlaces`, from which other files learn that an earlier host of this run
+// has begun a call's tool.
 import { fallback } from "../../errors.js";
 import { tryParseJson } from "../../json.js";
 import { perObject } from "../../platform/per-object-cache.js";
