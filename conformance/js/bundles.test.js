@@ -138,3 +138,28 @@ it("a second copy of the package works with the runs of the first one", async ()
     ["Hello"],
   );
 });
+
+it("an unbound tool of a second copy is a step, so a retry does not run it again", async (t) => {
+  const { exports: copy } = await bundle(
+    'export { currentRun } from "@runlog/client"; export { durableTool } from "@runlog/client/models";',
+  );
+  let charges = 0;
+  const charge = copy.durableTool("charge", () => ++charges);
+  const agent = crypto.randomUUID();
+  const serving = new AbortController();
+  t.after(() => serving.abort());
+  t.mock.method(console, "error", () => {});
+  void log.serve(
+    async (run) => {
+      await charge({ euros: 20 });
+      await run.step("ship", () => assert.ok(run.retryOf));
+      return { charges, findsRun: copy.currentRun() === run };
+    },
+    { agent, result: true, signal: serving.signal },
+  );
+
+  const { runId } = await log.ask({}, { agent });
+  await assert.rejects(log.result(runId));
+  const retry = await log.retry(runId);
+  assert.deepEqual(await log.result(retry.runId), { charges: 1, findsRun: true });
+});

@@ -1,16 +1,15 @@
 // Keeps track of all runs that this process holds. A process may contain several clients, and a bundler can even create
 // several copies of this package. They must know of each other, or one of them waits forever for a run that another one
 // holds.
+import { sharedByCopies } from "../platform/process-state.js";
 /** @import { HeldRun } from "./held-run.js" */
 /** @import { Leases } from "./leases.js" */
-
-const processWide = /** @type {any} */ (globalThis);
 
 /**
  * All runs that this process holds.
  * @type {Set<HeldRun>}
  */
-export const processHeldRuns = (processWide[Symbol.for("@runlog/client/1/held")] ??= new Set());
+export const processHeldRuns = sharedByCopies("held", new Set());
 
 /**
  * Returns the run with this id that this process holds.

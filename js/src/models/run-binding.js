@@ -7,6 +7,7 @@
 //
 // `isInTool` tells whether the scope that was found is inside a tool.
 import { optionError } from "../options/value-checks.js";
+import { sharedByCopies } from "../platform/process-state.js";
 import { currentMarks, withContext, isBound, scopeAt } from "../runtime/async-context.js";
 import { workingAgents } from "../runtime/running-agent-registry.js";
 import { markSymbol } from "../steps/scope.js";
@@ -28,7 +29,7 @@ export const endedText = `this call belongs to a run or a step that has ended on
  * has as `run`, and an execution as `remains`.
  * @type {WeakSet<object>}
  */
-const boundRuns = new WeakSet();
+const boundRuns = sharedByCopies("boundRuns", new WeakSet());
 
 /**
  * Returns the run and the scope of the running code, or "ended" if they have ended on this host. It returns undefined

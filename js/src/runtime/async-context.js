@@ -6,6 +6,7 @@
 // refers to the run weakly, and that is the key of the scope in the run's WeakMap `Execution.scopes`.
 //
 // The context also says whether the code is a job in a queue that several runs share. p-queue-patch.js sets that.
+import { sharedByCopies } from "../platform/process-state.js";
 /** @import { Execution } from "../types.js" */
 
 /**
@@ -29,7 +30,7 @@ const AsyncLocalStorage =
 export const followsAwait = AsyncLocalStorage !== undefined;
 
 /** @type {{ getStore(): Current | undefined, run<T>(store: Current, work: () => T): T, disable?(): void }} */
-const storage = followsAwait ? new AsyncLocalStorage() : synchronousStorage();
+const storage = followsAwait ? sharedByCopies("asyncContext", new AsyncLocalStorage()) : synchronousStorage();
 
 /** The fallback for AsyncLocalStorage. It knows the context only until the first `await`. */
 function synchronousStorage() {
@@ -49,18 +50,18 @@ function synchronousStorage() {
   };
 }
 
-/** The number of agents that use steps, or still may. */
-let agents = 0;
+/** The agents that use steps, or still may. */
+const agents = sharedByCopies("followedAgents", { count: 0 });
 
 /**
  * Counts an agent that may use steps. Call the returned function if it turns out to use none. Tracking the current
  * scope makes each promise of the process slower, so a process whose agents only return events turns it off.
  */
 export function followAgent() {
-  agents++;
+  agents.count++;
   return () => {
-    agents--;
-    if (agents === 0) storage.disable?.();
+    agents.count--;
+    if (agents.count === 0) storage.disable?.();
   };
 }
 
