@@ -20,6 +20,7 @@ export class Batch {
   /** @type {"counting" | "asking" | "working" | "over"} */
   phase = "counting";
   total = 0;
+  /** How many runs were changed. */
   done = 0;
   /** How many runs needed no change, for example because they had ended before the cancel. */
   unchanged = 0;

@@ -36,8 +36,8 @@ const filtersThatShowChildren = ["callerRunId", "threadId", "agent", "wait", "ho
 
 /**
  * @typedef {object} Route describes the filters of the API route that a view reads
- * @property {{[name: string]: string}} chipLabels by the name of the filter. A chip has a button
- *   that removes its filter
+ * @property {{[name: string]: string}} chipLabels the label of each filter that is shown as a chip. A chip has a
+ *   button that removes its filter
  * @property {string[]} [filtersWithControls] the filters for which the view has its own controls
  * @property {boolean} [hidesChildren] child runs are hidden, unless the user asks for them or they have failed
  * @property {string} defaultPeriod the period that the API uses if a request names none, as a key of `periods`

@@ -140,7 +140,7 @@ func (rd *ProjectionReader) foldThreadToOnce(ctx context.Context, id event.Threa
 	if runs = runsInHistory(runs, ""); len(runs) == 0 {
 		return projection.New(projection.KindTranscript), begun, nil
 	}
-	// runsInHistory has left such a run out, so the transcript ends with the whole run before it.
+	// runsInHistory has left a queued or skipped run out, so the transcript ends with the whole run before it.
 	if last.Dispatch.QueuedOrSkipped() {
 		to = runs[len(runs)-1].Run.Tail
 	}

@@ -77,7 +77,7 @@ func (sc *scan) sumThread(ctx context.Context, id event.ThreadID, fromStart bool
 
 // withRun adds a run to the summary of its thread.
 func (sc *scan) withRun(ctx context.Context, summary projection.ThreadSummary, r read.ListedRun) (projection.ThreadSummary, error) {
-	// Such a run is not a part of the conversation.
+	// A queued or skipped run is not a part of the conversation.
 	if r.Dispatch.QueuedOrSkipped() {
 		return summary, nil
 	}

@@ -77,8 +77,7 @@ class _Summaries:
         execution, journal = self._execution, self._execution.journal
         recorded_steps = {*journal.attempt_counts, *journal.finished}
         has_agent_begun = any(not name.startswith(SUMMARY_STEP) for name in recorded_steps)
-        resumes_interrupt = journal.resumes_interrupts
-        may_write = not has_agent_begun and not resumes_interrupt
+        may_write = not has_agent_begun and not journal.resumes_interrupts
         # Later reads of the prompt, as for a framework's history, must also get the short conversation.
         execution.branch_query["summarized"] = True
         for number in itertools.count(1):

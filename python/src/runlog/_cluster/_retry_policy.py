@@ -32,7 +32,7 @@ _TRUST_HINT = "Give the client an access file, or name the cluster's ca.crt in S
 
 
 class RetryPolicy:
-    """What the attempts of one request have shown so far."""
+    """Decides on the retries of one request, from what its attempts have shown."""
 
     def __init__(
         self, path: str, address_count: int, *, wait: float, retry_timeout: float, is_outcome_unknown: bool

@@ -40,7 +40,6 @@ class Leases:
         self.is_invocation = False
         """Whether they belong to such an invocation, whose time is limited."""
         self.drain_deadline = DrainDeadline()
-        """Limits the time of the requests that follow the work on a run, such as its release."""
         self._nodes, self._holder_name = nodes, holder
         self._acquiring: set[str] = set()  # the ids of the runs for which a request for a lease is in progress
         self._held_runs: dict[str, HeldRun] = {}  # by run id, each with its newest lease

@@ -62,7 +62,7 @@ def exception_of(cause: JsonObject) -> BaseException:
     for name in names:
         with contextlib.suppress(Exception):  # for example, the class belongs to a C extension
             if cls := loaded_class(name, BaseException):
-                return _recreate(cls, cause, is_base_class=name is not names[0])
+                return _recreate(cls, cause, is_base_of_stored_class=name is not names[0])
     return Exception(cause["message"])
 
 
@@ -72,7 +72,7 @@ def cut(text: str) -> str:
 
 
 def _causes_in_group(error: BaseException, max_exceptions: int) -> list[JsonObject]:
-    """Encodes the exceptions of a group, which share the room equally."""
+    """Encodes the exceptions of a group, which share `max_exceptions` equally."""
     inner_errors = exceptions_in(error)[:max_exceptions]
     return [cause_of(inner, max_exceptions // len(inner_errors)) for inner in inner_errors]
 
@@ -83,7 +83,7 @@ def _base_names_of(cls: type) -> list[str] | None:
     return [class_name(base) for base in cls.__mro__[1:] if issubclass(base, BaseException)]
 
 
-def _recreate(cls: Any, cause: JsonObject, *, is_base_class: bool) -> BaseException:
+def _recreate(cls: Any, cause: JsonObject, *, is_base_of_stored_class: bool) -> BaseException:
     """Creates an exception with the stored message."""
     message = cause["message"]
     # A standard exception group needs its inner exceptions as an argument of its constructor.
@@ -93,7 +93,7 @@ def _recreate(cls: Any, cause: JsonObject, *, is_base_class: bool) -> BaseExcept
         )
         return group
     # Use the class itself if its `__str__` gives the stored message. It may not, because `__init__` has not run.
-    if not is_base_class:
+    if not is_base_of_stored_class:
         error = _instance(cls, cause)
         if cut(message_of(error)) == message:
             return error

@@ -44,7 +44,6 @@ class WaitStepCall(StepCall):
             record = await self._wait()
         except (RunlogError, ValueError) as error:  # for example, the log does not take the value
             record = await self._store(error=describe(error), cause=cause_of(error))
-        # This returns the record's value or raises its error, when the replay order gives this step its turn.
         return await self._return_in_order(record)
 
     async def _store_begin(self, begin: JsonObject) -> None:

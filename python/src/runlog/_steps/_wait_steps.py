@@ -32,9 +32,8 @@ async def take_inbox(
 ) -> list[JsonObject]:
     """Runs an inbox step that waits up to `wait` seconds, and returns the inputs that it takes.
 
-    The caller escapes the name, so an integration can pass a name that no user step can have. An inbox
-    takes no messages if the agent seems to have stopped awaiting it, as after a lost race. With `listens`, it takes
-    them.
+    The caller escapes the name, so an integration can pass a name that no user step can have. An inbox takes no
+    messages if the agent seems to have stopped awaiting it, as after a lost race. With `listens`, it takes them.
     """
     until = execution.held_run.clock.after(wait) if wait else None
     inputs: list[JsonObject] = await InboxStep(execution, escaped_name, until, listens).run()

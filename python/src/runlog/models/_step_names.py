@@ -57,7 +57,7 @@ class StepNames:
         self._journal, self._model_calls = journal, model_calls
         self._untaken_steps = _recorded_steps(journal, prefix)
         self._waiting_requests = Counter[Digests]()  # those in `_let_siblings_choose`
-        # The stored replies that changed requests have taken. Each has the `similarity` of the request that took it.
+        # The stored replies that changed requests have taken.
         self._reassigned_replies: list[ReassignedReply] = []
 
     async def name_for(self, request: Digests) -> str:

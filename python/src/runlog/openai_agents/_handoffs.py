@@ -90,7 +90,7 @@ class _HandoffCall:
             label=tool_name,
             context=self._context.context,
             call_id=call_id if invocation.is_top_level else None,
-            on_replay=self._record.update,  # gets the record if an earlier host has stored it
+            on_replay=self._record.update,
         )
         if invocation.delayed_events:
             invocation.delayed_events.tool_results.mark_published(call_id)

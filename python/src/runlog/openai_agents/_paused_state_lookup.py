@@ -36,7 +36,10 @@ class PausedTurns:
         self._turns: list[PausedTurn] | None = None
 
     async def remaining(self) -> list[PausedTurn]:
-        """Returns the shared list, the newest run first. It raises if the run approves a call of another branch."""
+        """Returns the paused turns that this run has decisions for, and that no `resume` has taken yet.
+
+        The list is shared, and has the newest run first. It raises if the run approves a call of another branch.
+        """
         async with self._lock:
             if self._turns is None:
                 self._turns = await self._read() if self._execution.journal.resumes_interrupts else []

@@ -62,10 +62,10 @@ def _in_effect(
             return Difference(_describe_counts(name, tested, reference, in_reference, repeated.line), repeated.advice)
         return Difference(_describe_counts(name, tested, reference, in_reference))
     if tested_keys != reference_keys and has_fixed_keys:
-        got_key = _as_json(_without(tested_keys, reference_keys)[0])
-        wanted_key = _as_json(_without(reference_keys, tested_keys)[0])
+        tested_key = _as_json(_without(tested_keys, reference_keys)[0])
+        reference_key = _as_json(_without(reference_keys, tested_keys)[0])
         line = tested.effects.line_of(name)
-        return Difference(f'The effect "{name}"{line} has the key {got_key}, but {wanted_key} {in_reference}.')
+        return Difference(f'The effect "{name}"{line} has the key {tested_key}, but {reference_key} {in_reference}.')
     return None
 
 

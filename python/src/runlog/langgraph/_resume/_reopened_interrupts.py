@@ -143,10 +143,8 @@ class ReopenedInterrupts:
         if is_about_call and not self._state_at_interrupt.waits_for(self._execution.held_run.thread_id, interrupt_id):
             return True
         # Otherwise, check whether another run lies between the one that raised it and the first one with decisions.
-        return self._store.state.last_raising_run[interrupt_id] not in (
-            self._last_run_before_decisions(),
-            *self.run_ids,
-        )
+        raising_run = self._store.state.last_raising_run[interrupt_id]
+        return raising_run not in (self._last_run_before_decisions(), *self.run_ids)
 
     def _last_run_before_decisions(self) -> str:
         return self._store.history.changes[self._first_after_interrupt - 1].run_id

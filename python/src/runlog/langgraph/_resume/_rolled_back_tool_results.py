@@ -56,8 +56,8 @@ def settle_operations(written: Iterable[Any], effects: dict[str, JsonObject]) ->
     return [["settle", call_id] for call_id, effect in effects.items() if message_id_of(call_id, effect) in ids]
 
 
-def insert_taken_back(messages: list[Any], last_id: str, rolled_back_messages: list[BaseMessage]) -> bool:
-    """Inserts the messages that a rollback has removed ("taken back") into `messages`, in place.
+def insert_rolled_back(messages: list[Any], last_id: str, rolled_back_messages: list[BaseMessage]) -> bool:
+    """Inserts the messages that a rollback has removed into `messages`, in place.
 
     They go after `last_id`, which is the last message before the interrupt, and after its tool results.
 

@@ -24,7 +24,7 @@ from .._drain import DrainHandler
 from .._input._steering import SteeringMessages
 from .._namespaces import OUTERMOST, Graph, with_subgraphs
 from .._private_api import ERROR, INTERRUPT, allowed_classes, context_of
-from .._resume._rolled_back_tool_results import insert_taken_back
+from .._resume._rolled_back_tool_results import insert_rolled_back
 from .._transcript._live_events import LiveEvents
 from .._transcript._message_events import ReaderUpdate
 from ._checkpointer import Saver, with_plain_values
@@ -133,7 +133,7 @@ class InvocationCheckpointer(Saver):
         parent_id = get_checkpoint_id(config)
 
         # Add the messages that no node writes: those that a rollback has taken back, and new ones from the user.
-        restored = self._insert_taken_back(namespace, checkpoint)
+        restored = self._insert_rolled_back(namespace, checkpoint)
         steering_ids = await self._steering.add(namespace, parent_id, checkpoint) if parent_id else []
 
         # `new_versions` has only the changes that LangGraph knows of.
@@ -215,13 +215,13 @@ class InvocationCheckpointer(Saver):
         self._live_events.updates.record_checkpoint(namespace, values)
         return ReaderUpdate()
 
-    def _insert_taken_back(self, namespace: str, checkpoint: Checkpoint) -> list[str]:
+    def _insert_rolled_back(self, namespace: str, checkpoint: Checkpoint) -> list[str]:
         """Puts messages that a rollback has removed into the checkpoint again, and returns the changed channels."""
         changed = []
         for (saved_namespace, channel), (last_id, stored) in self.store.state.rolled_back_messages.items():
             if saved_namespace != namespace:
                 continue
             messages = checkpoint["channel_values"].get(channel)
-            if isinstance(messages, list) and insert_taken_back(messages, last_id, self.load(stored)):
+            if isinstance(messages, list) and insert_rolled_back(messages, last_id, self.load(stored)):
                 changed.append(channel)
         return changed

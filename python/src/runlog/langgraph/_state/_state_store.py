@@ -113,9 +113,8 @@ class StateStore:
             # it builds on the state of `r2`.
             is_first_to_store = self.own_runs.isdisjoint(chain)
             if is_first_to_store and self.decisions():
-                sibling_chain = await FailedResumes(self.execution, lineage, self.state.last_raising_run).sibling_of(
-                    chain
-                )
+                failed_resumes = FailedResumes(self.execution, lineage, self.state.last_raising_run)
+                sibling_chain = await failed_resumes.sibling_of(chain)
                 if sibling_chain:
                     chain = sibling_chain
                     self._build(chain)

@@ -42,10 +42,9 @@ class StoredCheckpoints:
         `checkpoint_ns` and `checkpoint_id` are optional filters. `before` is the id at which the list is cut off.
         """
         for (thread, namespace), checkpoints in [*self._store.state.checkpoints.items()]:
-            if str(configurable.get("thread_id", thread)) != thread or configurable.get("checkpoint_ns") not in (
-                None,
-                namespace,
-            ):
+            if str(configurable.get("thread_id", thread)) != thread:
+                continue
+            if configurable.get("checkpoint_ns") not in (None, namespace):
                 continue
             ids = [*checkpoints]
             if before:  # LangGraph's checkpoint ids sort by time, which helps if `before` is unknown here

@@ -34,7 +34,7 @@ class ToolResultEvents:
     def events(
         self, namespace: str, result: ToolMessage, preceding_events: Sequence[JsonObject] = ()
     ) -> list[JsonObject]:
-        """Returns the event with a result, if readers need it."""
+        """Returns the event with a result, if readers need it. Pass only the preceding events of the same append."""
         call_id = logged_id(result.tool_call_id)
         if self._known.is_call_hidden(namespace, call_id):  # readers have not got the call either
             self._known.hidden.add(visible_form(result))

@@ -165,6 +165,5 @@ def _removal(reply: JsonObject, transcript: list[JsonObject]) -> Correction:
     equal = [one for one in transcript[transcript.index(reply) + 1 :] if one.get("content") == reply["content"]]
     later_duplicates = sum(one["role"] == "assistant" and not one.get("toolCalls") for one in equal)
     before = VisibleMessage("assistant", reply["content"])
-    return Correction(
-        id="", before=before, later_duplicates=later_duplicates, after=None
-    )  # the reply has no id in the graph
+    # The reply has no id in the graph.
+    return Correction(id="", before=before, later_duplicates=later_duplicates, after=None)
