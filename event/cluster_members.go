@@ -63,8 +63,11 @@ const (
 	// LevelCancelCauses is about steps that were cancelled because of a failure. When a new retry undoes that failure, it also
 	// undoes these cancels: see [RetryNote.ByCancel].
 	LevelCancelCauses = LevelSnapshotOrder
+	// LevelCallAgent keeps a credential without write from giving a child's call to another agent, by cancelling the
+	// interrupts of both in one run. It adds no kind.
+	LevelCallAgent Level = 17
 	// LevelCurrent is the highest level that this build can apply.
-	LevelCurrent = LevelSnapshotOrder
+	LevelCurrent = LevelCallAgent
 )
 
 // ClusterMember is what the cluster stores about one node, in addition to its Raft configuration.

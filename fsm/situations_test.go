@@ -92,7 +92,25 @@ func situations(t tb) []situation {
 	const moreArguments = `{"type":"TOOL_CALL_ARGS","toolCallId":"c","delta":"0"}`
 	repeatedTurn := commands{batch(t, "dead", inThread("dead"), halfCall), laterTurn[0], approval}
 
+	reviewerAndDefaultAgentAsk := slices.Concat(running, commands{
+		event.CreateRun{Run: child, Thread: thread, Started: begins, Agent: "reviewer", Caller: "main", CallerEpoch: 1},
+		event.CreateRun{Run: "other", Thread: thread, Started: begins, Sender: user},
+		batch(t, child, interruptedEnd("q")), batch(t, "other", interruptedEnd("p")),
+	})
+	userCancels := func(first, second string) commands {
+		start := fmt.Sprintf(`{"type":"RUN_STARTED","input":{"resume":[{"interruptId":%q,"status":"cancelled"},{"interruptId":%q,"status":"cancelled"}]}}`, first, second)
+		return commands{event.CreateRun{Run: "next", Thread: thread, Started: ptr(ev(t, start)), Sender: user}}
+	}
+
 	return []situation{{
+		name:     "a user cancels a child's interrupt in a run of another agent",
+		commands: slices.Concat(reviewerAndDefaultAgentAsk, userCancels("p", "q")),
+		want:     new(event.AnswerForbidden).Code(), since: event.LevelCallAgent, before: "waits for host",
+	}, {
+		name:     "a user cancels another agent's interrupt in a run of the child's agent",
+		commands: slices.Concat(reviewerAndDefaultAgentAsk, userCancels("q", "p")),
+		want:     "waits for host",
+	}, {
 		name:     "the run of a dead server has the call of an approval",
 		commands: repeatedTurn,
 		want:     "waits for host", since: event.LevelIdleRuns, before: event.CodeInterruptNotPending,

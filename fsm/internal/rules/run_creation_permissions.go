@@ -91,6 +91,9 @@ func checkDecisionSender(tx *transaction, c *event.CreateRun, decisions []event.
 		// The request chooses another agent than that of the first interrupt, or sends data that is meant for another agent.
 		case c.Agent != "" && c.Agent != agent, interrupted.Agent() != agent && !dismissed:
 			return needsWriter(c, interrupt.ID, "agent"), nil
+		// A run that only cancels a child's interrupt continues its call, too. So another agent would give the caller its result.
+		case tx.level >= event.LevelCallAgent && interrupted.Caller() != "" && interrupted.Agent() != agent:
+			return needsWriter(c, interrupt.ID, "agent"), nil
 		// The run would continue a child, whose timeout only its caller may set.
 		case c.TimeoutMs != 0 && interrupted.Dispatch.OrZero().Caller != "":
 			return needsWriter(c, interrupt.ID, "timeoutMs"), nil
