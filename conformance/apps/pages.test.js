@@ -42,6 +42,16 @@ const stories = {
     moves: [{ action: "send" }, { action: "reload" }, { action: "send" }, { action: "edit" }],
   },
 };
+for (const end of /** @type {const} */ (["failure", "late failure", "early stop"])) {
+  stories[`a late output after the ${end} of a reply`] = {
+    moves: [
+      { action: "send", end: "open form" },
+      { action: "send", end },
+      { action: "late output" },
+      { action: "reload" },
+    ],
+  };
+}
 for (let seed = first; seed < first + plays; seed++) stories[`seed ${seed}`] = { moves: drawMoves(seed) };
 
 /** @type {Record<string, Start>} */
@@ -115,7 +125,14 @@ for (const [name, start] of Object.entries(frontends)) {
 
     for (const [title, { moves: drawn, old }] of Object.entries(stories)) {
       it(`gives the model the same requests with ${title}`, async () => {
-        const moves = drawn.filter(({ action }) => !intended.some(({ notDrawn }) => notDrawn?.includes(action)));
+        /** @type {Move[]} */
+        const moves = [];
+        for (const move of drawn) {
+          const differs = intended.some(
+            ({ notDrawn, causedBy }) => notDrawn?.includes(move.action) || causedBy?.(move, moves.at(-1)),
+          );
+          if (!differs) moves.push(move);
+        }
         const [logged, alone] = await requestsOf(start, { moves, old });
         const story = moves.map((move) => Object.values(move).join("/")).join(", ");
         for (const [i, request] of alone.entries()) {

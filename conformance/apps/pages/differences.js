@@ -9,6 +9,7 @@
  * @property {Move[]} [proof] moves after which the next request must differ
  * @property {string[]} [fields] of the library's request, which do not reach the host as they are
  * @property {Move["action"][]} [notDrawn]
+ * @property {(move: Move, previous?: Move) => boolean} [causedBy] finds the moves that a story leaves out
  * @property {RegExp} [ignored] the messages that are not compared
  * @property {RegExp} [ignoredResult] the results that are not compared, nor are their calls
  */
@@ -23,6 +24,26 @@ export const differences = [
     // `User` saves no choice for the library alone
     when: "the user chooses an older version or takes a message back, and reloads before the next message",
     result: "The change is lost. The tab and the model get the newest branch",
+  },
+  {
+    // Only a user message removes turns, because an output can come from a tab that has missed them.
+    when: "the user returns to an older version, and then sends only a tool's output",
+    result: "The model still gets the later turns",
+    only: ["useChat with fromPage", "AG-UI"],
+    proof: [
+      { action: "send", end: "open form" },
+      { action: "send" },
+      { action: "older version" },
+      { action: "late output" },
+    ],
+    causedBy: ({ action }, previous) => action === "late output" && previous?.action === "older version",
+  },
+  {
+    when: "the user takes a stopped message back, and then sends only a tool's output",
+    result: "The model still gets that message",
+    only: ["assistant-ui"],
+    proof: [{ action: "send", end: "open form" }, { action: "send", end: "early stop" }, { action: "late output" }],
+    causedBy: ({ action }, previous) => action === "late output" && previous?.end === "early stop",
   },
   {
     when: "the model fails in the middle of a reply",

@@ -12,7 +12,8 @@ import { missingRows } from "./missing-history-rows.js";
 import { noResultText } from "../messages/tool-result-metadata.js";
 import { isMessage, isTurn, checked } from "./posted-ui-messages.js";
 import { replyIdOf } from "../replies/reply-identity.js";
-import { readPost, checkAgainstLog, checkedLast } from "./route-body-validation.js";
+import { outputsIn } from "../requests/frontend-decisions.js";
+import { readPost, checkAgainstLog, checkedLast, isOnlyFromFrontend } from "./route-body-validation.js";
 /** @import { ChatResponseOptions } from "../../../ai-sdk.js" */
 /** @import { Thread } from "../../types.js" */
 /** @import { Post } from "./route-body-validation.js" */
@@ -30,14 +31,17 @@ export function requestOf(nodes, postedBody, options, hide) {
   // `last` is the message to send (u2), and `earlier` are those before it (u1 a1). If the user edits an old message,
   // `later` has the rows that have followed it.
   const { earlier, last, later } = post;
+  // The list that the frontend displays. If `earlier` has rows instead, the app can pass it in the field "posted".
+  const shown = [postedBody.posted ?? earlier, last].flat().filter(isMessage);
+  // A saved row has this error in the words of the app's `onError`. That callback runs only if it is needed.
+  const isNoResultError = (/** @type {any} */ { content, metadata }) =>
+    metadata?.failed && content === hide({ type: "tool-output-error", errorText: noResultText })[0].errorText;
+  const hasOutputFor = (/** @type {any} */ reply) => !outputsIn(shown, reply).every(isNoResultError);
   return {
     chatId: postedBody.id,
     messages: [last],
-    // The list that the frontend displays. If `earlier` has rows instead, the app can pass it in the field "posted".
-    shown: [postedBody.posted ?? earlier, last].flat().filter(isMessage),
-    // A saved row has this error in the words of the app's `onError`. That callback runs only if it is needed.
-    isNoResultError: ({ content, metadata }) =>
-      metadata?.failed && content === hide({ type: "tool-output-error", errorText: noResultText })[0].errorText,
+    shown,
+    isNoResultError,
     endIn: fromPage ? (logged) => endInLog(logged, earlier) : undefined,
     // `oldChat` returns the messages that an empty thread imports. With `fromTable`, `edit` imports them instead.
     // `checked` throws for an invalid message. `checkedLast` drops what an untrusted sender has written into a reply.
@@ -58,6 +62,8 @@ export function requestOf(nodes, postedBody, options, hide) {
         // An import can begin a new branch, but an approval must stay on the branch of its interrupt. So rows are
         // imported only if the log lacks the reply itself.
         if (!missing.has(last.id)) return kept;
+        // A failed reply can be in neither the log nor the table. The outputs for earlier replies do not need it.
+        if (!trusted && isOnlyFromFrontend(post) && kept.some(hasOutputFor)) return kept;
         missing.delete(last.id);
       } else if (missing.size === 0) {
         return kept;

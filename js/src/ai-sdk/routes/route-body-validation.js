@@ -72,16 +72,22 @@ export function checkAgainstLog({ all, last }, logged, thread, trusted) {
  * @param {Post} post
  * @param {boolean | undefined} trusted
  */
-export function checkedLast({ all, earlier, last, hasSeparateLast }, trusted) {
+export function checkedLast(post, trusted) {
+  const { all, earlier, last } = post;
   if (trusted || last.role === "user") return last;
-  // The first copy of the reply is the one from the app's table. If the only copy came in the field `message`, the
-  // table lacks the reply, and its whole content would be the frontend's.
+  // The first copy of the reply is the one from the app's table.
   const stored = all[earlier.length];
-  const isOnlyFromFrontend = hasSeparateLast && earlier.length === all.length - 1;
-  if (!isMessage(stored) || isOnlyFromFrontend)
+  if (!isMessage(stored) || isOnlyFromFrontend(post))
     throw new FrontendRequestError(400, "The earlier messages lack this reply.");
   return withDecisions(stored, last);
 }
+
+/**
+ * Reports whether the app's table lacks the last message, because its only copy came in the field `message`.
+ * @param {Post} post
+ */
+export const isOnlyFromFrontend = ({ all, earlier, hasSeparateLast }) =>
+  hasSeparateLast && earlier.length === all.length - 1;
 
 /**
  * Returns a reply from the app's table. A frontend can only add the approvals and outputs that its calls wait for.
