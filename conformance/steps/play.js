@@ -4,6 +4,7 @@ import { createHash, randomUUID } from "node:crypto";
 import { once } from "node:events";
 import { Agent, request } from "node:http";
 import { text } from "node:stream/consumers";
+import { setTimeout as delay } from "node:timers/promises";
 import { until } from "../../js/tests/stage.js";
 import { stepsOf } from "./program.js";
 
@@ -195,6 +196,11 @@ export class Thread {
   async send(method, path, body, headers) {
     const answer = await answerTo(this.stage.urls[0] + path, { method, headers }, JSON.stringify(body));
     const content = await text(answer);
+    // Large inputs of parallel tests can fill the node's queue. It has then written nothing.
+    if (answer.statusCode === 429 && JSON.parse(content).code === "overloaded") {
+      await delay(1000 * Number(answer.headers["retry-after"]));
+      return this.send(method, path, body, headers);
+    }
     if (answer.statusCode >= 300)
       throw Object.assign(new Error(`${method} ${path}: ${content}`), { problem: JSON.parse(content) });
     return content && JSON.parse(content);
