@@ -18,8 +18,10 @@ import (
 //   - A move or copy to an index after the end appends.
 //   - Adding a field to a scalar document does nothing and succeeds.
 //
-// In one point this code differs from the client. If a missing value is moved or copied to the root, the client's document
-// becomes undefined, which is not JSON. Here the patch cannot be applied.
+// In two cases, the client applies a patch that this code rejects, as the RFC does:
+//
+//   - A missing value is moved or copied to the root. The client's document becomes undefined, which is not JSON.
+//   - An operation needs a value inside the document 0, false or "". The client checks no path in such a document.
 
 // patchOp is one parsed operation.
 type patchOp struct {

@@ -71,6 +71,7 @@ func TestPatch(t *testing.T) {
 		{`{"x":[1,2]}`, `[{"op":"copy","from":"/y","path":""}]`, fails},
 		{`5`, `[{"op":"add","path":"/a","value":1}]`, `5`},
 		{`null`, `[{"op":"add","path":"/a","value":1}]`, fails},
+		{`{}`, `[{"op":"add","path":"","value":0},{"op":"move","from":"/a","path":"/x"}]`, fails},
 		{`{}`, `[{"op":"add","path":"/__proto__","value":1}]`, fails},
 		{`5`, `[{"op":"add","path":"/a/b","value":1}]`, fails},
 		{`[[],[]]`, `[{"op":"add","path":"/01/0","value":0}]`, fails},

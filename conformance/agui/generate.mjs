@@ -31,12 +31,18 @@ export function generate(seed, length) {
   const value = () => pick(0, 1, -2.5, "s", null, true, [], {}, [1, [2]], { a: { b: 1 } }, { x: [1, 2, 3] });
   const pointer = () =>
     pick("", "/a", "/x", "/a/b", "/x/0", "/x/-", "/x/1", "/x/01", "/x/7", "/a/b/c", "/~0", "/~1/y", "/x/", "/");
+  // The client checks no path in the document 0, so there it accepts patches that RFC 6902 rejects.
+  const valueAt = (path) => {
+    const drawn = value();
+    return path === "" && drawn === 0 ? 2 : drawn;
+  };
+  const write = (op, path) => ({ op, path, value: valueAt(path) });
   const patch = () =>
     Array.from({ length: pick(1, 1, 2, 3) }, () =>
       pick(
-        () => ({ op: "add", path: pointer(), value: value() }),
-        () => ({ op: "add", path: pointer(), value: value() }),
-        () => ({ op: "replace", path: pointer(), value: value() }),
+        () => write("add", pointer()),
+        () => write("add", pointer()),
+        () => write("replace", pointer()),
         () => ({ op: "remove", path: pointer() }),
         // Two operations would not give valid JSON. A copy to the root from a path that does not exist makes the
         // client's document undefined. A move of the root into itself makes a cycle.
@@ -133,7 +139,7 @@ export function generate(seed, length) {
       patch: patch(),
       ...meta(),
     }),
-    () => ({ type: "STATE_SNAPSHOT", snapshot: value() }),
+    () => ({ type: "STATE_SNAPSHOT", snapshot: valueAt("") }),
     () => ({ type: "STATE_DELTA", delta: patch() }),
     () => ({ type: "STATE_DELTA", delta: patch() }),
     () => ({ type: "RAW", event: 1 }),
