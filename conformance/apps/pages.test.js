@@ -129,7 +129,7 @@ for (const [name, start] of Object.entries(frontends)) {
         const moves = [];
         for (const move of drawn) {
           const differs = intended.some(
-            ({ notDrawn, causedBy }) => notDrawn?.includes(move.action) || causedBy?.(move, moves.at(-1)),
+            ({ notDrawn, causedBy }) => notDrawn?.includes(move.action) || causedBy?.(move, moves),
           );
           if (!differs) moves.push(move);
         }

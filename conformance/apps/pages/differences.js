@@ -9,10 +9,21 @@
  * @property {Move[]} [proof] moves after which the next request must differ
  * @property {string[]} [fields] of the library's request, which do not reach the host as they are
  * @property {Move["action"][]} [notDrawn]
- * @property {(move: Move, previous?: Move) => boolean} [causedBy] finds the moves that a story leaves out
+ * @property {(move: Move, earlier: Move[]) => boolean} [causedBy] finds the moves that a story leaves out
  * @property {RegExp} [ignored] the messages that are not compared
  * @property {RegExp} [ignoredResult] the results that are not compared, nor are their calls
  */
+
+/**
+ * Reports whether the moves open a form, replace some turns, and then return to an older version.
+ * @param {Move[]} moves
+ */
+function mayHaveRestoredForm(moves) {
+  const opened = moves.findIndex(({ end }) => end === "open form");
+  const returned = moves.findLastIndex(({ action }) => action === "older version");
+  if (opened < 0 || returned < 0) return false;
+  return moves.slice(opened + 1, returned).some(({ action }) => /regenerate|edit|older version/.test(action));
+}
 
 /** @type {Difference[]} */
 export const differences = [
@@ -36,14 +47,20 @@ export const differences = [
       { action: "older version" },
       { action: "late output" },
     ],
-    causedBy: ({ action }, previous) => action === "late output" && previous?.action === "older version",
+    causedBy: ({ action }, earlier) => action === "late output" && earlier.at(-1)?.action === "older version",
   },
   {
     when: "the user takes a stopped message back, and then sends only a tool's output",
     result: "The model still gets that message",
     only: ["assistant-ui"],
     proof: [{ action: "send", end: "open form" }, { action: "send", end: "early stop" }, { action: "late output" }],
-    causedBy: ({ action }, previous) => action === "late output" && previous?.end === "early stop",
+    causedBy: ({ action }, earlier) => action === "late output" && earlier.at(-1)?.end === "early stop",
+  },
+  {
+    when: "the user continues an older version that brings back an open call of the frontend",
+    result: "That call is a copy, so it shows an error, and takes no [late output](#late-outputs)",
+    only: ["useChat with chatTransport"],
+    causedBy: ({ action }, earlier) => action.startsWith("late output") && mayHaveRestoredForm(earlier),
   },
   {
     when: "the model fails in the middle of a reply",
