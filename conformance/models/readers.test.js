@@ -81,10 +81,11 @@ for (const format of Object.keys(requests)) {
           },
           `seed ${seed}`,
         );
+        // With the flag m, `^` would also match after a U+2028 inside a text.
         const dressed = `\ufeff: hello\n\n${stream
           .replaceAll("\r\n", "\n")
           .replaceAll("\n\n", "\nid: 1\n\n: ping\n\n")
-          .replace(/^data: \{/gm, "data:{\ndata: ")}`;
+          .replace(/(?<=^|\n)data: \{/g, "data:{\ndata: ")}`;
         assert.deepEqual(
           await read(format, dressed.replaceAll("\n", ["\n", "\r\n", "\r"][seed % 3]), () => 1 + random(seed * 20)),
           whole,
