@@ -33,6 +33,14 @@ const oldChat = [
 const stories = {
   "a tour of the versions": { moves: tour },
   "late outputs": { moves: lateForms },
+  "a late output with a message on an older branch": {
+    moves: [
+      { action: "send", end: "open form" },
+      { action: "regenerate" },
+      { action: "older version" },
+      { action: "late output with a message" },
+    ],
+  },
   "a greeting": {
     old: oldChat.slice(0, 1),
     moves: [{ action: "send" }, { action: "regenerate" }, { action: "reload" }],

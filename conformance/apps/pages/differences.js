@@ -50,6 +50,12 @@ export const differences = [
     causedBy: ({ action }, earlier) => action === "late output" && earlier.at(-1)?.action === "older version",
   },
   {
+    when: "the user switches to an older branch, and then sends only the output for one of its calls",
+    result: "No reply comes. Send the output together with a user message",
+    only: ["assistant-ui"],
+    causedBy: ({ action }, earlier) => action === "late output" && earlier.at(-1)?.action === "older version",
+  },
+  {
     when: "the user takes a stopped message back, and then sends only a tool's output",
     result: "The model still gets that message",
     only: ["assistant-ui"],
