@@ -71,7 +71,7 @@ export class WakeVerifier {
   }
 
   /**
-   * Resolves if a request is a new wake of the cluster for these runs. Otherwise it rejects with a Refusal.
+   * Resolves if a request is a new wake of the cluster for these runs. Otherwise it rejects with a WakeError.
    * @param {Request} request
    * @param {{ agent?: string, prefix: string }} served
    * @param {AbortSignal} signal

@@ -195,11 +195,10 @@ export class Scope {
 
   /**
    * Returns the public methods that start steps.
-   * @param {boolean} [doubtful]
    * @returns {PlainRunner}
    */
-  forUsers(doubtful) {
-    return stepMethodsOf(this, this.#execution.clock, doubtful);
+  forUsers() {
+    return stepMethodsOf(this, this.#execution.clock);
   }
 
   /**
