@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { readdirSync } from "node:fs";
 import { it } from "node:test";
 import { gzipSync } from "node:zlib";
+import * as models from "@runlog/client/models";
 import { build } from "esbuild";
 import { cluster, log } from "../../js/tests/shared-cluster.js";
 
@@ -112,17 +113,17 @@ it("only two entries need a library, and they have no code of a host", async () 
   }
 });
 
+/** @type {[string, RequestInit]} */
+const modelRequest = ["http://model.test/v1/chat/completions", { method: "POST", body: '{"model":"m","messages":[]}' }];
+const modelReply = { choices: [{ index: 0, message: { role: "assistant", content: "Hello" }, finish_reason: "stop" }] };
+
 it("a second copy of the package works with the runs of the first one", async () => {
   const { exports: copy } = await bundle(
     'export { runlog } from "@runlog/client"; export { fetchFor } from "@runlog/client/models";',
   );
-  const fetch = async () =>
-    Response.json({ choices: [{ index: 0, message: { role: "assistant", content: "Hello" }, finish_reason: "stop" }] });
+  const fetch = async () => Response.json(modelReply);
   const { threadId, done } = await log.record(async (run) => {
-    await copy.fetchFor(run, { fetch })("http://model.test/v1/chat/completions", {
-      method: "POST",
-      body: '{"model":"m","messages":[]}',
-    });
+    await copy.fetchFor(run, { fetch })(...modelRequest);
     const withoutNodes = copy.runlog(cluster.urls, {
       holder: log.holder,
       fetch: () => assert.fail("the copy does not know the run"),
@@ -162,4 +163,32 @@ it("an unbound tool of a second copy is a step, so a retry does not run it again
   await assert.rejects(log.result(runId));
   const retry = await log.retry(runId);
   assert.deepEqual(await log.result(retry.runId), { charges: 1, findsRun: true });
+});
+
+it("a second copy gives a library the failures of its steps as the first copy does", async (t) => {
+  t.mock.method(console, "warn", () => {});
+  const { exports: copy } = await bundle('export { createDurableFetch, durableTool } from "@runlog/client/models";');
+  const fetch = async () => Response.json({ error: { message: "The prompt is too long." } }, { status: 400 });
+  const failuresWith = async (/** @type {typeof models} */ { createDurableFetch, durableTool }) => {
+    const hang = durableTool("hang", () => new Promise(() => {}), { repeat: false, timeoutMs: 1 });
+    const { status } = await createDurableFetch({ fetch })(...modelRequest);
+    return { status, result: await hang({}) };
+  };
+  const { runId } = await log.record(async () => [await failuresWith(models), await failuresWith(copy)], {
+    result: true,
+  });
+  const [first, second] = await log.result(runId);
+  assert.equal(first.status, 400);
+  assert.deepEqual(second, first);
+});
+
+it("a request that passes the durable fetches of two copies is one step", async () => {
+  const { exports: copy } = await bundle('export { createDurableFetch } from "@runlog/client/models";');
+  const inner = models.createDurableFetch({ fetch: async () => Response.json(modelReply) });
+  const { runId, done } = await log.record(async () => {
+    await copy.createDurableFetch({ fetch: inner })(...modelRequest);
+  });
+  assert.equal((await done).error, undefined);
+  const { steps } = await (await fetch(`${cluster.urls[0]}/v1/runs/${runId}/steps`)).json();
+  assert.equal(steps.length, 1);
 });

@@ -30,7 +30,7 @@ const unsupportedFormatText =
  * A flag in the `init` of a request that a durable fetch has handled. If a program makes a durable fetch the global
  * one, the request comes back here when it is sent. The flag prevents an endless recursion.
  */
-const alreadyHandled = Symbol("passed");
+const alreadyHandled = Symbol.for("@runlog/client/1/alreadyHandled");
 const originalFetch = globalThis.fetch;
 
 /**

@@ -1,4 +1,5 @@
 // The errors that steps throw, and the texts that records keep of an exception.
+import { sharedByCopies } from "../platform/process-state.js";
 
 /**
  * The `code` of a step whose function has returned something that cannot be stored. It has had its effect, so it never
@@ -6,31 +7,41 @@
  */
 export const unstoredCode = "result_not_stored";
 
-/** Says that a step has no result. Its message, its cause and its code are the same on each host. */
-export class StepFailed extends Error {
-  name = "StepFailed";
+/**
+ * Says that a step has no result. Its message, its cause and its code are the same on each host. All copies of the
+ * package share the class, because an adapter of one copy can get the failure from the host of another.
+ */
+export const StepFailed = sharedByCopies(
+  "StepFailed",
+  class StepFailed extends Error {
+    name = "StepFailed";
 
-  /**
-   * @param {string} [message]
-   * @param {ErrorOptions & { code?: string, runId?: string }} [details]
-   */
-  constructor(message, { code, runId, ...options } = {}) {
-    super(message, options);
-    if (code !== undefined) this.code = code;
-    if (runId !== undefined) this.runId = runId;
-  }
-}
+    /**
+     * @param {string} [message]
+     * @param {ErrorOptions & { code?: string, runId?: string }} [details]
+     */
+    constructor(message, { code, runId, ...options } = {}) {
+      super(message, options);
+      if (code !== undefined) this.code = code;
+      if (runId !== undefined) this.runId = runId;
+    }
+  },
+);
+/** @typedef {InstanceType<typeof StepFailed>} StepFailed */
 
 /** Says that a step that must not run again has lost its host, or has timed out. */
-export class StepInterrupted extends StepFailed {
-  name = "StepInterrupted";
-}
+export const StepInterrupted = sharedByCopies(
+  "StepInterrupted",
+  class StepInterrupted extends StepFailed {
+    name = "StepInterrupted";
+  },
+);
 
 /**
  * For each failure, what the function of its step has thrown on this host.
  * @type {WeakMap<object, unknown>}
  */
-const thrown = new WeakMap();
+const thrown = sharedByCopies("thrownInSteps", new WeakMap());
 
 /**
  * Stores what the function of a failed step has thrown, for `thrownIn`, and returns the failure. The thrown value is
