@@ -14,7 +14,7 @@ import { returnPointIfShown } from "./posted-turn-removal.js";
 /** @import { Version, List, Rules, ThreadState } from "./posted-messages-plan.js" */
 
 /**
- * Returns the branch that a list continues (`parent`), and the messages that stay before its new ones (`kept`).
+ * Returns the branch that a list continues, and the messages that it keeps before its new ones.
  * @template {Version} V a branch, with its messages in `logged`
  * @param {List} list
  * @param {ThreadState<V>} state
@@ -35,7 +35,7 @@ export function cutOf(list, state, rules) {
 }
 
 /**
- * If the user has gone back to an earlier turn, returns its branch (`parent`) and the index after it (`end`).
+ * If the user has gone back to an earlier turn, returns its branch and the index at which it ends.
  * @template {Version} V
  * @param {List} list
  * @param {ThreadState<V>} state

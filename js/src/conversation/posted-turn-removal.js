@@ -14,7 +14,7 @@ import { firstRemovedMessageId } from "./posted-queue-edits.js";
 /** @import { Version, List, ThreadState } from "./posted-messages-plan.js" */
 
 /**
- * If the user has gone back to an earlier turn, returns its branch (`parent`) and the index after it (`end`).
+ * If the user has gone back to an earlier turn, returns its branch and the index at which it ends.
  * @template {Version} V
  * @param {List} list
  * @param {ThreadState<V>} state

@@ -46,8 +46,7 @@ export class MessageSaves {
   }
 
   /**
-   * Reads the saves of a thread from the last full one on, and applies them. It returns the list (`saves`), the
-   * messages, and the counters that the type `Saved` describes.
+   * Reads the saves of a thread from the last full one on, and applies them. The type `Saved` describes the counters.
    * @param {string} threadId
    */
   async load(threadId) {

@@ -2,7 +2,7 @@
 
 Host A begins a sleep of 60 s at 12:00:00, stores its end as 12:01:00, and dies. The clock of host B is 3 s behind, so B
 must wake at its own 12:00:57. To find that out, both compare their clocks with the log's time, which the cluster gives
-to events. A stores its difference, the *skew*, in the record (`wait_fields`), and B subtracts its own (`convert`).
+to events. A stores its difference, the *skew*, in the record, and B subtracts its own.
 
 No wait may end early, also if somebody sets the host's wall time during the run. This clock ignores such a change.
 """

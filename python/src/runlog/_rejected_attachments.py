@@ -2,8 +2,8 @@
 
 A user sends a broken PDF, and run 1 fails. The PDF stays in the conversation, so run 2 would fail, too. Therefore:
 
-1. In run 1, the record of the model call names the PDF by a digest (`prompt_mark_of`).
-2. Run 2 reads that record before it builds its prompt (`read_rejected`), and puts a placeholder where the PDF was.
+1. In run 1, the record of the model call names the PDF by a digest.
+2. Run 2 reads that record before it builds its prompt, and puts a placeholder where the PDF was.
 """
 
 from ._api_types import JsonObject

@@ -36,7 +36,7 @@ def traceparent_for(method: str, path: str) -> bytes | None:
 class Spans:
     """Makes the cluster's span of a run or a step current, so that the program's own spans become its children.
 
-    The host computes the ids of these spans as the cluster does: it builds a span's name, and hashes it (`span_id`).
+    The host computes the ids of these spans as the cluster does: it builds a span's name, and hashes it.
     """
 
     def __init__(self, run_id: str, epoch: int, metadata: JsonObject | None) -> None:

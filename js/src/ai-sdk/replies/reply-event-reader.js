@@ -79,7 +79,8 @@ export async function followTake(conversation, reply, signal) {
  */
 async function streamsReplyTo(conversation, runId) {
   if (conversation.watchers.size > 0) return true;
-  // `begun` resolves with the reply of a request as soon as its run exists.
-  const replies = await Promise.all(conversation.requests.map(({ begun }) => begun.catch(() => undefined)));
+  const replies = await Promise.all(
+    conversation.requests.map(({ pendingReply }) => pendingReply.catch(() => undefined)),
+  );
   return replies.some((reply) => reply?.runId === runId);
 }

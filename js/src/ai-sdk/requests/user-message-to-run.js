@@ -61,39 +61,29 @@ function editQueued(log, request, thread, { queuedToCancel: replacedRuns }) {
 }
 
 /**
- * Creates the run that appends the user message to the branch, or begins a new branch with it. From the plan:
- * - `rewrite` is the branch that the run continues or changes. `rewrite.logged` has its messages as UI messages.
- * - `earlier` is the conversation before the new messages (`added`). Its unchanged messages are objects of `logged`.
- * - `replacesTurns` says that the newest branch loses turns, as after an edit.
- * - `openInterrupts` are those that the new run cancels with its `resume`.
+ * Creates the run that appends the user message to the branch, or begins a new branch with it.
  * @type {(log: Client, request: ChatRequest, thread: Thread, plan: Plan, canQueue: boolean) => Promise<string>}
  */
-async function startTurn(
-  log,
-  request,
-  thread,
-  { parent: rewrite, before: earlier, results: toolOutputs, added, replaces: replacesTurns, dismissed: openInterrupts },
-  canQueue,
-) {
+async function startTurn(log, request, thread, { parent, before, results, added, replaces, dismissed }, canQueue) {
   const { routeOptions, shown = [] } = request;
-  const previous = earlier.at(-1);
-  const { messages, branchPoint } = await rewrite.to([...earlier, ...added]);
+  const previous = before.at(-1);
+  const { messages, branchPoint } = await parent.to([...before, ...added]);
 
   // The outputs of the frontend's tools must follow their calls. On a new branch, `messages` has the copies of those
   // calls, so the outputs go just before the user message. Otherwise the calls are logged, and the outputs go first.
-  messages.splice(branchPoint ? -1 : 0, 0, ...toolOutputs);
+  messages.splice(branchPoint ? -1 : 0, 0, ...results);
   // A previous reply that the log lacks is a row of the app's own table. The frontend can have outputs for it, too.
   // `withRowVersion` marks them, so that the app does not drop the next save of that row as outdated.
-  if (previous?.role === "assistant" && !rewrite.logged.includes(previous))
+  if (previous?.role === "assistant" && !parent.logged.includes(previous))
     messages.splice(-1, 0, ...withRowVersion(outputsIn(shown, previous), thread));
 
   // A plain new message waits in the queue. A replacement, or a cluster without queues, needs a fixed parent run.
   const atEndOfBranch =
-    canQueue && !replacesTurns ? { onBusy: /** @type {const} */ ("enqueue") } : branchPointAfter(rewrite.branch);
+    canQueue && !replaces ? { onBusy: /** @type {const} */ ("enqueue") } : branchPointAfter(parent.branch);
   return ask(
     log,
     request,
-    { messages, resume: cancellingResume(openInterrupts) },
+    { messages, resume: cancellingResume(dismissed) },
     { ...(branchPoint ?? atEndOfBranch), ...(routeOptions && { onBusy: routeOptions.onBusy }) },
   );
 }

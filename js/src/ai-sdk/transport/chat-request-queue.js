@@ -26,8 +26,8 @@ import { openingChunks, replyChunks, streamOf } from "../replies/reply-stream.js
 
 /**
  * @typedef {Object} Request an entry of the queue
- * @property {Promise<Reply | undefined>} begun resolves when the run exists, or with undefined if there is no reply
- * @property {Reply} [reply] the result of `begun`
+ * @property {Promise<Reply | undefined>} pendingReply resolves when the run exists, or with undefined for no reply
+ * @property {Reply} [reply] the result of `pendingReply`
  * @property {boolean} [streams] whether the request has had its turn, and the SDK has got the stream of its reply
  * @property {boolean} [endsBeforeRun] whether the stream ends although its run can go on: the run has taken the next
  *   user message from its inbox, or the reply has nothing to stream. The stream of `replyChunks` sets it
@@ -98,8 +98,8 @@ export class ChatRequestQueue {
    */
   send({ messages: [...messages], abortSignal, ...sdkRequest }) {
     abortSignal?.throwIfAborted();
-    const { begun, baseline } = this.sender.send(messages, sdkRequest, this.#baselines);
-    return this.stream(begun, abortSignal, { baseline, earlier: [...this.requests] });
+    const { pendingReply, baseline } = this.sender.send(messages, sdkRequest, this.#baselines);
+    return this.stream(pendingReply, abortSignal, { baseline, earlier: [...this.requests] });
   }
 
   /**
@@ -112,7 +112,7 @@ export class ChatRequestQueue {
     const { reply: joined, baseline = this.#baselines[0] } = this.joining ?? {};
     if (joined instanceof Error) throw joined;
     this.#resumeCount++;
-    const begun = this.stopped.then(async () => {
+    const pendingReply = this.stopped.then(async () => {
       if (joined) return joined;
       const thread = await readThread(this.nodes, this.threadId);
       const [run] = thread.runs;
@@ -121,12 +121,12 @@ export class ChatRequestQueue {
       if (endedTooLongAgo) return undefined;
       return newestReply(this, thread);
     });
-    return this.stream(begun, signal, { baseline, replays: true, isShown: joined !== undefined });
+    return this.stream(pendingReply, signal, { baseline, replays: true, isShown: joined !== undefined });
   }
 
   /**
    * Waits for the turn of a request, and returns the stream of its reply, or null if there is no reply.
-   * @param {Promise<Reply | undefined>} begun
+   * @param {Promise<Reply | undefined>} pendingReply
    * @param {AbortSignal | undefined} signal
    * @param {object} options
    * @param {EditBaseline} [options.baseline] the baseline of the chat that reads the reply
@@ -135,15 +135,15 @@ export class ChatRequestQueue {
    * @param {boolean} [options.replays] whether the chat builds the reply from its start, and so needs its earlier parts
    * @param {boolean} [options.isShown] whether the chat already has the history before the reply, and needs no refresh
    */
-  async stream(begun, signal, { baseline = this.#unwatchedBaseline, earlier = [], replays, isShown }) {
-    const request = this.#addRequest(begun);
+  async stream(pendingReply, signal, { baseline = this.#unwatchedBaseline, earlier = [], replays, isShown }) {
+    const request = this.#addRequest(pendingReply);
     const { over } = request;
     const hasWaited = earlier.length > 0;
     const unlessOver = (/** @type {Promise<any>} */ promise) => unlessAborted(promise, over.signal);
     signal?.addEventListener("abort", () => this.#abortAll(), { signal: over.signal });
     try {
       await unlessOver(Promise.all(earlier.map(endOf)));
-      const reply = await unlessOver(begun);
+      const reply = await unlessOver(pendingReply);
       // While the run was queued, an earlier run may have taken its message. Then `reply` must point into that run.
       if (reply && hasWaited) await unlessOver(followTake(this, reply, over.signal));
       // The chat must have the history before the reply when the first chunk arrives. A reply `isSilent` if it has
@@ -158,7 +158,7 @@ export class ChatRequestQueue {
       }
     } catch (error) {
       // After an abort, the SDK no longer listens for errors. So a watcher reports a failed send.
-      if (over.signal.aborted) begun.catch((failure) => [...this.watchers][0]?.onError(failure));
+      if (over.signal.aborted) pendingReply.catch((failure) => [...this.watchers][0]?.onError(failure));
       over.abort();
       throw error;
     }
@@ -169,14 +169,14 @@ export class ChatRequestQueue {
 
   /**
    * Adds a request to `requests`, and removes it when it is over.
-   * @param {Promise<Reply | undefined>} begun
+   * @param {Promise<Reply | undefined>} pendingReply
    */
-  #addRequest(begun) {
+  #addRequest(pendingReply) {
     /** @type {Request} */
-    const request = { begun, over: new AbortController() };
+    const request = { pendingReply, over: new AbortController() };
     this.requests.push(request);
     this.version++;
-    begun.then(
+    pendingReply.then(
       (reply) => {
         request.reply = reply;
         this.version++;
@@ -204,9 +204,9 @@ export class ChatRequestQueue {
    * Keeps the watchers from joining the run of a request.
    * @param {Request} request
    */
-  #markStreamed({ begun }) {
+  #markStreamed({ pendingReply }) {
     for (const watcher of this.watchers)
-      begun.then(
+      pendingReply.then(
         (reply) => reply?.runId && watcher.view.streamed.add(reply.runId),
         () => {},
       );
@@ -226,13 +226,13 @@ export class ChatRequestQueue {
    * has been counted, and an unmount has removed the watcher. A chat without a watcher never cancels its run here.
    * @param {Request} request
    */
-  async #cancelIfUserStopped({ begun }) {
+  async #cancelIfUserStopped({ pendingReply }) {
     const watchersAtAbort = [...this.watchers];
     const resumesAtAbort = this.#resumeCount;
     await pause(0);
     const watcher = watchersAtAbort.find((earlier) => this.watchers.has(earlier));
     if (!watcher || resumesAtAbort !== this.#resumeCount) return;
-    const reply = await begun.catch(() => undefined);
+    const reply = await pendingReply.catch(() => undefined);
     if (!reply?.runId) return;
     const { runId } = reply;
     try {

@@ -45,8 +45,7 @@ export class MessageSender {
   }
 
   /**
-   * Creates the run for the last message. It returns the promise of the reply (`begun`), and the baseline of the chat
-   * that has sent the messages.
+   * Creates the run for the last message. It also returns the baseline of the chat that has sent the messages.
    * @param {any[]} messages
    * @param {any} request the other fields of the SDK's request
    * @param {EditBaseline[]} baselines of all chats that show the conversation
@@ -63,7 +62,7 @@ export class MessageSender {
     const userMessages = messages.filter(({ id, role }) => role === "user" && edits.added.has(id));
     for (const userMessage of userMessages) this.unsent.add(userMessage);
 
-    const begun = this.#createRun({ ...request, messages, edit })
+    const pendingReply = this.#createRun({ ...request, messages, edit })
       .then(
         (reply) => {
           // Without a run, the log has not got the edits, so the next request must find them again.
@@ -82,8 +81,8 @@ export class MessageSender {
       .finally(() => {
         for (const userMessage of userMessages) this.unsent.delete(userMessage);
       });
-    this.#sending = begun.catch(() => {});
-    return { begun, baseline };
+    this.#sending = pendingReply.catch(() => {});
+    return { pendingReply, baseline };
   }
 
   /**

@@ -5,7 +5,7 @@ merged into the delta before it. An append is "sealed" when it takes no more eve
 is sent, because a repeated request must have the same events.
 
 A "commit" is an append of its own, whose caller waits until it is stored. The "head" of a delta is the JSON of its
-event up to the text (`delta_head`), so the deltas of one message have the same head.
+event up to the text, so the deltas of one message have the same head.
 """
 
 import asyncio

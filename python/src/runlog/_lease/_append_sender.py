@@ -3,7 +3,7 @@
 A run has one request in progress at a time. Its sequence number lets a node recognize a retry. A retry must have the
 same events, so an append is *sealed* when it is first sent. It takes one of two ways:
 
-- Usually a task sends the queue, request by request (`_send_all`).
+- Usually a task sends the queue, request by request.
 - If the client is busy and the queue has only text, the run joins a *batch*, which is one request for many runs. The
   `AppendBatcher` fetches the text with `on_batch_send`, and reports with `on_batch_result`.
 """

@@ -1,7 +1,7 @@
 """Converts between exceptions and the records of failed steps.
 
 When the function of a step raises, the host stores the exception in the step's record (the `*_fields` functions). The
-agent then gets a StepFailed that is built from that record (`error_of`), so it gets the same error on each host.
+agent then gets a StepFailed that is built from that record, so it gets the same error on each host.
 
 That error can propagate, and fail an outer step or the whole run. Their records must name the original failure. So
 this module tags exceptions with hidden attributes, and later searches the chain of causes for these tags.

@@ -1,6 +1,6 @@
 """Moves work between the event loop of a run and other threads.
 
-Blocking user code goes from the event loop to a thread (`in_thread`). If that code calls a step, the call goes back to
+Blocking user code goes from the event loop to a thread. If that code calls a step, the call goes back to
 the event loop (`wait_in`, or `in_loop` if the thread has an event loop of its own).
 """
 

@@ -24,8 +24,7 @@ async def publish_results_at_start(execution: Execution) -> None:
 async def publish_results_at_end(execution: Execution) -> None:
     """Appends the remaining results, when the agent and its steps have ended."""
     tools = execution.journal.earlier_steps.tools
-    # A call can have another id in events (`original_id`) than in the transcript. Skip a tool if this run knows its
-    # call by that id.
+    # A call can have another id in the transcript. Skip a tool if this run knows its call by the original id.
     await _publish(execution, [tool for tool in tools if tool.original_id not in execution.has_result_by_call_id])
 
 

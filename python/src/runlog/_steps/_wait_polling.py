@@ -40,7 +40,7 @@ class WaitPoller:
         began = self._clock.now()
         new = [wait for wait in waits if wait.is_new]
         has_new_children = await self._create_children(new)
-        # An inbox needs the poll if the agent awaits it (`takes_message`), or else once, to warn of a missed message.
+        # An inbox needs the poll if the agent awaits it, or else once, to warn of a missed message.
         if any(wait.needs_message_poll for wait in new) and await self._requests.has_message():
             self._record_message(new)
         for wait in new:

@@ -25,7 +25,7 @@ def response_of(request: ModelRequest, stored: StoredReply) -> SdkResponse:
     responses = [stored.get("body"), *(frame.get("response") for frame in frames)]
     set_echoed_fields(responses, stored.get("echoed", []), request.body)
     # All JSON here is ASCII, because the SDK of Google would split a line at U+2028.
-    # Gemini can ask for the frames of a stream as one JSON array (`wants_array`).
+    # Gemini can ask for the frames of a stream as one JSON array.
     if "body" in stored or request.wants_array:
         content_type = "application/json"
         text = json.dumps(stored.get("body", frames))

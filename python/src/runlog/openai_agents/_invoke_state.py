@@ -32,8 +32,7 @@ _OWNER = "_runlog_invocation"
 class Caller:
     """The code that calls the SDK's `Runner`: the function `invoke`, or a running tool, handoff or guardrail.
 
-    It carries the options of `invoke`: the tools that must not run twice (`no_repeat`), the time limit of each tool
-    call (None for no limit), and whether the log stores the instructions of model calls.
+    It carries the options of `invoke`.
     """
 
     execution: Execution

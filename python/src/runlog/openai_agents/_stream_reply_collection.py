@@ -1,7 +1,7 @@
 """Reads the stream of a model, and finds out whether its reply is complete.
 
 A broken stream must not be stored as a reply. With Chat Completions, the SDK can report `response.completed` even if
-the connection ended early. So this module also watches the raw chunks, through a monkey patch (`chunk_reader`).
+the connection ended early. So this module also watches the raw chunks, through a monkey patch.
 """
 
 from collections.abc import AsyncIterator, Callable

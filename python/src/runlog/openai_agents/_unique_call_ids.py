@@ -2,7 +2,7 @@
 
 The log and the names of steps need unique ids within a reply. The SDK needs them within a prompt.
 
-An id can change on its way. The log has a hash instead of a long id (`logged_id`), and the transcript adds a suffix to
+An id can change on its way. The log has a hash instead of a long id, and the transcript adds a suffix to
 an id that was used before (`without_suffix` removes it).
 """
 

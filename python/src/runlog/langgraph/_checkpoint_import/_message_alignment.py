@@ -1,4 +1,4 @@
-"""Aligns the messages in the log (`logged`) with those in an app's old checkpointer (`stored`), by ids or by texts.
+"""Aligns the logged messages with those that an app's old checkpointer has stored, by ids or by texts.
 
 Two messages are *equal* if they have the same role and text.
 

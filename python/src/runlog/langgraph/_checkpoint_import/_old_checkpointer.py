@@ -63,7 +63,7 @@ class OldCheckpointer:
         return parent if parent and parent.checkpoint["id"] != saved.checkpoint["id"] else None
 
     async def last_until(self, root: CheckpointTuple, saved: CheckpointTuple | None) -> CheckpointTuple | None:
-        """Goes back from a subgraph's checkpoint (`saved`) to the last one that does not belong to a turn after `root`.
+        """Goes back from a subgraph's checkpoint to the last one that does not belong to a turn after `root`.
 
         `root` is the checkpoint of the outer graph at which the import ends.
         """

@@ -40,7 +40,7 @@ class RejectedAttachments:
             (rejected.conversation[file.index]["id"], name) for file in accepted for name in _names_of([file])
         }
         self._rejected_names = _names_of(all_files) - _names_of(accepted)
-        # The names under which files were last sent (`sent_as`), if their original is accepted in some message. Only
+        # The names under which files were last sent, if their original is accepted in some message. Only
         # these names can be accepted again by `accept_resent_files`.
         accepted_originals = {file.name for file in accepted}
         self._converted_names_of_accepted = {file.sent_as for file in all_files if file.name in accepted_originals}
