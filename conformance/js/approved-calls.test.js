@@ -277,6 +277,9 @@ async function playChat(host, seed) {
           (await chat.turn({ resume: decision(shown, { approved: false }) }, pick({}, { onModel: breakOff }))).paid,
           [],
         );
+      // TanStack AI also asks for the approval of an open call that another server has written.
+      for (const { runId } of await chat.listed())
+        if (!listed.some((before) => before.runId === runId)) askers.push(runId);
       if (!(isFresh = action === "request" || action === "regenerate")) continue;
       if (action === "regenerate") askers = askers.slice(0, -1);
       const branch =
