@@ -19,14 +19,15 @@ const (
 	// Blocks puts an empty line after each of them. Many readers cut a stream at empty lines, and skip a block that begins with
 	// a comment or a retry. They would lose an event that shares its block.
 	Blocks Framing = iota
-	// Lines makes them a part of the next event. It is for httpx-sse, which yields an event without data for such a block.
+	// Lines makes them a part of the next event. It is for httpx-sse and httpx2, which yield an event without data for such a block.
 	Lines
 )
 
-// FramingFor returns the framing for a request. It recognises httpx-sse by the headers that it sends: see
+// FramingFor returns the framing for a request. It recognises httpx-sse and the method sse of httpx2 by their headers: see
 // docs/internals/workarounds.md.
 func FramingFor(request http.Header) Framing {
-	if strings.HasPrefix(request.Get("User-Agent"), "python-httpx/") && request.Get("Cache-Control") == "no-store" {
+	product, _, _ := strings.Cut(request.Get("User-Agent"), "/")
+	if (product == "python-httpx" || product == "python-httpx2") && request.Get("Cache-Control") == "no-store" {
 		return Lines
 	}
 	return Blocks

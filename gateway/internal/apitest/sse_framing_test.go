@@ -22,6 +22,9 @@ func TestOnlyHTTPXSSEGetsNoEmptyBlocks(t *testing.T) {
 		{"python-httpx/0.28.1", "", "\n"},
 		{"python-httpx/0.28.1", "no-cache", "\n"},
 		{"python-httpx/0.28.1", "no-store", ""},
+		{"python-httpx2/2.18.4", "", "\n"},
+		{"python-httpx2/2.18.4", "no-store", ""},
+		{"python-httpx-other/1.0", "no-store", "\n"},
 	}
 	for _, route := range []string{
 		"GET /v1/runs/r/events", "GET /v1/runs/r/events?envelope=true", "GET /v1/runs/r/events?join=snapshot",

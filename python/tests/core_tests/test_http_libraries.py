@@ -1,4 +1,4 @@
-"""Programs read the events with requests, httpx-sse, or the package of an earlier release."""
+"""Programs read the events with requests, httpx-sse, httpx2, or the package of an earlier release."""
 
 import json
 import os
@@ -12,6 +12,7 @@ from functools import partial
 from pathlib import Path
 
 import httpx
+import httpx2
 import pytest
 import requests
 from httpx_sse import connect_sse
@@ -57,6 +58,19 @@ def test_httpx_sse_yields_only_events(cluster: Cluster, path: str) -> None:
     run_id, _ = start_run(cluster, "Å")
     with connect_sse(cluster.http, "GET", path.format(run_id) + "live=false") as source:
         received = [event.json() for event in source.iter_sse()]
+    assert received
+    assert all(received)
+
+
+@pytest.mark.parametrize("path", ["/v1/runs/{}/events?", "/v1/threads/{}/events?", "/v1/changes?prefix={}&"])
+def test_httpx2_yields_only_events(cluster: Cluster, path: str) -> None:
+    run_id, _ = start_run(cluster, "Å")
+    cluster.get(f"/v1/runs/{run_id}")  # the node has applied the append after this read
+    with (
+        httpx2.Client(base_url=cluster.urls[0], timeout=60, trust_env=False) as client,
+        client.sse(path.format(run_id) + "live=false") as source,
+    ):
+        received = [event.json() for event in source]
     assert received
     assert all(received)
 
