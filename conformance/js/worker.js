@@ -11,6 +11,10 @@ const sleep = (/** @type {number} */ ms) => new Promise((done) => setTimeout(don
 const agentFor = (ms) => (/** @type {import("@runlog/client").RecordContext} */ run) =>
   run.step("model", () => sleep(run.takenOver ? 0 : ms));
 
+async function* greeting() {
+  yield { type: "TEXT_MESSAGE_CHUNK", messageId: "m", role: "assistant", delta: "Hello" };
+}
+
 const handler = log.handler(
   async (run) => {
     for (const name of ["first", "second"]) await run.step(name, () => sleep(1000));
@@ -26,7 +30,9 @@ export default {
    */
   async fetch(request, _, context) {
     const { pathname, searchParams } = new URL(request.url);
+    if (pathname === "/ready") return new Response();
     if (pathname === "/wake") return handler(request);
+    if (pathname === "/events") return Response.json(await (await log.record(greeting, { runId: "events" })).done);
     const run = await log.record(agentFor(Number(searchParams.get("ms"))), {
       runId: pathname.slice(1),
       waitMs: 600_000,

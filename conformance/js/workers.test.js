@@ -55,7 +55,7 @@ before(async () => {
     "the worker",
     () => (
       assert.equal(workerd.exitCode, null),
-      record("first", "ms=0").then(
+      fetch(`http://${address}/ready`).then(
         () => true,
         () => false,
       )
@@ -69,8 +69,17 @@ const record = async (runId, query) => assert.equal((await fetch(`http://${addre
 const endOf = (/** @type {string} */ runId) =>
   until(`the end of ${runId}`, async () => [await log.run(runId)].find((run) => run?.ended));
 
+// The package tries to turn AsyncLocalStorage off until an agent has used steps. So this test comes first.
+it("records an agent that returns events", async () => {
+  const response = await fetch(`http://${address}/events`);
+  assert.equal(response.status, 200);
+  const { messages } = await log.transcript("events");
+  assert.deepEqual([(await response.json()).status, messages.map(({ content }) => content)], ["completed", ["Hello"]]);
+});
+
 describe("a client at module level", { concurrency: true }, () => {
   it("renews the leases of later requests, and hears their cancels", async () => {
+    await record("first", "ms=0");
     await endOf("first");
     await Promise.all([record("short", "ms=10"), record("long", "ms=25000")]);
     const left = async () => (await log.run("long"))?.lease?.expiresInMs ?? 0;

@@ -61,7 +61,11 @@ export function followAgent() {
   agents.count++;
   return () => {
     agents.count--;
-    if (agents.count === 0) storage.disable?.();
+    try {
+      if (agents.count === 0) storage.disable?.();
+    } catch {
+      // Cloudflare Workers has the method, but it throws. The tracking then stays on, which only costs time.
+    }
   };
 }
 
