@@ -42,7 +42,7 @@ class Outcome:
     - `cancelled`: somebody cancelled the run.
     - `fenced`: another host took the run over.
     - `ended`: the run ended without this host, for example as lost.
-    - `released`: this host gave the run up. Another host can continue it.
+    - `released`: this host gave the run up, or no node has confirmed its end. Another host can continue an open run.
     """
     result: Any = None
     """What the agent returned."""
@@ -164,6 +164,8 @@ class Hosting:
 
     async def _leave(self, work: asyncio.Task[Outcome]) -> Outcome:
         stop = await leave_stopped_run(self._hosted, work)
+        if self._ending and self._ending.status == stop.status and not stop.error:  # the terminal event was only late
+            return self._ending
         return Outcome(self._held_run.run_id, stop.status, error=stop.error)
 
     async def _clean_up(self) -> None:

@@ -8,7 +8,8 @@ The reason of the stop is a RunlogError. Its code decides what the host still wr
 - `cancelled`: the host closes what is open, and has the cluster end the run.
 - `released`: the host gives up its lease, because it shuts down or the run only waits.
 
-These final requests go through `drain_deadline.send`, which limits their time.
+These final requests go through `drain_deadline.send`, which limits their time. If no node confirms the end of the run,
+the status is `released`, because the run may still be open.
 """
 
 import asyncio
@@ -27,6 +28,8 @@ from ._run_end_delay import delay_end
 from ._run_ending import store_failure
 
 _POLL_INTERVAL = 0.5  # between two checks of a stopped run whose code has not returned
+# For the requests that end a run. An election alone can delay a write for 10 s, which is all that a release gets.
+_END_TIME = 30.0
 
 
 class Stop(NamedTuple):
@@ -72,11 +75,11 @@ async def _cancel_tasks(hosted: HostedRun, agent_task: asyncio.Task[Any]) -> Non
 async def _fail_or_offer_to_other_code(hosted: HostedRun, reason: RunlogError) -> Stop:
     # If a request fails, the next host meets the same error and ends the run.
     with contextlib.suppress(RunlogError, asyncio.TimeoutError):
-        if await hosted.host.leases.drain_deadline.send(_offer_to_other_code(hosted, reason)):
-            return Stop("released", reason)
-        await delay_end(hosted, "failed")  # the end can start other work, which must not overlap with running steps
-        await hosted.host.leases.drain_deadline.send(store_failure(hosted, reason))
-    return Stop("failed", reason)
+        if not await hosted.host.leases.drain_deadline.send(_offer_to_other_code(hosted, reason)):
+            await delay_end(hosted, "failed")  # the end can start other work, which must not overlap with running steps
+            await hosted.host.leases.drain_deadline.send(store_failure(hosted, reason), _END_TIME)
+            return Stop("failed", reason)
+    return Stop("released", reason)
 
 
 async def _offer_to_other_code(hosted: HostedRun, reason: RunlogError) -> bool:
@@ -97,18 +100,28 @@ async def _offer_to_other_code(hosted: HostedRun, reason: RunlogError) -> bool:
 async def _report_stop(hosted: HostedRun, reason: RunlogError) -> Stop:
     """Releases a stopped run, or reads it if the cluster has ended it already."""
     run_id = hosted.held_run.run_id
+    drain_deadline = hosted.host.leases.drain_deadline
     has_ended = reason.code in ("run_ended", "run_deleted")
     run: JsonObject = {}  # stays empty if the run is still open, or if the request fails
-    with contextlib.suppress(RunlogError, asyncio.TimeoutError):
-        run = await hosted.host.leases.drain_deadline.send(
-            _ended_run(hosted) if has_ended else _release(hosted, reason)
-        )
+    try:
+        if reason.code == "cancelled":
+            run = await drain_deadline.send(_release(hosted, reason), _END_TIME)
+        else:
+            run = await drain_deadline.send(_ended_run(hosted) if has_ended else _release(hosted, reason))
+    except RunlogError as error:
+        if (reason.code, error.code) == ("cancelled", "run_deleted"):  # as by `delete_thread` with `cancel`
+            return Stop("cancelled")
+    except asyncio.TimeoutError:
+        pass
     # The timeout of a run reaches its host as a cancel. Only the error of the ended run tells them apart.
     if (run.get("error") or {}).get("code") == RUN_TIMEOUT:
         return Stop("failed", RunlogError(RUN_TIMEOUT, f"run {run_id} has timed out", run))
-    if "cancelled" in (run.get("status"), reason.code):
+    if run.get("status") == "cancelled":
         return Stop("cancelled")
-    if has_ended:
+    # The agent's own terminal event may have arrived before the cancel took effect.
+    if reason.code == "cancelled" and run.get("status") in ("completed", "waiting", "failed"):
+        return Stop(run["status"])
+    if run or has_ended:
         return Stop("ended", reason)
     return Stop("released", None if reason.code == "released" else reason)
 
