@@ -926,11 +926,11 @@ export interface Outcome {
   /**
    * - `completed`, `waiting` (for a decision of the user), `failed`: the run ended as the source ended, or has timed
    *   out.
-   * - `cancelled`: somebody requested the end of the run.
+   * - `cancelled`: the run ended at somebody's request.
    * - `fenced`: another host has the run.
    * - `ended`: the cluster ended the run.
    * - `released`: this client gave the run up, for example because it sleeps, or because `serve` cannot follow its
-   *   records. Another host can continue it.
+   *   records. Another host can continue it. It is also the status if no node has confirmed the end of the run.
    */
   status: "completed" | "waiting" | "failed" | "cancelled" | "fenced" | "ended" | "released";
   /** The number of events in the log. */

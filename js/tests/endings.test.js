@@ -8,7 +8,7 @@ import { promisify } from "node:util";
 import { setImmediate as later } from "node:timers/promises";
 import { StepFailed, runlog } from "../index.js";
 import { killHosts, recordsOf, startHost } from "./hosts.js";
-import { startCluster, until } from "./stage.js";
+import { refusal, startCluster, until } from "./stage.js";
 
 /** @typedef {import("../index.js").RecordContext} Run */
 
@@ -150,6 +150,26 @@ describe("a timeout", { concurrency: true }, () => {
     const { status, error } = await served(t, (run) => run.step("hangs", never), { ask: { timeoutMs: 200 } });
     assert.deepEqual([status, error.code], ["failed", "run_timeout"]);
   });
+});
+
+describe("the outcome after a cancel", { concurrency: true }, () => {
+  for (const [code, httpStatus, expected] of /** @type {const} */ ([
+    ["forbidden", 403, "released"],
+    ["run_deleted", 410, "cancelled"],
+  ]))
+    it(`is ${expected} if the last requests get ${code}`, async (t) => {
+      /** @type {AbortSignal | undefined} */
+      let stopped;
+      const host = runlog(cluster.urls, {
+        leaseMs: 600_000,
+        fetch: async (...request) => (stopped?.aborted ? refusal(httpStatus, code) : fetch(...request)),
+      });
+      t.after(() => host.close());
+      const run = await host.record(({ step }) => step("hangs", never));
+      stopped = run.signal;
+      await log.cancel(run.runId, { withinMs: 600_000 });
+      assert.equal((await run.done).status, expected);
+    });
 });
 
 describe("an error", { concurrency: true }, () => {

@@ -67,7 +67,7 @@ export async function executeClaimedRun(log, heldRun, run, agent, { onTakeover, 
  */
 function printFailure(runId, { status, error }) {
   if (!error || (status !== "released" && status !== "failed")) return;
-  const wasGivenBack = hasCode(error, "steps_diverged") && status === "released";
-  const what = wasGivenBack ? `this host gives run ${runId} back` : `run ${runId} failed`;
+  const leaves = hasCode(error, "steps_diverged") ? `gives run ${runId} back` : `cannot continue run ${runId}`;
+  const what = status === "failed" ? `run ${runId} failed` : `this host ${leaves}`;
   console.error(`runlog: ${what}:`, error);
 }

@@ -5,6 +5,8 @@
 //   another host has the run            does nothing                                "fenced"
 //   the run was ended or deleted        reads how it has ended                      "ended"
 //   any other, such as a drain          gives it up, for another host to continue   "released"
+//
+// If no node confirms the end of a run, the status is "released", because the run may still be open.
 import { readRun } from "../cluster/api-paths.js";
 import { CallInDoubt } from "../cluster/proxy-rejected-writes.js";
 import { RunlogError, hasCode } from "../errors.js";
@@ -25,7 +27,7 @@ const endPollMs = 20;
  * @returns {Promise<Outcome>}
  */
 export function leaveRun(nodes, heldRun, error, codeEnded) {
-  if (hasCode(error, "cancelled")) return leaveCancelledRun(nodes, heldRun, codeEnded);
+  if (hasCode(error, "cancelled")) return leaveCancelledRun(nodes, heldRun, error, codeEnded);
   if (hasCode(error, "fenced", "epoch_required"))
     return Promise.resolve({ status: "fenced", tail: heldRun.tail, error });
   if (hasCode(error, "run_ended", "run_deleted")) return leaveEndedRun(nodes, heldRun, error);
@@ -35,18 +37,22 @@ export function leaveRun(nodes, heldRun, error, codeEnded) {
 /**
  * @param {Nodes} nodes
  * @param {HeldRun} heldRun
+ * @param {unknown} error
  * @param {Promise<unknown>} codeEnded
  * @returns {Promise<Outcome>}
  */
-async function leaveCancelledRun(nodes, heldRun, codeEnded) {
+async function leaveCancelledRun(nodes, heldRun, error, codeEnded) {
   // If the run's end would start other work, such as the next run under a concurrency limit, let the code end first.
   await heldRun.awaitFunctions?.(codeEnded);
   await heldRun.release(0).catch(() => {}); // with 0 ms for a takeover, the cluster ends the run at once
   const run = await waitForEnd(nodes, heldRun);
-  const { status, tail } = run;
+  const { ended, status, tail } = run;
+  if (!ended) return { status: "released", tail, error };
+  if (!status) return { status: "cancelled", tail }; // the run is deleted, as by `deleteThread` with `cancel`
   // The agent's own terminal event may have arrived before the cancel took effect.
   const hasEndedByItself = status === "completed" || status === "waiting" || status === "failed";
-  return outcomeIfTimedOut(run) ?? { status: hasEndedByItself ? status : "cancelled", tail };
+  if (!hasEndedByItself && status !== "cancelled") return { status: "ended", tail, error };
+  return outcomeIfTimedOut(run) ?? { status, tail };
 }
 
 /**
@@ -121,7 +127,7 @@ async function tailOf(nodes, heldRun) {
  * tail.
  * @param {Nodes} nodes
  * @param {HeldRun} heldRun
- * @returns {Promise<{ status?: string, tail: number, error?: { code?: string, message: string } }>}
+ * @returns {Promise<{ ended?: boolean, status?: string, tail: number, error?: { code?: string, message: string } }>}
  */
 async function waitForEnd(nodes, heldRun) {
   const deadline = Date.now() + endWaitMs;
@@ -145,11 +151,12 @@ const outcomeIfTimedOut = ({ error, tail }) =>
     : undefined;
 
 /**
- * Reads a run after the end of the work. It returns undefined if that fails.
+ * Reads a run after the end of the work. It returns undefined if that fails. A deleted run has ended without a status.
  * @param {Nodes} nodes
  * @param {HeldRun} heldRun
  */
 const tryReadRun = (nodes, heldRun) =>
-  readRun(nodes, heldRun.runId, heldRun.lastRequest).catch((error) =>
-    error instanceof RunlogError ? undefined : Promise.reject(error),
-  );
+  readRun(nodes, heldRun.runId, heldRun.lastRequest).catch((error) => {
+    if (hasCode(error, "run_deleted")) return { ended: true, tail: heldRun.tail };
+    return error instanceof RunlogError ? undefined : Promise.reject(error);
+  });
