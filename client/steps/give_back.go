@@ -21,7 +21,7 @@ func (x *execution) leaveDiverged(ctx context.Context, why error) error {
 		case err == nil:
 			return fmt.Errorf("%w: %w", client.ErrReleased, why)
 		case !errors.Is(err, client.ErrUpgradePending):
-			return fmt.Errorf("%w, after the work was stopped: %w", err, why)
+			return notEnded(err, why)
 		}
 	}
 	// The run cannot be given back: it is not from a claim, this is a crash test, or the cluster is too old.
@@ -32,10 +32,21 @@ func (x *execution) leaveDiverged(ctx context.Context, why error) error {
 func (x *execution) failStopped(ctx context.Context, code string, why error) error {
 	// The failure can start a deferred child, such as a cleanup. Steps that have timed out but still run get time to end first.
 	x.awaitFunctionsBefore(x.hostCtx, event.StatusFailed)
-	if _, err := x.handle.Append(ctx, errorEvent(event.RunError{Message: why.Error(), Code: code}, nil)); err != nil {
-		return x.release(ctx, why) // the next host will meet the same error
+	_, err := x.handle.Append(ctx, errorEvent(event.RunError{Message: why.Error(), Code: code}, nil))
+	if err == nil {
+		return why
 	}
-	return why
+	// The next host will meet the same error.
+	if released := x.release(ctx, why); errors.Is(released, client.ErrReleased) {
+		return released
+	}
+	return notEnded(err, why)
+}
+
+// notEnded returns the result of Run for a run that this host could neither end nor release. It has only the text of why,
+// because a result that matches why says that the run has failed.
+func notEnded(err, why error) error {
+	return fmt.Errorf("%w, after the work was stopped: %v", err, why)
 }
 
 // giveBack returns a claimed run to the cluster, which offers it to other hosts but not to this one. It keeps trying while
