@@ -1,9 +1,10 @@
 """A proxy in front of a node, which fails as networks do."""
 
 import http.server
+import ssl
 import threading
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from email.message import Message
 
 import httpx
@@ -23,15 +24,21 @@ def refusal(status: int, code: str) -> tuple[int, bytes]:
 @contextmanager
 def proxy(node: str, fault: Fault, saw: Callable[[str, Message], object] = lambda *_: None) -> Iterator[str]:
     """`saw` gets the path and the headers of each request."""
-    client = httpx.Client(base_url=node, timeout=60, trust_env=False)
+    tls_context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)  # unused, but httpx would load its certificates each time
 
     class Handler(http.server.BaseHTTPRequestHandler):
+        def handle(self) -> None:
+            with suppress(httpx.TransportError, ConnectionError):  # if one side leaves, the other loses its connection
+                super().handle()
+
         def forward(self) -> None:
             body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
             saw(self.path, self.headers)
             what = fault(self.command, self.path.partition("?instance=")[0])
             if what in (None, "after"):
-                response = client.request(self.command, self.path, content=body, headers=self.headers.items())
+                # A long poll can outlast the proxy, so each request has a client that only its own thread closes.
+                with httpx.Client(base_url=node, timeout=60, trust_env=False, verify=tls_context) as client:
+                    response = client.request(self.command, self.path, content=body, headers=self.headers.items())
                 what = what or (response.status_code, response.content)
             if isinstance(what, tuple):
                 self.send_response(what[0])
@@ -44,7 +51,7 @@ def proxy(node: str, fault: Fault, saw: Callable[[str, Message], object] = lambd
         def log_message(self, *_: object) -> None:
             pass
 
-    with client, http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler) as server:
+    with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler) as server:
         threading.Thread(target=server.serve_forever, args=[0.05]).start()
         try:
             yield f"http://127.0.0.1:{server.server_port}"

@@ -1,11 +1,13 @@
 """The appends of many runs share requests. A proxy counts them. Like many reverse proxies, it holds data back."""
 
 import asyncio
+import json
 import re
 import uuid
 from collections import Counter
 from collections.abc import AsyncIterator, Awaitable, Callable
-from contextlib import asynccontextmanager, suppress
+from contextlib import asynccontextmanager, closing, suppress
+from functools import partial
 from typing import Any
 from urllib.parse import urlsplit
 
@@ -14,6 +16,7 @@ import pytest
 
 import runlog
 from cluster import Cluster
+from runlog._cluster._request_failures import is_transient
 from stage import until
 
 SHARED, SINGLE, RENEWAL = "POST /v1/append", "POST /v1/runs/*/events", "PUT /v1/leases"
@@ -27,6 +30,9 @@ class Proxy:
         self.connections: list[asyncio.Task[Any] | None] = []
         self.most_open = 0
         """The most connections at a time. A busy machine needs more in total, because idle connections expire."""
+        self._open: set[asyncio.StreamWriter] = set()
+        self.is_patient = False
+        """Whether it repeats a request until the node has carried it out. The client then notices no election."""
         self.fault: str | int | None = None
         """For shared requests: when the connection breaks, or the status of the response."""
         self.unstuck = asyncio.Event()
@@ -37,11 +43,11 @@ class Proxy:
 
     async def serve(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         self.connections.append(asyncio.current_task())
-        self.most_open = max(self.most_open, sum(not task.done() for task in filter(None, self.connections)))
-        with suppress(asyncio.IncompleteReadError, ConnectionError):
+        # If one side breaks its connection, so does the proxy on the other side.
+        with closing(writer), suppress(asyncio.IncompleteReadError, ConnectionError, httpx.TransportError):
             while await self._forward(reader, writer):
                 pass
-        writer.close()
+        self._open.discard(writer)
 
     async def _forward(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> bool:
         first, *lines = (await reader.readuntil(b"\r\n\r\n")).decode().strip().split("\r\n")
@@ -49,6 +55,9 @@ class Proxy:
         headers = dict(line.split(": ", 1) for line in lines)
         body = await reader.readexactly(int(headers.get("Content-Length", 0)))
         route = f"{method} {re.sub('runs/[^/]+', 'runs/*', urlsplit(target).path)}"
+        if route != RENEWAL:  # one thread sends these, and leaves a connection behind after each timeout
+            self._open.add(writer)
+            self.most_open = max(self.most_open, len(self._open) + 1)
         fault = self.fault if route == SHARED else None
         if route == "POST /v1/cancels":
             target = "/v1/unknown"  # as on an older node. Only appends and renewals report a cancel
@@ -61,13 +70,29 @@ class Proxy:
         if isinstance(fault, int):
             response = httpx.Response(fault, text="<html>Not from a node</html>")
         else:
-            response = await self.node.request(method, target, content=body, headers=headers)
+            send = partial(self.node.request, method, target, content=body, headers=headers)
+            response = await (until(lambda: final_response(send)) if self.is_patient else send())
         if fault == "after":
             return False
         data, connection = response.content, response.headers.get("Connection", "keep-alive")
         head = f"HTTP/1.1 {response.status_code} -\r\nContent-Length: {len(data)}\r\nConnection: {connection}\r\n\r\n"
         writer.write(head.encode() + (data[: len(data) // 2] if fault == "half" else data))
         return fault != "half"
+
+
+async def final_response(send: Callable[[], Awaitable[httpx.Response]]) -> httpx.Response | None:
+    """Returns the response without its heartbeats, or None if the request or one of its appends must be repeated."""
+    try:
+        response = await send()
+    except httpx.TransportError:
+        return None
+    if is_transient(response.status_code):
+        return None
+    if response.url.path != "/v1/append":
+        return response
+    results = [line for line in response.content.splitlines(keepends=True) if line.strip()]
+    is_stored = sum("tail" in json.loads(line) for line in results) == response.request.content.count(b"\n")
+    return httpx.Response(response.status_code, content=b"".join(results)) if is_stored else None
 
 
 @asynccontextmanager
@@ -77,6 +102,7 @@ async def behind_proxy(cluster: Cluster) -> AsyncIterator[tuple[runlog.Client, P
         url = f"http://127.0.0.1:{server.sockets[0].getsockname()[1]}"
         async with runlog.Client(url, lease=8, takeover=600) as log:  # late renewals must not lose the runs
             yield log, proxy
+        server.close()  # a late renewal must not begin a request while the proxy closes its client
         await asyncio.gather(*filter(None, proxy.connections))
 
 
@@ -130,17 +156,25 @@ async def assert_all_count(cluster: Cluster, go: Go) -> None:
 
 
 async def test_400_runs_need_few_connections_and_requests(cluster: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("runlog._cluster._append_batching._SLOW_TIME", 600)  # or the counts depend on the machine
+    # After one timeout or error, each append of a shared request is repeated alone. Without both, the counts follow
+    # from the order of the requests, and not from the speed of the machine.
+    for limit in ("_SHORT_TIME", "_RESPONSE_TIME", "_POLL_GRACE_TIME"):
+        monkeypatch.setattr(f"runlog._cluster._retry_policy.{limit}", 600)
+    monkeypatch.setattr("runlog._cluster._connections.CONNECT_TIME", 600)
+    monkeypatch.setattr("runlog._cluster._append_batching._SLOW_TIME", 600)
     async with behind_proxy(cluster) as (log, proxy):
+        proxy.is_patient = True
         _, go = await start_runs(log, [counting] * 400)
         await until(lambda: any(route == RENEWAL and body.count(b"runId") == 400 for route, body in proxy.requests))
         earlier = len(proxy.requests)
         await assert_all_count(cluster, go)
-        print(f"2400 appends in {len(proxy.requests) - earlier} requests, {proxy.most_open} connections")
-        assert len(proxy.requests) - earlier < 880
+        requests = sum(route != RENEWAL for route, _ in proxy.requests[earlier:])  # a timer sends the renewals
+        print(f"2400 appends in {requests} requests, {proxy.most_open} connections")
+        assert requests < 400
         assert proxy.most_open < 400 / 5
         others = [route for route, _ in proxy.requests if route not in (SHARED, SINGLE, RENEWAL)]
-        # A run is created, and its records, events and branch are read once. A busy machine repeats some requests.
+        print(Counter(others))
+        # A run is created, and its records, events and branch are read once.
         assert len(others) < 4.5 * 400
 
 
