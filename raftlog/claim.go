@@ -36,6 +36,9 @@ type Picked struct {
 	Waited time.Duration
 	// Unknown is set between nodes if the leader cannot say whether it has acquired runs.
 	Unknown bool
+	// Overtaken is set between nodes if the leader has not begun the call. Newest is its last call: see claim_call_order.go.
+	Overtaken bool
+	Newest    arrival
 }
 
 // Claims brings the claims of this node's clients to the leader.
@@ -82,7 +85,10 @@ func (cs Claims) request(ctx context.Context, c event.Claim, wait time.Duration)
 	l, waitEnd, maybeAcquired := cs.lessorClient, time.Now().Add(wait), false
 	for giveUp := time.Now().Add(l.leaderWait); ; {
 		changed, began := l.leadership.changed.C(), time.Now()
-		picked, err := cs.requestOnce(ctx, changed, &PickArgs{c, time.Until(waitEnd)})
+		picked, err := cs.requestOnce(ctx, changed, c, time.Until(waitEnd))
+		if err == nil && picked.Overtaken {
+			continue // the leader is there, and has said what the next call must know
+		}
 		if err == nil {
 			return picked, nil
 		}
@@ -110,16 +116,17 @@ func (cs Claims) request(ctx context.Context, c event.Claim, wait time.Duration)
 }
 
 // requestOnce is one attempt, at this node if it leads, and otherwise at the leader. It ends when the leader changes.
-func (cs Claims) requestOnce(ctx context.Context, changed <-chan struct{}, args *PickArgs) (picked Picked, err error) {
+func (cs Claims) requestOnce(ctx context.Context, changed <-chan struct{}, c event.Claim, wait time.Duration) (picked Picked, err error) {
 	l := cs.lessorClient
 	if lt := l.leadership.leaderTerm.Load(); lt != nil {
-		return cs.assigner.pick(ctx, lt, args)
+		return cs.assigner.pick(ctx, lt, c, wait, nil)
 	}
 	leader, ok := l.leadership.remoteLeader()
 	if !ok {
 		return picked, errNotReady
 	}
-	ctx, cancel := context.WithTimeout(ctx, max(args.Wait, 0)+l.leaderWait)
+	args := l.pickArgs(c, wait)
+	ctx, cancel := context.WithTimeout(ctx, max(wait, 0)+l.leaderWait)
 	// Cancel the call if the leader changes, so that the claim does not keep waiting at the old leader.
 	watched := make(chan struct{})
 	go func() {
@@ -133,10 +140,13 @@ func (cs Claims) requestOnce(ctx context.Context, changed <-chan struct{}, args 
 	err = l.requests.Call(ctx, leader, "Pick", args, &picked)
 	cancel()
 	<-watched
+	if err == nil {
+		l.heard.Store(new(picked.Newest))
+	}
 	switch {
 	case picked.Unknown:
 		return Picked{}, ErrOutcomeUnknown
-	case err != nil && args.Claim.Checked > 0:
+	case err != nil && args.Checked > 0:
 		// The leader was allowed to acquire runs for this claim. So a call that may have arrived has an unknown outcome.
 		return picked, forwardError(err)
 	}
@@ -190,6 +200,24 @@ func (cs Claims) Unclaimed(runs event.ReadyRuns) (newestHost uint64, ok bool) {
 type PickArgs struct {
 	Claim event.Claim
 	Wait  time.Duration
+	// Checked replaces that of the claim. Earlier versions do not keep the calls of a claim in order. They neither send nor read
+	// this field, so no run is acquired for a call from or to such a node.
+	Checked uint64
+	// Heard is the leader's newest call of which the follower knows: see claim_call_order.go.
+	Heard arrival
+}
+
+func (l *lessorClient) pickArgs(c event.Claim, wait time.Duration) *PickArgs {
+	args := &PickArgs{Claim: c, Wait: wait}
+	args.Claim.Checked = 0
+	// After its wait, a claim asks only for picks. The leader never rejects such a call as overtaken, so the retries end.
+	if wait > 0 {
+		args.Checked = c.Checked
+	}
+	if heard := l.heard.Load(); heard != nil {
+		args.Heard = *heard
+	}
+	return args
 }
 
 // WithdrawReply is the response to the withdrawal of a claim.
@@ -207,9 +235,18 @@ func (s *connection) Pick(args *PickArgs, reply *Picked) (err error) {
 	}
 	ctx, cancel := context.WithTimeout(s.ctx, max(args.Wait, 0)+s.n.cfg.HoldFor)
 	defer cancel()
-	if *reply, err = s.n.assigner.pick(ctx, lt, args); errors.Is(err, ErrOutcomeUnknown) {
-		// net/rpc sends no reply together with an error, and only the text of that error. So a field reports this outcome.
-		reply.Unknown, err = true, nil
+	args.Claim.Checked = args.Checked
+	// A call that gets only picks may come late, because its picks soon go to other claims.
+	var heard *arrival
+	if args.Checked > 0 {
+		heard = &args.Heard
+	}
+	*reply, err = s.n.assigner.pick(ctx, lt, args.Claim, args.Wait, heard)
+	reply.Newest = s.n.assigner.newestArrival(lt)
+	// net/rpc sends no reply together with an error, and only the text of that error. So fields report these outcomes.
+	reply.Unknown, reply.Overtaken = errors.Is(err, ErrOutcomeUnknown), errors.Is(err, errOvertaken)
+	if reply.Unknown || reply.Overtaken {
+		return nil
 	}
 	return err
 }

@@ -28,17 +28,20 @@ type assigner struct {
 	// The lessor's lock guards these.
 	inFlight    map[event.IdempotencyKey]*assignment // assignments whose entries have no outcome yet
 	undelivered map[*lease.Waiter]*assignment        // assignments that their claims have not taken yet
+	arrivals    arrivals
 }
 
-// pick responds to a claim during one leader term.
-func (a *assigner) pick(ctx context.Context, lt *leaderTerm, args *PickArgs) (picked Picked, err error) {
+var errOvertaken = errors.New("another call of the claim may have arrived since this one was sent")
+
+// pick responds to a claim during one leader term. With heard, it returns errOvertaken for a call that may be out of order.
+func (a *assigner) pick(ctx context.Context, lt *leaderTerm, c event.Claim, wait time.Duration, heard *arrival) (picked Picked, err error) {
 	l, began := a.lessor, time.Now()
 	changed := l.leadership.changed.C()
-	w, err := a.enter(ctx, lt, args.Claim)
+	w, err := a.enter(ctx, lt, c, heard)
 	if err != nil {
 		return picked, err
 	}
-	err = a.await(ctx, w, changed, args.Wait)
+	err = a.await(ctx, w, changed, wait)
 	// The wait is over. Take the claim out of the queue, and collect its picks.
 	stillLeads := l.withClaims(lt, func(cs *lease.Claims) {
 		picked = Picked{Picks: cs.Leave(w), Expired: w.Expired(), Index: a.state.Applied()}
@@ -70,23 +73,35 @@ func (a *assigner) pick(ctx context.Context, lt *leaderTerm, args *PickArgs) (pi
 }
 
 // enter begins a claim. A retry first waits for the assignment of the earlier attempt, because it must get the same runs.
-func (a *assigner) enter(ctx context.Context, lt *leaderTerm, c event.Claim) (w *lease.Waiter, err error) {
+func (a *assigner) enter(ctx context.Context, lt *leaderTerm, c event.Claim, heard *arrival) (w *lease.Waiter, err error) {
 	for w == nil {
 		var earlier *assignment
+		var overtaken bool
 		stillLeads := a.lessor.withClaims(lt, func(cs *lease.Claims) {
+			overtaken = heard != nil && a.arrivals.overtaken(c.Key, *heard, lt.term)
 			earlier = a.inFlight[c.Key]
-			if earlier == nil {
+			if !overtaken && earlier == nil {
+				a.arrivals.record(c.Key)
 				w = cs.Enter(c)
 			}
 		})
-		if !stillLeads {
+		switch {
+		case !stillLeads:
 			return nil, errNotReady
-		}
-		if w == nil && !a.awaitOutcome(ctx, earlier) {
+		case overtaken:
+			return nil, errOvertaken
+		case w == nil && !a.awaitOutcome(ctx, earlier):
 			return nil, ErrOutcomeUnknown
 		}
 	}
 	return w, nil
+}
+
+// newestArrival returns the number of the last call.
+func (a *assigner) newestArrival(lt *leaderTerm) arrival {
+	a.lessor.mu.Lock()
+	defer a.lessor.mu.Unlock()
+	return arrival{Term: lt.term, Number: a.arrivals.newest}
 }
 
 // await returns when a claim waits no longer.
@@ -109,6 +124,7 @@ func (a *assigner) await(ctx context.Context, w *lease.Waiter, leaderChanged <-c
 // withdraw ends a claim. It reports whether the claim has no runs, and will get none.
 func (a *assigner) withdraw(lt *leaderTerm, key event.IdempotencyKey) (noRuns bool) {
 	a.lessor.withClaims(lt, func(cs *lease.Claims) {
+		a.arrivals.record(key)
 		cs.Withdraw(key)
 		noRuns = a.inFlight[key] == nil && !cs.HasRuns(key)
 	})

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/runlog/runlog/event"
@@ -62,6 +63,7 @@ type lessorClient struct {
 	lessor     *lessor // of this node
 	requests   *peer.Client
 	leaderWait time.Duration
+	heard      atomic.Pointer[arrival] // from the last reply to a claim
 }
 
 // renew implements [Node.Renew].

@@ -33,6 +33,7 @@ var switches = []struct{ file, was, is string }{
 	{"fsm/internal/rules/run_patch.go", "tx.announce(event.ChangeUpdated, r)", `if !off("a patch is a change") { tx.announce(event.ChangeUpdated, r) }`},
 	{"lease/lessor.go", "if sound && elapsed > 0 {", `if (sound || off("lessor ignores gaps")) && elapsed > 0 {`},
 	{"gateway/flow/stale_node.go", "if stale() {", `if stale() && !off("a stale node dismisses readers") {`},
+	{"raftlog/claim_assigner.go", "overtaken = heard != nil &&", `overtaken = heard != nil && !off("late calls of a claim are rejected") &&`},
 	{"raftlog/peer_snapshot_sender.go", "s.probe(target); err != nil {", `s.probe(target); err != nil && !off("an export needs an answer") {`},
 	{"raftlog/peer_identity.go", "string(s.ID) != id {", `string(s.ID) != id && !off("the called node must answer") {`},
 	{"raftlog/read_quorum_check.go", "if still <= len(voters)/2 {", `if still <= len(voters)/2 && !off("a witness completes a majority") {`},
@@ -46,6 +47,7 @@ var switches = []struct{ file, was, is string }{
 // mutations name the test that must fail without a mechanism. With nodes and real clients, other things can fail too. So
 // there the test must also say the expected reason.
 var mutations = []struct{ mechanism, pkg, test, says string }{
+	{"late calls of a claim are rejected", "raftlog", "TestRunOfALivingHostReachesIt", "until a host ends"},
 	{"fence", "proptest", "TestMachineAgreesWithModel", ""},
 	{"fence", "proptest", "TestTakeoverAtAnyOffset", "is not fenced: its append returned <nil>"},
 	{"fence", "proptest", "TestTakeoverUnseen", "and got <nil>"},
