@@ -144,15 +144,21 @@ type serving struct {
 func (s *serving) newClaim() client.Claim {
 	return client.Claim{
 		Holder: s.Holder, Agent: s.Agent, Prefix: s.Prefix, LeaseMs: s.LeaseMs, TakeoverMs: s.TakeoverMs,
-		MaxTakeovers: new(s.maxTakeovers()), Instance: s.instance, IdempotencyKey: rand.Text(),
+		MaxTakeovers: new(s.maxTakeovers()), Instance: s.instance,
 	}
 }
 
 // claimAll claims runs until ctx ends, the host is idle, or the cluster rejects a claim.
 func (s *serving) claimAll(ctx context.Context, begin func(client.ClaimedRun)) error {
+	// The key stays until a claim has got runs. A proxy can deliver an abandoned attempt after its retry has responded. That
+	// attempt then gets the next run, and only a claim with its key hears of it.
+	key := rand.Text()
 	for portion := fewClaimed; !s.draining() && s.awaitSlot(ctx); {
 		began := time.Now()
-		runs, err := s.claim(ctx, portion)
+		runs, err := s.claim(ctx, key, portion)
+		if len(runs) > 0 {
+			key = rand.Text()
+		}
 		portion = max(fewClaimed, len(runs)*3/2)
 		for _, run := range runs {
 			begin(run)
@@ -171,8 +177,9 @@ func (s *serving) claimAll(ctx context.Context, begin func(client.ClaimedRun)) e
 }
 
 // claim reserves slots for up to portion runs, and asks the cluster for that many.
-func (s *serving) claim(ctx context.Context, portion int) ([]client.ClaimedRun, error) {
+func (s *serving) claim(ctx context.Context, key string, portion int) ([]client.ClaimedRun, error) {
 	claim := s.newClaim()
+	claim.IdempotencyKey = key
 	if s.Summarize != nil {
 		claim.AboveChars = s.Summarize.AboveChars
 	}

@@ -127,9 +127,11 @@ class Run:
             self.over.set()
 
 
+claim_key = str(uuid.uuid4())
 while True:
     wanted = {"holder": HOLDER, "agent": "shop", "leaseMs": LEASE_MS, "waitMs": 5000}
-    for claim in send("POST", "/v1/claims", wanted, {"Idempotency-Key": str(uuid.uuid4())}, timeout=9)["runs"]:
+    for claim in send("POST", "/v1/claims", wanted, {"Idempotency-Key": claim_key}, timeout=9)["runs"]:
+        claim_key = str(uuid.uuid4())  # only now, because a proxy can deliver an earlier attempt late
         try:
             Run(claim).host()
         except Rejected as problem:  # another host has the run, or it has ended

@@ -58,6 +58,11 @@ export class Claims {
   #instance = crypto.randomUUID();
   /** The most runs that the next claim should request. `serve` applies this limit to the `max` of `next`. */
   portion = minPortion;
+  /**
+   * The key of the claims, until one has got runs. A proxy can deliver an abandoned attempt after its retry has
+   * responded. That attempt then gets the next run, and only a claim with its key hears of it.
+   */
+  #key = crypto.randomUUID();
   #hasClaimed = false;
   /** Aborts the requests that can follow the end of the claims: retries, and `leave`. */
   #abandon = new AbortController();
@@ -110,13 +115,14 @@ export class Claims {
    * @returns {Promise<Claimed[]>}
    */
   async next(max, waitMs, signal) {
-    const key = crypto.randomUUID();
+    const key = max === 0 ? crypto.randomUUID() : this.#key; // a full host has no slot for the runs of that key
     this.#hasClaimed = true;
     try {
       // The node can hold the request for `waitMs`, so the timeout of one attempt must be longer.
       const attemptMs = Math.max(waitMs, 5000) + 2000;
       const claim = this.#send(key, max, waitMs, { signal, patienceMs: Infinity, attemptMs, polls: true });
       const runs = await this.#awaitOrHurry(key, max, claim);
+      if (runs.length > 0) this.#key = crypto.randomUUID();
       this.portion = Math.min(Math.max(minPortion, Math.floor(runs.length * portionGrowth)), maxRuns);
       return runs;
     } catch (error) {

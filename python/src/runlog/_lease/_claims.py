@@ -56,7 +56,8 @@ class Claims:
         self._works_on = works_on
         self._nodes, self._levels, self._fields = nodes, levels, fields
         self._summary_query = f"&summarized=true&aboveChars={above_chars}" if above_chars else ""
-        # The idempotency key of a claim without a response, which may have got runs.
+        # The idempotency key of the claims, until one has got runs. A proxy can deliver an abandoned attempt after its
+        # retry has responded. That attempt then gets the next run, and only a claim with its key hears of it.
         self._pending_key: uuid.UUID | None = None
         self._next_count = _MIN_RUNS  # the most runs that the next claim asks for
         # Identifies this `serve`. If it gives a run back, the cluster does not give it that run again.
@@ -69,7 +70,7 @@ class Claims:
         """
         if self._summary_query:
             await self._levels.require(LEVEL_13_LIFETIMES, "summarize", math.inf)
-        key = self._pending_key = uuid.uuid4()
+        key = self._pending_key = self._pending_key or uuid.uuid4()
         count = min(slots.free, self._next_count, _MAX_RUNS)
         ending = asyncio.create_task(self._end_early(key, slots, count))
         try:
@@ -77,7 +78,8 @@ class Claims:
             runs = await self._nodes.when_upgraded(lambda: self._send(key, count, wait, math.inf), warning)
         finally:
             ending.cancel()
-        self._pending_key = None
+        if runs:
+            self._pending_key = None
         self._next_count = max(_MIN_RUNS, len(runs) * 3 // 2)
         return runs
 
@@ -90,7 +92,7 @@ class Claims:
             await self._send(uuid.uuid4(), 0, POLL_TIME, math.inf)
 
     async def end_pending(self) -> list[LeasedRun]:
-        """Ends a claim whose response has not arrived, and returns the runs that it has got."""
+        """Ends a claim of which an attempt may still wait, and returns the runs that it has got."""
         key, self._pending_key = self._pending_key, None
         if key:
             with contextlib.suppress(RunlogError):  # then their leases expire
