@@ -98,23 +98,41 @@ async function upgrade(t, release, holdLevel) {
     await until("a whole turn of each chat", () => chats.every(({ turns }, i) => turns > before[i] + 1));
   }
 
-  /**
-   * @param {string} binary
-   * @param {string[]} flags
-   */
-  async function roll(binary, ...flags) {
-    for (const node of [1, 2, 3]) {
+  // Up to level 17, a follower can lose a claim when another node of such a release becomes its leader. No later version
+  // can prevent that. So both directions change the leader only while at most one running node is old.
+  async function leaderLast() {
+    const leader = await cluster.leader();
+    return [...[1, 2, 3].filter((node) => node !== leader), leader];
+  }
+
+  /** @param {string[]} flags */
+  async function rollForward(...flags) {
+    for (const node of await leaderLast()) {
       await nextTurns();
-      await cluster.replace(node, binary, flags);
+      await cluster.replace(node, present, flags);
     }
+  }
+
+  async function rollBack() {
+    await nextTurns();
+    const [first, second, last] = await leaderLast();
+    async function letFirstLead() {
+      if ((await cluster.leader()) === first) return true;
+      await fetch(`${cluster.urls[last - 1]}/v1/cluster/transfer-leadership`, { method: "POST" });
+    }
+    await cluster.replace(first, old, []); // it would not start if the level had risen
+    await nextTurns();
+    await cluster.replace(second, old, [], () => until("an old leader", letFirstLead));
+    await nextTurns();
+    await cluster.replace(last, old, []);
   }
 
   async function upgradeNodes() {
     if (holdLevel) {
-      await roll(present, "--hold-level");
-      await roll(old); // it would not start if the level had risen
+      await rollForward("--hold-level");
+      await rollBack();
     }
-    await roll(present);
+    await rollForward();
     if (release < packageLevel) await until("a higher level", async () => (await status()).level > release);
     await nextTurns();
   }

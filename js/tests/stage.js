@@ -211,9 +211,11 @@ export async function startCluster({
      * @param {number} node from 1 to 3
      * @param {string} program
      * @param {string[]} ownFlags
+     * @param {() => Promise<unknown>} [whileStopped]
      */
-    async replace(node, program, ownFlags) {
+    async replace(node, program, ownFlags, whileStopped) {
       await nodes[node - 1].stop("SIGTERM");
+      await whileStopped?.();
       nodes[node - 1] = startNode(members[node - 1], program, ownFlags);
       await until("a ready node", () => isReady(urls[node - 1]));
     },
