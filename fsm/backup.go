@@ -14,7 +14,8 @@ import (
 // Backups of the whole state, and their restore into an empty directory.
 
 // Backup writes the state as of the call, or a later one. The backup does not say whether the cluster is secure. It
-// includes the events of archived runs. So Backup needs the archive, but a restore of the backup does not.
+// includes the events of archived runs. So Backup needs the archive, but a restore of the backup does not. Backup fails
+// if [Machine.Restore] or [Machine.Close] is called meanwhile. They do not wait for w.
 func (m *Machine) Backup(ctx context.Context, w io.Writer) error { return m.BackupNoting(ctx, w, nil) }
 
 // BackupNoting is like [Machine.Backup], and also records in the backup's header whether the cluster is secure. nil means that
@@ -31,31 +32,29 @@ func (m *Machine) Base(ctx context.Context, w io.Writer, secure *bool) error {
 }
 
 func (m *Machine) backup(ctx context.Context, w io.Writer, secure *bool, withEvents bool) error {
-	if err := m.Flush(ctx); err != nil {
+	err := m.streamState(ctx, w, func(ctx context.Context, st *stored.Store, w io.Writer) error {
+		// The header of the backup stays in this buffer until the first read from the archive has succeeded. So if the archive
+		// is down, nothing has reached w yet, and the caller can still respond with an error instead of a truncated backup.
+		out := bufio.NewWriter(w)
+		var read stored.BlockReader
+		if withEvents {
+			read = func(ctx context.Context, blocks []Block) ([][]byte, error) {
+				contents, err := m.state.ReadBlocks(ctx, st, blocks)
+				if err != nil {
+					return nil, err
+				}
+				return contents, out.Flush()
+			}
+		}
+		if err := st.BackupReading(ctx, out, m.Roster().Level, secure, read); err != nil {
+			return err
+		}
+		return out.Flush()
+	})
+	if err != nil {
 		return fmt.Errorf("fsm: backup: %w", err)
 	}
-	st, err := m.state.HoldStore()
-	if err != nil {
-		return err
-	}
-	defer st.ReleaseLong() // the counterpart of HoldStore
-	// The header of the backup stays in this buffer until the first read from the archive has succeeded. So if the archive
-	// is down, nothing has reached w yet, and the caller can still respond with an error instead of a truncated backup.
-	out := bufio.NewWriter(w)
-	var read stored.BlockReader
-	if withEvents {
-		read = func(ctx context.Context, blocks []Block) ([][]byte, error) {
-			contents, err := m.state.ReadBlocks(ctx, st, blocks)
-			if err != nil {
-				return nil, err
-			}
-			return contents, out.Flush()
-		}
-	}
-	if err := st.BackupReading(ctx, out, m.Roster().Level, secure, read); err != nil {
-		return fmt.Errorf("fsm: backup: %w", m.state.StopIfDamaged(err))
-	}
-	return out.Flush()
+	return nil
 }
 
 // RestoreBackup writes the state of a backup to cfg.Dir, which must be empty or not exist. It checks the backup before

@@ -30,8 +30,9 @@ func (m *Machine) Restore(rc io.ReadCloser) error {
 }
 
 // switchTo makes next the machine's store. It reads nothing from it, because all readers wait during the switch. resident is
-// the part of next that is always in memory, and was read before. Open views continue to use the old store. If the switch fails,
-// the machine stops and writes nothing more. The files on disk then decide which store the next start opens.
+// the part of next that is always in memory, and was read before. Open views continue to use the old store, but long reads
+// end: see [readLong]. If the switch fails, the machine stops and writes nothing more. The files on disk then decide which
+// store the next start opens.
 func (m *Machine) switchTo(next *stored.Store, resident *stored.Resident) error {
 	m.flusher.stop()
 	m.state.Mu.Lock()

@@ -48,20 +48,14 @@ func joinCancel(sink raft.SnapshotSink, err error) error {
 // Release does nothing, because a marker uses no resources.
 func (s *markerSnapshot) Release() {}
 
-// Export writes the state as of the call, or a later one. It returns the applied index of this state.
+// Export writes the state as of the call, or a later one. It returns the applied index of this state. It fails if
+// [Machine.Restore] or [Machine.Close] is called meanwhile. They do not wait for w.
 func (m *Machine) Export(ctx context.Context, w io.Writer) (index uint64, err error) {
-	if err := m.Flush(ctx); err != nil {
-		return 0, fmt.Errorf("fsm: export: %w", err)
-	}
-	// Hold the store for the whole export, which can take long. ReleaseLong ends the hold.
-	st, err := m.state.HoldStore()
+	err = m.streamState(ctx, w, func(ctx context.Context, st *stored.Store, w io.Writer) error {
+		return st.Export(ctx, w, func(mt *stored.Meta) error { index = mt.Index; return nil })
+	})
 	if err != nil {
-		return 0, err
-	}
-	defer st.ReleaseLong()
-	noteIndex := func(mt *stored.Meta) error { index = mt.Index; return nil }
-	if err := st.Export(ctx, w, noteIndex); err != nil {
-		return 0, fmt.Errorf("fsm: export: %w", m.state.StopIfDamaged(err))
+		return 0, fmt.Errorf("fsm: export: %w", err)
 	}
 	return index, nil
 }

@@ -82,7 +82,7 @@ func (s *Shipper) uploadBase(ctx context.Context) (baseName, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	r, w := io.Pipe()
-	context.AfterFunc(ctx, func() { r.CloseWithError(ctx.Err()) }) // releases the state, even if the store hangs
+	context.AfterFunc(ctx, func() { r.CloseWithError(ctx.Err()) }) // ends the export, even if the store hangs
 	export.Go(func() { w.CloseWithError(s.cfg.State.Base(ctx, w, s.cfg.Secure)) })
 
 	// The key contains the index of the base, which only the header of the stream tells. So read the header first, and keep its
