@@ -126,7 +126,7 @@ func (c *backupCmd) fromNode(ctx context.Context, t *cli.Terminal, w io.Writer) 
 	}
 	defer body.Close()
 	if _, err := io.Copy(w, body); err != nil {
-		return fmt.Errorf("backup: the stream ended early: %w", err)
+		return fmt.Errorf("backup: the stream ended early: %w\nThe backup is incomplete, so repeat it. If the node has ended the stream, its log says why", err)
 	}
 	return nil
 }
