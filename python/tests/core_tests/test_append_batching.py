@@ -173,7 +173,6 @@ async def test_400_runs_need_few_connections_and_requests(cluster: Cluster, monk
         assert requests < 400
         assert proxy.most_open < 400 / 5
         others = [route for route, _ in proxy.requests if route not in (SHARED, SINGLE, RENEWAL)]
-        print(Counter(others))
         # A run is created, and its records, events and branch are read once.
         assert len(others) < 4.5 * 400
 
