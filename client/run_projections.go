@@ -215,6 +215,9 @@ type State struct {
 	State  json.RawMessage `json:"state"`
 	// MissingRunID is set if the branch follows a run that its thread does not have.
 	MissingRunID event.RunID `json:"missingRunId,omitempty"`
+	// DeletedRuns counts the deleted runs that the branch passes, because no run names them as its parent. The state can lack what
+	// they have set.
+	DeletedRuns uint64 `json:"deletedRuns,omitempty"`
 }
 
 // State reads a run's shared state. By default, it begins as {} and lacks what earlier runs have set. With [event.ScopeBranch], it is

@@ -14,6 +14,9 @@ type ThreadFold struct {
 	// Queued is for the fold of a branch, which is the conversation that ends with a given run. It is the [ThreadRun.Number] of
 	// the oldest run that is still queued before that run, or 0. Its messages can later appear between those of Runs.
 	Queued uint64
+	// Deleted is for the fold of a branch, too. It counts the deleted runs that the branch passes because the run after them names no
+	// parent. Their ids are not known any more.
+	Deleted uint64
 }
 
 // ThreadRun is a run and the number of its events that were processed.

@@ -45,6 +45,9 @@ func (c *stateCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	if s.MissingRunID != "" {
 		fmt.Fprintf(t.Err, "The thread does not have the run %s. So this state lacks what was set up to that run.\n", cli.OneLine(string(s.MissingRunID)))
 	}
+	if s.DeletedRuns > 0 {
+		fmt.Fprintf(t.Err, "The thread does not have %s any more. So this state can lack what earlier runs have set.\n", cli.Plural(s.DeletedRuns, "earlier run"))
+	}
 	if c.Output == "json" {
 		return cli.PrintJSON(t.Out, s)
 	}

@@ -47,7 +47,7 @@ async function api(path, body, { method = body ? "POST" : "GET", access = node.r
     body: JSON.stringify(body),
     headers: { authorization: `Bearer ${access}` },
   });
-  const json = await answer.json();
+  const json = answer.status === 204 ? {} : await answer.json();
   assert.ok(answer.ok, `${path}: ${JSON.stringify(json)}`);
   return json;
 }
@@ -255,16 +255,20 @@ test("a credential without write learns nothing of the steps, and a refused retr
   assert.doesNotMatch(await page.locator("#app").innerHTML(), /PRIVATE|tab-steps|role="alert"/);
 });
 
-test("a ticket for one run gets the state of that run alone, with a note", async () => {
+test("the state has a note if a ticket covers only its run, or an earlier run is deleted", async () => {
   /** @param {string} key */
   const sets = (key) => (/** @type {Context} */ run) =>
     run.step("state", (step) => step.emit({ type: "STATE_DELTA", delta: [{ op: "add", path: `/${key}`, value: 1 }] }));
-  await ended(await ask("stateful", sets("earlier")));
+  const earlier = await ended(await ask("stateful", sets("earlier")));
   const id = await ended(await ask("stateful", sets("own")));
   const { page, errors } = await visit(`/ui/runs/${id}?tab=state`, await host.ticket([{ may: ["read"], run: id }]));
   await page.locator("#panel", { hasText: /may not read the thread.*"own"/s }).waitFor();
   assert.doesNotMatch(await page.locator("#app").innerHTML(), /"earlier"|role="alert"/);
   assert.deepEqual(errors, []);
+
+  await api(`/v1/runs/${earlier}`, undefined, { method: "DELETE" });
+  const ofThread = await visit(`/ui/runs/${id}?tab=state`, await host.ticket([{ may: ["read"], prefix: "" }]));
+  await ofThread.page.locator("#panel", { hasText: /does not have all earlier runs.*"own"/s }).waitFor();
 });
 
 test("the steps of an open run are live, and each earlier moment has its own", async () => {

@@ -71,6 +71,10 @@ func (api *API) projectionBody(ctx context.Context, read projectionRead) ([]byte
 	} else if b, err = part.appendPage(b, fold); err != nil {
 		return nil, err
 	}
+	// A conversation goes on without its deleted turns, but a state is wrong if it lacks a snapshot or a delta.
+	if read.kind == projection.KindState && branch.Deleted > 0 {
+		b = strconv.AppendUint(append(b, `,"deletedRuns":`...), branch.Deleted, 10)
+	}
 	return part.mark.Apply(append(part.appendBranch(b, &branch), '}')), nil
 }
 

@@ -61,14 +61,22 @@ export class OnDemandData {
 async function stateAt(path, offset) {
   try {
     const response = await getText(`${path}/state?scope=branch&at=${offset}`);
-    const { missingRunId } = JSON.parse(response);
-    const note = missingRunId && `The thread does not have the run ${missingRunId}.`;
-    return { text: fieldText(response, "state"), note };
+    return { text: fieldText(response, "state"), note: gapNote(JSON.parse(response)) };
   } catch (e) {
     if (!lacksThread(e)) throw e;
     const text = fieldText(await getText(`${path}/state?at=${offset}`), "state");
     return { text, note: "Your key or ticket may not read the thread." };
   }
+}
+
+/**
+ * Says which runs a branch lacks, if any.
+ * @param {{missingRunId?: string, deletedRuns?: number}} branch
+ * @returns {string | undefined}
+ */
+function gapNote({ missingRunId, deletedRuns }) {
+  if (missingRunId) return `The thread does not have the run ${missingRunId}.`;
+  return deletedRuns ? "The thread does not have all earlier runs any more." : undefined;
 }
 
 /**

@@ -50,6 +50,7 @@ func (rd *ProjectionReader) foldBranchOnce(ctx context.Context, id event.RunID, 
 	}
 	fold, err := rd.foldRuns(ctx, runs, kind, to)
 	out = projection.ThreadFold{Folds: []projection.Fold{fold}, Runs: threadRuns(runs), Missing: missing, Queued: queuedBefore(all, id)}
+	out.Deleted = deletedOnBranch(all, runs)
 	out.Runs[len(runs)-1].Tail = to
 	return out, isCacheable(all, runs), err
 }

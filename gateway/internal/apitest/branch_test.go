@@ -65,6 +65,31 @@ func TestBranches(t *testing.T) {
 	h.must(400, "POST", "/v1/runs", `{"threadId":"t","newBranch":true,"parentRunId":"a"}`)
 }
 
+func TestTheStateCountsDeletedRunsOfItsBranch(t *testing.T) {
+	t.Parallel()
+	h := start(t)
+	for _, run := range [][2]string{
+		{"a", ""}, {"b", ""}, {"c", ""}, {"d", ""}, {"d2", `,"parentRunId":"b"`}, {"e", ""}, {"fresh", `,"newBranch":true`}, {"f", ""}, {"g", ""},
+	} {
+		h.must(201, "POST", "/v1/runs", fmt.Sprintf(`{"runId":%q,"threadId":"t"%s}`, run[0], run[1]))
+		h.append(run[0], finished())
+	}
+	check := func(deletedRuns map[string]string) {
+		t.Helper()
+		for run, want := range deletedRuns {
+			h.has(h.get("/v1/runs/"+run+"/state?scope=branch"), "deletedRuns", want, "missingRunId", "")
+		}
+	}
+	h.must(204, "DELETE", "/v1/runs/g", "")
+	h.must(204, "DELETE", "/v1/runs/c", "")
+	check(map[string]string{"a": "", "b": "", "d": "1", "d2": "", "e": "", "f": ""})
+	h.must(204, "DELETE", "/v1/runs/a", "")
+	check(map[string]string{"b": "1", "d": "2", "e": "1", "fresh": "", "f": ""})
+	h.has(h.get("/v1/runs/d/state"), "deletedRuns", "")
+	// Hosts read the transcript, and go on without the deleted turns.
+	h.has(h.get("/v1/runs/d/transcript?scope=branch"), "runIds", `["b","d"]`, "deletedRuns", "", "missingRunId", "")
+}
+
 func TestATicketBeginsAndReadsABranch(t *testing.T) {
 	t.Parallel()
 	root := event.NewAccessKey()
