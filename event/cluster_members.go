@@ -66,8 +66,11 @@ const (
 	// LevelCallAgent keeps a credential without write from giving a child's call to another agent, by cancelling the
 	// interrupts of both in one run. It adds no kind.
 	LevelCallAgent Level = 17
+	// LevelOutcomes changes what the hosts of runs that begin at this level get. A call that takes the id of an earlier run's open
+	// call for another tool gets its own id, and a prompt says which calls wait for a decision. It adds no kind.
+	LevelOutcomes Level = 18
 	// LevelCurrent is the highest level that this build can apply.
-	LevelCurrent = LevelCallAgent
+	LevelCurrent = LevelOutcomes
 )
 
 // ClusterMember is what the cluster stores about one node, in addition to its Raft configuration.
@@ -97,6 +100,8 @@ type Roster struct {
 	ConversationsAt Time
 	// SnapshotOrderAt is the same for LevelSnapshotOrder.
 	SnapshotOrderAt Time
+	// OutcomesAt is the same for LevelOutcomes.
+	OutcomesAt Time
 }
 
 // HadLifetimes reports whether the cluster had [LevelLifetimes] at a time of its log.
@@ -111,6 +116,9 @@ func (r *Roster) HadConversations(at Time) bool {
 func (r *Roster) HadSnapshotOrder(at Time) bool {
 	return r.Level >= LevelSnapshotOrder && at > r.SnapshotOrderAt
 }
+
+// HadOutcomes reports whether the cluster had [LevelOutcomes] at a time of its log.
+func (r *Roster) HadOutcomes(at Time) bool { return r.Level >= LevelOutcomes && at > r.OutcomesAt }
 
 // Member returns the member of that id.
 func (r *Roster) Member(id string) (ClusterMember, bool) {

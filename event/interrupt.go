@@ -59,6 +59,7 @@ type InterruptQuery struct {
 
 	ThreadID ThreadID  // empty: all threads
 	Agent    AgentName // of the interrupted run; empty: all agents
+	Outcomes bool      // adds [ListedInterrupt.CallOutcome]. The node then reads a branch for each thread of the page
 }
 
 // InterruptPage is one page of interrupts. NextCursor is empty on the last page.
@@ -74,6 +75,10 @@ type ListedInterrupt struct {
 	Agent    AgentName  `json:"agent,omitempty"`
 	AskedAt  Time       `json:"askedAt"`
 	ToolCall *AskedCall `json:"toolCall,omitempty"` // hides Interrupt.ToolCall, also in the JSON
+	// CallOutcome is what has become of the call on the thread's newest branch, and ResultRunID the run that has given it a
+	// result. They need [InterruptQuery.Outcomes], and are empty if they are unknown or the credential may not read the thread.
+	CallOutcome CallOutcome `json:"callOutcome,omitempty"`
+	ResultRunID RunID       `json:"resultRunId,omitempty"`
 }
 
 // AskedCall is the tool call that an interrupt names, as the interrupted run has stored it.

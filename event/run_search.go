@@ -80,7 +80,7 @@ type Stats struct {
 	Waits map[WaitReason]uint64 `json:"waits,omitempty"`
 }
 
-// ToolStats are the statistics of one tool.
+// ToolStats are the statistics of one tool. Failed, Interrupted and Denied count the calls with that [CallOutcome].
 type ToolStats struct {
 	Name        string `json:"name"`
 	Calls       uint64 `json:"calls"`
@@ -90,6 +90,8 @@ type ToolStats struct {
 	// duration.
 	P50Ms *int64 `json:"p50Ms,omitempty"`
 	P99Ms *int64 `json:"p99Ms,omitempty"`
+
+	Denied uint64 `json:"denied"`
 }
 
 // ModelUsage is the number of tokens that one model used. Provider and Model are empty if the host did not name them.

@@ -13,6 +13,7 @@ func TestRosterRoundTrip(t *testing.T) {
 	roundTrip(t, func(t *rapid.T) *event.Roster {
 		r := &event.Roster{Level: draw[event.Level](t, "level"), UpgradedAt: draw[event.Time](t, "upgraded"), ConversationsAt: draw[event.Time](t, "conversations")}
 		r.SnapshotOrderAt = draw[event.Time](t, "snapshot order")
+		r.OutcomesAt = draw[event.Time](t, "outcomes")
 		for range rapid.IntRange(0, 5).Draw(t, "members") {
 			r.Members = append(r.Members, draw[event.ClusterMember](t, "member"))
 		}

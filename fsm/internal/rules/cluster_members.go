@@ -66,7 +66,7 @@ func raiseLevel(tx *transaction, c *event.RaiseLevel) (event.Result, error) {
 			return event.Result{}, err
 		}
 	}
-	// Three levels have rules that apply only to what begins after the upgrade, so the roster records its time. A cluster
+	// Some levels have rules that apply only to what begins after the upgrade, so the roster records its time. A cluster
 	// below LevelSteps has had no step records, and records no time.
 	if r.Level >= event.LevelSteps && r.Level < event.LevelLifetimes && c.Level >= event.LevelLifetimes {
 		r.UpgradedAt = tx.now
@@ -76,6 +76,9 @@ func raiseLevel(tx *transaction, c *event.RaiseLevel) (event.Result, error) {
 	}
 	if r.Level >= event.LevelSteps && r.Level < event.LevelSnapshotOrder && c.Level >= event.LevelSnapshotOrder {
 		r.SnapshotOrderAt = tx.now
+	}
+	if r.Level >= event.LevelSteps && r.Level < event.LevelOutcomes && c.Level >= event.LevelOutcomes {
+		r.OutcomesAt = tx.now
 	}
 	r.Level = max(r.Level, c.Level)
 	result := storeRoster(tx, &r)
