@@ -12,6 +12,7 @@
 //	fold        the interface, checkpoints, and folds over a thread
 //	transcript  the messages of a run or a thread
 //	tools       the history of tool calls
+//	outcome     what has become of a call, for the tool history, the statistics and the prompts
 //	state       AG-UI's shared state
 //	outline     when a run was written, for the timeline of the web UI
 //	search      the plain text of a run, for the search

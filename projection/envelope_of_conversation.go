@@ -97,6 +97,9 @@ type Packing struct {
 	// binary file then counts with an estimate instead of its characters, all files together have a budget of bytes, and the
 	// newest message of the user keeps its files. Envelopes ignore it.
 	Weighed bool
+	// NamesWaitingCalls says of a call that waits for a decision that it does so. Otherwise it gets the warning of any call without
+	// a result, as a run from before [event.LevelOutcomes] needs it.
+	NamesWaitingCalls bool
 }
 
 // Envelope does the work of the function [Envelope].
@@ -116,7 +119,7 @@ func (p Packing) Envelope(transcript Fold) (Rehydration, error) {
 		return Rehydration{}, ErrEnvelopeFormat
 	}
 	msgs := transcript.(*transcriptFold).history()
-	groups := groupsOf(msgs)
+	groups := p.markWaitingCalls(transcript, groupsOf(msgs))
 	// fit chooses the groups that have room within MaxChars, and can shorten their texts.
 	kept, r := p.pack(msgs, groups, p.fit(w, groups))
 	w.write(&r, kept, len(kept) < len(groups), export.Options{ChatFilesOnly: p.OlderRun})

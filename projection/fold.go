@@ -42,6 +42,9 @@ const (
 	// order of the published client, and takes all missing ids for one. The steps of older runs depend on it. It can be used wherever
 	// KindTranscript can.
 	KindLevel15Transcript Kind = 5
+	// KindLevel17Transcript is the same for the rules before [event.LevelOutcomes]: a call that takes the id of an open call
+	// continues that call, even if it is for another tool.
+	KindLevel17Transcript Kind = 6
 )
 
 // String returns the kind's name.
@@ -57,6 +60,8 @@ func (k Kind) String() string {
 		return "outline"
 	case KindLevel15Transcript:
 		return "level15-transcript"
+	case KindLevel17Transcript:
+		return "level17-transcript"
 	}
 	return fmt.Sprintf("kind %d", uint8(k))
 }
@@ -72,9 +77,9 @@ func New(kind Kind) Fold {
 		return newState()
 	case KindOutline:
 		return newOutline()
-	case KindLevel15Transcript:
+	case KindLevel15Transcript, KindLevel17Transcript:
 		t := newTranscript()
-		t.ids.level15 = true
+		t.ids.level15, t.ids.level17 = kind == KindLevel15Transcript, true
 		return t
 	}
 	panic("projection: no such " + kind.String())

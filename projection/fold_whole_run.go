@@ -17,8 +17,7 @@ type WholeRun struct {
 	transcript *transcriptFold // nil once a fold has grown beyond maxBytes
 	tools      *toolsFold
 	maxBytes   int
-
-	beginsThread bool
+	number     uint64
 }
 
 // NewWholeRun returns the folds of a run without events. number is the run's number in its thread, from 1: see [NumberRun]. If
@@ -27,9 +26,9 @@ func NewWholeRun(number uint64, maxBytes int) *WholeRun {
 	// A Reading gives the messages of a transcript as plain text. The tallier needs one for the titles, and w shares its
 	// transcript.
 	reading := NewReading(number)
-	w := &WholeRun{tallier: &Tallier{reading: reading, tools: newTools()}, transcript: reading.transcript, tools: newTools(), maxBytes: maxBytes}
+	w := &WholeRun{tallier: &Tallier{reading: reading, tools: newTalliedTools()}, transcript: reading.transcript, tools: newTools(), maxBytes: maxBytes}
 	w.tools.ids.beginRun(number)
-	w.beginsThread = number == 1
+	w.number = number
 	return w
 }
 
@@ -63,7 +62,7 @@ func (w *WholeRun) Apply(r event.Record) {
 // Tally returns the tally of the records so far.
 func (w *WholeRun) Tally() *Tally {
 	tally := w.tallier.Tally()
-	tally.beginsThread = w.beginsThread
+	tally.Number = w.number
 	return tally
 }
 

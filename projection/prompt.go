@@ -34,7 +34,7 @@ func (p Packing) ForPrompt(transcript, later Fold) Rehydration {
 // matter only for the size: if [Packing.Weighed] is set, their reasoning counts for the limit, as far as the transcript has it.
 func (p Packing) ForPromptWith(transcript, later Fold, replies []export.Answer) Rehydration {
 	msgs := transcript.(*transcriptFold).history()
-	groups := groupsWith(msgs, activityGroup)
+	groups := p.markWaitingCalls(transcript, groupsWith(msgs, activityGroup))
 	if p.rolesAlternate() {
 		reserveAlternationNotes(groups)
 	}
@@ -51,7 +51,8 @@ func (p Packing) ForPromptWith(transcript, later Fold, replies []export.Answer) 
 		}
 	}
 	if later != nil {
-		laterGroups := groupsOf(later.(*transcriptFold).history())
+		// The same calls count as waiting in both, so that only a result is a change.
+		laterGroups := p.markWaitingCalls(transcript, groupsOf(later.(*transcriptFold).history()))
 		kept = withLaterResults(kept, resultsOf(groups), resultsOf(laterGroups))
 	}
 	r.Messages = messagesOf(kept)

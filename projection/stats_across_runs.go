@@ -7,141 +7,184 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// Statistics adds up the [Tally] of many runs: runs by status, calls and durations by tool, and tokens by model. Only one
-// goroutine can use it.
-type Statistics struct {
-	runs     map[event.Status]uint64
-	tools    map[string]*toolStatistics
-	usage    map[modelKey]*event.ModelUsage
-	nextUses map[event.ThreadID]map[CallKey]nextUse
+// A call can span several runs: one makes it, and later ones decide about it, stream it again or give it its result. This file
+// follows the calls of a thread through the tallies of its runs, as the tool history does through their events.
+
+// ThreadTally is the tally of one run among those of its thread.
+type ThreadTally struct {
+	*Tally
+	// Counted says that the calls that this run has made count. Any other run only tells what has become of them, and which
+	// calls of later runs are not new.
+	Counted bool
+	// Imported makes the recorded durations count, because the times of the log are those of the import.
+	Imported bool
 }
+
+// followedCall is a call of a thread.
+type followedCall struct {
+	name      string
+	isCounted bool
+	run       int   // the index of the last run that has streamed it
+	resultRun int   // that of the run with its newest result, or -1
+	ms        int64 // negative: unknown
+}
+
+// callFollower follows the calls of one thread. The zero value is ready for use.
+type callFollower struct {
+	calls    []followedCall
+	newest   map[CallKey]int     // the index in calls of the newest call with each id
+	outcomes outcomeTracker[int] // by the index in calls
+}
+
+// follow adds the next run of the thread. n grows from run to run.
+func (f *callFollower) follow(n int, run ThreadTally) {
+	f.outcomes.beginRun(run.decisions)
+	// A late result comes before the run's own call with its id, which is then a new call.
+	for _, late := range run.Late {
+		f.addLateResult(n, late)
+	}
+	for i := range run.Calls {
+		f.addCall(n, run, i)
+	}
+	end := withCalls(&run.end, func(key CallKey) (int, bool) {
+		if call, known := f.newest[key]; known {
+			return call, true
+		}
+		return -1, false
+	})
+	f.outcomes.endRun("", &end)
+}
+
+func (f *callFollower) addLateResult(run int, late LateResult) {
+	i, known := f.newest[late.Call]
+	if !known {
+		return
+	}
+	// A result in a list can be mere history. An event can replace any result but a success.
+	c, facts := &f.calls[i], f.outcomes.facts(i)
+	if c.resultRun >= 0 && (!late.Streamed || facts.result.isSuccess() && c.resultRun != run) {
+		return
+	}
+	facts.setResult(late.kind, c.resultRun == run)
+	c.resultRun = run
+	if late.Timed {
+		c.ms = late.TookMs
+	} else if late.Interrupted {
+		c.ms = -1
+	}
+}
+
+// addCall adds the call with the index i in its run, unless it continues a call of an earlier run.
+func (f *callFollower) addCall(n int, run ThreadTally, i int) {
+	made, key := &run.Calls[i], run.keyOf(i)
+	at, known := f.newest[key]
+	isOpen := known && f.calls[at].resultRun < 0 && f.calls[at].run != n
+	if isOpen && run.hasID(i) && !namesOtherTool(f.calls[at].name, made.Name) {
+		f.outcomes.resume(at)
+	} else {
+		if isOpen {
+			f.outcomes.abandon(at)
+		}
+		at = len(f.calls)
+		f.calls = append(f.calls, followedCall{isCounted: run.Counted, resultRun: -1})
+		put(&f.newest, key, at)
+		f.outcomes.begin(at)
+	}
+	c := &f.calls[at]
+	c.name, c.run, c.ms = made.Name, n, made.duration(run.Imported)
+	if made.result != noResult {
+		f.outcomes.facts(at).setResult(made.result, false)
+		c.resultRun = n
+	}
+}
+
+// hasID reports whether the call with an index has an id of its producer. One without an id belongs to its run alone.
+func (t *Tally) hasID(i int) bool { return i < len(t.Started) && t.Started[i] != 0 }
+
+func (t *Tally) keyOf(i int) CallKey {
+	if t.hasID(i) {
+		return t.Started[i]
+	}
+	return t.Calls[i].Waiting
+}
+
+func (c *TalliedCall) duration(imported bool) int64 {
+	if imported {
+		return c.RecordedMs
+	}
+	return c.LoggedMs
+}
+
+// toolCounts are the statistics of calls, by the name of their tool.
+type toolCounts map[string]*toolStatistics
 
 type toolStatistics struct {
 	event.ToolStats
 	durations []int64
 }
 
-// nextUse is what the later runs do first with a call that an older run has left without a result.
-type nextUse struct {
-	result        LateResult
-	streamedAgain bool
-}
-
-// NewStatistics returns the statistics of no runs.
-func NewStatistics() *Statistics {
-	return &Statistics{
-		runs: map[event.Status]uint64{
-			event.StatusRunning: 0, event.StatusCompleted: 0, event.StatusWaiting: 0,
-			event.StatusCancelled: 0, event.StatusFailed: 0, event.StatusLost: 0,
-		},
-		tools: make(map[string]*toolStatistics), usage: make(map[modelKey]*event.ModelUsage),
-		nextUses: make(map[event.ThreadID]map[CallKey]nextUse),
-	}
-}
-
-// Add adds a run. The newest run must come first. The calls of an imported run count with their recorded durations.
-// The thread matters only if the run has a call without a result ([Tally.Waits]).
-//
-// A call that several runs have streamed counts in the last of them. So the statistics of two periods add up.
-func (s *Statistics) Add(t *Tally, thread event.ThreadID, status event.Status, imported bool) {
-	s.runs[status]++
-	for _, c := range t.Calls {
-		if next, ok := s.takeNextUse(thread, c.Waiting); next.streamedAgain {
-			continue
-		} else if ok {
-			c.Failed, c.Interrupted = next.result.Failed, next.result.Interrupted
-			if next.result.Timed {
-				c.LoggedMs, c.RecordedMs = next.result.TookMs, next.result.TookMs
+// addThread counts the calls of a thread's runs, which come in the order of their creation.
+func (tools toolCounts) addThread(runs []ThreadTally) {
+	// Most threads need no follower, and its maps would cost more than the rest of their statistics.
+	if !slices.ContainsFunc(runs, func(run ThreadTally) bool { return run.AwaitsLaterRuns() }) {
+		for _, run := range runs {
+			for i := 0; run.Counted && i < len(run.Calls); i++ {
+				tools.add(run.Calls[i].Name, event.CallSucceeded, run.Calls[i].duration(run.Imported))
 			}
 		}
-		s.addCall(&c, imported)
+		return
 	}
-	for _, u := range t.Usage {
-		key := modelKey{u.Provider, u.Model}
-		if sum := s.usage[key]; sum != nil {
-			AddUsage(sum, u)
-		} else {
-			s.usage[key] = new(u)
+	var follower callFollower
+	for n, run := range runs {
+		follower.follow(n, run)
+	}
+	for i, c := range follower.calls {
+		if c.isCounted {
+			tools.add(c.name, follower.outcomes.outcome(i), c.ms)
 		}
 	}
 }
 
-// takeNextUse removes and returns the next use of a call that waits. call is 0 if it has its result.
-func (s *Statistics) takeNextUse(thread event.ThreadID, call CallKey) (next nextUse, ok bool) {
-	if call != 0 {
-		next, ok = s.nextUses[thread][call]
-		delete(s.nextUses[thread], call)
-	}
-	return next, ok
-}
-
-// AddLateResults records what a run can mean for the calls of earlier runs: its results for them, and the calls that it streams. Call
-// it before these runs are added, and for the newest run first. The run itself need not be added.
-func (s *Statistics) AddLateResults(t *Tally, thread event.ThreadID) {
-	if t.beginsThread {
-		delete(s.nextUses, thread)
-		return
-	}
-	if len(t.Started)+len(t.Late) == 0 {
-		return
-	}
-	nextUses := s.nextUses[thread]
-	if nextUses == nil {
-		nextUses = make(map[CallKey]nextUse)
-		s.nextUses[thread] = nextUses
-	}
-	for _, call := range t.Started {
-		nextUses[call] = nextUse{streamedAgain: true}
-	}
-	// A late result comes before the run's own call with its id, which is then a new call.
-	for _, late := range slices.Backward(t.Late) {
-		nextUses[late.Call] = nextUse{result: late}
-	}
-}
-
-func (s *Statistics) addCall(c *TalliedCall, imported bool) {
-	tool := s.tools[c.Name]
+func (tools toolCounts) add(name string, outcome event.CallOutcome, ms int64) {
+	tool := tools[name]
 	if tool == nil {
-		tool = &toolStatistics{ToolStats: event.ToolStats{Name: c.Name}}
-		s.tools[c.Name] = tool
+		tool = &toolStatistics{ToolStats: event.ToolStats{Name: name}}
+		tools[name] = tool
 	}
 	tool.Calls++
-	if c.Failed {
+	switch outcome {
+	case event.CallFailed:
 		tool.Failed++
-	}
-	if c.Interrupted {
+	case event.CallInterrupted:
 		tool.Interrupted++
-	}
-	// LoggedMs is the call's duration by the times of the log. In an imported run, those are the times of the import, so the
-	// timestamps in the events count instead (RecordedMs). A negative duration is unknown.
-	ms := c.LoggedMs
-	if imported {
-		ms = c.RecordedMs
+	case event.CallDenied:
+		tool.Denied++
 	}
 	if ms >= 0 {
 		tool.durations = append(tool.durations, ms)
 	}
 }
 
-// Stats returns the runs, the tools and the usage.
-func (s *Statistics) Stats() event.Stats {
-	out := event.Stats{Runs: s.runs, Tools: []event.ToolStats{}, Usage: []event.ModelUsage{}}
-	for _, tool := range s.tools { // sorted below
+func (tools toolCounts) clone() toolCounts {
+	copied := make(toolCounts, len(tools))
+	for name, tool := range tools { // in any order
+		copied[name] = &toolStatistics{tool.ToolStats, slices.Clone(tool.durations)}
+	}
+	return copied
+}
+
+// sorted returns the tools, the most called first.
+func (tools toolCounts) sorted() []event.ToolStats {
+	all := []event.ToolStats{}
+	for _, tool := range tools { // sorted below
 		slices.Sort(tool.durations)
 		tool.P50Ms, tool.P99Ms = percentile(tool.durations, 50), percentile(tool.durations, 99)
-		out.Tools = append(out.Tools, tool.ToolStats)
+		all = append(all, tool.ToolStats)
 	}
-	slices.SortFunc(out.Tools, func(a, b event.ToolStats) int {
+	slices.SortFunc(all, func(a, b event.ToolStats) int {
 		return cmp.Or(cmp.Compare(b.Calls, a.Calls), cmp.Compare(a.Name, b.Name))
 	})
-	for _, u := range s.usage {
-		out.Usage = append(out.Usage, *u)
-	}
-	slices.SortFunc(out.Usage, func(a, b event.ModelUsage) int {
-		return cmp.Or(cmp.Compare(b.InputTokens+b.OutputTokens, a.InputTokens+a.OutputTokens),
-			cmp.Compare(a.Provider, b.Provider), cmp.Compare(a.Model, b.Model))
-	})
-	return out
+	return all
 }
 
 // percentile returns the smallest value that is at least as large as p percent of the values, or nil if there are none.

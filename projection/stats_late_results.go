@@ -30,7 +30,7 @@ func (l *lateResults) apply(f *eventFields, own *toolsFold) {
 		if id := string(f.key(fToolCallID)); own.byID[id] == nil && !own.ids.isWithdrawn(callIDs, id) {
 			meta := f.get(fMetadata)
 			l.streamed = append(l.streamed, LateResult{
-				Call: callKey(id), Streamed: true,
+				Call: callKey(id), Streamed: true, kind: f.resultKind(),
 				Failed: event.MarksFailure(meta), Interrupted: string(scan.Member(meta, "interrupted")) == "true",
 			})
 		}
@@ -59,7 +59,8 @@ func withListed(results []LateResult, raw []byte, own *toolsFold) []LateResult {
 		}
 		if key := callKey(string(keyBytes(m.resultOf))); m.resultOf != nil && !hasLaterUse[key] {
 			hasLaterUse[key] = true
-			newestFirst = append(newestFirst, LateResult{Call: key, Failed: parseMessage(m.raw).reportsFailure()})
+			result := parseMessage(m.raw)
+			newestFirst = append(newestFirst, LateResult{Call: key, Failed: result.reportsFailure(), kind: result.resultKind()})
 		}
 	}
 	slices.Reverse(newestFirst)

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/cespare/xxhash/v2"
+
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/encoding"
 )
@@ -13,11 +15,36 @@ import (
 type RunSummary struct {
 	event.Summary
 	Late []LateResult
-	// Started has the calls that the run has streamed, with 0 for one without an id. If a call of an earlier run waits with the same key,
-	// both are one call. Versions up to c5762c39 cannot decode a summary with this field.
-	Started     []CallKey
-	threadTitle string    // the title that the run's first user message gives to a thread
-	waiting     []CallKey // calls without a result
+	// Started has the calls that the run has streamed, with 0 for one without an id. If a call of an earlier run waits with the same key
+	// and tool, both are one call. Versions up to 14010ce7 cannot decode a summary with this field.
+	Started      []CallKey
+	startedTools []toolKey // of those calls
+	threadTitle  string    // the title that the run's first user message gives to a thread
+	waiting      []waitingCall
+}
+
+// waitingCall is a call without a result.
+type waitingCall struct {
+	call CallKey
+	tool toolKey
+}
+
+// toolKey is the hash of a tool's name, or 0 if that is not known. It is persisted.
+type toolKey uint64
+
+func toolKeyOf(name string) toolKey {
+	if name == "" {
+		return 0
+	}
+	return toolKey(xxhash.Sum64String(name))
+}
+
+// startedTool returns the tool of an element of Started.
+func (s *RunSummary) startedTool(i int) toolKey {
+	if i < len(s.startedTools) {
+		return s.startedTools[i]
+	}
+	return 0
 }
 
 // CallKey is the hash of a tool call's id. If an id is used again, [uniqueIDs] adds a suffix to it, which the hash leaves out.
@@ -38,22 +65,26 @@ type LateResult struct {
 	// Streamed says that the result was an event. Any other is from a list, which may only repeat the history. An encoded summary
 	// lacks this field, too.
 	Streamed bool
+
+	kind resultKind // not in an encoded summary
 }
 
 // An encoded summary stays on a node when only the archive has the run's events.
 //
-//	version       uint8    1, or 2 with cached tokens, or 3 with started calls
+//	version       uint8    1, or 2 with cached tokens, 3 with started calls, or 4 with their tools
 //	title         text
 //	thread title  flag: the same as the title; otherwise text
 //	tool calls, failed tool calls, input tokens, output tokens: uvarint each
 //	waiting       count uvarint, then uint64 each
 //	late results  count uvarint, then for each: uint64, failed flag, interrupted flag
 //	cached input tokens: uvarint, from version 2 on
-//	started       like waiting, only in version 3
+//	started       like waiting, from version 3 on
+//	tools         in version 4: uint64 for each waiting call, and then for each started one
 const (
 	summaryVersion        = 1
 	summaryVersionCached  = 2 // only clusters of event.LevelRetries have it
-	summaryVersionStarted = 3 // only the search index has it
+	summaryVersionStarted = 3 // only the search index of earlier versions has it
+	summaryVersionTools   = 4 // only the search index and the sums of threads have it
 )
 
 // maxLinkedCalls limits each list of calls in an encoded summary, and the calls for which the summary of a thread expects a
@@ -82,7 +113,7 @@ func appendCallKeys(calls []CallKey, r *encoding.Reader) []CallKey {
 func (s *RunSummary) version() byte {
 	switch {
 	case len(s.Started) > 0:
-		return summaryVersionStarted
+		return summaryVersionTools
 	case s.CachedInputTokens > 0:
 		return summaryVersionCached
 	}
@@ -90,9 +121,11 @@ func (s *RunSummary) version() byte {
 }
 
 // Encode returns the summary in its stored form.
-func (s *RunSummary) Encode() []byte {
+func (s *RunSummary) Encode() []byte { return s.encode(s.version()) }
+
+func (s *RunSummary) encode(version byte) []byte {
 	var w encoding.Writer
-	w.Byte(s.version())
+	w.Byte(version)
 	w.Text(s.Title)
 	w.Flag(s.threadTitle == s.Title)
 	if s.threadTitle != s.Title {
@@ -101,18 +134,24 @@ func (s *RunSummary) Encode() []byte {
 	for _, n := range []uint64{s.ToolCalls, s.FailedToolCalls, s.InputTokens, s.OutputTokens} {
 		w.Uvarint(n)
 	}
-	writeCallKeys(&w, newestCalls(s.waiting))
+	writeList(&w, newestCalls(s.waiting), func(c waitingCall) { w.Uint64(uint64(c.call)) })
 	w.Uvarint(uint64(len(newestCalls(s.Late))))
 	for _, late := range newestCalls(s.Late) {
 		w.Uint64(uint64(late.Call))
 		w.Flag(late.Failed)
 		w.Flag(late.Interrupted)
 	}
-	if s.version() >= summaryVersionCached {
+	if version >= summaryVersionCached {
 		w.Uvarint(s.CachedInputTokens)
 	}
-	if s.version() == summaryVersionStarted {
+	if version == summaryVersionTools {
 		writeCallKeys(&w, oldestCalls(s.Started))
+		for _, c := range newestCalls(s.waiting) {
+			w.Uint64(uint64(c.tool))
+		}
+		for i := range oldestCalls(s.Started) {
+			w.Uint64(uint64(s.startedTool(i)))
+		}
 	}
 	return w.B
 }
@@ -121,7 +160,7 @@ func (s *RunSummary) Encode() []byte {
 func DecodeRunSummary(data []byte) (*RunSummary, error) {
 	r := encoding.Read(data)
 	version := r.Byte()
-	if r.Err() == nil && (version < summaryVersion || version > summaryVersionStarted) {
+	if r.Err() == nil && (version < summaryVersion || version > summaryVersionTools) {
 		return nil, ErrVersion
 	}
 	s := new(RunSummary)
@@ -131,15 +170,23 @@ func DecodeRunSummary(data []byte) (*RunSummary, error) {
 		s.threadTitle = r.Text()
 	}
 	s.ToolCalls, s.FailedToolCalls, s.InputTokens, s.OutputTokens = r.Uvarint(), r.Uvarint(), r.Uvarint(), r.Uvarint()
-	s.waiting = appendCallKeys(nil, &r)
+	s.waiting = readList(&r, func() waitingCall { return waitingCall{call: CallKey(r.Uint64())} })
 	for range r.Count(10) {
 		s.Late = append(s.Late, LateResult{Call: CallKey(r.Uint64()), Failed: r.Flag(), Interrupted: r.Flag()})
 	}
 	if version >= summaryVersionCached {
 		s.CachedInputTokens = r.Uvarint()
 	}
-	if version == summaryVersionStarted {
+	if version >= summaryVersionStarted {
 		s.Started = appendCallKeys(nil, &r)
+	}
+	if version == summaryVersionTools {
+		for i := range s.waiting {
+			s.waiting[i].tool = toolKey(r.Uint64())
+		}
+		for range s.Started {
+			s.startedTools = append(s.startedTools, toolKey(r.Uint64()))
+		}
 	}
 	if r.Err() != nil || len(r.Rest()) > 0 {
 		return nil, ErrCorrupt
@@ -151,8 +198,8 @@ func DecodeRunSummary(data []byte) (*RunSummary, error) {
 // A value never changes.
 type ThreadSummary struct {
 	event.Summary
-	hasUserTitle bool      // the title is from a user's message
-	waiting      []CallKey // calls without a result, which a later run may bring
+	hasUserTitle bool          // the title is from a user's message
+	waiting      []waitingCall // a later run may bring their results
 }
 
 // NeedsTitle reports whether the titles of a later run can still change the thread's title.
@@ -170,13 +217,13 @@ func (t ThreadSummary) With(run *RunSummary) ThreadSummary {
 	t.CachedInputTokens = AddTokens(t.CachedInputTokens, run.CachedInputTokens)
 	// An earlier run has counted the call. If its result comes in this later run, only a failure must still be added.
 	for _, late := range newestCalls(run.Late) {
-		if t.stopWaiting(late.Call) && late.Failed {
+		if _, waited := t.stopWaiting(late.Call); waited && late.Failed {
 			t.FailedToolCalls++
 		}
 	}
 	// The run has streamed a waiting call again, so both runs have counted it.
-	for _, call := range oldestCalls(run.Started) {
-		if t.stopWaiting(call) {
+	for i, call := range oldestCalls(run.Started) {
+		if tool, waited := t.stopWaiting(call); waited && !namesOtherTool(tool, run.startedTool(i)) {
 			t.ToolCalls--
 		}
 	}
@@ -186,13 +233,15 @@ func (t ThreadSummary) With(run *RunSummary) ThreadSummary {
 	return t
 }
 
-// stopWaiting removes a call from those that wait, and reports whether it was among them.
-func (t *ThreadSummary) stopWaiting(call CallKey) bool {
-	i := slices.Index(t.waiting, call)
-	if i >= 0 {
-		t.waiting = slices.Concat(t.waiting[:i], t.waiting[i+1:]) // a copy, because earlier values share the list
+// stopWaiting removes a call from those that wait, and returns its tool if it was among them.
+func (t *ThreadSummary) stopWaiting(call CallKey) (tool toolKey, waited bool) {
+	i := slices.IndexFunc(t.waiting, func(c waitingCall) bool { return c.call == call })
+	if i < 0 {
+		return 0, false
 	}
-	return i >= 0
+	tool = t.waiting[i].tool
+	t.waiting = slices.Concat(t.waiting[:i], t.waiting[i+1:]) // a copy, because earlier values share the list
+	return tool, true
 }
 
 // Encode returns the summary in its stored form, which is that of a run's summary.
@@ -201,7 +250,7 @@ func (t ThreadSummary) Encode() []byte {
 	if t.hasUserTitle {
 		s.threadTitle = t.Title
 	}
-	return s.Encode()
+	return s.encode(summaryVersionTools)
 }
 
 // DecodeThreadSummary reads what [ThreadSummary.Encode] returned. The error is [ErrVersion] or [ErrCorrupt].

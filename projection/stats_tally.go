@@ -18,7 +18,11 @@ type Tally struct {
 	// Untitled says that the titles were not computed: see [NewUntitledTallier].
 	Untitled bool
 
-	beginsThread bool // it is known that no run comes before this one
+	// Number is that of the run in its thread, from 1, or 0 if it is not known.
+	Number uint64
+
+	decisions []decision
+	end       runEnd[CallKey]
 }
 
 // TalliedCall is a call in a [Tally].
@@ -29,6 +33,8 @@ type TalliedCall struct {
 	// LoggedMs is the time from the call's start to its result in the log, and RecordedMs the same according to the
 	// timestamps in the events. They are negative if there is no such time. If a step has measured the tool, both are its duration.
 	LoggedMs, RecordedMs int64
+
+	result resultKind
 }
 
 // Called reports whether the run called a tool.
@@ -39,10 +45,24 @@ func (t *Tally) Called(tool string) bool {
 // Waits reports whether the run has a call without a result.
 func (t *Tally) Waits() bool { return len(t.waiting) > 0 }
 
+// AwaitsLaterRuns reports whether a later run can change the outcome of a call that this run has streamed.
+func (t *Tally) AwaitsLaterRuns() bool {
+	return slices.ContainsFunc(t.Calls, func(c TalliedCall) bool { return !c.result.isSuccess() })
+}
+
+// Resumes reports whether the run has begun with decisions on interrupts.
+func (t *Tally) Resumes() bool { return len(t.decisions) > 0 }
+
+// ConcernsCalls reports whether the run can matter for any call of its thread.
+func (t *Tally) ConcernsCalls() bool {
+	return len(t.Calls)+len(t.Late)+len(t.decisions)+len(t.end.pending)+len(t.end.raised) > 0
+}
+
 // Size estimates the tally's memory in bytes.
 func (t *Tally) Size() int {
 	// overhead is the approximate size of a struct without its texts. A CallKey has 8 bytes, and a LateResult 24.
 	n := 4*overhead + len(t.Title) + len(t.threadTitle) + 8*(len(t.waiting)+len(t.Started)) + 24*len(t.Late)
+	n += overhead * (len(t.decisions) + len(t.end.pending) + len(t.end.raised))
 	for _, c := range t.Calls {
 		n += overhead + len(c.Name)
 	}
@@ -62,15 +82,23 @@ type Tallier struct {
 	untitled           bool
 	tools              *toolsFold
 	late               lateResults
+	decisions          []decision
+	end                runEnd[CallKey]
 	usage              []event.ModelUsage // of the terminal event
 	spent              Spending           // the tokens in the step records
 }
 
 // NewTallier returns the tallier of a run without events.
-func NewTallier() *Tallier { return &Tallier{reading: NewReading(1), tools: newTools()} }
+func NewTallier() *Tallier { return &Tallier{reading: NewReading(1), tools: newTalliedTools()} }
 
 // NewUntitledTallier is [NewTallier] for callers that need no titles. It is faster, because it computes no messages.
-func NewUntitledTallier() *Tallier { return &Tallier{untitled: true, tools: newTools()} }
+func NewUntitledTallier() *Tallier { return &Tallier{untitled: true, tools: newTalliedTools()} }
+
+func newTalliedTools() *toolsFold {
+	t := newTools()
+	t.forTally = true
+	return t
+}
 
 // maxTitleSearch is how many bytes of messages a tallier keeps while it looks for the run's user message.
 const maxTitleSearch = 32 << 20
@@ -110,14 +138,16 @@ func (t *Tallier) apply(f eventFields, r event.Record) {
 
 // countCallsAndTokens takes the calls, results and tokens from an event. It changes f, so it gets a copy.
 func (t *Tallier) countCallsAndTokens(f eventFields, now moment) {
-	if f.typ.Terminal() {
-		t.usage = usageOf(f.get(fUsage))
-	}
 	t.tools.ids.apply(&f) // keeps the ids of calls unique, if the run uses one again
 	t.late.apply(&f, t.tools)
-	f.drop(fDelta) // a tally needs neither arguments nor results
-	f.drop(fContent)
 	t.tools.apply(&f, now)
+	switch {
+	case f.typ == event.TypeRunStarted:
+		t.decisions = f.decisions()
+	case f.typ.Terminal():
+		end := f.runEnd(t.tools.openCalls)
+		t.usage, t.end = usageOf(f.get(fUsage)), withCalls(&end, func(id string) (CallKey, bool) { return callKey(id), true })
+	}
 }
 
 // finishTitles computes the titles and drops the messages. But if the user message has no text, the title must come from later
@@ -132,13 +162,13 @@ func (t *Tallier) finishTitles() {
 	}
 }
 
-// concernsCalls reports whether an event can change which calls the run has. The most frequent events can do so only by
+// concernsCalls reports whether an event can change the calls of the run. The most frequent events can do so only by
 // ending a call or a message that is being sent as CHUNK events, because those have no end event of their own.
 func (t *Tallier) concernsCalls(typ event.Type) bool {
 	switch typ {
 	case event.TypeRaw:
 		return false
-	case event.TypeTextMessageContent, event.TypeReasoningMessageContent, event.TypeToolCallArgs, event.TypeStateSnapshot, event.TypeStateDelta:
+	case event.TypeTextMessageContent, event.TypeReasoningMessageContent, event.TypeStateSnapshot, event.TypeStateDelta:
 		return len(t.tools.chunks.open) > 0
 	}
 	return true
@@ -154,7 +184,7 @@ func (t *Tallier) Size() int {
 
 // Tally returns the tally of the records so far. Later records do not change it.
 func (t *Tallier) Tally() *Tally {
-	out := &Tally{Usage: t.usage, Calls: make([]TalliedCall, len(t.tools.list)), Untitled: t.untitled}
+	out := &Tally{Usage: t.usage, Calls: make([]TalliedCall, len(t.tools.list)), Untitled: t.untitled, decisions: t.decisions, end: t.end}
 	out.Title, out.threadTitle, out.Late = t.title, t.threadTitle, t.late.all()
 	if t.reading != nil {
 		out.Title, out.threadTitle = t.reading.titles()
@@ -170,9 +200,9 @@ func (t *Tallier) Tally() *Tally {
 		if id := keyOf(c.id); !strings.HasPrefix(id, unnamedPrefix) {
 			key = callKey(id)
 		}
-		out.Started = append(out.Started, key)
+		out.Started, out.startedTools = append(out.Started, key), append(out.startedTools, toolKeyOf(out.Calls[i].Name))
 		if c.resulted == nil {
-			out.waiting = append(out.waiting, out.Calls[i].Waiting)
+			out.waiting = append(out.waiting, waitingCall{out.Calls[i].Waiting, out.startedTools[i]})
 		}
 	}
 	// The usage of the terminal event counts. Without one, the tokens in the step records do.
@@ -189,6 +219,7 @@ func (t *Tallier) Tally() *Tally {
 
 func (c *toolCall) tallied() TalliedCall {
 	out := TalliedCall{Name: goString([]byte(c.name)), Failed: c.failed, Interrupted: c.interrupted, LoggedMs: -1, RecordedMs: -1}
+	out.result = c.resultKind
 	switch {
 	case c.resulted == nil:
 		out.Waiting = callKey(keyOf(c.id))

@@ -11,17 +11,20 @@ import (
 // (those for the calls of earlier runs), and its usage of tokens. The search index stores them in the following form. The form
 // has no version, because the index has one.
 //
-//	first run     flag
+//	number        uvarint
 //	started       count uvarint, then a call key uint64 for each
-//	calls         count uvarint, then for each: name, failed flag, interrupted flag, waiting uvarint, two durations varint
+//	calls         count uvarint, then for each: name, failed flag, interrupted flag, waiting uvarint, two durations varint,
+//	              kind of the result uint8
 //	late results  count uvarint, then for each: call key uint64, failed flag, interrupted flag, timed flag, duration varint,
-//	              streamed flag
+//	              streamed flag, kind uint8
+//	decisions     see writeDecisions
+//	end           see writeRunEnd
 //	usage         count uvarint, then for each: provider, model, and input, output and cached tokens as uvarints
 
 // EncodeCounts returns the calls, the late results and the usage in their stored form.
 func (t *Tally) EncodeCounts() []byte {
 	var w encoding.Writer
-	w.Flag(t.beginsThread)
+	w.Uvarint(t.Number)
 	writeCallKeys(&w, t.Started)
 	w.Uvarint(uint64(len(t.Calls)))
 	for _, c := range t.Calls {
@@ -31,6 +34,7 @@ func (t *Tally) EncodeCounts() []byte {
 		w.Uvarint(uint64(c.Waiting))
 		w.Varint(c.LoggedMs)
 		w.Varint(c.RecordedMs)
+		w.Byte(byte(c.result))
 	}
 	w.Uvarint(uint64(len(t.Late)))
 	for _, late := range t.Late {
@@ -40,7 +44,10 @@ func (t *Tally) EncodeCounts() []byte {
 		w.Flag(late.Timed)
 		w.Varint(late.TookMs)
 		w.Flag(late.Streamed)
+		w.Byte(byte(late.kind))
 	}
+	writeDecisions(&w, t.decisions)
+	writeRunEnd(&w, &t.end)
 	w.Uvarint(uint64(len(t.Usage)))
 	for _, u := range t.Usage {
 		w.Text(u.Provider)
@@ -52,7 +59,7 @@ func (t *Tally) EncodeCounts() []byte {
 	return w.B
 }
 
-// Clone returns a tally that shares no memory with t.
+// Clone returns a tally that stays valid when t is changed or decoded anew.
 func (t *Tally) Clone() *Tally {
 	c := *t
 	c.Calls, c.waiting, c.Late, c.Usage = slices.Clone(t.Calls), slices.Clone(t.waiting), slices.Clone(t.Late), slices.Clone(t.Usage)
@@ -74,17 +81,18 @@ const maxDecodedNames = 4096
 func (d *CountsDecoder) Decode(data []byte) (*Tally, error) {
 	r, t := encoding.Read(data), &d.tally
 	t.Calls, t.waiting, t.Late, t.Usage, t.Untitled = t.Calls[:0], t.waiting[:0], t.Late[:0], t.Usage[:0], true
-	t.beginsThread, t.Started = r.Flag(), appendCallKeys(t.Started[:0], &r)
-	for range r.Count(6) { // the argument is the least size of an element
-		// The fields are Name, Failed, Interrupted, Waiting, LoggedMs and RecordedMs. Waiting is 0 if the call has its result.
-		c := TalliedCall{d.intern(r.Bytes()), r.Flag(), r.Flag(), CallKey(r.Uvarint()), r.Varint(), r.Varint()}
+	t.Number, t.Started = r.Uvarint(), appendCallKeys(t.Started[:0], &r)
+	for range r.Count(7) { // the argument is the least size of an element
+		// The fields are Name, Failed, Interrupted, Waiting, LoggedMs, RecordedMs and result. Waiting is 0 if the call has its result.
+		c := TalliedCall{d.intern(r.Bytes()), r.Flag(), r.Flag(), CallKey(r.Uvarint()), r.Varint(), r.Varint(), resultKind(r.Byte())}
 		if t.Calls = append(t.Calls, c); c.Waiting != 0 {
-			t.waiting = append(t.waiting, c.Waiting)
+			t.waiting = append(t.waiting, waitingCall{call: c.Waiting})
 		}
 	}
-	for range r.Count(13) {
-		t.Late = append(t.Late, LateResult{CallKey(r.Uint64()), r.Flag(), r.Flag(), r.Flag(), r.Varint(), r.Flag()})
+	for range r.Count(14) {
+		t.Late = append(t.Late, LateResult{CallKey(r.Uint64()), r.Flag(), r.Flag(), r.Flag(), r.Varint(), r.Flag(), resultKind(r.Byte())})
 	}
+	t.decisions, t.end = readDecisions(&r), readRunEnd(&r)
 	for range r.Count(5) {
 		t.Usage = append(t.Usage, event.ModelUsage{
 			Provider: d.intern(r.Bytes()), Model: d.intern(r.Bytes()),

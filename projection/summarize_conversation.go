@@ -88,7 +88,7 @@ func withSummary(short ShortConversation) ShortConversation {
 	for _, m := range slices.Concat(instructions, summary, rest) {
 		view.push(m)
 	}
-	short.Transcript = view
+	short.Transcript, view.outcomes = view, t.outcomes
 	return short
 }
 

@@ -1,8 +1,6 @@
 package projection
 
 import (
-	"strconv"
-
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/scan"
 )
@@ -21,6 +19,11 @@ type toolsFold struct {
 	started []*toolCall
 	run     string // JSON string: the thread's current run; "" if the fold is for one run
 	bytes   int    // the sum of the sizes of all calls: see [toolCall.size]
+
+	outcomes            outcomeTracker[string] // by the key of a call's id
+	continuesEarlierRun bool                   // see [RelatedCalls.NeedsEarlierRuns]
+	// forTally keeps neither the arguments nor the result of a call after its TOOL_CALL_RESULT. It is not in checkpoints.
+	forTally bool
 }
 
 // toolCall is one call. Its string fields are JSON strings, or "" if absent.
@@ -35,20 +38,25 @@ type toolCall struct {
 	result                     string // JSON value; "" if the result had no content
 	interrupted                bool   // the cluster closed it
 	failed                     bool   // its result reports an error
-	denied                     bool   // its result says that a person has denied it
 	took                       stepDuration
-	provisional                bool   // only a snapshot has its result, so a later snapshot or event can replace that
-	startStamp, endStamp       stamp  // of the events that started it and gave its result
-	pending                    bool   // its run ended, and the client must send the result
-	run, resultRun             string // for a thread: the runs that made it and gave its result
-	inRun                      bool   // it is in toolsFold.started
-	restarted                  bool   // it was started again and has no new arguments yet
+	provisional                bool       // only a snapshot has its result, so a later snapshot or event can replace that
+	startStamp, endStamp       stamp      // of the events that started it and gave its result
+	pending                    bool       // its run ended, and the client must send the result
+	run, resultRun             string     // for a thread: the runs that made it and gave its result
+	inRun                      bool       // it is in toolsFold.started
+	restarted                  bool       // it was started again and has no new arguments yet
+	resultKind                 resultKind // of its newest result, whatever the decision
+	laterUses                  []laterUse
 }
 
 // size estimates the serialised size of the call in bytes. overhead stands for the fixed parts, such as the names of fields.
 func (c *toolCall) size() int {
-	return 2*overhead + len(c.id) + len(c.name) + len(c.parent) + len(c.subagent) +
+	size := 2*overhead + len(c.id) + len(c.name) + len(c.parent) + len(c.subagent) +
 		len(c.args) + len(c.result) + len(c.resultMessageID) + len(c.run) + len(c.resultRun)
+	for _, use := range c.laterUses {
+		size += len(use.run)
+	}
+	return size
 }
 
 // moment is the position and time of an event.
@@ -105,6 +113,7 @@ func (t *toolsFold) apply(f *eventFields, now moment) {
 		t.leaveRun()
 		// A retry withdraws the calls that the failed run has left unfinished.
 		t.ids.withdrawLeftoverCalls(f, t.withdraw)
+		t.applyDecisions(f.decisions())
 		// The results of tools that the frontend has executed come in the messages of the input.
 		t.inputResults(scan.Member(f.get(fInput), "messages"), now)
 	// A CUSTOM event can bring messages from the run's inbox. They count like those of an input.
@@ -116,6 +125,30 @@ func (t *toolsFold) apply(f *eventFields, now moment) {
 	case event.TypeRunFinished:
 		t.finish(f.get(fOutcome))
 	}
+	if f.typ.Terminal() {
+		end := f.runEnd(t.openCalls)
+		t.outcomes.endRun(t.run, &end)
+	}
+}
+
+// applyDecisions records the decisions with which a run begins.
+func (t *toolsFold) applyDecisions(decisions []decision) {
+	t.continuesEarlierRun = t.continuesEarlierRun || len(decisions) > 0
+	for _, id := range t.outcomes.beginRun(decisions) {
+		if c := t.byID[id]; c != nil {
+			t.useInRun(c)
+		}
+	}
+}
+
+// openCalls returns the calls that the current run has streamed and left without a result.
+func (t *toolsFold) openCalls() (calls []Call) {
+	for _, c := range t.started {
+		if c.resulted == nil {
+			calls = append(calls, callWith(c.id, c.name, c.args))
+		}
+	}
+	return calls
 }
 
 // chunk applies a *_CHUNK event. s says which stream it belongs to, whether it starts that stream, and whether it has content.
@@ -140,7 +173,14 @@ func (t *toolsFold) start(id, name, parent, subagent string, now moment, timesta
 		t.byID[keyOf(id)] = c
 		t.list = append(t.list, c)
 		t.bytes += c.size()
+		if previous := t.byID[t.ids.previousCall(keyOf(id))]; previous != nil && previous.resulted == nil {
+			t.outcomes.abandon(keyOf(previous.id))
+		}
+		t.outcomes.begin(keyOf(id))
 	} else {
+		if !c.inRun {
+			t.resume(c, now)
+		}
 		t.bytes += len(name) - len(c.name)
 		c.name = name
 		// The old arguments are replaced if the call had ended, or is from an earlier run. A repeated start of an open call keeps them.
@@ -150,6 +190,14 @@ func (t *toolsFold) start(id, name, parent, subagent string, now moment, timesta
 	if !c.inRun {
 		c.inRun = true
 		t.started = append(t.started, c)
+	}
+}
+
+// resume records that the current run streams a call of an earlier run again.
+func (t *toolsFold) resume(c *toolCall, now moment) {
+	t.outcomes.resume(keyOf(c.id))
+	if use := t.useInRun(c); use != nil {
+		use.isStreamed, use.startedAt = true, now.offset
 	}
 }
 
@@ -174,29 +222,38 @@ func (t *toolsFold) end(key []byte, now moment) {
 // call has failed, was interrupted or was denied, a later run can also replace its result.
 func (t *toolsFold) applyResult(f *eventFields, now moment) {
 	c, message := t.byID[string(f.key(fToolCallID))], string(f.get(fMessageID))
+	t.continuesEarlierRun = t.continuesEarlierRun || c == nil
 	// Ignore the result of an unknown call. Also ignore the result "interrupted", which the cluster gives each open call when it
 	// ends a run, if a snapshot already has the call's real result.
 	if c == nil || t.ids.interruptsCompletedCall(f) {
 		return
 	}
 	corrects := message != "" && message == c.resultMessageID
-	replaces := (c.failed || c.interrupted || c.denied) && c.resultRun != t.run
-	if c.resulted != nil && !c.provisional && !corrects && !replaces {
+	facts, kind := t.outcomes.facts(keyOf(c.id)), f.resultKind()
+	hasSucceededEarlier := facts.result.isSuccess() && c.resultRun != t.run
+	replaces := !facts.result.isSuccess() && c.resultRun != t.run
+	if c.resulted != nil && !c.provisional && !corrects && !replaces || hasSucceededEarlier && facts.judge(kind) == resultDenial {
 		return
 	}
-	t.setResult(c, message, string(f.get(fContent)), now)
+	content := f.get(fContent)
+	if t.forTally {
+		t.bytes -= len(c.args)
+		c.args, content = nil, nil
+	}
+	t.setResult(c, message, content, kind, now)
 	c.interrupted = string(scan.Member(f.get(fMetadata), "interrupted")) == "true"
-	c.denied = string(scan.Member(f.get(fMetadata), "denied")) == "true"
 	c.failed, c.endStamp = event.MarksFailure(f.get(fMetadata)), f.stamp()
 	if c.interrupted && c.ended == nil {
 		c.ended = &now
 	}
 }
 
-func (t *toolsFold) setResult(c *toolCall, messageID, content string, now moment) {
+func (t *toolsFold) setResult(c *toolCall, messageID string, content []byte, kind resultKind, now moment) {
+	t.outcomes.facts(keyOf(c.id)).setResult(kind, c.resulted != nil && c.resultRun == t.run)
+	t.useInRun(c)
 	t.bytes += len(content) + len(messageID) + len(t.run) - len(c.result) - len(c.resultMessageID) - len(c.resultRun)
 	c.resulted, c.pending, c.provisional, c.resultRun = &now, false, false, t.run
-	c.resultMessageID, c.result = messageID, content
+	c.resultMessageID, c.result, c.resultKind = messageID, string(content), kind
 }
 
 // leaveRun forgets which calls the current run has started, because another run begins.
@@ -244,105 +301,6 @@ func (t *toolsFold) markPending(id []byte) {
 	}
 }
 
-// status returns the call's status as the HTTP API names it.
-func (c *toolCall) status() string {
-	switch {
-	case c.interrupted:
-		return "interrupted"
-	case c.resulted != nil:
-		return "completed"
-	case c.pending:
-		return "pending"
-	case c.ended != nil:
-		return "called"
-	}
-	return "streaming"
-}
-
-// recordedMs returns the time from the call's start to its result, according to the timestamps of these two events. It
-// returns false if one of them has no timestamp, or if the result is the earlier one.
-func (c *toolCall) recordedMs() (int64, bool) {
-	return int64(c.endStamp.at - c.startStamp.at), c.startStamp.set && c.endStamp.set && c.endStamp.at >= c.startStamp.at
-}
-
-// ShowRecorded adds recordedMs to the JSON of the calls that a tool history has now. It is for imported runs, whose times
-// in the log are those of the import.
-func ShowRecorded(tools Fold) {
-	for _, c := range tools.(*toolsFold).list {
-		c.showRecorded = true
-	}
-}
-
-// AppendJSON appends the array of calls.
-func (t *toolsFold) AppendJSON(dst []byte) []byte {
-	return appendCalls(dst, t.list, (*toolCall).appendJSON)
-}
-
-func appendCalls(dst []byte, calls []*toolCall, appendCall func(*toolCall, []byte) []byte) []byte {
-	dst = append(dst, '[')
-	for i, c := range calls {
-		if i > 0 {
-			dst = append(dst, ',')
-		}
-		dst = appendCall(c, dst)
-	}
-	return append(dst, ']')
-}
-
-// appendBrief appends the call without its result, and with the beginning of its arguments.
-func (c *toolCall) appendBrief(dst []byte) []byte {
-	dst = appendField(append(dst, '{'), "toolCallId", orEmpty(c.id))
-	dst = appendField(dst, "runId", c.run)
-	dst = appendField(dst, "name", orEmpty(c.name))
-	dst = append(append(append(appendFieldName(dst, "arguments"), '"'), beginning(c.args, briefArguments)...), '"')
-	dst = c.appendOutcome(dst)
-	dst = appendMoment(dst, "started", &c.started)
-	dst = appendMoment(dst, "ended", c.ended)
-	return append(c.appendResultPosition(dst), '}')
-}
-
-// appendResultPosition appends where and when the call has got its result.
-func (c *toolCall) appendResultPosition(dst []byte) []byte {
-	dst = appendMoment(dst, "result", c.resulted)
-	if c.resultRun != c.run {
-		dst = appendField(dst, "resultRunId", c.resultRun)
-	}
-	return dst
-}
-
-func (c *toolCall) appendJSON(dst []byte) []byte {
-	dst = append(dst, '{')
-	dst = appendField(dst, "toolCallId", orEmpty(c.id))
-	dst = appendField(dst, "runId", c.run)
-	dst = appendField(dst, "name", orEmpty(c.name))
-	dst = append(appendFieldName(dst, "arguments"), '"')
-	dst = append(append(dst, c.args...), '"')
-	dst = c.appendOutcome(dst)
-	dst = appendField(dst, "parentMessageId", c.parent)
-	dst = appendField(dst, "subagentRunId", c.subagent)
-	dst = appendMoment(dst, "started", &c.started)
-	dst = appendMoment(dst, "ended", c.ended)
-	dst = c.appendResultPosition(dst)
-	dst = appendField(dst, "resultMessageId", c.resultMessageID)
-	dst = appendField(dst, "result", c.result)
-	return append(dst, '}')
-}
-
-// appendOutcome appends the fields that say how the call went.
-func (c *toolCall) appendOutcome(dst []byte) []byte {
-	dst = appendField(dst, "status", `"`+c.status()+`"`)
-	if c.failed {
-		dst = appendField(dst, "failed", "true")
-	}
-	if ms, ok := c.tookMs(); ok {
-		dst = strconv.AppendInt(appendFieldName(dst, "tookMs"), ms, 10)
-	}
-	if ms, ok := c.recordedMs(); ok && c.showRecorded {
-		dst = strconv.AppendInt(appendFieldName(dst, "recordedMs"), ms, 10)
-	}
-	return dst
-}
-
 // stamp is the timestamp field of an event.
 type stamp struct {
 	at  event.Time
@@ -352,15 +310,6 @@ type stamp struct {
 func (f *eventFields) stamp() stamp {
 	at, ok := event.ParseTimestamp(f.get(fTimestamp))
 	return stamp{at, ok}
-}
-
-// appendMoment appends two fields whose names begin with what, such as startedOffset and startedAt.
-func appendMoment(dst []byte, what string, m *moment) []byte {
-	if m == nil {
-		return dst
-	}
-	dst = strconv.AppendUint(appendFieldName(dst, what+"Offset"), uint64(m.offset), 10)
-	return strconv.AppendInt(appendFieldName(dst, what+"At"), int64(m.at), 10)
 }
 
 // Size estimates the serialised size in bytes.

@@ -15,11 +15,10 @@ const (
 	callRestarted   = 1 << 4
 	callFailed      = 1 << 5
 	callProvisional = 1 << 6
-	callDenied      = 1 << 7
 )
 
 // MarshalBinary returns the fold's checkpoint: the calls in order, the indexes of the calls that the current run started, the
-// current run, the unique ids and the open chunk streams.
+// current run, the unique ids, the open chunk streams and the outcomes.
 func (t *toolsFold) MarshalBinary() ([]byte, error) {
 	e := newEncoder(KindTools, toolsVersion, t.Size())
 	e.Uvarint(uint64(len(t.list)))
@@ -35,6 +34,8 @@ func (t *toolsFold) MarshalBinary() ([]byte, error) {
 	e.Text(t.run)
 	e.uniqueIDs(&t.ids)
 	e.chunkStreams(&t.chunks)
+	e.outcomes(&t.outcomes)
+	e.Flag(t.continuesEarlierRun)
 	return e.B, nil
 }
 
@@ -62,6 +63,8 @@ func (t *toolsFold) UnmarshalBinary(data []byte) error {
 	n.run = d.jsonString()
 	d.uniqueIDs(&n.ids)
 	d.chunkStreams(&n.chunks)
+	d.outcomes(&n.outcomes)
+	n.continuesEarlierRun = d.Flag()
 	if err := d.end(); err != nil {
 		return err
 	}
@@ -92,9 +95,6 @@ func (e *encoder) toolCall(c *toolCall) {
 	if c.provisional {
 		flags |= callProvisional
 	}
-	if c.denied {
-		flags |= callDenied
-	}
 	e.Byte(flags)
 	for _, s := range []string{c.id, c.name, c.parent, c.subagent, c.run, c.resultRun, c.resultMessageID, c.result} {
 		e.Text(s)
@@ -115,6 +115,12 @@ func (e *encoder) toolCall(c *toolCall) {
 	e.Varint(c.took.ms)
 	e.Text(c.took.run)
 	e.Flag(c.took.measured)
+	e.Byte(byte(c.resultKind))
+	writeList(&e.Writer, c.laterUses, func(use laterUse) {
+		e.Text(use.run)
+		e.Flag(use.isStreamed)
+		e.Uvarint(uint64(use.startedAt))
+	})
 }
 
 func (d *decoder) toolCall() *toolCall {
@@ -135,7 +141,8 @@ func (d *decoder) toolCall() *toolCall {
 	c.startStamp, c.endStamp = d.stamp(), d.stamp()
 	c.took = stepDuration{d.Varint(), d.jsonString(), d.Flag()}
 	c.restarted, c.failed, c.provisional = flags&callRestarted != 0, flags&callFailed != 0, flags&callProvisional != 0
-	c.interrupted, c.pending, c.denied = flags&callInterrupted != 0, flags&callPending != 0, flags&callDenied != 0
+	c.interrupted, c.pending, c.resultKind = flags&callInterrupted != 0, flags&callPending != 0, resultKind(d.Byte())
+	c.laterUses = readList(&d.Reader, func() laterUse { return laterUse{d.jsonString(), d.Flag(), event.Offset(d.Uvarint())} })
 	return c
 }
 

@@ -16,9 +16,13 @@ import (
 
 // inputResults reads the results of tools that the frontend has executed. They arrive in the messages of a later run's input.
 func (t *toolsFold) inputResults(messages []byte, now moment) {
+	// Only the history of one run needs to know this, so a long thread does not read each input once more.
+	if t.run == "" && !t.forTally && endsWithResults(messages) {
+		t.continuesEarlierRun = true
+	}
 	for c, m := range t.listedResults(messages, func(c *toolCall) bool { return c.resulted == nil }) {
-		t.setResult(c, m.id, string(m.appendContent(nil)), now)
-		c.failed, c.denied = m.reportsFailure(), m.meta.isTrue("denied")
+		t.setResult(c, m.id, m.appendContent(nil), m.resultKind(), now)
+		c.failed = m.reportsFailure()
 	}
 }
 
@@ -47,14 +51,13 @@ func (c *toolCall) lacksArguments() bool { return c.inRun && len(c.args) == 0 }
 // snapshotResults reads the results in a MESSAGES_SNAPSHOT. Some servers report results only in this way.
 func (t *toolsFold) snapshotResults(f *eventFields, now moment) {
 	for c, m := range t.listedResults(f.get(fMessages), func(c *toolCall) bool { return c.resulted == nil || c.provisional }) {
-		content := string(m.appendContent(nil))
-		if c.provisional && content == c.result && m.reportsFailure() == c.failed {
+		content := m.appendContent(nil)
+		if c.provisional && string(content) == c.result && m.reportsFailure() == c.failed {
 			continue // the snapshot only repeats it
 		}
-		t.setResult(c, m.id, content, now)
+		t.setResult(c, m.id, content, m.resultKind(), now)
 		// The call counts as ended at the snapshot's timestamp.
 		c.provisional, c.failed, c.endStamp = true, m.reportsFailure(), f.stamp()
-		c.denied = m.meta.isTrue("denied")
 	}
 }
 

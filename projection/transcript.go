@@ -25,7 +25,8 @@ type transcriptFold struct {
 	removedBy map[string]uint64
 	bytes     int // estimated serialised size
 
-	hasSnapshot bool // see [HasSnapshot]
+	hasSnapshot bool                   // see [HasSnapshot]
+	outcomes    outcomeTracker[string] // see transcript_waiting_calls.go
 }
 
 func newTranscript() *transcriptFold {
@@ -61,6 +62,7 @@ func (t *transcriptFold) apply(f *eventFields) {
 	t.spans.apply(f)
 	t.summary.apply(f, &t.conv)
 	t.reduce(f)
+	t.trackInterrupts(f)
 }
 
 // chunk applies the START and CONTENT events that a chunk replaces.
@@ -176,6 +178,7 @@ func (t *transcriptFold) callStart(f *eventFields, id, name, parent, subagent st
 		t.bytes += ref.call.meta.merge(f.get(fMetadata))
 		return
 	}
+	t.outcomes.abandon(t.ids.previousCall(key))
 	owner := t.findOrAddCallOwner(id, parent, subagent)
 	c := &call{id: id, name: name}
 	t.conv.addCall(owner, c)

@@ -20,6 +20,11 @@ type Call struct {
 	Reused     bool // a later call has the same OriginalID
 }
 
+// callWith returns a call from the JSON strings of its id and name, and the body of its arguments.
+func callWith(id, name string, args []byte) Call {
+	return Call{ID: keyOf(id), Name: keyOf(name), Arguments: string(scan.Text(args))}
+}
+
 // CallOfEvent looks up a call by an id as events have it. If several calls have used that id, it returns the call that a new event
 // with this id would mean. transcript must come from [New] with KindTranscript.
 func CallOfEvent(transcript Fold, id string) Call {

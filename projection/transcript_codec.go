@@ -2,8 +2,8 @@ package projection
 
 // MarshalBinary returns a checkpoint of the transcript, from which its computation can continue. It has, in this order: the
 // messages (each once), their order in the transcript, the calls whose arguments are being sent, the unique ids, the open chunk
-// streams, the open spans (what has had a START event and no END yet), the newest summary, what snapshots have removed, and
-// whether a MESSAGES_SNAPSHOT came.
+// streams, the open spans (what has had a START event and no END yet), the newest summary, what snapshots have removed,
+// whether a MESSAGES_SNAPSHOT came, and the outcomes.
 func (t *transcriptFold) MarshalBinary() ([]byte, error) {
 	e := newEncoder(t.kind(), transcriptVersion, t.Size())
 	// One message can be at several positions of the array. So table has each message once, and order has an index for each position.
@@ -42,13 +42,17 @@ func (t *transcriptFold) MarshalBinary() ([]byte, error) {
 		e.Uvarint(t.removedBy[key])
 	}
 	e.Flag(t.hasSnapshot)
+	e.outcomes(&t.outcomes)
 	return e.B, nil
 }
 
 // kind tells a checkpoint by the present rules from one by the rules of older runs: see [KindLevel15Transcript].
 func (t *transcriptFold) kind() Kind {
-	if t.ids.level15 {
+	switch {
+	case t.ids.level15:
 		return KindLevel15Transcript
+	case t.ids.level17:
+		return KindLevel17Transcript
 	}
 	return KindTranscript
 }
@@ -83,7 +87,8 @@ func (t *transcriptFold) UnmarshalBinary(data []byte) error {
 		key := d.Text()
 		put(&loaded.removedBy, key, d.Uvarint())
 	}
-	loaded.hasSnapshot, loaded.ids.level15 = d.Flag(), t.ids.level15
+	loaded.hasSnapshot, loaded.ids.level15, loaded.ids.level17 = d.Flag(), t.ids.level15, t.ids.level17
+	d.outcomes(&loaded.outcomes)
 	if err := d.end(); err != nil {
 		return err
 	}

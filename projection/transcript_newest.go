@@ -38,7 +38,8 @@ const briefArguments = 100
 
 // AppendBrief appends a tool history in which each call has only the beginning of its arguments, and no result.
 func AppendBrief(dst []byte, tools Fold) []byte {
-	return appendCalls(dst, tools.(*toolsFold).list, (*toolCall).appendBrief)
+	t := tools.(*toolsFold)
+	return t.appendCalls(dst, t.list, true)
 }
 
 // beginning returns at most n bytes of a JSON string's body. It does not divide characters or escape sequences.

@@ -24,7 +24,7 @@ import (
 //
 //   - A message that starts again in its run continues, as in the published client. With another role, it is a new message.
 //   - A call that starts again continues until it has a result. After that it is another call.
-//   - Everything that starts in a later run is new, except a call without a result.
+//   - Everything that starts in a later run is new, except a call without a result that starts again for the same tool.
 //   - A result belongs to the call with that id that waits for one. An earlier run can have made this call.
 //   - The messages of a snapshot or of an input are those of the conversation, in the same order.
 //   - A call in an earlier turn of a snapshot is never a call that the current run has streamed; see [turnIDs].
@@ -41,6 +41,9 @@ type uniqueIDs struct {
 	unnamed  unnamedCounts     // numbers the other events and messages without ids
 	turn     turnIDs           // the user message and the calls of the current turn
 	level15  bool              // keep the rules of level 15: see [KindLevel15Transcript]
+	level17  bool              // keep those of level 17: see [KindLevel17Transcript]. It is also set with level15
+	// hasDisplaced says that a call has taken the id of an open call of another tool, which the rules of level 17 do not allow.
+	hasDisplaced bool
 
 	used   map[uint64]uint64  // by hashed id: the run that first used it. Input messages have a second entry: see [hashOfInput]
 	reused map[idKey][]string // for an id with several uses: their unique ids, the oldest first
@@ -97,6 +100,8 @@ type callUse struct {
 	owner     string // the call's message; "" if a snapshot has removed the call
 	count     int    // how many calls of the run had the same producer's id when it began
 	hasResult bool
+	name      string // of its tool, or "" if that is unknown
+	run       uint64 // the last run that has started it. A call of an input counts as older than the run
 }
 
 func (n *uniqueIDs) reset() {
@@ -309,7 +314,7 @@ func (n *uniqueIDs) callOfResult(id string) string {
 
 // addCall adds a new call and returns it.
 func (n *uniqueIDs) addCall(id string) *callUse {
-	c := &callUse{id: id}
+	c := &callUse{id: id, run: n.run}
 	if old := n.calls[id]; old != nil {
 		c.count = old.count
 	}
@@ -339,15 +344,19 @@ func (n *uniqueIDs) recordResult(uniqueID string) {
 		if !c.hasResult {
 			c.hasResult, n.withResult = true, append(n.withResult, c.id)
 		}
-		// Aliases are only for calls without a result. Remove the two that addAliases has added.
-		runSuffix := runMark + strconv.FormatUint(n.used[hashID(callIDs, uniqueID)], 10)
-		for _, id := range []string{uniqueID, strings.TrimSuffix(uniqueID, runSuffix)} {
-			if n.aliases[id] == c {
-				delete(n.aliases, id)
-			}
-		}
+		n.removeAliases(c) // they are only for calls without a result
 	}
 	n.recordAsOlder(callIDs, uniqueID)
+}
+
+// removeAliases undoes addAliases.
+func (n *uniqueIDs) removeAliases(c *callUse) {
+	runSuffix := runMark + strconv.FormatUint(n.used[hashID(callIDs, c.uniqueID)], 10)
+	for _, id := range []string{c.uniqueID, strings.TrimSuffix(c.uniqueID, runSuffix)} {
+		if n.aliases[id] == c {
+			delete(n.aliases, id)
+		}
+	}
 }
 
 // owner finds or adds the message that holds a new tool call, and returns its unique id. id is the producer's id of the call. The

@@ -2,6 +2,7 @@ package projection
 
 import (
 	"bytes"
+	"cmp"
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/scan"
@@ -48,9 +49,13 @@ func (r *idRewriter) callStart(f *eventFields) {
 }
 
 // startedCall returns the call that an event continues, or adds a new one. An id can begin another call only when its last call has
-// a result.
+// a result, or is from an earlier run and for another tool.
 func (r *idRewriter) startedCall(f *eventFields, id string) *callUse {
-	c := r.waiting(id)
+	c, name := r.waiting(id), goString(f.get(fToolCallName))
+	if c != nil && c.run != r.run && namesOtherTool(c.name, name) && !r.level17 {
+		r.displace(id)
+		c = nil
+	}
 	if c == nil && f.typ == event.TypeToolCallChunk && !f.has(fToolCallName) {
 		c = r.calls[id] // it continues a stream, although the call already has its result
 	}
@@ -61,8 +66,36 @@ func (r *idRewriter) startedCall(f *eventFields, id string) *callUse {
 	} else if r.turn.streamed[id] == 0 {
 		put(&r.turn.continued, id, 1) // it continues a call that it has not begun
 	}
+	c.name, c.run = cmp.Or(name, c.name), r.run
 	return c
 }
+
+// namesOtherTool reports whether two starts of a call are certainly for different tools. A name can be missing.
+func namesOtherTool[Name comparable](a, b Name) bool {
+	var missing Name
+	return a != b && a != missing && b != missing
+}
+
+// displace frees the id of a call without a result. That call stays in the conversation as it is.
+func (n *uniqueIDs) displace(id string) {
+	n.hasDisplaced = true
+	if c := n.calls[id]; c != nil && !c.hasResult {
+		n.removeAliases(c)
+		delete(n.calls, id)
+	}
+}
+
+// previousCall returns the unique id of the call that had the same producer's id before the newest one, or "".
+func (n *uniqueIDs) previousCall(newest string) string {
+	if uses := n.reused[idKey{callIDs, withoutSuffix(newest)}]; len(uses) > 1 && uses[len(uses)-1] == newest {
+		return uses[len(uses)-2]
+	}
+	return ""
+}
+
+// HasDisplacedCall reports whether a call of a transcript has taken the id of an open call of another tool. Only then do
+// [KindTranscript] and [KindLevel17Transcript] differ.
+func HasDisplacedCall(transcript Fold) bool { return transcript.(*transcriptFold).ids.hasDisplaced }
 
 // result replaces the ids of a TOOL_CALL_RESULT, and records that its call has a result.
 func (r *idRewriter) result(f *eventFields) {

@@ -22,6 +22,7 @@ func (c *unnamedCounts) all() []*uint64 {
 func (e *encoder) uniqueIDs(n *uniqueIDs) {
 	e.Uvarint(n.run)
 	e.Flag(n.ended)
+	e.Flag(n.hasDisplaced)
 	for _, t := range []*spanCounter{&n.thinking.spans, &n.thinking.messages} {
 		e.Uvarint(t.begun)
 		e.Flag(t.open)
@@ -62,6 +63,8 @@ func (e *encoder) uniqueIDs(n *uniqueIDs) {
 		e.Text(c.owner)
 		e.Uvarint(uint64(c.count))
 		e.Flag(c.hasResult)
+		e.Text(c.name)
+		e.Uvarint(c.run)
 	}
 	e.Uvarint(uint64(len(n.results)))
 	for _, h := range sortedKeys(n.results) {
@@ -96,7 +99,7 @@ func (e *encoder) uniqueIDs(n *uniqueIDs) {
 // uniqueIDs reads what [encoder.uniqueIDs] has written. It rebuilds the fields withResult and aliases, which are not stored.
 func (d *decoder) uniqueIDs(n *uniqueIDs) {
 	n.reset()
-	n.run, n.ended = d.Uvarint(), d.Flag()
+	n.run, n.ended, n.hasDisplaced = d.Uvarint(), d.Flag(), d.Flag()
 	for _, t := range []*spanCounter{&n.thinking.spans, &n.thinking.messages} {
 		t.begun, t.open = d.Uvarint(), d.Flag()
 	}
@@ -120,6 +123,7 @@ func (d *decoder) uniqueIDs(n *uniqueIDs) {
 	for range d.count() {
 		id := d.Text()
 		c := &callUse{id: id, uniqueID: d.Text(), owner: d.Text(), count: int(d.Uvarint()), hasResult: d.Flag()}
+		c.name, c.run = d.Text(), d.Uvarint()
 		put(&n.calls, id, c)
 		if c.hasResult {
 			n.withResult = append(n.withResult, id)

@@ -79,6 +79,7 @@ type listedMessage struct {
 	role     role
 	resultOf []byte   // the call to which a tool message belongs
 	calls    [][]byte // ids
+	rawCalls [][]byte // the same calls as objects
 
 	// [idRewriter.listMessages] sets these.
 	uniqueID string
@@ -143,7 +144,7 @@ func readListed(v []byte) listedMessage {
 		each := scan.Elements(calls)
 		for c, ok := each.Next(); ok; c, ok = each.Next() {
 			if id := scan.Member(c, "id"); scan.IsString(id) {
-				m.calls = append(m.calls, id)
+				m.calls, m.rawCalls = append(m.calls, id), append(m.rawCalls, c)
 			}
 		}
 	}
@@ -252,14 +253,16 @@ func (r *idRewriter) useOf(id, uniqueID string) *messageUse {
 
 // listCalls gives the calls of a listed message their unique ids, and adds them to listedCalls.
 func (r *idRewriter) listCalls(m listedMessage, l listIDs, listedCalls map[string]string, snapshot bool) {
-	for _, c := range m.calls {
+	for i, c := range m.calls {
 		id := string(keyBytes(c))
 		call, found := l.next(r.uniqueIDs, callIDs, id)
 		if !found && m.found && !snapshot {
 			continue // an input does not change existing messages
 		}
 		if !found {
-			call = r.addListedCall(id, m.uniqueID, snapshot)
+			added := r.addListedCall(id, snapshot)
+			added.owner, added.name = m.uniqueID, goString(scan.Member(scan.Member(m.rawCalls[i], "function"), "name"))
+			call = added.uniqueID
 		}
 		if snapshot {
 			// A withdrawn call that a snapshot lists is no longer withdrawn.
@@ -330,14 +333,18 @@ func (n *uniqueIDs) addListedMessage(id string, role role, snapshot bool) string
 	return name
 }
 
-// addListedCall returns the unique id of a call that appears only in a list. Later events of a run can continue the call.
-func (r *idRewriter) addListedCall(id, owner string, snapshot bool) string {
-	if snapshot || r.isUsed(callIDs, id) {
-		c := r.addCall(id)
-		c.owner = owner
-		return c.uniqueID
+// addListedCall adds a call that appears only in a list. Later events of a run can continue the call.
+func (r *idRewriter) addListedCall(id string, snapshot bool) *callUse {
+	if snapshot {
+		return r.addCall(id)
 	}
-	r.recordAsOlder(callIDs, id)
-	put(&r.calls, id, &callUse{id: id, uniqueID: id, owner: owner})
-	return id
+	c := &callUse{id: id, uniqueID: id}
+	if r.isUsed(callIDs, id) {
+		c = r.addCall(id)
+	} else {
+		r.recordAsOlder(callIDs, id)
+		put(&r.calls, id, c)
+	}
+	c.run = r.run - 1
+	return c
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/runlog/runlog/projection"
 )
 
-// Statistics add up the tallies of runs. A tally has the counts of one run, such as its tokens and tool calls. It also has the
-// run's "late results": those for tool calls that an earlier run of the thread has made.
+// Statistics add up the tallies of runs. A tally has the counts of one run, such as its tokens and tool calls. A call can span
+// several runs, so the calls are counted thread by thread: see stats_thread_calls.go.
 
 // Stats computes the statistics of the selected runs that the caller may read. It begins with the newest run, and stops
 // after [Settings.ScanTime] or after some requests to the archive. It never stops between two runs that started in the same
@@ -21,10 +21,11 @@ import (
 func (f *Finder) Stats(ctx context.Context, filter event.RunFilter, may event.Readable) (event.Stats, error) {
 	c := statsRequest{scan: f.newScan(f.throttle.begin()), filter: &filter, may: &may, sum: projection.NewStatistics()}
 	defer c.pace.end()
-	if mayOmitLaterRuns(&filter) {
-		c.readLaterFrom = make(map[event.ThreadID]event.Ordinal)
-	}
+	c.threads = make(map[event.ThreadID][]scannedRun)
 	stoppedAt, err := c.countRuns(ctx, time.Now().Add(f.settings.ScanTime))
+	if err == nil {
+		err = c.countRemainingThreads(ctx)
+	}
 	stats := c.sum.Stats()
 	stats.ArchivedRuns, stats.Complete, stats.Waits = c.skipped, stoppedAt == nil, c.withoutHost
 	if since := cmp.Or(stoppedAt, filter.Since); since != nil {
@@ -44,9 +45,8 @@ type statsRequest struct {
 	skipped     uint64                      // the runs that were left out, because the archive could not be read
 	withoutHost map[event.WaitReason]uint64 // the open runs that have no host, by the reason
 
-	// readLaterFrom is nil unless the filter can omit the run that has the result of a tool call: see stats_late_results.go.
-	// It has for each thread the run after which the late results were read already.
-	readLaterFrom map[event.ThreadID]event.Ordinal
+	// threads has the scanned runs of each thread whose first run has not come yet, the newest first.
+	threads map[event.ThreadID][]scannedRun
 }
 
 // countRuns counts the runs, the newest first. If the time is not enough for all, it returns when the oldest counted run started.
@@ -90,22 +90,12 @@ func (c *statsRequest) add(ctx context.Context, r *foundRun) error {
 	if tally == nil {
 		return err
 	}
-	thread := event.ThreadID(threadID)
-	if c.filter.Tool == "" || tally.Called(c.filter.Tool) {
-		if c.readLaterFrom != nil && tally.Waits() {
-			tally = tally.Clone() // the tally is valid only until the next one is read, which addLaterResults does
-			if err := c.addLaterResults(ctx, r); err != nil {
-				return err
-			}
-		}
-		c.sum.Add(tally, thread, r.status, r.isImported())
+	isCounted := c.filter.Tool == "" || tally.Called(c.filter.Tool)
+	if isCounted {
+		c.sum.AddRun(tally, r.status)
 		c.countWait(r)
 	}
-	// The older runs, which are counted next, need the results that this run has for their calls.
-	if c.readLaterFrom == nil {
-		c.sum.AddLateResults(tally, thread)
-	}
-	return nil
+	return c.addToThread(ctx, threadID, r, projection.ThreadTally{Tally: tally, Counted: isCounted, Imported: r.isImported()})
 }
 
 // countWait counts why an open run has no host, if it has none.

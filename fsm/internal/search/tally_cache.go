@@ -59,7 +59,8 @@ func (c *tallyCache) tally(ctx context.Context, run *state.RunRead, scanPace *pa
 		return nil, err
 	}
 	// The tally is brought up to date for each run, but only that of an open run goes into the cache.
-	if cached.tail, cached.tally = run.Tail, cached.tallier.Tally(); !run.Run.Ended() {
+	cached.tail, cached.tally = run.Tail, cached.tallier.Tally()
+	if cached.tally.Number = uint64(run.Run.Ordinal) + 1; !run.Run.Ended() {
 		c.put(run.SID, cached)
 	}
 	return cached.tally, nil

@@ -1,0 +1,135 @@
+package projection
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/cespare/xxhash/v2"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/scan"
+)
+
+// This file reads what an [outcomeTracker] needs from events whose ids are unique: results, decisions and the ends of runs.
+
+// withheldResult is what runlog's packages write instead of a result that the program's checks have not passed.
+const withheldResult = `{"status":"withheld","detail":"The tool has finished, but its result is withheld."}`
+
+// kindOfResult takes the content and the metadata of a result as JSON. hasError says that its message has AG-UI's field error.
+func kindOfResult(content, metadata []byte, hasError bool) resultKind {
+	// An encoder can escape each character of the text, but a longer result need not be decoded.
+	mayBeWithheld := scan.IsString(content) && len(content) > len(withheldResult) && len(content) <= len(`\u0000`)*len(withheldResult)+2
+	switch {
+	case mayBeWithheld && bytes.Contains(content, []byte("withheld")) && string(keyBytes(content)) == withheldResult:
+		return resultWithheld
+	case string(scan.Member(metadata, "interrupted")) == "true":
+		return resultInterrupted
+	case string(scan.Member(metadata, "denied")) == "true", textOf(scan.Member(metadata, "tanstack"), "toolResultOutcome") == "denied":
+		return resultDenial
+	case hasError || event.MarksFailure(metadata):
+		return resultFailed
+	}
+	return resultSucceeded
+}
+
+func (f *eventFields) resultKind() resultKind {
+	return kindOfResult(f.get(fContent), f.get(fMetadata), false)
+}
+
+func (m *message) resultKind() resultKind {
+	var metadata, content []byte
+	if m.meta.set {
+		metadata = m.meta.appendJSON(nil)
+	}
+	if m.kind == contentText && bytes.Contains(m.text, []byte("withheld")) {
+		content = m.appendContent(nil)
+	}
+	return kindOfResult(content, metadata, len(m.errorText) > len(`""`))
+}
+
+// textOf returns the text of a field, or "" if it is no string.
+func textOf(object []byte, name string) string {
+	if value := scan.Member(object, name); scan.IsString(value) {
+		return string(keyBytes(value))
+	}
+	return ""
+}
+
+func interruptKeyOf(id string) interruptKey { return interruptKey(xxhash.Sum64String(id)) }
+
+// decisions returns those of a RUN_STARTED.
+func (f *eventFields) decisions() (all []decision) {
+	entries := scan.Elements(scan.Member(f.get(fInput), "resume"))
+	for entry, ok := entries.Next(); ok && len(all) < event.MaxInterrupts; entry, ok = entries.Next() {
+		d, payload := decision{interrupt: interruptKeyOf(textOf(entry, "interruptId"))}, scan.Member(entry, "payload")
+		switch event.InterruptStatus(textOf(entry, "status")) {
+		case event.InterruptResolved:
+			d.verdict, d.reviewed = verdictOf(payload), reviewVerdicts(payload)
+		case event.InterruptCancelled:
+			d.verdict = verdictCancels
+		default:
+			continue
+		}
+		all = append(all, d)
+	}
+	return all
+}
+
+// denials are the values of the field approved after which none of runlog's packages runs a tool.
+var denials = []string{`false`, `null`, `0`, `""`, `"false"`}
+
+func verdictOf(payload []byte) verdict {
+	switch approved := string(scan.Member(payload, "approved")); {
+	case string(payload) == "true", approved == "true":
+		return verdictApproves
+	case string(payload) == "false", slices.Contains(denials, approved):
+		return verdictDenies
+	}
+	return reviewVerdict(payload)
+}
+
+// runEnd reads a terminal event. openCalls returns the calls that the run has streamed and left without a result.
+func (f *eventFields) runEnd(openCalls func() []Call) runEnd[string] {
+	outcome := f.get(fOutcome)
+	switch kind := textOf(outcome, "type"); {
+	case f.typ == event.TypeRunError, kind == "cancelled":
+		return runEnd[string]{kind: endCutOff}
+	case kind == "interrupt":
+		return runEnd[string]{kind: endInterrupt, raised: raisedInterrupts(scan.Member(outcome, "interrupts"), openCalls)}
+	case kind != "success":
+		return runEnd[string]{kind: endSuccess}
+	}
+	end, named := runEnd[string]{kind: endSuccess}, scan.Elements(scan.Member(outcome, "pendingToolCallIds"))
+	for id, ok := named.Next(); ok; id, ok = named.Next() {
+		if scan.IsString(id) {
+			end.pending = append(end.pending, string(keyBytes(id)))
+		}
+	}
+	return end
+}
+
+func raisedInterrupts(list []byte, openCalls func() []Call) (all []raisedInterrupt[string]) {
+	interrupts := scan.Elements(list)
+	for v, ok := interrupts.Next(); ok && len(all) < event.MaxInterrupts; v, ok = interrupts.Next() {
+		r, named := raisedInterrupt[string]{interrupt: interruptKeyOf(textOf(v, "id"))}, textOf(v, "toolCallId")
+		switch reviewed := reviewedCalls(textOf(v, "message")); {
+		case len(reviewed) > 0:
+			r.subjects, r.reviewsOtherCalls = matchReviewedCalls(reviewed, named, openCalls())
+		case named != "":
+			r.subjects = []subject[string]{{call: named, role: roleOfNamedCall(v)}}
+		}
+		all = append(all, r)
+	}
+	return all
+}
+
+// approvalReasons are the reasons with which an interrupt says that its tool has not begun: that of AG-UI, that of runlog's
+// adapters, and that of the guides. The default reason, input_required, is also that of a tool that asks something while it runs.
+var approvalReasons = []string{"tool_call", "tool_approval", "approval"}
+
+func roleOfNamedCall(interrupt []byte) subjectRole {
+	if event.TermsOf(interrupt).ExpectsApproval || slices.Contains(approvalReasons, textOf(interrupt, "reason")) {
+		return subjectOfApproval
+	}
+	return subjectOfInput
+}

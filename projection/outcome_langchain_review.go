@@ -1,0 +1,86 @@
+package projection
+
+import (
+	"encoding/json"
+	"slices"
+	"strings"
+
+	"github.com/runlog/runlog/event/scan"
+)
+
+// LangChain's HumanInTheLoopMiddleware asks a person to review calls. The message of its interrupt is JSON in one of two forms:
+//
+//	{"type":"tool_approval","tool_call_id":"c1","name":"refund","args":{…}}
+//	{"action_requests":[{"name":"refund","args":{…}},…],"review_configs":[…]}
+//
+// The payload of the decision is {"decisions":[{"type":"reject"},…]}, or one such element for all calls.
+
+// reviewedCalls returns the names and arguments of the calls that such a message lists. Any other message has none.
+func reviewedCalls(message string) (calls []Call) {
+	if !strings.HasPrefix(message, "{") || !json.Valid([]byte(message)) {
+		return nil
+	}
+	callOf := func(v []byte) Call { return Call{Name: textOf(v, "name"), Arguments: string(scan.Member(v, "args"))} }
+	request := []byte(message)
+	if textOf(request, "type") == "tool_approval" && scan.Member(request, "tool_call_id") != nil {
+		return []Call{callOf(request)}
+	}
+	if scan.Member(request, "review_configs") == nil {
+		return nil
+	}
+	list := scan.Elements(scan.Member(request, "action_requests"))
+	for v, ok := list.Next(); ok; v, ok = list.Next() {
+		calls = append(calls, callOf(v))
+	}
+	return calls
+}
+
+// matchReviewedCalls finds reviewed calls among the open calls of their run, by name and arguments, because a list has no ids.
+// The call that the interrupt names is preferred, and otherwise the last equal calls match. That call is the first subject.
+func matchReviewedCalls(reviewed []Call, named string, open []Call) (subjects []subject[string], lacksSome bool) {
+	hasNamed := slices.ContainsFunc(open, func(c Call) bool { return c.ID == named })
+	for position, wanted := range slices.Backward(reviewed) {
+		at := -1
+		for i, c := range open {
+			if (at < 0 || open[at].ID != named) && sameCall(c, wanted) {
+				at = i
+			}
+		}
+		if at < 0 {
+			lacksSome = true
+			continue
+		}
+		subjects = append(subjects, subject[string]{open[at].ID, subjectReviewed, position})
+		open = slices.Delete(open, at, at+1)
+	}
+	slices.Reverse(subjects)
+	switch at := slices.IndexFunc(subjects, func(s subject[string]) bool { return s.call == named }); {
+	case at >= 0:
+		subjects[0], subjects[at] = subjects[at], subjects[0]
+	case hasNamed:
+		subjects = slices.Insert(subjects, 0, subject[string]{call: named, role: subjectEnclosing})
+	case named != "":
+		// An earlier run has made the call, so it cannot be compared here.
+		subjects = slices.Insert(subjects, 0, subject[string]{call: named, role: subjectOfInput})
+	}
+	return subjects, lacksSome
+}
+
+// reviewVerdicts returns the verdicts of a payload that has one for each reviewed call.
+func reviewVerdicts(payload []byte) (verdicts []verdict) {
+	list := scan.Elements(scan.Member(payload, "decisions"))
+	for v, ok := list.Next(); ok; v, ok = list.Next() {
+		verdicts = append(verdicts, reviewVerdict(v))
+	}
+	return verdicts
+}
+
+func reviewVerdict(decision []byte) verdict {
+	switch textOf(decision, "type") {
+	case "approve", "edit":
+		return verdictApproves
+	case "reject", "respond": // with respond, the person's text stands in for the tool
+		return verdictDenies
+	}
+	return verdictUnclear
+}

@@ -1,0 +1,87 @@
+package projection
+
+import (
+	"bytes"
+	"cmp"
+	"slices"
+
+	"github.com/runlog/runlog/event"
+)
+
+// Statistics adds up the [Tally] of many runs: runs by status, calls and durations by tool, and tokens by model. Only one
+// goroutine can use it.
+//
+// A call that several runs have streamed counts in the first of them, with its outcome and duration after the last. So the
+// statistics of two periods add up.
+type Statistics struct {
+	runs  map[event.Status]uint64
+	tools toolCounts
+	usage map[modelKey]*event.ModelUsage
+	// threads has the runs that came through Add and AddLateResults, the newest first. Older ones may still follow.
+	threads map[event.ThreadID][]ThreadTally
+}
+
+// NewStatistics returns the statistics of no runs.
+func NewStatistics() *Statistics {
+	return &Statistics{
+		runs: map[event.Status]uint64{
+			event.StatusRunning: 0, event.StatusCompleted: 0, event.StatusWaiting: 0,
+			event.StatusCancelled: 0, event.StatusFailed: 0, event.StatusLost: 0,
+		},
+		tools: make(toolCounts), usage: make(map[modelKey]*event.ModelUsage),
+	}
+}
+
+// AddRun adds the status and the tokens of a run. Its calls come with [Statistics.AddCalls].
+func (s *Statistics) AddRun(t *Tally, status event.Status) {
+	s.runs[status]++
+	for _, u := range t.Usage {
+		key := modelKey{u.Provider, u.Model}
+		if sum := s.usage[key]; sum != nil {
+			AddUsage(sum, u)
+		} else {
+			s.usage[key] = new(u)
+		}
+	}
+}
+
+// AddCalls adds the calls of one thread. Its runs come in the order of their creation.
+func (s *Statistics) AddCalls(thread []ThreadTally) { s.tools.addThread(thread) }
+
+// Add is [Statistics.AddRun] and [Statistics.AddCalls] for a caller that has one run at a time. The newest run must come first. The
+// calls of an imported run count with their recorded durations.
+func (s *Statistics) Add(t *Tally, thread event.ThreadID, status event.Status, imported bool) {
+	s.AddRun(t, status)
+	put(&s.threads, thread, append(s.threads[thread], ThreadTally{t.Clone(), true, imported}))
+}
+
+// AddLateResults is [Statistics.Add] for a run that does not count, but tells what has become of the calls of earlier runs. It
+// does nothing directly after Add for the same run.
+func (s *Statistics) AddLateResults(t *Tally, thread event.ThreadID) {
+	runs := s.threads[thread]
+	if last := len(runs) - 1; last < 0 || !runs[last].Counted || !bytes.Equal(runs[last].EncodeCounts(), t.EncodeCounts()) {
+		put(&s.threads, thread, append(runs, ThreadTally{Tally: t.Clone()}))
+	}
+}
+
+// Stats returns the runs, the tools and the usage.
+func (s *Statistics) Stats() event.Stats {
+	tools := s.tools
+	if len(s.threads) > 0 {
+		tools = tools.clone()
+	}
+	for _, runs := range s.threads { // in any order: only sums and sorted lists come of it
+		oldestFirst := slices.Clone(runs)
+		slices.Reverse(oldestFirst)
+		tools.addThread(oldestFirst)
+	}
+	out := event.Stats{Runs: s.runs, Tools: tools.sorted(), Usage: []event.ModelUsage{}}
+	for _, u := range s.usage {
+		out.Usage = append(out.Usage, *u)
+	}
+	slices.SortFunc(out.Usage, func(a, b event.ModelUsage) int {
+		return cmp.Or(cmp.Compare(b.InputTokens+b.OutputTokens, a.InputTokens+a.OutputTokens),
+			cmp.Compare(a.Provider, b.Provider), cmp.Compare(a.Model, b.Model))
+	})
+	return out
+}

@@ -1,0 +1,147 @@
+package projection
+
+import (
+	"slices"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/scan"
+)
+
+// One run makes a call, and a later run can decide about it, stream it again, or give it its result. This file selects the calls
+// of a thread's tool history that concern one run, so that a reader of that run need not get all the others.
+
+// laterUse says that a run has continued a call of an earlier run.
+type laterUse struct {
+	run        string // as in [toolsFold.run]
+	isStreamed bool
+	startedAt  event.Offset // if isStreamed
+}
+
+// useInRun records that the current run continues a call, and returns that record. It is nil if this run has made the call.
+func (t *toolsFold) useInRun(c *toolCall) *laterUse {
+	if c.run == t.run {
+		return nil
+	}
+	if last := len(c.laterUses) - 1; last < 0 || c.laterUses[last].run != t.run {
+		c.laterUses = append(c.laterUses, laterUse{run: t.run})
+		t.bytes += len(t.run)
+	}
+	return &c.laterUses[len(c.laterUses)-1]
+}
+
+// endsWithResults reports whether a list of messages has a tool result after its last reply. The results before that reply are
+// the history of a client that sends all its messages.
+func endsWithResults(messages []byte) (has bool) {
+	list := scan.Elements(messages)
+	for m, ok := list.Next(); ok; m, ok = list.Next() {
+		if role := textOf(m, "role"); role == "tool" || role == "assistant" {
+			has = role == "tool"
+		}
+	}
+	return has
+}
+
+// CallSelection selects calls from a tool history, and says in which form they are written.
+type CallSelection struct {
+	// Brief leaves out the results, as [AppendBrief] does.
+	Brief bool
+	// Runs keeps only the calls that one of these runs has made or continued.
+	Runs []event.RunID
+}
+
+// Append appends the selected calls of a tool history that has the runs of a thread.
+func (s CallSelection) Append(dst []byte, tools Fold) []byte {
+	wanted := make(map[string]bool, len(s.Runs))
+	for _, run := range s.Runs {
+		wanted[quote(string(run))] = true
+	}
+	t := tools.(*toolsFold)
+	calls := slices.DeleteFunc(slices.Clone(t.list), func(c *toolCall) bool {
+		return !wanted[c.run] && !slices.ContainsFunc(c.laterUses, func(u laterUse) bool { return wanted[u.run] })
+	})
+	return t.appendCalls(dst, calls, s.Brief)
+}
+
+// RelatedCalls are the calls that a run shares with other runs of its thread.
+type RelatedCalls struct {
+	run   string
+	own   *toolsFold
+	all   *toolsFold // nil: no other run was read
+	calls []*toolCall
+}
+
+// NewRelatedCalls begins with the tool history of the run alone.
+func NewRelatedCalls(run event.RunID, tools Fold) *RelatedCalls {
+	return &RelatedCalls{run: quote(string(run)), own: tools.(*toolsFold)}
+}
+
+// NeedsEarlierRuns reports whether the run resumes an interrupt, or has a result for a call that it has not made.
+func (r *RelatedCalls) NeedsEarlierRuns() bool { return r.own.continuesEarlierRun }
+
+// NeedsLaterRuns reports whether a call of the run has no result, or an earlier call that it has continued has none of its tool.
+func (r *RelatedCalls) NeedsLaterRuns() bool {
+	return slices.ContainsFunc(r.own.list, func(c *toolCall) bool { return c.resulted == nil }) ||
+		slices.ContainsFunc(r.calls, func(c *toolCall) bool { return !r.all.outcomes.facts(keyOf(c.id)).result.isReal() })
+}
+
+// Select takes the related calls from the tool history of the run's branch or thread. They replace those of an earlier Select.
+func (r *RelatedCalls) Select(tools Fold) {
+	r.all, r.calls = tools.(*toolsFold), nil
+	for _, c := range r.all.list {
+		isRelated := slices.ContainsFunc(c.laterUses, func(u laterUse) bool { return u.run == r.run || c.run == r.run })
+		if !isRelated && c.run == r.run {
+			// A later run can close a call without naming it, as when it uses its id for another tool.
+			own := r.ownCall(c)
+			isRelated = own != nil && r.own.outcome(own) != r.all.outcome(c)
+		}
+		if isRelated {
+			r.calls = append(r.calls, c)
+		}
+	}
+}
+
+// ownCall returns the same call in the run's own history, where it can have another id. It is nil if the run has not streamed it.
+func (r *RelatedCalls) ownCall(c *toolCall) *toolCall {
+	startedAt := c.started.offset
+	if c.run != r.run {
+		at := slices.IndexFunc(c.laterUses, func(u laterUse) bool { return u.run == r.run && u.isStreamed })
+		if at < 0 {
+			return nil
+		}
+		startedAt = c.laterUses[at].startedAt
+	}
+	if at, found := slices.BinarySearchFunc(r.own.list, startedAt, compareStart); found {
+		return r.own.list[at]
+	}
+	return nil
+}
+
+func compareStart(c *toolCall, offset event.Offset) int { return int(c.started.offset) - int(offset) }
+
+// AppendJSON appends the array of the related calls. Those that the run has streamed have the field ownCallId.
+func (r *RelatedCalls) AppendJSON(dst []byte, brief bool) []byte {
+	dst = append(dst, '[')
+	for i, c := range r.calls {
+		if i > 0 {
+			dst = append(dst, ',')
+		}
+		dst = r.all.appendCall(dst, c, brief)
+		if own := r.ownCall(c); own != nil {
+			dst = append(appendField(dst[:len(dst)-1], "ownCallId", orEmpty(own.id)), '}')
+		}
+	}
+	return append(dst, ']')
+}
+
+// SetCallOutcome fills in what has become of an interrupt's call, by the tool history of a branch. It changes nothing if the
+// interrupt has no call, or is not on that branch.
+func SetCallOutcome(interrupt *event.ListedInterrupt, tools Fold) {
+	t := tools.(*toolsFold)
+	r := t.outcomes.requests[interruptKeyOf(interrupt.InterruptID)]
+	if r == nil || r.run != quote(string(interrupt.RunID)) || len(r.subjects) == 0 {
+		return
+	}
+	if c := t.byID[r.subjects[0].call]; c != nil {
+		interrupt.CallOutcome, interrupt.ResultRunID = t.outcome(c), event.RunID(goString([]byte(c.resultRun)))
+	}
+}
