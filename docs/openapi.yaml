@@ -209,9 +209,11 @@ paths:
       summary: "The run's tool calls, in the order in which they started."
       description: >-
         By default, a call has no result if a later run gave it, as after an approval, and that run does not list the call.
-        Read the later run with scope=branch to get both.
+        Then its outcome is not final either. With related=true, the response also has these calls as their thread has them.
       parameters:
         - {name: brief, in: query, description: "With true, each call has only the first 100 bytes of its arguments, and no result.", schema: {type: boolean, default: false}}
+        - {name: related, in: query, description: "With true and scope=run, the response also has relatedCalls, and no ETag. With at, it reads no later run.", schema: {type: boolean, default: false}}
+        - {name: fromRun, in: query, description: "With scope=branch: only the calls that this run of the branch or a later one has made or continued. The response has no runIds.", schema: {$ref: "#/components/schemas/Id"}}
       responses:
         "200":
           description: The tool calls.
@@ -226,6 +228,7 @@ paths:
                   runId: {$ref: "#/components/schemas/Id"}
                   offset: {$ref: "#/components/schemas/Number"}
                   toolCalls: {type: array, items: {$ref: "#/components/schemas/ToolCall"}}
+                  relatedCalls: {type: array, description: "With related=true: the calls that this run shares with other runs. It is absent if the credential may not read the thread.", items: {$ref: "#/components/schemas/ToolCall"}}
                   runIds: &branchRunIds {type: array, description: "With scope=branch: the runs of the branch, the oldest first.", items: {$ref: "#/components/schemas/Id"}}
                   missingRunId: {$ref: "#/components/schemas/MissingRunId"}
         "304": {$ref: "#/components/responses/NotModified"}
@@ -910,6 +913,7 @@ paths:
         - {name: prefix, in: query, description: The beginning of the thread id., schema: {type: string}}
         - {name: threadId, in: query, description: Only the interrupts of this thread., schema: {$ref: "#/components/schemas/Id"}}
         - {name: agent, in: query, description: Only the interrupts that runs of this agent have asked., schema: {$ref: "#/components/schemas/Id"}}
+        - {name: outcomes, in: query, description: "With true, each entry has callOutcome and resultRunId. The node then reads a branch for each thread of the page.", schema: {type: boolean, default: false}}
         - {name: limit, in: query, description: A page also ends after 4 MiB., schema: {type: integer, minimum: 1, maximum: 1000, default: 100}}
         - {name: cursor, in: query, description: The nextCursor of the previous page., schema: {type: string}}
         - $ref: "#/components/parameters/MinToken"
@@ -934,6 +938,8 @@ paths:
                             threadId: {$ref: "#/components/schemas/Id"}
                             agent: {$ref: "#/components/schemas/Id"}
                             askedAt: {type: integer, format: int64}
+                            callOutcome: {$ref: "#/components/schemas/CallOutcome"}
+                            resultRunId: {type: string, description: "With outcomes=true: the run that has given the call a result on the thread's newest branch."}
                   nextCursor: {type: string}
         default: {$ref: "#/components/responses/Problem"}
   /v1/search:
@@ -1031,6 +1037,7 @@ paths:
                         calls: {$ref: "#/components/schemas/Number"}
                         failed: {$ref: "#/components/schemas/Number"}
                         interrupted: {$ref: "#/components/schemas/Number"}
+                        denied: {$ref: "#/components/schemas/Number"}
                         p50Ms: {type: integer, format: int64, description: The median duration of the tool's step. For a call without a step it is the time until the result. Absent if no duration is known.}
                         p99Ms: {type: integer, format: int64}
                   usage:
@@ -3356,6 +3363,10 @@ components:
         problem: {type: string, enum: [archive_unavailable, archive_damaged, archive_mismatch, archive_conflict], description: Absent while the archive works.}
         problemDetail: {type: string, description: The cause of the problem.}
         warnings: {type: array, items: {type: string}, description: Settings of the bucket that can destroy history or keep erased content.}
+    CallOutcome:
+      type: string
+      enum: [succeeded, failed, waiting, denied, interrupted, open]
+      description: What has become of a tool call. A call that is interrupted may have had its effect.
     ToolCall:
       type: object
       required: [toolCallId, name, arguments, status, startedOffset, startedAt]
@@ -3364,6 +3375,7 @@ components:
         name: {type: string}
         arguments: {type: string}
         status: {type: string, enum: [streaming, called, completed, interrupted, pending]}
+        outcome: {$ref: "#/components/schemas/CallOutcome"}
         parentMessageId: {type: string}
         subagentRunId: {type: string}
         startedOffset: {type: integer, format: int64}
@@ -3377,6 +3389,7 @@ components:
         tookMs: {type: integer, format: int64, description: "How long the step of the tool has run. Absent if no step has measured it."}
         runId: {type: string, description: "With scope=branch or thread: the run that has made the call."}
         resultRunId: {type: string, description: "With scope=branch or thread: the run that has given the result, if it is a later one. resultOffset is an offset of that run."}
+        ownCallId: {type: string, description: "In relatedCalls: the id of the same call in toolCalls, if this run has streamed it."}
         resultMessageId: {type: string}
         result: {description: A string or an array of content parts.}
     Problem:

@@ -68,7 +68,11 @@ func (api *API) addBeginning(ctx context.Context, r *claimedRun, most int, wante
 		// The history is the run's branch up to offset 1, so it ends with the messages of the input. Upgrades have changed how it is
 		// computed. The roster tells whether the run began before them, and so must get the former rules.
 		roster := api.State.Runs.Roster()
-		branch, release, err := hosthistory.Branch(ctx, api.Runs, first, 1, hosthistory.Kind(roster, &firstHead))
+		rules, err := hosthistory.RulesOf(ctx, api.Runs, roster, &firstHead)
+		if err != nil {
+			return nil, err
+		}
+		branch, release, err := hosthistory.Branch(ctx, api.Runs, first, 1, rules.Kind)
 		if err != nil {
 			return nil, err
 		}

@@ -37,6 +37,8 @@ type API struct {
 type Reader interface {
 	RetryPlanner
 	hosthistory.Branches
+	// FoldThread computes projections from a thread's runs in order. The caller owns the folds.
+	FoldThread(ctx context.Context, id event.ThreadID, head event.RunID, kinds ...projection.Kind) (projection.ThreadFold, error)
 	// Clock estimates the log's clock at this moment.
 	Clock() event.Clock
 	// Run returns the run as it is now.

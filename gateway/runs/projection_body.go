@@ -27,10 +27,11 @@ type projectionRead struct {
 	appendIDs  func([]byte, *event.Run) []byte // writes the first fields of the response
 	field      string                          // the name of the projection's value
 
-	id     event.RunID
-	run    *event.Run
-	offset event.Offset
-	part   selection
+	id        event.RunID
+	run       *event.Run
+	offset    event.Offset
+	hasOffset bool // the request has named it
+	part      selection
 }
 
 // projectionBody folds the events, and returns the body of the response.
@@ -66,9 +67,17 @@ func (api *API) projectionBody(ctx context.Context, read projectionRead) ([]byte
 	b = response.AppendOffset(append(b, `"offset":`...), offset)
 	b = response.AppendString(append(b, ','), read.field)
 	b = append(b, ':')
-	if part.page.Turns == 0 {
+	switch {
+	case part.page.Turns > 0:
+		b, err = part.appendPage(b, fold)
+	case part.fromRun != "":
+		b, err = part.appendCallsFrom(b, &branch)
+	case part.related:
+		b, err = api.appendRelatedCalls(ctx, part.append(b, fold), &read, fold)
+	default:
 		b = part.append(b, fold)
-	} else if b, err = part.appendPage(b, fold); err != nil {
+	}
+	if err != nil {
 		return nil, err
 	}
 	// A conversation goes on without its deleted turns, but a state is wrong if it lacks a snapshot or a delta.
@@ -85,7 +94,7 @@ func (api *API) fold(ctx context.Context, id event.RunID, kind projection.Kind, 
 	case scope != event.ScopeBranch:
 		out.Folds = make([]projection.Fold, 1)
 		out.Folds[0], _, err = api.Reader.Fold(ctx, id, kind, &at, scope)
-	case kind == projection.KindTranscript, kind == projection.KindLevel15Transcript:
+	case kind == projection.KindTranscript, kind == projection.KindLevel15Transcript, kind == projection.KindLevel17Transcript:
 		return hosthistory.Branch(ctx, api.Reader, id, at, kind)
 	default:
 		out, err = api.Reader.FoldBranch(ctx, id, kind, &at)
@@ -102,7 +111,7 @@ func isImported(run *event.Run) bool {
 func (part selection) expectedSize(fold projection.Fold) int {
 	size := fold.Size()
 	// The ETag has a suffix if the request is for a brief tool history, or for the newest messages.
-	if part.suffix() != "" || part.known != nil || part.page.Turns > 0 {
+	if part.suffix() != "" || part.known != nil || part.page.Turns > 0 || part.fromRun != "" {
 		return 0 // the response has only a part, and grows as it is written
 	}
 	return size
@@ -144,6 +153,7 @@ func (part selection) appendBranch(dst []byte, branch *projection.ThreadFold) []
 	switch ids := runIDs(branch.Runs); {
 	// The scope is not a branch, so there is no field runIds.
 	case len(ids) == 0:
+	case part.fromRun != "": // they would grow with the thread
 	case part.known != nil:
 		// The reader has sent a token, so the ids that it has are left out.
 		dst = part.known.Append(append(dst, `,"runIds":`...), "runIds", ids)

@@ -19,6 +19,8 @@ type selection struct {
 	history  bool                 // messages in the order that models accept
 	messages int                  // the number of newest messages; -1: all
 	brief    bool                 // the tool history omits the results
+	related  bool                 // the tool history of a run also has the calls that it shares with other runs
+	fromRun  event.RunID          // the tool history of a branch begins at this run
 	page     projection.PageQuery // only some turns of the conversation
 	mark     attachment.Mark      // if set, this placeholder and a digest replace each attached file
 	known    *known.Lists         // the messages that the reader has from an earlier response, which are left out; nil: unknown
@@ -50,7 +52,13 @@ func (api *API) selectionOf(c *gin.Context, kind projection.Kind) (selection, er
 			q.Fail("summarized", "needs scope=branch")
 		}
 	case projection.KindTools:
-		part.brief = q.Flag("brief", false)
+		part.brief, part.related, part.fromRun = q.Flag("brief", false), q.Flag("related", false), event.RunID(q.ID("fromRun"))
+		if part.related && part.scope != event.ScopeRun {
+			q.Fail("related", "needs scope=run")
+		}
+		if part.fromRun != "" && part.scope != event.ScopeBranch {
+			q.Fail("fromRun", "needs scope=branch")
+		}
 	}
 	if q.Err != nil {
 		return part, q.Err

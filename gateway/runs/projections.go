@@ -30,7 +30,7 @@ func (api *API) projectionRoutes(route request.Router) {
 // project returns the handler of one projection. Its response begins with what appendIDs writes, and has the projection under the
 // name field.
 //
-// The result at an offset never changes, so the offset is the ETag. A scope with earlier runs has no ETag, because those can be
+// The result at an offset never changes, so the offset is the ETag. A response with other runs has no ETag, because those can be
 // deleted.
 func (api *API) project(kind projection.Kind, appendIDs func([]byte, *event.Run) []byte, field string) request.Handler {
 	return func(c *gin.Context) error {
@@ -52,14 +52,17 @@ func (api *API) project(kind projection.Kind, appendIDs func([]byte, *event.Run)
 		if err != nil {
 			return err
 		}
-		etag := api.projectionETag(&run, kind, offset, part)
-		if held, ok := request.HeldETag(c.Request.Header, etag); ok && part.scope == event.ScopeRun {
+		etag, hasETag := api.projectionETag(&run, kind, offset, part), part.scope == event.ScopeRun && !part.related
+		if held, ok := request.HeldETag(c.Request.Header, etag); ok && hasETag {
 			setETag(c, held)
 			c.Writer.WriteHeader(http.StatusNotModified)
 			return nil
 		}
-		read := projectionRead{kind: kind, appendIDs: appendIDs, field: field, id: id, run: &run, offset: offset, part: part}
-		read.foldedKind = api.kindToFold(kind, &run, part, at != nil)
+		part.related = part.related && access.Of(ctx).Thread(event.MayRead, run.ThreadID) == nil
+		read := projectionRead{kind: kind, appendIDs: appendIDs, field: field, id: id, run: &run, offset: offset, hasOffset: at != nil, part: part}
+		if read.foldedKind, err = api.kindToFold(ctx, &read); err != nil {
+			return err
+		}
 		// Folds.Answer builds the body within the node's limit for memory. The body's size stays reserved until free is called.
 		var b []byte
 		free, err := api.Folds.Answer(ctx, func(ctx context.Context) (_ []byte, err error) {
@@ -70,7 +73,7 @@ func (api *API) project(kind projection.Kind, appendIDs func([]byte, *event.Run)
 			return err
 		}
 		defer free()
-		if part.scope == event.ScopeRun {
+		if hasETag {
 			setETag(c, etag)
 		}
 		return response.JSON(c, http.StatusOK, b)
@@ -96,19 +99,18 @@ func (api *API) runAndOffset(c *gin.Context, id event.RunID, at *event.Offset) (
 }
 
 // kindToFold returns the kind of projection to compute, which is usually the requested one. The exception is a host that reads
-// its conversation: the transcript of a branch, up to an offset or a summary. All hosts of a run must get the same history, but
-// [event.LevelSnapshotOrder] has changed the order in which a transcript merges a MESSAGES_SNAPSHOT. So a run from before that
-// level gets [projection.KindLevel15Transcript], with the former order, as long as a host or a retry can continue it.
-func (api *API) kindToFold(kind projection.Kind, run *event.Run, part selection, hasOffset bool) projection.Kind {
-	if kind == projection.KindTranscript && part.scope == event.ScopeBranch && (hasOffset || part.summary.At != "") {
-		return hosthistory.Kind(api.Reader.Roster(), run)
+// its conversation: the transcript of a branch, up to an offset or a summary. It gets the kind of [hosthistory.RulesOf].
+func (api *API) kindToFold(ctx context.Context, read *projectionRead) (projection.Kind, error) {
+	if read.kind != projection.KindTranscript || read.part.scope != event.ScopeBranch || !read.hasOffset && read.part.summary.At == "" {
+		return read.kind, nil
 	}
-	return kind
+	rules, err := hosthistory.RulesOf(ctx, api.Reader, api.Reader.Roster(), read.run)
+	return rules.Kind, err
 }
 
 // foldVersion is part of every projection's ETag. Change it when the same events give another result, so that
 // clients do not keep the old one.
-const foldVersion = "5"
+const foldVersion = "6"
 
 // projectionETag contains the run's start, because another run can get its id after a restore or when the id is forgotten.
 func (api *API) projectionETag(run *event.Run, kind projection.Kind, offset event.Offset, part selection) string {

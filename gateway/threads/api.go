@@ -200,6 +200,12 @@ func (api *API) getThread(c *gin.Context) error {
 		if t.ActiveRun != nil {
 			api.Leases.Show(t.ActiveRun)
 		}
+		// A host reads the interrupts without the messages, which it takes from its run's branch.
+		if messages == 0 {
+			if err := api.history().useIDsOfActiveRun(c.Request.Context(), t, sel.Head); err != nil {
+				return nil, err
+			}
+		}
 		t.nameInterrupts() // gives their tool calls the ids that the transcript uses
 		// If the reader has sent ?attachmentMark, mark.Apply replaces each attached file with that placeholder and a digest.
 		for i := range t.Queued {

@@ -6,6 +6,7 @@ import (
 	"errors"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/gateway/internal/hosthistory"
 	"github.com/runlog/runlog/gateway/response"
 	"github.com/runlog/runlog/projection"
 )
@@ -104,6 +105,29 @@ func (r history) addThreadTranscript(ctx context.Context, t *threadRead) (err er
 func mayBeDeleted(err error) bool {
 	return errors.Is(err, event.ErrRunNotFound) || errors.Is(err, event.ErrRunDeleted) || errors.Is(err, event.ErrThreadPurged) ||
 		errors.Is(err, event.ErrOffsetOutOfRange)
+}
+
+// useIDsOfActiveRun replaces the transcript of t by that of level 17 if the hosts of the active run get that one, and it differs.
+// Their interrupts would otherwise name calls that their messages lack.
+func (r history) useIDsOfActiveRun(ctx context.Context, t *threadRead, head event.RunID) error {
+	if t.ActiveRun == nil || !projection.HasDisplacedCall(t.transcript) {
+		return nil
+	}
+	rules, err := hosthistory.RulesOf(ctx, r.runs, r.threads.Roster(), t.ActiveRun)
+	if err != nil || rules.Kind == projection.KindTranscript {
+		return err
+	}
+	thread, err := r.threads.FoldThread(ctx, t.ThreadID, head, projection.KindLevel17Transcript)
+	if err != nil {
+		return err
+	}
+	t.transcript = thread.Folds[0]
+	for run := range t.transcriptUpTo { // in any order
+		if t.transcriptUpTo[run], _, err = r.runs.Fold(ctx, run, projection.KindLevel17Transcript, nil, event.ScopeThread); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // nameInterrupts gives the tool call of each interrupt the id that it has in the transcript, which renames ids that are used again.

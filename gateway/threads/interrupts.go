@@ -23,7 +23,7 @@ func (api *API) listInterrupts(c *gin.Context) error {
 	q := event.InterruptQuery{
 		Status: event.InterruptStatus(r.q.OneOf("status", "pending", "pending", "resolved", "cancelled", "expired")),
 		Prefix: r.q.Text("prefix"), Cursor: r.q.Text("cursor"), Limit: r.q.Count("limit", event.DefaultRunLimit, 1, event.MaxRunLimit),
-		ThreadID: event.ThreadID(r.q.ID("threadId")), Agent: event.AgentName(r.q.ID("agent")),
+		ThreadID: event.ThreadID(r.q.ID("threadId")), Agent: event.AgentName(r.q.ID("agent")), Outcomes: r.q.Flag("outcomes", false),
 	}
 	// Check the query, and wait until this node's state is as fresh as the request requires.
 	if err := r.finish(api.State, c); err != nil {
@@ -37,6 +37,9 @@ func (api *API) listInterrupts(c *gin.Context) error {
 	// Folds.Answer builds the response within the node's memory budget. Its bytes stay reserved until free is called.
 	free, err := api.Folds.Answer(c.Request.Context(), func(ctx context.Context) ([]byte, error) {
 		page, err := api.interruptPage(ctx, q, func(id event.ThreadID) bool { return visible != nil && visible(string(id)) })
+		if err == nil && q.Outcomes {
+			err = api.addOutcomes(ctx, page.Interrupts)
+		}
 		if err == nil {
 			b, err = rawjson.Marshal(page)
 		}

@@ -52,10 +52,14 @@ func (q *promptQuery) read(ctx context.Context, runs Records) (*promptRead, erro
 		return nil, &event.OffsetOutOfRange{Offset: q.at, Tail: head.Tail}
 	}
 	read := &promptRead{packing: projection.Packing{MaxChars: q.maxChars, Format: projection.EnvelopeFormat(q.format)}}
-	// These three choose rules by the cluster's level at the head's start. OlderRun: it began before event.LevelLifetimes.
+	// These choose rules by the cluster's level at the head's start. OlderRun: it began before event.LevelLifetimes.
 	read.packing.OlderRun = !q.roster().HadLifetimes(head.StartedAt)
 	read.packing.Weighed = q.roster().HadConversations(head.StartedAt)
-	read.kind = hosthistory.Kind(q.roster(), &head)
+	rules, err := hosthistory.RulesOf(ctx, runs, q.roster(), &head)
+	if err != nil {
+		return nil, err
+	}
+	read.kind, read.packing.NamesWaitingCalls = rules.Kind, rules.NamesWaitingCalls
 
 	resultsHead := cmp.Or(q.resultsHead, q.head)
 	if resultsHead != q.head {

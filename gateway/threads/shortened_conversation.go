@@ -41,13 +41,13 @@ func (api *API) getEnvelope(c *gin.Context) error {
 	}
 	cursors := api.cursorsFor(c)
 	return api.respondWithThread(c, r.id, sel, func(t *threadRead) ([]byte, error) {
-		packing := projection.Packing{MaxChars: chars, Format: format, ForHost: at != nil}
+		packing := projection.Packing{MaxChars: chars, Format: format, ForHost: at != nil, NamesWaitingCalls: true}
 		var transcript projection.Fold
 		var err error
 		if at == nil {
 			transcript, err = api.history().exported(c.Request.Context(), t, sel.Head)
 		} else {
-			transcript, packing.OlderRun, err = api.transcriptForHost(c.Request.Context(), sel.Head, *at)
+			transcript, err = api.transcriptForHost(c.Request.Context(), sel.Head, *at, &packing)
 		}
 		if err != nil {
 			return nil, err
@@ -72,15 +72,20 @@ func (api *API) getEnvelope(c *gin.Context) error {
 // transcriptForHost returns the messages of the branch that ends before the offset at of the run head.
 //
 // The envelope of that run must also stay the same after an upgrade of the cluster. So the transcript is computed by the rules from
-// the time when the run began. olderRun says that older rules apply to the shortening, too: see [projection.Packing.OlderRun].
-func (api *API) transcriptForHost(ctx context.Context, head event.RunID, at event.Offset) (_ projection.Fold, olderRun bool, _ error) {
+// the time when the run began. Those rules apply to the shortening, too, so it sets them in packing.
+func (api *API) transcriptForHost(ctx context.Context, head event.RunID, at event.Offset, packing *projection.Packing) (projection.Fold, error) {
 	run, err := api.Runs.RunHead(ctx, head)
 	if err != nil {
-		return nil, false, err
+		return nil, err
 	}
 	roster := api.Threads.Roster()
-	branch, _, err := api.Runs.Fold(ctx, head, hosthistory.Kind(roster, &run), &at, event.ScopeBranch)
-	return branch, !roster.HadLifetimes(run.StartedAt), err
+	rules, err := hosthistory.RulesOf(ctx, api.Runs, roster, &run)
+	if err != nil {
+		return nil, err
+	}
+	packing.OlderRun, packing.NamesWaitingCalls = !roster.HadLifetimes(run.StartedAt), rules.NamesWaitingCalls
+	branch, _, err := api.Runs.Fold(ctx, head, rules.Kind, &at, event.ScopeBranch)
+	return branch, err
 }
 
 // appendEnvelope appends the response with the envelope env, without its closing brace.

@@ -142,10 +142,29 @@ func (rd *ProjectionReader) reviewCalls(ctx context.Context, history, later []*s
 	if err := reserveFold(ctx, projection.KindTranscript, runs[len(runs)-1].Run.Tail, runs...); err != nil {
 		return err
 	}
-	transcript, err := rd.foldRuns(ctx, history, projection.KindTranscript, interrupted.Run.Tail)
-	if err != nil {
-		return err
+	return rd.reviewByBothRules(ctx, history, func(transcript projection.Fold) error {
+		return watchLaterRuns(ctx, transcript, later, interrupts, calls)
+	})
+}
+
+// reviewByBothRules calls review with the transcript of runs, to which it adds later events. If a call takes the id of an open call
+// of another tool, the open call stays in the transcript, but a host's result for it would go to the new call. Under the rules of
+// level 17, the new call replaces it, which a review notices. So the review is then repeated with those rules.
+func (rd *ProjectionReader) reviewByBothRules(ctx context.Context, runs []*state.RunRead, review func(transcript projection.Fold) error) error {
+	for _, kind := range []projection.Kind{projection.KindTranscript, projection.KindLevel17Transcript} {
+		transcript, err := rd.foldRuns(ctx, runs, kind, runs[len(runs)-1].Run.Tail)
+		if err == nil {
+			err = review(transcript)
+		}
+		if err != nil || !projection.HasDisplacedCall(transcript) {
+			return err
+		}
 	}
+	return nil
+}
+
+// watchLaterRuns adds runs to a transcript, and fails if one replaces the call of an interrupt. calls has the ids of these calls.
+func watchLaterRuns(ctx context.Context, transcript projection.Fold, later []*state.RunRead, interrupts []string, calls map[string]string) error {
 	watches := make(map[string]*projection.CallWatch)
 	for _, id := range interrupts {
 		watches[id] = projection.WatchCall(transcript, calls[id])

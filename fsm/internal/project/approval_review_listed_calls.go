@@ -101,25 +101,23 @@ func (rd *ProjectionReader) checkListedCalls(ctx context.Context, runs []*state.
 	if err := reserveFold(ctx, projection.KindTranscript, tail, runs...); err != nil {
 		return err
 	}
-	transcript, err := rd.foldRuns(ctx, runs[:interrupted+1], projection.KindTranscript, runs[interrupted].Run.Tail)
-	if err != nil {
-		return err
-	}
-	// A watch remembers its call as it is now, and notices if later events replace it.
-	watches := make([]*projection.CallWatch, len(interrupts))
-	for n, i := range interrupts {
-		watches[n] = projection.WatchCall(transcript, i.Call)
-	}
-	for _, s := range runs[interrupted+1:] {
-		if _, err := continueTranscript(ctx, transcript, s); err != nil {
-			return err
+	return rd.reviewByBothRules(ctx, runs[:interrupted+1], func(transcript projection.Fold) error {
+		// A watch remembers its call as it is now, and notices if later events replace it.
+		watches := make([]*projection.CallWatch, len(interrupts))
+		for n, i := range interrupts {
+			watches[n] = projection.WatchCall(transcript, i.Call)
 		}
-	}
-	// The review of the approval has accepted the changes so far. Replaced reports each change only once, so this discards them.
-	for _, watch := range watches {
-		watch.Replaced()
-	}
-	return checkNewEvents(transcript, tail, events, watches, interrupts)
+		for _, s := range runs[interrupted+1:] {
+			if _, err := continueTranscript(ctx, transcript, s); err != nil {
+				return err
+			}
+		}
+		// The review of the approval has accepted the changes so far. Replaced reports each change only once, so this discards them.
+		for _, watch := range watches {
+			watch.Replaced()
+		}
+		return checkNewEvents(transcript, tail, events, watches, interrupts)
+	})
 }
 
 // checkNewEvents adds the events that list calls to a transcript that ends at tail. watches[i] watches the call of interrupts[i].

@@ -1,6 +1,7 @@
 package project
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/runlog/runlog/event"
@@ -21,16 +22,22 @@ type earlierLog struct {
 	// Only Transcript needs these.
 	reader *ProjectionReader
 	all    []*state.RunRead
+	kind   projection.Kind
 }
 
 // newEarlierLog returns the log for all, which must be all runs of one thread in order of creation. It also returns these runs
-// as package earlier needs them, each with the run that it follows on its branch.
-func newEarlierLog(ctx context.Context, rd *ProjectionReader, all []*state.RunRead) (*earlierLog, []*earlier.Run) {
-	log := &earlierLog{ctx: ctx, reader: rd, all: all, reads: make(map[*earlier.Run]*state.RunRead, len(all))}
+// as package earlier needs them, each with the run that it follows on its branch. Its transcripts have the ids that the hosts of
+// current get.
+func newEarlierLog(ctx context.Context, rd *ProjectionReader, all []*state.RunRead, current *stored.Run) (*earlierLog, []*earlier.Run) {
+	log := &earlierLog{ctx: ctx, reader: rd, all: all, kind: projection.KindTranscript, reads: make(map[*earlier.Run]*state.RunRead, len(all))}
 	runs, byID := make([]*earlier.Run, len(all)), make(map[event.RunID]*earlier.Run, len(all))
 	for i, s := range all {
 		r := earlierRun(s.Run)
 		runs[i], byID[r.ID], log.reads[r] = r, r, s
+	}
+	first := cmp.Or(byID[current.First()], byID[current.ID]) // a retry continues the steps of its first run
+	if !rd.state.Roster.Load().HadOutcomes(first.StartedAt) {
+		log.kind = projection.KindLevel17Transcript
 	}
 	// In the order of the conversation, a retry comes directly after the run that it continues.
 	turns := inTurnOrder(all)
@@ -69,5 +76,5 @@ func (l *earlierLog) Read(r *earlier.Run, from event.Offset, f func(event.Record
 // Transcript implements [earlier.Log].
 func (l *earlierLog) Transcript(r *earlier.Run) (projection.Fold, error) {
 	branch, _ := branchTo(l.all, r.ID)
-	return l.reader.foldRuns(l.ctx, branch, projection.KindTranscript, r.Tail)
+	return l.reader.foldRuns(l.ctx, branch, l.kind, r.Tail)
 }

@@ -50,7 +50,7 @@ func (rd *ProjectionReader) earlierStepsOnce(ctx context.Context, id event.RunID
 	if at < 0 {
 		return out, state.ErrThreadChanged // the run was deleted a moment ago
 	}
-	log, runs := newEarlierLog(ctx, rd, all)
+	log, runs := newEarlierLog(ctx, rd, all, all[at].Run)
 	from := slices.IndexFunc(all, func(s *state.RunRead) bool { return s.Run.Ordinal >= first })
 	return earlier.Find(log, runs[from:], runs[at])
 }

@@ -2,6 +2,7 @@ package hosthistory
 
 import (
 	"context"
+	"errors"
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/projection"
@@ -17,21 +18,55 @@ type Branches interface {
 	FoldBranch(ctx context.Context, id event.RunID, kind projection.Kind, at *event.Offset) (projection.ThreadFold, error)
 }
 
-// Kind returns the kind of transcript that the hosts of a run get. [event.LevelSnapshotOrder] has changed the order in which a
-// transcript merges a MESSAGES_SNAPSHOT. A run that began before the cluster had this level keeps the old order as long as a
-// host or a retry can continue it. A failed run can be retried, so it does not count as over.
-func Kind(roster *event.Roster, run *event.Run) projection.Kind {
-	isOver := run.Status == event.StatusCompleted || run.Status == event.StatusCancelled
-	if isOver || roster.HadSnapshotOrder(run.StartedAt) {
-		return projection.KindTranscript
-	}
-	return projection.KindLevel15Transcript
+// Heads is the part of a node's own state that has runs.
+type Heads interface {
+	// RunHead returns a run without the values from its terminal event.
+	RunHead(ctx context.Context, id event.RunID) (event.Run, error)
 }
 
-// Branch returns the transcript of a branch, in the kind that [Kind] has chosen. Only the current kind is shared between callers.
+// Rules says by which version of the rules the hosts of a run get its history. All of them must get the same, also after an
+// upgrade, because the names of their steps can depend on it.
+type Rules struct {
+	// Kind is that of the transcript.
+	Kind projection.Kind
+	// NamesWaitingCalls is [projection.Packing.NamesWaitingCalls].
+	NamesWaitingCalls bool
+}
+
+// RulesOf returns the rules for a run. [event.LevelSnapshotOrder] has changed the order in which a transcript merges a
+// MESSAGES_SNAPSHOT, and [event.LevelOutcomes] the ids of some calls. A run that began before the cluster had such a level keeps the
+// old transcript as long as a host or a retry can continue it. A failed run can be retried, so it does not count as over.
+func RulesOf(ctx context.Context, heads Heads, roster *event.Roster, run *event.Run) (Rules, error) {
+	began := run.StartedAt
+	if run.FirstRunID != "" && roster.OutcomesAt != 0 { // a retry continues the steps of its first run
+		first, err := heads.RunHead(ctx, run.FirstRunID)
+		switch {
+		case err == nil:
+			began = first.StartedAt
+		case !errors.Is(err, event.ErrRunDeleted) && !errors.Is(err, event.ErrRunNotFound):
+			return Rules{}, err
+		}
+	}
+	rules := Rules{Kind: projection.KindTranscript, NamesWaitingCalls: roster.HadOutcomes(began)}
+	switch isOver := run.Status == event.StatusCompleted || run.Status == event.StatusCancelled; {
+	case isOver:
+	case !roster.HadSnapshotOrder(run.StartedAt):
+		rules.Kind = projection.KindLevel15Transcript
+	case !roster.HadOutcomes(began):
+		rules.Kind = projection.KindLevel17Transcript
+	}
+	return rules, nil
+}
+
+// Branch returns the transcript of a branch, in the kind that [RulesOf] has chosen. Only the current kind is shared between
+// callers. It is cached, so it also stands in for that of level 17 where both are equal.
 func Branch(ctx context.Context, branches Branches, id event.RunID, at event.Offset, kind projection.Kind) (branch projection.ThreadFold, release func(), err error) {
-	if kind == projection.KindTranscript {
-		return branches.BranchTranscript(ctx, id, at)
+	if kind != projection.KindLevel15Transcript {
+		branch, release, err = branches.BranchTranscript(ctx, id, at)
+		if err != nil || kind == projection.KindTranscript || !projection.HasDisplacedCall(branch.Folds[0]) {
+			return branch, release, err
+		}
+		release()
 	}
 	branch, err = branches.FoldBranch(ctx, id, kind, &at)
 	return branch, func() {}, err

@@ -47,7 +47,7 @@ var routes = map[string]Route{
 
 	// Projections
 	"GET /v1/runs/:runId/transcript": {Query: words("at scope messages turns before from known attachmentMark atSummary", summarized, freshRun)},
-	"GET /v1/runs/:runId/tools":      {Query: words("at scope brief", freshRun)},
+	"GET /v1/runs/:runId/tools":      {Query: words("at scope brief related fromRun", freshRun)},
 	"GET /v1/runs/:runId/state":      {Query: words("at scope", freshRun)},
 	"GET /v1/runs/:runId/outline":    {Query: words("at scope", freshRun)},
 	"GET /v1/runs/:runId/markdown":   {Query: words("at", freshRun)},
@@ -87,7 +87,7 @@ var routes = map[string]Route{
 	"GET /v1/threads/:threadId/prompt": {Query: words(
 		"head at format model maxChars summarized resultsAt resultsHead leftOut allFiles known attachmentMark", fresh,
 	)},
-	"GET /v1/interrupts": {Query: words("prefix threadId status agent", paged, fresh)},
+	"GET /v1/interrupts": {Query: words("prefix threadId status agent outcomes", paged, fresh)},
 
 	// Search
 	"GET /v1/search": {Query: words("q", searchFilters, paged, fresh)},
