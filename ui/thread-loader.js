@@ -1,19 +1,32 @@
-// Reads what the thread view shows: the thread, the messages of one branch, and the summaries of its runs. A branch is
-// the chain of runs that leads to one run. A run's summary is its title with its counts of tool calls and tokens.
+// Reads what the thread view shows: the thread, the messages and tool calls of one branch, and the summaries of its
+// runs. A branch is the chain of runs that leads to one run. A run's summary is its title with its counts of tool calls
+// and tokens.
 import { inTurnOrder, readBranch } from "./thread-branch.js";
-import { get, getExact, threadPath } from "./api/request.js";
+import { get, getExact, runPath, threadPath } from "./api/request.js";
+import { withOutcomes } from "./interrupts/call-outcome-loader.js";
+import { interruptEntries } from "./interrupts/entry.js";
 import { ToolCallLoader } from "./interrupts/tool-call-loader.js";
 
-/** @import { Run, Stats, Thread } from "./types.d.ts" */
+/** @import { Call, InterruptEntry, Run, Stats, Thread } from "./types.d.ts" */
+/** @import { Branch } from "./thread-branch.js" */
 
 /** How many messages are loaded at first, and how many each click adds. */
 const initialMessages = 60;
 const messagesPerClick = 200;
 
-/** @typedef {{thread: Thread, branch: import("./thread-branch.js").Branch}} LoadedThread */
+/**
+ * @typedef {object} LoadedThread
+ * @property {Thread} thread
+ * @property {Branch} branch
+ * @property {Call[]} calls the tool history of the branch, as far as its loaded messages need it
+ * @property {InterruptEntry[]} interrupts those that the view shows
+ */
 
 export class ThreadLoader {
   #maxMessages = initialMessages;
+  // The thread is read again while a text streams. These two are then kept, because their keys stay the same.
+  #history = { key: "", calls: /** @type {Call[]} */ ([]) };
+  #outcomes = { key: "", interrupts: /** @type {InterruptEntry[]} */ ([]) };
 
   /**
    * @param {string} threadId
@@ -32,7 +45,44 @@ export class ThreadLoader {
     thread.interrupts = await this.calls.addTo(thread);
     // Without a chosen head, the branch ends with the last run that had its turn. Queued and skipped runs had none.
     const lastRunId = this.head ?? (inTurnOrder(thread.runs).at(-1) ?? thread.activeRun)?.runId;
-    return { thread, branch: await readBranch(lastRunId, this.#maxMessages) };
+    const branch = await readBranch(lastRunId, this.#maxMessages);
+    const [calls, interrupts] = await Promise.all([this.#callsOf(thread, branch), this.#interruptsOf(thread, branch)]);
+    return { thread, branch, calls, interrupts };
+  }
+
+  /**
+   * @param {Thread} thread
+   * @param {Branch} branch
+   */
+  async #callsOf(thread, { messages, messageRunIds = [], runIds }) {
+    const callingRuns = new Set(messageRunIds.filter((_, i) => messages[i].toolCalls?.length));
+    const fromRun = runIds.find((id) => callingRuns.has(id));
+    if (!fromRun) return [];
+    const callsAndResults = messages.flatMap((m, i) =>
+      m.role === "tool" ? [m.id, messageRunIds[i], m.metadata, m.error] : (m.toolCalls?.map(({ id }) => id) ?? []),
+    );
+    const key = JSON.stringify([turnKey(thread), fromRun, callsAndResults]);
+    if (key === this.#history.key) return this.#history.calls;
+    const query = new URLSearchParams({ scope: "branch", brief: "true", fromRun });
+    const { toolCalls } = await get(`${runPath(runIds[runIds.length - 1])}/tools?${query}`);
+    this.#history = { key, calls: toolCalls };
+    return toolCalls;
+  }
+
+  /**
+   * @param {Thread} thread
+   * @param {Branch} branch
+   */
+  async #interruptsOf(thread, { messages }) {
+    // An expired interrupt is shown only if it belongs to the newest run.
+    const shown = thread.interrupts.filter(
+      ({ status, runId }) => status !== "expired" || runId === thread.runs[0]?.runId,
+    );
+    const key = turnKey(thread);
+    const current = key === this.#outcomes.key ? this.#outcomes.interrupts : [];
+    const interrupts = await withOutcomes(interruptEntries(shown, thread.threadId, messages), current);
+    this.#outcomes = { key, interrupts };
+    return interrupts;
   }
 
   /** Makes the next reads include older messages. */
@@ -40,6 +90,12 @@ export class ThreadLoader {
     this.#maxMessages += messagesPerClick;
   }
 }
+
+/**
+ * Returns a text that changes when a run of the thread begins, ends or is deleted.
+ * @param {Thread} thread
+ */
+const turnKey = ({ activeRun, runs }) => [activeRun?.runId, runs.length, runs[0]?.runId, runs[0]?.status].join();
 
 /**
  * Returns the summaries of a thread's newest runs.

@@ -7,12 +7,12 @@ import { ago, count } from "./text/format.js";
 import { tokensInWords } from "./token-counts.js";
 import { status } from "./wait-status.js";
 
-/** @import { InterruptEntry, Run, Summary } from "./types.d.ts" */
+/** @import { Interrupt, Run, Summary } from "./types.d.ts" */
 
 /**
  * @param {Run[]} runs
  * @param {Map<string, Summary | undefined> | undefined} summaries by the id of the run, once they are loaded
- * @param {InterruptEntry[]} undecided the thread's interrupts without a decision
+ * @param {Interrupt[]} undecided the thread's interrupts without a decision
  */
 export function runTable(runs, summaries, undecided) {
   const rows = runs.map((run) => {

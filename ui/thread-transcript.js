@@ -55,7 +55,7 @@ export class ThreadTranscript {
    * @param {LoadedThread} loaded
    * @param {Run[]} runs of the thread
    */
-  draw({ thread, branch }, runs) {
+  draw({ thread, branch, calls }, runs) {
     const causes = this.#causes;
     const { messages, messagesOmitted: omitted = 0, messageRunIds = [] } = branch;
     const versions = new VersionNotes(branch, runs);
@@ -69,7 +69,7 @@ export class ThreadTranscript {
       messages,
       omitted,
       tools: [],
-      statuses: statusesInThread(thread, branch),
+      statuses: statusesInThread(thread, branch, calls),
       // `transcript` expects one run. This stand-in only tells it whether more events can come.
       run: /** @type {Run} */ ({ ended: !thread.activeRun, tail: 0 }),
       now: Date.now(),

@@ -11,7 +11,6 @@ import { LatestRequest } from "./api/latest-request.js";
 import { follow } from "./api/stream.js";
 import { decidedList, isDecided } from "./interrupts/resolved-list.js";
 import { InterruptCards } from "./interrupts/cards.js";
-import { interruptEntries } from "./interrupts/entry.js";
 import { ThreadTitle } from "./thread-title.js";
 import { ThreadTranscript } from "./thread-transcript.js";
 import { status } from "./wait-status.js";
@@ -41,15 +40,14 @@ class ThreadView {
    * @param {ThreadLoader} loader
    * @param {LoadedThread} loaded
    */
-  constructor(frame, loader, { thread, branch }) {
+  constructor(frame, loader, loaded) {
     this.frame = frame;
     this.loader = loader;
-    this.thread = thread;
-    this.branch = branch;
+    this.loaded = loaded;
     this.transcript = new ThreadTranscript(
       frame,
       loader,
-      () => this.branch,
+      () => this.loaded.branch,
       () => this.#loadOlderMessages(),
     );
     /** Loads the title of each run, and its counts of tool calls and tokens. */
@@ -60,9 +58,7 @@ class ThreadView {
   }
 
   async #load() {
-    const { thread, branch } = await this.loader.read();
-    this.thread = thread;
-    this.branch = branch;
+    this.loaded = await this.loader.read();
     this.frame.draw();
   }
 
@@ -75,7 +71,7 @@ class ThreadView {
 
   /** Reloads the thread whenever it can have changed. */
   followThread() {
-    let { cursor } = this.thread;
+    let { cursor } = this.loaded.thread;
     follow(
       () => `${this.loader.path}/events?after=${encodeURIComponent(cursor)}`,
       (events) => {
@@ -86,20 +82,19 @@ class ThreadView {
     ).catch(this.frame.fail);
     // No event reports that a run is ready or has got a host, or that an interrupt has expired.
     setInterval(() => {
-      const canExpire = this.thread.interrupts.some((i) => i.status === "pending" && i.interrupt.expiresAt);
-      if (this.thread.activeRun?.wait || canExpire) this.reloadSoon();
+      const { interrupts, activeRun } = this.loaded.thread;
+      const canExpire = interrupts.some((i) => i.status === "pending" && i.interrupt.expiresAt);
+      if (activeRun?.wait || canExpire) this.reloadSoon();
     }, pollMs);
   }
 
   draw() {
-    const { frame, thread, branch } = this;
-    const interrupts = interruptEntries(thread.interrupts, frame.id, branch.messages);
-    const undecided = interrupts.filter((entry) => !isDecided(entry));
-    // The undecided interrupts are pending or expired. An expired one gets a card only if it belongs to the newest run.
-    const withCards = undecided.filter((entry) => entry.status === "pending" || entry.runId === thread.runs[0]?.runId);
+    const { frame } = this;
+    const { thread, branch, interrupts } = this.loaded;
+    const undecided = thread.interrupts.filter((entry) => !isDecided(entry));
     // `want` returns the last loaded value. It loads again when its key changes, so when a run begins or ends.
     const summaries = this.summaries.want(thread.runs.map((run) => run.runId + run.status).join());
-    const conversation = this.transcript.draw({ thread, branch }, summaries?.runs ?? thread.runs);
+    const conversation = this.transcript.draw(this.loaded, summaries?.runs ?? thread.runs);
     // A job is background work without messages. Its attribute `data-silent` hides the empty transcript. A thread
     // counts as a job only after a run has ended. Until then, it can be a new chat. `inTurnOrder` leaves out the runs
     // that are queued or were skipped.
@@ -111,7 +106,7 @@ class ThreadView {
       ${metadataChips(thread.metadata, "/ui/threads", "title")}
       <div class="now"><p class="dim">${summaries?.complete ? totals([...summaries.byRun.values()], summaries.toolCalls) : nothing}
         <a href="/ui/stats?${new URLSearchParams({ threadId: frame.id, last: "all" })}">By tool and model</a></p></div>
-      ${this.cards.draw(withCards)}
+      ${this.cards.draw(interrupts.filter((entry) => !isDecided(entry)))}
       <div class="columns" data-tab="thread">
         ${conversation}
         <div class="panel" tabindex="0">${decidedList(interrupts.filter(isDecided))}${runs}</div>
@@ -124,7 +119,8 @@ class ThreadView {
   }
 
   #header() {
-    const { frame, thread, title } = this;
+    const { frame, title } = this;
+    const { thread } = this.loaded;
     const { head, path } = this.loader;
     const activeStatus = thread.activeRun ? status(thread.activeRun) : nothing;
     return html`<div class="bar">${title.draw(thread)}${activeStatus}<span class="space"></span>

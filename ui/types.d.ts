@@ -200,6 +200,7 @@ export interface ToolStats {
   calls: number;
   failed: number;
   interrupted: number;
+  denied: number;
   p50Ms?: number | null;
   p99Ms?: number | null;
 }
@@ -255,18 +256,18 @@ export interface Message {
 }
 
 /**
- * What the label of a call says. With "approval" it waits for one. "unfinished" has no result, and no host works on it.
+ * What the label of a call says. "running" is an open call on which a host works. "closed" is a waiting call whose
+ * interrupt has expired or was cancelled.
  */
-export type CallStatus = Call["status"] | "failed" | "approval" | "denied" | "running" | "unfinished";
+export type CallStatus = Call["outcome"] | "running" | "closed";
 
 /** A tool call without its result. Its arguments are shortened. */
 export interface Call {
   toolCallId: string;
   name: string;
   arguments: string;
-  /** Only the web UI uses "asked": for a pending call whose interrupt is closed. */
-  status: "streaming" | "called" | "pending" | "asked" | "completed" | "interrupted";
-  failed?: boolean;
+  status: "streaming" | "called" | "pending" | "completed" | "interrupted";
+  outcome: "succeeded" | "failed" | "waiting" | "denied" | "interrupted" | "open";
   startedOffset: number;
   startedAt: number;
   endedOffset?: number;
@@ -280,6 +281,13 @@ export interface Call {
   /** Only in the history of a branch or a thread. `resultRunId` is absent if it would equal `runId`. */
   runId?: string;
   resultRunId?: string;
+  /** Only in `relatedCalls`: the id of the same call in the run's own history. */
+  ownCallId?: string;
+}
+
+/** A call on the page of a run. It has a `runId` only if an earlier run has made it, and this run has not streamed it. */
+export interface ShownCall extends Call {
+  shownStatus: CallStatus;
 }
 
 /** What the steps need to know of a tool call. A call of an earlier run has no offsets. */
@@ -361,6 +369,8 @@ export interface InterruptEntry extends Interrupt {
   toolCall?: { name: string; arguments?: string };
   agent?: string;
   askedAt?: number;
+  callOutcome?: Call["outcome"];
+  resultRunId?: string;
 }
 
 export interface Thread {

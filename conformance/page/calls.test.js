@@ -9,6 +9,7 @@ import {
   call,
   closePages,
   darkAndNarrow,
+  message,
   open,
   post,
   result,
@@ -75,7 +76,7 @@ test("a thread labels each call by what has happened to it", async () => {
   await asking.add(...call("found", "search", "{}"));
   await applied();
   const { page, errors } = await open(`/ui/threads/${threadId}`);
-  const before = { forgotten: "without a result", found: "" };
+  const before = { forgotten: "interrupted", found: "" };
   await labelled(page, { ...before, found: "running" });
   await asking.add(
     result("found", "order 7"),
@@ -119,6 +120,136 @@ test("a thread labels each call by what has happened to it", async () => {
   await page.locator('[data-interrupt-id="i-pay"][data-verdict=Denied]').waitFor();
   await labelled(page, { ...before, pay: "", mail: "running" }); // the money is gone, and the denial is taken back
   assert.deepEqual(errors, []);
+});
+
+/**
+ * Writes a thread with each outcome. Its runs are "THREAD-NAME", with the names below.
+ * @param {string} threadId
+ */
+async function threadWithEachOutcome(threadId) {
+  /**
+   * @param {string} name
+   * @param {object[]} events
+   * @param {object[]} [resume]
+   */
+  const turn = async (name, events, resume) =>
+    (await Writer.create(`${threadId}-${name}`, { threadId, input: { resume } })).add(...events);
+  const finished = { type: "RUN_FINISHED" };
+  const failure = { type: "RUN_ERROR", message: "down" };
+  /**
+   * @param {string} id
+   * @param {string} tool
+   * @param {object} [fields] of the interrupt
+   */
+  const request = (id, tool, fields) => [
+    ...call(id, tool, "{}"),
+    asks({ id: `i-${id}`, toolCallId: id, metadata: { "runlog.expects": "approval" }, ...fields }),
+  ];
+  await turn("cut", [
+    ...call("broken", "search", "{}"),
+    { ...result("broken", "no index"), metadata: { failed: true } },
+    ...call("reused", "transfer", "{}"),
+    failure,
+  ]);
+  await turn("reuses", [...call("reused", "weather", "{}"), result("reused", "rain"), finished]);
+  await turn("asks", request("paid", "refund"));
+  await turn("pays", [result("paid", "receipt R-41"), failure], [decision("i-paid", { approved: true })]);
+  await turn("regrets", [finished], [decision("i-paid", { approved: false })]);
+  await turn("asks-mail", request("denied", "email"));
+  await turn("denies", [result("denied", "not sent"), finished], [decision("i-denied", { approved: false })]);
+  await turn("ignored", request("ignored", "delete"));
+  await turn("closes", [{ ...result("ignored", "not decided"), metadata: { denied: true } }, finished]);
+  await turn("expires", request("expired", "archive", { expiresAt: "2020-01-01T00:00:00Z" }));
+  await turn("waits", request("waiting", "order"));
+  await turn("frontend", [...call("open", "locate", "{}"), finished]);
+  await applied();
+}
+
+test("all pages show the outcomes of a thread", async () => {
+  await threadWithEachOutcome("each");
+  const { page, url, errors, requests } = await open("/ui/threads/each");
+  await labelled(page, {
+    broken: "failed",
+    reused: "interrupted",
+    "reused--r2": "",
+    paid: "",
+    denied: "denied",
+    ignored: "denied",
+    expired: "interrupt closed",
+    waiting: "waits for approval",
+    open: "without a result",
+  });
+  const entry = (/** @type {string} */ id) => page.locator(`[data-interrupt-id="i-${id}"]`);
+  const saysPaid = () =>
+    entry("paid").getByRole("note").filter({ hasText: "Has already run." }).locator('[href*="each-pays"]').waitFor();
+  const saysClosed = async () => {
+    await entry("ignored").getByText("A later turn has closed the call.").waitFor();
+    assert.equal(await entry("ignored").getByRole("button", { name: "Approve" }).count(), 1);
+  };
+  await saysPaid();
+  await saysClosed();
+  assert.equal(await page.locator("[data-interrupt-id] [role=note]").count(), 2);
+  await accessible(page);
+
+  await page.goto(`${url}/ui/interrupts?prefix=each`);
+  await saysClosed();
+  await page.getByRole("button", { name: "resolved" }).click();
+  await saysPaid();
+
+  requests.length = 0;
+  /**
+   * @param {string} path
+   * @param {string} id
+   * @param {string} status
+   */
+  const lists = async (path, id, status) => {
+    await page.goto(`${url}/ui/runs/each-${path}`);
+    await page.locator(`tr[data-tool-call-id="${id}"] .status`, { hasText: status }).waitFor();
+  };
+  await lists("asks", "paid", "succeeded");
+  await labelled(page, { paid: "" });
+  await saysPaid();
+  await lists("ignored", "ignored", "denied");
+  await saysClosed();
+  await lists("expires", "expired", "interrupt closed");
+  await lists("denies", "denied", "denied");
+  await lists("pays?at=1", "paid", "running");
+  assert.deepEqual(
+    requests.filter((request) => /tools\?.*scope=/.test(request)),
+    [],
+  );
+
+  await page.goto(`${url}/ui/stats?threadId=each`);
+  await page.locator('[data-tool="email"]').getByRole("img", { name: "1 denied", exact: true }).waitFor();
+  await darkAndNarrow(page);
+  await accessible(page);
+  assert.deepEqual(errors, []);
+});
+
+test("open pages learn that a call has run, and ask for outcomes only after a change", async () => {
+  const threadId = "watched-pays";
+  const asking = await Writer.create("watched-asks", { threadId });
+  await asking.add(...call("pay", "refund", "{}"), asks({ id: "i-pay", toolCallId: "pay" }));
+  const ignoring = await Writer.create("watched-goes-on", { threadId });
+  await applied();
+  const list = await open("/ui/interrupts?prefix=watched-");
+  const thread = await open(`/ui/threads/${threadId}`);
+  for (const { page, requests } of [list, thread]) {
+    await page.locator(".question").waitFor();
+    requests.length = 0;
+  }
+
+  await ignoring.add(...message("m", "One moment."));
+  await thread.page.getByText("One moment.").waitFor();
+  await (await Writer.create("watched-other")).add(asks({ id: "other" }));
+  await list.page.locator('[data-interrupt-id="other"]').waitFor();
+  assert.deepEqual(
+    [...list.requests, ...thread.requests].filter((request) => /outcomes=|\/tools/.test(request)),
+    [],
+  );
+
+  await ignoring.add(result("pay", "paid"), { type: "RUN_FINISHED" });
+  for (const { page } of [list, thread]) await page.locator(".question").getByText("Has already run.").waitFor();
 });
 
 test("a call that repeats the id of a denied one has its own label", async () => {

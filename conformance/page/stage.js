@@ -254,10 +254,10 @@ export async function same(page, id) {
     messages: messages.map((/** @type {any} */ m) => ({ id: m.id, role: m.role, text: (m.content ?? "").trim() })),
     calls: messages
       .flatMap((/** @type {any} */ m) => m.toolCalls ?? [])
-      .map((/** @type {any} */ c) => ({
-        id: c.id,
-        status: tools.toolCalls.find((/** @type {any} */ t) => t.toolCallId === c.id).status,
-      })),
+      .map((/** @type {any} */ c) => {
+        const { outcome } = tools.toolCalls.find((/** @type {any} */ t) => t.toolCallId === c.id);
+        return { id: c.id, status: outcome === "open" && !run.ended ? "running" : outcome };
+      }),
   });
   return got.offset;
 }

@@ -1,105 +1,73 @@
-// What has happened to each tool call of a transcript. A call that has not run must never look as if it had.
-//
-// For example, run r1 makes the call c1, and ends with an interrupt. Run r2 brings the person's decision, and executes
-// c1 if it is approved. The `Approval` of c1 is its newest interrupt, whatever the decision: here it has the `runId` r1
-// and the `byRunId` r2.
-import { approvalsOf } from "./call-interrupt-matching.js";
+// The status that the web UI shows for a tool call. It is the node's `outcome`, which comes from events alone. This file
+// adds what no event tells: whether a host works on an open call, and whether a person can still decide on a waiting one.
 
-/** @import { CallStatus, Interrupt, Message, Thread } from "../types.d.ts" */
-/** @import { Branch } from "../thread-branch.js" */
-/** @import { Approval, MadeCall } from "./call-interrupt-matching.js" */
+/** @import { Call, CallStatus, Message, Run, Thread } from "../types.d.ts" */
+
+/** @typedef {Pick<Call, "toolCallId" | "outcome" | "runId">} CallOfRun */
 
 /**
- * Returns the status of each call of a branch, by its id.
+ * Returns the status of each call in the messages of a branch, by its id.
  * @param {Thread} thread
- * @param {Branch} branch
+ * @param {import("../thread-branch.js").Branch} branch
+ * @param {Call[]} calls the tool history of the branch
  * @returns {Map<string, CallStatus>}
  */
-export function statusesInThread(thread, { messages, messageRunIds = [], runIds }) {
+export function statusesInThread(thread, { messages, messageRunIds = [], runIds }, calls) {
   const interrupts = thread.interrupts.filter((entry) => runIds.includes(entry.runId));
+  const listed = new Map(calls.map((call) => [call.toolCallId, call]));
+  const results = new Map(messages.filter((m) => m.role === "tool").map((m) => [m.toolCallId, m]));
+  const statuses = new Map();
+  for (const [i, { toolCalls }] of messages.entries()) {
+    for (const { id } of toolCalls ?? []) {
+      const unlisted = { toolCallId: id, runId: messageRunIds[i], outcome: outcomeOfUnlisted(results.get(id)) };
+      statuses.set(id, statusInThread(listed.get(id) ?? unlisted, { ...thread, interrupts }));
+    }
+  }
+  return statuses;
+}
+
+/**
+ * @param {CallOfRun} call
+ * @param {Thread} thread
+ * @returns {CallStatus}
+ */
+export function statusInThread({ toolCallId, outcome, runId = "" }, thread) {
+  if (outcome !== "open" && outcome !== "waiting") return outcome;
   const working = workingRuns(thread);
-  const calls = messages.flatMap((m, i) => (m.toolCalls ?? []).map((call) => ({ ...call, runId: messageRunIds[i] })));
-  const results = new Map(
-    messages.flatMap((m, i) => (m.role === "tool" ? [[m.toolCallId, { ...m, runId: messageRunIds[i] }]] : [])),
-  );
-  const approvals = approvalsOf(calls, interrupts);
-  // The interrupts whose decision a host is carrying out now.
-  const resumed = interrupts.filter(({ byRunId }) => byRunId && working.has(byRunId));
-
-  /**
-   * @param {MadeCall} call
-   * @returns {CallStatus}
-   */
-  function statusOf({ id, runId = "" }) {
-    const approval = approvals.get(id);
-    const result = results.get(id);
-    if (result) return statusWithResult(result, approval, working);
-    const undecidedOrDenied = statusIfNotApproved(approval);
-    if (undecidedOrDenied) return undecidedOrDenied;
-    if (approval?.status === "expired") return "unfinished";
-    if (working.has(runId)) return "running";
-    // While a host works on r2, all open calls of r1 can run, also those that needed no approval.
-    const interruptedRunId = approval?.runId ?? runId;
-    return resumed.some((entry) => entry.runId === interruptedRunId) ? "running" : "unfinished";
-  }
-  return new Map(calls.map((call) => [call.id, statusOf(call)]));
+  const named = thread.interrupts.findLast((entry) => entry.interrupt.toolCallId === toolCallId);
+  // An interrupt need not name its calls. And a run that resumes one can execute all open calls of the interrupted run.
+  const ofRun = thread.interrupts.filter((entry) => entry.runId === (named?.runId ?? runId));
+  if (outcome === "open")
+    return working.has(runId) || ofRun.some(({ byRunId = "" }) => working.has(byRunId)) ? "running" : "open";
+  // A thread that was read just before the run ended does not have its interrupts yet.
+  const canBeDecided = working.has(runId) || (named ? [named] : ofRun).some((entry) => entry.status === "pending");
+  return canBeDecided ? "waiting" : "closed";
 }
 
 /**
- * Returns the status of a call that has a result. An interrupt reopens if the run with its decision fails. So a result
- * can belong to an earlier decision than the newest one.
- * @param {Message & {runId?: string}} result
- * @param {Approval | undefined} approval
- * @param {Set<string>} working from workingRuns
+ * The status of a call on the page of a run whose thread is not loaded.
+ * @param {Call} call
+ * @param {Run} run at the shown moment
  * @returns {CallStatus}
  */
-function statusWithResult(result, approval, working) {
-  const status = statusOfResult(result);
-  if (!approval?.byRunId || status === "interrupted") return status;
-  if (result.runId !== approval.byRunId) {
-    // For example, the call was denied, that run failed, and now the call is approved. The old result no longer counts.
-    const isApprovedNow = status === "denied" && !approval.isDenied && working.has(approval.byRunId);
-    return isApprovedNow ? "running" : status;
-  }
-  // A call that needs an approval does not run after a denial, so its result can only report that.
-  return approval.isDenied && approval.callNeedsApproval ? "denied" : status;
+export function statusInRun({ outcome }, run) {
+  const awaitsFirstHost = run.wait && run.epoch === 0;
+  if (outcome === "open" && !run.ended && !awaitsFirstHost) return "running";
+  return outcome === "waiting" && run.pendingInterrupts === 0 ? "closed" : outcome;
 }
 
 /**
- * Returns the status of each call of one run that has no result yet, as far as the run's interrupts determine it.
- * @param {Interrupt[]} interrupts
- * @param {Message[]} messages
- * @returns {Map<string, CallStatus | undefined>}
+ * A call that appears only in an input or a snapshot is in no tool history, so the node gives it no outcome. It must not
+ * look successful if its result says otherwise.
+ * @param {Message | undefined} result
+ * @returns {Call["outcome"]}
  */
-export function statusesInRun(interrupts, messages) {
-  const calls = messages
-    .flatMap((m) => m.toolCalls ?? [])
-    .filter(({ id }) => !messages.some((m) => m.toolCallId === id));
-  const approvals = approvalsOf(
-    calls.map((call) => ({ ...call, runId: interrupts[0]?.runId })),
-    interrupts,
-  );
-  return new Map(calls.map(({ id }) => [id, statusIfNotApproved(approvals.get(id))]));
-}
-
-/**
- * @param {Message} result
- * @returns {CallStatus}
- */
-export function statusOfResult({ metadata, error }) {
+export function outcomeOfUnlisted(result) {
+  if (!result) return "open";
+  const { metadata, error } = result;
   if (metadata?.denied === true || metadata?.tanstack?.toolResultOutcome === "denied") return "denied";
   if (metadata?.interrupted === true) return "interrupted";
-  return metadata?.failed === true || error ? "failed" : "completed";
-}
-
-/**
- * Returns "approval" for a call that waits for a decision, "denied" after a denial, and otherwise undefined.
- * @param {Approval | undefined} approval
- * @returns {CallStatus | undefined}
- */
-function statusIfNotApproved(approval) {
-  if (approval?.status === "pending") return "approval";
-  return approval?.isDenied ? "denied" : undefined;
+  return metadata?.failed === true || error ? "failed" : "succeeded";
 }
 
 /**

@@ -6,6 +6,7 @@ import { may } from "../api/permissions.js";
 import { output } from "../text/safe-html.js";
 import { roughly } from "../text/format.js";
 import { visibleCalls } from "./langchain-review-parser.js";
+import { outcomeNote } from "./call-outcome-note.js";
 import { interruptText } from "./entry.js";
 import { approvalObstacle, decisions, denialObstacle, proposedDecision } from "./decisions.js";
 
@@ -29,7 +30,7 @@ export function card(props) {
   const { entry } = props;
   const controls = may("create", { threadId: entry.threadId })
     ? decisionBar(props)
-    : html`<p class="dim">Your key or ticket may not decide on interrupts.</p>`;
+    : html`<p class="dim">Your key or ticket may not decide on interrupts. ${outcomeNote(entry)}</p>`;
   return html`<div class="question" role="group" data-interrupt-id=${entry.interruptId} data-status=${entry.status}
       aria-label="Interrupt">
       <p class="asked" dir="auto">${interruptText(entry)}</p>
@@ -43,14 +44,16 @@ export function card(props) {
 function decisionBar(props) {
   const { entry } = props;
   const withdraw = decisionButton(props, decisions.withdraw, "Cancel the interrupt");
+  // The note stands behind the buttons, so that they do not move when it appears.
+  const note = outcomeNote(entry);
   if (entry.status === "expired") {
     // If other interrupts of the run are open, this one is cancelled together with the decisions on those.
     const action = props.pendingCount > 0 ? nothing : withdraw;
-    return html`<div class="bar"><span class="dim">Nobody can decide on it any more.</span>${action}</div>`;
+    return html`<div class="bar"><span class="dim">Nobody can decide on it any more.</span>${action}${note}</div>`;
   }
   if (needsWrite(entry) && !may("write", { threadId: entry.threadId }))
     return html`<div class="bar"><span
-        class="dim">Only a key or ticket with <code>write</code> can decide on it.</span>${withdraw}</div>`;
+        class="dim">Only a key or ticket with <code>write</code> can decide on it.</span>${withdraw}${note}</div>`;
   /**
    * @param {Decision} decision
    * @param {string | undefined} obstacle
@@ -59,7 +62,7 @@ function decisionBar(props) {
     obstacle ? html`<span class="dim">${obstacle}</span>` : decisionButton(props, decision);
   const approveButton = offer(decisions.approve, approvalObstacle(entry));
   const denyButton = offer(decisions.deny, denialObstacle(entry));
-  return html`<div class="bar">${approveButton}${denyButton}
+  return html`<div class="bar">${approveButton}${denyButton}${note}
       ${copyCurl(props.curlCommand)}
       <details><summary>Another decision</summary>${customDecisionForm(props, withdraw)}</details></div>`;
 }

@@ -78,7 +78,7 @@ function fieldIn(json, name) {
  * @param {{name: string, arguments?: string}} a
  * @param {{name: string, arguments?: string}} b
  */
-export const isSameCall = (a, b) => a.name === b.name && indent(a.arguments || "{}") === indent(b.arguments || "{}");
+const isSameCall = (a, b) => a.name === b.name && indent(a.arguments || "{}") === indent(b.arguments || "{}");
 
 /**
  * The calls that a person must see: the one that the interrupt names, and those in its message.

@@ -1,5 +1,6 @@
 // Reads the list of interrupts from GET /v1/interrupts, in an order that keeps the visible cards still.
 import { getExact } from "../api/request.js";
+import { withOutcomes } from "./call-outcome-loader.js";
 import { isDecided } from "./resolved-list.js";
 import { keyOf } from "./entry.js";
 
@@ -19,8 +20,12 @@ const lookAhead = 500;
  * @param {string} path
  * @param {number} limit
  * @param {InterruptEntry[]} visible
+ * @param {(threadId: string) => boolean} hasChanged whether a thread has changed since `visible` was read
+ * @returns {Promise<LoadedInterrupts>}
  */
-export async function readAgain(path, limit, visible) {
+export async function readAgain(path, limit, visible, hasChanged) {
+  // The first load shows what it reads. A reload also reads entries that it does not show, or whose outcomes it has.
+  if (visible.length === 0) return read(`${path}&outcomes=true`, limit);
   const visibleKeys = visible.filter((entry) => !isDecided(entry)).map(keyOf);
   const newest = await read(path, limit);
   // The keys of the new list, in its order.
@@ -30,7 +35,8 @@ export async function readAgain(path, limit, visible) {
   const byKey = new Map(all.entries.map((entry) => [keyOf(entry), entry]));
   // Cards that were not found again are dropped.
   const entries = [...keys].flatMap((key) => byKey.get(key) ?? []);
-  return { entries, more: all.more || entries.length < byKey.size };
+  const current = visible.filter((entry) => !hasChanged(entry.threadId));
+  return { entries: await withOutcomes(entries, current), more: all.more || entries.length < byKey.size };
 }
 
 /**

@@ -29,8 +29,10 @@ export async function open(frame) {
   frame.show("Interrupts", () => view.draw());
 
   const reload = throttled(() => view.load(), frame.fail);
-  await followChanges(frame, ({ change }) => {
-    if (/^(created|waiting|ended|deleted|purged)$/.test(change)) reload();
+  await followChanges(frame, ({ change, threadId }) => {
+    if (!/^(created|waiting|ended|deleted|purged)$/.test(change)) return;
+    view.threadChanged(threadId);
+    reload();
   });
   await view.load();
   setInterval(() => {
@@ -53,6 +55,8 @@ class InterruptListView {
   #limit = pageSize;
   /** Numbers the loads, so that the response to an earlier one can be dropped. */
   #newestRequest = 0;
+  /** @type {Map<string, number>} the threads whose outcomes can be out of date, with the last load before their change */
+  #changedThreads = new Map();
 
   /** @param {Frame} frame */
   constructor(frame) {
@@ -82,10 +86,17 @@ class InterruptListView {
     return `/v1/interrupts?${filters}`;
   }
 
+  /** @param {string} threadId */
+  threadChanged(threadId) {
+    this.#changedThreads.set(threadId, this.#newestRequest);
+  }
+
   async load() {
     const request = ++this.#newestRequest;
-    const loaded = await readAgain(this.#path, this.#limit, this.#loaded?.entries ?? []);
+    const changed = this.#changedThreads;
+    const loaded = await readAgain(this.#path, this.#limit, this.#loaded?.entries ?? [], (id) => changed.has(id));
     if (request !== this.#newestRequest) return;
+    for (const [threadId, lastLoad] of changed) if (lastLoad < request) changed.delete(threadId);
     this.#loaded = loaded;
     this.frame.draw();
   }

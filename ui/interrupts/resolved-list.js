@@ -2,6 +2,7 @@
 import { html, nothing } from "../libraries/lit-html/lit-html.js";
 import { whoIs } from "../api/permissions.js";
 import { stripControls } from "../text/safe-html.js";
+import { outcomeNote } from "./call-outcome-note.js";
 import { interruptText, origin } from "./entry.js";
 import { approvedIn, isDenial } from "./denial-check.js";
 import { visibleCalls } from "./langchain-review-parser.js";
@@ -44,6 +45,7 @@ function line(entry) {
     <p class="asked" dir="auto">${interruptText(entry)}</p>
     ${calls}
     <p><b>${label}</b>${decidedBy}${runLink}</p>
+    ${outcomeNote(entry)}
     ${saysMore ? html`<p class="below">${cut(text)}</p>` : nothing}</li>`;
 }
 

@@ -2,7 +2,6 @@
 // short calls in the same few pixels are one bar. So a run with thousands of calls is drawn as fast as one with ten.
 import { svg } from "../libraries/lit-html/lit-html.js";
 import { count, duration, shortened } from "../text/format.js";
-import { outcome } from "./tool-call.js";
 
 /** @import { Call } from "../types.d.ts" */
 /** @import { Scale } from "./timeline-scale.js" */
@@ -39,7 +38,7 @@ export function arrangeCalls(tools, scale, until) {
     }
     neighbour.width = Math.max(neighbour.width, rightEdge(bar) - neighbour.x);
     neighbour.calls++;
-    if (call.status === "interrupted" || call.failed) neighbour.status = bar.status;
+    if (["interrupted", "failed", "denied"].includes(call.outcome)) neighbour.status = bar.status;
   }
   return rows;
 }
@@ -56,7 +55,7 @@ function barOf(call, scale, until) {
   // A bar is at least 3 pixels wide, also at the right edge.
   const x = Math.min(scale.width - 3, scale.x(call.startedAt));
   const width = Math.max(3, scale.x(to) - x);
-  return { x, width, name: call.name, status: outcome(call), took: to - call.startedAt, calls: 1 };
+  return { x, width, name: call.name, status: call.outcome, took: to - call.startedAt, calls: 1 };
 }
 
 const rightEdge = (/** @type {CallBar} */ bar) => bar.x + bar.width;

@@ -1,53 +1,39 @@
-// The tool calls whose result is in another run than the call, as after an approval or for a tool of the frontend. The
-// run's own tool history does not know the other run, so this file reads the histories of its branch and its thread.
+// The tool calls that a run shares with other runs, as after an approval or for a tool of the frontend. The run's own
+// tool history does not know the other runs, so the node lists these calls as its `relatedCalls`.
 import { html } from "../libraries/lit-html/lit-html.js";
-import { get, lacksThread, runPath, threadPath } from "../api/request.js";
+import { get, runPath } from "../api/request.js";
 import { briefId } from "../text/format.js";
 
-/** @import { Call, Run } from "../types.d.ts" */
+/** @import { Call } from "../types.d.ts" */
 
 /**
- * @typedef {object} CallsAcrossRuns
- * @property {Call[]} earlier the calls of earlier runs that have got their result in this run
- * @property {Call[]} later the calls of this run that have got their result in a later run
- */
-
-/** @type {CallsAcrossRuns} */
-export const noCalls = { earlier: [], later: [] };
-
-/**
- * @param {Run} run
- * @param {boolean} leavesCallsOpen whether the run has ended with a call that has no result
- * @returns {Promise<CallsAcrossRuns>}
- */
-export async function callsAcrossRuns({ runId, threadId }, leavesCallsOpen) {
-  try {
-    const [ofBranch, ofThread] = await Promise.all([
-      threadId === runId ? [] : callsOf(runId, "branch"), // a run with the id of its thread is the first one
-      leavesCallsOpen ? callsOfThread(threadId) : [],
-    ]);
-    return {
-      earlier: ofBranch.filter((call) => call.resultRunId === runId),
-      later: ofThread.filter((call) => call.runId === runId && call.resultRunId),
-    };
-  } catch (e) {
-    if (lacksThread(e)) return noCalls;
-    throw e;
-  }
-}
-
-/**
+ * Returns no calls if the credential may not read the thread.
  * @param {string} runId
- * @param {"branch" | "thread"} scope
+ * @param {number} [offset] with it, later runs do not count
  * @returns {Promise<Call[]>}
  */
-const callsOf = async (runId, scope) => (await get(`${runPath(runId)}/tools?scope=${scope}&brief=true`)).toolCalls;
-
-/** @param {string} threadId */
-async function callsOfThread(threadId) {
-  const { runs } = await get(`${threadPath(threadId)}?messages=false&limit=1`);
-  return runs.length > 0 ? callsOf(runs[0].runId, "thread") : [];
+export async function relatedCalls(runId, offset) {
+  const at = offset === undefined ? "" : `&at=${offset}`;
+  return (await get(`${runPath(runId)}/tools?related=true&brief=true${at}`)).relatedCalls ?? [];
 }
+
+/**
+ * Gives the calls of a run their outcomes in the thread. They keep their offsets, because those of a related call can
+ * belong to another run.
+ * @param {Call[]} own
+ * @param {Call[]} related
+ * @returns {Call[]}
+ */
+export function withRelatedOutcomes(own, related) {
+  const outcomes = new Map(related.map((call) => [call.ownCallId, call.outcome]));
+  return own.map((call) => ({ ...call, outcome: outcomes.get(call.toolCallId) ?? call.outcome }));
+}
+
+/**
+ * Returns the calls of earlier runs that a run has not streamed again.
+ * @param {Call[]} related
+ */
+export const notStreamed = (related) => related.filter((call) => call.ownCallId === undefined);
 
 /**
  * Returns an id as its producer has sent it. The suffix of a repeated id can differ between a run and its branch.
@@ -63,21 +49,13 @@ const sentId = (id) => id.replace(/(--r?\d+)+$/, "");
 export const earlierCall = (earlier, callId) => earlier.findLast((call) => sentId(call.toolCallId) === sentId(callId));
 
 /**
- * Returns the calls of a run after the earlier ones that it has not streamed again.
- * @param {Call[]} own
- * @param {Call[]} earlier
- */
-export function withEarlierCalls(own, earlier) {
-  const isOwn = (/** @type {Call} */ call) =>
-    own.some((c) => c.resultOffset === call.resultOffset && sentId(c.toolCallId) === sentId(call.toolCallId));
-  return [...earlier.filter((call) => !isOwn(call)), ...own];
-}
-
-/**
  * Links to the runs at the other end of the calls.
- * @param {CallsAcrossRuns} calls
+ * @param {string} ownRunId
+ * @param {Call[]} related
  */
-export function otherRunLinks({ earlier, later }) {
+export function otherRunLinks(ownRunId, related) {
+  const earlier = related.filter((call) => call.runId !== ownRunId);
+  const later = related.filter((call) => call.resultRunId && call.resultRunId !== ownRunId);
   const calling = byRun(earlier, "runId").map(
     ([runId, calls]) => html`<p data-calling-run=${runId}>${toolNames(calls)} was called in ${runLink(runId)}</p>`,
   );

@@ -39,7 +39,7 @@ function chart(view) {
   if (!outline) return html`<div class="timeline" aria-busy="true"></div>`;
   return timeline({
     outline,
-    tools: view.tools,
+    tools: view.calls.ofWholeRun,
     steps: view.steps.steps,
     earlierCalls: view.earlierCalls,
     // As wide as the page's content, which is at most 1680 pixels less the padding (`main` in page.css).

@@ -3,14 +3,14 @@
 // the key for its request.
 import { getExact, getText, lacksThread, Problem, runPath, threadPath } from "../api/request.js";
 import { LatestRequest, paced } from "../api/latest-request.js";
+import { withOutcomes } from "../interrupts/call-outcome-loader.js";
 import { fieldText } from "../text/json.js";
 import { childrenOf, tokensWithChildren } from "./related-runs.js";
 import { inputOf } from "./input-and-result.js";
-import { callsAcrossRuns } from "./calls-across-runs.js";
 
-/** @import { Frame, Interrupt, Run } from "../types.d.ts" */
+/** @import { Frame, InterruptEntry, Run, Thread } from "../types.d.ts" */
 
-const interruptPollMs = 5000;
+/** @typedef {{thread: Thread, interrupts: InterruptEntry[]}} ThreadOfRun `interrupts` are those of the run */
 
 export class OnDemandData {
   /**
@@ -20,24 +20,14 @@ export class OnDemandData {
   constructor(frame, run) {
     const path = runPath(run.runId);
     this.state = new LatestRequest((/** @type {number} */ offset) => stateAt(path, offset), frame.draw, frame.fail);
-    // The key begins with "open" if the run has ended with a call that has no result.
-    this.callsAcrossRuns = new LatestRequest(
-      paced((key) => callsAcrossRuns(run, key.startsWith("open"))),
-      frame.draw,
-      logOnly,
-    );
     /** The run itself at an offset, as JSON text. */
     this.record = new LatestRequest(
       (/** @type {number} */ offset) => getText(`${path}?at=${offset}`),
       frame.draw,
       frame.fail,
     );
-    this.interrupts = new LatestRequest((/** @type {string} */ _) => interruptsOf(run), frame.draw, frame.fail);
-    // An open interrupt can expire, or somebody else can decide on it. Neither adds an event to this run.
-    setInterval(() => {
-      if (document.hidden) return;
-      if (this.interrupts.value?.some((i) => i.status === "pending")) this.interrupts.reload();
-    }, interruptPollMs);
+    /** @type {LatestRequest<string, ThreadOfRun | undefined>} */
+    this.thread = new LatestRequest(() => threadOf(run, this.thread.value), frame.draw, frame.fail);
     this.children = new LatestRequest((/** @type {string} */ _) => childrenOf(run.runId), frame.draw, frame.fail);
     // The key says whether the run has its first event, which holds the input. The request can fail for a retry, whose
     // first run may have been deleted.
@@ -80,16 +70,20 @@ function gapNote({ missingRunId, deletedRuns }) {
 }
 
 /**
- * Loads the interrupts of a run from its thread. The query keeps the rest of the response small.
+ * Loads the thread of a run, for its interrupts and its active run. The query keeps the rest of the response small.
  * @param {Run} run
- * @returns {Promise<Interrupt[]>}
+ * @param {ThreadOfRun | undefined} last what was loaded before
+ * @returns {Promise<ThreadOfRun | undefined>}
  */
-async function interruptsOf({ runId, threadId }) {
+async function threadOf({ runId, threadId }, last) {
   try {
+    /** @type {Thread} */
     const thread = await getExact(`${threadPath(threadId)}?messages=false&limit=1`);
-    return thread.interrupts.filter((/** @type {Interrupt} */ i) => i.runId === runId);
+    const ofRun = thread.interrupts.filter((entry) => entry.runId === runId).map((entry) => ({ ...entry, threadId }));
+    const current = last?.thread.cursor === thread.cursor ? last.interrupts : [];
+    return { thread, interrupts: await withOutcomes(ofRun, current) };
   } catch (e) {
-    if (e instanceof Problem && e.status === 403) return []; // this user can see the run, but not its thread
+    if (e instanceof Problem && e.status === 403) return undefined; // this user can see the run, but not its thread
     throw e;
   }
 }

@@ -3,34 +3,35 @@ import { html, nothing } from "../libraries/lit-html/lit-html.js";
 import { repeat } from "../libraries/lit-html/directives/repeat.js";
 import { json } from "../text/safe-html.js";
 import { clock, count, counting, duration } from "../text/format.js";
-import { isRunning, outcome, took, tookNote } from "./tool-call.js";
+import { isRunning, statusText, took, tookNote } from "./tool-call.js";
 
-/** @import { Call, Run } from "../types.d.ts" */
+/** @import { Run, ShownCall } from "../types.d.ts" */
 
 /** How many tool calls are shown. */
 const maxCalls = 100;
 
 /**
- * @param {Call[]} tools
+ * @param {ShownCall[]} tools
  * @param {Run} run as it was at the shown offset
  * @param {string} find shows only calls with this text
  * @param {number} now the time of the shown moment
  */
 export function toolsPanel(tools, run, find, now) {
   const wanted = find.toLowerCase();
-  const found = tools.filter((t) => `${t.name}\n${t.arguments}\n${outcome(t)}`.toLowerCase().includes(wanted));
+  const found = tools.filter((t) =>
+    `${t.name}\n${t.arguments}\n${statusText(t.shownStatus)}`.toLowerCase().includes(wanted),
+  );
   if (found.length === 0)
     return html`<p
       class="empty">${wanted && tools.length > 0 ? "No tool call contains this." : "No tool was called."}</p>`;
   const visibleCalls = found.slice(-maxCalls).reverse();
   const longest = Math.max(1, ...visibleCalls.map((t) => took(t, run, now) ?? 0));
-  /** @param {Call} call */
+  /** @param {ShownCall} call */
   const callRow = (call) => {
-    const offsetAfterCall = (call.resultOffset ?? call.endedOffset ?? call.startedOffset) + 1;
-    return html`<tr data-tool-call-id=${call.toolCallId} data-status=${outcome(call)}>
-      <td><a class="name" href="?at=${offsetAfterCall}" title="Show the run at this moment">${call.name}</a><span
+    return html`<tr data-tool-call-id=${call.toolCallId} data-status=${call.shownStatus}>
+      <td><a class="name" href=${momentAfter(call, run)} title="Show the run at this moment">${call.name}</a><span
         class="below">${call.arguments}</span></td>
-      <td class="status">${outcome(call)}</td>
+      <td class="status">${statusText(call.shownStatus)}</td>
       <td class="number">${durationWithBar(took(call, run, now), isRunning(call, run), longest)}<span
         class="below">${tookNote(call, run)}</span></td>
       <td class="number dim">${clock(call.startedAt)}</td></tr>`;
@@ -45,6 +46,17 @@ export function toolsPanel(tools, run, find, now) {
       scope="col" class="number">Began</th></tr></thead>
     <tbody>${repeat(visibleCalls, (call) => `${call.runId} ${call.toolCallId}`, callRow)}</tbody></table>
     ${limitNote}`;
+}
+
+/**
+ * The address of the moment after the last event of a call. That event can be in another run.
+ * @param {ShownCall} call
+ * @param {Run} run
+ */
+function momentAfter(call, run) {
+  const runId = call.resultRunId ?? call.runId ?? run.runId;
+  const path = runId === run.runId ? "" : `/ui/runs/${encodeURIComponent(runId)}`;
+  return `${path}?at=${(call.resultOffset ?? call.endedOffset ?? call.startedOffset) + 1}`;
 }
 
 /**

@@ -1,6 +1,6 @@
 // A tool call: its name, its arguments, how long it took, and its result.
 import { html, nothing } from "../libraries/lit-html/lit-html.js";
-import { statusOfResult } from "../interrupts/call-status.js";
+import { outcomeOfUnlisted } from "../interrupts/call-status.js";
 import { output, stripControls } from "../text/safe-html.js";
 import { counting, duration } from "../text/format.js";
 import { importOf } from "./imported-times.js";
@@ -16,12 +16,6 @@ import { contentText } from "../text/message-content.js";
 export const isRunning = (call, run) => !run.ended && (call?.status === "called" || call?.status === "streaming");
 
 /**
- * What became of a call. The API keeps the status "completed" for a call that failed.
- * @param {Call} call
- */
-export const outcome = (call) => (call.failed && call.status === "completed" ? "failed" : call.status);
-
-/**
  * How long the step of a call has run. Without a step, it is the time until the result, or until the shown moment for a
  * call that runs. undefined: nobody knows it.
  * @param {Call} call
@@ -29,8 +23,8 @@ export const outcome = (call) => (call.failed && call.status === "completed" ? "
  * @param {number} now
  */
 export function took(call, run, now) {
-  // The time until the result of a later run is mostly the wait for a person.
-  if (call.tookMs !== undefined || call.resultRunId) return call.tookMs;
+  // For the call of an earlier run, the time until the result is mostly the wait for a person.
+  if (call.tookMs !== undefined || call.runId) return call.tookMs;
   // An imported run was written to the log all at once, so only the timestamps in its events give the duration.
   if (importOf(run)) return call.recordedMs;
   return call.resultAt || isRunning(call, run) ? Math.max(0, (call.resultAt ?? now) - call.startedAt) : undefined;
@@ -57,24 +51,18 @@ function brief(text) {
  * The statuses whose label is not their name.
  * @type {Partial<Record<CallStatus, string>>}
  */
-const labels = {
-  approval: "waits for approval",
-  unfinished: "without a result",
-  called: "without a result",
-  streaming: "without a result",
-};
+const labels = { waiting: "waits for approval", closed: "interrupt closed", open: "without a result" };
 
-/**
- * The label of a call. "called" and "streaming" get here only if their run has ended. "asked" means that the call was
- * pending, and its interrupt is closed now.
- * @param {CallStatus} status
- */
+/** @param {CallStatus} status */
+export const statusText = (status) => labels[status] ?? status;
+
+/** @param {CallStatus} status */
 function label(status) {
-  if (status === "completed") return nothing;
+  if (status === "succeeded") return nothing;
   let colour = "warn";
   if (["interrupted", "failed", "denied"].includes(status)) colour = "bad";
-  else if (status === "asked") colour = "";
-  return html` <b class=${colour}>${labels[status] ?? status}</b>`;
+  else if (status === "closed") colour = "";
+  return html` <b class=${colour}>${statusText(status)}</b>`;
 }
 
 /**
@@ -83,39 +71,22 @@ function label(status) {
  * @param {Message | undefined} result
  * @param {Run} run
  * @param {number} now
- * @param {CallStatus} [decided] the status that follows from interrupts and other runs, which the history of this run
- *   does not know. For example, a person has denied the call
+ * @param {CallStatus} [status] absent if no tool history has the call
  */
-export function toolCall(call, historyEntry, result, run, now, decided) {
+export function toolCall(call, historyEntry, result, run, now, status = outcomeOfUnlisted(result)) {
   const args = call.function.arguments ?? "";
-  const isActive = isRunning(historyEntry, run);
+  const isActive = status === "running" && isRunning(historyEntry, run);
   const ms = historyEntry && took(historyEntry, run, now);
   const text = result ? contentText(result.content) : "";
-  const { labelStatus, markupStatus } = statusesOf(historyEntry, result, decided);
   const tookText = historyEntry && ms !== undefined ? `${duration(ms)} ${tookNote(historyEntry, run)}`.trim() : "";
-  const timing = isActive ? runningLabel(ms) : html`${tookText}${label(labelStatus)}`;
-  return html`<details class="tool" data-tool-call-id=${call.id} data-status=${markupStatus}
+  const timing = isActive ? runningLabel(ms) : html`${tookText}${label(status)}`;
+  return html`<details class="tool" data-tool-call-id=${call.id} data-status=${status}
     ?open=${isActive}>
     <summary><span class="name">${call.function.name}</span> <span class="arguments">${brief(args)}</span>
       <span class="took">${timing}</span>
       ${result ? html`<span class="result">${brief(text) || "(empty)"}</span>` : nothing}</summary>
     ${args ? output(args) : nothing}
     ${result ? html`<div class="output" data-result-id=${result.id}>${output(text)}</div>` : nothing}</details>`;
-}
-
-/**
- * Returns the status for the label of a call, and the one for `data-status`. They can differ: a call that is "pending"
- * in the history and has an open interrupt gets the label "approval", but its attribute stays "pending". Only a denial
- * replaces the history's status in both.
- * @param {Call | undefined} historyEntry
- * @param {Message | undefined} result
- * @param {CallStatus | undefined} decided
- */
-function statusesOf(historyEntry, result, decided) {
-  const ofResult = result && statusOfResult(result);
-  const historyStatus = historyEntry ? outcome(historyEntry) : (decided ?? ofResult ?? "unfinished");
-  const labelStatus = decided ?? (ofResult === "denied" ? ofResult : historyStatus);
-  return { labelStatus, markupStatus: labelStatus === "denied" ? labelStatus : historyStatus };
 }
 
 /** @param {number | undefined} ms how long the call has been running, if that is known */

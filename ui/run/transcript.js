@@ -18,8 +18,7 @@ import { messageBody } from "./message-body.js";
  * @property {number} omitted how many older messages there are
  * @property {Call[]} tools
  * @property {Call[]} [earlierCalls] the calls of earlier runs whose results are among the messages
- * @property {Map<string, CallStatus | undefined>} statuses of the calls, as far as the interrupts and the other runs
- *   tell them
+ * @property {Map<string, CallStatus>} statuses of the calls, by id
  * @property {Run} run
  * @property {number} now the time of the shown moment
  * @property {Outline} [outline] when each message was written, and by which host. A thread has none

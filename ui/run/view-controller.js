@@ -27,7 +27,7 @@ import { StepTree } from "./step-tree.js";
 import { interceptMomentLinks, readAddress, writeAddress } from "./view-address.js";
 import { allMessages, initialMessages, momentWithMessage } from "./initial-load.js";
 import { OnDemandData } from "./on-demand-data.js";
-import { noCalls } from "./calls-across-runs.js";
+import { RunCalls } from "./run-calls.js";
 
 /** @import { Frame, Run, StepsResponse } from "../types.d.ts" */
 /** @import { Moment } from "./at-offset.js" */
@@ -88,7 +88,7 @@ export class RunView {
     this.tree = new StepTree(frame.draw);
     this.retry = new RetryButton(frame, run);
     /** The cards on which a person decides the run's interrupts. */
-    this.cards = new InterruptCards(frame, () => this.data.interrupts.reload());
+    this.cards = new InterruptCards(frame, () => this.data.thread.reload());
     this.#maxMessages = Math.max(initialMessages, moment.messages.length);
     this.past = new LatestRequest(
       (/** @type {string} */ key) => momentAt(this.id, ...parseMomentKey(key)),
@@ -100,6 +100,8 @@ export class RunView {
     if (at !== null) this.past.key = momentKey(moment.offset, this.#maxMessages);
     /** What only some parts of the view need, such as the children. It is loaded when a drawing first asks for it. */
     this.data = new OnDemandData(frame, run);
+    /** The tool calls, with what other runs have done with them. */
+    this.calls = new RunCalls(this);
     this.events = new EventList(frame, this.id);
     this.scroll = new AutoScroll(
       () => (wide.matches ? document.querySelector(".transcript") : document.scrollingElement),
@@ -161,24 +163,13 @@ export class RunView {
     return this.#stepLoader.steps(this.run, this.present?.stepRecords ?? 0);
   }
 
-  /** The calls of the earlier runs, if a step belongs to one of them. */
+  /** The calls of earlier runs to which steps can belong. The branch is read only for a step with an unknown call. */
   get earlierCalls() {
-    const callIds = new Set(this.tools.map((t) => t.toolCallId));
-    if (!this.present) return undefined;
+    const continued = this.calls.continued;
+    if (!continued) return undefined;
+    const callIds = new Set([...continued, ...this.tools].map((t) => t.toolCallId));
     const hasUnknownCall = this.steps.steps.some((s) => s.toolCallId !== undefined && !callIds.has(s.toolCallId));
-    return hasUnknownCall ? this.#stepLoader.earlierCalls() : undefined;
-  }
-
-  /** The calls that have their result in another run, as far as they have it at the shown moment. */
-  get callsAcrossRuns() {
-    if (!this.present) return noCalls;
-    const { run, tools, messages, omitted } = this.present.moment;
-    const leavesCallsOpen = run.ended && tools.some((call) => call.resultOffset === undefined);
-    // A result is a message, and a decision can bring one in a later run.
-    const decided = leavesCallsOpen && this.data.interrupts.value?.map((entry) => entry.byRunId);
-    const key = `${leavesCallsOpen ? "open" : ""} ${messages.length + omitted} ${run.ended} ${decided}`;
-    const { earlier, later } = this.data.callsAcrossRuns.want(key) ?? noCalls;
-    return { earlier: earlier.filter((call) => (call.resultOffset ?? 0) < this.moment.offset), later };
+    return hasUnknownCall ? this.#stepLoader.earlierCalls() : continued;
   }
 
   /** The tool calls of the whole run. */

@@ -118,5 +118,5 @@ export function facts(view, steps) {
   const ownTokens = tokens ? html`<p>${tokens}</p>` : nothing;
   const totalTokens = familyTokens ? html`<p data-with-children>With children: ${familyTokens}</p>` : nothing;
   return html`<div
-    class="facts">${creator}${jobFacts(run)}${endingFacts(run)}${otherRunLinks(view.callsAcrossRuns)}${ownTokens}${totalTokens}${metadataChips(metadata, "/ui/runs")}</div>`;
+    class="facts">${creator}${jobFacts(run)}${endingFacts(run)}${otherRunLinks(view.id, view.calls.related)}${ownTokens}${totalTokens}${metadataChips(metadata, "/ui/runs")}</div>`;
 }

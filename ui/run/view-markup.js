@@ -5,7 +5,6 @@
 // the key is new. So a constant key, such as "", loads X once.
 import { html, nothing } from "../libraries/lit-html/lit-html.js";
 import { decidedList, isDecided } from "../interrupts/resolved-list.js";
-import { statusesInRun } from "../interrupts/call-status.js";
 import { interruptEntries } from "../interrupts/entry.js";
 import { cause } from "./failure-cause-panel.js";
 import { inputAndResult } from "./input-and-result.js";
@@ -14,11 +13,11 @@ import { statusSentence } from "./status-line.js";
 import { stepsAt } from "./step-data.js";
 import { causeOf } from "./find-failure-cause.js";
 import { transcript } from "./transcript.js";
-import { callsOfSteps, chooseTab, listedCalls, panel, tabButtons } from "./view-tabs.js";
+import { callsOfSteps, chooseTab, panel, tabButtons } from "./view-tabs.js";
 import { facts, headerBar, originLine } from "./view-header.js";
 import { timelineAndSlider } from "./offset-slider.js";
 
-/** @import { Drawn, Interrupt } from "../types.d.ts" */
+/** @import { Drawn } from "../types.d.ts" */
 /** @import { Moment } from "./at-offset.js" */
 /** @import { RunView } from "./view-controller.js" */
 
@@ -41,9 +40,9 @@ export function runPage(view) {
     ${inputAndResult(input, view.run, view.steps.returned, run.ended)}
     ${view.cards.draw(interrupts.filter((entry) => !isDecided(entry)))}${decidedList(interrupts.filter(isDecided))}
     ${timelineAndSlider(view)}
-    ${columnHeads(view, tabButtons(view, tab, { steps: steps.length, tools: listedCalls(view, moment).length }))}
+    ${columnHeads(view, tabButtons(view, tab, { steps: steps.length, tools: view.calls.shown.length }))}
     <div class="columns" data-tab=${tab}>
-      ${transcriptColumn(view, moment, interrupts, now)}
+      ${transcriptColumn(view, moment, now)}
       <div class="panel" id="panel" role="tabpanel" aria-labelledby="tab-${panelTab}"
         tabindex="0">${panel(view, panelTab, moment, steps, now)}</div>
     </div>
@@ -88,19 +87,19 @@ function columnHeads(view, buttons) {
 /**
  * @param {RunView} view
  * @param {Moment} moment
- * @param {Interrupt[]} interrupts
  * @param {number} now
  */
-function transcriptColumn(view, moment, interrupts, now) {
+function transcriptColumn(view, moment, now) {
   const live = view.at === null;
   const scrollToEnd = () => {
     view.scroll.atEnd = true;
     view.frame.draw();
   };
+  const calls = view.calls.shown;
   const conversation = transcript({
     ...moment,
-    earlierCalls: view.callsAcrossRuns.earlier,
-    statuses: statusesInRun(interrupts, moment.messages),
+    earlierCalls: calls.filter((call) => call.runId),
+    statuses: new Map(calls.map((call) => [call.toolCallId, call.shownStatus])),
     now,
     outline: view.outline,
     find: view.find,
@@ -126,18 +125,15 @@ function isSilentJob({ steps, outline, present, moment }, input) {
 }
 
 /**
- * Returns the shown moment, and the interrupts of the run as they are now. A decision adds no event to this run, so its
- * log calls a tool call "pending" for ever. Once all interrupts are closed, such calls get the status "asked" instead.
+ * Returns the shown moment, and the interrupts of the run as they are now. A decision adds no event to this run.
  * @param {RunView} view
  */
 function momentWithInterrupts(view) {
   const { moment } = view;
   if (moment.run.status !== "waiting") return { moment, interrupts: [] };
-  const interrupts = interruptEntries(view.data.interrupts.want("") ?? [], view.run.threadId, moment.messages);
+  const ofRun = view.data.thread.want("")?.interrupts ?? [];
+  const interrupts = interruptEntries(ofRun, view.run.threadId, moment.messages);
   const pendingInterrupts =
     interrupts.length > 0 ? interrupts.filter((i) => i.status === "pending").length : view.run.pendingInterrupts;
-  const tools = moment.tools.map((t) =>
-    pendingInterrupts === 0 && t.status === "pending" ? { ...t, status: /** @type {const} */ ("asked") } : t,
-  );
-  return { moment: { ...moment, tools, run: { ...moment.run, pendingInterrupts } }, interrupts };
+  return { moment: { ...moment, run: { ...moment.run, pendingInterrupts } }, interrupts };
 }

@@ -4,7 +4,6 @@ import { html, nothing } from "../libraries/lit-html/lit-html.js";
 import { number } from "../text/format.js";
 import { childrenTable } from "./related-runs.js";
 import { tabs } from "./keyboard-shortcuts.js";
-import { withEarlierCalls } from "./calls-across-runs.js";
 import { jsonPanel, statePanel, toolsPanel } from "./tab-panels.js";
 
 /** @import { Step } from "../types.d.ts" */
@@ -90,16 +89,9 @@ export function panel(view, tab, moment, steps, now) {
     case "run":
       return jsonPanel(view.data.record.want(moment.offset));
     default:
-      return html`${childrenTable(view.id, view.data.children.want(""), now, view.at === null)}${toolsPanel(listedCalls(view, moment), moment.run, view.find, now)}`;
+      return html`${childrenTable(view.id, view.data.children.want(""), now, view.at === null)}${toolsPanel(view.calls.shown, moment.run, view.find, now)}`;
   }
 }
-
-/**
- * The calls of the tab "Tools": those that the run has made, and those whose result it has given.
- * @param {RunView} view
- * @param {Moment} moment
- */
-export const listedCalls = (view, moment) => withEarlierCalls(moment.tools, view.callsAcrossRuns.earlier);
 
 /**
  * The tool calls to which steps can belong. After an approval or a retry, a step can execute a call of an earlier run.

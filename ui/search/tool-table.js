@@ -1,5 +1,5 @@
-// The table of tools in the view "Tools and tokens": how often each tool was called, how often it failed, and how long
-// it took.
+// The table of tools in the view "Tools and tokens": how often each tool was called, how often it failed or was
+// denied, and how long it took.
 import { html, nothing } from "../libraries/lit-html/lit-html.js";
 import { duration, number, percent } from "../text/format.js";
 import { DurationScale, highest, legend, stackedBar } from "./charts.js";
@@ -17,6 +17,7 @@ const initialTools = 15;
 const orders = {
   Calls: (t) => t.calls,
   Failed: (t) => t.failed,
+  Denied: (t) => t.denied,
   Median: (t) => t.p50Ms ?? -1,
   "99 %": (t) => t.p99Ms ?? -1,
 };
@@ -48,10 +49,10 @@ export class ToolTable {
       this.frame.draw();
     };
     const showAllButton = html`<button @click=${showAll}>Show all ${number(tools.length)} tools</button>`;
-    return html`<div class="caption"><h2>Tools</h2>${legend(["not failed", "failed", "interrupted"])}</div>
+    return html`<div class="caption"><h2>Tools</h2>${legend(["not failed", "failed", "interrupted", "denied"])}</div>
       <table class="bars" aria-label="Tools">
         <thead><tr><th scope="col">Tool</th>${this.#head("Calls")}<td
-          class="drawing wide"></td>${this.#head("Failed")}${this.#head("Median")}${this.#head("99 %")}
+          class="drawing wide"></td>${this.#head("Failed")}${this.#head("Denied")}${this.#head("Median")}${this.#head("99 %")}
           <td class="drawing wide">${scale.axis()}</td></tr></thead>
         <tbody>${visibleTools.map((t) => this.#row(t, most, scale))}</tbody></table>
       <p class="dim">A time is that of the tool's step. For a call without a step, it is the time until the result.</p>
@@ -74,10 +75,8 @@ export class ToolTable {
    * @param {DurationScale} scale
    */
   #row(t, most, scale) {
-    const bar = stackedBar(
-      { "not failed": t.calls - t.failed - t.interrupted, failed: t.failed, interrupted: t.interrupted },
-      most,
-    );
+    const { calls, failed, interrupted, denied } = t;
+    const bar = stackedBar({ "not failed": calls - failed - interrupted - denied, failed, interrupted, denied }, most);
     const { p50Ms: p50, p99Ms: p99 } = t;
     const timed = typeof p50 === "number" && typeof p99 === "number";
     // A double quote in the tool's name would begin a phrase in the search text `q`.
@@ -92,7 +91,7 @@ export class ToolTable {
     return html`<tr data-tool=${t.name}>
       <td>${nameLink}<div class="narrow">${bar}</div></td>
       <td class="number">${number(t.calls)}</td><td class="drawing wide">${bar}</td>
-      <td class="number">${failures}</td>
+      <td class="number">${failures}</td><td class="number ${denied > 0 ? "" : "dim"}">${number(denied)}</td>
       <td class="number">${timed ? duration(p50) : "–"}</td><td class="number">${timed ? duration(p99) : "–"}</td>
       <td class="drawing wide">${timed ? scale.range(p50, p99) : nothing}</td></tr>`;
   }
