@@ -5,6 +5,7 @@ import { randomBytes } from "node:crypto";
 import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { measureApprovals } from "./approvals.js";
 import { Lab, cpuDuring, freePort, request, whenReady } from "./lab.js";
 import { quantile } from "./load.js";
 import { measureSummaries } from "./summaries.js";
@@ -274,6 +275,16 @@ if (only === "summaries") {
   console.log("| ms of CPU | turn 100 | turn 2,000 | ratio |\n|---|---|---|---|");
   for (const [title, [short, long]] of Object.entries(rows))
     console.log(`| ${title} | ${[short, long, long / short].map((figure) => figure.toFixed(1)).join(" | ")} |`);
+  await lab.close();
+  process.exit();
+}
+
+if (only === "approvals") {
+  const lab = new Lab(only);
+  const systems = await Promise.all(versions.map((version) => start(lab, version, "JavaScript")));
+  console.log(`| ms of the node's CPU for answerOf | ${commit} | now | ratio |\n|---|---|---|---|`);
+  for (const [title, [before, now]] of Object.entries(await measureApprovals(systems)))
+    console.log(`| ${title} | ${before.toFixed(1)} | ${now.toFixed(1)} | ${(now / before).toFixed(2)} |`);
   await lab.close();
   process.exit();
 }

@@ -26,15 +26,16 @@ export async function readToolCalls(nodes, { runIds, interrupts }, init) {
  * @param {Nodes} nodes
  * @param {Branch} branch
  * @param {Init} [init]
+ * @param {() => Promise<Json[]>} [readCalls] returns the tool history, for a caller that needs it, too
  * @returns {Promise<Branch>}
  */
-export async function withPendingCalls(nodes, branch, init) {
+export async function withPendingCalls(nodes, branch, init, readCalls = () => readToolCalls(nodes, branch, init)) {
   const { messages, interrupts } = branch;
   // Usually each call has a result or an interrupt, and nothing is read.
   const settled = new Set([...messages, ...interrupts.map(({ interrupt }) => interrupt)].map((one) => one?.toolCallId));
   const openIds = messages.flatMap(({ toolCalls }) => toolCalls ?? []).flatMap(({ id }) => (settled.has(id) ? [] : id));
   if (openIds.length === 0) return branch;
-  const calls = await readToolCalls(nodes, branch, init);
+  const calls = await readCalls();
   const pendingToolCallIds = openIds.filter((id) => isLeftToFrontend(id, calls, interrupts));
   return pendingToolCallIds.length > 0 ? { ...branch, pendingToolCallIds } : branch;
 }

@@ -3,23 +3,23 @@
 //
 // For example, r1 writes a1 with a form, r2 writes a2, and r3 brings its output with the next user message.
 // The save after r3 must also write a1.
-import { readToolCalls, withPendingCalls } from "../../cluster/pending-call-reads.js";
+import { withPendingCalls } from "../../cluster/pending-call-reads.js";
 import { readBranch } from "../../cluster/thread-and-branch-reads.js";
 import { toUIMessages } from "../messages/to-ui-messages.js";
 import { replyAfterRun, runOf } from "./saved-reply-version.js";
-/** @import { Branch, Client, Thread } from "../../types.js" */
-/** @import { Row } from "./saved-reply-version.js" */
+/** @import { Client, Thread } from "../../types.js" */
+/** @import { ReplyAtRunEnd, Row } from "./saved-reply-version.js" */
 
 /**
  * Returns new versions of the replies that have got an output from the runs of later replies, oldest first.
  * @param {Client} log
  * @param {Thread} thread
- * @param {Branch} page the last turns of the branch of the run whose reply is saved
+ * @param {ReplyAtRunEnd} atRunEnd the reply that is saved
  * @returns {Promise<Row[]>}
  */
-export async function repliesWithLateOutputs(log, thread, page) {
-  const { runIds } = page;
-  const calls = await newOutputs(log, page);
+export async function repliesWithLateOutputs(log, thread, atRunEnd) {
+  const { runIds } = atRunEnd.branch;
+  const calls = await newOutputs(log, atRunEnd);
   /** @type {Map<string, Row>} */
   const rows = new Map();
   /** @type {any[] | undefined} */
@@ -43,15 +43,15 @@ export async function repliesWithLateOutputs(log, thread, page) {
 }
 
 /**
- * Returns the calls of earlier runs whose result has come with the last run. The failed and stopped runs just before it
- * count, too, because they may have had no reply to save.
+ * Returns the calls of earlier replies whose result has come with the last run. The failed and stopped runs just before
+ * it count, too, because they may have had no reply to save.
  * @param {Client} log
- * @param {Branch} page
+ * @param {ReplyAtRunEnd} atRunEnd
  */
-async function newOutputs(log, page) {
-  const { runIds } = page;
-  if (runIds.length < 2) return [];
-  const calls = (await readToolCalls(log._nodes, page)).filter(({ resultRunId }) => resultRunId);
+async function newOutputs(log, { branch: { runIds }, firstRunIndex, readCalls }) {
+  if (firstRunIndex === 0) return [];
+  const runsOfReply = runIds.slice(firstRunIndex);
+  const calls = (await readCalls()).filter(({ runId, resultRunId }) => resultRunId && !runsOfReply.includes(runId));
   if (calls.length === 0) return [];
   let first = runIds.length - 1;
   while (first > 0 && !["completed", "waiting"].includes((await runOf(log, runIds[first - 1]))?.status ?? "")) first--;

@@ -73,7 +73,7 @@ async function unlessReplaced(log, thread, runId, message) {
  */
 async function updatedEarlierReplies(log, thread, atRunEnd) {
   const previous = await updatedPreviousReply(log, thread, atRunEnd).catch(fallback(undefined, "run_deleted"));
-  const rows = await repliesWithLateOutputs(log, thread, atRunEnd.branch).catch(fallback([], "run_deleted"));
+  const rows = await repliesWithLateOutputs(log, thread, atRunEnd).catch(fallback([], "run_deleted"));
   return !previous || rows.some(({ message }) => message.id === previous.message.id) ? rows : [...rows, previous];
 }
 
@@ -86,7 +86,8 @@ async function updatedEarlierReplies(log, thread, atRunEnd) {
  * @param {Thread} thread
  * @param {ReplyAtRunEnd} atRunEnd
  */
-async function updatedPreviousReply(log, thread, { row: next, uiMessages, sources, runBefore }) {
+async function updatedPreviousReply(log, thread, atRunEnd) {
+  const { row: next, branch, uiMessages, sources, origins, firstRunIndex } = atRunEnd;
   // The conversation ends with: user message, previous reply, user message, this reply.
   const message = uiMessages.at(-3);
   if (!message || callsOf(message).length === 0) return undefined;
@@ -98,8 +99,9 @@ async function updatedPreviousReply(log, thread, { row: next, uiMessages, source
     return { message, questionId: uiMessages.at(-4)?.id, version: rowVersion + 1, startedAt: next.startedAt };
 
   // Otherwise compare with the reply as its last run has left it. It has changed only if a call was still open then.
-  if (!runBefore) return undefined;
-  const { row } = (await replyAfterRun(log, thread, runBefore)) ?? {};
+  const runBefore = branch.runIds[firstRunIndex - 1];
+  if (!runBefore || hadAllResults(message, atRunEnd)) return undefined;
+  const { row } = (await replyAfterRun(log, thread, runBefore, origins)) ?? {};
   if (!row || !hadOpenCall(row, message.id)) return undefined;
   // A call of the frontend stays open.
   if (JSON.stringify(row.message) === JSON.stringify(message)) return undefined;
@@ -110,6 +112,19 @@ async function updatedPreviousReply(log, thread, { row: next, uiMessages, source
 
 const callsOf = (/** @type {{ parts: any[] }} */ { parts }) =>
   parts.filter(({ toolCallId }) => toolCallId !== undefined);
+
+/**
+ * Reports whether the origins show that each call of the previous reply had its result before the last reply began.
+ * @param {{ parts: any[] }} previous
+ * @param {ReplyAtRunEnd} atRunEnd
+ */
+function hadAllResults(previous, { branch, sources, origins, firstRunIndex }) {
+  const earlierRuns = branch.runIds.slice(0, firstRunIndex);
+  return callsOf(previous).every(({ toolCallId }) => {
+    const result = sources.get(previous)?.findLast((source) => source.toolCallId === toolCallId);
+    return earlierRuns.includes(origins.get(result?.id) ?? "");
+  });
+}
 
 /**
  * Reports whether a row is a version of the reply with this id, and has a tool call without an outcome.
