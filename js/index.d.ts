@@ -536,7 +536,14 @@ export interface ListedInterrupt extends Interrupt {
   agent?: string;
   /** In milliseconds since 1970. */
   askedAt: number;
+  /** With `outcomes`: what has become of its tool call on the newest branch, if that is known and may be read. */
+  callOutcome?: CallOutcome;
+  /** With `outcomes`: the run that has given that call its result. */
+  resultRunId?: string;
 }
+
+/** What has become of a tool call. A call that is `interrupted` may have had its effect. */
+export type CallOutcome = "succeeded" | "failed" | "waiting" | "denied" | "interrupted" | "open";
 
 export interface InterruptOptions {
   /** Default: `input_required`. */
@@ -631,8 +638,16 @@ export interface SearchPage {
 
 export interface Stats {
   runs: Record<RunInfo["status"], number>;
-  /** Most calls first. The times are absent if no duration is known. */
-  tools: { name: string; calls: number; failed: number; interrupted: number; p50Ms?: number; p99Ms?: number }[];
+  /** Most calls first. The times are absent if no duration is known. An older node sends no `denied`. */
+  tools: {
+    name: string;
+    calls: number;
+    failed: number;
+    interrupted: number;
+    denied?: number;
+    p50Ms?: number;
+    p99Ms?: number;
+  }[];
   usage: { provider: string; model: string; inputTokens: number; outputTokens: number; cachedInputTokens?: number }[];
   archivedRuns: number;
   /** The numbers include the runs that started at this time or later. */
@@ -1259,6 +1274,8 @@ export declare class Runlog {
     threadId?: string;
     agent?: string | Agent;
     status?: Interrupt["status"];
+    /** Adds `callOutcome` and `resultRunId`, for which the node reads each listed thread. An older node adds none. */
+    outcomes?: boolean;
     signal?: AbortSignal;
   }): AsyncGenerator<ListedInterrupt, void, void>;
   /** With `edits`, it also yields deletions, purges and patches. They and the prefixes need a cluster with level 12. */

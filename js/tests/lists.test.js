@@ -104,6 +104,27 @@ it("interrupts are listed, and a frontend cannot decide on one that needs write"
   assert.deepEqual([await threadsWith(undefined), await threadsWith("resolved")], [[], ["ask-1"]]);
 });
 
+it("with outcomes, a listed interrupt says what has become of its call", async () => {
+  const threadId = "outcome-1";
+  const ask = async (/** @type {import("../index.js").RecordContext} */ run) => {
+    await run.step("model", (step) => step.toolCall("c1", "refund", {}));
+    run.interrupt("c1", { toolCallId: "c1", expects: "approval" });
+  };
+  const listed = async (/** @type {object} */ options) =>
+    (await all(log.interrupts({ threadId, ...options }))).map((one) => [one.callOutcome, one.resultRunId]);
+  await (
+    await log.record(ask, { threadId })
+  ).done;
+  assert.deepEqual(await listed({}), [[undefined, undefined]]);
+  assert.deepEqual(await listed({ outcomes: true }), [["waiting", undefined]]);
+  const input = { resume: [{ interruptId: "c1", status: "resolved", payload: { approved: true } }] };
+  await (
+    await log.record((run) => run.tool("c1", () => "paid"), { threadId, runId: "paying", input })
+  ).done;
+  assert.deepEqual(await listed({ outcomes: true, status: "resolved" }), [["succeeded", "paying"]]);
+  await assert.rejects(listed({ outcomes: "false" }), /outcomes/);
+});
+
 it("lists follow their cursors, and filter by metadata and duration", async () => {
   const ids = Array.from({ length: 105 }, (_, i) => `many-${i}`);
   for (const [i, id] of ids.entries())

@@ -270,7 +270,7 @@ export class PageClient {
     const isFiltered = (options.threadId ?? options.agent ?? undefined) !== undefined;
     if (isFiltered) await this._level.need(endingsLevel, "interrupts with threadId or agent", options.signal);
     else await this._level.need(retriesLevel, "interrupts", options.signal);
-    yield* list(this.#client, "interrupts", options);
+    yield* list(this.#client, "interrupts", options, flagOf("outcomes", options.outcomes) ? { outcomes: "true" } : {});
   }
 
   /** @param {import("../../index.js").ChangesOptions & { edits?: boolean }} [options] */

@@ -9,6 +9,7 @@ const idFields = [
   "threadId",
   "parentRunId",
   "byRunId",
+  "resultRunId",
   "callerRunId",
   "takenBy",
   "retryOf",

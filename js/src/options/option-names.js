@@ -107,7 +107,7 @@ export const optionNames = /** @type {const} */ ({
   stats: [...filter, "threadPrefix", "threadId", "status", "tool"],
   threads: [...filter, "summary", "children"],
   runs: [...filter, "threadPrefix", "threadId", "status", "minDurationMs", "summary"],
-  interrupts: ["prefix", "threadId", "agent", "status", "signal"],
+  interrupts: ["prefix", "threadId", "agent", "status", "outcomes", "signal"],
   changes: ["from", "prefix", "threadPrefix", "edits", "signal"],
   sync: ["from", "prefix", "threadPrefix", "signal"],
   schedule: ["cron", "zone", "paused", "agent", "limit", "priority", "timeoutMs", "retainMs", "metadata", "signal"],

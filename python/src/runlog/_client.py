@@ -767,15 +767,20 @@ class Client:
         status: str = "pending",
         thread_id: str | None = None,
         agent: AnyAgent | None = None,
+        outcomes: bool = False,
     ) -> AsyncIterator[dict[str, Any]]:
         """Yields the interrupts of all threads whose id begins with `prefix`, each with its `threadId` and `runId`.
 
         `thread_id` selects those of one thread, and `agent` those that the runs of an agent have raised.
+
+        `outcomes` adds what has become of each tool call on the newest branch: `callOutcome`, and the `resultRunId` of
+        the run that gave the result. They are absent if they are unknown or may not be read, and on an older node.
         """
         await self._levels.require(LEVEL_9_RETRIES, "a request for the list of interrupts")
         if thread_id is not None or agent is not None:
             await self._levels.require(LEVEL_10_ENDINGS, "the thread or the agent in a request for interrupts")
         query = self._tenant.selection(prefix, thread_id) | {"status": status, "agent": name_of_agent(agent)}
+        query["outcomes"] = flag_of(outcomes, "outcomes") or None
         async for interrupt in self._list("interrupts", RunFilter(), query):
             yield interrupt
 

@@ -97,6 +97,24 @@ async def test_sync_lists_and_follows_without_a_gap(stage: Stage) -> None:
     assert (await log.stats(thread_prefix=user))["runs"]["cancelled"] == 2
 
 
+async def test_a_listed_interrupt_has_the_outcome_of_its_call(stage: Stage) -> None:
+    async def asks(run: runlog.Run) -> None:
+        await run.step("model", lambda step: step.tool_call("c1", "refund", {}))
+        run.interrupt("c1", tool_call_id="c1", expects="approval")
+
+    async with runlog.Client(stage.cluster.urls, tenant="outcomes") as log:
+
+        async def listed(**options: Any) -> list[tuple[Any, Any]]:
+            rows = log.interrupts(thread_id=stage.thread_id, **options)
+            return [(row.get("callOutcome"), row.get("resultRunId")) async for row in rows]
+
+        await log.record(asks, thread_id=stage.thread_id)
+        assert (await listed(), await listed(outcomes=True)) == ([(None, None)], [("waiting", None)])
+        approval = resume_input({"id": "c1"}, {"approved": True})
+        paying = await log.record(lambda run: run.tool("c1", lambda _: "ok"), thread_id=stage.thread_id, input=approval)
+        assert await listed(outcomes=True, status="resolved") == [("succeeded", paying.run_id)]
+
+
 async def test_only_a_credential_with_write_resumes_a_restricted_interrupt(secure_stage: Stage) -> None:
     stage = secure_stage
     grants = [{"may": ["read", "create"], "thread": stage.thread_id}]

@@ -8,7 +8,7 @@ from .._api_types import JsonObject, Query
 T = TypeVar("T")
 
 _RUN_ID_FIELDS = ("runId", "parentRunId", "byRunId", "callerRunId", "takenBy", "retryOf", "firstRunId", "lastRunId")
-_ID_FIELDS = (*_RUN_ID_FIELDS, "threadId", "scheduleId", "runIds", "activeRuns")
+_ID_FIELDS = (*_RUN_ID_FIELDS, "resultRunId", "threadId", "scheduleId", "runIds", "activeRuns")
 _NESTED_FIELDS = ("activeRun", "runs", "queued", "interrupts", "hits")
 _GRANT_TARGETS = ("prefix", "thread", "run", "stream")
 
