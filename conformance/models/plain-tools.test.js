@@ -314,6 +314,34 @@ it("a tool can still run after a request has given its call a placeholder", asyn
   assert.deepEqual([paid, resultsOf(run), run.events.at(-1).type], ["paid", ["begun"], "RUN_FINISHED"]);
 });
 
+it("neither this host nor one of level 17 stores the placeholder of a waiting call", async (t) => {
+  const dir = mkdtempSync(join(tmpdir(), "runlog-released-"));
+  t.after(() => rmSync(dir, { recursive: true }));
+  unpackRelease(17, dir, "js");
+  const released = { ...(await import(join(dir, "js/index.js"))), ...(await import(join(dir, "js/models.js"))) };
+  for (const host of [{ runlog, fetchFor, historyFor }, released]) {
+    for (const expiresAt of [undefined, new Date(0)]) {
+      const sender = new Requests("openai", host.fetchFor);
+      const log = host.runlog(cluster.url);
+      const threadId = crypto.randomUUID();
+      const turn = async (content, agent) =>
+        (await log.record(agent, { threadId, input: { messages: [{ id: content, role: "user", content }] } })).done;
+      await turn("Go", async (run) => {
+        await sender.send(run, { prompt: ["user Go"], calls: ["c0 A"] });
+        run.interrupt("ok", { toolCallId: "c0", expects: "approval", expiresAt });
+      });
+      const { result } = await turn("Well?", async (run) => {
+        const { messages } = await host.historyFor(run, "openai");
+        await sender.sendAsItIs(run, messages);
+        return messages.find(({ role }) => role === "tool").content;
+      });
+      assert.match(result, /waits for a person's decision/);
+      assert.deepEqual(resultsOf(await log.history(threadId)), [null]);
+      await log.close();
+    }
+  }
+});
+
 it("a later turn stores no made-up result", async () => {
   const sender = new Requests();
   const next = newThread();

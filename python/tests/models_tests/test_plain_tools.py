@@ -317,6 +317,23 @@ def decision(call: int) -> dict[str, Any]:
     return resume_input({"id": f"c{call}"}, {"approved": call > 0})
 
 
+async def test_the_placeholder_of_a_waiting_call_is_no_result(stage: Stage, providers: Providers) -> None:
+    requests = Requests(providers)
+
+    async def asks(run: runlog.Run) -> None:
+        await requests.send(run, ["user Go"], ["c0 A"])
+        run.interrupt("ok", tool_call_id="c0", expects="approval")
+
+    async def replies(run: runlog.Run) -> str:
+        [placeholder] = [one for one in (await history_for(run, "openai"))["messages"] if one["role"] == "tool"]
+        await requests.send(run, ["user Go", "call c0 A", f"result c0 {placeholder['content']}", "user Again"])
+        return placeholder["content"]
+
+    await stage.turn(asks, "Go", "waiting")
+    assert "waits for a person's decision" in (await stage.turn(replies, "Again")).result
+    assert await results_of(stage) == [None]
+
+
 async def test_a_later_turn_stores_no_made_up_result(stage: Stage, providers: Providers) -> None:
     await stage.turn(lambda run: Requests(providers).send(run, ["user Go"], ["c0 A"]))
     await stage.turn(lambda run: Requests(providers).send(run, [*ANSWERED, "user Again"]))

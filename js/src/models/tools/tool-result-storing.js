@@ -13,8 +13,11 @@ import { contentOf } from "./tool-results-in-requests.js";
 /** @import { Execution } from "../../types.js" */
 /** @import { TrackedCall } from "./tool-result-matching.js" */
 
-/** Part of each text that a node puts into a history instead of a result. */
-const placeholderResultText = "It may have taken effect all the same: check before making it again.";
+/** Each text that a node puts into a history instead of a result has one of these. */
+const placeholderTexts = [
+  "It may have taken effect all the same: check before making it again.",
+  "This call has no result yet. It waits for a person's decision.",
+];
 
 /** A request does not show whether a tool is a function, an inner agent or a handoff. So this covers all three. */
 const durabilityAdvice =
@@ -59,7 +62,8 @@ export const resultKeyOf = (call) => `result ${call?.replyId} ${call?.id}`;
 async function isFromHistory(execution, callIds, content) {
   const messages = await conversationOf(execution);
   const oldResults = messages.filter(({ toolCallId }) => toolCallId && callIds.includes(toolCallId));
-  return String(content).includes(placeholderResultText) || oldResults.some((message) => message.content === content);
+  const isPlaceholder = placeholderTexts.some((text) => String(content).includes(text));
+  return isPlaceholder || oldResults.some((message) => message.content === content);
 }
 
 /**

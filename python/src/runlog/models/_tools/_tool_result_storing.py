@@ -21,8 +21,11 @@ from ._tool_call_interrupt_states import UNDECIDED_STATES
 from ._tool_result_matching import TrackedCall
 from ._tool_results_in_requests import SentResult
 
-_PLACEHOLDER_TEXT = "It may have taken effect all the same: check before making it again."
-"""When a node builds a prompt, it fills each missing tool result with a placeholder that contains this sentence."""
+_PLACEHOLDER_TEXTS = (
+    "It may have taken effect all the same: check before making it again.",
+    "This call has no result yet. It waits for a person's decision.",
+)
+"""When a node builds a prompt, it fills each missing tool result with a placeholder that contains one of these."""
 
 
 async def store_result(execution: Execution, call: TrackedCall, sent: SentResult) -> None:
@@ -54,7 +57,7 @@ def _only_repeats_earlier_run(execution: Execution, call: TrackedCall, sent: Sen
     call_ids = {call.id, sent.id or call.id}
     earlier_messages = objects_in(execution.branch["messages"])
     earlier_results = [message.get("content") for message in earlier_messages if message.get("toolCallId") in call_ids]
-    return _PLACEHOLDER_TEXT in str(content) or content in earlier_results
+    return any(text in str(content) for text in _PLACEHOLDER_TEXTS) or content in earlier_results
 
 
 def _has_undecided_interrupt(execution: Execution, call: TrackedCall) -> bool:
