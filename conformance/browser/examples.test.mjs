@@ -210,6 +210,37 @@ function scenes(example) {
       assert.equal(await button(first, "Approve").count(), 0);
     });
 
+    test("a message cancels the open request, also if another tab decides at that moment", async () => {
+      const tab = await open(server, "instead");
+      /** The decisions in each request for a run. */
+      const sent = [];
+      let isRacing = false;
+      await tab.route("**/v1/runs", async (route) => {
+        const { input, threadId } = route.request().postDataJSON();
+        sent.push(input.resume?.map(({ status }) => status));
+        if (isRacing && input.resume) {
+          const resume = input.resume.map((entry) => ({ ...entry, status: "resolved", payload: { approved: false } }));
+          const body = JSON.stringify({ threadId, input: { resume }, takeoverMs: 60_000 });
+          await fetch(new URL("/v1/runs", server.url), { method: "POST", body });
+        }
+        await route.continue();
+      });
+      const asked = ["A pizza, please", "I can order one."];
+      await send(tab, "A pizza, please");
+      await button(tab, "Approve").waitFor();
+      await send(tab, "Count to 1");
+      const first = [...asked, "Count to 1", whole("Count to 1", 1)];
+      await shows(tab, first);
+      await button(tab, "Approve").waitFor({ state: "detached" });
+
+      await send(tab, "A pizza, please");
+      await button(tab, "Approve").waitFor();
+      isRacing = true;
+      await send(tab, "Count to 2");
+      await shows(tab, [...first, ...asked, "Then no pizza.", "Count to 2", whole("Count to 2", 2)]);
+      assert.deepEqual(sent, [undefined, ["cancelled"], undefined, ["cancelled"], undefined]);
+    });
+
     if (example === "react-chat")
       test("a message is not sent again while the conversation cannot be loaded", async () => {
         let created = 0;

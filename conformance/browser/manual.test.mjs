@@ -6,7 +6,7 @@ import { createServer } from "node:http";
 import { test } from "node:test";
 import { chromium } from "playwright-core";
 import { firstBlock, repository } from "../../js/tests/manual.js";
-import { kill, startCluster } from "../../js/tests/stage.js";
+import { kill, startCluster, until } from "../../js/tests/stage.js";
 import { insecure, launchOptions, setHidden, small } from "./chromium.mjs";
 
 test("the chat of the manual has a queue and an approval", async (t) => {
@@ -57,6 +57,37 @@ test("the chat of the manual has a queue and an approval", async (t) => {
     "tool: receipt",
     "assistant: I have paid.",
   ]);
+
+  const api = `${cluster.urls[0]}/v1`;
+  const post = (path, body) => fetch(api + path, { method: "POST", body: JSON.stringify(body) });
+  const threadId = "acme:chat-42";
+  const statuses = async () =>
+    (await (await fetch(`${api}/threads/${threadId}`)).json()).interrupts.map(({ status }) => status);
+  const forStaff = { id: "staff", reason: "approval", metadata: { "runlog.needs": "write" } };
+  await until("the end of the reply", async () => (await page.getByText("Stop").count()) === 0);
+  await post("/runs/acme:staff/events", [
+    { type: "RUN_STARTED", threadId },
+    { type: "RUN_FINISHED", outcome: { type: "interrupt", interrupts: [forStaff] } },
+  ]);
+  await send("a second refund");
+  await shows("Refund 30 euros?");
+  await send("a third refund");
+  await until("the next request", async () => (await statuses()).length === 4);
+  assert.deepEqual(await statuses(), ["resolved", "pending", "cancelled", "pending"]);
+
+  // Another tab decides while the message is on its way.
+  await page.reload();
+  await shows("Refund 30 euros?");
+  const decideFirst = async (route) => {
+    const [{ interruptId }] = route.request().postDataJSON().input.resume;
+    const resume = [{ interruptId, status: "resolved", payload: { approved: false } }];
+    await post("/runs", { threadId, input: { resume } });
+    await route.continue();
+  };
+  await page.route("**/v1/runs", decideFirst, { times: 1 });
+  await send("bye");
+  await shows("You said bye.");
+  assert.deepEqual(await statuses(), ["resolved", "pending", "cancelled", "resolved"]);
 
   // Six streams would use all connections that a browser has to a node.
   let newest = page;

@@ -6,17 +6,19 @@ import { setTimeout as sleep } from "node:timers/promises";
  * run again.
  */
 export async function* agent({ runId, input, signal }) {
-  const resume = input.resume?.[0];
+  const decisions = input.resume ?? [];
   const question = input.messages?.at(-1)?.content ?? "";
-  if (resume) {
-    const approved = resume.status === "resolved" && resume.payload?.approved === true;
+  for (const decision of decisions) {
     yield {
       type: "TOOL_CALL_RESULT",
-      messageId: resume.interruptId + "-result",
-      toolCallId: resume.interruptId,
-      content: approved ? "ordered" : "refused",
+      messageId: decision.interruptId + "-result",
+      toolCallId: decision.interruptId,
+      ...(approves(decision) ? { content: "ordered" } : { content: "refused", metadata: { denied: true } }),
     };
-    yield* say(runId, approved ? "The pizza is on its way." : "Then no pizza.", signal);
+  }
+  // A message comes together with the cancel of the open requests, and gets the reply.
+  if (decisions.length > 0 && !question) {
+    yield* say(runId, decisions.some(approves) ? "The pizza is on its way." : "Then no pizza.", signal);
   } else if (/pizza/i.test(question)) {
     yield* say(runId, "I can order one.", signal);
     const toolCallId = runId + "-order";
@@ -25,6 +27,7 @@ export async function* agent({ runId, input, signal }) {
     yield { type: "TOOL_CALL_END", toolCallId };
     const approval = {
       id: toolCallId,
+      toolCallId,
       reason: "approval",
       message: "Order a pizza for 12 €?",
       metadata: { "runlog.expects": "approval" },
@@ -36,6 +39,8 @@ export async function* agent({ runId, input, signal }) {
     yield* say(runId, `You said “${question}”. I count: ${numbers}. Ask me for a pizza.`, signal);
   }
 }
+
+const approves = ({ status, payload }) => status === "resolved" && payload?.approved === true;
 
 async function* say(runId, text, signal) {
   const messageId = runId + "-answer";

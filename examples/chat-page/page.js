@@ -70,6 +70,7 @@ const key = "outbox " + threadId;
 const outbox = JSON.parse(sessionStorage.getItem(key) ?? "[]");
 const save = () => sessionStorage.setItem(key, JSON.stringify(outbox));
 let queued = []; // the messages that wait in the cluster, from all tabs
+let open = []; // the interrupts that wait for a decision
 
 /** Shows the messages that have not had their turn. */
 function showQueue() {
@@ -89,7 +90,7 @@ function showQueue() {
 function showWaiting(state) {
   queued = state.queued.flatMap(({ messages }) => messages);
   showQueue();
-  const open = state.interrupts.filter(({ status }) => status === "pending");
+  open = state.interrupts.filter(({ status }) => status === "pending");
   questions.replaceChildren(
     ...open.map(({ interrupt }) => document.getElementById("q-" + interrupt.id) ?? question(interrupt)),
   );
@@ -166,6 +167,14 @@ function follow(cursor) {
 const start = (key, onBusy, input) =>
   post("/v1/runs", { threadId, input, onBusy, takeoverMs: 60_000 }, { "Idempotency-Key": key });
 
+/** Returns the input for a message. It cancels the user's open requests, and leaves those that staff decide. */
+function inputWith(message) {
+  const resume = open
+    .filter(({ interrupt }) => !interrupt.metadata?.["runlog.needs"])
+    .map(({ interruptId, runId }) => ({ interruptId, status: "cancelled", metadata: { "runlog.askedBy": runId } }));
+  return { messages: [message], resume: resume.length > 0 ? resume : undefined };
+}
+
 let sending = false;
 
 /** Gives the messages of the outbox to the cluster, in their order. During a reply, they join the queue. */
@@ -173,14 +182,15 @@ async function send() {
   if (sending) return;
   sending = true;
   while (outbox.length > 0) {
-    const answer = await start(outbox[0].id, "enqueue", { messages: [outbox[0]] }).catch(() => null);
+    const answer = await start(outbox[0].id, "enqueue", inputWith(outbox[0])).catch(() => null);
     if (!answer?.ok) {
+      if (answer?.status === 409) await refresh(); // another tab has closed one of the requests
       await pause(1000);
       continue;
     }
     outbox.shift();
     save();
-    refresh();
+    await refresh(); // the next message must not cancel the same requests
   }
   sending = false;
 }

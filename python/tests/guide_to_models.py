@@ -45,7 +45,7 @@ def agent_of(framework: str) -> str:
 def with_mcp() -> str:
     """Returns the first example with a tool of the MCP server."""
     own_tool = "result = await bind_to_run(charge, run)(**json.loads(call.arguments), tool_call_id=call.call_id)"
-    code = replaced(OWN_LOOP, own_tool, textwrap.indent(_MCP_CALL, " " * 12).strip())
+    code = replaced(OWN_LOOP, own_tool, textwrap.indent(_MCP_CALL, " " * 16).strip())
     server = f"mcp.StdioServerParameters(command=sys.executable, args={SHOP!r}, env=dict(os.environ))"
     serves = f"global shop\n        async with mcp.Client({server}) as shop:\n            await log.serve(agent)"
     return "import mcp, sys\n" + replaced(code, "await log.serve(agent)", serves)

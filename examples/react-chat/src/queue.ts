@@ -7,7 +7,7 @@ export type Said = { id: string; role: "user"; content: string };
 const newId = () => crypto.getRandomValues(new Uint32Array(4)).join("-");
 
 /** What waits in a thread. `turn` has the messages of the last run that has had its turn since the page was loaded. */
-type Waiting = { queued: Said[]; turn: Said[]; hasQuestion: boolean };
+type Waiting = { queued: Said[]; turn: Said[] };
 
 /**
  * Sends messages to the queue of a thread, and follows it. The queue of `sendMessage` is in the memory of one tab.
@@ -26,13 +26,12 @@ export function useQueue(log: PageClient, threadId: string) {
   const key = `outbox ${threadId}`;
   const [outbox, setOutbox] = useState<Said[]>(() => JSON.parse(sessionStorage.getItem(key) ?? "[]"));
   useEffect(() => sessionStorage.setItem(key, JSON.stringify(outbox)), [key, outbox]);
-  const next = waiting && !waiting.hasQuestion ? outbox[0] : undefined; // an open interrupt of the agent comes first
+  const next = waiting && outbox[0];
   useEffect(() => {
     if (!next) return;
     let retry: ReturnType<typeof setTimeout>;
-    // The same key never makes two runs.
     const send = () =>
-      log.ask({ messages: [next] }, { key: next.id, threadId, onBusy: "enqueue" }).then(
+      enqueue(log, threadId, next).then(
         () => {
           setError(undefined);
           setOutbox((before) => before.filter(({ id }) => id !== next.id));
@@ -53,16 +52,25 @@ export function useQueue(log: PageClient, threadId: string) {
   return { turn: waiting?.turn, queued: [...(waiting?.queued ?? []), ...outbox], say, error };
 }
 
+/** Creates the run of a message. It cancels the user's open requests, and leaves those that staff decide. */
+async function enqueue(log: PageClient, threadId: string, said: Said): Promise<unknown> {
+  const resume = (await log.thread(threadId)).interrupts
+    .filter(({ status, interrupt }) => status === "pending" && !interrupt.metadata?.["runlog.needs"])
+    .map(({ interruptId, runId }) => ({ interruptId, status: "cancelled", metadata: { "runlog.askedBy": runId } }));
+  const input = { messages: [said], ...(resume.length > 0 && { resume }) };
+  // The same key never makes two runs.
+  return log.ask(input, { key: said.id, threadId, onBusy: "enqueue" }).catch((error) => {
+    if (error.code !== "interrupt_not_pending") throw error;
+    return enqueue(log, threadId, said); // another tab has closed one of the requests
+  });
+}
+
 /** Reports what waits, at the start and after each change. */
 async function follow(log: PageClient, threadId: string, signal: AbortSignal, report: (waiting: Waiting) => void) {
   let turn: Said[] = [];
   async function load() {
-    const { queued = [], interrupts, cursor } = await log.thread(threadId, { signal });
-    report({
-      turn,
-      queued: queued.flatMap(({ messages }) => messages as Said[]),
-      hasQuestion: interrupts.some(({ status }) => status === "pending"),
-    });
+    const { queued = [], cursor } = await log.thread(threadId, { signal });
+    report({ turn, queued: queued.flatMap(({ messages }) => messages as Said[]) });
     return cursor;
   }
   for await (const { event } of log.follow(threadId, { after: await load(), signal })) {

@@ -88,6 +88,22 @@ async def test_the_example_pays_only_the_approved_call_once(
     assert [item["content"] for item in prompt if "role" in item] == ["Pay", "I pay.", "Done, 3.", "Again"]
 
 
+async def test_the_example_tells_the_model_that_an_approved_call_has_failed(
+    stage: Stage, providers: Providers, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    model = providers.model(*TURNS)
+    monkeypatch.setenv("OPENAI_BASE_URL", model.url)
+    monkeypatch.setenv("OPENAI_API_KEY", KEY)
+    exec(EXAMPLE, example := {"__name__": __name__})
+    example["tool_key"] = lambda: int("no card")
+
+    await stage.turn(example["agent"], "Pay", "waiting")
+    decisions = [resume_input(one, {"approved": True})["resume"][0] for one in await stage.interrupts()]
+    await stage.turn(example["agent"], {"resume": decisions})
+    results = [item["output"] for item in model.requests()[-1]["body"]["input"] if "output" in item]
+    assert ["no card" in result for result in results] == [True, True]
+
+
 @pytest.mark.parametrize("mistake", ["partial", "late", "edited"])
 async def test_the_limits_of_the_example_fail_before_a_payment(
     stage: Stage, providers: Providers, monkeypatch: pytest.MonkeyPatch, mistake: str
