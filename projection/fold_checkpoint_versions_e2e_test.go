@@ -41,22 +41,24 @@ func TestChangedFoldHasNewVersion(t *testing.T) {
 	}
 }
 
-// The prompts of runs that began at level 15 must not change, so the code of that release is the oracle.
-func TestLevel15TranscriptIsThatOfItsRelease(t *testing.T) {
+// The prompts of runs that began at level 15 or 17 must not change, so the code of that release is the oracle.
+func TestOlderTranscriptsAreThoseOfTheirReleases(t *testing.T) {
 	runs := runsToCompare(t)
 	input, err := json.Marshal(runs)
 	if err != nil {
 		t.Fatal(err)
 	}
-	dir := release.Source(t, release.Commit(t, event.LevelIdleRuns), "go.mod", "go.sum", "event", "internal", "projection")
-	released := checkpointsIn(t, dir, input, "json")[KindTranscript]
-	for i, run := range runs {
-		fold := New(KindLevel15Transcript)
-		for _, raw := range run {
-			fold.Apply(event.Record{Raw: raw})
-		}
-		if got := fold.AppendJSON(nil); !bytes.Equal(got, released[i]) {
-			t.Fatalf("got %s\nwant %s\nfrom %s", got, released[i], bytes.Join(run, []byte("\n")))
+	for kind, level := range map[Kind]event.Level{KindLevel15Transcript: event.LevelIdleRuns, KindLevel17Transcript: event.LevelCallAgent} {
+		dir := release.Source(t, release.Commit(t, level), "go.mod", "go.sum", "event", "internal", "projection")
+		released := checkpointsIn(t, dir, input, "json")[KindTranscript]
+		for i, run := range runs {
+			fold := New(kind)
+			for _, raw := range run {
+				fold.Apply(event.Record{Raw: raw})
+			}
+			if got := fold.AppendJSON(nil); !bytes.Equal(got, released[i]) {
+				t.Fatalf("%s: got %s\nwant %s\nfrom %s", kind, got, released[i], bytes.Join(run, []byte("\n")))
+			}
 		}
 	}
 }

@@ -29,7 +29,7 @@ func compareWholeRun(t interface{ Fatalf(string, ...any) }, rs []event.Record, n
 		tallier.Apply(r)
 	}
 	want := tallier.Tally()
-	want.beginsThread = number == 1
+	want.Number = number
 	if got := whole.Tally(); !reflect.DeepEqual(got, want) {
 		t.Fatalf("the tally is %+v, want %+v", got, want)
 	}

@@ -45,6 +45,7 @@ type callFacts struct {
 	verdict       verdict    // of the newest decision
 
 	needsApproval bool // the tool does not run without one. Another interrupt can come from a tool that has begun
+	isAdvisory    bool // only a label says so, and the tool may go on after a denial
 	waits         bool // an interrupt about the call has had no decision
 	isExpected    bool // an open run, a later decision or a frontend can still bring the result
 	mayHaveRun    bool // a run that could execute the tool has ended
@@ -71,7 +72,7 @@ func (c *callFacts) outcome() event.CallOutcome {
 
 // judge returns what a new result means. A tool that was refused its approval has not run, so a result can only report that.
 func (c *callFacts) judge(kind resultKind) resultKind {
-	if c.needsApproval && c.verdict.refuses() && (kind == resultSucceeded || kind == resultFailed) {
+	if c.needsApproval && !c.isAdvisory && c.verdict.refuses() && (kind == resultSucceeded || kind == resultFailed) {
 		return resultDenial
 	}
 	return kind
@@ -88,6 +89,12 @@ func (c *callFacts) setResult(kind resultKind, isCorrection bool) {
 	if c.result == resultDenial && c.earlierResult.isReal() || c.result == resultInterrupted && c.earlierResult.isSuccess() {
 		c.result = c.earlierResult
 	}
+}
+
+// ask records what an interrupt about the call says.
+func (c *callFacts) ask(role subjectRole) {
+	c.needsApproval = c.needsApproval || role != subjectOfInput && role != subjectEnclosing
+	c.isAdvisory = c.isAdvisory || role == subjectOfLabel
 }
 
 // keepCutOff remembers that the tool was cut off, before the result that says so is replaced.

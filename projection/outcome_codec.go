@@ -44,8 +44,8 @@ func (d *decoder) outcomes(t *outcomeTracker[string]) {
 	t.inRun = readList(&d.Reader, func() attendedCall[string] { return attendedCall[string]{d.Text(), d.Flag(), verdict(d.Byte())} })
 }
 
-func (c *callFacts) flags() [4]*bool {
-	return [...]*bool{&c.needsApproval, &c.waits, &c.isExpected, &c.mayHaveRun}
+func (c *callFacts) flags() [5]*bool {
+	return [...]*bool{&c.needsApproval, &c.isAdvisory, &c.waits, &c.isExpected, &c.mayHaveRun}
 }
 
 func writeDecisions(w *encoding.Writer, decisions []decision) {

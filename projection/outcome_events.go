@@ -123,13 +123,14 @@ func raisedInterrupts(list []byte, openCalls func() []Call) (all []raisedInterru
 	return all
 }
 
-// approvalReasons are the reasons with which an interrupt says that its tool has not begun: that of AG-UI, that of runlog's
-// adapters, and that of the guides. The default reason, input_required, is also that of a tool that asks something while it runs.
-var approvalReasons = []string{"tool_call", "tool_approval", "approval"}
-
+// roleOfNamedCall says whether an interrupt asks for an approval. The default reason, input_required, is also that of a tool that
+// asks something while it runs.
 func roleOfNamedCall(interrupt []byte) subjectRole {
-	if event.TermsOf(interrupt).ExpectsApproval || slices.Contains(approvalReasons, textOf(interrupt, "reason")) {
+	switch reason := textOf(interrupt, "reason"); {
+	case event.TermsOf(interrupt).ExpectsApproval, reason == "tool_call", reason == "tool_approval": // of AG-UI, and of the adapters
 		return subjectOfApproval
+	case reason == "approval":
+		return subjectOfLabel
 	}
 	return subjectOfInput
 }

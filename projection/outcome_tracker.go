@@ -40,9 +40,8 @@ const (
 	subjectOfApproval subjectRole = 1
 	subjectReviewed   subjectRole = 2 // one of several calls, each of which can get its own verdict
 	subjectEnclosing  subjectRole = 3 // it runs the subagent that has made the reviewed calls, and goes on after any decision
+	subjectOfLabel    subjectRole = 4 // a program has labelled the interrupt as an approval, which binds it to nothing
 )
-
-func (r subjectRole) needsApproval() bool { return r == subjectOfApproval || r == subjectReviewed }
 
 // attendedCall is a call that the current run has streamed, or has taken on with a decision.
 type attendedCall[K comparable] struct {
@@ -110,7 +109,7 @@ func (t *outcomeTracker[K]) beginRun(decisions []decision) (decided []K) {
 		}
 		for _, s := range r.subjects {
 			c, v := t.facts(s.call), d.verdictFor(s.role, s.position)
-			c.needsApproval = c.needsApproval || s.role.needsApproval()
+			c.ask(s.role)
 			c.decide(v)
 			c.isExpected = true
 			t.inRun, decided = append(t.inRun, attendedCall[K]{call: s.call, verdict: v}), append(decided, s.call)
@@ -219,7 +218,7 @@ func (t *outcomeTracker[K]) raise(run string, raised []raisedInterrupt[K], still
 		put(&t.requests, raised[i].interrupt, r)
 		for _, s := range r.subjects {
 			c := t.facts(s.call)
-			c.needsApproval = c.needsApproval || s.role.needsApproval()
+			c.ask(s.role)
 			c.waits, c.isExpected, c.verdict = true, true, noVerdict
 		}
 	}

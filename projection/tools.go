@@ -173,7 +173,7 @@ func (t *toolsFold) start(id, name, parent, subagent string, now moment, timesta
 		t.byID[keyOf(id)] = c
 		t.list = append(t.list, c)
 		t.bytes += c.size()
-		if previous := t.byID[t.ids.previousCall(keyOf(id))]; previous != nil && previous.resulted == nil {
+		if previous := t.byID[previousCall(t.ids.reused, keyOf(id))]; previous != nil && previous.resulted == nil {
 			t.outcomes.abandon(keyOf(previous.id))
 		}
 		t.outcomes.begin(keyOf(id))

@@ -134,14 +134,19 @@ func (r *RelatedCalls) AppendJSON(dst []byte, brief bool) []byte {
 }
 
 // SetCallOutcome fills in what has become of an interrupt's call, by the tool history of a branch. It changes nothing if the
-// interrupt has no call, or is not on that branch.
+// interrupt has no call, or is not on that branch. Of a list of reviewed calls, the first one that may have had an effect counts.
 func SetCallOutcome(interrupt *event.ListedInterrupt, tools Fold) {
 	t := tools.(*toolsFold)
 	r := t.outcomes.requests[interruptKeyOf(interrupt.InterruptID)]
 	if r == nil || r.run != quote(string(interrupt.RunID)) || len(r.subjects) == 0 {
 		return
 	}
-	if c := t.byID[r.subjects[0].call]; c != nil {
+	at := 0
+	if textOf(interrupt.Interrupt.Interrupt, "toolCallId") == "" {
+		effects := []event.CallOutcome{event.CallSucceeded, event.CallFailed, event.CallInterrupted}
+		at = max(0, slices.IndexFunc(r.subjects, func(s subject[string]) bool { return slices.Contains(effects, t.outcomes.outcome(s.call)) }))
+	}
+	if c := t.byID[r.subjects[at].call]; c != nil {
 		interrupt.CallOutcome, interrupt.ResultRunID = t.outcome(c), event.RunID(goString([]byte(c.resultRun)))
 	}
 }

@@ -62,7 +62,7 @@ func (t *transcriptFold) apply(f *eventFields) {
 	t.spans.apply(f)
 	t.summary.apply(f, &t.conv)
 	t.reduce(f)
-	t.trackInterrupts(f)
+	trackInterrupts(&t.outcomes, f, func() []Call { return openCallsIn(&t.conv, &t.ids) })
 }
 
 // chunk applies the START and CONTENT events that a chunk replaces.
@@ -178,7 +178,7 @@ func (t *transcriptFold) callStart(f *eventFields, id, name, parent, subagent st
 		t.bytes += ref.call.meta.merge(f.get(fMetadata))
 		return
 	}
-	t.outcomes.abandon(t.ids.previousCall(key))
+	t.outcomes.abandon(previousCall(t.ids.reused, key))
 	owner := t.findOrAddCallOwner(id, parent, subagent)
 	c := &call{id: id, name: name}
 	t.conv.addCall(owner, c)

@@ -13,22 +13,22 @@ import (
 const waitingResult = "This call has no result yet. It waits for a person's decision."
 
 // trackInterrupts processes the first and the last event of a run.
-func (t *transcriptFold) trackInterrupts(f *eventFields) {
+func trackInterrupts(outcomes *outcomeTracker[string], f *eventFields, openCalls func() []Call) {
 	switch {
 	case f.typ.Terminal():
-		end := f.runEnd(t.openCalls)
+		end := f.runEnd(openCalls)
 		end.pending = nil // no interrupt is about these
-		t.outcomes.endRun("", &end)
-	case f.typ == event.TypeRunStarted && len(t.outcomes.requests) > 0:
-		t.outcomes.beginRun(f.decisions())
+		outcomes.endRun("", &end)
+	case f.typ == event.TypeRunStarted && len(outcomes.requests) > 0:
+		outcomes.beginRun(f.decisions())
 	}
 }
 
-// openCalls returns the calls that the current run has streamed and left without a result.
-func (t *transcriptFold) openCalls() (calls []Call) {
-	for e := t.conv.head; e != nil; e = e.next {
+// openCallsIn returns the calls that the current run has streamed and left without a result.
+func openCallsIn(conv *conversation, ids *uniqueIDs) (calls []Call) {
+	for e := conv.head; e != nil; e = e.next {
 		for _, c := range e.msg.calls {
-			if use := t.ids.waiting(keyOf(c.id)); use != nil && use.uniqueID == keyOf(c.id) && use.run == t.ids.run {
+			if use := ids.waiting(keyOf(c.id)); use != nil && use.uniqueID == keyOf(c.id) && use.run == ids.run {
 				calls = append(calls, callWith(c.id, c.name, c.args))
 			}
 		}

@@ -344,17 +344,17 @@ func (n *uniqueIDs) recordResult(uniqueID string) {
 		if !c.hasResult {
 			c.hasResult, n.withResult = true, append(n.withResult, c.id)
 		}
-		n.removeAliases(c) // they are only for calls without a result
+		removeAliases(n.aliases, c, n.used[hashID(callIDs, uniqueID)]) // they are only for calls without a result
 	}
 	n.recordAsOlder(callIDs, uniqueID)
 }
 
-// removeAliases undoes addAliases.
-func (n *uniqueIDs) removeAliases(c *callUse) {
-	runSuffix := runMark + strconv.FormatUint(n.used[hashID(callIDs, c.uniqueID)], 10)
+// removeAliases undoes addAliases. firstRun is the number of the run that has made the call.
+func removeAliases(aliases map[string]*callUse, c *callUse, firstRun uint64) {
+	runSuffix := runMark + strconv.FormatUint(firstRun, 10)
 	for _, id := range []string{c.uniqueID, strings.TrimSuffix(c.uniqueID, runSuffix)} {
-		if n.aliases[id] == c {
-			delete(n.aliases, id)
+		if aliases[id] == c {
+			delete(aliases, id)
 		}
 	}
 }

@@ -77,17 +77,17 @@ func namesOtherTool[Name comparable](a, b Name) bool {
 }
 
 // displace frees the id of a call without a result. That call stays in the conversation as it is.
-func (n *uniqueIDs) displace(id string) {
-	n.hasDisplaced = true
-	if c := n.calls[id]; c != nil && !c.hasResult {
-		n.removeAliases(c)
-		delete(n.calls, id)
+func (r *idRewriter) displace(id string) {
+	r.hasDisplaced = true
+	if c := r.calls[id]; c != nil && !c.hasResult {
+		removeAliases(r.aliases, c, r.used[hashID(callIDs, c.uniqueID)])
+		delete(r.calls, id)
 	}
 }
 
 // previousCall returns the unique id of the call that had the same producer's id before the newest one, or "".
-func (n *uniqueIDs) previousCall(newest string) string {
-	if uses := n.reused[idKey{callIDs, withoutSuffix(newest)}]; len(uses) > 1 && uses[len(uses)-1] == newest {
+func previousCall(reused map[idKey][]string, newest string) string {
+	if uses := reused[idKey{callIDs, withoutSuffix(newest)}]; len(uses) > 1 && uses[len(uses)-1] == newest {
 		return uses[len(uses)-2]
 	}
 	return ""

@@ -3,6 +3,7 @@ package projection
 import (
 	"bytes"
 	"maps"
+	"slices"
 
 	"github.com/runlog/runlog/event/scan"
 )
@@ -185,6 +186,8 @@ func (r *idRewriter) list(raw []byte, snapshot bool) {
 		}
 		if m.resultOf != nil && (snapshot || !m.found) { // an input does not change existing messages
 			r.listResult(m, listedCalls, snapshot, i < beginning)
+		} else if m.resultOf != nil && r.hasDisplaced {
+			r.repeatResult(m)
 		}
 	}
 	if snapshot {
@@ -293,6 +296,18 @@ func (r *idRewriter) listResult(m listedMessage, listedCalls map[string]string, 
 	r.recordResult(call)
 	r.set(m.resultOf, call)
 	put(&r.results, hashID(messageIDs, m.uniqueID), hashID(callIDs, call))
+}
+
+// repeatResult makes a result that an input only repeats refer to its own call. With the producer's id, it would refer to the
+// first call with that id, which lacks a result if it was displaced.
+func (r *idRewriter) repeatResult(m listedMessage) {
+	callHash := r.results[hashID(messageIDs, m.uniqueID)]
+	for _, call := range slices.Backward(r.callUses(string(keyBytes(m.resultOf)))) {
+		if hashID(callIDs, call) == callHash {
+			r.set(m.resultOf, call)
+			return
+		}
+	}
 }
 
 // detachMissingCalls records which calls have lost their messages, because a snapshot does not contain them.

@@ -63,8 +63,13 @@ func eventsOf(thread conversation.WrittenThread) (runs [][]event.Event) {
 	return runs
 }
 
-// foldThread returns the elements of a projection. Each run has its index as its id.
+// foldThread returns the elements of a projection.
 func foldThread(kind projection.Kind, thread [][]event.Event) []gjson.Result {
+	return gjson.ParseBytes(foldOf(kind, thread).AppendJSON(nil)).Array()
+}
+
+// foldOf computes a projection. Each run has its index as its id.
+func foldOf(kind projection.Kind, thread [][]event.Event) projection.Fold {
 	fold := projection.New(kind)
 	for n, run := range thread {
 		projection.BeginRun(fold, event.RunID(fmt.Sprint(n)))
@@ -73,7 +78,7 @@ func foldThread(kind projection.Kind, thread [][]event.Event) []gjson.Result {
 			fold.Apply(event.Record{Offset: event.Offset(offset), Raw: e.Raw})
 		}
 	}
-	return gjson.ParseBytes(fold.AppendJSON(nil)).Array()
+	return fold
 }
 
 func equal[T comparable](what string, got, want []T) error {
@@ -96,7 +101,7 @@ func callsIn(tools []gjson.Result) (calls []conversation.MadeCall) {
 	for _, c := range tools {
 		call := conversation.MadeCall{
 			Name: c.Get("name").Str, Arguments: c.Get("arguments").Str, Result: c.Get("result").Str, Failed: c.Get("failed").Bool(),
-			Run: int(c.Get("runId").Int()), ResultRun: -1,
+			Run: int(c.Get("runId").Int()), ResultRun: -1, Outcome: event.CallOutcome(c.Get("outcome").Str),
 		}
 		if call.Result != "" {
 			call.ResultRun, _ = strconv.Atoi(cmp.Or(c.Get("resultRunId").Str, c.Get("runId").Str))

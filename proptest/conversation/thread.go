@@ -1,9 +1,12 @@
 package conversation
 
+import "github.com/runlog/runlog/event"
+
 // Thread is a chat whose calls can wait for an approval or for the frontend. Each such wait ends a run, and the next run has the result.
 type Thread struct {
 	Exchanges []Exchange
 	Habits    Habits
+	Approvals ApprovalHabits
 	Abandoned bool // the last run that waits ends the thread
 }
 
@@ -18,6 +21,31 @@ type Reply struct {
 	HasText bool
 	Calls   []ThreadCall
 	Aside   bool // if only the frontend's calls wait, the user first writes something else, and gets a reply
+	Course  Course
+}
+
+// Course says how the calls of a reply go on.
+type Course int
+
+// The courses. All but the first two are about the calls that need an approval. A run that fails reopens its interrupts.
+const (
+	Plain  Course = iota // each call gets its approval and its result
+	CutOff               // the run fails before any call has a result, which ends the exchange
+	Denied
+	Ignored            // the user writes instead of deciding
+	PaidThenDenied     // the run fails after the results
+	CutOffThenApproved // the run fails inside the tools
+	CutOffThenDenied
+	DeniedThenApproved // the run fails after the denials
+	courses
+)
+
+// ApprovalHabits are those of a thread's server when it asks for approvals.
+type ApprovalHabits struct {
+	MarksDenials       bool // otherwise only the decision tells a denial from a result
+	ClosesIgnored      bool // an ignored call gets the result not_answered, as with LangGraph
+	ReusesInterruptIDs bool // each run numbers its interrupts from 0
+	Reviews            bool // one interrupt lists all calls, as with LangChain's HumanInTheLoopMiddleware
 }
 
 // ThreadCall is a tool call. Its executor is also the name of its tool.
@@ -59,6 +87,8 @@ type WrittenThread struct {
 	Lenient bool
 	Texts   []Said     // of the user and the assistant, in their order
 	Calls   []MadeCall // in their order
+	// Executed has the indexes in Calls of those whose tool has begun, whether or not the events show it.
+	Executed []int
 }
 
 // Said is a text with its role.
@@ -69,4 +99,5 @@ type MadeCall struct {
 	Name, Arguments, Result string
 	Failed                  bool
 	Run, ResultRun          int
+	Outcome                 event.CallOutcome
 }

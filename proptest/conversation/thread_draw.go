@@ -11,6 +11,18 @@ var Threads = rapid.Custom(func(t *rapid.T) Thread {
 	}
 })
 
+// TroubledThreads draws threads in which calls are also denied, ignored and cut off, and interrupts reopen.
+var TroubledThreads = rapid.Custom(func(t *rapid.T) Thread {
+	thread := Threads.Draw(t, "thread")
+	thread.Approvals = rapid.Make[ApprovalHabits]().Draw(t, "approvals")
+	for _, exchange := range thread.Exchanges {
+		for i := range exchange.Replies {
+			exchange.Replies[i].Course = Course(rapid.IntRange(0, int(courses)-1).Draw(t, "course"))
+		}
+	}
+	return thread
+})
+
 var exchanges = rapid.Custom(func(t *rapid.T) Exchange {
 	return Exchange{SaysYes: rapid.Bool().Draw(t, "yes"), Replies: rapid.SliceOfN(replies, 0, 3).Draw(t, "replies")}
 })

@@ -4,14 +4,20 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+
+	"github.com/runlog/runlog/event"
 )
 
 // threadWriter collects the runs of a thread, and beside them what readers must learn.
 type threadWriter struct {
 	Habits
+	ApprovalHabits
 	out      WrittenThread
 	messages []object // as the client has them
 	numbers  int      // makes ids and texts differ
+
+	leftOpen map[string]openCall   // the calls that get no result, by their ids
+	ignored  map[string][]openCall // by the id of their interrupt
 
 	lastWait      WrittenThread // out at the end of the last run that has waited
 	lastWaitCalls []MadeCall
@@ -26,20 +32,29 @@ type openCall struct {
 
 // Write returns the thread's events and facts.
 func (t Thread) Write() WrittenThread {
-	w := &threadWriter{Habits: t.Habits, out: WrittenThread{Lenient: t.Habits.NoMessageIDs}}
+	w := &threadWriter{
+		Habits: t.Habits, ApprovalHabits: t.Approvals, out: WrittenThread{Lenient: t.Habits.NoMessageIDs},
+		leftOpen: map[string]openCall{}, ignored: map[string][]openCall{},
+	}
 	for _, exchange := range t.Exchanges {
-		w.startRun([]object{w.userMessage(exchange.SaysYes)}, nil)
-		for _, reply := range exchange.Replies {
-			w.reply(reply)
-		}
-		w.say()
-		w.finishRun(nil)
+		w.exchange(exchange)
 	}
 	if t.Abandoned && w.lastWaitCalls != nil {
 		w.lastWait.Calls = w.lastWaitCalls
 		return w.lastWait
 	}
 	return w.out
+}
+
+func (w *threadWriter) exchange(exchange Exchange) {
+	w.startRun([]object{w.userMessage(exchange.SaysYes)}, nil)
+	for _, reply := range exchange.Replies {
+		if w.reply(reply); reply.Course == CutOff {
+			return
+		}
+	}
+	w.say()
+	w.finishRun(nil)
 }
 
 func (w *threadWriter) reply(reply Reply) {
@@ -56,6 +71,11 @@ func (w *threadWriter) reply(reply Reply) {
 		open, message = w.makeCall(call, i, message)
 		calls = append(calls, open)
 	}
+	if reply.Course == CutOff {
+		w.cutOff(calls)
+		w.leaveOpen(calls)
+		return
+	}
 	var approvals, ofFrontend []openCall
 	for _, call := range calls {
 		switch call.Executor {
@@ -68,35 +88,28 @@ func (w *threadWriter) reply(reply Reply) {
 		}
 	}
 	if len(approvals)+len(ofFrontend) > 0 {
-		w.waitFor(approvals, ofFrontend, reply.Aside)
+		w.waitFor(approvals, ofFrontend, reply)
 	}
 }
 
 // waitFor ends the run, and begins the one that has the results.
-func (w *threadWriter) waitFor(approvals, ofFrontend []openCall, aside bool) {
-	var interrupts, decisions, results []object
-	for _, call := range approvals {
-		id := w.unique("interrupt")
-		interrupts = append(interrupts, object{"id": id, "reason": "tool_approval", "toolCallId": call.id})
-		decisions = append(decisions, object{"interruptId": id, "status": "resolved", "payload": object{"approved": true}})
-	}
-	w.finishRun(interrupts)
+func (w *threadWriter) waitFor(approvals, ofFrontend []openCall, reply Reply) {
+	requests := w.ask(approvals)
 	w.lastWait, w.lastWaitCalls = w.out, slices.Clone(w.out.Calls)
-	if aside && len(approvals) == 0 {
+	if reply.Aside && len(approvals) == 0 {
 		w.startRun([]object{w.userMessage(false)}, nil)
 		w.say()
 		w.finishRun(nil)
 	}
+	var results []object
 	for _, call := range ofFrontend {
 		results = append(results, w.addResult(call, len(w.out.Runs)))
 	}
-	w.startRun(results, decisions)
-	for _, call := range approvals {
-		if w.StreamsAgain {
-			w.streamCall(call)
-		}
-		w.sendResult(call)
+	if len(approvals) == 0 {
+		w.startRun(results, nil)
+		return
 	}
+	w.decide(requests, reply.Course, results)
 }
 
 func (w *threadWriter) startRun(newMessages, decisions []object) {
@@ -148,7 +161,7 @@ func (w *threadWriter) addText(role, text string) object {
 func (w *threadWriter) makeCall(call ThreadCall, i int, message object) (openCall, object) {
 	open := openCall{ThreadCall: call, id: w.unique("call"), index: len(w.out.Calls)}
 	if w.ReusesCallIDs {
-		open.id = fmt.Sprint("call_", i)
+		open.id = w.reuseCallID(fmt.Sprint("call_", i), open)
 	}
 	namesParent := !w.NoParents && !w.NoMessageIDs
 	if message == nil {
@@ -161,6 +174,7 @@ func (w *threadWriter) makeCall(call ThreadCall, i int, message object) (openCal
 		open.parent = message["id"].(string)
 	}
 	made := MadeCall{Name: string(call.Executor), Arguments: encode(object{"n": open.index}), Run: len(w.out.Runs) - 1, ResultRun: -1}
+	made.Outcome = event.CallOpen
 	w.out.Calls = append(w.out.Calls, made)
 	calls, _ := message["toolCalls"].([]object)
 	message["toolCalls"] = append(calls, object{"id": open.id, "type": "function", "function": object{"name": made.Name, "arguments": made.Arguments}})
@@ -181,12 +195,19 @@ func (w *threadWriter) streamCall(call openCall) {
 }
 
 func (w *threadWriter) sendResult(call openCall) {
-	result := w.addResult(call, len(w.out.Runs)-1)
+	w.publish(call, w.addResult(call, len(w.out.Runs)-1))
+}
+
+func (w *threadWriter) publish(call openCall, result object) {
 	if w.Snapshots && w.NoResultEvents {
 		// Otherwise the next call with this id would continue this one.
 		w.send("MESSAGES_SNAPSHOT", object{"messages": w.listed(w.messages)})
 		return
 	}
+	w.sendResultEvent(call, result)
+}
+
+func (w *threadWriter) sendResultEvent(call openCall, result object) {
 	w.send("TOOL_CALL_RESULT", object{
 		"messageId": result["id"], "toolCallId": call.id, "content": result["content"], "metadata": result["metadata"],
 	})
@@ -199,7 +220,15 @@ func (w *threadWriter) addResult(call openCall, run int) object {
 	if call.Fails || call.index%3 == 0 {
 		made.Result = w.unique("result")
 	}
-	result := object{"id": w.unique("message"), "role": "tool", "toolCallId": call.id, "content": made.Result, "metadata": object{"failed": call.Fails}}
+	if made.Outcome = event.CallSucceeded; call.Fails {
+		made.Outcome = event.CallFailed
+	}
+	w.out.Executed = append(w.out.Executed, call.index)
+	return w.addResultMessage(call, made.Result, object{"failed": call.Fails})
+}
+
+func (w *threadWriter) addResultMessage(call openCall, content string, metadata object) object {
+	result := object{"id": w.unique("message"), "role": "tool", "toolCallId": call.id, "content": content, "metadata": metadata}
 	if w.ResultHasCallID {
 		result["id"] = call.id
 	}

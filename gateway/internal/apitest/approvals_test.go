@@ -54,20 +54,21 @@ func TestApprovalCoversOnlyItsCall(t *testing.T) {
 			events   []string
 			replaces bool
 		}{
-			"other-arguments":    {"", []string{largeRefund, interruptAbout("p", "c")}, true},
-			"other-name":         {"", []string{callOf("c", "charge", `{"euros":5}`), turnEnds}, true},
-			"half-arguments":     {"", []string{callOf("c", "refund", `{"euros":5`), turnFails}, true},
-			"close-number":       {"", []string{callOf("c", "refund", `{"euros":5.00000000000000000001}`), turnEnds}, true},
-			"still-open":         {"", []string{largeRefund}, true},
-			"with-result":        {"", []string{largeRefund, callResult, turnEnds}, true},
-			"after-a-result":     {"", []string{callResult, largeRefund, turnEnds}, true},
-			"snapshot":           {"", []string{snapshot, turnEnds}, true},
-			"after-cancellation": {`"status":"cancelled"`, []string{largeRefund, turnFails}, true},
-			"same-call":          {"", []string{callOf("c", "refund", `{ "euros": 5 }`), turnEnds}, false},
-			"same-number":        {"", []string{callOf("c", "refund", `{"euros":5.00}`), turnEnds}, false},
-			"other-id":           {"", []string{callOf("d", "refund", `{"euros":900}`), interruptAbout("p", "d")}, false},
-			"edited":             {approved, []string{largeRefund, turnFails}, false},
-			"after-the-approval": {approved, []string{callResult, largeRefund, turnFails}, false},
+			"other-arguments":     {"", []string{largeRefund, interruptAbout("p", "c")}, true},
+			"other-name":          {"", []string{callOf("c", "charge", `{"euros":5}`), turnEnds}, true},
+			"other-name-answered": {"", []string{callOf("c", "charge", `{"euros":5}`), callResult, turnEnds}, true},
+			"half-arguments":      {"", []string{callOf("c", "refund", `{"euros":5`), turnFails}, true},
+			"close-number":        {"", []string{callOf("c", "refund", `{"euros":5.00000000000000000001}`), turnEnds}, true},
+			"still-open":          {"", []string{largeRefund}, true},
+			"with-result":         {"", []string{largeRefund, callResult, turnEnds}, true},
+			"after-a-result":      {"", []string{callResult, largeRefund, turnEnds}, true},
+			"snapshot":            {"", []string{snapshot, turnEnds}, true},
+			"after-cancellation":  {`"status":"cancelled"`, []string{largeRefund, turnFails}, true},
+			"same-call":           {"", []string{callOf("c", "refund", `{ "euros": 5 }`), turnEnds}, false},
+			"same-number":         {"", []string{callOf("c", "refund", `{"euros":5.00}`), turnEnds}, false},
+			"other-id":            {"", []string{callOf("d", "refund", `{"euros":900}`), interruptAbout("p", "d")}, false},
+			"edited":              {approved, []string{largeRefund, turnFails}, false},
+			"after-the-approval":  {approved, []string{callResult, largeRefund, turnFails}, false},
 		} {
 			h.must(200, "POST", "/v1/runs/"+thread+"-1/events", refundInterrupt(thread, ""))
 			h.must(200, "POST", "/v1/runs/"+thread+"-2/events", turnIn(thread, later.resume, later.events...))

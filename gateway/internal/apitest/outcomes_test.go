@@ -1,0 +1,102 @@
+package apitest
+
+import (
+	"fmt"
+	"net/http"
+	"strings"
+	"testing"
+)
+
+func TestRelatedCalls(t *testing.T) {
+	t.Parallel()
+	h := start(t)
+	weather := callOf("w", "weather", "{}") + "\n" + strings.Replace(callResult, `"c"`, `"w"`, 1)
+	h.must(200, "POST", "/v1/runs/asks/events", refundInterrupt("t", ""))
+	alone := h.get("/v1/runs/asks/tools")
+	h.must(200, "POST", "/v1/runs/pays/events", turnIn("t", approved, callOf("c", "refund", "{}"), callResult, turnEnds))
+	h.must(200, "POST", "/v1/runs/other/events", turnIn("t", "", weather, turnEnds))
+
+	h.must(304, "GET", "/v1/runs/asks/tools", "", "If-None-Match", alone.header.Get("ETag"))
+	related := h.get("/v1/runs/asks/tools?related=true", "If-None-Match", alone.header.Get("ETag"))
+	h.has(related, "toolCalls.#.outcome", `["waiting"]`, "relatedCalls.#.outcome", `["succeeded"]`, "relatedCalls.0.resultRunId", `"pays"`)
+	if etag := related.header.Get("ETag"); etag != "" {
+		t.Errorf("a response with other runs has the ETag %s", etag)
+	}
+	h.has(h.get("/v1/runs/asks/tools?related=true&at=3"), "relatedCalls", "[]")
+	h.has(h.get("/v1/runs/pays/tools?related=true&brief=true"), "relatedCalls.#.runId", `["asks"]`, "relatedCalls.0.ownCallId", `"c"`, "relatedCalls.0.result", "")
+	h.has(h.get("/v1/runs/pays/tools?related=true&at=1"), "relatedCalls.#.outcome", `["open"]`)
+	h.has(h.get("/v1/runs/other/tools?related=true"), "relatedCalls", "[]")
+
+	for from, want := range map[string]string{"asks": `["refund","weather"]`, "pays": `["refund","weather"]`, "other": `["weather"]`} {
+		h.has(h.get("/v1/runs/other/tools?scope=branch&fromRun="+from), "toolCalls.#.name", want, "runIds", "")
+	}
+	for _, query := range []string{"related=true&scope=branch", "fromRun=asks", "scope=branch&fromRun=other"} {
+		h.problem(400, "bad_request", "GET", "/v1/runs/pays/tools?"+query, "")
+	}
+}
+
+func TestListedInterruptsShowTheNewestBranch(t *testing.T) {
+	t.Parallel()
+	h := start(t)
+	listed := func() httpResponse { return h.get("/v1/interrupts?outcomes=true") }
+	h.must(200, "POST", "/v1/runs/asks/events", refundInterrupt("t", ""))
+	h.has(listed(), "interrupts.0.callOutcome", `"waiting"`, "interrupts.0.resultRunId", "")
+	h.must(200, "POST", "/v1/runs/pays/events", turnIn("t", approved, callResult, turnFails))
+	h.has(listed(), "interrupts.0.status", `"pending"`, "interrupts.0.callOutcome", `"succeeded"`, "interrupts.0.resultRunId", `"pays"`)
+	h.has(h.get("/v1/interrupts"), "interrupts.0.callOutcome", "")
+
+	// A queued run has not replaced the branch yet.
+	h.must(201, "POST", "/v1/runs", `{"runId":"works","threadId":"t"}`)
+	h.must(201, "POST", "/v1/runs", `{"runId":"edit","threadId":"t","onBusy":"enqueue","newBranch":true}`)
+	h.has(listed(), "interrupts.0.callOutcome", `"succeeded"`)
+	h.append("works", turnEnds)
+	h.has(listed(), "interrupts.0.interruptId", `"q"`, "interrupts.0.callOutcome", "")
+}
+
+func TestListedReviewShowsTheCallThatHasRun(t *testing.T) {
+	t.Parallel()
+	h := start(t)
+	const review = `{"action_requests":[{"name":"mail","args":{}},{"name":"refund","args":{}}],"review_configs":[]}`
+	asks := fmt.Sprintf(`{"type":"RUN_FINISHED","outcome":{"type":"interrupt","interrupts":[{"id":"q","reason":"r","message":%q}]}}`, review)
+	h.must(200, "POST", "/v1/runs/asks/events", turnIn("t", "", callOf("d", "mail", "{}"), callOf("c", "refund", "{}"), asks))
+	const decisions = `"status":"resolved","payload":{"decisions":[{"type":"reject"},{"type":"approve"}]}`
+	h.must(200, "POST", "/v1/runs/pays/events", turnIn("t", decisions, callResult, turnFails))
+	h.has(h.get("/v1/interrupts?outcomes=true"), "interrupts.0.callOutcome", `"succeeded"`)
+}
+
+func TestQueuedApprovalHasRunNothing(t *testing.T) {
+	t.Parallel()
+	h := start(t)
+	h.must(200, "POST", "/v1/runs/asks/events", refundInterrupt("t", ""))
+	h.must(201, "POST", "/v1/runs", `{"runId":"works","threadId":"t"}`)
+	h.must(201, "POST", "/v1/runs", `{"runId":"approves","onBusy":"enqueue",`+resumeIn("t", approved)[1:])
+	h.do("POST", "/v1/runs/approves/cancel", "{}")
+	h.has(h.get("/v1/runs/approves"), "skipped", "true")
+	h.has(h.get("/v1/runs/works/tools?scope=thread"), "toolCalls.#.outcome", `["waiting"]`)
+	h.has(h.get("/v1/stats?since=0"), "tools.0.calls", "1", "tools.0.interrupted", "0")
+}
+
+// BenchmarkToolsOfARun reads the calls of a thread's newest run, as its page and the command tools do.
+func BenchmarkToolsOfARun(b *testing.B) {
+	for _, runs := range []int{30, 3000} {
+		h := start(b)
+		for i := range runs {
+			result := fmt.Sprintf(`{"type":"TOOL_CALL_RESULT","toolCallId":"c","messageId":"m%d","content":%q}`, i, strings.Repeat("text ", 700))
+			h.must(200, "POST", fmt.Sprintf("/v1/runs/r%d/events", i), turnIn("t", "", callOf("c", "read", "{}"), result, turnEnds))
+		}
+		for _, query := range []string{"related=true", "scope=branch"} {
+			b.Run(fmt.Sprintf("runs=%d/%s", runs, query), func(b *testing.B) {
+				req, err := http.NewRequest("GET", fmt.Sprintf("/v1/runs/r%d/tools?%s", runs-1, query), nil)
+				if err != nil {
+					b.Fatal(err)
+				}
+				for b.Loop() {
+					w := &discard{h: http.Header{}}
+					if h.gw.ServeHTTP(w, req); w.status != 200 {
+						b.Fatal(w.status)
+					}
+				}
+			})
+		}
+	}
+}
