@@ -156,6 +156,9 @@ type ToolHistory struct {
 	RunID     event.RunID  `json:"runId"`
 	Offset    event.Offset `json:"offset"`
 	ToolCalls []ToolCall   `json:"toolCalls"`
+	// RelatedCalls are the calls that the run shares with other runs, as after an approval. They include what later runs have done,
+	// unless [View.At] is set. The list needs [View.Related] and the verb read on the thread. An older node does not send it.
+	RelatedCalls []ToolCall `json:"relatedCalls,omitempty"`
 }
 
 // CallStatus is the status of a tool call.
@@ -173,7 +176,7 @@ const (
 // ToolCall is one tool call. The offset and the time of its end, and those of its result, are absent until that has happened.
 type ToolCall struct {
 	ToolCallID      string          `json:"toolCallId"`
-	RunID           event.RunID     `json:"runId,omitempty"` // of the run that has made it; only with a [View.Scope]
+	RunID           event.RunID     `json:"runId,omitempty"` // of the run that has made it; only with a [View.Scope], or if it is related
 	Name            string          `json:"name"`
 	Arguments       string          `json:"arguments"`
 	Status          CallStatus      `json:"status"`
@@ -194,16 +197,24 @@ type ToolCall struct {
 	// RecordedMs is the time from the start to the result, according to the timestamps of these two events. It is nil
 	// if one of them has none. It is the duration of a call in an imported run.
 	RecordedMs *int64 `json:"recordedMs,omitempty"`
+	// Outcome says what has become of the call, within the scope and the offset of the read. It is empty if the node is older.
+	Outcome event.CallOutcome `json:"outcome,omitempty"`
+	// OwnCallID is set in [ToolHistory.RelatedCalls] if the run has streamed the call. It is the call's id in ToolCalls.
+	OwnCallID string `json:"ownCallId,omitempty"`
 }
 
 // ResultText returns the text of the result, like [Message.Text].
 func (t ToolCall) ResultText() string { return contentText(t.Result) }
 
-// Tools reads a run's tool calls. After an approval, a call has its result in a later run. Only [event.ScopeBranch] and
-// [event.ScopeThread] show both together.
+// Tools reads a run's tool calls. After an approval, a call has its result in a later run. [View.Related],
+// [event.ScopeBranch] and [event.ScopeThread] show both together.
 func (c *Client) Tools(ctx context.Context, id event.RunID, v View) (ToolHistory, error) {
+	q := v.scopedQuery()
+	if v.Related {
+		q.Set("related", "true")
+	}
 	var h ToolHistory
-	if err := c.get(ctx, runPath(id, "/tools"), v.scopedQuery(), &h); err != nil {
+	if err := c.get(ctx, runPath(id, "/tools"), q, &h); err != nil {
 		return ToolHistory{}, fmt.Errorf("tool calls of run %s: %w", id, err)
 	}
 	return h, nil

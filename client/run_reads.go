@@ -52,6 +52,8 @@ type View struct {
 	// Scope says which earlier runs [Client.Tools] and [Client.State] include. The zero value is the run alone. The other scopes need
 	// the verb read on the thread.
 	Scope event.Scope
+	// Related makes [Client.Tools] fill [ToolHistory.RelatedCalls]. It needs the scope of a run.
+	Related bool
 	Read
 }
 

@@ -24,6 +24,9 @@ func (c *threads) InterruptsWith(ctx context.Context, q event.InterruptQuery, r 
 		setText(v, "threadId", string(q.ThreadID))
 		setText(v, "agent", string(q.Agent))
 		setText(v, "cursor", q.Cursor)
+		if q.Outcomes { // an older node ignores it, so its outcomes are unknown
+			v.Set("outcomes", "true")
+		}
 		// Find the cluster level that the query needs. what names the feature in the error for a cluster that is too old.
 		level, what := event.LevelRetries, "the list of interrupts"
 		if q.ThreadID != "" || q.Agent != "" { // an older node would ignore them

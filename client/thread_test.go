@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -13,6 +14,29 @@ import (
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/event"
 )
+
+func TestInterruptsWithOutcomes(t *testing.T) {
+	t.Parallel()
+	c := newClient(t, serve(t, func(w http.ResponseWriter, r *http.Request) {
+		entry := map[string]any{"interruptId": "i"}
+		if r.URL.Query().Get("outcomes") == "true" {
+			entry["callOutcome"] = event.CallDenied
+		}
+		reply(http.StatusOK, map[string]any{"open": true, "level": event.LevelCurrent, "interrupts": []any{entry}})(w, r)
+	}))
+	var got []event.CallOutcome
+	for _, outcomes := range []bool{false, true} {
+		for i, err := range c.Interrupts(t.Context(), event.InterruptQuery{Outcomes: outcomes}) {
+			if err != nil {
+				t.Fatal(err)
+			}
+			got = append(got, i.CallOutcome)
+		}
+	}
+	if !slices.Equal(got, []event.CallOutcome{"", event.CallDenied}) {
+		t.Errorf("the outcomes are %q", got)
+	}
+}
 
 // TestThreadTail: every event comes once and in order, although connections break, repeat events and skip
 // events.

@@ -60,10 +60,10 @@ func printStats(w io.Writer, stats *event.Stats) error {
 	tw := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(tw, runCounts(stats))
 	if len(stats.Tools) > 0 {
-		fmt.Fprintln(tw, "\nTOOL\tCALLS\tFAILED\tINTERRUPTED\tP50 MS\tP99 MS")
+		fmt.Fprintln(tw, "\nTOOL\tCALLS\tFAILED\tINTERRUPTED\tP50 MS\tP99 MS\tDENIED")
 	}
 	for _, t := range stats.Tools {
-		fmt.Fprintf(tw, "%s\t%d\t%d\t%d\t%s\t%s\n", nameCell(t.Name), t.Calls, t.Failed, t.Interrupted, msCell(t.P50Ms), msCell(t.P99Ms))
+		fmt.Fprintf(tw, "%s\t%d\t%d\t%d\t%s\t%s\t%d\n", nameCell(t.Name), t.Calls, t.Failed, t.Interrupted, msCell(t.P50Ms), msCell(t.P99Ms), t.Denied)
 	}
 	printTokens(tw, stats.Usage)
 	return tw.Flush()

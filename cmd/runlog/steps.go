@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -71,12 +72,15 @@ func callsOfSteps(ctx context.Context, cl *client.Client, id event.RunID, steps 
 	if err != nil || !slices.ContainsFunc(steps, hasEarlierCall) {
 		return own.ToolCalls, err
 	}
-	earlier, _ := earlierCalls(ctx, cl, id, own.Offset) // without them, a step keeps its own label
-	for i := range earlier {
-		earlier[i].ToolCallID = repeatedIDSuffix.ReplaceAllString(earlier[i].ToolCallID, "")
+	shared, _ := cl.Tools(ctx, id, client.View{At: &own.Offset, Related: true}) // without them, a step keeps its own label
+	for i := range shared.RelatedCalls {
+		shared.RelatedCalls[i].ToolCallID = repeatedIDSuffix.ReplaceAllString(shared.RelatedCalls[i].ToolCallID, "")
 	}
-	return append(earlier, own.ToolCalls...), nil
+	return append(shared.RelatedCalls, own.ToolCalls...), nil
 }
+
+// repeatedIDSuffix matches what a projection adds to a repeated id. A step has the id without it.
+var repeatedIDSuffix = regexp.MustCompile(`(--r?\d+)+$`)
 
 // retryNames returns the names that `runlog retry --from` accepts for a failed run: those of the agent's top-level steps. If the run
 // is itself a retry, the steps of the runs before it come first, as far as these runs can be read.

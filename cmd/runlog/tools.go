@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"regexp"
 	"slices"
 	"strings"
 	"text/tabwriter"
@@ -30,6 +29,8 @@ type toolHistory struct {
 	client.ToolHistory
 	// EarlierCalls are the calls of earlier runs whose results this run has given, as after an approval.
 	EarlierCalls []client.ToolCall `json:"earlierCalls,omitempty"`
+	// earlier also has the calls of earlier runs that this run has only decided about or streamed again.
+	earlier []client.ToolCall
 }
 
 // Run prints the tool history.
@@ -67,20 +68,38 @@ func (c *toolsCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	return printTools(t.Out, h.rows(), imported)
 }
 
-func (c *toolsCmd) ofRun(ctx context.Context, cl *client.Client, notes io.Writer) (h toolHistory, err error) {
-	if h.ToolHistory, err = cl.Tools(ctx, c.RunID, c.view.view()); err != nil {
-		return h, err
+func (c *toolsCmd) ofRun(ctx context.Context, cl *client.Client, notes io.Writer) (toolHistory, error) {
+	h, relatedErr := withRelatedCalls(ctx, cl, c.RunID, c.view.view())
+	if relatedErr == nil {
+		return h, nil
 	}
-	if h.EarlierCalls, err = earlierCalls(ctx, cl, c.RunID, h.Offset); err != nil && !mayNotReadThread(err) {
-		fmt.Fprintf(notes, "Results for the calls of earlier runs are left out: %s\n", cli.OneLine(err.Error()))
+	// The node may be unable to read another run of the thread, such as one in the archive.
+	own, err := cl.Tools(ctx, c.RunID, c.view.view())
+	if err == nil {
+		fmt.Fprintf(notes, "Calls and results of other runs are left out: %s\n", cli.OneLine(relatedErr.Error()))
 	}
-	return h, ctx.Err()
+	return toolHistory{ToolHistory: own}, err
 }
 
-// earlierCalls returns the calls of earlier runs whose results a run has given before an offset.
-func earlierCalls(ctx context.Context, cl *client.Client, id event.RunID, at event.Offset) ([]client.ToolCall, error) {
-	branch, err := cl.Tools(ctx, id, client.View{At: &at, Scope: event.ScopeBranch})
-	return slices.DeleteFunc(branch.ToolCalls, func(call client.ToolCall) bool { return call.ResultRunID != id }), err
+// withRelatedCalls reads the calls of a run, and those that it shares with other runs.
+func withRelatedCalls(ctx context.Context, cl *client.Client, id event.RunID, view client.View) (h toolHistory, err error) {
+	view.Related = true
+	if h.ToolHistory, err = cl.Tools(ctx, id, view); err != nil {
+		return h, err
+	}
+	isOwn := func(call client.ToolCall) bool { return call.RunID == id }
+	hasOtherResult := func(call client.ToolCall) bool {
+		return !isOwn(call) && call.ResultRunID != "" && call.ResultRunID != id
+	}
+	// A later run can have replaced a result of this run. A read with an offset has no later runs.
+	atOffset := h.ToolHistory
+	if view.At == nil && slices.ContainsFunc(h.RelatedCalls, hasOtherResult) {
+		view.At = &h.Offset
+		atOffset, err = cl.Tools(ctx, id, view)
+	}
+	h.earlier = slices.DeleteFunc(slices.Clone(atOffset.RelatedCalls), isOwn)
+	h.EarlierCalls = slices.DeleteFunc(slices.Clone(h.earlier), func(call client.ToolCall) bool { return call.ResultRunID != id })
+	return h, err
 }
 
 func (c *toolsCmd) ofThread(ctx context.Context, cl *client.Client, notes io.Writer) (h toolHistory, err error) {
@@ -99,24 +118,26 @@ func (c *toolsCmd) ofThread(ctx context.Context, cl *client.Client, notes io.Wri
 	return h, err
 }
 
-// rows returns each call once. A run has an earlier call among its own if it has streamed that call again.
+// rows returns each call once, as the run has left it, but with its newest result and outcome. A run has an earlier call among its own
+// if it has streamed that call again.
 func (h toolHistory) rows() []client.ToolCall {
-	rows := slices.Clone(h.EarlierCalls)
+	rows := slices.Clone(h.earlier)
 	for _, own := range h.ToolCalls {
 		own.RunID = cmp.Or(own.RunID, h.RunID)
-		if !slices.ContainsFunc(h.EarlierCalls, func(earlier client.ToolCall) bool { return isSameCall(own, earlier) }) {
+		if !slices.ContainsFunc(h.earlier, func(earlier client.ToolCall) bool { return earlier.OwnCallID == own.ToolCallID }) {
 			rows = append(rows, own)
 		}
 	}
+	for _, newest := range h.RelatedCalls {
+		// The id of a call can differ between scopes, but its first event cannot.
+		isSame := func(row client.ToolCall) bool {
+			return row.RunID == newest.RunID && row.StartedOffset == newest.StartedOffset
+		}
+		if i := slices.IndexFunc(rows, isSame); i >= 0 {
+			rows[i].Result, rows[i].Outcome = newest.Result, newest.Outcome
+		}
+	}
 	return rows
-}
-
-// repeatedIDSuffix matches what a projection adds to a repeated id. That can differ between a run and its branch.
-var repeatedIDSuffix = regexp.MustCompile(`(--r?\d+)+$`)
-
-func isSameCall(own, earlier client.ToolCall) bool {
-	return own.ResultOffset != nil && *own.ResultOffset == *earlier.ResultOffset &&
-		repeatedIDSuffix.ReplaceAllString(own.ToolCallID, "") == repeatedIDSuffix.ReplaceAllString(earlier.ToolCallID, "")
 }
 
 // recordedDuration returns the time from the start of a call to its result, or "–" if the events do not say it.
@@ -127,8 +148,8 @@ func recordedDuration(c client.ToolCall) string {
 	return (time.Duration(*c.RecordedMs) * time.Millisecond).String()
 }
 
-// callOutcome returns the status of a call, or "failed" if its result reports an error.
-func callOutcome(c client.ToolCall) string {
+// callStatus returns the status of a call, or "failed" if its result reports an error.
+func callStatus(c client.ToolCall) string {
 	if c.Failed && c.Status == client.CallCompleted {
 		return "failed"
 	}
@@ -157,10 +178,10 @@ func printTools(w io.Writer, calls []client.ToolCall, imported bool) error {
 		}
 		fmt.Fprintln(tw, strings.Join(cells, "\t"))
 	}
-	row("CALL", "TOOL", "STATUS", "OFFSETS", "TOOK", "RUN", "ARGUMENTS", "RESULT")
+	row("CALL", "TOOL", "STATUS", "OFFSETS", "TOOK", "RUN", "ARGUMENTS", "RESULT", "OUTCOME")
 	for _, c := range calls {
-		row(cli.Shorten(c.ToolCallID, 24), cli.Shorten(c.Name, 24), callOutcome(c), cli.Span(c), recordedDuration(c), runsCell(c),
-			cli.Shorten(c.Arguments, 40), cli.Shorten(cli.ResultText(c), 40))
+		row(cli.Shorten(c.ToolCallID, 24), cli.Shorten(c.Name, 24), callStatus(c), cli.Span(c), recordedDuration(c), runsCell(c),
+			cli.Shorten(c.Arguments, 40), cli.Shorten(cli.ResultText(c), 40), cmp.Or(cli.OneLine(string(c.Outcome)), "–"))
 	}
 	return tw.Flush()
 }
