@@ -33,7 +33,7 @@ func (s *session) collectRows(w *fsm.PackWriter) *packRows {
 			s.logger.Warn("a run is too large for the tables of messages and tool calls", "run", r.ID, "bytes", r.Bytes)
 		}
 		rows.runs = append(rows.runs, r.ArchiveRun)
-		return rows.tables.Add(tables.Run{Run: r.Run, Ordinal: r.Ordinal, Transcript: r.Transcript, Tools: r.Tools})
+		return rows.tables.Add(tables.Run{Run: r.Run, Ordinal: r.Ordinal, Transcript: r.Transcript, Tools: r.Tools, OutcomeFacts: r.OutcomeFacts})
 	})
 	return rows
 }

@@ -101,6 +101,29 @@ func TestRows(t *testing.T) {
 	)
 }
 
+func TestOutcomeFactsAreInTheMetadata(t *testing.T) {
+	t.Parallel()
+	whole := projection.NewWholeRun(1, 1<<20)
+	for _, raw := range []string{
+		`{"type":"RUN_STARTED","input":{"resume":[{"interruptId":"i","status":"resolved","payload":{"approved":false,"why":"private"}}]}}`,
+		`{"type":"RUN_FINISHED","outcome":{"type":"interrupt","interrupts":[{"id":"i","reason":"tool_approval","toolCallId":"c\ud83d"}]}}`,
+	} {
+		whole.Apply(event.Record{Raw: []byte(raw)})
+	}
+	runs := sample()
+	runs[1].OutcomeFacts = whole.OutcomeFacts()
+	calls := write(t, runs...)[2]
+	file, err := parquet.OpenFile(bytes.NewReader(calls), int64(len(calls)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	// The hash of the interrupt's id must stay the same, because its decision can be in a file of another version.
+	const want = `[{"run_id":"r2","raised":[{"interrupt":"2yvf2w44u2udh","calls":[{"id":"c\ufffd","role":"approval"}]}],"decisions":[{"interrupt":"2yvf2w44u2udh","verdict":"denies"}]}]`
+	if got, _ := file.Lookup(outcomeFactsKey); got != want {
+		t.Errorf("got  %s\nwant %s", got, want)
+	}
+}
+
 func TestNoRecordsAndNoWithdrawnText(t *testing.T) {
 	t.Parallel()
 	files := write(t, runOf("r",

@@ -2,8 +2,10 @@ package tables
 
 import (
 	"bytes"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/parquet-go/parquet-go"
@@ -37,6 +39,8 @@ type Run struct {
 	// Transcript and Tools are the folds of these kinds over all events of this run, without the earlier runs of
 	// its thread. If they are nil, the run has only its row in the table of runs.
 	Transcript, Tools projection.Fold
+	// OutcomeFacts is the result of [projection.WholeRun.OutcomeFacts].
+	OutcomeFacts []byte
 }
 
 // Writer builds the files of one pack in memory. It keeps only compressed rows. Only one goroutine can use it.
@@ -45,7 +49,14 @@ type Writer struct {
 	messages *table[messageRow]
 	calls    *table[callRow]
 	json     []byte // of the last projection
+
+	outcomeFacts []string // the elements of the array under outcomeFactsKey
 }
+
+// outcomeFactsKey is a key in the metadata of a file of tool_calls. Its value is a JSON array with [Run.OutcomeFacts] of each run that
+// has some. They cannot be a column: DuckDB fails to read all columns if its first file has one that another file lacks. A further
+// table would cost a request for each pack.
+const outcomeFactsKey = "runlog.outcome_facts"
 
 // NewWriter returns a writer without rows.
 func NewWriter() *Writer {
@@ -77,12 +88,19 @@ func (w *Writer) Add(r Run) error {
 	if err != nil {
 		return fmt.Errorf("add run %s to the tables: %w", r.RunID, err)
 	}
+	if r.OutcomeFacts != nil {
+		id, _ := json.Marshal(r.RunID) // it is a string
+		w.outcomeFacts = append(w.outcomeFacts, `{"run_id":`+string(id)+","+wholeCharacters(r.OutcomeFacts[1:]))
+	}
 	return nil
 }
 
 // Close returns the files, in the order of [Keys]. A table without rows also gets a file, because a query fails if
 // it finds no file.
 func (w *Writer) Close() (files [Count][]byte, err error) {
+	if len(w.outcomeFacts) > 0 {
+		w.calls.rows.SetKeyValueMetadata(outcomeFactsKey, "["+strings.Join(w.outcomeFacts, ",")+"]")
+	}
 	for i, finish := range [Count]func() ([]byte, error){w.runs.finish, w.messages.finish, w.calls.finish} {
 		if files[i], err = finish(); err != nil {
 			return [Count][]byte{}, fmt.Errorf("finish the tables: %w", err)
@@ -117,6 +135,7 @@ type table[Row any] struct {
 // library's generic code again.
 type rowWriter[Row any] interface {
 	Write([]Row) (int, error)
+	SetKeyValueMetadata(key, value string)
 	Size() int64
 	Flush() error
 	Close() error

@@ -86,7 +86,12 @@ func TestQueries(t *testing.T) {
 	db.expectAllRows(t, runs)
 }
 
-func isFinishedCalls(block []string) bool { return strings.Contains(block[1], "VIEW finished_calls") }
+// viewsWithFinishedCalls returns the manual's SQL that creates the views of the tables, and finished_calls.
+func viewsWithFinishedCalls(t *testing.T) string {
+	blocks := sqlOf(t, "reference/operations.md")
+	at := slices.IndexFunc(blocks, func(block []string) bool { return strings.Contains(block[1], "VIEW finished_calls") })
+	return sqlOf(t, "howto/inspect.md")[0][1] + blocks[at][1]
+}
 
 // TestFinishedCalls runs the manual's view for audits on drawn threads, and compares it with the calls that their generator knows.
 func TestFinishedCalls(t *testing.T) {
@@ -95,22 +100,26 @@ func TestFinishedCalls(t *testing.T) {
 	c := newCluster(t, 1, "--archive", dir).restart()
 	var want [][]any
 	runs := 0
-	for n, seed := range tier.Seeds(40, 600) {
-		thread, id := conversation.Threads.Example(int(seed)).Write(), fmt.Sprintf("thread-%03d", n)
+	var threads []conversation.Thread
+	for _, seed := range tier.Seeds(40, 600) {
+		troubled := conversation.TroubledThreads.Example(int(seed))
+		troubled.Habits.NoArgsEvents = false // a run that fails before its snapshot would lack the arguments, by which rows are sorted
+		threads = append(threads, conversation.Threads.Example(int(seed)), troubled)
+	}
+	for n, drawn := range threads {
+		thread, id := drawn.Write(), fmt.Sprintf("thread-%04d", n)
 		for i, events := range thread.Runs {
 			c.write(client.NewRun{RunID: event.RunID(fmt.Sprint(id, "-", i)), ThreadID: event.ThreadID(id)}, events...)
 			runs++
 		}
 		for _, call := range thread.Calls {
 			if call.ResultRun >= 0 {
-				want = append(want, []any{id, call.Name, call.Arguments, call.Result, fmt.Sprint(id, "-", call.ResultRun)})
+				want = append(want, []any{id, call.Name, call.Arguments, call.Result, fmt.Sprint(id, "-", call.ResultRun), call.Outcome})
 			}
 		}
 	}
 	c.archiveAll(runs)
-	blocks := sqlOf(t, "reference/operations.md")
-	views := sqlOf(t, "howto/inspect.md")[0][1] + blocks[slices.IndexFunc(blocks, isFinishedCalls)][1]
-	db := database{duckdb, filepath.Join(dir, must(c.Client.Cluster(t.Context()))(t).ClusterID), views}
+	db := database{duckdb, filepath.Join(dir, must(c.Client.Cluster(t.Context()))(t).ClusterID), viewsWithFinishedCalls(t)}
 	db.expect(t, "FROM finished_calls ORDER BY thread_id, (arguments->'n')::INT", want)
 }
 

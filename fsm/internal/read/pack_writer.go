@@ -43,6 +43,8 @@ type FoldedRun struct {
 	Run event.Run
 	// Transcript and Tools are nil if one of them has grown beyond the limit of [PackWriter.Fold].
 	Transcript, Tools projection.Fold
+	// OutcomeFacts is the result of [projection.WholeRun.OutcomeFacts].
+	OutcomeFacts []byte
 }
 
 // NewPackWriter begins a pack. w should be memory or a local file, because a view of the state is open during a write.
@@ -153,7 +155,7 @@ func (p *PackWriter) writeRun(ctx context.Context, packed *event.PackedRun) (end
 		}
 	}
 	if p.folded != nil {
-		run := &FoldedRun{ArchiveRun: archiveRun(src.Run), Run: *src.Run.View()}
+		run := &FoldedRun{ArchiveRun: archiveRun(src.Run), Run: *src.Run.View(), OutcomeFacts: whole.OutcomeFacts()}
 		run.Transcript, run.Tools = whole.Folds()
 		// The error, outcome, usage and result come from the terminal event. If it has no usage, the run's other events give it.
 		if fillTerminal(&run.Run, terminal); run.Run.Usage == nil {
