@@ -93,11 +93,12 @@ func (c *callFacts) setResult(kind resultKind, isCorrection bool) {
 
 // ask records what an interrupt about the call says.
 func (c *callFacts) ask(role subjectRole) {
+	c.keepCutOff()
 	c.needsApproval = c.needsApproval || role != subjectOfInput && role != subjectEnclosing
 	c.isAdvisory = c.isAdvisory || role == subjectOfLabel
 }
 
-// keepCutOff remembers that the tool was cut off, before the result that says so is replaced.
+// keepCutOff remembers that the tool was cut off, before the facts that show it are replaced.
 func (c *callFacts) keepCutOff() {
 	c.mayHaveRun = c.mayHaveRun || c.result == resultInterrupted && !c.needsApproval
 }

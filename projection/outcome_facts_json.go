@@ -39,9 +39,11 @@ type resultJSON struct {
 
 // These names are stored in the tables.
 var (
-	subjectRoleNames = [...]string{subjectOfInput: "input", subjectOfApproval: "approval", subjectReviewed: "approval", subjectEnclosing: "enclosing"}
-	verdictNames     = [...]string{verdictApproves: "approves", verdictUnclear: "unclear", verdictDenies: "denies", verdictCancels: "cancels"}
-	resultKindNames  = [...]string{
+	subjectRoleNames = [...]string{
+		subjectOfInput: "input", subjectOfApproval: "approval", subjectReviewed: "approval", subjectEnclosing: "enclosing", subjectOfLabel: "label",
+	}
+	verdictNames    = [...]string{verdictApproves: "approves", verdictUnclear: "unclear", verdictDenies: "denies", verdictCancels: "cancels"}
+	resultKindNames = [...]string{
 		resultSucceeded: "succeeded", resultFailed: "failed", resultWithheld: "withheld", resultDenial: "denied", resultInterrupted: "interrupted",
 	}
 )

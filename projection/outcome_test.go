@@ -94,6 +94,7 @@ func TestOutcomes(t *testing.T) {
 		"denied, and made anew":      {[]string{asked, decides(no), finishes, nextRun, refund, paid}, "succeeded"},
 		"denied, then at work":       {[]string{asked, decides(no), denial, runFails, decides(yes)}, "open"},
 		"denied, then paid":          {[]string{asked, decides(no), paid, runFails, decides(yes), paid}, "succeeded"},
+		"made anew, and denied late": {[]string{asked, nextRun, refund, cutOff, runFails, decides(no)}, "interrupted"},
 		"the request is cancelled":   {[]string{asked, decides(`"cancelled"`), finishes}, "denied"},
 		"not answered":               {[]string{asked, nextRun, cutOff, finishes}, "denied"},
 		"withheld after a denial":    {[]string{asked, decides(no), gives("c", withheldResult, `"failed":true`)}, "succeeded"},

@@ -54,6 +54,7 @@ func callStories() []callStory {
 		`,{"id":"IDdenied","role":"tool","toolCallId":"ID","content":"denied","metadata":{"denied":true}}]`, 1)
 	asks := []string{refund, interruptWith(`"reason":"tool_approval","toolCallId":"ID"`)}
 	asksForInput := []string{refund, interruptWith(`"reason":"input_required","toolCallId":"ID"`)}
+	labelled := []string{refund, interruptWith(`"reason":"approval","toolCallId":"ID"`)}
 	paid, unmarked := resultOf("ID", "paid", ""), resultOf("ID", "no", "")
 	denial, failure := resultOf("ID", "denied", `"denied":true`), resultOf("ID", "declined", `"failed":true`)
 	cutOff := resultOf("ID", `{"status":"interrupted","reason":"host_lost"}`, `"interrupted":true`)
@@ -87,6 +88,8 @@ func callStories() []callStory {
 		story("approved-then-denied", interrupted, asks, run(approves, fails), run(denies, denial)),
 		story("input", succeeded, asksForInput, run(denies, unmarked)),
 		story("input-ignored", interrupted, asksForInput, run(notAnswered)),
+		story("labelled", succeeded, labelled, run(denies, unmarked)),
+		story("labelled-ignored", denied, labelled, run(notAnswered)),
 		story("id-returns", succeeded, asks, run(callOf("ID", "weather"), paid)),
 		{"reviewed", []event.CallOutcome{succeeded, denied}, [][]string{
 			{refund, callOf("ID-b", "refund"), interruptWith(`"reason":"input_required","message":` + strconv.Quote(review))},
