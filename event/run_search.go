@@ -102,4 +102,6 @@ type ModelUsage struct {
 	OutputTokens uint64 `json:"outputTokens"`
 	// CachedInputTokens are a part of InputTokens.
 	CachedInputTokens uint64 `json:"cachedInputTokens,omitempty"`
+	// CacheWriteInputTokens are the part of InputTokens that the provider has put into its cache. Only the search index has them.
+	CacheWriteInputTokens uint64 `json:"-"`
 }

@@ -20,6 +20,8 @@ type Tally struct {
 
 	// Number is that of the run in its thread, from 1, or 0 if it is not known.
 	Number uint64
+	// EndedAt is the time of the run's terminal event, or 0.
+	EndedAt event.Time
 
 	decisions []decision
 	end       runEnd[CallKey]
@@ -84,6 +86,7 @@ type Tallier struct {
 	late               lateResults
 	decisions          []decision
 	end                runEnd[CallKey]
+	endedAt            event.Time
 	usage              []event.ModelUsage // of the terminal event
 	spent              Spending           // the tokens in the step records
 }
@@ -145,8 +148,9 @@ func (t *Tallier) countCallsAndTokens(f eventFields, now moment) {
 	case f.typ == event.TypeRunStarted:
 		t.decisions = f.decisions()
 	case f.typ.Terminal():
+		t.usage, t.endedAt = usageOf(f.get(fUsage)), now.at
 		end := f.runEnd(t.tools.openCalls)
-		t.usage, t.end = usageOf(f.get(fUsage)), withCalls(&end, func(id string) (CallKey, bool) { return callKey(id), true })
+		t.end = withCalls(&end, func(id string) (CallKey, bool) { return callKey(id), true })
 	}
 }
 
@@ -184,7 +188,8 @@ func (t *Tallier) Size() int {
 
 // Tally returns the tally of the records so far. Later records do not change it.
 func (t *Tallier) Tally() *Tally {
-	out := &Tally{Usage: t.usage, Calls: make([]TalliedCall, len(t.tools.list)), Untitled: t.untitled, decisions: t.decisions, end: t.end}
+	out := &Tally{Usage: t.usage, Calls: make([]TalliedCall, len(t.tools.list)), Untitled: t.untitled}
+	out.EndedAt, out.decisions, out.end = t.endedAt, t.decisions, t.end
 	out.Title, out.threadTitle, out.Late = t.title, t.threadTitle, t.late.all()
 	if t.reading != nil {
 		out.Title, out.threadTitle = t.reading.titles()

@@ -12,6 +12,7 @@ import (
 // has no version, because the index has one.
 //
 //	number        uvarint
+//	ended at      varint
 //	started       count uvarint, then a call key uint64 for each
 //	calls         count uvarint, then for each: name, failed flag, interrupted flag, waiting uvarint, two durations varint,
 //	              kind of the result uint8
@@ -19,12 +20,14 @@ import (
 //	              streamed flag, kind uint8
 //	decisions     see writeDecisions
 //	end           see writeRunEnd
-//	usage         count uvarint, then for each: provider, model, and input, output and cached tokens as uvarints
+//	usage         count uvarint, then for each: provider, model, and the tokens of input, output, cache reads and cache writes
+//	              as uvarints
 
 // EncodeCounts returns the calls, the late results and the usage in their stored form.
 func (t *Tally) EncodeCounts() []byte {
 	var w encoding.Writer
 	w.Uvarint(t.Number)
+	w.Varint(int64(t.EndedAt))
 	writeCallKeys(&w, t.Started)
 	w.Uvarint(uint64(len(t.Calls)))
 	for _, c := range t.Calls {
@@ -55,6 +58,7 @@ func (t *Tally) EncodeCounts() []byte {
 		w.Uvarint(u.InputTokens)
 		w.Uvarint(u.OutputTokens)
 		w.Uvarint(u.CachedInputTokens)
+		w.Uvarint(u.CacheWriteInputTokens)
 	}
 	return w.B
 }
@@ -81,7 +85,7 @@ const maxDecodedNames = 4096
 func (d *CountsDecoder) Decode(data []byte) (*Tally, error) {
 	r, t := encoding.Read(data), &d.tally
 	t.Calls, t.waiting, t.Late, t.Usage, t.Untitled = t.Calls[:0], t.waiting[:0], t.Late[:0], t.Usage[:0], true
-	t.Number, t.Started = r.Uvarint(), appendCallKeys(t.Started[:0], &r)
+	t.Number, t.EndedAt, t.Started = r.Uvarint(), event.Time(r.Varint()), appendCallKeys(t.Started[:0], &r)
 	for range r.Count(7) { // the argument is the least size of an element
 		// The fields are Name, Failed, Interrupted, Waiting, LoggedMs, RecordedMs and result. Waiting is 0 if the call has its result.
 		c := TalliedCall{d.intern(r.Bytes()), r.Flag(), r.Flag(), CallKey(r.Uvarint()), r.Varint(), r.Varint(), resultKind(r.Byte())}
@@ -93,10 +97,10 @@ func (d *CountsDecoder) Decode(data []byte) (*Tally, error) {
 		t.Late = append(t.Late, LateResult{CallKey(r.Uint64()), r.Flag(), r.Flag(), r.Flag(), r.Varint(), r.Flag(), resultKind(r.Byte())})
 	}
 	t.decisions, t.end = readDecisions(&r), readRunEnd(&r)
-	for range r.Count(5) {
+	for range r.Count(6) {
 		t.Usage = append(t.Usage, event.ModelUsage{
 			Provider: d.intern(r.Bytes()), Model: d.intern(r.Bytes()),
-			InputTokens: r.Uvarint(), OutputTokens: r.Uvarint(), CachedInputTokens: r.Uvarint(),
+			InputTokens: r.Uvarint(), OutputTokens: r.Uvarint(), CachedInputTokens: r.Uvarint(), CacheWriteInputTokens: r.Uvarint(),
 		})
 	}
 	if r.Err() != nil || len(r.Rest()) > 0 {

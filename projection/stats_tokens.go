@@ -64,6 +64,7 @@ func AddTokens(a, b uint64) uint64 { return min(a+b, maxTokens) }
 func AddUsage(sum *event.ModelUsage, u event.ModelUsage) {
 	sum.InputTokens, sum.OutputTokens = AddTokens(sum.InputTokens, u.InputTokens), AddTokens(sum.OutputTokens, u.OutputTokens)
 	sum.CachedInputTokens = AddTokens(sum.CachedInputTokens, u.CachedInputTokens)
+	sum.CacheWriteInputTokens = AddTokens(sum.CacheWriteInputTokens, u.CacheWriteInputTokens)
 }
 
 // usageOf reads the usage of a terminal event or a step record. Lenient runs can have one object instead of the list.
@@ -91,5 +92,6 @@ func modelUsage(raw []byte) event.ModelUsage {
 	return event.ModelUsage{
 		Provider: goString(scan.Member(raw, "provider")), Model: goString(scan.Member(raw, "model")),
 		InputTokens: tokens("inputTokens"), OutputTokens: tokens("outputTokens"), CachedInputTokens: tokens("cachedInputTokens"),
+		CacheWriteInputTokens: tokens("cacheWriteInputTokens"),
 	}
 }
