@@ -913,7 +913,7 @@ paths:
         - {name: prefix, in: query, description: The beginning of the thread id., schema: {type: string}}
         - {name: threadId, in: query, description: Only the interrupts of this thread., schema: {$ref: "#/components/schemas/Id"}}
         - {name: agent, in: query, description: Only the interrupts that runs of this agent have asked., schema: {$ref: "#/components/schemas/Id"}}
-        - {name: outcomes, in: query, description: "With true, each entry has callOutcome and resultRunId. The node then reads a branch for each thread of the page.", schema: {type: boolean, default: false}}
+        - {name: outcomes, in: query, description: "With true, each entry has callOutcome and resultRunId, as far as the newest branch of its thread has the call. Of several reviewed calls, the first that may have run counts. The node then reads a branch for each thread of the page.", schema: {type: boolean, default: false}}
         - {name: limit, in: query, description: A page also ends after 4 MiB., schema: {type: integer, minimum: 1, maximum: 1000, default: 100}}
         - {name: cursor, in: query, description: The nextCursor of the previous page., schema: {type: string}}
         - $ref: "#/components/parameters/MinToken"

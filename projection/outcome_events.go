@@ -1,7 +1,6 @@
 package projection
 
 import (
-	"bytes"
 	"slices"
 
 	"github.com/cespare/xxhash/v2"
@@ -15,13 +14,27 @@ import (
 // withheldResult is what runlog's packages write instead of a result that the program's checks have not passed.
 const withheldResult = `{"status":"withheld","detail":"The tool has finished, but its result is withheld."}`
 
+// standInResults are the texts that runlog writes instead of a tool's result. They count without their metadata, which the
+// middleware of a framework or a snapshot can drop.
+var standInResults = map[string]resultKind{
+	withheldResult: resultWithheld,
+	`{"status":"interrupted","reason":"host_lost"}`:    resultInterrupted,
+	`{"status":"interrupted","reason":"timeout"}`:      resultInterrupted,
+	`{"status":"interrupted","reason":"cancelled"}`:    resultInterrupted,
+	`{"status":"interrupted","reason":"not_answered"}`: resultInterrupted,
+}
+
+// maxStandInBytes is the size of the longest of these as a JSON string, if an encoder escapes each character.
+const maxStandInBytes = len(`\u0000`)*len(withheldResult) + len(`""`)
+
 // kindOfResult takes the content and the metadata of a result as JSON. hasError says that its message has AG-UI's field error.
 func kindOfResult(content, metadata []byte, hasError bool) resultKind {
-	// An encoder can escape each character of the text, but a longer result need not be decoded.
-	mayBeWithheld := scan.IsString(content) && len(content) > len(withheldResult) && len(content) <= len(`\u0000`)*len(withheldResult)+2
+	if len(content) <= maxStandInBytes && scan.IsString(content) {
+		if kind, isStandIn := standInResults[string(keyBytes(content))]; isStandIn {
+			return kind
+		}
+	}
 	switch {
-	case mayBeWithheld && bytes.Contains(content, []byte("withheld")) && string(keyBytes(content)) == withheldResult:
-		return resultWithheld
 	case string(scan.Member(metadata, "interrupted")) == "true":
 		return resultInterrupted
 	case string(scan.Member(metadata, "denied")) == "true", textOf(scan.Member(metadata, "tanstack"), "toolResultOutcome") == "denied":
@@ -41,7 +54,7 @@ func (m *message) resultKind() resultKind {
 	if m.meta.set {
 		metadata = m.meta.appendJSON(nil)
 	}
-	if m.kind == contentText && bytes.Contains(m.text, []byte("withheld")) {
+	if m.kind == contentText && len(m.text) <= maxStandInBytes {
 		content = m.appendContent(nil)
 	}
 	return kindOfResult(content, metadata, len(m.errorText) > len(`""`))

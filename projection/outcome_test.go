@@ -79,6 +79,7 @@ func TestOutcomes(t *testing.T) {
 		"a retry gives the result":   {[]string{runFails, nextRun, paid}, "succeeded"},
 		"a policy denies":            {[]string{denial}, "denied"},
 		"TanStack AI denies":         {[]string{gives("c", "no", `"tanstack":{"state":"output-error","toolResultOutcome":"denied"}`)}, "denied"},
+		"middleware drops the mark":  {[]string{gives("c", `{"status":"interrupted","reason":"host_lost"}`, "")}, "interrupted"},
 		"a correction":               {[]string{paid, broken}, "failed"},
 		"undecided":                  {[]string{asked, nextRun, runFails}, "waiting"},
 		"approved, and at work":      {[]string{asked, decides(yes)}, "open"},

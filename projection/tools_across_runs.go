@@ -143,10 +143,40 @@ func SetCallOutcome(interrupt *event.ListedInterrupt, tools Fold) {
 	}
 	at := 0
 	if textOf(interrupt.Interrupt.Interrupt, "toolCallId") == "" {
-		effects := []event.CallOutcome{event.CallSucceeded, event.CallFailed, event.CallInterrupted}
-		at = max(0, slices.IndexFunc(r.subjects, func(s subject[string]) bool { return slices.Contains(effects, t.outcomes.outcome(s.call)) }))
+		at = max(0, slices.IndexFunc(r.subjects, func(s subject[string]) bool { return mayHaveEffect(t.outcomes.outcome(s.call)) }))
 	}
 	if c := t.byID[r.subjects[at].call]; c != nil {
 		interrupt.CallOutcome, interrupt.ResultRunID = t.outcome(c), event.RunID(goString([]byte(c.resultRun)))
 	}
+}
+
+// HasDeniedCall reports whether a tool history has a call with the outcome [event.CallDenied].
+func HasDeniedCall(tools Fold) bool {
+	t := tools.(*toolsFold)
+	return slices.ContainsFunc(t.list, func(c *toolCall) bool { return t.outcome(c) == event.CallDenied })
+}
+
+// CorrectDenials changes the tool history of a branch. A denied call gets its outcome from that of the thread, if its tool may have
+// run there.
+func CorrectDenials(branch, thread Fold) {
+	type start struct {
+		run    string
+		offset event.Offset
+	}
+	b, t := branch.(*toolsFold), thread.(*toolsFold)
+	effects := make(map[start]*callFacts) // the id of a call can differ between the two
+	for _, c := range t.list {
+		if mayHaveEffect(t.outcome(c)) {
+			effects[start{c.run, c.started.offset}] = t.outcomes.facts(keyOf(c.id))
+		}
+	}
+	for _, c := range b.list {
+		if facts := effects[start{c.run, c.started.offset}]; facts != nil && b.outcome(c) == event.CallDenied {
+			*b.outcomes.facts(keyOf(c.id)) = *facts
+		}
+	}
+}
+
+func mayHaveEffect(outcome event.CallOutcome) bool {
+	return outcome == event.CallSucceeded || outcome == event.CallFailed || outcome == event.CallInterrupted
 }

@@ -68,6 +68,7 @@ func callStories() []callStory {
 		story("plain", succeeded, run(refund, paid)),
 		story("broken", failed, run(refund, failure)),
 		story("lost", interrupted, run(refund, cutOff)),
+		story("lost-without-mark", interrupted, run(refund, strings.Replace(cutOff, `"interrupted":true`, "", 1))),
 		story("snapshot-without-mark", failed, run(refund, failure, snapshot)),
 		story("late-snapshot-without-mark", failed, asks, run(approves, failure, snapshot)),
 		story("withheld", succeeded, asks, run(approves, withheld)),

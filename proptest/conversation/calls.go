@@ -34,6 +34,7 @@ func (b *builder) stepsOf(parent object, id string, call Call) []func() {
 		func() { b.send("TOOL_CALL_END", object{"toolCallId": id}) },
 		func() {
 			result := b.expectResult(entry, "completed", call.Result)
+			entry["outcome"] = "succeeded"
 			if b.server.MessageSnapshots && b.server.NoResultEvents {
 				delete(entry, "resultMessageId") // the next snapshot decides it
 				return
@@ -48,6 +49,7 @@ func (b *builder) startCall(parent object, id string, arguments Text) (entry obj
 	calls, _ := parent["toolCalls"].([]object)
 	parent["toolCalls"] = append(calls, object{"id": id, "type": "function", "function": object{"name": "search", "arguments": arguments.whole()}})
 	entry = object{"toolCallId": id, "name": "search", "arguments": arguments.whole(), "parentMessageId": parent["id"], "status": "streaming"}
+	entry["outcome"] = "interrupted" // unless the call gets a result or an interrupt before the run ends
 	b.tools = append(b.tools, entry)
 	return entry
 }

@@ -32,7 +32,8 @@ func (b *builder) end(ending Ending) object {
 		b.send("RUN_FINISHED", object{"result": result})
 		return object{"status": "completed", "result": result}
 	case Waiting:
-		b.startLastCall()["status"] = "pending"
+		call := b.startLastCall()
+		call["status"], call["outcome"] = "pending", "waiting"
 		outcome := object{"type": "interrupt", "interrupts": []object{{"id": "approval", "reason": "tool_call", "toolCallId": lastCall}}}
 		b.send("TOOL_CALL_END", object{"toolCallId": lastCall})
 		b.send("RUN_FINISHED", object{"outcome": outcome})

@@ -49,6 +49,9 @@ func (rd *ProjectionReader) foldBranchOnce(ctx context.Context, id event.RunID, 
 		to = *at
 	}
 	fold, err := rd.foldRuns(ctx, runs, kind, to)
+	if err == nil && kind == projection.KindTools {
+		err = rd.correctDenials(ctx, fold, all, runs, to)
+	}
 	out = projection.ThreadFold{Folds: []projection.Fold{fold}, Runs: threadRuns(runs), Missing: missing, Queued: queuedBefore(all, id)}
 	out.Deleted = deletedOnBranch(all, runs)
 	out.Runs[len(runs)-1].Tail = to

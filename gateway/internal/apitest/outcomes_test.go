@@ -53,6 +53,24 @@ func TestListedInterruptsShowTheNewestBranch(t *testing.T) {
 	h.has(listed(), "interrupts.0.interruptId", `"q"`, "interrupts.0.callOutcome", "")
 }
 
+func TestDenialOnAnotherBranchHidesNoPayment(t *testing.T) {
+	t.Parallel()
+	h := start(t)
+	for thread, first := range map[string]struct{ decision, result, want string }{
+		"paid":    {approved, callResult, `"succeeded"`},
+		"cut-off": {approved, custom(1), `"interrupted"`},
+		"denied":  {`"status":"resolved","payload":{"approved":false}`, callResult, `"denied"`},
+	} {
+		h.must(200, "POST", "/v1/runs/"+thread+"-asks/events", refundInterrupt(thread, `,"metadata":{"runlog.expects":"approval"}`))
+		h.must(200, "POST", "/v1/runs/"+thread+"-fails/events", turnIn(thread, first.decision, first.result, turnFails))
+		denies := fmt.Sprintf(`{"runId":"%s-denies","parentRunId":"%[1]s-asks",`, thread)
+		h.must(201, "POST", "/v1/runs", denies+resumeIn(thread, `"status":"resolved","payload":{"approved":false}`)[1:])
+		h.append(thread+"-denies", callResult, turnEnds)
+		h.has(h.get("/v1/runs/"+thread+"-denies/tools?scope=branch"), "runIds.#", "2", "toolCalls.0.outcome", first.want)
+		h.has(h.get("/v1/interrupts?outcomes=true&status=resolved&threadId="+thread), "interrupts.0.callOutcome", first.want)
+	}
+}
+
 func TestListedReviewShowsTheCallThatHasRun(t *testing.T) {
 	t.Parallel()
 	h := start(t)
