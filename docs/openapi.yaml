@@ -228,7 +228,7 @@ paths:
                   runId: {$ref: "#/components/schemas/Id"}
                   offset: {$ref: "#/components/schemas/Number"}
                   toolCalls: {type: array, items: {$ref: "#/components/schemas/ToolCall"}}
-                  relatedCalls: {type: array, description: "With related=true: the calls that this run shares with other runs. It is absent if the credential may not read the thread.", items: {$ref: "#/components/schemas/ToolCall"}}
+                  relatedCalls: {type: array, description: "With related=true: the calls that this run shares with other runs. A result in the input counts only after its last assistant message, and one in a snapshot only after its last user message. The list is absent if the credential may not read the thread.", items: {$ref: "#/components/schemas/ToolCall"}}
                   runIds: &branchRunIds {type: array, description: "With scope=branch: the runs of the branch, the oldest first.", items: {$ref: "#/components/schemas/Id"}}
                   missingRunId: {$ref: "#/components/schemas/MissingRunId"}
         "304": {$ref: "#/components/responses/NotModified"}
@@ -1000,7 +1000,7 @@ paths:
       summary: Count runs, tool calls and tokens.
       description: >-
         The duration of a call is that of its step, or else the time until a result in the same run. Interrupted calls
-        have none. A failure counts for the tool, also in a later run and before a retry. If complete is false,
+        have none. Each call counts once, with its outcome, also if a later run has given it. If complete is false,
         ask again, or send since as until to count the older runs. A child counts only if it matches the filters itself.
         threadPrefix selects callers with their children.
       parameters:

@@ -11,8 +11,9 @@ import (
 // Statistics adds up the [Tally] of many runs: runs by status, calls and durations by tool, and tokens by model. Only one
 // goroutine can use it.
 //
-// A call that several runs have streamed counts in the first of them, with its outcome and duration after the last. So the
-// statistics of two periods add up.
+// A call counts in the run that has made it, with its last outcome and duration. So the statistics of two periods add up. A run
+// that streams an open call again without resuming an interrupt counts as making it. Otherwise the calls of every run could
+// belong to earlier ones, which a request would have to read.
 type Statistics struct {
 	runs  map[event.Status]uint64
 	tools toolCounts

@@ -13,7 +13,7 @@ import (
 // ThreadTally is the tally of one run among those of its thread.
 type ThreadTally struct {
 	*Tally
-	// Counted says that the calls that this run has made count. Any other run only tells what has become of them, and which
+	// Counted says that the calls that this run has made count: see [Statistics]. Any other run only tells what has become of them, and which
 	// calls of later runs are not new.
 	Counted bool
 	// Imported makes the recorded durations count, because the times of the log are those of the import.
@@ -81,6 +81,9 @@ func (f *callFollower) addCall(n int, run ThreadTally, i int) {
 	isOpen := known && f.calls[at].resultRun < 0 && f.calls[at].run != n
 	if isOpen && run.hasID(i) && !namesOtherTool(f.calls[at].name, made.Name) {
 		f.outcomes.resume(at)
+		if !run.Resumes() {
+			f.calls[at].isCounted = run.Counted
+		}
 	} else {
 		if isOpen {
 			f.outcomes.abandon(at)

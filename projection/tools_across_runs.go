@@ -29,16 +29,21 @@ func (t *toolsFold) useInRun(c *toolCall) *laterUse {
 	return &c.laterUses[len(c.laterUses)-1]
 }
 
-// endsWithResults reports whether a list of messages has a tool result after its last reply. The results before that reply are
-// the history of a client that sends all its messages.
-func endsWithResults(messages []byte) (has bool) {
+// noteOtherResults sets continuesEarlierRun if a list of messages has a result for a call that the run has not made. Only the
+// results after the last message with the role after count, because a list can repeat the whole history.
+func (t *toolsFold) noteOtherResults(messages []byte, after string) {
+	if t.run != "" || t.forTally || t.continuesEarlierRun {
+		return // only the history of one run needs this
+	}
 	list := scan.Elements(messages)
 	for m, ok := list.Next(); ok; m, ok = list.Next() {
-		if role := textOf(m, "role"); role == "tool" || role == "assistant" {
-			has = role == "tool"
+		switch textOf(m, "role") {
+		case after:
+			t.continuesEarlierRun = false
+		case "tool":
+			t.continuesEarlierRun = t.continuesEarlierRun || t.byID[textOf(m, "toolCallId")] == nil
 		}
 	}
-	return has
 }
 
 // CallSelection selects calls from a tool history, and says in which form they are written.

@@ -16,10 +16,7 @@ import (
 
 // inputResults reads the results of tools that the frontend has executed. They arrive in the messages of a later run's input.
 func (t *toolsFold) inputResults(messages []byte, now moment) {
-	// Only the history of one run needs to know this, so a long thread does not read each input once more.
-	if t.run == "" && !t.forTally && endsWithResults(messages) {
-		t.continuesEarlierRun = true
-	}
+	t.noteOtherResults(messages, "assistant")
 	for c, m := range t.listedResults(messages, func(c *toolCall) bool { return c.resulted == nil }) {
 		t.setResult(c, m.id, m.appendContent(nil), m.resultKind(), now)
 		c.failed = m.reportsFailure()
@@ -50,6 +47,7 @@ func (c *toolCall) lacksArguments() bool { return c.inRun && len(c.args) == 0 }
 
 // snapshotResults reads the results in a MESSAGES_SNAPSHOT. Some servers report results only in this way.
 func (t *toolsFold) snapshotResults(f *eventFields, now moment) {
+	t.noteOtherResults(f.get(fMessages), "user")
 	for c, m := range t.listedResults(f.get(fMessages), func(c *toolCall) bool { return c.resulted == nil || c.provisional }) {
 		content := m.appendContent(nil)
 		if c.provisional && string(content) == c.result && m.reportsFailure() == c.failed {

@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -74,13 +73,10 @@ func callsOfSteps(ctx context.Context, cl *client.Client, id event.RunID, steps 
 	}
 	shared, _ := cl.Tools(ctx, id, client.View{At: &own.Offset, Related: true}) // without them, a step keeps its own label
 	for i := range shared.RelatedCalls {
-		shared.RelatedCalls[i].ToolCallID = repeatedIDSuffix.ReplaceAllString(shared.RelatedCalls[i].ToolCallID, "")
+		shared.RelatedCalls[i].ToolCallID = idInEvents(shared.RelatedCalls[i])
 	}
 	return append(shared.RelatedCalls, own.ToolCalls...), nil
 }
-
-// repeatedIDSuffix matches what a projection adds to a repeated id. A step has the id without it.
-var repeatedIDSuffix = regexp.MustCompile(`(--r?\d+)+$`)
 
 // retryNames returns the names that `runlog retry --from` accepts for a failed run: those of the agent's top-level steps. If the run
 // is itself a retry, the steps of the runs before it come first, as far as these runs can be read.

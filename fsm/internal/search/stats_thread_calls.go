@@ -24,8 +24,16 @@ const neighbourRuns = 10
 
 // scannedRun is a run of a thread whose calls are not counted yet.
 type scannedRun struct {
-	number uint64                 // in its thread
-	calls  projection.ThreadTally // its Tally is nil if the run does not matter for any call
+	number    uint64 // in its thread
+	startedAt event.Time
+	// needsLater says that later runs can have results for its calls, and that the filter can omit them.
+	needsLater bool
+	calls      projection.ThreadTally // its Tally is nil if the run does not matter for any call
+}
+
+// needsEarlier reports whether the calls that a run has streamed can belong to earlier runs.
+func (run *scannedRun) needsEarlier() bool {
+	return run.calls.Counted && run.calls.Resumes() && len(run.calls.Calls) > 0
 }
 
 // mayOmitLaterRuns reports whether a filter can select a run without selecting the later runs of its thread.
@@ -37,7 +45,7 @@ func mayOmitLaterRuns(filter *event.RunFilter) bool {
 func (c *statsRequest) addToThread(ctx context.Context, threadID []byte, r *foundRun, calls projection.ThreadTally) error {
 	later := c.threads[event.ThreadID(threadID)]
 	// Many threads have one run. They need no copy of its tally.
-	if isWhole := calls.Number == 1 && later == nil && !(calls.AwaitsLaterRuns() && mayOmitLaterRuns(c.filter)); isWhole {
+	if isWhole := calls.Number == 1 && later == nil && !c.needsLaterRuns(r, calls.Tally); isWhole {
 		c.sum.AddCalls([]projection.ThreadTally{calls})
 		return nil
 	}
@@ -54,11 +62,21 @@ func (c *statsRequest) addToThread(ctx context.Context, threadID []byte, r *foun
 	return c.countThread(ctx, thread, append(later, run))
 }
 
+// needsLaterRuns reports whether the scan can miss a later result for a call of a run. A call with a result runs again only if
+// its run has not finished, in a retry or after its interrupt has reopened.
+func (c *statsRequest) needsLaterRuns(r *foundRun, tally *projection.Tally) bool {
+	return mayOmitLaterRuns(c.filter) && (tally.Waits() || !hasFinished(r) && tally.AwaitsLaterRuns())
+}
+
+func hasFinished(r *foundRun) bool {
+	return r.status == event.StatusCompleted || r.status == event.StatusWaiting
+}
+
 // keep copies what the calls of a thread need from a run, because a tally is valid only until the next one is read.
 func (c *statsRequest) keep(r *foundRun, calls projection.ThreadTally) (scannedRun, error) {
-	run := scannedRun{number: calls.Number}
+	run := scannedRun{number: calls.Number, startedAt: r.startedAt, needsLater: c.needsLaterRuns(r, calls.Tally)}
 	// The decisions of a run that has not left its thread's queue have reached no host.
-	if hasHadTurn := r.status == event.StatusCompleted || r.status == event.StatusWaiting; calls.Resumes() && !hasHadTurn {
+	if calls.Resumes() && !hasFinished(r) {
 		if exists, err := c.readHead(r); !exists || r.head.Dispatch.QueuedOrSkipped() {
 			return run, err
 		}
@@ -71,8 +89,21 @@ func (c *statsRequest) keep(r *foundRun, calls projection.ThreadTally) (scannedR
 
 // countRemainingThreads counts the calls of the threads whose first runs the scan has not met.
 func (c *statsRequest) countRemainingThreads(ctx context.Context) error {
+	// Runs of the same time are in the same file of the index, and only a few files are open at once.
+	byTime := func(a, b event.ThreadID) int {
+		return cmp.Compare(c.threads[a][0].startedAt, c.threads[b][0].startedAt)
+	}
+	var needNeighbours []event.ThreadID
 	for thread, runs := range c.threads { // in any order: only sums come of it
-		if err := c.countThread(ctx, thread, runs); err != nil {
+		if slices.ContainsFunc(runs, func(run scannedRun) bool { return run.needsEarlier() || run.needsLater }) {
+			needNeighbours = append(needNeighbours, thread)
+		} else if err := c.countThread(ctx, thread, runs); err != nil {
+			return err
+		}
+	}
+	slices.SortFunc(needNeighbours, byTime)
+	for _, thread := range needNeighbours {
+		if err := c.countThread(ctx, thread, c.threads[thread]); err != nil {
 			return err
 		}
 	}
@@ -81,9 +112,9 @@ func (c *statsRequest) countRemainingThreads(ctx context.Context) error {
 
 // countThread counts the calls of a thread. runs are those that the scan has met.
 func (c *statsRequest) countThread(ctx context.Context, thread event.ThreadID, runs []scannedRun) error {
-	byNumber := func(a, b scannedRun) int { return cmp.Compare(a.number, b.number) }
+	byNumber := func(a, b scannedRun) int { return compareNumber(a, b.number) }
 	slices.SortFunc(runs, byNumber)
-	for _, number := range missingNeighbours(runs, mayOmitLaterRuns(c.filter)) {
+	for _, number := range missingNeighbours(runs) {
 		run, exists, err := c.readNeighbour(ctx, thread, number)
 		if err != nil {
 			return err
@@ -106,27 +137,26 @@ func (c *statsRequest) countThread(ctx context.Context, thread event.ThreadID, r
 
 // missingNeighbours returns the numbers of the runs that can share a call with a counted one, and are not among runs. Both lists
 // are in ascending order.
-func missingNeighbours(runs []scannedRun, mayLackLater bool) (missing []uint64) {
-	next, scanned := uint64(1), runs // next is the lowest number that was not looked at yet
+func missingNeighbours(runs []scannedRun) (missing []uint64) {
 	for _, run := range runs {
-		if !run.calls.Counted || len(run.calls.Calls) == 0 {
-			continue
+		first, last := run.number, run.number
+		if run.needsEarlier() {
+			first = max(run.number, neighbourRuns+1) - neighbourRuns
 		}
-		last := run.number
-		if mayLackLater && run.calls.AwaitsLaterRuns() {
+		if run.calls.Counted && run.needsLater {
 			last += neighbourRuns
 		}
-		for next = max(next, run.number-min(run.number, neighbourRuns)); next <= last; next++ {
-			for len(scanned) > 0 && scanned[0].number < next {
-				scanned = scanned[1:]
-			}
-			if len(scanned) == 0 || scanned[0].number != next {
-				missing = append(missing, next)
+		for number := first; number <= last && first < last; number++ {
+			if _, isScanned := slices.BinarySearchFunc(runs, number, compareNumber); !isScanned {
+				missing = append(missing, number)
 			}
 		}
 	}
-	return missing
+	slices.Sort(missing)
+	return slices.Compact(missing)
 }
+
+func compareNumber(run scannedRun, number uint64) int { return cmp.Compare(run.number, number) }
 
 // readNeighbour reads a run that does not count. It has no tally if it is deleted or cannot be read.
 func (c *statsRequest) readNeighbour(ctx context.Context, thread event.ThreadID, number uint64) (run scannedRun, exists bool, err error) {

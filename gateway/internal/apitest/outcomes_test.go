@@ -35,6 +35,26 @@ func TestRelatedCalls(t *testing.T) {
 	}
 }
 
+func TestResultInASnapshotRelatesItsCall(t *testing.T) {
+	t.Parallel()
+	h := start(t)
+	h.must(200, "POST", "/v1/runs/calls/events", turnIn("t", "", callOf("c", "locate", "{}"), turnEnds))
+	h.must(200, "POST", "/v1/runs/answers/events", turnIn("t", "", `{"type":"MESSAGES_SNAPSHOT","messages":[{"id":"c","role":"assistant","toolCalls":[`+
+		`{"id":"c","type":"function","function":{"name":"locate","arguments":"{}"}}]},{"id":"r","role":"tool","toolCallId":"c","content":"Oslo"},`+
+		`{"id":"a","role":"assistant","content":"You are in Oslo."}]}`, turnEnds))
+	h.has(h.get("/v1/runs/answers/tools?related=true"), "relatedCalls.#.result", `["Oslo"]`)
+}
+
+func TestPeriodsAddUpIfARunMakesAnOpenCallAnew(t *testing.T) {
+	t.Parallel()
+	h := start(t)
+	h.must(200, "POST", "/v1/runs/first/events", turnIn("t", "", callOf("c", "refund", "{}"), turnFails))
+	h.must(200, "POST", "/v1/runs/second/events", turnIn("t", "", callOf("c", "refund", "{}"), callResult, turnEnds))
+	for filter, want := range map[string]string{"": "[1]", "&status=failed": "[]", "&status=completed": "[1]"} {
+		h.has(h.get("/v1/stats?since=0"+filter), "tools.#.calls", want)
+	}
+}
+
 func TestListedInterruptsShowTheNewestBranch(t *testing.T) {
 	t.Parallel()
 	h := start(t)
