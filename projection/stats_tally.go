@@ -83,6 +83,7 @@ type Tallier struct {
 	title, threadTitle string
 	untitled           bool
 	tools              *toolsFold
+	dropsArguments     bool
 	late               lateResults
 	decisions          []decision
 	end                runEnd[CallKey]
@@ -141,9 +142,19 @@ func (t *Tallier) apply(f eventFields, r event.Record) {
 
 // countCallsAndTokens takes the calls, results and tokens from an event. It changes f, so it gets a copy.
 func (t *Tallier) countCallsAndTokens(f eventFields, now moment) {
+	if t.dropsArguments {
+		f.drop(fDelta)
+	}
 	t.tools.ids.apply(&f) // keeps the ids of calls unique, if the run uses one again
 	t.late.apply(&f, t.tools)
 	t.tools.apply(&f, now)
+	// An interrupt can name an open call by its arguments. It is part of one event, so it cannot repeat more than this.
+	if !t.dropsArguments && t.tools.Size() > event.MaxEventBytes {
+		t.dropsArguments = true
+		for _, c := range t.tools.list {
+			t.tools.dropArguments(c)
+		}
+	}
 	switch {
 	case f.typ == event.TypeRunStarted:
 		t.decisions = f.decisions()

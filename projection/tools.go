@@ -204,12 +204,17 @@ func (t *toolsFold) resume(c *toolCall, now moment) {
 func (t *toolsFold) appendArguments(key, body []byte) {
 	if c := t.byID[string(key)]; c != nil {
 		if c.restarted {
-			t.bytes -= len(c.args)
-			c.args, c.restarted = nil, false
+			t.dropArguments(c)
+			c.restarted = false
 		}
 		c.args = append(c.args, body...)
 		t.bytes += len(body)
 	}
+}
+
+func (t *toolsFold) dropArguments(c *toolCall) {
+	t.bytes -= len(c.args)
+	c.args = nil
 }
 
 func (t *toolsFold) end(key []byte, now moment) {
@@ -237,8 +242,8 @@ func (t *toolsFold) applyResult(f *eventFields, now moment) {
 	}
 	content := f.get(fContent)
 	if t.forTally {
-		t.bytes -= len(c.args)
-		c.args, content = nil, nil
+		t.dropArguments(c)
+		content = nil
 	}
 	t.setResult(c, message, content, kind, now)
 	c.interrupted = string(scan.Member(f.get(fMetadata), "interrupted")) == "true"
