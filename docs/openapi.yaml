@@ -255,7 +255,7 @@ paths:
                 properties:
                   offset: {$ref: "#/components/schemas/Number"}
                   state: {}
-                  deletedRuns: {type: integer, minimum: 1, description: "With scope=branch: how many deleted runs the branch passes, because no run names them as its parent. The state can lack what they have set."}
+                  deletedRuns: {type: integer, format: int64, minimum: 1, description: "With scope=branch: how many deleted runs the branch passes, because no run names them as its parent. The state can lack what they have set."}
                   runIds: *branchRunIds
                   missingRunId: {$ref: "#/components/schemas/MissingRunId"}
         "304": {$ref: "#/components/responses/NotModified"}
