@@ -253,7 +253,7 @@ func TestNodesCountEachCallOnce(t *testing.T) {
 			return cmp.Or(servesCountsOf(nodes, thread), findsResultsOf(nodes, thread))
 		})
 		if err != nil {
-			rt.Fatal(err)
+			rt.Fatalf("%v\n%s", err, linesOf(slices.Concat(eventsOf(thread)...)))
 		}
 	})
 }

@@ -138,10 +138,19 @@ func (c *statsRequest) countThread(ctx context.Context, thread event.ThreadID, r
 // missingNeighbours returns the numbers of the runs that can share a call with a counted one, and are not among runs. Both lists
 // are in ascending order.
 func missingNeighbours(runs []scannedRun) (missing []uint64) {
+	var awaiting uint64 // the last run so far with a call whose outcome can still change
 	for _, run := range runs {
 		first, last := run.number, run.number
-		if run.needsEarlier() {
-			first = max(run.number, neighbourRuns+1) - neighbourRuns
+		switch reach := max(run.number, neighbourRuns+1) - neighbourRuns; {
+		case run.calls.Tally == nil:
+			continue
+		case run.needsEarlier():
+			first = reach
+		case awaiting > 0 && len(run.calls.Late) > 0:
+			first = max(reach, awaiting) // a run between them can have used the id again, and then the result is that call's
+		}
+		if run.calls.AwaitsLaterRuns() {
+			awaiting = run.number
 		}
 		if run.calls.Counted && run.needsLater {
 			last += neighbourRuns

@@ -55,6 +55,16 @@ func TestPeriodsAddUpIfARunMakesAnOpenCallAnew(t *testing.T) {
 	}
 }
 
+func TestResultForACallOfAnOmittedRunHidesNoFailure(t *testing.T) {
+	t.Parallel()
+	h := start(t)
+	failure := `{"type":"TOOL_CALL_RESULT","messageId":"f","toolCallId":"c","content":"503","metadata":{"failed":true}}`
+	h.must(200, "POST", "/v1/runs/fails/events", turnIn("t", "", callOf("c", "lookup", "{}"), failure, turnEnds))
+	h.must(200, "POST", "/v1/runs/asks/events", refundInterrupt("t", ""))
+	h.must(200, "POST", "/v1/runs/pays/events", turnIn("t", approved, callResult, turnEnds))
+	h.has(h.get("/v1/stats?since=0&status=completed"), "tools.#.name", `["lookup"]`, "tools.#.failed", "[1]")
+}
+
 func TestListedInterruptsShowTheNewestBranch(t *testing.T) {
 	t.Parallel()
 	h := start(t)
