@@ -200,6 +200,9 @@ async def test_an_inbox_that_has_begun_to_take_a_message_wins_on_each_host(stage
 
 
 async def test_close_races_lose_no_message(stage: Stage) -> None:
+    def count_stored_work(run_id: str) -> int:
+        return sum(record.get("step", "").startswith("work#") for record in stage.cluster.step_records(run_id))
+
     async def agent(run: runlog.Run) -> Any:
         winners, heard = [], []
         for number in range(40):
@@ -208,6 +211,8 @@ async def test_close_races_lose_no_message(stage: Stage) -> None:
             winner, inputs = await run.race(work, run.inbox("one", wait=DAY), run.inbox("other", wait=DAY))
             winners.append(winner)
             heard += inputs
+        # A step that has lost goes on. If the first host stopped before its end, the second would run it again.
+        await run.step("losers", lambda _: until(lambda: count_stored_work(run.run_id) == 40))
         return winners, [int(input["messages"][0]["content"]) for input in heard + await run.inbox("rest")]
 
     assert (await stage.twice(agent)).result[1] == [*range(40)]
