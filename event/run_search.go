@@ -1,6 +1,6 @@
 package event
 
-// This file has the queries and results of the text search and of the statistics over runs.
+// This file has the filter for runs, and the queries and results of the text search.
 
 // RunFilter selects the runs of a search or of statistics. The zero value selects all runs.
 type RunFilter struct {
@@ -65,43 +65,4 @@ type Summary struct {
 	OutputTokens    uint64 `json:"outputTokens"`
 	// CachedInputTokens are a part of InputTokens.
 	CachedInputTokens uint64 `json:"cachedInputTokens,omitempty"`
-}
-
-// Stats are the statistics of the selected runs that started at Since or later.
-type Stats struct {
-	Runs         map[Status]uint64 `json:"runs"`
-	Tools        []ToolStats       `json:"tools"`        // most calls first
-	Usage        []ModelUsage      `json:"usage"`        // most tokens first
-	ArchivedRuns uint64            `json:"archivedRuns"` // skipped, because they cannot be read from the archive
-	Since        Time              `json:"since"`
-	// Complete is false if the request has stopped at its limit of time or of archive reads. Since is then later than requested.
-	Complete bool `json:"complete"`
-	// Waits counts those runs with [StatusRunning] that have no host, by what they wait for.
-	Waits map[WaitReason]uint64 `json:"waits,omitempty"`
-}
-
-// ToolStats are the statistics of one tool. Failed, Interrupted and Denied count the calls with that [CallOutcome].
-type ToolStats struct {
-	Name        string `json:"name"`
-	Calls       uint64 `json:"calls"`
-	Failed      uint64 `json:"failed"`
-	Interrupted uint64 `json:"interrupted"`
-	// P50Ms and P99Ms are percentiles of the time from a call's start to its result. They are nil if no call has a known
-	// duration.
-	P50Ms *int64 `json:"p50Ms,omitempty"`
-	P99Ms *int64 `json:"p99Ms,omitempty"`
-
-	Denied uint64 `json:"denied"`
-}
-
-// ModelUsage is the number of tokens that one model used. Provider and Model are empty if the host did not name them.
-type ModelUsage struct {
-	Provider     string `json:"provider"`
-	Model        string `json:"model"`
-	InputTokens  uint64 `json:"inputTokens"`
-	OutputTokens uint64 `json:"outputTokens"`
-	// CachedInputTokens are a part of InputTokens.
-	CachedInputTokens uint64 `json:"cachedInputTokens,omitempty"`
-	// CacheWriteInputTokens are the part of InputTokens that the provider has put into its cache. Only the search index has them.
-	CacheWriteInputTokens uint64 `json:"-"`
 }

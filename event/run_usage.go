@@ -7,6 +7,8 @@ type RunUsage struct {
 	WithChildren Tokens `json:"withChildren"`
 	// EndedChildren are the tokens of the children that have ended, and of the runs below these. Own is no part of it.
 	EndedChildren Tokens `json:"endedChildren"`
+	// Cost is nil if the node has no prices.
+	Cost *RunCost `json:"cost,omitempty"`
 }
 
 // Tokens is a sum over all models.
