@@ -348,6 +348,13 @@ paths:
                   own: {$ref: "#/components/schemas/Tokens"}
                   withChildren: {$ref: "#/components/schemas/Tokens"}
                   endedChildren: {$ref: "#/components/schemas/Tokens"}
+                  cost:
+                    type: object
+                    description: Absent without --prices.
+                    required: [own, withChildren]
+                    properties:
+                      own: {$ref: "#/components/schemas/CostEstimate"}
+                      withChildren: {$ref: "#/components/schemas/CostEstimate"}
         default: {$ref: "#/components/responses/Problem"}
   /v1/runs:
     post:
@@ -1001,8 +1008,8 @@ paths:
       description: >-
         The duration of a call is that of its step, or else the time until a result in the same run. Interrupted calls
         have none. Each call counts once, with its outcome, also if a later run has given it. If complete is false,
-        ask again, or send since as until to count the older runs. A child counts only if it matches the filters itself.
-        threadPrefix selects callers with their children.
+        send the response's since as until to count the older runs. A child counts only if it matches the filters
+        itself, or with inheritMetadata. threadPrefix selects callers with their children.
       parameters:
         - {name: prefix, in: query, description: The beginning of the run id., schema: {type: string, maxLength: 256}}
         - $ref: "#/components/parameters/ThreadPrefix"
@@ -1013,6 +1020,10 @@ paths:
         - {name: until, in: query, description: Only runs that started before this time., schema: {$ref: "#/components/schemas/Number"}}
         - {name: agent, in: query, schema: {$ref: "#/components/schemas/Id"}}
         - $ref: "#/components/parameters/Labels"
+        - {name: inheritMetadata, in: query, description: "The filters for metadata also select the resumed runs and children whose work a matching run has begun.", schema: {type: boolean, default: false}}
+        - {name: interval, in: query, description: Adds intervals., schema: {type: string, enum: [hour, day]}}
+        - {name: timeZone, in: query, description: "Of the intervals, such as Europe/Berlin.", schema: {type: string, default: UTC}}
+        - {name: by, in: query, description: "Adds groups: by tenant, agent, cause or metadata.NAME.", schema: {type: string}}
         - $ref: "#/components/parameters/MinToken"
         - $ref: "#/components/parameters/Consistency"
       responses:
@@ -1052,9 +1063,45 @@ paths:
                         inputTokens: {$ref: "#/components/schemas/Number"}
                         outputTokens: {$ref: "#/components/schemas/Number"}
                         cachedInputTokens: {type: integer, format: int64, description: A part of inputTokens. Absent if 0.}
+                        cacheWriteInputTokens: {type: integer, format: int64, description: Another part of inputTokens. Absent if 0.}
+                        cost: {$ref: "#/components/schemas/CostEstimate"}
+                        priceKey: {type: string, description: The entry of the node's prices that has matched.}
                   archivedRuns: {type: integer, format: int64, description: "The runs that were skipped, because the archive does not give them. Usually 0."}
                   since: {type: integer, format: int64, description: The response includes the runs that started at this time or later.}
                   complete: {type: boolean, description: "False if one second was not enough. Then since is later than requested."}
+                  cost: {$ref: "#/components/schemas/CostEstimate"}
+                  intervals:
+                    type: array
+                    description: Oldest first, without gaps. If the period has more than 10,000, they begin with the oldest run.
+                    items:
+                      allOf:
+                        - $ref: "#/components/schemas/Subtotal"
+                        - type: object
+                          required: [start, end]
+                          properties:
+                            start: {type: integer, format: int64, description: The beginning of the hour or day. The period can begin later.}
+                            end: {type: integer, format: int64, description: The start of the next interval. The period can end earlier.}
+                  groups:
+                    type: array
+                    description: The most expensive first, or else those with the most tokens. Causes are sorted by their number of runs.
+                    items:
+                      allOf:
+                        - $ref: "#/components/schemas/Subtotal"
+                        - type: object
+                          properties:
+                            value: {type: string, description: "The tenant, the agent, the value in the metadata, or the error's code. Absent for the runs without one."}
+                            exception: {type: string, description: "The second part of a cause: the class of the exception. It needs write on the run."}
+                            rest: {type: boolean, description: "The sum of all groups beyond 10,000."}
+                            latestAt: {type: integer, format: int64, description: "For a cause: the end of the example."}
+                            example:
+                              type: object
+                              description: The run with this cause that has ended last.
+                              required: [runId, message]
+                              properties:
+                                runId: {type: string}
+                                message: {type: string, description: "The first 500 bytes of the exception's message. Without write, those of the run's error."}
+                                step: {type: string, description: The step that has failed. It needs write.}
+                  groupsComplete: {type: boolean, description: False if there is a rest. Then the ranking can miss any group.}
         default: {$ref: "#/components/responses/Problem"}
   /v1/schedules:
     get:
@@ -3028,6 +3075,28 @@ components:
         inputTokens: {$ref: "#/components/schemas/Number"}
         outputTokens: {$ref: "#/components/schemas/Number"}
         cachedInputTokens: {$ref: "#/components/schemas/Number"}
+    CostEstimate:
+      type: object
+      description: What tokens have cost at the node's present prices. Absent without --prices.
+      required: [usd, complete]
+      properties:
+        usd: {type: number, format: double, description: US dollars for the tokens that have a price.}
+        complete: {type: boolean, description: False if usd lacks some tokens.}
+        unpricedModels: {type: array, items: {type: string}, description: "Their models, as provider/model."}
+    Subtotal:
+      type: object
+      description: The figures of an interval or a group.
+      required: [runs, toolCalls, failedToolCalls, inputTokens, outputTokens, cachedInputTokens]
+      properties:
+        runs: {type: object, description: The number of runs for each status., additionalProperties: {$ref: "#/components/schemas/Number"}}
+        toolCalls: {$ref: "#/components/schemas/Number"}
+        failedToolCalls: {$ref: "#/components/schemas/Number"}
+        inputTokens: {$ref: "#/components/schemas/Number"}
+        outputTokens: {$ref: "#/components/schemas/Number"}
+        cachedInputTokens: {$ref: "#/components/schemas/Number"}
+        cost: {$ref: "#/components/schemas/CostEstimate"}
+        p50Ms: {type: integer, format: int64, description: The median time from a run's creation to its end. Absent if no run has ended.}
+        p99Ms: {type: integer, format: int64}
     EarlierStep:
       description: A step that an earlier run has begun for an interrupt that is open again.
       type: object

@@ -23,6 +23,9 @@ type Readable struct {
 	Runs     []RunID
 }
 
+// Allows reports whether a caller may do something with a run in a thread.
+type Allows func(Verb, RunID, ThreadID) bool
+
 // SearchQuery requests one page of a search.
 type SearchQuery struct {
 	// Words must all be in one message. Words in double quotes must stand together.

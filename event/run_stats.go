@@ -2,6 +2,8 @@ package event
 
 import (
 	"cmp"
+	"errors"
+	"fmt"
 	"strings"
 )
 
@@ -15,6 +17,18 @@ type StatsQuery struct {
 	Interval        Interval // adds [Stats.Intervals]
 	TimeZone        string   // of the intervals, such as Europe/Berlin; empty: UTC
 	By              Grouping // adds [Stats.Groups]
+}
+
+// Start returns the beginning of the period. Without Since, the period is the 24 hours before now, or before an earlier Until.
+func (q *StatsQuery) Start(now Time) Time {
+	const dayMs = 24 * 60 * 60 * 1000
+	if q.Since != nil {
+		return *q.Since
+	}
+	if q.Until != nil {
+		now = min(now, *q.Until)
+	}
+	return max(0, now-dayMs)
 }
 
 // Interval is the length of the intervals of statistics.
@@ -44,6 +58,18 @@ func ByMetadata(name string) Grouping { return Grouping(metadataGrouping + name)
 // MetadataName returns the name that [ByMetadata] has got. ok is false for the other groupings.
 func (g Grouping) MetadataName() (name string, ok bool) {
 	return strings.CutPrefix(string(g), metadataGrouping)
+}
+
+// Check returns an error unless g is a grouping.
+func (g Grouping) Check() error {
+	name, isMetadata := g.MetadataName()
+	switch {
+	case len(name) > MaxLabelNameBytes && isMetadata:
+		return fmt.Errorf("takes only names of metadata with at most %d bytes", MaxLabelNameBytes)
+	case isMetadata && name != "", g == ByTenant, g == ByAgent, g == ByCause:
+		return nil
+	}
+	return errors.New("must be tenant, agent, cause or metadata.NAME, such as metadata.customer")
 }
 
 // MaxGroups is how many groups statistics have at most, beside the one with [GroupStats.Rest].
@@ -150,15 +176,15 @@ type GroupStats struct {
 // FailureExample is a run that has failed or is lost.
 type FailureExample struct {
 	RunID RunID `json:"runId"`
-	// Message is the beginning of the exception's message if the group has an Exception, or else that of the run's error.
+	// Message is the beginning of the exception's message if the caller has write on the run, or else that of the run's error.
 	Message string `json:"message"`
-	// Step is the full name of the step whose error the exception is or wraps, if any.
+	// Step is the full name of the step whose error the exception is or wraps, if any. It needs write, too.
 	Step string `json:"step,omitempty"`
 }
 
 // Compare orders groups: the most frequent causes come first, and otherwise the most expensive groups. Without prices, these are
 // the groups with the most tokens. The rest comes last.
-func (g Grouping) Compare(a, b *GroupStats) int {
+func (g Grouping) Compare(a, b GroupStats) int {
 	if a.Rest != b.Rest {
 		if a.Rest {
 			return 1

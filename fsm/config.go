@@ -10,6 +10,7 @@ import (
 
 	"github.com/runlog/runlog/fsm/internal/search"
 	"github.com/runlog/runlog/fsm/stored"
+	"github.com/runlog/runlog/internal/prices"
 )
 
 // Config contains the settings of a machine. Dir and Fatal are required.
@@ -47,6 +48,8 @@ type Config struct {
 	SpareDisk func() uint64
 	// ScanTime is how long one request for a search or for statistics reads runs. 0 means 1 s.
 	ScanTime time.Duration
+	// Prices are those of models' tokens. If it is nil, statistics have no costs.
+	Prices prices.Table
 	// Registerer registers the machine's metrics. If it is nil, they are not registered.
 	Registerer prometheus.Registerer
 	// InMemory keeps Badger in memory, for tests with virtual time. The state is lost after Close.
@@ -92,6 +95,7 @@ func (c *Config) indexDir() string {
 func (c *Config) searchSettings() search.Settings {
 	return search.Settings{
 		Indexes: c.Indexes, ScanTime: c.ScanTime, IndexEvery: c.IndexEvery, IndexBytes: c.IndexBytes, SpareDisk: c.SpareDisk, Logger: c.Logger,
+		Prices: c.Prices,
 	}
 }
 

@@ -53,7 +53,7 @@ func (s *Statistics) AddCalls(thread []ThreadTally) { s.tools.addThread(thread) 
 // calls of an imported run count with their recorded durations.
 func (s *Statistics) Add(t *Tally, thread event.ThreadID, status event.Status, imported bool) {
 	s.AddRun(t, status)
-	put(&s.threads, thread, append(s.threads[thread], ThreadTally{t.Clone(), true, imported}))
+	put(&s.threads, thread, append(s.threads[thread], ThreadTally{Tally: t.Clone(), Counted: true, Imported: imported}))
 }
 
 // AddLateResults is [Statistics.Add] for a run that does not count, but tells what has become of the calls of earlier runs. It

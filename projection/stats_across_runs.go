@@ -18,12 +18,15 @@ type ThreadTally struct {
 	Counted bool
 	// Imported makes the recorded durations count, because the times of the log are those of the import.
 	Imported bool
+
+	// [Statistics.AddCalls] sets how many calls count in this run, and how many of them have failed.
+	CountedCalls, CountedFailures uint64
 }
 
 // followedCall is a call of a thread.
 type followedCall struct {
 	name      string
-	isCounted bool
+	madeIn    int   // the index of the run that has made it
 	run       int   // the index of the last run that has streamed it
 	resultRun int   // that of the run with its newest result, or -1
 	ms        int64 // negative: unknown
@@ -82,14 +85,14 @@ func (f *callFollower) addCall(n int, run ThreadTally, i int) {
 	if isOpen && run.hasID(i) && !namesOtherTool(f.calls[at].name, made.Name) {
 		f.outcomes.resume(at)
 		if !run.Resumes() {
-			f.calls[at].isCounted = run.Counted
+			f.calls[at].madeIn = n
 		}
 	} else {
 		if isOpen {
 			f.outcomes.abandon(at)
 		}
 		at = len(f.calls)
-		f.calls = append(f.calls, followedCall{isCounted: run.Counted, resultRun: -1})
+		f.calls = append(f.calls, followedCall{madeIn: n, resultRun: -1})
 		put(&f.newest, key, at)
 		f.outcomes.begin(at)
 	}
@@ -130,9 +133,10 @@ type toolStatistics struct {
 func (tools toolCounts) addThread(runs []ThreadTally) {
 	// Most threads need no follower, and its maps would cost more than the rest of their statistics.
 	if !slices.ContainsFunc(runs, func(run ThreadTally) bool { return run.AwaitsLaterRuns() }) {
-		for _, run := range runs {
+		for n := range runs {
+			run := &runs[n]
 			for i := 0; run.Counted && i < len(run.Calls); i++ {
-				tools.add(run.Calls[i].Name, event.CallSucceeded, run.Calls[i].duration(run.Imported))
+				tools.add(run, run.Calls[i].Name, event.CallSucceeded, run.Calls[i].duration(run.Imported))
 			}
 		}
 		return
@@ -142,22 +146,24 @@ func (tools toolCounts) addThread(runs []ThreadTally) {
 		follower.follow(n, run)
 	}
 	for i, c := range follower.calls {
-		if c.isCounted {
-			tools.add(c.name, follower.outcomes.outcome(i), c.ms)
+		if run := &runs[c.madeIn]; run.Counted {
+			tools.add(run, c.name, follower.outcomes.outcome(i), c.ms)
 		}
 	}
 }
 
-func (tools toolCounts) add(name string, outcome event.CallOutcome, ms int64) {
+func (tools toolCounts) add(run *ThreadTally, name string, outcome event.CallOutcome, ms int64) {
 	tool := tools[name]
 	if tool == nil {
 		tool = &toolStatistics{ToolStats: event.ToolStats{Name: name}}
 		tools[name] = tool
 	}
 	tool.Calls++
+	run.CountedCalls++
 	switch outcome {
 	case event.CallFailed:
 		tool.Failed++
+		run.CountedFailures++
 	case event.CallInterrupted:
 		tool.Interrupted++
 	case event.CallDenied:
@@ -181,7 +187,7 @@ func (tools toolCounts) sorted() []event.ToolStats {
 	all := []event.ToolStats{}
 	for _, tool := range tools { // sorted below
 		slices.Sort(tool.durations)
-		tool.P50Ms, tool.P99Ms = percentile(tool.durations, 50), percentile(tool.durations, 99)
+		tool.P50Ms, tool.P99Ms = Percentile(tool.durations, 50), Percentile(tool.durations, 99)
 		all = append(all, tool.ToolStats)
 	}
 	slices.SortFunc(all, func(a, b event.ToolStats) int {
@@ -190,8 +196,8 @@ func (tools toolCounts) sorted() []event.ToolStats {
 	return all
 }
 
-// percentile returns the smallest value that is at least as large as p percent of the values, or nil if there are none.
-func percentile(sorted []int64, p int) *int64 {
+// Percentile returns the smallest value that is at least as large as p percent of the values, or nil if there are none.
+func Percentile(sorted []int64, p int) *int64 {
 	if len(sorted) == 0 {
 		return nil
 	}

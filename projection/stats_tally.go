@@ -22,6 +22,8 @@ type Tally struct {
 	Number uint64
 	// EndedAt is the time of the run's terminal event, or 0.
 	EndedAt event.Time
+	// Failure is nil unless that event is a RUN_ERROR.
+	Failure *TalliedFailure
 
 	decisions []decision
 	end       runEnd[CallKey]
@@ -65,6 +67,9 @@ func (t *Tally) Size() int {
 	// overhead is the approximate size of a struct without its texts. A CallKey has 8 bytes, and a LateResult 24.
 	n := 4*overhead + len(t.Title) + len(t.threadTitle) + 8*(len(t.waiting)+len(t.Started)) + 24*len(t.Late)
 	n += overhead * (len(t.decisions) + len(t.end.pending) + len(t.end.raised))
+	if t.Failure != nil {
+		n += overhead + t.Failure.size()
+	}
 	for _, c := range t.Calls {
 		n += overhead + len(c.Name)
 	}
@@ -88,6 +93,8 @@ type Tallier struct {
 	decisions          []decision
 	end                runEnd[CallKey]
 	endedAt            event.Time
+	failure            TalliedFailure
+	hasError           bool
 	usage              []event.ModelUsage // of the terminal event
 	spent              Spending           // the tokens in the step records
 }
@@ -120,6 +127,7 @@ func (t *Tallier) apply(f eventFields, r event.Record) {
 	now := moment{r.Offset, r.Time}
 	if f.typ == event.TypeRaw {
 		t.spent.Apply(r)
+		t.failure.addException(r.Raw)
 		if id, ms, ok := toolStepDuration(r.Raw); ok && !t.tools.setDuration(id, ms) {
 			t.late.setDuration(callKey(id), ms)
 		}
@@ -160,6 +168,9 @@ func (t *Tallier) countCallsAndTokens(f eventFields, now moment) {
 		t.decisions = f.decisions()
 	case f.typ.Terminal():
 		t.usage, t.endedAt = usageOf(f.get(fUsage)), now.at
+		if t.hasError = f.typ == event.TypeRunError; t.hasError {
+			t.failure.addError(&f)
+		}
 		end := f.runEnd(t.tools.openCalls)
 		t.end = withCalls(&end, func(id string) (CallKey, bool) { return callKey(id), true })
 	}
@@ -201,6 +212,9 @@ func (t *Tallier) Size() int {
 func (t *Tallier) Tally() *Tally {
 	out := &Tally{Usage: t.usage, Calls: make([]TalliedCall, len(t.tools.list)), Untitled: t.untitled}
 	out.EndedAt, out.decisions, out.end = t.endedAt, t.decisions, t.end
+	if t.hasError {
+		out.Failure = new(t.failure)
+	}
 	out.Title, out.threadTitle, out.Late = t.title, t.threadTitle, t.late.all()
 	if t.reading != nil {
 		out.Title, out.threadTitle = t.reading.titles()

@@ -22,8 +22,9 @@ import (
 //	end           see writeRunEnd
 //	usage         count uvarint, then for each: provider, model, and the tokens of input, output, cache reads and cache writes
 //	              as uvarints
+//	failure       flag, then if it is set: code, message, exception, the exception's message, step
 
-// EncodeCounts returns the calls, the late results and the usage in their stored form.
+// EncodeCounts returns the calls, the late results, the usage and the failure in their stored form.
 func (t *Tally) EncodeCounts() []byte {
 	var w encoding.Writer
 	w.Uvarint(t.Number)
@@ -59,6 +60,11 @@ func (t *Tally) EncodeCounts() []byte {
 		w.Uvarint(u.OutputTokens)
 		w.Uvarint(u.CachedInputTokens)
 		w.Uvarint(u.CacheWriteInputTokens)
+	}
+	if w.Flag(t.Failure != nil); t.Failure != nil {
+		for _, text := range []string{t.Failure.Code, t.Failure.Message, t.Failure.Exception, t.Failure.ExceptionMessage, t.Failure.Step} {
+			w.Text(text)
+		}
 	}
 	return w.B
 }
@@ -102,6 +108,11 @@ func (d *CountsDecoder) Decode(data []byte) (*Tally, error) {
 			Provider: d.intern(r.Bytes()), Model: d.intern(r.Bytes()),
 			InputTokens: r.Uvarint(), OutputTokens: r.Uvarint(), CachedInputTokens: r.Uvarint(), CacheWriteInputTokens: r.Uvarint(),
 		})
+	}
+	if t.Failure = nil; r.Flag() {
+		t.Failure = &TalliedFailure{
+			Code: d.intern(r.Bytes()), Message: r.Text(), Exception: d.intern(r.Bytes()), ExceptionMessage: r.Text(), Step: r.Text(),
+		}
 	}
 	if r.Err() != nil || len(r.Rest()) > 0 {
 		return nil, ErrCorrupt

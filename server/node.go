@@ -110,7 +110,7 @@ func (n *Node) openLog(registry *prometheus.Registry) (err error) {
 	n.archive = archive.New(c.Archive, c.log)
 	state := fsm.Config{
 		Dir: c.stateDir(), Packs: n.archive.Packs(), Indexes: n.archive.Indexes(), IndexEvery: c.IndexEvery, IndexBytes: c.IndexBytes,
-		SpareDisk: c.spareDisk, Logger: c.log, Registerer: registry, Fatal: n.failState,
+		SpareDisk: c.spareDisk, Prices: c.Prices, Logger: c.log, Registerer: registry, Fatal: n.failState,
 	}
 	if c.AdjustState != nil {
 		c.AdjustState(&state)

@@ -27,12 +27,19 @@ type devCmd struct {
 
 	Origins []gateway.Origin `help:"Origins of frontends that may use the cluster, beside localhost: https://app.example.com" placeholder:"ORIGIN"`
 
+	Prices string `help:"Prices of tokens, in the format of LiteLLM's model_prices_and_context_window.json. Statistics then estimate costs." placeholder:"FILE"`
+
 	Temporary bool `help:"Run one node for tests, with a free port and temporary data, and print \"ready URL\". It ends with the process that has started it. POST /v1/test/skip with {\"ms\":N} moves its time." env:"-"`
 }
 
 // Run runs the cluster until ctx is done.
 func (c *devCmd) Run(ctx context.Context, t *cli.Terminal, given *kong.Context) error {
 	queueLog(t, textLogger) // puts a queue before t.Err, so that a blocked terminal does not stop this process
+	// A bad file is reported here, because the nodes would write the error only into their logs.
+	priceTable, err := loadPrices(c.Prices)
+	if err != nil {
+		return cli.UsageError(err.Error())
+	}
 	// --temporary chooses its own directory and ports, so reject these flags if the user has typed them. Values from a
 	// configuration file (p.Resolved) or from the environment are ignored, because they can be meant for other commands.
 	if c.Temporary {
@@ -41,7 +48,7 @@ func (c *devCmd) Run(ctx context.Context, t *cli.Terminal, given *kong.Context) 
 				return cli.UsageError("--temporary and --" + p.Flag.Name + " cannot be used together")
 			}
 		}
-		return c.runTemporary(ctx, t)
+		return c.runTemporary(ctx, t, priceTable)
 	}
 	data, err := filepath.Abs(c.Data)
 	if err != nil {
@@ -49,8 +56,8 @@ func (c *devCmd) Run(ctx context.Context, t *cli.Terminal, given *kong.Context) 
 	}
 	group, err := supervise.Local{
 		Data: data, HTTPPort: c.HTTPPort, RaftPort: c.RaftPort, ExactPorts: true, Origins: c.Origins, Archive: supervise.ArchiveIn(data),
-		WarnIgnored: true,
-		Report:      func(line string) { fmt.Fprintln(t.Err, line) },
+		Prices: c.Prices, WarnIgnored: true,
+		Report: func(line string) { fmt.Fprintln(t.Err, line) },
 	}.Start()
 	if err != nil {
 		return err

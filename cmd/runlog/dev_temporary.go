@@ -16,6 +16,7 @@ import (
 
 	"github.com/runlog/runlog/cmd/runlog/internal/cli"
 	"github.com/runlog/runlog/gateway/web"
+	"github.com/runlog/runlog/internal/prices"
 	"github.com/runlog/runlog/internal/sleep"
 	"github.com/runlog/runlog/server"
 )
@@ -29,7 +30,7 @@ const anyPort = "127.0.0.1:0"
 const parentEvery = 100 * time.Millisecond
 
 // runTemporary runs one node for a test in this process, until ctx is done or the parent process has ended.
-func (c *devCmd) runTemporary(ctx context.Context, t *cli.Terminal) (err error) {
+func (c *devCmd) runTemporary(ctx context.Context, t *cli.Terminal, priceTable prices.Table) (err error) {
 	signal.Ignore(syscall.SIGPIPE) // if the parent has closed its pipes, the data must still be deleted
 	ctx, stop := context.WithCancel(ctx)
 	var watching sync.WaitGroup
@@ -62,7 +63,9 @@ func (c *devCmd) runTemporary(ctx context.Context, t *cli.Terminal) (err error) 
 			stop() // nobody learns the address
 		}
 	})
-	return server.Run(ctx, c.temporaryConfig(dir, l, t))
+	cfg := c.temporaryConfig(dir, l, t)
+	cfg.Prices = priceTable
+	return server.Run(ctx, cfg)
 }
 
 // temporaryConfig returns the settings of a node for tests: short timeouts, little need for free disk space, webhooks to this

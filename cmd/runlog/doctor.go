@@ -97,6 +97,9 @@ func (c *serveCmd) examine(ctx context.Context, e *doctor.Examination) error {
 	if err != nil {
 		return err
 	}
+	if _, err := loadPrices(c.Prices); err != nil {
+		return cli.UsageError(err.Error())
+	}
 	// An error about the folder of --secure does not stop the checks. e.Node reports it as a finding.
 	if cfg.Security.Folder, err = c.folder(slog.New(slog.DiscardHandler)); err == nil {
 		err = withFlags(cfg.Security.CheckDir(c.Data))

@@ -23,6 +23,7 @@ import (
 	"github.com/runlog/runlog/gateway"
 	"github.com/runlog/runlog/gateway/web"
 	"github.com/runlog/runlog/internal/memory"
+	"github.com/runlog/runlog/internal/prices"
 	"github.com/runlog/runlog/secure"
 	"github.com/runlog/runlog/server"
 )
@@ -79,6 +80,8 @@ type serveCmd struct {
 
 	IndexSize uint64 `help:"Size of the search index in MiB above which the node drops the words of the oldest archived runs. Searches then read these words from the archive. Default: ${default}." default:"1024" placeholder:"MIB"`
 
+	Prices string `help:"Prices of tokens, in the format of LiteLLM's model_prices_and_context_window.json. Statistics then estimate costs." placeholder:"FILE"`
+
 	HoldLevel bool `help:"Keep new features off after an upgrade, so that you can go back to the earlier version. The cluster's level rises when no node has this flag."`
 
 	DiskLow  uint64 `help:"Free space in MiB below which the disk is low. If the disks of too many nodes are low, appends are rejected. Default: ${default}." default:"1024" placeholder:"MIB"`
@@ -129,6 +132,10 @@ func (c *serveCmd) Run(ctx context.Context, t *cli.Terminal) error {
 		return cli.ErrReported
 	}
 	if cfg.Archive.Store, err = c.openArchive(true); err != nil {
+		log.Error("start failed", "error", err)
+		return errReportedUsage
+	}
+	if cfg.Prices, err = loadPrices(c.Prices); err != nil {
 		log.Error("start failed", "error", err)
 		return errReportedUsage
 	}
@@ -186,6 +193,18 @@ func (c *serveCmd) openArchive(create bool) (bucket.Store, error) {
 		return nil, fmt.Errorf("--archive: %w", err)
 	}
 	return store, nil
+}
+
+// loadPrices reads the file of --prices. It returns nil if the flag is not set.
+func loadPrices(path string) (prices.Table, error) {
+	if path == "" {
+		return nil, nil
+	}
+	table, err := prices.Load(path)
+	if err != nil {
+		return nil, fmt.Errorf("--prices: %w", err)
+	}
+	return table, nil
 }
 
 // config checks the flags and returns the node's configuration, without the logger and what comes from files.

@@ -8,6 +8,11 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
+// Allows is [Caller.Run] for a run whose thread is known.
+func (c *Caller) Allows(verb event.Verb, id event.RunID, thread event.ThreadID) bool {
+	return c == nil || c.all(func(p permission) bool { return p.run(verb, id) || p.inThread(verb, thread) })
+}
+
 // Readable returns the runs that the caller may read, for a search. If the search is limited to a thread that the
 // caller may read, these are all runs of that thread, as in a list.
 func (c *Caller) Readable(ctx context.Context, thread event.ThreadID) (event.Readable, error) {

@@ -10,6 +10,8 @@ import (
 type Summaries interface {
 	// RunSummary returns the summary of a run. It is empty if the run does not exist.
 	RunSummary(ctx context.Context, id event.RunID) (event.Summary, error)
+	// RunCost estimates the cost of a run's own tokens. It is nil if the node has no prices.
+	RunCost(ctx context.Context, id event.RunID) (*event.CostEstimate, error)
 }
 
 // addSummaries adds the summary to each run of a list. It does nothing if the gateway is configured without Summaries.

@@ -12,7 +12,7 @@ import (
 	"github.com/runlog/runlog/projection"
 )
 
-// getUsage is GET /v1/runs/{runId}/usage. It returns the model tokens that a run and its descendants have used.
+// getUsage is GET /v1/runs/{runId}/usage. It returns the model tokens that a run and its descendants have used, and their cost.
 func (api *API) getUsage(c *gin.Context) error {
 	run, err := api.requestedRun(c)
 	if err != nil {
@@ -55,6 +55,13 @@ func (f *usageCounter) usageOf(ctx context.Context, run *event.Run) (u event.Run
 	}
 	u.Own = event.Tokens{InputTokens: own.InputTokens, OutputTokens: own.OutputTokens, CachedInputTokens: own.CachedInputTokens}
 	u.WithChildren = u.Own
+	cost, err := f.summaries.RunCost(ctx, run.RunID)
+	if err != nil {
+		return u, err
+	}
+	if cost != nil {
+		u.Cost = &event.RunCost{Own: cost, WithChildren: cost}
+	}
 	for q := (event.RunQuery{Caller: run.RunID, Ascending: true}); ; {
 		children, next, err := f.reader.Runs(ctx, q)
 		if err != nil {
@@ -80,6 +87,9 @@ func (f *usageCounter) addChild(ctx context.Context, sum *event.RunUsage, child 
 	f.seen[child.RunID] = true
 	u, err := f.usageOf(ctx, child)
 	addTokens(&sum.WithChildren, u.WithChildren)
+	if sum.Cost != nil && u.Cost != nil {
+		sum.Cost.WithChildren = sum.Cost.WithChildren.Plus(u.Cost.WithChildren)
+	}
 	if child.Ended {
 		addTokens(&sum.EndedChildren, u.WithChildren)
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/runlog/runlog/gateway/replica"
 	"github.com/runlog/runlog/gateway/request"
 	"github.com/runlog/runlog/gateway/response"
+	"github.com/runlog/runlog/internal/timetable"
 	"github.com/runlog/runlog/projection/words"
 )
 
@@ -24,13 +25,12 @@ type Scanner interface {
 	Search(ctx context.Context, q event.SearchQuery, may event.Readable) (event.SearchPage, error)
 	// Stats returns the statistics of the selected runs.
 	Stats(ctx context.Context, filter event.RunFilter, may event.Readable) (event.Stats, error)
+	// StatsBy is Stats with intervals, groups and inherited metadata. allows has the caller's permissions.
+	StatsBy(ctx context.Context, q event.StatsQuery, may event.Readable, allows event.Allows) (event.Stats, error)
 }
 
 // maxScans is the number of scans that can run at the same time. Each needs memory for a run and a part of the index.
 const maxScans = 16
-
-// defaultPeriod is the period of statistics without since.
-const defaultPeriod = 24 * time.Hour
 
 // API serves searches and statistics.
 type API struct {
@@ -76,23 +76,32 @@ func (api *API) search(c *gin.Context) error {
 // stats is GET /v1/stats.
 func (api *API) stats(c *gin.Context) error {
 	q := request.NewQuery(c.Request)
-	filter := filterOf(q)
-	// Without since, take the defaultPeriod that ends now, or at until if that is earlier.
-	if filter.Since == nil {
-		end := event.Time(time.Now().UnixMilli())
-		if filter.Until != nil {
-			end = min(end, *filter.Until)
-		}
-		filter.Since = new(max(0, end-event.Time(defaultPeriod.Milliseconds())))
-	}
-	stats, err := scan(c.Request.Context(), api, q, filter.ThreadID, func(may event.Readable) (event.Stats, error) {
-		return api.scanner.Stats(c.Request.Context(), filter, may)
+	ctx, query := c.Request.Context(), statsQueryOf(q)
+	stats, err := scan(ctx, api, q, query.ThreadID, func(may event.Readable) (event.Stats, error) {
+		return api.scanner.StatsBy(ctx, query, may, access.Of(ctx).Allows)
 	})
 	if err != nil {
 		return err
 	}
 	response.NoCache(c.Writer.Header())
 	return response.Value(c, http.StatusOK, &stats)
+}
+
+func statsQueryOf(q *request.Query) event.StatsQuery {
+	query := event.StatsQuery{
+		RunFilter: filterOf(q), InheritMetadata: q.Flag("inheritMetadata", false),
+		Interval: event.Interval(q.OneOf("interval", "", "hour", "day")), TimeZone: q.Text("timeZone"), By: event.Grouping(q.Text("by")),
+	}
+	if err := query.By.Check(); q.Has("by") && err != nil {
+		q.Fail("by", err.Error())
+	}
+	if q.Has("timeZone") {
+		if _, err := timetable.LoadZone(query.TimeZone); err != nil {
+			q.Fail("timeZone", err.Error())
+		}
+	}
+	query.Since = new(query.Start(event.Time(time.Now().UnixMilli())))
+	return query
 }
 
 func filterOf(q *request.Query) event.RunFilter {

@@ -43,7 +43,7 @@ type Table struct {
 
 // Parse returns the times of an expression in a zone. @every counts from origin.
 func Parse(expression, zone string, origin time.Time) (Table, error) {
-	location, err := loadZone(zone)
+	location, err := LoadZone(zone)
 	if err != nil {
 		return Table{}, err
 	}

@@ -56,7 +56,7 @@ func TestTimes(t *testing.T) {
 func TestDailyTimeComesOnceEachDay(t *testing.T) {
 	tier.Long(t)
 	for _, zone := range []string{"Europe/Berlin", "America/New_York", "America/Santiago", "America/Havana", "Australia/Lord_Howe", "Africa/Cairo"} {
-		location, err := loadZone(zone)
+		location, err := LoadZone(zone)
 		if err != nil {
 			t.Fatal(err)
 		}

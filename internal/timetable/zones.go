@@ -53,7 +53,8 @@ func editionOf(database fs.FS) string {
 	return ""
 }
 
-func loadZone(name string) (*time.Location, error) {
+// LoadZone returns the time zone with a name such as Europe/Berlin. The error is [ErrZone].
+func LoadZone(name string) (*time.Location, error) {
 	if known, ok := zones.Load(name); ok {
 		return known.(*time.Location), nil
 	}

@@ -105,6 +105,22 @@ func ListedBySID(s *state.State, sid stored.StreamID) (ListedRun, error) {
 	return ListedRun{Run: read.Run}, nil
 }
 
+// ListedByID is [ListedBySID] for the id of a run.
+func ListedByID(s *state.State, id event.RunID) (ListedRun, error) {
+	var name stored.NameEntry
+	err := s.Lookup(func() (err error) {
+		name, err = s.FindName(id)
+		return err
+	})
+	if errors.Is(err, event.ErrRunNotFound) || name.Deleted {
+		return ListedRun{}, nil
+	}
+	if err != nil {
+		return ListedRun{}, err
+	}
+	return ListedBySID(s, name.SID)
+}
+
 // EachRun calls f with the candidates for the query, in its order. Some of them may not match, so f must check each run.
 func EachRun(ctx context.Context, s *state.State, q event.RunQuery, f func(*stored.Run) bool) error {
 	l, err := newLister(s, &q, stored.StreamID{}, nil)

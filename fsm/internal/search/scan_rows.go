@@ -101,6 +101,14 @@ func (sc *scan) readHead(r *foundRun) (exists bool, err error) {
 	return r.head.Run != nil, err
 }
 
+// readHeadPaced is readHead for a scan that needs the heads of many runs.
+func (sc *scan) readHeadPaced(ctx context.Context, r *foundRun) (exists bool, err error) {
+	if err := sc.pace.step(ctx); err != nil {
+		return false, err
+	}
+	return sc.readHead(r)
+}
+
 // foundSequence is a sequence of runs. Each is valid until the next one. It ends after an error.
 type foundSequence = iter.Seq2[*foundRun, error]
 
@@ -110,10 +118,7 @@ type foundSequence = iter.Seq2[*foundRun, error]
 func (sc *scan) runs(ctx context.Context, may *event.Readable, f *event.RunFilter, after stored.StreamID) foundSequence {
 	return func(yield func(*foundRun, error) bool) {
 		w := rowWalk{scan: sc, may: may, filter: f, yield: yield}
-		mayReadAll := slices.Contains(may.Prefixes, "")
-		filtersByID := f.Prefix != "" || f.ThreadPrefix != "" || f.ThreadID != ""
-		filtersByLabel := f.Agent != "" || !f.Metadata.IsZero()
-		if !mayReadAll || filtersByID || filtersByLabel || f.Status == event.StatusRunning {
+		if !walksRows(may, f) {
 			w.heads(ctx, after, event.SID{})
 			return
 		}
@@ -128,6 +133,14 @@ func (sc *scan) runs(ctx context.Context, may *event.Readable, f *event.RunFilte
 			last = slot.After
 		}
 	}
+}
+
+// walksRows reports whether [scan.runs] can go through the rows of the index.
+func walksRows(may *event.Readable, f *event.RunFilter) bool {
+	mayReadAll := slices.Contains(may.Prefixes, "")
+	filtersByID := f.Prefix != "" || f.ThreadPrefix != "" || f.ThreadID != ""
+	filtersByLabel := f.Agent != "" || !f.Metadata.IsZero()
+	return mayReadAll && !filtersByID && !filtersByLabel && f.Status != event.StatusRunning
 }
 
 // rowWalk is the state of [scan.runs]. Its methods return false if the sequence has ended.

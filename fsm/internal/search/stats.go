@@ -15,33 +15,52 @@ import (
 // Statistics add up the tallies of runs. A tally has the counts of one run, such as its tokens and tool calls. A call can span
 // several runs, so the calls are counted thread by thread: see stats_thread_calls.go.
 
-// Stats computes the statistics of the selected runs that the caller may read. It begins with the newest run, and stops
+// Stats is [Finder.StatsBy] for a query that has only a filter.
+func (f *Finder) Stats(ctx context.Context, filter event.RunFilter, may event.Readable) (event.Stats, error) {
+	return f.StatsBy(ctx, event.StatsQuery{RunFilter: filter}, may, nil)
+}
+
+// StatsBy computes the statistics of the selected runs among those in may. It begins with the newest run, and stops
 // after [Settings.ScanTime] or after some requests to the archive. It never stops between two runs that started in the same
 // millisecond. So a request with the result's Since as its Until continues exactly there.
-func (f *Finder) Stats(ctx context.Context, filter event.RunFilter, may event.Readable) (event.Stats, error) {
-	c := statsRequest{scan: f.newScan(f.throttle.begin()), filter: &filter, may: &may, sum: projection.NewStatistics()}
-	defer c.pace.end()
-	c.threads = make(map[event.ThreadID][]scannedRun)
-	stoppedAt, err := c.countRuns(ctx, time.Now().Add(f.settings.ScanTime))
+//
+// Groups and inherited metadata need allows. It decides about the runs that pass on values, and about exceptions.
+func (f *Finder) StatsBy(ctx context.Context, q event.StatsQuery, may event.Readable, allows event.Allows) (event.Stats, error) {
+	intervals, err := newIntervals(&q)
+	if err != nil {
+		return event.Stats{}, err
+	}
+	sc := f.newScan(f.throttle.begin())
+	defer sc.pace.end()
+	c := statsRequest{
+		scan: sc, filter: &q.RunFilter, may: &may, threads: make(map[event.ThreadID][]scannedRun),
+		sum: projection.NewStatistics(), pricing: newPricing(f.settings.Prices), intervals: intervals, groups: newGroups(q.By, sc, allows),
+	}
+	if q.InheritMetadata && !q.Metadata.IsZero() {
+		c.inherited = newInheritedFilter(q.Metadata, sc, allows)
+	}
+	stoppedAt, err := c.countRuns(ctx)
 	if err == nil {
 		err = c.countRemainingThreads(ctx)
 	}
-	stats := c.sum.Stats()
-	stats.ArchivedRuns, stats.Complete, stats.Waits = c.skipped, stoppedAt == nil, c.withoutHost
-	if since := cmp.Or(stoppedAt, filter.Since); since != nil {
-		stats.Since = *since
+	if err != nil {
+		return event.Stats{}, f.state.StopIfDamaged(err)
 	}
-	return stats, f.state.StopIfDamaged(err)
+	return c.result(stoppedAt), nil
 }
 
 // statsRequest is one request for statistics. Its scan finds the runs and their tallies, in the search index if it can. The
 // scan's pace makes it rest from time to time, to limit its use of the processors.
 type statsRequest struct {
 	*scan
-	filter *event.RunFilter
-	may    *event.Readable
+	filter    *event.RunFilter
+	inherited *inheritedFilter // replaces filter.Metadata
+	may       *event.Readable
 
 	sum         *projection.Statistics
+	pricing     *pricing
+	intervals   *intervals
+	groups      *groups
 	skipped     uint64                      // the runs that were left out, because the archive could not be read
 	withoutHost map[event.WaitReason]uint64 // the open runs that have no host, by the reason
 
@@ -49,14 +68,44 @@ type statsRequest struct {
 	threads map[event.ThreadID][]scannedRun
 }
 
-// countRuns counts the runs, the newest first. If the time is not enough for all, it returns when the oldest counted run started.
-func (c *statsRequest) countRuns(ctx context.Context, deadline time.Time) (stoppedAt *event.Time, err error) {
+func (c *statsRequest) result(stoppedAt *event.Time) event.Stats {
+	stats := c.sum.Stats()
+	stats.ArchivedRuns, stats.Complete, stats.Waits = c.skipped, stoppedAt == nil, c.withoutHost
+	if since := cmp.Or(stoppedAt, c.filter.Since); since != nil {
+		stats.Since = *since
+	}
+	until := c.finder.state.Clock().Now + 1
+	if c.filter.Until != nil {
+		until = min(until, *c.filter.Until)
+	}
+	stats.Intervals = c.intervals.result(stats.Since, until, c.pricing)
+	c.groups.addTo(&stats, c.pricing)
+	c.pricing.addTotals(&stats)
+	return stats
+}
+
+// candidates returns the runs that pass the filter, except for its tool, its times and its inherited metadata.
+func (c *statsRequest) candidates(ctx context.Context) (foundSequence, error) {
 	after, err := untilCursor(c.finder.state, c.filter.Until)
+	if c.inherited == nil || err != nil {
+		return c.runs(ctx, c.may, c.filter, after), err
+	}
+	wider := *c.filter
+	wider.Metadata = event.Labels{}
+	if walksRows(c.may, &wider) {
+		err = c.inherited.findThreads(ctx, c.filter.Metadata, c.scan)
+	}
+	return c.runs(ctx, c.may, &wider, after), err
+}
+
+// countRuns counts the runs, the newest first. If the time is not enough for all, it returns when the oldest counted run started.
+func (c *statsRequest) countRuns(ctx context.Context) (stoppedAt *event.Time, err error) {
+	candidates, err := c.candidates(ctx)
 	if err != nil {
 		return nil, err
 	}
-	limit, oldest := pageLimit{scan: c.scan, deadline: deadline}, event.Time(0)
-	for r, err := range c.runs(ctx, c.may, c.filter, after) {
+	limit, oldest := pageLimit{scan: c.scan, deadline: time.Now().Add(c.finder.settings.ScanTime)}, event.Time(0)
+	for r, err := range candidates {
 		switch {
 		// Log time never goes back, so after the first run before Since, all others are before it, too.
 		case err != nil || c.filter.Since != nil && r.startedAt < *c.filter.Since:
@@ -83,19 +132,29 @@ func (c *statsRequest) countRuns(ctx context.Context, deadline time.Time) (stopp
 	return nil, nil
 }
 
-// add adds one run to the statistics, unless it was deleted or the filter for a tool excludes it. The error is errSkipped if the
-// run cannot be read from the archive.
+// add adds one run to the statistics, unless it was deleted or a filter excludes it. The error is errSkipped if the run cannot be
+// read from the archive.
 func (c *statsRequest) add(ctx context.Context, r *foundRun) error {
+	if isSelected, err := c.inherited.selects(ctx, r); !isSelected {
+		return err
+	}
 	tally, threadID, err := c.tally(ctx, r)
 	if tally == nil {
 		return err
 	}
-	isCounted := c.filter.Tool == "" || tally.Called(c.filter.Tool)
-	if isCounted {
+	calls := projection.ThreadTally{Tally: tally, Counted: c.filter.Tool == "" || tally.Called(c.filter.Tool), Imported: r.isImported()}
+	var countsIn subtotals
+	if calls.Counted {
+		group, err := c.groups.of(ctx, r, threadID, tally)
+		if err != nil {
+			return err
+		}
+		countsIn = subtotals{c.intervals.at(r.startedAt), group}
+		countsIn.addRun(r, tally, c.pricing.addRun(tally.Usage))
 		c.sum.AddRun(tally, r.status)
 		c.countWait(r)
 	}
-	return c.addToThread(ctx, threadID, r, projection.ThreadTally{Tally: tally, Counted: isCounted, Imported: r.isImported()})
+	return c.addToThread(ctx, threadID, r, calls, countsIn)
 }
 
 // countWait counts why an open run has no host, if it has none.

@@ -29,6 +29,7 @@ type scannedRun struct {
 	// needsLater says that later runs can have results for its calls, and that the filter can omit them.
 	needsLater bool
 	calls      projection.ThreadTally // its Tally is nil if the run does not matter for any call
+	countsIn   subtotals
 }
 
 // needsEarlier reports whether the calls that a run has streamed can belong to earlier runs.
@@ -42,11 +43,13 @@ func mayOmitLaterRuns(filter *event.RunFilter) bool {
 }
 
 // addToThread keeps a run until the calls of its thread are counted.
-func (c *statsRequest) addToThread(ctx context.Context, threadID []byte, r *foundRun, calls projection.ThreadTally) error {
+func (c *statsRequest) addToThread(ctx context.Context, threadID []byte, r *foundRun, calls projection.ThreadTally, countsIn subtotals) error {
 	later := c.threads[event.ThreadID(threadID)]
 	// Many threads have one run. They need no copy of its tally.
 	if isWhole := calls.Number == 1 && later == nil && !c.needsLaterRuns(r, calls.Tally); isWhole {
-		c.sum.AddCalls([]projection.ThreadTally{calls})
+		only := []projection.ThreadTally{calls}
+		c.sum.AddCalls(only)
+		countsIn.addCalls(&only[0])
 		return nil
 	}
 	thread := event.ThreadID(threadID)
@@ -54,6 +57,7 @@ func (c *statsRequest) addToThread(ctx context.Context, threadID []byte, r *foun
 	if err != nil {
 		return err
 	}
+	run.countsIn = countsIn
 	if run.number > 1 {
 		c.threads[thread] = append(later, run)
 		return nil
@@ -125,13 +129,15 @@ func (c *statsRequest) countThread(ctx context.Context, thread event.ThreadID, r
 		runs = append(runs, run)
 	}
 	slices.SortFunc(runs, byNumber)
-	tallies := make([]projection.ThreadTally, 0, len(runs))
-	for _, run := range runs {
-		if run.calls.Tally != nil {
-			tallies = append(tallies, run.calls)
-		}
+	runs = slices.DeleteFunc(runs, func(run scannedRun) bool { return run.calls.Tally == nil })
+	tallies := make([]projection.ThreadTally, len(runs))
+	for i := range runs {
+		tallies[i] = runs[i].calls
 	}
 	c.sum.AddCalls(tallies)
+	for i := range runs {
+		runs[i].countsIn.addCalls(&tallies[i])
+	}
 	return nil
 }
 

@@ -91,7 +91,7 @@ var routes = map[string]Route{
 
 	// Search
 	"GET /v1/search": {Query: words("q", searchFilters, paged, fresh)},
-	"GET /v1/stats":  {Query: words(searchFilters, fresh)},
+	"GET /v1/stats":  {Query: words(searchFilters, "inheritMetadata interval timeZone by", fresh)},
 
 	// Schedules and agents
 	"GET /v1/schedules":             {Query: words("prefix", paged, fresh)},

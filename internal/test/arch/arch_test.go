@@ -19,7 +19,7 @@ const module = "github.com/runlog/runlog/"
 var ours = map[string][]string{
 	"event":        {"internal/rawjson"},
 	"projection":   {"event", "internal/traceparent"},
-	"fsm":          {"event", "projection", "internal/durable", "internal/timetable", "internal/watchdog"},
+	"fsm":          {"event", "projection", "internal/durable", "internal/prices", "internal/timetable", "internal/watchdog"},
 	"raftlog":      {"event", "fsm", "lease", "internal/address", "internal/diskspace", "internal/durable", "internal/firstbyte", "internal/watchdog"},
 	"archive":      {"event", "projection", "fsm", "raftlog", "internal/remotewait", "internal/diskspace", "internal/durable", "internal/tempfile", "internal/rawjson"},
 	"lease":        {"event"},
@@ -31,10 +31,10 @@ var ours = map[string][]string{
 	"js":           {},
 	"python":       {},
 	"ui":           {},
-	"server":       {"event", "projection", "internal/traceparent", "fsm", "archive", "raftlog", "gateway", "client", "secure", "internal/address", "internal/dirlock", "internal/diskspace", "internal/durable", "internal/openfiles", "internal/forwardedport"},
+	"server":       {"event", "projection", "internal/traceparent", "fsm", "archive", "raftlog", "gateway", "client", "secure", "internal/address", "internal/dirlock", "internal/diskspace", "internal/durable", "internal/openfiles", "internal/prices", "internal/forwardedport"},
 	"cmd/packages": {"gateway"},
 	"cmd/versions": {"js", "python", "internal/version"},
-	"cmd/runlog":   {"event", "projection", "fsm", "archive", "raftlog", "gateway", "server", "client", "host", "secure", "internal/address", "internal/dirlock", "internal/diskspace", "internal/durable", "internal/freeport", "internal/memory", "internal/openfiles", "internal/socket", "internal/rawjson", "internal/webproxy"},
+	"cmd/runlog":   {"event", "projection", "fsm", "archive", "raftlog", "gateway", "server", "client", "host", "secure", "internal/address", "internal/dirlock", "internal/diskspace", "internal/durable", "internal/freeport", "internal/memory", "internal/openfiles", "internal/prices", "internal/socket", "internal/rawjson", "internal/webproxy"},
 }
 
 // parts says which packages of this module one below another of ours may import, where that is less than its top folder may: so the
@@ -67,7 +67,7 @@ var parts = map[string][]string{
 	"fsm/internal/rules":       {"event", "projection", "fsm/badgerdb", "fsm/stored", "fsm/internal/state"},
 	"fsm/internal/read":        {"event", "projection", "fsm/badgerdb", "fsm/index", "fsm/stored", "fsm/upkeep", "fsm/internal/state", "internal/timetable", "internal/memory"},
 	"fsm/internal/project":     {"event", "projection", "projection/earlier", "fsm/stored", "fsm/internal/read", "fsm/internal/state", "internal/memory"},
-	"fsm/internal/search":      {"event", "projection", "projection/words", "fsm/index", "fsm/stored", "fsm/internal/read", "fsm/internal/state"},
+	"fsm/internal/search":      {"event", "projection", "projection/words", "fsm/index", "fsm/stored", "fsm/internal/read", "fsm/internal/state", "internal/prices", "internal/timetable"},
 	"fsm/internal/machinetest": {"event", "fsm", "fsm/internal/state"},
 
 	"raftlog/telemetry": {},
@@ -120,7 +120,7 @@ var parts = map[string][]string{
 	"gateway/tail":     {"event", "event/scan", "gateway/attachment", "projection", "projection/steptree", "raftlog", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica", "internal/rawjson", "internal/sse"},
 	"gateway/threads":  {"event", "gateway/internal/hosthistory", "gateway/internal/summary", "raftlog", "gateway/attachment", "gateway/known", "projection", "projection/export", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica", "gateway/leases", "gateway/runs", "gateway/tail", "internal/memory", "internal/rawjson", "internal/sse"},
 	"gateway/skip":     {"event", "gateway/access", "gateway/response", "gateway/flow", "gateway/request"},
-	"gateway/search":   {"event", "projection/words", "gateway/access", "gateway/response", "gateway/request", "gateway/replica"},
+	"gateway/search":   {"event", "projection/words", "gateway/access", "gateway/response", "gateway/request", "gateway/replica", "internal/timetable"},
 	"gateway/admin":    {"event", "raftlog", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica"},
 	"gateway/web":      {"docs", "js", "python", "ui", "internal/version", "gateway/internal/manual", "gateway/access", "gateway/response", "gateway/request"},
 }

@@ -30,6 +30,7 @@ type Local struct {
 	// ExactPorts makes it an error if the nodes cannot have these ports.
 	ExactPorts bool
 	Origins    []gateway.Origin
+	Prices     string // the value of --prices
 	// Archive is the value of --archive. If it is empty and [ArchiveIn] Data exists, the nodes get that directory, because
 	// they cannot start without it once it has runs.
 	Archive string
@@ -80,6 +81,9 @@ func (l Local) Start() (c *Cluster, err error) {
 func (l Local) flags(dir string) (flags []string) {
 	for _, o := range l.Origins {
 		flags = append(flags, "--origins", o.String())
+	}
+	if l.Prices != "" {
+		flags = append(flags, "--prices="+l.Prices)
 	}
 	if _, statErr := os.Stat(ArchiveIn(dir)); l.Archive != "" || statErr == nil {
 		flags = append(flags, "--archive", cmp.Or(l.Archive, ArchiveIn(dir)))

@@ -1,0 +1,126 @@
+package search
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/projection"
+)
+
+// groups divides the runs of a request by a value. It is nil if the request has no groups.
+type groups struct {
+	by     event.Grouping
+	scan   *scan
+	allows event.Allows
+	values *inheritedValues // for the groups by agent and by metadata
+
+	byKey map[groupKey]*group
+	rest  *group // nil while byKey has room
+}
+
+type groupKey struct {
+	value     optionalText
+	exception string
+}
+
+type group struct {
+	subtotal
+	latestAt event.Time
+	example  *event.FailureExample
+}
+
+func newGroups(by event.Grouping, sc *scan, allows event.Allows) *groups {
+	if by == "" {
+		return nil
+	}
+	all := &groups{by: by, scan: sc, allows: allows, byKey: make(map[groupKey]*group)}
+	if name, isMetadata := by.MetadataName(); isMetadata {
+		all.values = newInheritedValues(sc, allows, labelReader(name))
+	} else if by == event.ByAgent {
+		all.values = newInheritedValues(sc, allows, agentOf)
+	}
+	return all
+}
+
+// of returns the subtotal for a run, or nil if it belongs to no group.
+func (all *groups) of(ctx context.Context, r *foundRun, thread []byte, tally *projection.Tally) (*subtotal, error) {
+	switch {
+	case all == nil:
+		return nil, nil
+	case all.by == event.ByCause:
+		return all.ofCause(ctx, r, tally)
+	case all.by == event.ByTenant:
+		var key groupKey
+		if tenant, _, hasTenant := bytes.Cut(thread, []byte(":")); hasTenant {
+			key.value = optionalText{string(tenant), true}
+		}
+		return &all.find(key).subtotal, nil
+	}
+	value, err := all.values.of(ctx, r)
+	return &all.find(groupKey{value: value}).subtotal, err
+}
+
+func (all *groups) ofCause(ctx context.Context, r *foundRun, tally *projection.Tally) (*subtotal, error) {
+	if r.status != event.StatusFailed && r.status != event.StatusLost {
+		return nil, nil
+	}
+	exists, err := all.scan.readHeadPaced(ctx, r)
+	if err != nil {
+		return nil, err
+	}
+	failure := *cmp.Or(tally.Failure, new(projection.TalliedFailure))
+	if !exists || !all.allows(event.MayWrite, r.head.ID, r.head.Thread) {
+		failure = projection.TalliedFailure{Code: failure.Code, Message: failure.Message}
+	}
+	g := all.find(groupKey{optionalText{failure.Code, failure.Code != ""}, failure.Exception})
+	if exists && tally.EndedAt > g.latestAt {
+		g.latestAt = tally.EndedAt
+		g.example = &event.FailureExample{RunID: r.head.ID, Message: cmp.Or(failure.ExceptionMessage, failure.Message), Step: failure.Step}
+	}
+	return &g.subtotal, nil
+}
+
+func (all *groups) find(key groupKey) *group {
+	g := all.byKey[key]
+	switch {
+	case g != nil:
+	case len(all.byKey) < event.MaxGroups:
+		g = new(group)
+		all.byKey[key] = g
+	case all.rest == nil:
+		g = new(group)
+		all.rest = g
+	default:
+		g = all.rest
+	}
+	return g
+}
+
+// addTo gives the statistics their groups.
+func (all *groups) addTo(stats *event.Stats, pricing *pricing) {
+	if all == nil {
+		return
+	}
+	list := make([]event.GroupStats, 0, len(all.byKey)+1)
+	for key, g := range all.byKey { // sorted below
+		out := g.result(pricing)
+		if out.Exception = key.exception; key.value.isSet {
+			out.Value = &key.value.text
+		}
+		list = append(list, out)
+	}
+	if all.rest != nil {
+		out := all.rest.result(pricing)
+		out.Rest = true
+		list = append(list, out)
+	}
+	slices.SortFunc(list, all.by.Compare)
+	stats.Groups, stats.GroupsComplete = list, new(all.rest == nil)
+}
+
+func (g *group) result(pricing *pricing) event.GroupStats {
+	return event.GroupStats{Subtotal: g.subtotal.result(pricing), LatestAt: g.latestAt, Example: g.example}
+}
