@@ -33,8 +33,26 @@ func (c *finder) Search(ctx context.Context, q event.SearchQuery) (event.SearchP
 
 // Stats counts runs, tool calls and tokens. Without f.Since, it counts the last 24 hours.
 func (c *finder) Stats(ctx context.Context, f event.RunFilter) (event.Stats, error) {
-	var stats event.Stats
-	if err := c.scanRuns(ctx, "/v1/stats", f, filterQuery(f), &stats); err != nil {
+	return c.StatsBy(ctx, event.StatsQuery{RunFilter: f})
+}
+
+// StatsBy is Stats with intervals, groups and inherited metadata. It returns [ErrUpgradePending] if the cluster is too old for
+// these. If the result is not complete, its Since is the Until for the older runs.
+func (c *finder) StatsBy(ctx context.Context, q event.StatsQuery) (stats event.Stats, err error) {
+	v := filterQuery(q.RunFilter)
+	setText(v, "interval", string(q.Interval))
+	setText(v, "timeZone", q.TimeZone)
+	setText(v, "by", string(q.By))
+	if q.InheritMetadata {
+		v.Set("inheritMetadata", "true")
+	}
+	if q.Interval != "" || q.By != "" || q.InheritMetadata {
+		err = c.RequireLevel(ctx, event.LevelOutcomes, "intervals, groups and inherited metadata")
+	}
+	if err == nil {
+		err = c.scanRuns(ctx, "/v1/stats", q.RunFilter, v, &stats)
+	}
+	if err != nil {
 		return event.Stats{}, fmt.Errorf("statistics: %w", err)
 	}
 	return stats, nil

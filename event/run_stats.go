@@ -55,7 +55,7 @@ const metadataGrouping = "metadata."
 // ByMetadata returns the grouping by a field of the runs' metadata.
 func ByMetadata(name string) Grouping { return Grouping(metadataGrouping + name) }
 
-// MetadataName returns the name that [ByMetadata] has got. ok is false for the other groupings.
+// MetadataName returns the name that [ByMetadata] has got. For another grouping, it returns that grouping and false.
 func (g Grouping) MetadataName() (name string, ok bool) {
 	return strings.CutPrefix(string(g), metadataGrouping)
 }
@@ -111,6 +111,11 @@ type ToolStats struct {
 	Denied uint64 `json:"denied"`
 }
 
+// Compare orders tools: the most calls come first.
+func (t ToolStats) Compare(other ToolStats) int {
+	return cmp.Or(cmp.Compare(other.Calls, t.Calls), cmp.Compare(t.Name, other.Name))
+}
+
 // ModelUsage is the number of tokens that one model used. Provider and Model are empty if the host did not name them.
 type ModelUsage struct {
 	Provider     string `json:"provider"`
@@ -126,6 +131,12 @@ type ModelUsage struct {
 	Cost *CostEstimate `json:"cost,omitempty"`
 	// PriceKey is the entry of the node's prices that has matched, if any.
 	PriceKey string `json:"priceKey,omitempty"`
+}
+
+// Compare orders models: the most tokens come first.
+func (u ModelUsage) Compare(other ModelUsage) int {
+	byTokens := cmp.Compare(other.InputTokens+other.OutputTokens, u.InputTokens+u.OutputTokens)
+	return cmp.Or(byTokens, cmp.Compare(u.Provider, other.Provider), cmp.Compare(u.Model, other.Model))
 }
 
 // Subtotal has the figures of a part of the selected runs. A call counts in the run that has made it.

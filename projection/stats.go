@@ -2,7 +2,6 @@ package projection
 
 import (
 	"bytes"
-	"cmp"
 	"slices"
 
 	"github.com/runlog/runlog/event"
@@ -80,9 +79,6 @@ func (s *Statistics) Stats() event.Stats {
 	for _, u := range s.usage {
 		out.Usage = append(out.Usage, *u)
 	}
-	slices.SortFunc(out.Usage, func(a, b event.ModelUsage) int {
-		return cmp.Or(cmp.Compare(b.InputTokens+b.OutputTokens, a.InputTokens+a.OutputTokens),
-			cmp.Compare(a.Provider, b.Provider), cmp.Compare(a.Model, b.Model))
-	})
+	slices.SortFunc(out.Usage, event.ModelUsage.Compare)
 	return out
 }

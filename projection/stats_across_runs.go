@@ -1,7 +1,6 @@
 package projection
 
 import (
-	"cmp"
 	"slices"
 
 	"github.com/runlog/runlog/event"
@@ -190,9 +189,7 @@ func (tools toolCounts) sorted() []event.ToolStats {
 		tool.P50Ms, tool.P99Ms = Percentile(tool.durations, 50), Percentile(tool.durations, 99)
 		all = append(all, tool.ToolStats)
 	}
-	slices.SortFunc(all, func(a, b event.ToolStats) int {
-		return cmp.Or(cmp.Compare(b.Calls, a.Calls), cmp.Compare(a.Name, b.Name))
-	})
+	slices.SortFunc(all, event.ToolStats.Compare)
 	return all
 }
 

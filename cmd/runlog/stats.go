@@ -1,49 +1,96 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"io"
-	"slices"
-	"strconv"
+	"os"
 	"strings"
-	"text/tabwriter"
+	"time"
 
 	"github.com/runlog/runlog/cmd/runlog/internal/cli"
+	"github.com/runlog/runlog/cmd/runlog/internal/stats"
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/timetable"
 )
 
 // statsCmd counts runs, tool calls and tokens.
 type statsCmd struct {
 	cli.Connection
 	cli.RunFilter
-	Output string `short:"o" enum:"text,json" default:"text" help:"text or json."`
+	InheritMetadata bool           `help:"With --metadata: also count the resumed runs and children whose work a matching run has begun." env:"-" file:"-"`
+	Interval        event.Interval `help:"Print a row for each hour or day." enum:",hour,day" default:"" env:"-" file:"-" placeholder:"hour|day"`
+	TimeZone        string         `help:"Time zone of --interval, such as Europe/Berlin. Default: that of this machine." type:"word" env:"-" file:"-" placeholder:"ZONE"`
+	By              event.Grouping `help:"Print a row for each tenant, agent, cause of a failure, or value of metadata.NAME." env:"-" file:"-" placeholder:"GROUPING"`
+	Output          string         `short:"o" enum:"text,json,csv" default:"text" help:"text, json, or csv with --interval or --by."`
 }
 
 // Run prints the statistics.
 func (c *statsCmd) Run(ctx context.Context, t *cli.Terminal) error {
+	report, err := c.newReport()
+	if err != nil {
+		return err
+	}
 	cl, err := c.Connect(ctx, t)
 	if err != nil {
 		return err
 	}
-	stats, err := cl.Stats(ctx, c.Filter())
+	if err := report.Read(ctx, cl.StatsBy); err != nil {
+		return err
+	}
+	switch c.Output {
+	case "json":
+		err = cli.PrintJSON(t.Out, report.Stats)
+	case "csv":
+		err = report.PrintCSV(t)
+	default:
+		err = report.PrintTables(t.Out)
+	}
 	if err != nil {
 		return err
 	}
-	defer c.warnAboutChildren(t.Err)
-	if c.Output == "json" {
-		return cli.PrintJSON(t.Out, stats)
-	}
-	if err := printStats(t.Out, &stats); err != nil {
-		return err
-	}
-	// The node counts from the newest run back, for a limited time. stats.Since is how far it has come.
-	if !stats.Complete {
-		fmt.Fprintf(t.Err, "The node had no time for older runs. Repeat the command, or count them with --until %d.\n", stats.Since)
-	}
-	warnSkippedRuns(t.Err, stats.ArchivedRuns)
+	report.PrintNotes(t.Err)
+	warnSkippedRuns(t.Err, report.Stats.ArchivedRuns)
+	c.warnAboutChildren(t.Err)
 	return nil
+}
+
+// newReport checks the flags, and returns the report that they describe.
+func (c *statsCmd) newReport() (*stats.Report, error) {
+	if err := c.By.Check(); c.By != "" && err != nil {
+		return nil, cli.UsageError("--by " + err.Error())
+	}
+	if c.Output == "csv" && (c.Interval == "") == (c.By == "") {
+		return nil, cli.UsageError("-o csv prints one table, so it needs either --interval or --by")
+	}
+	report := &stats.Report{Query: event.StatsQuery{RunFilter: c.Filter(), InheritMetadata: c.InheritMetadata, Interval: c.Interval, By: c.By}}
+	report.Zone = localZone()
+	if c.TimeZone != "" {
+		var err error
+		if report.Zone, err = timetable.LoadZone(c.TimeZone); err != nil {
+			return nil, cli.UsageError(fmt.Sprintf("--time-zone %q %v", c.TimeZone, err))
+		}
+	}
+	if c.Interval != "" {
+		report.Query.TimeZone = report.Zone.String()
+	}
+	return report, nil
+}
+
+// localZone returns this machine's time zone with its name, which [time.Local] lacks. It returns UTC if the name is not known.
+func localZone() *time.Location {
+	name, isSet := os.LookupEnv("TZ")
+	if !isSet {
+		name, _ = os.Readlink("/etc/localtime") // such as /usr/share/zoneinfo/Europe/Berlin
+	}
+	if _, inFolder, isPath := strings.Cut(name, "zoneinfo/"); isPath {
+		name = inFolder
+	}
+	zone, err := timetable.LoadZone(strings.TrimPrefix(name, ":"))
+	if err != nil {
+		return time.UTC
+	}
+	return zone
 }
 
 // warnAboutChildren says how to count the children that a filter can leave out. A child has its own id, thread, agent and metadata.
@@ -51,82 +98,9 @@ func (c *statsCmd) warnAboutChildren(w io.Writer) {
 	switch {
 	case c.Thread != "":
 		fmt.Fprintf(w, "Child runs are not counted. Count them with --thread-prefix %q in place of --thread.\n", c.Thread+"/")
-	case len(c.Metadata) > 0 || c.Agent != "" || c.Tool != "" || c.Prefix != "":
+	case len(c.Metadata) > 0 && !c.InheritMetadata:
+		fmt.Fprintln(w, "Child runs are counted only if they match the filters themselves, and so are resumed runs. To count the whole work, add --inherit-metadata, or select with --thread-prefix.")
+	case c.Agent != "" || c.Tool != "" || c.Prefix != "":
 		fmt.Fprintln(w, "Child runs are counted only if they match the filters themselves. To include all children, select with --thread-prefix instead.")
 	}
-}
-
-func printStats(w io.Writer, stats *event.Stats) error {
-	tw := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(tw, runCounts(stats))
-	if len(stats.Tools) > 0 {
-		fmt.Fprintln(tw, "\nTOOL\tCALLS\tFAILED\tINTERRUPTED\tP50 MS\tP99 MS\tDENIED")
-	}
-	for _, t := range stats.Tools {
-		fmt.Fprintf(tw, "%s\t%d\t%d\t%d\t%s\t%s\t%d\n", nameCell(t.Name), t.Calls, t.Failed, t.Interrupted, msCell(t.P50Ms), msCell(t.P99Ms), t.Denied)
-	}
-	printTokens(tw, stats.Usage)
-	return tw.Flush()
-}
-
-// printTokens prints a row for each model. The column of cached tokens is there only if a model has some.
-func printTokens(w io.Writer, usage []event.ModelUsage) {
-	cached := slices.ContainsFunc(usage, func(u event.ModelUsage) bool { return u.CachedInputTokens > 0 })
-	row := func(provider, model string, input, output, cachedInput any) {
-		fmt.Fprintf(w, "%s\t%s\t%v\t%v", provider, model, input, output)
-		if cached {
-			fmt.Fprintf(w, "\t%v", cachedInput)
-		}
-		fmt.Fprintln(w)
-	}
-	if len(usage) > 0 {
-		row("\nPROVIDER", "MODEL", "INPUT TOKENS", "OUTPUT TOKENS", "CACHED INPUT")
-	}
-	for _, u := range usage {
-		row(nameCell(u.Provider), nameCell(u.Model), u.InputTokens, u.OutputTokens, u.CachedInputTokens)
-	}
-}
-
-// runCounts returns a line such as "3 runs since 2026-01-02 15:04:05: 2 completed, 1 failed". Open runs without a host are
-// "queued", because "waiting" is the status of a run that has ended with an interrupt.
-func runCounts(stats *event.Stats) string {
-	var total, queued uint64
-	var counts []string
-	add := func(n uint64, word string) {
-		if n > 0 {
-			total += n
-			counts = append(counts, fmt.Sprintf("%d %s", n, word))
-		}
-	}
-	// Waits counts the open runs without a host, by what they wait for. They are included in the status "running".
-	for _, n := range stats.Waits {
-		queued += n
-	}
-	for _, status := range []event.Status{
-		event.StatusRunning, event.StatusCompleted, event.StatusWaiting, event.StatusCancelled, event.StatusFailed, event.StatusLost,
-	} {
-		if status == event.StatusRunning {
-			add(stats.Runs[status]-queued, "running")
-			add(queued, "queued")
-		} else {
-			add(stats.Runs[status], string(status))
-		}
-	}
-	line := cli.Plural(total, "run")
-	if stats.Since > 0 {
-		line += " since " + cli.Clock(stats.Since)
-	}
-	if total > 0 {
-		line += ": " + strings.Join(counts, ", ")
-	}
-	return line
-}
-
-func nameCell(name string) string { return cmp.Or(cli.Shorten(name, 60), "–") }
-
-func msCell(ms *int64) string {
-	if ms == nil {
-		return "–"
-	}
-	return strconv.FormatInt(*ms, 10)
 }

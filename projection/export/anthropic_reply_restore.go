@@ -109,6 +109,8 @@ func completeAnthropic(groups []messageGroup) {
 			// A plain tool_use always stays: the agent runs that tool, so its result is not in a reply.
 			return kind != "tool_use" && (callLacksResult || resultLacksCall)
 		})
+		// A call whose result came in a cancelled reply has lost its block. But it has had its effect, so the model must get it.
+		reply.asFunctionCalls = slices.DeleteFunc(reply.builtIn, func(e exchange) bool { return !e.ofCancelled })
 		for i, b := range reply.pieces {
 			// caller.tool_id names the call of the provider's tool whose code has made this call.
 			if isUnpaired(text(b, "caller", "tool_id")) {

@@ -16,12 +16,13 @@ import (
 
 // exchange is a call in the form that providers require, with its result.
 type exchange struct {
-	id, name   string
-	input      json.RawMessage // an object
-	result     []part
-	failed     bool
-	unfinished bool   // the result does not come from the tool
-	providerID string // only for a built-in tool of the provider
+	id, name    string
+	input       json.RawMessage // an object
+	result      []part
+	failed      bool
+	unfinished  bool   // the result does not come from the tool
+	providerID  string // only for a built-in tool of the provider
+	ofCancelled bool   // the result came in a reply that a cancel has cut off, so no step record has it
 }
 
 // messageGroup is a message that is not a result, with its calls.
@@ -42,13 +43,14 @@ func groupsOf(raw []json.RawMessage, maxID int) []messageGroup {
 		for i, c := range g.calls {
 			result := &rest[1+i]
 			e := exchange{
-				id:         callID(c.id, maxID, used),
-				name:       plainName(c.name),
-				input:      argumentsObject(c.arguments),
-				result:     result.parts(),
-				failed:     result.failed(),
-				unfinished: result.unfinished(),
-				providerID: c.providerID(),
+				id:          callID(c.id, maxID, used),
+				name:        plainName(c.name),
+				input:       argumentsObject(c.arguments),
+				result:      result.parts(),
+				failed:      result.failed(),
+				unfinished:  result.unfinished(),
+				providerID:  c.providerID(),
+				ofCancelled: string(field(result.metadata, "runlog.ofCancelledReply")) == "true",
 			}
 			if e.failed && len(e.result) == 0 {
 				e.result = []part{textPart("The call failed.")} // Anthropic rejects an empty error

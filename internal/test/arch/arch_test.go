@@ -34,7 +34,7 @@ var ours = map[string][]string{
 	"server":       {"event", "projection", "internal/traceparent", "fsm", "archive", "raftlog", "gateway", "client", "secure", "internal/address", "internal/dirlock", "internal/diskspace", "internal/durable", "internal/openfiles", "internal/prices", "internal/forwardedport"},
 	"cmd/packages": {"gateway"},
 	"cmd/versions": {"js", "python", "internal/version"},
-	"cmd/runlog":   {"event", "projection", "fsm", "archive", "raftlog", "gateway", "server", "client", "host", "secure", "internal/address", "internal/dirlock", "internal/diskspace", "internal/durable", "internal/freeport", "internal/memory", "internal/openfiles", "internal/prices", "internal/socket", "internal/rawjson", "internal/webproxy"},
+	"cmd/runlog":   {"event", "projection", "fsm", "archive", "raftlog", "gateway", "server", "client", "host", "secure", "internal/address", "internal/dirlock", "internal/diskspace", "internal/durable", "internal/freeport", "internal/memory", "internal/openfiles", "internal/prices", "internal/socket", "internal/timetable", "internal/rawjson", "internal/webproxy"},
 }
 
 // parts says which packages of this module one below another of ours may import, where that is less than its top folder may: so the

@@ -1,0 +1,118 @@
+package stats
+
+import (
+	"cmp"
+	"encoding/csv"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/runlog/runlog/cmd/runlog/internal/cli"
+	"github.com/runlog/runlog/event"
+)
+
+// PrintCSV prints the intervals, or else the groups. A figure that is not known is an empty cell.
+func (r *Report) PrintCSV(t *cli.Terminal) error {
+	rows := r.intervalRows()
+	if r.Query.By != "" {
+		rows = r.groupRows()
+	}
+	if t.Screen {
+		for _, row := range rows {
+			for i := range row {
+				row[i] = cli.Printable(row[i])
+			}
+		}
+	}
+	return csv.NewWriter(t.Out).WriteAll(rows)
+}
+
+func (r *Report) intervalRows() [][]string {
+	rows := [][]string{slices.Concat([]string{"start", "end", "partial"}, subtotalColumns)}
+	for _, interval := range r.Stats.Intervals {
+		bounds := []string{r.timeCell(interval.Start), r.timeCell(interval.End), strconv.FormatBool(r.isPartial(&interval))}
+		rows = append(rows, slices.Concat(bounds, subtotalCells(&interval.Subtotal)))
+	}
+	return rows
+}
+
+func (r *Report) groupRows() [][]string {
+	hasCauses := r.Query.By == event.ByCause
+	heading := slices.Concat([]string{"value", "kind"}, subtotalColumns)
+	if hasCauses {
+		heading = append(heading, "exception", "latest_at", "example_run_id", "example_step", "example_message")
+	}
+	rows := [][]string{heading}
+	for _, group := range r.Stats.Groups {
+		row := slices.Concat(valueCells(&group), subtotalCells(&group.Subtotal))
+		if example := cmp.Or(group.Example, new(event.FailureExample)); hasCauses {
+			row = append(row, textCell(group.Exception), r.timeCell(group.LatestAt),
+				textCell(string(example.RunID)), textCell(example.Step), textCell(example.Message))
+		}
+		rows = append(rows, row)
+	}
+	return rows
+}
+
+// valueCells returns a group's value and its kind. Any text can be a value, so only a column of its own can mark the other groups.
+func valueCells(group *event.GroupStats) []string {
+	switch {
+	case group.Rest:
+		return []string{"", "rest"}
+	case group.Value == nil:
+		return []string{"", "none"}
+	}
+	return []string{textCell(*group.Value), "value"}
+}
+
+var subtotalColumns = []string{
+	"runs", "running", "completed", "waiting", "cancelled", "failed", "lost", "tool_calls", "failed_tool_calls",
+	"input_tokens", "output_tokens", "cached_input_tokens", "p50_ms", "p99_ms", "estimated_usd", "cost_complete", "unpriced_models",
+}
+
+func subtotalCells(s *event.Subtotal) (cells []string) {
+	counts := []uint64{s.CountRuns()}
+	for _, status := range statuses {
+		counts = append(counts, s.Runs[status])
+	}
+	for _, n := range append(counts, s.ToolCalls, s.FailedToolCalls, s.InputTokens, s.OutputTokens, s.CachedInputTokens) {
+		cells = append(cells, strconv.FormatUint(n, 10))
+	}
+	for _, ms := range []*int64{s.P50Ms, s.P99Ms} {
+		if ms == nil {
+			cells = append(cells, "")
+		} else {
+			cells = append(cells, strconv.FormatInt(*ms, 10))
+		}
+	}
+	if s.Cost == nil {
+		return append(cells, "", "", "")
+	}
+	usd := strconv.FormatFloat(s.Cost.USD, 'f', -1, 64)
+	return append(cells, usd, strconv.FormatBool(s.Cost.Complete), textCell(strings.Join(s.Cost.UnpricedModels, " ")))
+}
+
+func (r *Report) timeCell(t event.Time) string { return r.localTime(t).Format(time.RFC3339) }
+
+// textCell puts an apostrophe before each text that a spreadsheet could run as a formula. Some spreadsheets divide a line at
+// semicolons or tabs, so a cell can also begin after these.
+func textCell(text string) string {
+	var cell strings.Builder
+	for text != "" {
+		if first, _ := utf8.DecodeRuneInString(strings.TrimLeftFunc(text, isIgnoredBeforeFormula)); strings.ContainsRune("=+-@＝＋－＠", first) {
+			cell.WriteByte('\'')
+		}
+		end := len(text)
+		if separator := strings.IndexAny(text, ";\t\r\n"); separator >= 0 {
+			end = separator + 1
+		}
+		cell.WriteString(text[:end])
+		text = text[end:]
+	}
+	return cell.String()
+}
+
+func isIgnoredBeforeFormula(r rune) bool { return unicode.IsSpace(r) || r == '"' }
