@@ -85,8 +85,9 @@ export declare function fromUIMessages(messages: readonly UIMessage[]): import("
 
 /**
  * Returns a conversation for a model. Each call has a result. `tools` are needed for their `toModelOutput`. The
- * `system` and `developer` messages that a ticket without `write` has sent are left out, unless you allow them. The
- * result of a provider's own tool comes directly after its call, although the provider may have used another order.
+ * `system` and `developer` messages that a ticket without `write` has sent are left out, unless you allow them. So is a
+ * call of the provider that has no result before a later message. The result of a provider's own tool comes directly
+ * after its call, although the provider may have used another order.
  */
 export declare function toModelMessages(
   history: Conversation,

@@ -10,7 +10,7 @@ import * as aiSdk from "@runlog/client/ai-sdk";
 import * as tanstack from "@runlog/client/tanstack";
 import { unpackRelease } from "../../js/tests/releases.js";
 import { startCluster, until } from "../../js/tests/stage.js";
-import { frameworks } from "./frameworks.js";
+import { frameworks, withWarning } from "./frameworks.js";
 import { overloaded, unique } from "./scripted-model.js";
 
 /**
@@ -212,7 +212,7 @@ for (const [name, framework] of Object.entries(frameworks)) {
         const { status, error } = await thread.turn(agent, await thread.answer(yes));
         assert.deepEqual(
           [status, error, keys.length, thread.seen.results, await thread.results()],
-          ["completed", undefined, 1, [interrupted], [interrupted]],
+          ["completed", undefined, 1, [withWarning(interrupted)], [interrupted]],
         );
       });
     }
@@ -261,7 +261,7 @@ for (const [name, framework] of Object.entries(frameworks)) {
         const [calls, result] = last ? [[keys[0], keys[0]], "paid"] : [[keys[0]], interrupted];
         assert.deepEqual(
           [status, error, keys, thread.seen.results, await thread.results()],
-          ["completed", undefined, calls, [result], [result]],
+          ["completed", undefined, calls, [last ? result : withWarning(result)], [result]],
         );
         assert.doesNotMatch(JSON.stringify((await log.history(thread.id)).messages), /denied/);
       });
@@ -572,9 +572,10 @@ for (const [name, framework] of Object.entries(frameworks)) {
         await thread.lose();
         const { status, error } = await thread.retry(agent);
         const [results, calls] = noRepeat.length > 0 ? [[interrupted], [keys[0]]] : [["paid"], [keys[0], keys[0]]];
+        const seen = noRepeat.length > 0 ? results.map(withWarning) : results;
         assert.deepEqual(
           [status, error, keys, thread.seen.results, await thread.results(), await thread.roles()],
-          ["completed", undefined, calls, results, results, whole],
+          ["completed", undefined, calls, seen, results, whole],
         );
       });
     }

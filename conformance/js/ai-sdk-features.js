@@ -1,5 +1,6 @@
 // The features of the AI SDK, after the chapters of its documentation. ai-sdk-comparison.test.js runs them.
 import { Buffer } from "node:buffer";
+import { anthropic } from "@ai-sdk/anthropic";
 import {
   Output,
   ToolLoopAgent,
@@ -231,7 +232,14 @@ export const features = [
   },
   {
     name: "tools of the provider",
-    note: "The frontend gets them when the reply of the model is complete.",
+    variant: "for waiting, without an async tool",
+    shows: /No call is running/,
+    options: ({ tool }) => ({ tools: { ...tool("pay"), wait: anthropic.tools.wait_20261101() } }),
+    script: [calls("pay"), calls("wait", {})],
+  },
+  {
+    name: "tools of the provider",
+    note: "The frontend gets them when the reply of the model is complete or stopped.",
     options: () => ({
       tools: {
         search: { type: "provider", id: "test.search", args: {}, isProviderExecuted: true, inputSchema: z.object({}) },
@@ -432,6 +440,18 @@ export const features = [
     options: ({ tool }) => ({
       tools: { ...tool("code"), ...tool("pay") },
       experimental_toolCallers: { pay: ["code"] },
+    }),
+  },
+  {
+    name: "async tools",
+    note: "Remove the tool's option `async`.",
+    refused: /async tool pay/,
+    options: ({ tool }) => ({
+      tools: {
+        ...tool("look"),
+        ...tool("pay", undefined, { providerOptions: { anthropic: { async: true } } }),
+        wait: anthropic.tools.wait_20261101(),
+      },
     }),
   },
   {

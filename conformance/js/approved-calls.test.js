@@ -284,7 +284,7 @@ async function playChat(host, seed) {
       if (action === "regenerate") askers = askers.slice(0, -1);
       const branch =
         action === "request" ? {} : askers.length > 0 ? { parentRunId: askers.at(-1) } : { newBranch: true };
-      askers.push((await chat.request(euros, { callId, branch })).runId);
+      askers.push((await chat.request(euros, { callId, branch, search: pick(undefined, "finished", "open") })).runId);
       assert.deepEqual(chat.got, []);
     }
   } catch (cause) {

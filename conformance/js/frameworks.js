@@ -13,6 +13,7 @@ import { toolOf } from "./tanstack-agent.js";
  * @property {string} [callId] the id of each call, as some models send it
  * @property {object} [input] the arguments of each call
  * @property {string[]} [calls] the tools that the model calls, whatever the plan says
+ * @property {"finished" | "open"} [search] the AI SDK's provider also calls its own search in each reply with calls
  * @property {unknown} [context]
  * @property {(seen: Seen) => unknown} [onModel] is called before each reply of the model
  * @property {Record<string, unknown>} [options] of `invoke`
@@ -23,6 +24,12 @@ import { toolOf } from "./tanstack-agent.js";
  */
 
 /**
+ * Returns the result of a tool that was cut off, as the model gets it.
+ * @param {string} result
+ */
+export const withWarning = (result) => `${result} It may have taken effect all the same: check before making it again.`;
+
+/**
  * Returns the tools of the turn after these results.
  * @param {Agent} agent
  * @param {Seen} seen
@@ -30,6 +37,13 @@ import { toolOf } from "./tanstack-agent.js";
 async function nextCalls({ plan, calls, onModel }, seen) {
   await onModel?.(seen);
   return calls ?? plan.find((_, turn) => plan.slice(0, turn).flat().length === seen.results.length) ?? [];
+}
+
+/** @param {Agent["search"]} how */
+function searchParts(how) {
+  if (!how) return [];
+  const search = call("search", {}, { providerExecuted: true, dynamic: true });
+  return how === "open" ? [search] : [search, { ...search, type: "tool-result", result: unique("found") }];
 }
 
 /** @type {Framework} */
@@ -43,9 +57,9 @@ function aiSdk({ aiSdk: { invoke } }, run, agent) {
       results: outputs,
       instructions: prompt.filter(({ role }) => role === "system").map(({ content }) => content),
     });
-    return names.length > 0
-      ? names.map((name) => call(name, agent.input ?? {}, agent.callId ? { toolCallId: agent.callId } : {}))
-      : text("answer");
+    if (names.length === 0) return text("answer");
+    const calls = names.map((name) => call(name, agent.input ?? {}, agent.callId ? { toolCallId: agent.callId } : {}));
+    return [...searchParts(agent.search), ...calls];
   });
   const names = Object.keys(agent.tools);
   const toolFor = (/** @type {string} */ name) =>

@@ -14,6 +14,7 @@ import {
 import { invoke, toModelMessages, toUIMessages } from "@runlog/client/ai-sdk";
 import { eventsOf, recordsOf, startHost } from "../../js/tests/hosts.js";
 import { until } from "../../js/tests/stage.js";
+import { withWarning } from "./frameworks.js";
 import { call, finish, inTurn, overloaded, scripted, text, unique } from "./scripted-model.js";
 import { cluster, log } from "../../js/tests/shared-cluster.js";
 
@@ -142,7 +143,7 @@ describe("a killed host", { concurrency: 2 }, () => {
     const { second } = await takeOver("once", "charge", { noRepeat: ["charge"] });
     assert.deepEqual(
       [second.points(), outputsIn(await second.reached("answer"))[0].value],
-      [["answer", "last"], '{"status":"interrupted","reason":"host_lost"}'],
+      [["answer", "last"], withWarning('{"status":"interrupted","reason":"host_lost"}')],
     );
   });
 
@@ -495,7 +496,10 @@ describe("the next run", () => {
     await invoked("lost", { model });
     assert.deepEqual(
       outputsIn(lastPrompt(model)).map(({ value }) => value),
-      ['{"status":"interrupted","reason":"host_lost"}', "This call has no result. It may have had an effect."],
+      [
+        withWarning('{"status":"interrupted","reason":"host_lost"}'),
+        "This call has no result. It may have had an effect.",
+      ],
     );
   });
 
@@ -610,7 +614,7 @@ describe("approvals", { concurrency: true }, () => {
           const { status, results } = await invoked(threadId, { model, tools: { pay } }, options);
           assert.deepEqual(
             [status, payments, results.length, outputsIn(lastPrompt(model))],
-            ["completed", 1, 1, [{ type: "error-text", value: interrupted }]],
+            ["completed", 1, 1, [{ type: "error-text", value: withWarning(interrupted) }]],
           );
         }
       });

@@ -51,6 +51,26 @@ export const overloaded = () =>
   });
 
 /**
+ * Throws as Anthropic does if a user message follows a call of the provider that has no result. A call with an approval
+ * is exempt, because only other providers have those.
+ * @param {any[]} prompt
+ */
+function rejectOpenProviderCalls(prompt) {
+  const open = new Set();
+  for (const { role, content } of prompt) {
+    if (role === "user" && open.size > 0) {
+      const message = `the provider's call ${[...open]} has no result`;
+      throw new APICallError({ message, url: "model", requestBodyValues: {}, statusCode: 400 });
+    }
+    for (const { type, toolCallId, providerExecuted } of role === "system" ? [] : content) {
+      if (type === "tool-call" && providerExecuted) open.add(toolCallId);
+      if (type === "tool-result") open.delete(toolCallId);
+      if (type === "tool-approval-response") open.clear();
+    }
+  }
+}
+
+/**
  * Returns a model. Its `doStreamCalls` has the prompts. A script without a `finish` gets the usual one.
  * @param {Script} script
  * @param {string} [modelId]
@@ -60,6 +80,7 @@ export const scripted = (script, modelId = "script") =>
     provider: "test",
     modelId,
     async doStream({ prompt }) {
+      rejectOpenProviderCalls(prompt);
       const items = /** @type {any[]} */ ([{ type: "stream-start", warnings: [] }, ...(await script(prompt))]);
       if (!items.some(({ type }) => type === "finish"))
         items.push(

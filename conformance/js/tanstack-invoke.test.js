@@ -8,6 +8,7 @@ import { StreamProcessor, chat, toolDefinition } from "@tanstack/ai";
 import { runlog } from "@runlog/client";
 import { invoke, runlogPersistence, tailChunks } from "@runlog/client/tanstack";
 import { kill, startCluster, until } from "../../js/tests/stage.js";
+import { withWarning } from "./frameworks.js";
 import { scripted, toolOf } from "./tanstack-agent.js";
 
 /** @type {import("../../js/tests/stage.js").Cluster} */
@@ -288,8 +289,8 @@ describe("invoke", { concurrency: 4 }, () => {
               ?.slice(2, 4)
               .map(({ role, content }) => [role, content]),
             [
-              ["tool", interrupted],
-              ["tool", interrupted],
+              ["tool", withWarning(interrupted)],
+              ["tool", withWarning(interrupted)],
             ],
           );
         }

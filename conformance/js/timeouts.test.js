@@ -8,7 +8,7 @@ import { maxIterations } from "@tanstack/ai";
 import { stepCountIs } from "ai";
 import { recordsOf } from "../../js/tests/hosts.js";
 import { startCluster } from "../../js/tests/stage.js";
-import { frameworks } from "./frameworks.js";
+import { frameworks, withWarning } from "./frameworks.js";
 
 /**
  * @typedef {import("./frameworks.js").Agent} Agent
@@ -74,7 +74,7 @@ for (const [name, framework] of Object.entries(frameworks)) {
       );
       assert.deepEqual(
         [status, results[1], signals.map(({ aborted }) => aborted)],
-        ["completed", '{"status":"interrupted","reason":"timeout"}', [true, true]],
+        ["completed", withWarning('{"status":"interrupted","reason":"timeout"}'), [true, true]],
       );
       assert.match(String(results[0]), /has timed out after 20 ms/);
     });

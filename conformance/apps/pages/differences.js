@@ -89,6 +89,11 @@ export const differences = [
     proof: [{ action: "send", end: "tool" }, { action: "remove the last reply" }],
   },
   {
+    when: "the frontend calls `sendMessage()` without arguments after a text reply",
+    result: "Nothing happens. Send a user message",
+    only: ["useChat with fromTable", "useChat with fromPage", "useChat with chatTransport"],
+  },
+  {
     when: "the user writes while a tool of the frontend has no output",
     result:
       "Until the output comes, the model gets the call with an error. `ignoreIncompleteToolCalls` would leave it out",

@@ -42,6 +42,7 @@
  * @property {Json[]} frames what is stored of the frames so far
  * @property {(request: Json, isDone: boolean) => boolean} isComplete is called after the stream has ended, and reports
  *   whether the frames are a whole reply. `isDone` says that the stream has ended with `[DONE]`
+ * @property {() => Json} [bodySoFar] returns the finished parts of the reply as a body, if `frames` lacks them
  * @property {boolean} [isOver] whether the format's final frame has come, so that the caller can stop reading
  */
 

@@ -84,6 +84,25 @@ export function emitExtras(writer, request, body, callIds) {
 }
 
 /**
+ * Returns the events of each built-in tool that has its result in a reply which is still streaming.
+ * @param {Writer} writer
+ * @param {ModelRequest} request
+ */
+export function finishedBuiltInCalls(writer, request) {
+  const body = writer.liveEvents.bodySoFar?.();
+  if (!body) return [];
+  const chooseIds = idChooser(writer, []);
+  return extrasOf(request, body).flatMap((extra, at) => {
+    // Each call uses up the message that is reserved for it. In Chat Completions, a running tool has the result "".
+    const ids = chooseIds(extra, at);
+    if (!extra.result) return [];
+    // The step record with the call lacks this result. The mark makes a node put both into prompts all the same.
+    const isOfEarlierCall = !extra.name;
+    return [eventsOf(extra, ids, isOfEarlierCall ? { "runlog.ofCancelledReply": true } : undefined)];
+  });
+}
+
+/**
  * Returns a function that chooses the ids for each extra of one reply.
  * @param {Writer} writer
  * @param {string[]} programCallIds the ids of the reply's calls of the program's tools
@@ -148,8 +167,9 @@ export async function builtInResults(execution, { input, previous_response_id, c
  * Returns the AG-UI events of an extra.
  * @param {import("./providers/built-in-tools-and-sources.js").Extra} extra
  * @param {ExtraIds} ids
+ * @param {object} [resultMetadata]
  */
-function eventsOf({ activity, id, name, args, result, failed }, { messageId = "", callId = "" }) {
+function eventsOf({ activity, id, name, args, result, failed }, { messageId = "", callId = "" }, resultMetadata) {
   if (activity) return [{ type: "ACTIVITY_SNAPSHOT", messageId, activityType: activity.type, content: activity }];
   const metadata = { providerTool: true, providerCallId: id && id !== callId ? id : undefined };
   const call = name
@@ -161,6 +181,7 @@ function eventsOf({ activity, id, name, args, result, failed }, { messageId = ""
     resultEvent(callId, typeof result === "string" ? result : JSON.stringify(result, omitUnreadable), {
       providerTool: true,
       failed: failed || undefined,
+      ...resultMetadata,
     }),
   ];
 }

@@ -4,7 +4,7 @@
 // One reply can become several messages. For example, reasoning, a text, a web search by the provider and another text
 // become three: the reasoning, the first text with the search as its tool call, and the second text.
 import { callEvents } from "../events.js";
-/** @import { Attempt, Piece } from "../types.js" */
+/** @import { Attempt, Json, Piece } from "../types.js" */
 
 /**
  * @typedef {Object} CurrentMessage the newest message of the reply
@@ -37,6 +37,11 @@ export class LiveEvents {
   #reservedIds = [];
   /** The content blocks that have a reserved message. A stream can announce the same tool call several times. */
   #reservedBlocks = new Set();
+  /**
+   * Returns what a stream has brought so far, as the body of a reply. reply-reading.js sets it.
+   * @type {(() => Json) | undefined}
+   */
+  bodySoFar;
 
   /** @param {Attempt} attempt */
   constructor(attempt) {

@@ -9,7 +9,7 @@ import { abortWith } from "../platform/abort-signals.js";
 import { longestTimerMs } from "../platform/timers.js";
 import { anthropic } from "./providers/anthropic.js";
 import { backgroundsOf, isUnfinished } from "./background-responses.js";
-import { builtInResults, emitExtras } from "./built-in-tool-events.js";
+import { builtInResults, emitExtras, finishedBuiltInCalls } from "./built-in-tool-events.js";
 import { earlierCallsOf } from "./tools/earlier-tool-calls.js";
 import { LiveEvents } from "./live-events.js";
 import { abortedError, asModelError, brokeOffCode, errorOfResponse, noReplyError } from "./model-error.js";
@@ -101,6 +101,8 @@ export class ReplyFetcher {
     const { execution, scope, request, isSilent } = this.#context;
     const { model } = request;
     const liveEvents = isSilent ? undefined : new LiveEvents(attempt);
+    if (liveEvents)
+      attempt.finishedProviderCalls = () => finishedBuiltInCalls({ execution, attempt, liveEvents }, request);
     // A new tool call must not get the id of a call without a result, or it would replace that call in the transcript.
     const takenIds = isSilent ? undefined : pairingOf(execution).callsWithoutResult;
     const reply = await readReply(request, response, attempt.step, liveEvents, takenIds, () =>

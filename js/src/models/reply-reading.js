@@ -19,7 +19,7 @@ import { hasCallsWithIds, replaceRepeatedIds, reserveCallIds } from "./tools/uni
 
 /**
  * @typedef {Pick<Attempt["step"], "key" | "usage">} Step
- * @typedef {Pick<import("./live-events.js").LiveEvents, "stream">} LiveEvents
+ * @typedef {Pick<import("./live-events.js").LiveEvents, "stream" | "bodySoFar">} LiveEvents
  */
 
 /**
@@ -133,6 +133,7 @@ const framesIn = (response, json) => (Array.isArray(json) ? json : framesOf(/** 
  */
 async function readStream(request, frames, originalStream, step, liveEvents) {
   const joiner = request.format.newJoiner();
+  if (liveEvents) liveEvents.bodySoFar = () => joiner.bodySoFar?.() ?? request.format.bodyOf(joiner.frames);
   let hasDoneFrame = false; // some APIs end a stream with `[DONE]`
   try {
     for await (const frame of frames) {

@@ -4,6 +4,7 @@
 //
 // A record also gets the attempt's `cost`, which is its duration and tokens. After an error, it gets its `mark`, too,
 // which names the attachments in the prompt of a failed model call.
+import { cutOffMetadata } from "../conversation/cut-off-calls.js";
 import { interruptedResult, resultEvent, stepRecord } from "../events.js";
 import { serializeEvent } from "../lease/append-size-limits.js";
 import { isRefusedEvent } from "../lease/held-run-errors.js";
@@ -53,11 +54,12 @@ export function storeRetry(appendQueue, attempt, { name, until, clock, error }) 
  * @param {Attempt} [attempt] that has timed out
  * @param {string} [code]
  */
-export function storeInterruption(appendQueue, { name, call, notes, context }, attempt, code) {
-  const result = call && eventsEndingCall(call, resultEvent(call.id, interruptedResult(code), { interrupted: true }));
+export function storeInterruption(appendQueue, { name, call, notes, context, marksCutOff }, attempt, code) {
+  const metadata = cutOffMetadata(marksCutOff);
+  const result = call && eventsEndingCall(call, resultEvent(call.id, interruptedResult(code), metadata));
   return storeFailure(
     appendQueue,
-    { step: name, interrupted: true, code, notes, context, ...attempt?.cost },
+    { step: name, interrupted: true, code, warns: marksCutOff || undefined, notes, context, ...attempt?.cost },
     result,
     attempt,
   );

@@ -21,6 +21,7 @@ import { errorOf } from "./failures.js";
  * @property {string} name
  * @property {Call} [call] is set for a tool
  * @property {Recall} [recall]
+ * @property {boolean} [marksCutOff] the step executes a tool call without the mark of conversation/cut-off-calls.js
  * @property {boolean} [exact] whether the value also keeps the types that a framework needs
  * @property {Finished["notes"]} [notes] what the step adds to the run's terminal event, such as interrupts
  * @property {Finished["context"]} [context] what the step has changed in the context object of its framework

@@ -30,6 +30,7 @@ import { typesKey } from "../value-codec.js";
  * @property {number} [tookMs] how long the function has run. Older versions do not store it
  * @property {Usage[]} [usage] the tokens of this attempt, without those of the steps inside it
  * @property {boolean} [interrupted]
+ * @property {boolean} [warns] the model gets a warning about the interruption, although the tool call is not marked
  * @property {boolean} [retried] whether the record is from a failed run that this run retries. It is added on reading
  * @property {number} [turn] for an optional record, a number that the node adds. The agent gets the results of optional
  *   steps in the order of these numbers

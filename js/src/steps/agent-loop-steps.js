@@ -129,6 +129,16 @@ export class AgentLoopSteps {
   }
 
   /**
+   * Reports whether the next step with this name warns the model if it is interrupted, although its tool call is not
+   * marked. It does not if a host of an older version has stored the interruption.
+   * @param {string} name
+   */
+  warnsWithoutMark(name) {
+    const record = this.scope.past.recordOf(this.scope.nextName(name));
+    return !record || record.warns === true;
+  }
+
+  /**
    * Returns the outcome of an approved call if the agent or an earlier loop has executed it.
    * @param {string} callId
    */

@@ -4,7 +4,7 @@
 //   step.text("Let me look.")             is streamed at once. If the attempt fails, the message is withdrawn
 //   step.toolCall("c1", "weather", {})    is *emitted*: it waits here, and is stored with the record of a success
 import { callEvents, isStepRecord, stepRecord } from "../events.js";
-import { serializeEvent } from "../lease/append-size-limits.js";
+import { serializeEvent, splitIntoBatches } from "../lease/append-size-limits.js";
 import { digest } from "../platform/digest.js";
 import { usageByModel } from "../records/terminal-event.js";
 import { needsReferences, withReferences } from "../records/text-deduplication.js";
@@ -49,6 +49,12 @@ export class Attempt {
    * @type {object | undefined}
    */
   mark;
+  /**
+   * An adapter sets this for a model call. It returns the events of each tool that the provider has finished so far. A
+   * cancel keeps them together with the text, because these tools have had their effects.
+   * @type {(() => object[][]) | undefined}
+   */
+  finishedProviderCalls;
 
   /**
    * @param {AppendQueue} appendQueue
@@ -192,7 +198,16 @@ export class Attempt {
   /** Returns the events to store with the record of a success: the ENDs of the messages, and the emitted events. */
   kept() {
     if (this.refused) throw this.refused;
+    // A cancel leaves it unknown whether this append is stored, and a second START would look like a new call.
+    if (!this.step.signal.aborted) this.finishedProviderCalls = undefined;
     return [...this.#messages.endEvents(), ...this.#emittedEvents];
+  }
+
+  /** Returns the appends for a cancel that comes before the record. One append keeps the order of the calls. */
+  appendsAfterCancel() {
+    const calls = (this.finishedProviderCalls?.() ?? []).map((events) => events.map(serializeEvent));
+    const batches = [...splitIntoBatches(calls.flat())];
+    return batches.length > 1 ? calls : batches; // a batch could separate a call from its result
   }
 
   /** Returns the events to store with the record of a failure: a withdrawal for each message that is in the log. */

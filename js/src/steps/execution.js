@@ -280,7 +280,7 @@ export class Execution {
     const heldRun = this.#heldRun;
     if (this.globalHooks) containUnhandledErrors(this.remains);
     heldRun.onRelease = () => eventsBeforeRelease(heldRun, this.#journal, this.#appendQueue, this.#functions);
-    heldRun.separateAppendsOnRelease = () => resultsBeforeRelease(heldRun, this.fallbackResults);
+    heldRun.separateAppendsOnRelease = () => resultsBeforeRelease(heldRun, this.fallbackResults, this.#functions);
   }
 
   /** Forbids further steps, because the agent returns events, or because the work on the run has stopped. */

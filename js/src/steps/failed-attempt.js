@@ -86,11 +86,16 @@ async function throwInTurn(stepCall, record, thrown) {
  * Returns what step-outcome.js needs to store the outcome of an attempt.
  * @param {AttemptState} state
  */
-export const subjectOf = ({ stepCall: { name, call, recall, exact }, innerScope: { notes }, context }) => ({
+export const subjectOf = ({
+  stepCall: { name, call, recall, exact, marksCutOff },
+  innerScope: { notes },
+  context,
+}) => ({
   name,
   call,
   recall,
   exact,
+  marksCutOff,
   context,
   notes: notes.length > 0 ? notes : undefined,
 });

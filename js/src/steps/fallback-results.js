@@ -6,6 +6,7 @@
 //   has not         "interrupted"     none
 //
 // Without it, the model would take a finished payment for one that was cut off, and could pay again.
+import { cutOffMetadata, mayRunMark } from "../conversation/cut-off-calls.js";
 import { cancelledResult, resultEvent, withheldResult } from "../events.js";
 
 /** The fallback results of one run on this host. */
@@ -19,9 +20,20 @@ export class FallbackResults {
   /**
    * Records that the tool of a call runs.
    * @param {string} id
+   * @param {boolean} [marksCutOff] as for its step
    */
-  setRunning(id) {
-    this.#calls.set(id, { events: [resultEvent(id, cancelledResult, { interrupted: true })], hasFinished: false });
+  setRunning(id, marksCutOff) {
+    const result = resultEvent(id, cancelledResult, cutOffMetadata(marksCutOff));
+    this.#calls.set(id, { events: [result], hasFinished: false });
+  }
+
+  /**
+   * Records that a call waits for an approval, although its own mark does not say so. After a cancel, its result does.
+   * @param {string} id
+   */
+  setUnapproved(id) {
+    const result = resultEvent(id, cancelledResult, { interrupted: true, ...mayRunMark(true) });
+    this.#calls.set(id, { events: [result], hasFinished: false });
   }
 
   /**

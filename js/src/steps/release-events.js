@@ -1,5 +1,6 @@
 // A host can give up a run before the agent has ended: after a cancel, during a drain, or because the run only waits.
 // This file builds the host's last append, with what would otherwise be lost.
+import { cutOffMetadata } from "../conversation/cut-off-calls.js";
 import { hasCode } from "../errors.js";
 import { cancelledResult, resultEvent, stepRecord } from "../events.js";
 import { serializeEvent } from "../lease/append-size-limits.js";
@@ -24,12 +25,17 @@ export function eventsBeforeRelease(heldRun, journal, appendQueue, functions) {
 /**
  * Returns the serialized fallback results of a cancelled run, with one append for each call. The append with a call's
  * real result can still be under way. The log then rejects one of the two, and that must not affect other calls.
+ * Further appends have the tools that providers have finished in the replies that the cancel cuts off.
  * @param {HeldRun} heldRun
  * @param {FallbackResults} fallbackResults
+ * @param {RunningFunctions} functions
  */
-export function resultsBeforeRelease(heldRun, fallbackResults) {
+export function resultsBeforeRelease(heldRun, fallbackResults, { attemptsWithoutOutcome }) {
   if (!hasCode(heldRun.signal.reason, "cancelled")) return [];
-  return fallbackResults.afterCancel().map((events) => events.map(serializeEvent));
+  return [
+    ...fallbackResults.afterCancel().map((events) => events.map(serializeEvent)),
+    ...[...attemptsWithoutOutcome].flatMap((attempt) => attempt.appendsAfterCancel()),
+  ];
 }
 
 /**
@@ -59,8 +65,8 @@ function stopEvents(heldRun, journal, functions) {
  * It would miss an approved call, which the interrupted run has made.
  * @param {RunningFunctions} functions
  */
-function resultsOfRunningTools({ toolCallIds }) {
-  return [...toolCallIds].map((id) => resultEvent(id, cancelledResult, { interrupted: true }));
+function resultsOfRunningTools({ toolSteps }) {
+  return [...toolSteps].map(([id, { marksCutOff }]) => resultEvent(id, cancelledResult, cutOffMetadata(marksCutOff)));
 }
 
 /**

@@ -11,15 +11,20 @@ export class RunningFunctions {
   /** The functions that have not returned, also after their attempt has ended. */
   unreturned = new WorkCounter();
   /**
-   * The tool calls whose tools run, or ran when the host stopped.
-   * @type {Set<string>}
+   * The steps of the tools that run, or ran when the host stopped, by the ids of their calls.
+   * @type {Map<string, StepCall>}
    */
-  toolCallIds = new Set();
+  toolSteps = new Map();
   /**
    * The attempts that run, or ran when the host stopped. No record has their token usage.
    * @type {Set<Attempt>}
    */
   unrecordedAttempts = new Set();
+  /**
+   * Like `unrecordedAttempts`, but an attempt stays until its outcome is stored.
+   * @type {Set<Attempt>}
+   */
+  attemptsWithoutOutcome = new Set();
 
   /** @param {AbortSignal} hostStopped */
   constructor(hostStopped) {
@@ -33,7 +38,8 @@ export class RunningFunctions {
   beginAttempt(stepCall, attempt) {
     this.attemptsInProgress++;
     this.unrecordedAttempts.add(attempt);
-    if (stepCall.call) this.toolCallIds.add(stepCall.call.id);
+    this.attemptsWithoutOutcome.add(attempt);
+    if (stepCall.call) this.toolSteps.set(stepCall.call.id, stepCall);
   }
 
   /**
@@ -42,9 +48,14 @@ export class RunningFunctions {
    */
   endAttempt(stepCall, attempt) {
     this.attemptsInProgress--;
-    // A stopped host stores no record of the attempt, so release-events.js needs both sets for the host's last append.
+    // A stopped host stores no record of the attempt, so release-events.js needs both for the host's last append.
     if (this.#hostStopped.aborted) return;
-    if (stepCall.call) this.toolCallIds.delete(stepCall.call.id);
+    if (stepCall.call) this.toolSteps.delete(stepCall.call.id);
     this.unrecordedAttempts.delete(attempt);
+  }
+
+  /** @param {Attempt} attempt whose outcome is stored, unless the host has stopped */
+  forget(attempt) {
+    if (!this.#hostStopped.aborted) this.attemptsWithoutOutcome.delete(attempt);
   }
 }

@@ -45,7 +45,7 @@ export function scopeOf(run) {
  * @property {boolean} [isModelCall] an adapter calls a model in it
  * @typedef {{ runId: string, name: string }} Origin where a step first began. Its idempotency key comes from there
  * @typedef {Partial<Pick<StepCall, "repeat" | "retry" | "timeoutMs" | "endsWith" | "hurriesWith" | "exact" |
- *   "doubtful" | "watch">>} Options of a step
+ *   "doubtful" | "watch" | "marksCutOff">>} Options of a step
  */
 
 /**

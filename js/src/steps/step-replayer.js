@@ -76,12 +76,12 @@ export class StepReplayer {
    * @param {import("../records/steps-of-earlier-resumes.js").EarlierStep | undefined} earlier
    */
   async endAsInterrupted(stepCall, startFields, earlier) {
-    const { name, scope } = stepCall;
+    const { name, scope, marksCutOff } = stepCall;
     const hasBegunInThisRun = scope.past.attemptsOf(name) !== 0;
     if (!hasBegunInThisRun) await this.#appendQueue.storeStartRecord(name, startFields);
     // For a tool, the interruption also becomes the result of its tool call, unless the conversation has one already.
     const callWithoutResult = earlier?.answered ? undefined : stepCall.call;
-    const record = await storeInterruption(this.#appendQueue, { name, call: callWithoutResult });
+    const record = await storeInterruption(this.#appendQueue, { name, call: callWithoutResult, marksCutOff });
     await scope.order.live();
     return this.#restoreOutcome(stepCall, record);
   }

@@ -158,6 +158,8 @@ export class StepRunner {
       value = await storeValue(this.#appendQueue, subjectOf(state), state.attempt, value);
     } catch (error) {
       return endFailedAttempt(this.#heldRun, this.#appendQueue, state, state.timeout?.failure ?? error);
+    } finally {
+      this.#functions.forget(state.attempt);
     }
     await state.stepCall.scope.order.live();
     return { value };

@@ -6,6 +6,7 @@
 import { attachmentFieldsOf } from "../conversation/prompt-attachment-hashes.js";
 import { digest } from "../platform/digest.js";
 import { errorOf, failureIfIncomplete, isEnd, untilAborted, usageOf } from "./adapter-stream.js";
+import { withCutOffResults, withMayRunMark } from "./cut-off-results.js";
 import { beginModelStep } from "./open-model-step.js";
 import { callIdCorrector, withNumberedCalls } from "./provider-call-ids.js";
 import { ReplyRecorder } from "./reply-recorder.js";
@@ -36,9 +37,14 @@ export class DurableModel {
    * @type {Set<string>}
    */
   takenIds = new Set();
+  #begunIds;
 
-  /** @param {AgentLoopSteps} steps */
-  constructor(steps) {
+  /**
+   * @param {AgentLoopSteps} steps
+   * @param {Set<string>} begunIds see `ToolResults`
+   */
+  constructor(steps, begunIds) {
+    this.#begunIds = begunIds;
     this.#steps = steps;
   }
 
@@ -104,9 +110,10 @@ export class DurableModel {
     try {
       if (this.#steps.storesInstructions) await attempt.storeInstructions(options);
       // Tool call ids can repeat in a conversation. `withNumberedCalls` makes them unique for the provider.
-      const stream = adapter.chatStream({ ...options, messages: withNumberedCalls(options.messages) });
+      const messages = withNumberedCalls(withCutOffResults(options.messages, this.#begunIds));
+      const stream = adapter.chatStream({ ...options, messages });
       for await (const sent of untilAborted(stream, attempt.step.signal)) {
-        const chunk = await correctIds(sent);
+        const chunk = withMayRunMark(await correctIds(sent), options.tools);
         if (isEnd(chunk) && chunk.usage) attempt.usage = usageOf(adapter, chunk);
         if (chunk.type === "RUN_ERROR") {
           failure = { error: errorOf(chunk), chunk };

@@ -7,7 +7,6 @@
 import { ChangeTracker } from "../context/change-tracker.js";
 import { interruptedResult } from "../events.js";
 import { StepInterrupted } from "../steps/errors.js";
-import { escaped } from "../steps/step-names.js";
 import { withResultsInTheirTurns } from "./older-turn-interrupts.js";
 import { ToolInvocation, inputRequestOf, outputOf, validateOutput } from "./tool-invocation.js";
 import { ToolResults } from "./tool-results.js";
@@ -55,7 +54,7 @@ export class DurableTools {
     this.results = new ToolResults(steps, execution, middleware);
     const onAfterToolCall = this.results.afterToolCall.bind(this.results);
     this.#middlewareCanChangeResults = middleware.some(
-      (/** @type {any} */ hooks) => hooks.onAfterToolCall || hooks.onChunk,
+      (/** @type {any} */ hooks) => hooks.onAfterToolCall || hooks.onToolPhaseComplete || hooks.onChunk,
     );
     const onConfig = (/** @type {any} */ { phase }, /** @type {any} */ config) => this.#configure(phase, config);
     // `repairToolInput` is the program's function that corrects invalid arguments. As a step, it runs only once.
@@ -128,10 +127,13 @@ export class DurableTools {
       this.hasRun = true;
       return invocation.run(attempt);
     };
+    const isHeld = this.#resultCanChange(tool, toolCallId);
+    const warnsWithoutMark =
+      settings.marksCutOff && this.#steps.warnsWithoutMark(`${isHeld ? "execute" : "tool"}:${toolCallId}`);
     try {
       const earlierOutcome = this.#reuseOutcome(toolCallId);
       if (earlierOutcome) return outputOf(await earlierOutcome, context);
-      if (this.#resultCanChange(tool, toolCallId)) {
+      if (isHeld) {
         const stored = await this.results.hold(
           toolCallId,
           // If an MCP server asks for more input, the tool throws. `inputRequestOf` stores that as a result.
@@ -147,8 +149,9 @@ export class DurableTools {
       return await result;
     } catch (error) {
       // The tool was cut off, and must not run again. The model gets a result that says so.
-      if (error instanceof StepInterrupted) return JSON.parse(interruptedResult(error.code));
-      throw error;
+      if (!(error instanceof StepInterrupted)) throw error;
+      if (warnsWithoutMark) this.results.markCutOff(toolCallId);
+      return JSON.parse(interruptedResult(error.code));
     }
   }
 
@@ -161,6 +164,7 @@ export class DurableTools {
     return {
       repeat: !this.#noRepeat.includes(tool.name),
       timeoutMs,
+      marksCutOff: !this.results.isMarked(context.toolCallId),
       endsWith: context.abortSignal ?? signal,
       // The step records how the tool changes the context object, so that a new host can repeat those changes.
       watch: { context: this.context, tool: tool.name },
@@ -189,8 +193,9 @@ export class DurableTools {
    */
   #resultCanChange(tool, toolCallId) {
     const { scope } = this.#steps;
-    // An older version ran an edited call as a `tool:` step. If such a step has begun, this host continues it.
-    const isEdited = this.results.edits.has(toolCallId) && scope.past.attemptsOf(`tool:${escaped(toolCallId)}#1`) === 0;
+    // Older versions had a `tool:` step for an edited call, and with `onToolPhaseComplete`. This host continues that.
+    if (scope.past.attemptsOf(scope.nextName(`tool:${toolCallId}`)) > 0) return false;
+    const isEdited = this.results.edits.has(toolCallId);
     return this.#middlewareCanChangeResults || isEdited || tool.resultMetadataSchema || tool.metadata?.mcp;
   }
 }

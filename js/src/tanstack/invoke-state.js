@@ -43,8 +43,8 @@ export class InvokeState {
   constructor(steps, execution, hasEarlierWork, options, noRepeat) {
     this.#steps = steps;
     this.#hasEarlierWork = hasEarlierWork;
-    this.model = new DurableModel(steps);
     this.tools = new DurableTools(steps, execution, options, noRepeat);
+    this.model = new DurableModel(steps, this.tools.results.begunIds);
     /** The options of `chat` that use steps. */
     this.options = { adapter: this.model.adapter(options.adapter), ...this.tools.options };
   }
@@ -122,7 +122,7 @@ export class InvokeState {
    */
   #addToReply(chunk) {
     const { type, toolCallId } = chunk;
-    if (type === "TOOL_CALL_START") this.tools.results.beginCall(toolCallId);
+    if (type === "TOOL_CALL_START") this.tools.results.beginCall(toolCallId, chunk.metadata);
     if (type === "TOOL_CALL_RESULT") this.tools.results.storedIds.add(toolCallId);
     this.model.record(type === "TOOL_CALL_RESULT" ? resultOf(chunk) : chunk);
   }

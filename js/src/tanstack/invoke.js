@@ -15,6 +15,7 @@ import { scopeOf, executionSymbol } from "../steps/scope.js";
 import { idInChatOf, withCallAsShown } from "./approved-call-enforcement.js";
 import { trackApprovedCalls } from "./approved-call-tracker.js";
 import { approverEdits } from "./approver-edits.js";
+import { begunCallIds } from "./cut-off-results.js";
 import { interruptedCalls, takenCallIds, withIdsInChat, withIdsOfBranch } from "./interrupted-call-ids.js";
 import { InvokeState } from "./invoke-state.js";
 import { withWaitingCallsClosed } from "./older-turn-interrupts.js";
@@ -83,6 +84,7 @@ export async function invoke(run, chat, given) {
   const messages = usesHistory
     ? toChatMessages(withIdsInChat(readable, decidedCalls), { allowUntrustedInstructions })
     : filterUntrustedInstructions(readable, allowUntrustedInstructions);
+  for (const id of begunCallIds(messages, interruptedCalls(history.interrupts))) state.tools.results.begunIds.add(id);
 
   // `chat` must execute the approved calls whose decisions it gets, with the arguments that an approver has edited.
   const resumed = approved.filter((call) => decisionOn(call, resume.decisions));

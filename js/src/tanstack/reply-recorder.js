@@ -27,11 +27,17 @@ export class ReplyRecorder {
    * @type {Map<string, object | undefined>}
    */
   #texts = new Map();
+  /**
+   * The ids of the calls whose arguments are complete.
+   * @type {Set<string>}
+   */
+  #endedIds = new Set();
 
   /** @param {Attempt} attempt */
   constructor(attempt) {
     this.#attempt = attempt;
     this.#parentMessageId = attempt.id;
+    attempt.finishedProviderCalls = () => this.#finishedProviderCalls();
   }
 
   /** @param {any} chunk */
@@ -60,6 +66,7 @@ export class ReplyRecorder {
         if (call) call.args += chunk.delta;
         return;
       case "TOOL_CALL_END":
+        this.#endedIds.add(toolCallId);
         if (call) call.args = chunk.metadata?.tanstack?.args ?? call.args; // the adapter may have corrected them
         return;
       default:
@@ -117,6 +124,19 @@ export class ReplyRecorder {
     const isInCall =
       encryptedValue?.length > longText && this.#calls.get(entityId)?.metadata?.thoughtSignature === encryptedValue;
     if (!isInCall) this.#otherChunks.push({ ...chunk, entityId });
+  }
+
+  /**
+   * Returns the events of each tool that the provider has finished. An adapter sends such a result as a chunk of the
+   * reply, or else in the metadata of the call.
+   */
+  #finishedProviderCalls() {
+    const results = this.#otherChunks.filter(({ type }) => type === "TOOL_CALL_RESULT");
+    return [...this.#calls.values()].flatMap((call) => {
+      const result = results.findLast(({ toolCallId }) => toolCallId === call.toolCallId);
+      if (result) return [[...callEvents(call), result]];
+      return call.metadata?.providerExecuted && this.#endedIds.has(call.toolCallId) ? [callEvents(call)] : [];
+    });
   }
 
   /**

@@ -6,6 +6,7 @@
 //     all tools of the reply.
 //
 // Until then, the call has a fallback result, which it gets if the run ends (steps/fallback-results.js).
+import { mayHaveBegun, mayRunMark } from "../conversation/cut-off-calls.js";
 import { timeoutCode } from "../events.js";
 import { StepFailed, StepInterrupted } from "../steps/errors.js";
 import { chunkOf, resultOf } from "./result-chunks.js";
@@ -41,6 +42,17 @@ export class ToolResults {
    * @type {Map<string, object[]>}
    */
   edits = new Map();
+  /**
+   * The calls for which the model gets a warning if they are cut off, whatever their metadata in `chat` says. invoke.js
+   * adds those of earlier runs.
+   * @type {Set<string>}
+   */
+  begunIds = new Set();
+  /**
+   * For each call of this loop, whether it has the mark of conversation/cut-off-calls.js.
+   * @type {Map<string, boolean>}
+   */
+  #hasMark = new Map();
   /** Whether the loop has called the model. Before that, it executes only the calls of earlier runs. */
   isAfterModelCall = false;
 
@@ -71,7 +83,7 @@ export class ToolResults {
     };
     // A cancel can arrive while the step's record is stored. So the function itself notes its end, too.
     const trackedWork = (/** @type {Attempt} */ attempt) => {
-      fallbacks?.setRunning(id);
+      fallbacks?.setRunning(id, options?.marksCutOff);
       const noteUnlessCutOff = (/** @type {ToolOutcome} */ outcome = {}) => {
         if (!attempt.step.signal.aborted) noteEnd(outcome);
       };
@@ -123,18 +135,39 @@ export class ToolResults {
   /**
    * Forgets the earlier call with the id of a new one. Some models use an id again.
    * @param {string} id
+   * @param {Json | undefined} metadata of the new call
    */
-  beginCall(id) {
+  beginCall(id, metadata) {
+    this.#hasMark.set(id, mayHaveBegun(metadata, true));
     this.storedIds.delete(id);
     this.#heldIds.delete(id);
     this.#earlySteps.delete(id);
     this.#fallbacks?.delete(id);
   }
 
+  /**
+   * Reports whether a call has the mark. An older version has made it otherwise.
+   * @param {string} id
+   */
+  isMarked(id) {
+    return this.#hasMark.get(id) ?? this.begunIds.has(id);
+  }
+
+  /**
+   * Makes the model get a warning about a call without the mark, which was cut off.
+   * @param {string} id
+   */
+  markCutOff(id) {
+    this.begunIds.add(id);
+    this.#hasMark.set(id, false);
+  }
+
   /** @param {Json} chunk */
   async #store(chunk) {
     const { toolCallId: id } = chunk;
-    const events = [...(this.edits.get(id) ?? []), resultOf(chunk)];
+    const needsMark = this.begunIds.has(id) && !this.isMarked(id);
+    const marked = needsMark ? { ...chunk, metadata: { ...chunk.metadata, ...mayRunMark(false) } } : chunk;
+    const events = [...(this.edits.get(id) ?? []), resultOf(marked)];
     const emit = (/** @type {Attempt} */ attempt) => {
       attempt.emit(...events);
       // After a cancel, it is unknown whether these events are stored. A second edit would look like a new call.

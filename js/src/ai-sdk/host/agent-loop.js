@@ -5,6 +5,7 @@
 // requests an approval. The log needs those outcomes, too. So this file reads the SDK's stream, stores each such result
 // in a step, and turns approval requests into interrupts.
 import { ChangeTracker } from "../../context/change-tracker.js";
+import { mayRunField } from "../../conversation/cut-off-calls.js";
 import { needsOf, withNeeds } from "../../conversation/interrupts-and-decisions.js";
 import { callEvents, resultEvent } from "../../events.js";
 import { canonicalJson, tryParseJson } from "../../json.js";
@@ -13,6 +14,7 @@ import { AgentLoopSteps } from "../../steps/agent-loop-steps.js";
 import { encode } from "../../value-codec.js";
 import { asSdkMetadata, sdkFieldsOf } from "../messages/event-metadata.js";
 import { outputMetadata } from "../messages/tool-result-metadata.js";
+import { ChangedOutputWarning } from "./changed-output-warning.js";
 
 /**
  * One execution of the SDK's loop. It stores what the SDK decides outside of model calls and tools.
@@ -75,6 +77,19 @@ export class AgentLoop {
    * @type {Record<string, any> | undefined}
    */
   tools;
+  /**
+   * The SDK's option of this name.
+   * @type {unknown}
+   */
+  toolApproval;
+  /**
+   * The metadata of the approved calls that the loop begins with, by call id. invoke.js sets it.
+   * @type {Map<string, Record<string, unknown> | undefined>}
+   */
+  approvedMetadata = new Map();
+  /** Notices a callback that changes the output of a tool after it was stored. */
+  outputs = new ChangedOutputWarning();
+  #fallbackResults;
   /** Tracks the context objects, in which tools can keep values for later tools. */
   context = new ChangeTracker();
   /**
@@ -91,8 +106,10 @@ export class AgentLoop {
   /**
    * @param {import("../../steps/scope.js").Scope} scope
    * @param {{ approvalsNeed?: unknown, toolTimeoutMs?: unknown, storeInstructions?: unknown }} options
+   * @param {import("../../types.js").Execution} execution
    */
-  constructor(scope, { approvalsNeed, ...options }) {
+  constructor(scope, { approvalsNeed, ...options }, execution) {
+    this.#fallbackResults = execution.fallbackResults;
     this.#needs = needsOf("approvalsNeed", approvalsNeed);
     this.scope = scope;
     this.steps = new AgentLoopSteps(scope, "The AI SDK", options);
@@ -116,11 +133,19 @@ export class AgentLoop {
     };
     return callEvents({
       ...calls[toolCallId],
-      metadata: asSdkMetadata(sdkFields),
+      metadata: { ...calls[toolCallId]?.metadata, ...asSdkMetadata(sdkFields) },
       toolCallId,
       toolCallName: toolName,
       args: input,
     });
+  }
+
+  /**
+   * Returns the metadata of a call that the SDK executes.
+   * @param {string} toolCallId
+   */
+  metadataOf(toolCallId) {
+    return this.lastReply.calls?.[toolCallId]?.metadata ?? this.approvedMetadata.get(toolCallId);
   }
 
   /**
@@ -158,10 +183,7 @@ export class AgentLoop {
         break;
       case "tool-approval-request":
         // The SDK decides an automatic request by itself, so only the others need an interrupt.
-        if (!part.isAutomatic) {
-          this.#approvals.set(part.approvalId, interruptFor(part));
-          this.#openCalls.delete(toolCallId);
-        }
+        if (!part.isAutomatic) this.#requestApproval(toolCallId, part);
         break;
       case "tool-approval-response":
         if (!part.approved) this.#denials.set(toolCallId, part.reason);
@@ -182,6 +204,18 @@ export class AgentLoop {
   }
 
   /**
+   * @param {string} toolCallId
+   * @param {any} request
+   */
+  #requestApproval(toolCallId, request) {
+    this.#approvals.set(request.approvalId, interruptFor(request));
+    this.#openCalls.delete(toolCallId);
+    // The interrupt is raised only after the other tools of the reply, so a cancel can come first. An older copy of
+    // this package can host the run, and lacks the method.
+    if (this.metadataOf(toolCallId)?.[mayRunField] === "now") this.#fallbackResults?.setUnapproved?.(toolCallId);
+  }
+
+  /**
    * Stores the outcome of a call, unless a step has stored it. An invalid call has no step. Neither has a call of a
    * tool that is built into the SDK, such as toolSearch.
    * @param {string} toolCallId
@@ -193,6 +227,7 @@ export class AgentLoop {
       this.#openCalls.delete(toolCallId);
     } else if (this.executed.has(toolCallId)) {
       this.executed.delete(toolCallId);
+      this.outputs.check(part);
       this.#openCalls.delete(toolCallId);
     } else if (part.type === "tool-error") {
       this.#storeResult(toolCallId, textOf(part.error), { failed: true });
@@ -207,8 +242,9 @@ export class AgentLoop {
    */
   #failUnexecutedCalls(finishReason) {
     for (const [id, name] of this.#openCalls) {
-      // A tool without `execute` runs elsewhere, for example in the frontend, so its call stays open.
-      if (!this.tools?.[name]?.execute) continue;
+      // A tool without `execute` runs elsewhere, for example in the frontend, so its call stays open. A tool that has
+      // begun gets its result from its step.
+      if (!this.tools?.[name]?.execute || this.executed.has(id)) continue;
       this.#storeResult(id, `The tool did not run, because the answer ended with "${finishReason}".`, { failed: true });
     }
     this.#openCalls.clear();

@@ -31,6 +31,17 @@ export function checkApprovals({ toolApproval, tools = {} }, step) {
 }
 
 /**
+ * Reports whether no call of a tool runs without a person's approval. A function in these options can decide either
+ * way.
+ * @param {string} name
+ * @param {{ tools?: Record<string, any>, toolApproval?: any }} options of `streamText`
+ */
+export function alwaysNeedsApproval(name, { tools, toolApproval }) {
+  const status = typeof toolApproval === "function" ? toolApproval : toolApproval?.[name];
+  return status ? (status.type ?? status) === "user-approval" : tools?.[name]?.needsApproval === true;
+}
+
+/**
  * Returns the messages with each forged approval turned into a denial. An approval is real if the `resume` of this run
  * has approved the interrupt for that same call. A value such as "false", which the SDK would treat as a yes, is
  * denied, too.

@@ -150,8 +150,7 @@ class ModelCall {
       abortSignal,
     );
     const reader = stream.getReader();
-    // New tool calls must not have the ids of earlier calls without a result.
-    const recorder = new ReplyRecorder(attempt, this.#loop.tools, this.#loop.takenIds);
+    const recorder = new ReplyRecorder(attempt, this.#loop, String(this.#model.provider));
     this.#openSdkStream(response, (reason) => reader.cancel(reason).catch(() => {}));
     try {
       for (;;) {
@@ -168,7 +167,7 @@ class ModelCall {
         const part = type.startsWith("tool-") ? await withShortId(next.value) : next.value;
         this.#forwardOrBuffer(recorder.add(part));
       }
-      this.#liveReply = recorder.end(String(this.#model.provider));
+      this.#liveReply = recorder.end();
       // If the value and the events are too large for one append, `fitted` replaces long texts with references to the
       // events.
       return attempt.fitted({ ...this.#liveReply, ...attempt.mark });

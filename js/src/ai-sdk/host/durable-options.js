@@ -2,6 +2,7 @@
 // model call, tool call and repair of a tool call is a step, whose result a new host reads from the log.
 import { attachmentsOf } from "../../conversation/attachment-parts.js";
 import { withNotes } from "../../conversation/rejected-attachment-notes.js";
+import { withoutAbandonedCalls } from "../messages/open-provider-calls.js";
 import { checkApprovals } from "./approval-guards.js";
 import { durableModel } from "./durable-model.js";
 import { silentModel } from "./silent-model.js";
@@ -24,6 +25,7 @@ export function withSteps(loop, steering, options, noRepeat, replaceRejected) {
   const { tools, prepareStep, experimental_repairToolCall: oldRepair, repairToolCall = oldRepair, ...rest } = options;
   checkNoRepeat(noRepeat, tools);
   loop.tools = tools;
+  loop.toolApproval = options.toolApproval;
   // `invoke` has recorded already whether the SDK limits the time of single tools. But the hook `prepareCall` of an SDK
   // agent can have added such a timeout since.
   loop.hasSdkToolTimeout ||= (options.timeout?.toolMs ?? options.timeout?.tools) !== undefined;
@@ -45,7 +47,8 @@ export function withSteps(loop, steering, options, noRepeat, replaceRejected) {
       checkApprovals(options, modelCall);
       // The newest tool call still waits for its approval, and a reply would close it. So use a stub that says nothing.
       if (loop.isIdle) return { model: silentModel(modelCall.model) };
-      const messages = await steering.messagesFor(modelCall);
+      // The program's own messages can have open calls of the provider, and so can an approval with a message.
+      const messages = withoutAbandonedCalls(await steering.messagesFor(modelCall));
       // Replace rejected attachments before the program's hook sees them. The hook can choose other messages or another
       // model, so that is done again below.
       const prepared = await prepareStep?.({

@@ -1,6 +1,7 @@
 // Wraps the tools and the `repairToolCall` of the AI SDK, so that each of their calls is a step. After a takeover, the
 // SDK calls them again, and a finished call returns its stored result instead of running twice. (`repairToolCall` is
 // the SDK's callback that corrects an invalid tool call of the model.)
+import { mayHaveBegun, withEffectWarning } from "../../conversation/cut-off-calls.js";
 import { StepFailed } from "../../steps/errors.js";
 import { encode } from "../../value-codec.js";
 import { outputMetadata } from "../messages/tool-result-metadata.js";
@@ -36,9 +37,13 @@ export function durableTool(loop, name, tool, repeat) {
     // Unless the SDK has timeouts for single tools, its signal aborts only when the whole loop must end.
     if (!loop.hasSdkToolTimeout) steps.endWith(options.abortSignal);
 
+    const isMarked = mayHaveBegun(loop.metadataOf(toolCallId), true);
+    const warns = isMarked || steps.warnsWithoutMark(`tool:${toolCallId}`);
+    const rethrow = (/** @type {unknown} */ error) => rethrowAsRecorded(error, warns);
+
     // The agent or an earlier `invoke` of this run may have executed an approved call already.
     const earlierOutcome = steps.reuse(toolCallId);
-    if (earlierOutcome) return earlierOutcome.then(({ output }) => output, rethrowAsRecorded);
+    if (earlierOutcome) return earlierOutcome.then(({ output }) => output, rethrow);
 
     const callTool = (/** @type {Attempt} */ attempt) => {
       // The schema of the tool can have changed the model's input. The log then gets the call again, with this input.
@@ -50,7 +55,8 @@ export function durableTool(loop, name, tool, repeat) {
     };
     // If the approver has edited the call's input, these events write the new input to the log.
     const editEvents = steps.approvedIds.has(toolCallId) ? loop.edits.get(toolCallId) : undefined;
-    return steps.tool(toolCallId, callTool, { ...stepOptions, edit: editEvents }).catch(rethrowAsRecorded);
+    const outcome = steps.tool(toolCallId, callTool, { ...stepOptions, edit: editEvents, marksCutOff: !isMarked });
+    return outcome.then((output) => loop.outputs.remember(output), rethrow);
   };
   return { ...tool, execute };
 }
@@ -118,11 +124,12 @@ async function finalOutputOf(returned) {
 
 /**
  * Rethrows an error. The SDK shows the model `error.toString()`, so for a failed step this returns only the message,
- * which is the text that the log has.
+ * which is the text that the log has. A tool that was cut off also gets the warning that later prompts have.
  * @param {unknown} error
+ * @param {boolean} [warns]
  * @returns {never}
  */
-function rethrowAsRecorded(error) {
-  if (error instanceof StepFailed) error.toString = () => error.message;
+function rethrowAsRecorded(error, warns) {
+  if (error instanceof StepFailed) error.toString = () => (warns ? withEffectWarning(error.message) : error.message);
   throw error;
 }

@@ -1,5 +1,7 @@
 // `invoke` cannot make every use of the AI SDK durable. These checks reject the agents and options for which it cannot.
 
+const asyncProtocolKey = Symbol.for("vercel.ai.tool.asyncToolExecution");
+
 /**
  * Throws unless the agent is `streamText` or a ToolLoopAgent of a supported version.
  * @param {any} agent
@@ -31,6 +33,24 @@ export function rejectUnrecordedOptions(options) {
     if (tool && tool.type !== "provider")
       throw new TypeError(
         `invoke: the tool ${caller} cannot call other tools, because a new host would repeat these calls`,
+      );
+  }
+  rejectAsyncTools(options.tools ?? {});
+}
+
+/**
+ * Throws for a tool that would go on during later model calls. The time at which it ends decides which model call gets
+ * its result, so a new host would build other prompts.
+ * @param {Record<string, any>} tools
+ */
+function rejectAsyncTools(tools) {
+  // The provider's tool for waiting tells the SDK which tools are async.
+  const waitTool = Object.values(tools).find((tool) => tool?.[asyncProtocolKey]);
+  if (!waitTool) return;
+  for (const [toolName, { execute, providerOptions }] of Object.entries(tools)) {
+    if (execute && waitTool[asyncProtocolKey].getRunningResult({ toolName, toolCallId: "", providerOptions }))
+      throw new TypeError(
+        `invoke: the async tool ${toolName} is not supported, because a new host could not deliver its result at the same point. Remove its option async`,
       );
   }
 }

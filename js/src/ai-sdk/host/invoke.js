@@ -8,6 +8,7 @@
 //
 // `scope.changed(name)` guards a change of behaviour. It gives false in a run that an older version of this package has
 // taken past that point.
+import { callIn } from "../../cluster/interrupt-call-lookup.js";
 import { filterUntrustedInstructions } from "../../conversation/untrusted-instructions.js";
 import { onlyClosesOlder } from "../../conversation/interrupts-and-decisions.js";
 import { flagOf } from "../../options/value-checks.js";
@@ -47,7 +48,7 @@ export async function invoke(run, agent, given = {}) {
     storeInstructions,
     ...options
   } = given;
-  const loop = new AgentLoop(scopeOf(run), { approvalsNeed, toolTimeoutMs, storeInstructions });
+  const loop = new AgentLoop(scopeOf(run), { approvalsNeed, toolTimeoutMs, storeInstructions }, run[executionSymbol]);
   const steering = new Steering(run, loop, { steer, allowUntrustedInstructions });
   checkAgent(agent);
   rejectMistakes("invoke of the AI SDK", given);
@@ -90,6 +91,8 @@ export async function invoke(run, agent, given = {}) {
       const messages = approvedCalls.reduce(withCallAsShown, [...options[name]]);
       const end = endOfReply(messages);
       loop.steps.approvedIds = new Set(approvedCalls.map((call) => callIdIn(messages, call)));
+      for (const call of approvedCalls)
+        loop.approvedMetadata.set(callIdIn(messages, call), callIn((await readHistory()).messages, call.id)?.metadata);
       // The SDK sees an approval only in the last message. So later messages are withheld until the next model call.
       const hidesApproval = end < messages.length && approvedCalls.some((call) => isApprovedIn(messages, call));
       if (hidesApproval && (await loop.scope.changed("runlog.approved"))) steering.withheld = messages.splice(end);

@@ -3,12 +3,15 @@
 //
 // AG-UI has no fields for some details of the SDK's parts, such as their order and provider metadata. Events carry
 // those in `metadata["ai-sdk"]` (event-metadata.js).
+import { mayRunMark } from "../../conversation/cut-off-calls.js";
 import { callEvents, resultEvent } from "../../events.js";
 import { toBase64 } from "../../value-codec.js";
+import { alwaysNeedsApproval } from "./approval-guards.js";
 import { isCutOff } from "./cut-off-reply-check.js";
+import { FinishedProviderCalls } from "./finished-provider-calls.js";
 import { asSdkMetadata } from "../messages/event-metadata.js";
 import { outputMetadata } from "../messages/tool-result-metadata.js";
-/** @import { Attempt, Json, Kind } from "../../types.js" */
+/** @import { Attempt, Kind } from "../../types.js" */
 /** @import { SdkFields } from "../messages/event-metadata.js" */
 
 /**
@@ -31,8 +34,9 @@ import { outputMetadata } from "../messages/tool-result-metadata.js";
  */
 export class ReplyRecorder {
   #attempt;
-  #tools;
-  #takenIds;
+  #loop;
+  #provider;
+  #providerCalls;
   /** @type {any[]} */
   #parts = [];
   /** @type {Map<string, Recorded["calls"][string]>} */
@@ -55,14 +59,16 @@ export class ReplyRecorder {
   /**
    * @param {Attempt} attempt of the step. Its `say` streams text at once, and its `emit` buffers events until the step
    *   record is stored
-   * @param {Json | undefined} tools
-   * @param {Set<string>} takenIds the ids of the open calls of earlier replies
+   * @param {Pick<import("./agent-loop.js").AgentLoop, "tools" | "takenIds" | "toolApproval">} loop
+   * @param {string} provider
    */
-  constructor(attempt, tools, takenIds) {
-    this.#takenIds = takenIds;
-    this.#tools = tools;
+  constructor(attempt, loop, provider) {
     this.#attempt = attempt;
+    this.#loop = loop;
+    this.#provider = provider;
     this.#parentMessageId = attempt.id;
+    this.#providerCalls = new FinishedProviderCalls(provider);
+    attempt.finishedProviderCalls = () => this.#providerCalls.events();
   }
 
   /**
@@ -70,6 +76,7 @@ export class ReplyRecorder {
    * @param {any} part
    */
   add(part) {
+    this.#providerCalls.inspect(part);
     switch (part.type) {
       case "text-start":
       case "text-delta":
@@ -102,12 +109,12 @@ export class ReplyRecorder {
 
   /**
    * Returns the value of the step. It throws if the stream has broken off.
-   * @param {string} provider
    * @returns {Recorded}
    */
-  end(provider) {
+  end() {
     const finish = this.#parts.findLast(({ type }) => type === "finish");
-    if (!finish || isCutOff(finish, provider)) throw new Error("the reply of the model ended before it was complete");
+    if (!finish || isCutOff(finish, this.#provider))
+      throw new Error("the reply of the model ended before it was complete");
     return { parts: this.#parts, calls: Object.fromEntries(this.#calls) };
   }
 
@@ -186,21 +193,23 @@ export class ReplyRecorder {
    */
   #addCall(part) {
     const { toolName, input, providerMetadata, providerExecuted } = part;
-    const { type, title, metadata: toolMetadata } = this.#tools?.[toolName] ?? {};
+    const tool = this.#loop.tools?.[toolName];
+    const { type, title, metadata: toolMetadata } = tool ?? {};
     // A "dynamic" tool is one whose types the SDK does not know in advance. It counts an unknown tool as dynamic, too.
-    const isUnknownTool = !providerExecuted && !this.#tools?.[toolName];
+    const isUnknownTool = !providerExecuted && !tool;
     const dynamic = part.dynamic || type === "dynamic" || isUnknownTool || undefined;
     const toolCallId = this.#unusedId(part.toolCallId || "call");
     this.#callIds.set(part.toolCallId, toolCallId);
+    const sdkFields = this.#nextSdkFields({ providerMetadata, providerExecuted, dynamic, title, toolMetadata });
     const location = {
       parentMessageId: this.#parentMessageId,
-      metadata: asSdkMetadata(
-        this.#nextSdkFields({ providerMetadata, providerExecuted, dynamic, title, toolMetadata }),
-      ),
+      metadata: { ...asSdkMetadata(sdkFields), ...mayRunMark(alwaysNeedsApproval(toolName, this.#loop)) },
     };
     this.#calls.set(toolCallId, location);
     // A blank input is passed as "", which `callEvents` stores as `{}`.
-    this.#attempt.emit(...callEvents({ ...location, toolCallId, toolCallName: toolName, args: input.trim() && input }));
+    const events = callEvents({ ...location, toolCallId, toolCallName: toolName, args: input.trim() && input });
+    this.#attempt.emit(...events);
+    if (providerExecuted) this.#providerCalls.addCall(events);
     return { ...part, toolCallId };
   }
 
@@ -211,7 +220,7 @@ export class ReplyRecorder {
    */
   #unusedId(baseId) {
     let id = baseId;
-    for (let n = 2; this.#calls.has(id) || this.#takenIds.has(id); n++) id = `${baseId}-${n}`;
+    for (let n = 2; this.#calls.has(id) || this.#loop.takenIds.has(id); n++) id = `${baseId}-${n}`;
     return id;
   }
 
@@ -230,7 +239,9 @@ export class ReplyRecorder {
     const format = typeof result === "string" ? "text" : "json";
     const indexOfNextEvent = this.#attempt.emitted;
     this.#record({ ...part, result: format, event: indexOfNextEvent });
-    this.#attempt.emit(resultEvent(toolCallId, result, metadata));
+    const event = resultEvent(toolCallId, result, metadata);
+    this.#attempt.emit(event);
+    this.#providerCalls.addResult(event);
     return part;
   }
 

@@ -9,6 +9,7 @@
 import { turn } from "../../platform/timers.js";
 import { perObject } from "../../platform/per-object-cache.js";
 import { executionSymbol } from "../../steps/scope.js";
+import { awaitsProvider } from "../messages/open-provider-calls.js";
 import { toModelMessages } from "../messages/to-model-messages.js";
 import { resultPartsOf, withLateResults } from "./late-results-in-prompt.js";
 /** @import { Execution, Json, RecordContext } from "../../types.js" */
@@ -68,19 +69,25 @@ export class Steering {
   async messagesFor(step) {
     if ("initialMessages" in step) this.#added = []; // since version 7, the SDK keeps the messages of the call before
     if (this.withheld.length > 0) this.#added.push({ at: step.messages.length, messages: this.withheld.splice(0) });
-    const inputs = await this.#readInbox();
+    const inputs = await this.#readInbox(awaitsProvider(this.#withAdded(step.messages)));
     if (inputs.length > 0) this.#added.push({ at: step.messages.length, messages: await this.#newMessagesOf(inputs) });
-    const all = [...step.messages];
+    return this.#withAdded(step.messages).map((message) => withLateResults(message, this.#lateResults));
+  }
+
+  /** @param {any[]} messagesOfSdk */
+  #withAdded(messagesOfSdk) {
+    const all = [...messagesOfSdk];
     for (const { at, messages } of this.#added.toReversed()) all.splice(at, 0, ...messages);
-    return all.map((message) => withLateResults(message, this.#lateResults));
+    return all;
   }
 
   /**
    * Reads the inbox. If an earlier host has passed this point, it does what that host did, whatever `steer` says. So a
    * deploy can turn `steer` on or off.
+   * @param {boolean} mustWait whether a tool of the provider has no result yet. No message may come before that
    * @returns {Promise<Json[]>}
    */
-  async #readInbox() {
+  async #readInbox(mustWait) {
     const { scope } = this.#loop;
     const model = scope.nextName("model");
     // The next model step has a name such as `model#3`. The read before it is named after it: `steer:3`.
@@ -88,7 +95,7 @@ export class Steering {
     // `scope.past` has the steps of earlier hosts. If one of them has made the model call without a read, this host
     // must not read either.
     const hasReadBefore = scope.past.wasCalled(scope.nextName(name));
-    const mustRead = hasReadBefore || (this.#options.steer && !scope.past.wasCalled(model));
+    const mustRead = hasReadBefore || (this.#options.steer && !mustWait && !scope.past.wasCalled(model));
     if (!mustRead) return [];
     await turn(); // one turn of the event loop, so that AgentLoop sees the last tool results
     // Wait for the tool results that no tool has returned, such as denials, so that they precede the new messages.

@@ -1,10 +1,13 @@
 // Converts AG-UI messages into the messages that the AI SDK gives a model. It goes through UI messages, which already
 // join each call with its approval and result.
+import { askedCallIds, mayHaveBegun, withEffectWarning } from "../../conversation/cut-off-calls.js";
 import { leftOutNote } from "../../conversation/rejected-attachment-notes.js";
 import { filterUntrustedInstructions } from "../../conversation/untrusted-instructions.js";
 import { hasSummary } from "../../events.js";
 import { checkOptions } from "../../options/option-checks.js";
+import { sdkFieldsOf } from "./event-metadata.js";
 import { contentOf } from "./model-message-parts.js";
+import { withoutAbandonedCalls } from "./open-provider-calls.js";
 import { PromptBuilder } from "./prompt-builder.js";
 import { withoutRoleOptions, withoutOrphanedItemIds } from "./provider-options-filter.js";
 import { toUIMessages } from "./to-ui-messages.js";
@@ -21,7 +24,7 @@ export async function toModelMessages(history, options) {
   const { messages: logged, interrupts } = Array.isArray(history) ? { messages: history, interrupts: [] } : history;
   const prompt = new PromptBuilder(logged, tools);
   const uiMessages = toUIMessages({
-    messages: filterUntrustedInstructions(logged, allowUntrustedInstructions).map(withPlainCalls),
+    messages: filterUntrustedInstructions(withEffectWarnings(history), allowUntrustedInstructions).map(withPlainCalls),
     interrupts,
   });
   for (const message of uiMessages) {
@@ -31,9 +34,33 @@ export async function toModelMessages(history, options) {
     if (role === "assistant") await prompt.addReply(parts);
   }
   const lacksReasoning = hasLostReasoning(logged);
-  const messages = prompt.messages().map(withoutRoleOptions);
+  const messages = withoutAbandonedCalls(prompt.messages()).map(withoutRoleOptions);
   // OpenAI rejects the item ids of a reply whose reasoning is missing, so `withoutOrphanedItemIds` removes them.
   return lacksReasoning ? messages.map(withoutOrphanedItemIds) : messages;
+}
+
+/**
+ * Returns the messages of a history, with a warning in each result of a call that may have taken effect.
+ * @param {Parameters<typeof toUIMessages>[0]} history
+ * @returns {any[]}
+ */
+function withEffectWarnings(history) {
+  const messages = Array.isArray(history) ? history : history.messages;
+  if (!messages.some(({ metadata }) => metadata?.interrupted)) return messages;
+  // Without the interrupts, any call may have been approved.
+  const askedIds = Array.isArray(history) || !history.interrupts ? undefined : askedCallIds(history);
+  const calls = new Map(messages.flatMap(({ toolCalls }) => toolCalls ?? []).map((call) => [call.id, call]));
+  return messages.map((message) => {
+    const { toolCallId, content, metadata } = message;
+    const call = calls.get(toolCallId);
+    // A provider's package turns the error of a built-in tool into a code. Only a dynamic tool, as of MCP, keeps its
+    // text.
+    const { providerExecuted, dynamic } = sdkFieldsOf(call);
+    if (!metadata?.interrupted || (providerExecuted && !dynamic)) return message;
+    // The mark of a result corrects that of its call.
+    const warns = mayHaveBegun({ ...call?.metadata, ...metadata }, askedIds?.has(toolCallId) ?? true);
+    return warns ? { ...message, content: withEffectWarning(content) } : message;
+  });
 }
 
 /**

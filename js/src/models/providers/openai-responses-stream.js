@@ -58,6 +58,10 @@ export class EventJoiner {
     return textDeltaType.test(type) ? this.#addTextDelta(event, index) : [];
   }
 
+  bodySoFar() {
+    return { output: this.#doneItems() };
+  }
+
   isComplete() {
     return this.isOver;
   }

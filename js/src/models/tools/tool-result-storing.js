@@ -3,6 +3,7 @@
 //
 // A call is *paired* once a request has brought its result, and later requests are then not matched with it. It has
 // `earlier` if an earlier run has made it. It is *silent* if its reply stays out of the conversation.
+import { effectWarning } from "../../conversation/cut-off-calls.js";
 import { resultEvent } from "../../events.js";
 import { escaped } from "../../steps/step-names.js";
 import { warnOnce } from "../../warnings.js";
@@ -14,10 +15,7 @@ import { contentOf } from "./tool-results-in-requests.js";
 /** @import { TrackedCall } from "./tool-result-matching.js" */
 
 /** Each text that a node puts into a history instead of a result has one of these. */
-const placeholderTexts = [
-  "It may have taken effect all the same: check before making it again.",
-  "This call has no result yet. It waits for a person's decision.",
-];
+const placeholderTexts = [effectWarning, "This call has no result yet. It waits for a person's decision."];
 
 /** A request does not show whether a tool is a function, an inner agent or a handoff. So this covers all three. */
 const durabilityAdvice =
