@@ -96,7 +96,7 @@ const shell = () => html`
       ${link("/ui/threads", "Threads", section === "threads")}
       ${link("/ui/interrupts", "Interrupts", section === "interrupts")}
       ${link("/ui/agents", "Agents", section === "agents")}
-      ${link("/ui/stats", "Tools and tokens", section === "stats")}
+      ${link("/ui/stats", "Statistics", section === "stats")}
       ${link("/ui/cluster", "Cluster", section === "cluster")}
       ${link("/docs", "Manual", false)}
     </nav>
@@ -156,7 +156,7 @@ const views = {
   interrupts: () => import("./interrupts/list.js"),
   agents: () => import("./agents.js"),
   search: () => import("./search/results.js"),
-  stats: () => import("./search/stats.js"),
+  stats: () => import("./stats/view.js"),
   cluster: () => import("./cluster.js"),
 };
 

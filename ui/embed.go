@@ -8,5 +8,5 @@ import "embed"
 
 // Files has everything that the page consists of. index.html is the same for every path below /ui.
 //
-//go:embed index.html icon.svg *.js style text api bulk run search interrupts manual libraries
+//go:embed index.html icon.svg *.js style text api bulk run search stats interrupts manual libraries
 var Files embed.FS

@@ -189,25 +189,71 @@ export interface Stats {
   /** The part of `runs.running` that has no host, by the values of `wait.for`. */
   waits?: { [reason: string]: number };
   tools: ToolStats[];
-  usage: Usage[];
+  usage: UsageStats[];
   since: number;
   complete: boolean;
   archivedRuns?: number;
+  cost?: Cost;
+  intervals?: IntervalStats[];
+  groups?: GroupStats[];
 }
 
-export interface ToolStats {
+/** Only a node with prices returns costs. */
+export interface Cost {
+  usd: number;
+  complete: boolean;
+  unpricedModels?: string[];
+}
+
+export interface Percentiles {
+  p50Ms?: number;
+  p99Ms?: number;
+  /** The web UI's own mark for a sum of pages that has lost its percentiles. */
+  spansPages?: boolean;
+}
+
+export interface Subtotal extends Tokens, Percentiles {
+  runs: { [status: string]: number };
+  toolCalls: number;
+  failedToolCalls: number;
+  cost?: Cost;
+}
+
+export interface IntervalStats extends Subtotal {
+  start: number;
+  end: number;
+}
+
+export interface GroupStats extends Subtotal {
+  value?: string;
+  exception?: string;
+  /** Marks the sum of the groups beyond the limit. */
+  rest?: boolean;
+  latestAt?: number;
+  example?: { runId: string; message: string; step?: string };
+}
+
+export interface ToolStats extends Percentiles {
   name: string;
   calls: number;
   failed: number;
   interrupted: number;
   denied: number;
-  p50Ms?: number | null;
-  p99Ms?: number | null;
 }
 
 export interface Usage extends Tokens {
   provider?: string;
   model?: string;
+}
+
+export interface UsageStats extends Usage {
+  cost?: Cost;
+  priceKey?: string;
+}
+
+export interface RunUsage {
+  withChildren: Tokens;
+  cost?: { own: Cost; withChildren: Cost };
 }
 
 export interface Archive {

@@ -1,11 +1,12 @@
 // @ts-check
-// Writes docs/web-page.png: a run whose first host is killed in a tool call. With arguments, this program is such a
-// host.
+// Writes the pictures of the manual. web-page.png shows a run whose first host is killed in a tool call. With
+// arguments, this program is such a host. statistics.png shows a sample month.
 import { fork } from "node:child_process";
 import { once } from "node:events";
 import { resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { runlog } from "../../js/index.js";
+import { withSampleMonth } from "./sample-month.js";
 
 const [holder, ...urls] = process.argv.slice(2);
 const agent = "on-call";
@@ -46,7 +47,7 @@ const host = () =>
     { agent },
   );
 
-async function takePicture() {
+async function takePictures() {
   const { applied, cluster, open, stop } = await import("./stage.js");
   const log = runlog(cluster.urls);
   await log.ask(
@@ -61,10 +62,18 @@ async function takePicture() {
     const { page } = await open(`/ui/runs/${runId}?tab=steps`);
     await page.waitForLoadState("networkidle");
     await page.screenshot({ path: resolve(import.meta.dirname, "../../docs/web-page.png") });
+    await withSampleMonth(page);
+    await page.goto(`${cluster.urls[0]}/ui/stats?last=30d&by=metadata.customer`);
+    const groups = await page.getByRole("table", { name: "Groups" }).boundingBox();
+    await page.screenshot({
+      path: resolve(import.meta.dirname, "../../docs/howto/statistics.png"),
+      fullPage: true,
+      clip: { x: 0, y: 0, width: 1280, height: groups ? groups.y + groups.height + 16 : 800 },
+    });
   } finally {
     second.kill("SIGKILL");
     await log.close().then(stop);
   }
 }
 
-await (holder ? host() : takePicture());
+await (holder ? host() : takePictures());

@@ -54,6 +54,12 @@ export const isArchiveError = (error) => error instanceof Problem && archiveMess
  */
 export const lacksThread = (error) => error instanceof Problem && [403, 404].includes(error.status);
 
+/** By how many ms the node's clock is at least ahead of the browser's. */
+let clockLeadMs = 0;
+
+/** The present time in ms since 1970. It is that of the node if the browser's clock is slow. */
+export const nodeTime = () => Date.now() + clockLeadMs;
+
 /**
  * Sends a request and returns a successful response.
  * @param {string} path
@@ -64,6 +70,7 @@ export async function send(path, init = {}) {
     ...init,
     headers: { accept: "application/json", ...authorization(), .../** @type {{}} */ (init.headers) },
   });
+  clockLeadMs = Math.max(0, Date.parse(response.headers.get("date") ?? "") - Date.now()) || 0;
   if (response.ok) return response;
   let body = null;
   try {

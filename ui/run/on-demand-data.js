@@ -1,14 +1,14 @@
 // The data of a run that only some parts of the run view need. Each value is a LatestRequest: it is loaded when a
 // drawing first calls its `want(key)`, and again when the key changes. A loader with the parameter `_` does not need
 // the key for its request.
-import { getExact, getText, lacksThread, Problem, runPath, threadPath } from "../api/request.js";
+import { get, getExact, getText, lacksThread, Problem, runPath, threadPath } from "../api/request.js";
 import { LatestRequest, paced } from "../api/latest-request.js";
 import { withOutcomes } from "../interrupts/call-outcome-loader.js";
 import { fieldText } from "../text/json.js";
-import { childrenOf, tokensWithChildren } from "./related-runs.js";
+import { childrenOf } from "./related-runs.js";
 import { inputOf } from "./input-and-result.js";
 
-/** @import { Frame, InterruptEntry, Run, Thread } from "../types.d.ts" */
+/** @import { Frame, InterruptEntry, Run, RunUsage, Thread } from "../types.d.ts" */
 
 /** @typedef {{thread: Thread, interrupts: InterruptEntry[]}} ThreadOfRun `interrupts` are those of the run */
 
@@ -32,10 +32,11 @@ export class OnDemandData {
     // The key says whether the run has its first event, which holds the input. The request can fail for a retry, whose
     // first run may have been deleted.
     this.input = new LatestRequest((/** @type {boolean} */ _) => inputOf(run), frame.draw, logOnly);
-    // The tokens of the run together with its children. `paced` puts pauses between the requests. They fail on an older
-    // node, which does not have the route.
-    this.familyTokens = new LatestRequest(
-      paced(() => tokensWithChildren(run.runId)),
+    // The tokens and the cost of the run, also with its children. `paced` puts pauses between the requests. They fail
+    // on an older node, which does not have the route.
+    /** @type {LatestRequest<string, RunUsage>} */
+    this.usage = new LatestRequest(
+      paced(() => get(`${path}/usage`)),
       frame.draw,
       logOnly,
     );

@@ -2,12 +2,12 @@
 // it. An agent at work can take the messages of a queued run of its thread, which ends the queued run.
 import { html, nothing } from "../libraries/lit-html/lit-html.js";
 import { repeat } from "../libraries/lit-html/directives/repeat.js";
-import { get, Problem, runPath } from "../api/request.js";
+import { get, Problem } from "../api/request.js";
 import { titleCell } from "../list-cells.js";
 import { ago, briefId, count } from "../text/format.js";
 import { either, status } from "../wait-status.js";
 
-/** @import { Run, Tokens } from "../types.d.ts" */
+/** @import { Run } from "../types.d.ts" */
 
 /** @typedef {{runs: Run[], nextCursor?: string}} Children the first ones */
 
@@ -29,13 +29,6 @@ export async function childrenOf(id) {
     throw e;
   }
 }
-
-/**
- * Reads the tokens of a run with those of all runs below it.
- * @param {string} id
- * @returns {Promise<Tokens>}
- */
-export const tokensWithChildren = async (id) => (await get(`${runPath(id)}/usage`)).withChildren;
 
 /** @param {string} id */
 const address = (id) => `/ui/runs/${encodeURIComponent(id)}`;

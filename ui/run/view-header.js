@@ -4,6 +4,7 @@
 // shown "moment". `view.run` is always the run as it was last read, without an offset.
 import { html, nothing } from "../libraries/lit-html/lit-html.js";
 import { copyCurl, curl } from "../copy-button.js";
+import { costWithGaps } from "../cost.js";
 import { downloadMarkdown } from "../markdown-download.js";
 import { metadataChips } from "../metadata-chips.js";
 import { may, whoIs } from "../api/permissions.js";
@@ -16,7 +17,7 @@ import { relatives } from "./related-runs.js";
 import { importOf } from "./imported-times.js";
 import { otherRunLinks } from "./calls-across-runs.js";
 
-/** @import { Run, Step } from "../types.d.ts" */
+/** @import { Cost, Run, Step } from "../types.d.ts" */
 /** @import { Moment } from "./at-offset.js" */
 /** @import { RunView } from "./view-controller.js" */
 
@@ -108,15 +109,31 @@ function holder({ outline, moment }) {
  * @param {Step[]} steps at the shown moment
  */
 export function facts(view, steps) {
-  const { run, moment } = view;
-  const { createdBy, usage, metadata } = run;
-  const tokens = tokensInWords(moment.run.ended && Array.isArray(usage) ? usage : steps.flatMap((s) => s.usage ?? []));
-  // `want("")` starts the request the first time, and returns undefined until the response is there.
-  const hasChildren = view.at === null && (view.data.children.want("")?.runs.length ?? 0) > 0;
-  const familyTokens = hasChildren ? tokensInWords([view.data.familyTokens.want("")]) : "";
-  const creator = createdBy ? html`<p>Created by <b>${whoIs(createdBy)}</b></p>` : nothing;
-  const ownTokens = tokens ? html`<p>${tokens}</p>` : nothing;
-  const totalTokens = familyTokens ? html`<p data-with-children>With children: ${familyTokens}</p>` : nothing;
+  const { run } = view;
+  const creator = run.createdBy ? html`<p>Created by <b>${whoIs(run.createdBy)}</b></p>` : nothing;
   return html`<div
-    class="facts">${creator}${jobFacts(run)}${endingFacts(run)}${otherRunLinks(view.id, view.calls.related)}${ownTokens}${totalTokens}${metadataChips(metadata, "/ui/runs")}</div>`;
+    class="facts">${creator}${jobFacts(run)}${endingFacts(run)}${otherRunLinks(view.id, view.calls.related)}${usageFacts(view, steps)}${metadataChips(run.metadata, "/ui/runs")}</div>`;
 }
+
+/**
+ * The tokens of the run, also with its children, and their cost. The node knows only the present cost.
+ * @param {RunView} view
+ * @param {Step[]} steps at the shown moment
+ */
+function usageFacts({ run, moment, at, data }, steps) {
+  const { ended } = moment.run;
+  const tokens = tokensInWords(ended && Array.isArray(run.usage) ? run.usage : steps.flatMap((s) => s.usage ?? []));
+  // `want` starts the request the first time and for each new key. It returns undefined until a response is there.
+  const hasChildren = at === null && (data.children.want("")?.runs.length ?? 0) > 0;
+  const lacksPrices = data.usage.value && !data.usage.value.cost;
+  const hasCost = at === null && tokens !== "" && !lacksPrices;
+  const usage = hasChildren || hasCost ? data.usage.want(`${ended} ${tokens}`) : undefined;
+  const familyTokens = hasChildren ? tokensInWords([usage?.withChildren]) : "";
+  const own = html`<p>${tokens}${estimate(usage?.cost?.own)}</p>`;
+  const family = html`<p data-with-children>With children: ${familyTokens}${estimate(usage?.cost?.withChildren)}</p>`;
+  return html`${tokens ? own : nothing}${familyTokens ? family : nothing}`;
+}
+
+/** @param {Cost | undefined} cost */
+const estimate = (cost) =>
+  cost ? html` · estimated cost <span class=${cost.complete ? nothing : "warn"}>${costWithGaps(cost)}</span>` : nothing;

@@ -150,15 +150,23 @@ export class Filters {
   }
 
   /**
-   * Changes the address.
+   * Changes the filters.
    * @param {{[name: string]: string}} values "" removes a filter
    */
   set(values) {
+    this.setInAddress(values);
+    this.changed();
+  }
+
+  /**
+   * Changes only the address. This is for a parameter that selects no other runs.
+   * @param {{[name: string]: string}} values "" removes a parameter
+   */
+  setInAddress(values) {
     for (const [name, value] of Object.entries(values))
       if (value) this.query.set(name, value);
       else this.query.delete(name);
     history.replaceState(null, "", location.pathname + (this.query.size > 0 ? `?${this.query}` : ""));
-    this.changed();
   }
 
   /** @param {string} last */

@@ -27,6 +27,16 @@ export function stackedBar(parts, fullSum) {
 }
 
 /**
+ * A bar of one colour. It only repeats a number of its row, so a screen reader skips it.
+ * @param {number} value
+ * @param {number} full the value that fills the whole width
+ */
+export function shareBar(value, full) {
+  const width = value > 0 ? Math.max(thinnest, (100 * value) / full) : 0;
+  return html`<svg class="chart" aria-hidden="true"><rect data-kind="share" width="${width}%" height="100%"/></svg>`;
+}
+
+/**
  * Says which colour each kind has.
  * @param {string[]} kinds
  * @param {(kind: string) => unknown} [label]
@@ -55,10 +65,18 @@ export class DurationScale {
    * @returns {string} the distance from the left
    */
   #x(ms) {
+    // The scale spans 88 % of the width, with a margin of 6 % on each side.
+    return `${6 + 88 * this.fraction(ms)}%`;
+  }
+
+  /**
+   * @param {number} ms
+   * @returns {number} from 0 at the first mark to 1 at the last one
+   */
+  fraction(ms) {
     const from = this.marks[0];
     const to = this.marks[this.marks.length - 1];
-    // The scale spans 88 % of the width, with a margin of 6 % on each side.
-    return `${6 + (88 * Math.log(Math.min(to, Math.max(from, ms)) / from)) / Math.log(to / from)}%`;
+    return Math.log(Math.min(to, Math.max(from, ms)) / from) / Math.log(to / from);
   }
 
   /** The labels of the scale. */

@@ -1,0 +1,78 @@
+// Loads the statistics of one query. A node counts for about a second, the newest runs first, so there can be many pages.
+import { get, isTemporary, Problem } from "../api/request.js";
+import { addPage } from "./page-sum.js";
+
+/** @import { Frame, Stats } from "../types.d.ts" */
+
+export class StatsLoader {
+  /** @type {Stats | undefined} the sum of the pages so far */
+  #sum;
+  #stopper = new AbortController();
+  /** @type {string | undefined} why the loading has paused. `load` continues it */
+  failure;
+
+  /**
+   * @param {Frame} frame
+   * @param {URLSearchParams} query must have `since`, because the default period would move with each page
+   */
+  constructor(frame, query) {
+    this.frame = frame;
+    this.query = query;
+    this.load();
+  }
+
+  /** The statistics, as soon as all pages have arrived. */
+  get stats() {
+    return this.#sum?.complete ? this.#sum : undefined;
+  }
+
+  /** The time back to which the runs are counted, after the first page. */
+  get reached() {
+    return this.#sum?.since;
+  }
+
+  /** Loads the pages that are missing. */
+  async load() {
+    this.failure = undefined;
+    try {
+      while (!this.stats) {
+        this.frame.draw();
+        const page = await this.#nextPage();
+        this.#sum = this.#sum ? addPage(this.#sum, page, this.query.get("by")) : page;
+      }
+    } catch (e) {
+      if (this.#stopper.signal.aborted) return;
+      if (!isTemporary(e)) return this.frame.fail(e);
+      this.failure = e instanceof Problem ? e.message : "The node does not respond at the moment.";
+    }
+    this.frame.draw();
+  }
+
+  stop() {
+    this.#stopper.abort();
+  }
+
+  /** @returns {Promise<Stats>} */
+  async #nextPage() {
+    const query = new URLSearchParams(this.query);
+    if (this.#sum) query.set("until", String(this.#sum.since));
+    /** @type {Stats} */
+    let page;
+    try {
+      page = await get(`/v1/stats?${query}`, this.#stopper.signal);
+    } catch (e) {
+      if (!rejectsTimeZone(e) || !query.has("timeZone")) throw e;
+      // The browser's list of time zones can be newer than that of the node, whose default is UTC.
+      this.query.delete("timeZone");
+      this.#sum = undefined;
+      return this.#nextPage();
+    }
+    // To repeat such a request at once could go on for ever.
+    if (!page.complete && page.since >= Number(query.get("until")))
+      throw new Problem(503, { detail: "The node had no time to count any further run." });
+    return page;
+  }
+}
+
+/** @param {unknown} error */
+const rejectsTimeZone = (error) => error instanceof Problem && error.body?.name === "timeZone";

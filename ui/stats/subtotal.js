@@ -1,0 +1,28 @@
+// The numbers that follow from the figures of the totals, of an interval or of a group.
+
+/** @import { Subtotal, Tokens } from "../types.d.ts" */
+
+/**
+ * The runs of all statuses.
+ * @param {Pick<Subtotal, "runs">} subtotal
+ */
+export const runCount = ({ runs }) => Object.values(runs).reduce((sum, n) => sum + n, 0);
+
+/**
+ * The runs that have failed or are lost.
+ * @param {Pick<Subtotal, "runs">} subtotal
+ */
+export const failureCount = ({ runs }) => (runs.failed ?? 0) + (runs.lost ?? 0);
+
+/** @param {Tokens} tokens */
+export const tokenCount = ({ inputTokens, outputTokens }) => inputTokens + outputTokens;
+
+/**
+ * The parts of a bar of tokens. `inputTokens` includes the cached tokens, which are a part of their own here.
+ * @param {Tokens} tokens
+ */
+export const tokenParts = ({ inputTokens, outputTokens, cachedInputTokens: cached = 0 }) => ({
+  cached,
+  input: Math.max(0, inputTokens - cached),
+  output: outputTokens,
+});

@@ -1,0 +1,87 @@
+// The top of the statistics: the figures of the whole period, and its runs by status.
+import { html, nothing } from "../libraries/lit-html/lit-html.js";
+import { costAmount, missingPrices } from "../cost.js";
+import { figure } from "../list-cells.js";
+import { number, percent, short } from "../text/format.js";
+import { sumOf } from "../token-counts.js";
+import { awaited } from "../wait-status.js";
+import { legend, stackedBar } from "./charts.js";
+import { runCount } from "./subtotal.js";
+
+/** @import { Stats } from "../types.d.ts" */
+
+/** @param {Stats} stats */
+export function totals(stats) {
+  const { cost } = stats;
+  const costNote =
+    cost && !cost.complete
+      ? html`<p class="note">The cost is incomplete: there is ${missingPrices(cost)}.</p>`
+      : nothing;
+  return html`${figures(stats)}${costNote}${statuses(stats)}`;
+}
+
+/**
+ * @template T
+ * @param {T[]} list
+ * @param {(item: T) => number} value
+ */
+const sum = (list, value) => list.reduce((total, item) => total + value(item), 0);
+
+/** @param {Stats} stats */
+function figures({ runs, tools, usage, cost }) {
+  const calls = sum(tools, (t) => t.calls);
+  const failed = sum(tools, (t) => t.failed);
+  const used = sumOf(usage);
+  const tokens = (/** @type {number} */ n) => html`<span title=${number(n)}>${short(n)}</span>`;
+  const cachedShare =
+    used.inputTokens > 0 ? html` <small>(${percent(used.cachedInputTokens, used.inputTokens)})</small>` : nothing;
+  const failedFigure = figure(
+    "Failed calls",
+    failed > 0 ? html`<span class="bad">${number(failed)}</span> <small>(${percent(failed, calls)})</small>` : "0",
+  );
+  const cachedFigure =
+    used.cachedInputTokens > 0
+      ? figure("Of them cached", html`${tokens(used.cachedInputTokens)}${cachedShare}`)
+      : nothing;
+  return html`<dl class="figures">
+    ${figure("Runs", number(runCount({ runs })))}
+    ${figure("Tool calls", number(calls))}
+    ${failedFigure}
+    ${figure("Input tokens", tokens(used.inputTokens))}
+    ${cachedFigure}
+    ${figure("Output tokens", tokens(used.outputTokens))}
+    ${cost ? figure("Estimated cost", costAmount(cost)) : nothing}</dl>`;
+}
+
+/**
+ * Draws the bar that divides the runs by status. The API counts an open run without a host as `running`. Such a run
+ * does not work, so the bar shows it as "queued".
+ * @param {Stats} stats
+ */
+function statuses(stats) {
+  const queued = sum(Object.values(stats.waits ?? {}), (n) => n);
+  /** @type {Stats["runs"]} */
+  const runs = { ...stats.runs, running: (stats.runs.running ?? 0) - queued, queued };
+  const reasons = Object.entries(stats.waits ?? {})
+    .map(([wait, n]) => `${number(n)} for ${awaited(wait)}`)
+    .join(", ");
+  const label = (/** @type {string} */ status) => {
+    let remark = "";
+    if (status === "queued") remark = ` (${reasons})`;
+    else if (status === "waiting") remark = " (ended with an interrupt)";
+    return html`<b>${number(runs[status])}</b> ${status}${remark}`;
+  };
+  const present = Object.entries(runs)
+    .filter(([, n]) => n > 0)
+    .sort(([, a], [, b]) => b - a);
+  const statusLegend = legend(
+    present.map(([status]) => status),
+    label,
+  );
+  const statusBar = stackedBar(
+    Object.fromEntries(present),
+    sum(present, ([, n]) => n),
+  );
+  return html`<div class="caption"><h2>Runs</h2>${statusLegend}</div>
+    <div class="whole">${statusBar}</div>`;
+}
