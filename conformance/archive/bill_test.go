@@ -5,7 +5,6 @@ package archive
 import (
 	"fmt"
 	"os"
-	"path/filepath"
 	"regexp"
 	"testing"
 
@@ -47,7 +46,6 @@ func TestWholeBill(t *testing.T) {
 	c.command(true, "stats --thread "+likeAChild, " 4300 ", `--thread-prefix "`+likeAChild+`/"`)
 	c.command(true, "stats --thread-prefix "+likeAChild+"/", " 21 ")
 	c.command(true, "threads --no-children --max 2 --prefix acme", "\nacme2:chat ", "\n"+likeAChild+" ")
-	blocks := sqlOf(t, "howto/inspect.md")
-	db := database{program(t, "duckdb"), filepath.Join(dir, must(c.Client.Cluster(ctx))(t).ClusterID), blocks[0][1]}
-	db.expect(t, blocks[4][1], [][]any{{"acme", "m", 4321, 4}, {"acme2", "m", 650_000, 2}})
+	// The later run is neither resumed nor a child, so it has no customer.
+	c.command(true, string(regexp.MustCompile(`stats .*--by metadata.customer`).Find(guide)), " 650000 ", " 321 ", " 4000 ")
 }

@@ -16,7 +16,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/event"
@@ -39,7 +38,7 @@ func TestQueries(t *testing.T) {
 	duckdb, ctx, dir := program(t, "duckdb"), t.Context(), t.TempDir()
 	c := newCluster(t, 1, "--archive", dir).restart()
 	blocks := sqlOf(t, "howto/inspect.md")
-	queries := []func([]apiRun) [][]any{endings, frequentErrors, toolFigures, tokens, questions}
+	queries := []func([]apiRun) [][]any{toolFigures, questions}
 	if len(blocks) != 1+len(queries) {
 		t.Fatalf("the page has %d blocks of SQL", len(blocks))
 	}
@@ -264,45 +263,9 @@ func (db database) expectAllRows(t *testing.T, runs []apiRun) {
 		epoch_ms(started_at), epoch_ms(ended_at), epoch_ms(result_at) FROM tool_calls ORDER BY run_id, position`, callRows)
 }
 
-// The functions below compute the results of the five queries from the responses of the API. The runs are sorted by id.
+// The functions below compute the results of the queries from the responses of the API. The runs are sorted by id.
 
 type pair [2]string
-
-// sortedPairs sorts like SQL, if the empty string stands for NULL.
-func sortedPairs[V any](m map[pair]V) []pair {
-	const last = "\xff"
-	return slices.SortedFunc(maps.Keys(m), func(a, b pair) int {
-		return cmp.Or(cmp.Compare(cmp.Or(a[0], last), cmp.Or(b[0], last)), cmp.Compare(cmp.Or(a[1], last), cmp.Or(b[1], last)))
-	})
-}
-
-func endings(runs []apiRun) (rows [][]any) {
-	durations := map[pair][]int64{}
-	for _, r := range runs {
-		key := pair{time.UnixMilli(int64(*r.EndedAt)).UTC().Format(time.DateOnly), string(r.Status)}
-		durations[key] = append(durations[key], int64(*r.EndedAt-r.StartedAt))
-	}
-	for _, key := range sortedPairs(durations) {
-		ms := slices.Sorted(slices.Values(durations[key]))
-		rows = append(rows, []any{key[0], key[1], len(ms), ms[(len(ms)-1)/2]})
-	}
-	return rows
-}
-
-func frequentErrors(runs []apiRun) (rows [][]any) {
-	ids := map[event.RunError][]event.RunID{}
-	for _, r := range runs {
-		if r.Error != nil {
-			ids[*r.Error] = append(ids[*r.Error], r.RunID)
-		}
-	}
-	for _, e := range slices.SortedFunc(maps.Keys(ids), func(a, b event.RunError) int {
-		return cmp.Or(len(ids[b])-len(ids[a]), cmp.Compare(ids[a][0], ids[b][0]))
-	}) {
-		rows = append(rows, []any{orNull(e.Code), e.Message, len(ids[e]), ids[e][0]})
-	}
-	return rows[:min(len(rows), 20)]
-}
 
 func toolFigures(runs []apiRun) (rows [][]any) {
 	calls, failed, slowest := map[string]int{}, map[string]int{}, map[string]any{}
@@ -318,32 +281,6 @@ func toolFigures(runs []apiRun) (rows [][]any) {
 	}
 	for _, name := range slices.SortedFunc(maps.Keys(calls), func(a, b string) int { return cmp.Or(calls[b]-calls[a], cmp.Compare(a, b)) }) {
 		rows = append(rows, []any{name, calls[name], failed[name], slowest[name]})
-	}
-	return rows
-}
-
-func tokens(runs []apiRun) (rows [][]any) {
-	sums := map[pair][2]any{}
-	for _, r := range runs {
-		var metadata struct{ Customer string }
-		var usage []struct {
-			Model                     string
-			InputTokens, OutputTokens *int
-		}
-		_, _ = json.Unmarshal(r.Metadata, &metadata), json.Unmarshal(r.Usage, &usage) // both can be absent
-		for _, entry := range usage {
-			key := pair{metadata.Customer, entry.Model}
-			sum := sums[key]
-			for i, n := range []*int{entry.InputTokens, entry.OutputTokens} {
-				if before, _ := sum[i].(int); n != nil {
-					sum[i] = before + *n
-				}
-			}
-			sums[key] = sum
-		}
-	}
-	for _, key := range sortedPairs(sums) {
-		rows = append(rows, []any{orNull(key[0]), orNull(key[1]), sums[key][0], sums[key][1]})
 	}
 	return rows
 }
