@@ -20,6 +20,8 @@ type Tally struct {
 
 	// Number is that of the run in its thread, from 1, or 0 if it is not known.
 	Number uint64
+	// Agent is set only in the rows of the search index, because the events do not name it.
+	Agent event.AgentName
 	// EndedAt is the time of the run's terminal event, or 0.
 	EndedAt event.Time
 	// Failure is nil unless that event is a RUN_ERROR.

@@ -12,6 +12,7 @@ import (
 // has no version, because the index has one.
 //
 //	number        uvarint
+//	agent         text
 //	ended at      varint
 //	started       count uvarint, then a call key uint64 for each
 //	calls         count uvarint, then for each: name, failed flag, interrupted flag, waiting uvarint, two durations varint,
@@ -28,6 +29,7 @@ import (
 func (t *Tally) EncodeCounts() []byte {
 	var w encoding.Writer
 	w.Uvarint(t.Number)
+	w.Text(string(t.Agent))
 	w.Varint(int64(t.EndedAt))
 	writeCallKeys(&w, t.Started)
 	w.Uvarint(uint64(len(t.Calls)))
@@ -91,7 +93,8 @@ const maxDecodedNames = 4096
 func (d *CountsDecoder) Decode(data []byte) (*Tally, error) {
 	r, t := encoding.Read(data), &d.tally
 	t.Calls, t.waiting, t.Late, t.Usage, t.Untitled = t.Calls[:0], t.waiting[:0], t.Late[:0], t.Usage[:0], true
-	t.Number, t.EndedAt, t.Started = r.Uvarint(), event.Time(r.Varint()), appendCallKeys(t.Started[:0], &r)
+	t.Number, t.Agent = r.Uvarint(), event.AgentName(d.intern(r.Bytes()))
+	t.EndedAt, t.Started = event.Time(r.Varint()), appendCallKeys(t.Started[:0], &r)
 	for range r.Count(7) { // the argument is the least size of an element
 		// The fields are Name, Failed, Interrupted, Waiting, LoggedMs, RecordedMs and result. Waiting is 0 if the call has its result.
 		c := TalliedCall{d.intern(r.Bytes()), r.Flag(), r.Flag(), CallKey(r.Uvarint()), r.Varint(), r.Varint(), resultKind(r.Byte())}
@@ -122,6 +125,9 @@ func (d *CountsDecoder) Decode(data []byte) (*Tally, error) {
 
 // intern returns a name as a string. It allocates each name only once.
 func (d *CountsDecoder) intern(b []byte) string {
+	if len(b) == 0 {
+		return ""
+	}
 	name, known := d.names[string(b)]
 	if !known {
 		if name = string(b); len(d.names) < maxDecodedNames {

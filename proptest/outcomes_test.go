@@ -137,15 +137,13 @@ func TestNodesServeOutcomes(t *testing.T) {
 	})
 }
 
-// writeRunsOfCustomers writes a thread whose runs begin at different times. A run with a customer has it as metadata.
+// writeRunsOfCustomers writes a thread whose runs begin at different times. Each has its customer and its number as metadata.
 func writeRunsOfCustomers(c *client.Client, thread conversation.WrittenThread, customers []string) error {
 	for n, events := range eventsOf(thread) {
 		run := client.NewRun{
 			RunID: event.RunID(fmt.Sprint(n)), ThreadID: "thread", Holder: "host", Started: new(false), Grammar: scriptInThread(thread, 0).grammar,
 		}
-		if customers[n] != "" {
-			run.Metadata = json.RawMessage(`{"customer":"` + customers[n] + `"}`)
-		}
+		run.Metadata = fmt.Appendf(nil, `{"customer":%q,"run":%d}`, customers[n], n)
 		host, err := c.Start(context.Background(), run)
 		if err != nil {
 			return err
@@ -172,16 +170,33 @@ func countsInFirstRuns(nodes threeNodes, thread conversation.WrittenThread, cust
 	}
 	for filter, selects := range filters {
 		var stats event.Stats
-		if err := json.Unmarshal([]byte(nodes.get("/v1/stats?"+filter).Raw), &stats); err != nil {
+		if err := json.Unmarshal([]byte(nodes.get("/v1/stats?by=metadata.run&"+filter).Raw), &stats); err != nil {
 			return err
 		}
 		selected := slices.DeleteFunc(slices.Clone(thread.Calls), func(c conversation.MadeCall) bool { return !selects(c.Run) })
-		if err := countsOutcomesOf(selected, stats.Tools); err != nil {
+		if err := cmp.Or(countsOutcomesOf(selected, stats.Tools), countsCallsByRun(selected, stats.Groups)); err != nil {
 			return fmt.Errorf("%s: %w", filter, err)
 		}
 	}
 	if calls := nodes.get("/v1/threads?summary=true").Get("threads.0.summary.toolCalls").Int(); int(calls) != len(thread.Calls) {
 		return fmt.Errorf("the summary counts %d calls, want %d", calls, len(thread.Calls))
+	}
+	return nil
+}
+
+// countsCallsByRun checks groups that have one run each.
+func countsCallsByRun(calls []conversation.MadeCall, groups []event.GroupStats) error {
+	got, want := map[string]uint64{}, map[string]uint64{}
+	for _, call := range calls {
+		if want[fmt.Sprint(call.Run)]++; call.Outcome == event.CallFailed {
+			want[fmt.Sprint(call.Run, " failed")]++
+		}
+	}
+	for _, group := range groups {
+		got[*group.Value], got[*group.Value+" failed"] = group.ToolCalls, group.FailedToolCalls
+	}
+	if maps.DeleteFunc(got, func(_ string, n uint64) bool { return n == 0 }); !maps.Equal(got, want) {
+		return fmt.Errorf("the groups count %v, want %v", got, want)
 	}
 	return nil
 }

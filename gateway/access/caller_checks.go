@@ -126,7 +126,7 @@ func (c *Caller) Run(ctx context.Context, verb event.Verb, id event.RunID) error
 	if !c.all(func(p permission) bool { return p.run(verb, id) || mayCoverByThread(p) }) {
 		return lacksRun(verb, id)
 	}
-	_, err := c.findThread(ctx, id, func(thread event.ThreadID) bool { return c.Allows(verb, id, thread) })
+	_, err := c.findThread(ctx, id, func(thread event.ThreadID) bool { return Allows(c)(verb, id, thread) })
 	// The run is missing, or its thread is not covered. A caller with grants for threads gets "not found" in both cases.
 	// A caller that relies on a prefix gets "forbidden" in both cases.
 	if errors.Is(err, event.ErrRunNotFound) && !c.all(func(p permission) bool { return p.run(verb, id) || p.anyThread(verb) }) {

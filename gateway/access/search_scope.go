@@ -8,9 +8,11 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// Allows is [Caller.Run] for a run whose thread is known.
-func (c *Caller) Allows(verb event.Verb, id event.RunID, thread event.ThreadID) bool {
-	return c == nil || c.all(func(p permission) bool { return p.run(verb, id) || p.inThread(verb, thread) })
+// Allows returns [Caller.Run] for runs whose threads are known.
+func Allows(c *Caller) event.Allows {
+	return func(verb event.Verb, id event.RunID, thread event.ThreadID) bool {
+		return c == nil || c.all(func(p permission) bool { return p.run(verb, id) || p.inThread(verb, thread) })
+	}
 }
 
 // Readable returns the runs that the caller may read, for a search. If the search is limited to a thread that the

@@ -78,7 +78,7 @@ func (api *API) stats(c *gin.Context) error {
 	q := request.NewQuery(c.Request)
 	ctx, query := c.Request.Context(), statsQueryOf(q)
 	stats, err := scan(ctx, api, q, query.ThreadID, func(may event.Readable) (event.Stats, error) {
-		return api.scanner.StatsBy(ctx, query, may, access.Of(ctx).Allows)
+		return api.scanner.StatsBy(ctx, query, may, access.Allows(access.Of(ctx)))
 	})
 	if err != nil {
 		return err

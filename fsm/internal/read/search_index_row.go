@@ -12,6 +12,7 @@ import (
 // AddToIndex adds an ended run to a catalog of the search index. whole must have processed all records of the run.
 func AddToIndex(b *index.Builder, r *stored.Run, whole *projection.WholeRun) error {
 	tally := whole.Tally()
+	tally.Agent = r.Agent()
 	texts, withdraws := whole.Texts()
 	row := index.Row{
 		SID: event.SID(r.SID), Chain: r.Chain, IDHash: IDHash(r.ID), StartedAt: r.StartedAt,

@@ -58,9 +58,17 @@ func (all *groups) of(ctx context.Context, r *foundRun, thread []byte, tally *pr
 			key.value = optionalText{string(tenant), true}
 		}
 		return &all.find(key).subtotal, nil
+	case all.by == event.ByAgent && r.head.Run == nil && rowDecidesAgent(tally, thread):
+		return &all.find(groupKey{value: optionalText{string(tally.Agent), tally.Agent != ""}}).subtotal, nil
 	}
 	value, err := all.values.of(ctx, r)
 	return &all.find(groupKey{value: value}).subtotal, err
+}
+
+// rowDecidesAgent reports whether a run cannot inherit an agent. Its head, which costs many times its row, is then not needed.
+// A retry gets its agent when it is created.
+func rowDecidesAgent(tally *projection.Tally, thread []byte) bool {
+	return tally.Agent != "" || !tally.Resumes() && !event.IsCallThread(event.ThreadID(thread))
 }
 
 func (all *groups) ofCause(ctx context.Context, r *foundRun, tally *projection.Tally) (*subtotal, error) {

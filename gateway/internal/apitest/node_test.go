@@ -15,6 +15,7 @@ import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/fsm"
 	"github.com/runlog/runlog/gateway"
+	"github.com/runlog/runlog/internal/prices"
 	"github.com/runlog/runlog/internal/test/await"
 	"github.com/runlog/runlog/raftlog"
 )
@@ -55,7 +56,10 @@ func newNode(t testing.TB, level event.Level) *testNode {
 
 func openMachine(t testing.TB) *fsm.Machine {
 	t.Helper()
-	m, err := fsm.Open(fsm.Config{InMemory: true, FlushTimeout: await.Limit, ScanTime: await.Limit, Fatal: func(err error) { t.Error(err) }})
+	m, err := fsm.Open(fsm.Config{
+		InMemory: true, FlushTimeout: await.Limit, ScanTime: await.Limit, Fatal: func(err error) { t.Error(err) },
+		Prices: prices.Table{"priced": {Input: new(0.001)}},
+	})
 	if err != nil {
 		t.Fatal(err)
 	}

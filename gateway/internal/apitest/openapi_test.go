@@ -314,7 +314,9 @@ func (c *conformance) finding() {
 		`{"type":"RUN_FINISHED","usage":[{"model":"m","inputTokens":1}]}`)
 	c.check(200, "GET", "/v1/runs?summary=true", "")
 	c.check(200, "GET", "/v1/search?q=hi&limit=1&prefix=s&status=completed&tool=greet&since=0&until=9007199254740991", "")
+	c.h.append("thrown", started(), `{"type":"RUN_ERROR","code":"quota","message":"no"}`)
 	c.check(200, "GET", "/v1/stats?since=0", "")
+	c.check(200, "GET", "/v1/stats?since=0&interval=day&timeZone=Europe/Berlin&by=cause&inheritMetadata=true", "")
 	c.check(400, "GET", "/v1/search?q=hi&cursor=x", "")
 }
 

@@ -14,7 +14,7 @@ func TestUsageIncludesChildren(t *testing.T) {
 	h := start(t, secured(root))
 	as := []string{"Authorization", "Bearer " + root.Text(), "Run-Epoch", "1"}
 	spend := func(path string, tokens int) {
-		h.must(200, "POST", path+"/events", records(fmt.Sprintf(`{"usage":[{"inputTokens":%d}]}`, tokens)), as...)
+		h.must(200, "POST", path+"/events", records(fmt.Sprintf(`{"usage":[{"model":"priced","inputTokens":%d}]}`, tokens)), as...)
 	}
 	child := func(caller, key string, tokens int) (path string) {
 		made := decodeResponse[struct{ Calls []struct{ RunID string } }](t, h.must(200, "POST", caller+"/calls", `{"calls":[{"key":"`+key+`"}]}`, as...))
@@ -39,5 +39,12 @@ func TestUsageIncludesChildren(t *testing.T) {
 		if got := [3]uint64{u.Own.InputTokens, u.WithChildren.InputTokens, u.EndedChildren.InputTokens}; got != want {
 			t.Errorf("%s: %v, want %v", grant, got, want)
 		}
+		if own, all := u.Cost.Own, u.Cost.WithChildren; own.USD != 0.001 || all.USD != float64(want[1])/1000 || !all.Complete {
+			t.Errorf("%s: the costs are %+v and %+v", grant, own, all)
+		}
 	}
+
+	h.must(200, "POST", child("/v1/runs/r", "local", 0)+"/events", records(`{"usage":[{"model":"local","inputTokens":5}]}`), as...)
+	h.has(h.must(200, "GET", "/v1/runs/r/usage", "", as[:2]...),
+		"cost", `{"own":{"usd":0.001,"complete":true},"withChildren":{"usd":1.111,"complete":false,"unpricedModels":["local"]}}`)
 }

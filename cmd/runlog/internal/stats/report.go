@@ -1,4 +1,3 @@
-// Package stats reads all pages of statistics for `runlog stats`, and prints their sum as tables or as CSV.
 package stats
 
 import (

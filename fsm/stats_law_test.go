@@ -1,0 +1,391 @@
+package fsm
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"pgregory.net/rapid"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/prices"
+	"github.com/runlog/runlog/internal/test/tier"
+	"github.com/runlog/runlog/internal/timetable"
+)
+
+// Each interval and each group has what its runs have done, according to the program that has written them. This holds for every
+// caller, however the time divides the pages, and whatever the index and the archive have.
+func TestSubtotalsAreWhatHappened(t *testing.T) {
+	tier.Large(t)
+	t.Parallel()
+	root := t.TempDir()
+	rapid.Check(t, func(t *rapid.T) {
+		dir, err := os.MkdirTemp(root, "")
+		if err != nil {
+			t.Fatal(err)
+		}
+		change := pickOne(t, clockChanges...)
+		w := &workshop{conversations: conversations{t: t, packs: newPacksInMemory()}, now: change.at - 30*hourMs}
+		w.m = openIndexed(t, dir, w.packs)
+		defer func() { w.m.close(t) }()
+		w.m.do(t, event.LeaderStart{Term: 1, ClusterID: "c"}, event.RaiseLevel{Level: event.LevelCurrent})
+		w.m.do(t, event.SetArchive{Enabled: ptr(true), KeepLocalMs: ptr(int64(0))})
+		since := w.now
+		for range rapid.IntRange(3, 12).Draw(t, "changes") {
+			w.change()
+			w.changeIndex()
+		}
+		w.m.searchSettings.Prices = prices.Table{"m": {Input: new(2.0), Output: new(5.0), CacheRead: new(1.0)}}
+		for range 2 {
+			for _, who := range w.credentials() {
+				for _, by := range []event.Grouping{byCustomer, event.ByAgent, event.ByTenant, event.ByCause} {
+					w.m.searchSettings.ScanTime = pickOne(t, time.Hour, -1)
+					w.check(w.query(since, change.zone, by), who)
+				}
+			}
+			w.m.indexNow(t)
+		}
+	})
+}
+
+const hourMs = 60 * 60 * 1000
+
+type clockChange struct {
+	zone string
+	at   event.Time
+}
+
+var clockChanges = []clockChange{
+	{"Europe/Berlin", event.Time(time.Date(2026, 3, 29, 1, 0, 0, 0, time.UTC).UnixMilli())},
+	{"Europe/Berlin", event.Time(time.Date(2026, 10, 25, 1, 0, 0, 0, time.UTC).UnixMilli())},
+	{"America/Santiago", event.Time(time.Date(2026, 9, 6, 4, 0, 0, 0, time.UTC).UnixMilli())},     // midnight is missing
+	{"America/Havana", event.Time(time.Date(2026, 11, 1, 5, 0, 0, 0, time.UTC).UnixMilli())},      // midnight comes twice
+	{"Australia/Lord_Howe", event.Time(time.Date(2026, 4, 4, 15, 0, 0, 0, time.UTC).UnixMilli())}, // by half an hour
+}
+
+// workshop writes runs that resume, retry and call each other, and remembers what each has done.
+type workshop struct {
+	conversations
+	now  event.Time
+	done []*doneRun // the oldest first
+}
+
+type doneRun struct {
+	id             event.RunID
+	thread         event.ThreadID
+	values         map[event.Grouping]string // its own
+	first, caller  *doneRun                  // first has begun its chain of resumes and retries
+	status         event.Status
+	started, ended event.Time
+	code, class    string
+	model          string
+	input          uint64 // it has 1 output token, reads 2 from the cache, and writes 3
+	failedCalls    uint64 // of 2
+	isContinued    bool
+	isDeleted      bool
+}
+
+const byCustomer = event.Grouping("metadata.customer")
+
+func (w *workshop) apply(cmd event.Command) event.Result {
+	w.now += event.Time(pickOne(w.t, 0, 1, 1, 7, hourMs/3, 2*hourMs, 9*hourMs))
+	result := w.m.doAt(w.now, cmd)[0]
+	if result.Refusal != nil {
+		w.t.Fatalf("%+v: %v", cmd, result.Refusal)
+	}
+	return result
+}
+
+func (w *workshop) change() {
+	existing := slices.DeleteFunc(slices.Clone(w.done), func(r *doneRun) bool { return r.isDeleted || r.status == event.StatusRunning })
+	what := pickOne(w.t, "begin", "begin", "continue", "continue", "continue", "patch", "delete", "flush")
+	if what == "begin" || len(existing) == 0 {
+		thread := event.ThreadID(pickOne(w.t, "a:", "b:", "") + w.id())
+		w.execute(event.CreateRun{Run: event.RunID(thread), Thread: thread, Agent: pickOne[event.AgentName](w.t, "", "shop")}, &doneRun{}, "")
+		return
+	}
+	switch r := pickOne(w.t, existing...); what {
+	case "continue":
+		w.continueRun(r)
+	case "patch":
+		w.apply(event.PatchRun{Run: r.id, Patch: []byte(`{"customer":"patched"}`)})
+		r.values[byCustomer] = "patched"
+	case "delete":
+		r.isDeleted = w.m.doAt(w.now, event.DeleteRun{Run: r.id})[0].Refusal == nil
+	default:
+		w.m.flushNow(w.t)
+	}
+}
+
+// continueRun resumes a run that waits, or retries one that has failed.
+func (w *workshop) continueRun(r *doneRun) {
+	create := event.CreateRun{Run: event.RunID(event.Tenant(r.thread) + w.id()), Thread: r.thread}
+	next := &doneRun{first: cmp.Or(r.first, r), caller: r.caller}
+	switch {
+	case r.isContinued:
+	case r.status == event.StatusWaiting:
+		w.execute(create, next, fmt.Sprintf(`{"interruptId":%q,"status":"resolved"}`, r.id))
+	case r.status == event.StatusFailed && r.first == nil && r.caller == nil && !w.hasChildren(r):
+		create.Retry, create.Parent, next.values = true, r.id, maps.Clone(r.values)
+		w.execute(create, next, "")
+	}
+	r.isContinued = true
+}
+
+func (w *workshop) hasChildren(r *doneRun) bool {
+	return slices.ContainsFunc(w.done, func(child *doneRun) bool { return child.caller == r })
+}
+
+// execute creates a run, lets it call children, and ends it or leaves it open.
+func (w *workshop) execute(create event.CreateRun, r *doneRun, decision string) {
+	if r.values == nil {
+		r.values = map[event.Grouping]string{}
+		if customer := pickOne(w.t, "-", "acme", "-", "acme", "-", "globex", ""); customer != "-" {
+			r.values[byCustomer], create.Metadata = customer, fmt.Appendf(nil, `{"customer":%q}`, customer)
+		}
+	}
+	create.Started = new(ev(w.t, `{"type":"RUN_STARTED","input":{"messages":[],"resume":[`+decision+`]}}`))
+	created := w.apply(create).Run
+	r.id, r.thread, r.started, r.status = created.RunID, created.ThreadID, created.StartedAt, event.StatusRunning
+	if w.done = append(w.done, r); created.Agent != "" {
+		r.values[event.ByAgent] = string(created.Agent)
+	}
+	epoch := w.apply(event.AcquireLease{Run: r.id, Holder: "host", LeaseMs: 30_000, Agent: created.Agent, KnowsRetries: true}).Run.Epoch
+	for range pickOne(w.t, 0, 1, 0, 0, 2) {
+		if thread := event.CallOf(w.id()).Thread(r.thread); strings.Count(string(thread), "/") < 3 {
+			agent := pickOne[event.AgentName](w.t, "", "research")
+			w.execute(event.CreateRun{Run: event.RunID(thread), Thread: thread, Caller: r.id, CallerEpoch: epoch, Agent: agent}, &doneRun{caller: r}, "")
+		}
+	}
+	events := batch(w.t, r.id, w.eventsOf(r)...)
+	events.Epoch = &epoch
+	w.apply(events)
+	r.ended = w.now
+}
+
+// eventsOf draws what a run does.
+func (w *workshop) eventsOf(r *doneRun) (events []string) {
+	record := func(content string) string {
+		return `{"type":"RAW","source":"` + event.StepRecordSource + `","event":` + content + `}`
+	}
+	for range 2 {
+		id, hasFailed := w.id(), pickOne(w.t, false, true)
+		events = append(events, fmt.Sprintf(`{"type":"TOOL_CALL_CHUNK","toolCallId":%q,"toolCallName":"pay","delta":"{}"}`, id),
+			fmt.Sprintf(`{"type":"TOOL_CALL_RESULT","messageId":"of-%s","toolCallId":%[1]q,"content":"","metadata":{"failed":%v}}`, id, hasFailed))
+		if hasFailed {
+			r.failedCalls++
+		}
+	}
+	r.model, r.input = pickOne(w.t, "m", "m", "m", "unpriced"), uint64(5+w.ids)
+	events = append(events, record(fmt.Sprintf(
+		`{"usage":[{"provider":"p.chat","model":%q,"inputTokens":%d,"outputTokens":1,"cachedInputTokens":2,"cacheWriteInputTokens":3}]}`, r.model, r.input)))
+	switch r.status = pickOne(w.t, event.StatusCompleted, event.StatusWaiting, event.StatusWaiting, event.StatusFailed, event.StatusFailed, event.StatusRunning); r.status {
+	case event.StatusCompleted:
+		return append(events, finished)
+	case event.StatusWaiting:
+		return append(events, interruptedEnd(string(r.id)))
+	case event.StatusFailed:
+		r.code, r.class = pickOne(w.t, "agent_failed", "agent_failed", "quota", ""), pickOne(w.t, "TypeError", "RangeError")
+		exception := fmt.Sprintf(`{"name":%q,"message":"thrown in %s"}`, r.class, r.id)
+		return append(events, record(`{"failure":`+pickOne(w.t, exception, `{"name":"StepFailed","cause":`+exception+`}`)+`,"by":["pay#1"]}`),
+			fmt.Sprintf(`{"type":"RUN_ERROR","code":%q,"message":"shown of %s"}`, r.code, r.id))
+	}
+	return events
+}
+
+func (w *workshop) query(since event.Time, zone string, by event.Grouping) event.StatsQuery {
+	q := event.StatsQuery{
+		RunFilter: event.RunFilter{Since: &since, Until: new(w.now + 1), Status: pickOne(w.t, "", "", "", event.StatusFailed)},
+		Interval:  pickOne(w.t, event.IntervalHour, event.IntervalDay), TimeZone: zone, By: by,
+	}
+	if pickOne(w.t, false, true) {
+		q.Since = &pickOne(w.t, w.done...).started
+	}
+	if pickOne(w.t, false, true) {
+		q.Metadata, q.InheritMetadata = event.NewLabels(map[string]string{"customer": "acme"}), pickOne(w.t, true, true, false)
+	}
+	return q
+}
+
+type credential struct{ read, write event.Readable }
+
+func (w *workshop) credentials() []credential {
+	some := event.Readable{Prefixes: []string{"a:"}}
+	for _, r := range w.done {
+		if pickOne(w.t, false, true) {
+			some.Runs = append(some.Runs, r.id)
+		}
+	}
+	return []credential{{allRuns, allRuns}, {allRuns, some}, {read: some}}
+}
+
+func (c credential) allows(verb event.Verb, run event.RunID, thread event.ThreadID) bool {
+	if verb == event.MayWrite {
+		return mayRead(c.write, &event.Run{RunID: run, ThreadID: thread})
+	}
+	return mayRead(c.read, &event.Run{RunID: run, ThreadID: thread})
+}
+
+func (c credential) sees(r *doneRun) bool {
+	return r != nil && !r.isDeleted && c.allows(event.MayRead, r.id, r.thread)
+}
+
+// valueOf returns the value under which a run counts, or nil.
+func (c credential) valueOf(r *doneRun, by event.Grouping) *string {
+	if !c.sees(r) {
+		return nil
+	}
+	if own, isSet := r.values[by]; isSet {
+		return &own
+	}
+	return cmp.Or(c.valueOf(r.first, by), c.valueOf(r.caller, by))
+}
+
+func (c credential) selects(q *event.StatsQuery, r *doneRun) bool {
+	customer := r.values[byCustomer]
+	if inherited := c.valueOf(r, byCustomer); q.InheritMetadata && inherited != nil {
+		customer = *inherited
+	}
+	return c.sees(r) && r.started >= *q.Since && r.started < *q.Until && cmp.Or(q.Status, r.status) == r.status && (q.Metadata.IsZero() || customer == "acme")
+}
+
+// check reads all pages, and compares each with the runs of its period.
+func (w *workshop) check(q event.StatsQuery, who credential) {
+	for isComplete := false; !isComplete; {
+		got, err := w.m.StatsBy(context.Background(), q, who.read, who.allows)
+		if err != nil || got.Complete && got.Since != *q.Since || !got.Complete && got.Since >= *q.Until {
+			w.t.Fatalf("%+v: %+v, %v", q, got, err)
+		}
+		page := q
+		page.Since = &got.Since
+		runs := slices.DeleteFunc(slices.Clone(w.done), func(r *doneRun) bool { return !who.selects(&page, r) })
+		total := subtotalOf(runs)
+		w.expect("the totals", []any{got.Runs, got.Cost}, []any{total.Runs, total.Cost})
+		w.checkIntervals(&page, got.Intervals, runs)
+		w.expect(fmt.Sprintf("the groups of %+v", q), got.Groups, groupsOf(runs, q.By, who))
+		isComplete, q.Until = got.Complete, &got.Since
+	}
+}
+
+func (w *workshop) expect(what string, got, want any) {
+	gotJSON, _ := json.Marshal(got)
+	wantJSON, _ := json.Marshal(want)
+	if string(gotJSON) != string(wantJSON) {
+		w.t.Fatalf("%s:\n%s, want\n%s", what, gotJSON, wantJSON)
+	}
+}
+
+func (w *workshop) checkIntervals(q *event.StatsQuery, intervals []event.IntervalStats, runs []*doneRun) {
+	zone, err := timetable.LoadZone(q.TimeZone)
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	layout := map[event.Interval]string{event.IntervalHour: "2006-01-02 15 -0700", event.IntervalDay: "2006-01-02"}[q.Interval]
+	name := func(t event.Time) string { return time.UnixMilli(int64(t)).In(zone).Format(layout) }
+	next := *q.Since
+	for _, interval := range intervals {
+		own := name(next)
+		if name(interval.Start) != own || name(interval.Start-1) == own || name(interval.End-1) != own || name(interval.End) == own || next >= *q.Until {
+			w.t.Fatalf("the interval of %s lasts from %d to %d", own, interval.Start, interval.End)
+		}
+		w.expect(own, interval.Subtotal, subtotalOf(slices.DeleteFunc(slices.Clone(runs), func(r *doneRun) bool { return name(r.started) != own })))
+		next = interval.End
+	}
+	if next < *q.Until {
+		w.t.Fatalf("the intervals end at %d, before %d", next, *q.Until)
+	}
+}
+
+func subtotalOf(runs []*doneRun) event.Subtotal {
+	sum := event.Subtotal{Runs: modelStats(nil).Runs, Cost: &event.CostEstimate{Complete: true}}
+	var durations []int64
+	for _, r := range runs {
+		sum.Runs[r.status]++
+		sum.ToolCalls, sum.FailedToolCalls = sum.ToolCalls+2, sum.FailedToolCalls+r.failedCalls
+		sum.InputTokens, sum.OutputTokens, sum.CachedInputTokens = sum.InputTokens+r.input, sum.OutputTokens+1, sum.CachedInputTokens+2
+		if r.model == "m" {
+			sum.Cost.USD += float64(r.input-2)*2 + 2*1 + 1*5
+		} else {
+			sum.Cost.Complete, sum.Cost.UnpricedModels = false, []string{"p/unpriced"}
+		}
+		if r.status != event.StatusRunning {
+			durations = append(durations, int64(r.ended-r.started))
+		}
+	}
+	if slices.Sort(durations); len(durations) > 0 {
+		sum.P50Ms, sum.P99Ms = &durations[(len(durations)-1)/2], &durations[len(durations)-1-len(durations)/100]
+	}
+	return sum
+}
+
+func groupsOf(runs []*doneRun, by event.Grouping, who credential) []event.GroupStats {
+	groups, members := []event.GroupStats{}, map[int][]*doneRun{}
+	for _, r := range runs {
+		alone, isGrouped := groupOf(r, by, who)
+		if !isGrouped {
+			continue
+		}
+		at := slices.IndexFunc(groups, func(g event.GroupStats) bool {
+			return g.Exception == alone.Exception && (g.Value == alone.Value || g.Value != nil && alone.Value != nil && *g.Value == *alone.Value)
+		})
+		if at < 0 {
+			at, groups = len(groups), append(groups, alone)
+		} else if alone.LatestAt >= groups[at].LatestAt {
+			groups[at] = alone
+		}
+		members[at] = append(members[at], r)
+		groups[at].Subtotal = subtotalOf(members[at])
+	}
+	slices.SortFunc(groups, by.Compare)
+	return groups
+}
+
+// groupOf returns the group of a run, without its figures.
+func groupOf(r *doneRun, by event.Grouping, who credential) (g event.GroupStats, isGrouped bool) {
+	switch by {
+	case event.ByTenant:
+		if tenant := event.Tenant(r.id); tenant != "" {
+			g.Value = new(strings.TrimSuffix(tenant, ":"))
+		}
+	case event.ByCause:
+		if r.code != "" {
+			g.Value = &r.code
+		}
+		g.LatestAt, g.Example = r.ended, &event.FailureExample{RunID: r.id, Message: "shown of " + string(r.id)}
+		if who.allows(event.MayWrite, r.id, r.thread) {
+			g.Exception, g.Example.Message, g.Example.Step = r.class, "thrown in "+string(r.id), "pay#1"
+		}
+	default:
+		g.Value = who.valueOf(r, by)
+	}
+	return g, by != event.ByCause || r.status == event.StatusFailed
+}
+
+func TestGroupsBeyondTheLimitAreSummedUp(t *testing.T) {
+	tier.Large(t)
+	t.Parallel()
+	m := open(t, "")
+	defer m.close(t)
+	for tenants := range slices.Chunk(make([]struct{}, event.MaxGroups+3), 1000) {
+		var creations []event.Command
+		for i := range tenants {
+			id := fmt.Sprint(m.Applied(), "-", i, ":r")
+			creations = append(creations, event.CreateRun{Run: event.RunID(id), Thread: event.ThreadID(id)})
+		}
+		m.do(t, creations...)
+	}
+	stats, err := m.StatsBy(t.Context(), event.StatsQuery{By: event.ByTenant}, allRuns, nil)
+	if err != nil || len(stats.Groups) != event.MaxGroups+1 || *stats.GroupsComplete {
+		t.Fatalf("%d groups, %v", len(stats.Groups), err)
+	}
+	if rest := stats.Groups[event.MaxGroups]; !rest.Rest || rest.Value != nil || rest.CountRuns() != 3 {
+		t.Errorf("the last group is %+v", rest)
+	}
+}
