@@ -636,6 +636,58 @@ export interface SearchPage {
   cursor?: string;
 }
 
+export interface StatsOptions<Name = string> extends RunFilter<Name> {
+  /** `metadata` also selects the resumed runs and the children whose work a matching run has begun. */
+  inheritMetadata?: boolean;
+  /** Adds `intervals`. */
+  interval?: "hour" | "day";
+  /** That of the intervals, such as "Europe/Berlin". The default is UTC. */
+  timeZone?: string;
+  /** Adds `groups`. Only failed and lost runs have a cause. */
+  by?: "tenant" | "agent" | "cause" | `metadata.${string}`;
+  signal?: AbortSignal;
+}
+
+/** What tokens have cost, according to the node's `--prices`. */
+export interface CostEstimate {
+  /** US dollars for the tokens that have a price. */
+  usd: number;
+  /** It is false if `usd` lacks some tokens. */
+  complete: boolean;
+  /** The models of these tokens, as "provider/model". */
+  unpricedModels?: string[];
+}
+
+/** The figures of an interval or a group. */
+export interface Subtotal {
+  runs: Record<RunInfo["status"], number>;
+  toolCalls: number;
+  failedToolCalls: number;
+  inputTokens: number;
+  outputTokens: number;
+  /** A part of `inputTokens`. */
+  cachedInputTokens: number;
+  /** It is absent if the node has no prices. */
+  cost?: CostEstimate;
+  /** Percentiles of the time from a run's creation to its end. They are absent if no run has ended. */
+  p50Ms?: number;
+  p99Ms?: number;
+}
+
+/** The runs with the same value. */
+export interface StatsGroup extends Subtotal {
+  /** The tenant, the agent, the value in the metadata, or the error's code. It is absent for the runs without one. */
+  value?: string;
+  /** The second part of a cause: the class of the exception. It needs `write` on the run. */
+  exception?: string;
+  /** Marks the sum of all groups beyond 10,000. */
+  rest?: true;
+  /** For a cause: when the example has ended. */
+  latestAt?: number;
+  /** For a cause: the run that has ended last. The exception's message and the step need `write` on it. */
+  example?: { runId: string; message: string; step?: string };
+}
+
 export interface Stats {
   runs: Record<RunInfo["status"], number>;
   /** Most calls first. The times are absent if no duration is known. An older node sends no `denied`. */
@@ -648,7 +700,25 @@ export interface Stats {
     p50Ms?: number;
     p99Ms?: number;
   }[];
-  usage: { provider: string; model: string; inputTokens: number; outputTokens: number; cachedInputTokens?: number }[];
+  usage: {
+    provider: string;
+    model: string;
+    inputTokens: number;
+    outputTokens: number;
+    cachedInputTokens?: number;
+    cacheWriteInputTokens?: number;
+    cost?: CostEstimate;
+    /** The entry of the node's prices that has matched. */
+    priceKey?: string;
+  }[];
+  /** It is absent if the node has no prices. */
+  cost?: CostEstimate;
+  /** The oldest first, without gaps. The period can cover only a part of the first and of the last one. */
+  intervals?: (Subtotal & { start: number; end: number })[];
+  /** The most expensive first, or else those with the most tokens. Causes are sorted by their number of runs. */
+  groups?: StatsGroup[];
+  /** It is false if `groups` has a rest. Then the ranking can miss any group. */
+  groupsComplete?: boolean;
   archivedRuns: number;
   /** The numbers include the runs that started at this time or later. */
   since: number;
@@ -1258,9 +1328,9 @@ export declare class Runlog {
   search(words: string, options?: SearchOptions<string | Agent>): Promise<SearchPage>;
   /**
    * Counts runs, tool calls and tokens. Without `since`, it counts the last 24 hours. To count children with their
-   * callers, select by `threadPrefix`.
+   * callers, set `inheritMetadata`, or select by `threadPrefix`.
    */
-  stats(options?: RunFilter<string | Agent> & { signal?: AbortSignal }): Promise<Stats>;
+  stats(options?: StatsOptions<string | Agent>): Promise<Stats>;
   /** Yields threads, the one with the newest activity first. It reads the next page when you need it. */
   threads(options?: ThreadListOptions<string | Agent>): AsyncGenerator<ListedThread, void, void>;
   /** Yields runs, the newest first. */

@@ -249,6 +249,25 @@ it("sync lists a user's runs and follows them without a gap, with a filter and w
   await assert.rejects(log.sync({ from: "tail" }).next(), /a saved `next`/);
 });
 
+it("statistics have intervals and groups, with the ids of the program", async () => {
+  const ofTenant = client({ tenant: "counted" });
+  const fails = async (run) => {
+    await run.defer("save", {}, { agent: "nobody" });
+    await run.step("charge", () => null.card);
+  };
+  const { runId, done } = await ofTenant.record(fails, { metadata: { customer: "ana" } });
+  await done;
+  const { groups, intervals } = await ofTenant.stats({ by: "cause", interval: "hour", timeZone: "Asia/Kolkata" });
+  assert.deepEqual(
+    groups.map(({ value, exception, example }) => [value, exception, example.runId, example.step]),
+    [["agent_failed", "TypeError", runId, "charge#1"]],
+  );
+  assert.equal(new Date(intervals[0].start).getUTCMinutes(), 30);
+  const count = async (options) =>
+    Object.values((await ofTenant.stats({ metadata: { customer: "ana" }, ...options })).runs).reduce((a, b) => a + b);
+  assert.deepEqual([await count(), await count({ inheritMetadata: true })], [1, 2]);
+});
+
 it("threads are listed without those of children", async () => {
   const { done } = await log.record((run) => run.defer("save", {}, { agent: "nobody" }), { threadId: "family" });
   await done;

@@ -19,6 +19,7 @@ import {
   idleRunsLevel,
   jobsLevel,
   lifetimesLevel,
+  outcomesLevel,
   retriesLevel,
 } from "../cluster/levels.js";
 import { list } from "../cluster/paginated-lists.js";
@@ -247,8 +248,11 @@ export class PageClient {
 
   /** @type {Client["stats"]} */
   async stats(options = {}) {
-    const query = await filterQuery(this.#client, checkOptions("stats", options));
-    return this._nodes.json(`/v1/stats?${query}`, { signal: options.signal });
+    const { interval, timeZone, by, inheritMetadata: inherits, ...filter } = checkOptions("stats", options);
+    const inheritMetadata = flagOf("inheritMetadata", inherits) || undefined;
+    if (interval || by || inheritMetadata) await this._level.need(outcomesLevel, "these statistics", filter.signal);
+    const query = await filterQuery(this.#client, filter, { interval, timeZone, by, inheritMetadata });
+    return this._tenant.received(await this._nodes.json(`/v1/stats?${query}`, { signal: filter.signal }));
   }
 
   /** @type {Client["threads"]} */

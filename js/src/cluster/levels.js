@@ -22,6 +22,8 @@ export const lifetimesLevel = 13;
 export const idleRunsLevel = 15;
 /** The level of a cluster that has the option `retryKept`. */
 export const cancelCausesLevel = 16;
+/** The level of a cluster whose statistics have intervals, groups and inherited metadata. */
+export const outcomesLevel = 18;
 /** The level of the nodes that this package was released with. */
 export const packageLevel = 18;
 /** A new cluster, or one whose last node was just upgraded, needs a moment to raise its level. */

@@ -18,7 +18,7 @@ const idFields = [
   "lastRunId",
 ];
 /** The fields of a thread whose values have such ids themselves. */
-const nestedFields = ["activeRun", "runs", "queued", "interrupts"];
+const nestedFields = ["activeRun", "runs", "queued", "interrupts", "groups", "example"];
 /** The fields of a grant that say what it applies to. */
 const grantTargetFields = ["prefix", "thread", "run", "stream"];
 

@@ -104,7 +104,7 @@ export const optionNames = /** @type {const} */ ({
   thread: ["signal"],
   history: ["turns", "before", "signal"],
   search: [...filter, "threadPrefix", "threadId", "status", "tool", "limit", "cursor"],
-  stats: [...filter, "threadPrefix", "threadId", "status", "tool"],
+  stats: [...filter, "threadPrefix", "threadId", "status", "tool", "inheritMetadata", "interval", "timeZone", "by"],
   threads: [...filter, "summary", "children"],
   runs: [...filter, "threadPrefix", "threadId", "status", "minDurationMs", "summary"],
   interrupts: ["prefix", "threadId", "agent", "status", "outcomes", "signal"],

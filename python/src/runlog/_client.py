@@ -44,6 +44,7 @@ from ._cluster._levels import (
     LEVEL_11_JOBS,
     LEVEL_12_CHANGES,
     LEVEL_13_LIFETIMES,
+    LEVEL_18_OUTCOMES,
     Levels,
 )
 from ._cluster._nodes import Nodes, logger
@@ -897,20 +898,30 @@ class Client:
         until: datetime | None = None,
         metadata: Metadata | None = None,
         agent: AnyAgent | None = None,
+        inherit_metadata: bool = False,
+        interval: Literal["hour", "day"] | None = None,
+        time_zone: str | None = None,
+        by: str | None = None,
     ) -> dict[str, Any]:
         """Counts runs, tool calls and tokens. Without `since`, it counts the last 24 hours.
 
         `prefix` is the beginning of the run id, and `thread_prefix` that of its thread. `tool` selects the runs that
         called it. `since` and `until` apply to the start of a run. All of `metadata` must match.
 
-        A child run has its own thread and metadata. To count children with their callers, select by `thread_prefix`.
+        With `inherit_metadata`, it also selects the resumed runs and the children whose work a matching run has begun.
+
+        `interval` adds `intervals`, in a `time_zone` such as "Europe/Berlin", or in UTC. `by` adds `groups`. It is
+        "tenant", "agent", "cause" or "metadata.NAME".
         """
         runs = self._tenant.selection(prefix, thread_id, thread_prefix)
         runs |= {"status": status, "tool": tool} | period_of(since, until)
         runs |= await query_of(
             RunFilter(metadata, agent=name_of_agent(agent), thread_prefix=thread_prefix), self._levels
         )
-        return await self._nodes.read("/v1/stats", runs)
+        runs["inheritMetadata"] = flag_of(inherit_metadata, "inherit_metadata") or None
+        if interval or by or inherit_metadata:
+            await self._levels.require(LEVEL_18_OUTCOMES, "intervals, groups and inherited metadata")
+        return self._received(await self._nodes.read("/v1/stats", runs, interval=interval, timeZone=time_zone, by=by))
 
     async def cancel(self, run_id: str, *, reason: str | None = None, within: float | timedelta | None = None) -> None:
         """Asks the host of a run to end it. A waiting run ends at once. It does nothing if the run has ended.

@@ -50,6 +50,23 @@ async def test_a_list_has_all_pages(stage: Stage) -> None:
     assert sum((await log.stats(metadata=body["metadata"]))["runs"].values()) == 1
 
 
+async def test_stats_have_intervals_and_groups_with_the_ids_of_the_program(stage: Stage) -> None:
+    async def fails(run: runlog.Run) -> None:
+        await run.defer("save", {}, agent="nobody")
+        await run.step("charge", lambda _: 1 / 0)
+
+    async with runlog.Client(stage.cluster.urls, tenant="counted") as log:
+        outcome = await log.record(fails, thread_id=stage.thread_id, metadata={"customer": "ana"})
+        stats = await log.stats(by="cause", interval="hour", time_zone="Asia/Kolkata")
+        (cause,) = stats["groups"]
+        assert (cause["value"], cause["exception"]) == ("agent_failed", "ZeroDivisionError")
+        assert (cause["example"]["runId"], cause["example"]["step"]) == (outcome.run_id, "charge#1")
+        assert stats["intervals"][0]["start"] % 3_600_000 == 1_800_000
+        for inherits, runs in ((False, 1), (True, 2)):
+            selected = await log.stats(metadata={"customer": "ana"}, inherit_metadata=inherits)
+            assert sum(selected["runs"].values()) == runs
+
+
 async def test_changes_continue_after_an_offset(stage: Stage) -> None:
     start = stage.cluster.get("/v1/changes", **{"from": "tail"})["tail"] - 1
     await stage.log.cancel(run_id := await stage.ask())

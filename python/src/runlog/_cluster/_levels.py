@@ -28,6 +28,8 @@ LEVEL_16_CANCEL_CAUSES = 16
 """The level with the option `retry_kept`."""
 LEVEL_16_UNSET_FIELDS = 16
 """The level at which a deferred child learns which fields of its input were not set."""
+LEVEL_18_OUTCOMES = 18
+"""The level whose statistics have intervals, groups and inherited metadata."""
 
 _UPGRADE_TIME = 3.0  # a new cluster needs a moment to learn the versions of its nodes
 

@@ -9,7 +9,7 @@ T = TypeVar("T")
 
 _RUN_ID_FIELDS = ("runId", "parentRunId", "byRunId", "callerRunId", "takenBy", "retryOf", "firstRunId", "lastRunId")
 _ID_FIELDS = (*_RUN_ID_FIELDS, "resultRunId", "threadId", "scheduleId", "runIds", "activeRuns")
-_NESTED_FIELDS = ("activeRun", "runs", "queued", "interrupts", "hits")
+_NESTED_FIELDS = ("activeRun", "runs", "queued", "interrupts", "hits", "groups", "example")
 _GRANT_TARGETS = ("prefix", "thread", "run", "stream")
 
 
