@@ -115,6 +115,7 @@ def essence(message: BaseMessage) -> list[Any]:
 def plain(value: Any) -> str:
     """Returns a text without the parts that differ in each run."""
     ids_and_times = r"(lc_)?[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{8,12}|session_\w{32}|\d{4}-\d\d-\d\dT[\d:.+]+"
+    ids_and_times += r"|lc_run--[0-9a-f-]+"  # without a stream, the id of a reply ends with its index
     return re.sub(ids_and_times, "…", value if isinstance(value, str) else repr(value))
 
 
