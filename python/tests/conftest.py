@@ -11,6 +11,7 @@ import pytest
 import neighbours
 import runlog
 from cluster import REPOSITORY, Cluster
+from earlier_release import OldHosts
 from stage import Stage
 
 neighbours.start("before")
@@ -74,6 +75,11 @@ def stage(cluster: Cluster, log: runlog.Client) -> Iterator[Stage]:
     stage = Stage(cluster, log)
     yield stage
     stage.close()
+
+
+@pytest.fixture
+def level_17(stage: Stage, tmp_path: Path) -> OldHosts:
+    return OldHosts(stage, 17, tmp_path / "level 17")
 
 
 @pytest.fixture

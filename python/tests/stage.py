@@ -22,6 +22,9 @@ from cluster import Cluster
 TESTS = Path(__file__).parent
 INTERRUPTED = '{"status":"interrupted","reason":"host_lost"}'
 TIMED_OUT = '{"status":"interrupted","reason":"timeout"}'
+CANCELLED = '{"status":"interrupted","reason":"cancelled"}'
+NOT_ANSWERED = '{"status":"interrupted","reason":"not_answered"}'
+WARNING = "\nIt may have taken effect all the same: check before making it again."
 DAY = 86_400
 TWO_INTERRUPTS = json.loads((TESTS / "../../conformance/two-interrupts.json").read_text())
 ANSWERS = [(row["payload"], row["means"]) for row in json.loads((TESTS / "../../conformance/answers.json").read_text())]
@@ -180,6 +183,16 @@ class Stage:
         assert not recording.done(), recording.result()
         recording.cancel()
         await asyncio.wait([recording])
+
+    async def stop_at(self, agent: Any, run_id: str, point: str, *, shown: str = "") -> None:
+        """Runs an agent in this process, and cancels the run at a point, as soon as its transcript contains a text."""
+        before = ledger.entries().count(point)
+        with ledger.holding([point]):
+            host = asyncio.create_task(self.take(agent, run_id, "cancelled"))
+            await until(lambda: ledger.entries().count(point) > before or host.done())
+            await until(lambda: shown in str(self.cluster.get(f"/v1/runs/{run_id}/transcript")["messages"]))
+            await self.log.cancel(run_id)
+            await host
 
     def spawn(self, agent: Any, run_id: str, **env: str) -> subprocess.Popen[str]:
         """Starts a host process for an agent."""

@@ -30,4 +30,4 @@ def _cancel_calls_of_other_runs(hosted: HostedRun, execution: Execution) -> None
     for call_id in sorted(execution.begun_calls):
         is_call_of_this_run = call_id in has_result_by_call_id and call_id not in execution.journal.retried_calls
         if not is_call_of_this_run and not has_result_by_call_id.get(call_id):
-            hosted.writer.add_after_stop(result_event(call_id, CANCELLED, {"interrupted": True}))
+            hosted.writer.add_after_stop(result_event(call_id, CANCELLED, execution.interrupted_metadata(call_id)))

@@ -2,7 +2,8 @@
 
 A graph keeps its own messages, so it needs only the newest ones of the log. But its agent can also use `run.messages`,
 which is no coroutine, so a deferred read would block. A host therefore defers the read only for an agent that has
-completed a turn of a graph in this process, and that has never used `run.messages` there.
+completed a turn of a graph in this process, and that has never used `Execution.messages` there. That property is behind
+`run.messages`, and behind all other code that needs the whole conversation without a read of its own.
 """
 
 import asyncio
@@ -41,7 +42,7 @@ def record_turn_of_graph(held_run: HeldRun) -> None:
 
 
 class DeferredBranch(dict[str, Any]):
-    """The transcript of a run's branch, whose field `messages` is read at its first use."""
+    """The transcript of a run's branch, which lacks the field `messages` until they are read."""
 
     def __init__(self, nodes: Nodes, cache: ConversationCache, held_run: HeldRun) -> None:
         self._nodes, self._cache, self._held_run = nodes, cache, held_run
@@ -64,13 +65,13 @@ class DeferredBranch(dict[str, Any]):
             held_run = self._held_run
             self._add(await self._cache.read_branch(self._nodes, held_run.thread_id, held_run.first_run_id))
 
-    def __missing__(self, name: str) -> Any:
-        if name != "messages":
-            raise KeyError(name)
+    def read_blocking(self) -> None:
+        """Like `read_all`, for a caller that cannot await."""
+        if "messages" in self:
+            return
         # The caller can be in the event loop, so the request needs another loop, in another thread.
         with self._stopping_in_outage(), ThreadPoolExecutor(1) as pool:
             self._add(pool.submit(contextvars.copy_context().run, asyncio.run, self._read_in_this_loop()).result())
-        return self["messages"]
 
     async def _read_in_this_loop(self) -> JsonObject:
         nodes = self._nodes.copy()

@@ -6,14 +6,25 @@ All integrations of frameworks use these functions.
 from typing import Any
 
 from ._api_types import JsonObject
-from ._events import object_in
+from ._events import CANCELLED, INTERRUPTED, TIMED_OUT, object_in
 
 MISSING_RESULT = '{"status":"interrupted","reason":"not_answered"}'
 """What a model sees for a call that has no result in the log."""
 
+CUT_OFF_RESULTS = (INTERRUPTED, TIMED_OUT, CANCELLED, MISSING_RESULT)
+"""The results that only close a call, and say nothing about its effect."""
+
+EFFECT_WARNING = "It may have taken effect all the same: check before making it again."
+"""What a model learns about a call that was cut off. The prompts of a node have the same sentence."""
+
 _KINDS = ("image", "audio", "video", "document")
 ATTACHMENT_PLACEHOLDER = {"type": "text", "text": "[left out: an attachment that could not be read]"}
 """What a model gets instead of an attachment."""
+
+
+def with_effect_warning(result: str) -> str:
+    """Returns what a model gets for one of `CUT_OFF_RESULTS`, if the tool may have run."""
+    return f"{result}\n{EFFECT_WARNING}"
 
 
 def without_untrusted(messages: list[Any]) -> list[Any]:

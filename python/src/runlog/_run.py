@@ -14,7 +14,6 @@ from ._api_types import JsonObject
 from ._ask import Limit, checked_limit
 from ._cluster._tenant import Tenant
 from ._decisions import read_interrupts
-from ._deferred_branch import record_use_of_messages
 from ._durations import end_of, iso_text, seconds_left, timeout_ms, timeout_of
 from ._events import expects_metadata, needs_metadata, with_metadata, without_none
 from ._option_names import with_checked_methods
@@ -137,8 +136,7 @@ class Run(Generic[RunInput]):
 
         @functools.cached_property
         def messages(self) -> list[Message]:
-            record_use_of_messages(self._execution.held_run)
-            return [*self._execution.branch["messages"]]  # the agent can trim its list
+            return [*self._execution.messages]  # the agent can trim its list
 
     @functools.cached_property
     def input(self) -> RunInput:

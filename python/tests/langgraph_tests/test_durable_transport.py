@@ -1,13 +1,16 @@
 """A model whose client has the transport of runlog.models, in a graph of the adapter."""
 
 from typing import Any
+from unittest import mock
 
 import httpx
 from langchain_openai import ChatOpenAI
 from langgraph.graph import MessagesState, StateGraph
 
+import runlog
+from runlog._cluster._nodes import Nodes
 from runlog.langgraph import invoke
-from runlog.models import DurableTransport
+from runlog.models import DurableTransport, transport_for
 from stage import Stage
 
 
@@ -43,3 +46,22 @@ async def test_a_model_step_shows_both_sides(stage: Stage) -> None:
     settings = {"model": model.model_name, "temperature": 0.5}
     assert tree["told"] == {step["told"]: {"instructions": "Be brief.", "tools": ["pay"], "settings": settings}}
     assert step["answer"] == {"text": "Hi"}
+
+
+async def test_a_request_in_a_node_never_blocks_a_long_chat(stage: Stage) -> None:
+    answer = {"choices": [{"message": {"role": "assistant", "content": "Hi"}}]}
+    provider = httpx.MockTransport(lambda _: httpx.Response(200, json=answer))
+
+    async def node(state: MessagesState) -> Any:
+        if state["messages"][-1].text == "Ask":
+            async with httpx.AsyncClient(transport=transport_for(runlog.current_run(), provider)) as http:
+                await http.post("http://127.0.0.1/chat/completions", json={"model": "m", "messages": []})
+        return {"messages": [("ai", "Done")]}
+
+    graph = StateGraph(MessagesState).add_node(node).set_entry_point("node").compile()
+    with mock.patch.object(Nodes, "copy", side_effect=AssertionError("the read blocks")):
+        async with stage.serving(lambda run: invoke(run, graph)):
+            for text in ("a" * 200_000, "Hello", "Ask"):
+                assert await stage.status(await stage.ask(text)) == "completed"
+            with mock.patch("runlog._run_startup.DeferredBranch", side_effect=AssertionError("the read is deferred")):
+                assert await stage.status(await stage.ask("Ask")) == "completed"

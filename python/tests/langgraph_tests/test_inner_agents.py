@@ -248,6 +248,7 @@ def misspelled() -> ToolNode:
     [
         (lambda _: clerk(misspelled()).invoke(order("!mail")), "['male']"),
         (lambda _: clerk(checkpointer=False).invoke(order("!mail"), durability="async"), "cannot protect"),
+        (lambda _: clerk(checkpointer=False).invoke(order("!mail")), "cannot protect"),
         (lambda _: clerk().invoke(order("!mail"), OWN_THREAD), "cannot protect the tool mail"),
     ],
 )
@@ -290,3 +291,34 @@ async def test_async_code_cannot_use_the_synchronous_invoke(stage: Stage, inner:
 
     assert "ainvoke" in str((await stage.turn(runs(sequence(node)), status="failed")).error)
     assert ledger.entries() == []
+
+
+@pytest.mark.parametrize("place", ["node", "tool", "synchronous tool", "below another"])
+async def test_a_subgraph_without_checkpoints(stage: Stage, place: str) -> None:
+    inner = clerk(tool_node([graphs.book]), checkpointer=False)
+    if place == "below another":
+        inner = sequence(inner).builder.compile(checkpointer=False)
+
+    @tool
+    async def delegate() -> str:
+        """Asks the clerk."""
+        return (await inner.ainvoke(order("!book")))["messages"][-1].text
+
+    if place == "synchronous tool":
+        graph = delegating(lambda _: inner.invoke(order("!book")))
+    else:
+        graph = sequence(inner) if place == "node" else chat(tools=tool_node([delegate]))
+    state = (await stage.turn(runs(graph), "!book" if place == "node" else "!delegate")).result
+    shown = await stage.messages()
+    assert [one["content"] for one in shown] == [message.text for message in state["messages"]]
+    assert shown[1]["toolCalls"][0]["id"] == shown[2]["toolCallId"] == state["messages"][2].tool_call_id
+    assert ledger.entries("book") == ["book"]
+
+
+async def test_a_new_host_repeats_a_subgraph_without_checkpoints(stage: Stage) -> None:
+    agent, run_id = runs(sequence(chat().builder.compile(checkpointer=False))), await stage.ask("!weather")
+    with ledger.holding(["model 2"]):
+        await stage.release_at(agent, run_id, "model 2")
+    state = (await stage.take(agent, run_id)).result
+    assert await stage.contents() == [message.text for message in state["messages"]]
+    assert ledger.entries("weather") == ["weather"] * 2

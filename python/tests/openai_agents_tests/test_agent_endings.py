@@ -12,7 +12,7 @@ from assistant import assistant, requests
 import ledger
 import runlog
 from runlog.openai_agents import invoke
-from stage import DAY, TIMED_OUT, Stage, expire_timeouts, resist, until
+from stage import DAY, TIMED_OUT, WARNING, Stage, expire_timeouts, resist, until
 
 CASES = [("async", True), ("resists", True), ("thread", True), ("async", False)]
 
@@ -63,7 +63,8 @@ async def test_the_model_goes_on_after_tool_timeout(
     run_id = await stage.ask("!hangs")
     await expiring(stage.release_at(agent, run_id, "answered"))
     text = await timed_out(stage, repeat=repeat)
-    assert (await stage.take(agent, run_id)).result == requests()[-1]["input"][-1]["output"] == text
+    assert (await stage.take(agent, run_id)).result == text
+    assert requests()[-1]["input"][-1]["output"] == (text if repeat else text + WARNING)
 
 
 async def test_the_timeout_of_a_tool_ends_one_that_ignores_it(stage: Stage, test_over: asyncio.Event) -> None:

@@ -27,7 +27,7 @@ from openai.types.responses import ResponseOutputMessage, ResponseOutputText
 import ledger
 import runlog
 from runlog.openai_agents import invoke
-from stage import INTERRUPTED, Stage, user_input
+from stage import INTERRUPTED, WARNING, Stage, user_input
 
 
 def runs(**members: Any) -> Any:
@@ -58,7 +58,7 @@ async def test_no_repeat(stage: Stage) -> None:
     await stage.kill_at(agent, run_id, "pay")
     await stage.take(agent, run_id)
     assert ledger.entries("pay") == ["pay"]
-    assert requests()[-1]["input"][-1]["output"] == INTERRUPTED
+    assert requests()[-1]["input"][-1]["output"] == INTERRUPTED + WARNING
 
 
 @function_tool
@@ -89,7 +89,7 @@ async def test_after_a_lost_run_the_model_sees_results_and_no_unsigned_reasoning
         await stage.lose(run_id)
     await stage.turn(agent)
     sent = requests()[-1]["input"]
-    assert [item["output"] for item in sent if "output" in item] == ["{'celsius': 21}", INTERRUPTED]
+    assert [item["output"] for item in sent if "output" in item] == ["{'celsius': 21}", INTERRUPTED + WARNING]
     assert [bool(item["encrypted_content"]) for item in sent if item.get("type") == "reasoning"] == [True]
 
 

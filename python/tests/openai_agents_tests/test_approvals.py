@@ -12,7 +12,7 @@ from provider import call
 import ledger
 import runlog
 from runlog.openai_agents import invoke
-from stage import ANSWERS, INTERRUPTED, TWO_INTERRUPTS, Stage, decisions, resume_input, until, user_input
+from stage import ANSWERS, INTERRUPTED, TWO_INTERRUPTS, WARNING, Stage, decisions, resume_input, until, user_input
 
 YES, NO = {"approved": True}, {"approved": False}
 REJECTED = "Tool execution was not approved."
@@ -164,7 +164,9 @@ async def test_a_tool_that_was_cut_off_does_not_run_again(stage: Stage, inner: b
     await host
     await stage.turn(agent, await reply(stage, second))
     assert ledger.entries() == ["pay"]
-    assert any(item.get("output") == INTERRUPTED for prompt in world.provider.prompts for item in prompt["input"])
+    assert any(
+        item.get("output") == INTERRUPTED + WARNING for prompt in world.provider.prompts for item in prompt["input"]
+    )
 
 
 @pytest.mark.parametrize("reuses_ids", [False, True])

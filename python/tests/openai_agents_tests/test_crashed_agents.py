@@ -15,7 +15,7 @@ import ledger
 import runlog
 from runlog.openai_agents import invoke
 from runlog.testing import Effect, crash_test
-from stage import INTERRUPTED, Stage, resume_input, user_input
+from stage import INTERRUPTED, WARNING, Stage, resume_input, user_input
 
 
 @pytest.mark.usefixtures("kit")
@@ -50,7 +50,8 @@ async def test_kills_before_and_after_an_approval(stage: Stage, point: str, resu
     await stage.kill_at(asks_first, run_id := await stage.ask(resume_input(*await stage.interrupts(), True)), point)
     await stage.take(asks_first, run_id)
     assert (ledger.entries("model 1"), ledger.entries("pay")) == (["model 1"], ["pay"])
-    assert await stage.contents("tool") == [assistant.requests()[-1]["input"][-1]["output"]] == [result]
+    assert await stage.contents("tool") == [result]
+    assert assistant.requests()[-1]["input"][-1]["output"] == result + (WARNING if point == "pay" else "")
 
 
 async def test_a_check_calls_no_model_and_no_tool(stage: Stage) -> None:

@@ -26,7 +26,7 @@ from openai.types.responses.response_output_item import LocalShellCall
 import ledger
 import runlog
 from runlog.openai_agents import invoke
-from stage import INTERRUPTED, Stage, until
+from stage import INTERRUPTED, WARNING, Stage, until
 
 
 async def stall(run: runlog.Run, point: str) -> None:
@@ -92,7 +92,10 @@ async def test_finished_work_of_an_inner_agent_does_not_run_again(stage: Stage, 
     outcome = await two_hosts(stage, agent, "!expert", "charge")
     calls = 6 if way == "nested" else 4
     assert (ledger.entries("weather"), ledger.entries("charge"), len(requests())) == (["weather"], ["charge"], calls)
-    assert [item["output"] for item in requests()[calls // 2]["input"][-2:]] == ["{'celsius': 21}", INTERRUPTED]
+    assert [item["output"] for item in requests()[calls // 2]["input"][-2:]] == [
+        "{'celsius': 21}",
+        INTERRUPTED + WARNING,
+    ]
     assert await stage.roles() == ["user", "reasoning", "assistant", "tool", "reasoning", "assistant"]
     assert (await stage.log.run(outcome.run_id))["usage"][0]["totalTokens"] == 15 * calls
 

@@ -14,7 +14,7 @@ from provider import call
 import ledger
 import runlog
 from runlog.openai_agents import invoke
-from stage import INTERRUPTED, Stage
+from stage import INTERRUPTED, WARNING, Stage
 
 pytestmark = NEWER
 
@@ -52,7 +52,7 @@ async def test_an_interrupted_tool_need_not_fit_its_output_schema(stage: Stage) 
     with ledger.holding(["bill"]):
         await stage.release_at(agent, run_id := await stage.ask("!bill"), "bill")
     await stage.take(agent, run_id)
-    assert assistant.requests()[-1]["input"][-1]["output"] == INTERRUPTED
+    assert assistant.requests()[-1]["input"][-1]["output"] == INTERRUPTED + WARNING
 
 
 async def test_a_new_host_gets_the_custom_data_of_an_mcp_server(stage: Stage) -> None:

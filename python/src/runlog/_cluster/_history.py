@@ -1,11 +1,11 @@
 """Reads the history of a branch: the messages and the interrupts of a run, and of the runs that it follows.
 
-It also reads a branch's shared state, a single tool call, and the first messages of a thread.
+It also reads a branch's shared state, its tool calls, and the first messages of a thread.
 """
 
 from typing import Any
 
-from .._api_types import JsonObject
+from .._api_types import JsonObject, Query
 from .._errors import RunlogError
 from .._tool_call_ids import find_call, without_suffix
 from ._api_paths import run_path
@@ -39,6 +39,13 @@ async def read_state(nodes: Nodes, thread_id: str) -> object:
 async def read_branch(nodes: Nodes, run_id: str, **query: Any) -> JsonObject:
     """Returns a branch as its last run began: with that run's first event (`at=1`), which has the user's message."""
     return await nodes.read(run_path(run_id, "/transcript"), {"at": 1, "scope": "branch"}, **query)
+
+
+async def read_call_outcomes(nodes: Nodes, run_id: str, retry_timeout: float) -> dict[str, str | None]:
+    """Returns the outcome of each tool call in `read_branch`, by its id. It is None with an older node."""
+    query: Query = {"at": 1, "scope": "branch", "brief": True}
+    tools = await nodes.read(run_path(run_id, "/tools"), query, retry_timeout=retry_timeout)
+    return {call["toolCallId"]: call.get("outcome") for call in tools["toolCalls"]}
 
 
 async def read_interrupted_call(nodes: Nodes, run_id: str, call_id: str, retry_timeout: float) -> JsonObject | None:

@@ -147,8 +147,8 @@ def check_size(changes: list[Change]) -> list[Change]:
     return changes
 
 
-def context_lost(writer: object, error: Exception) -> RunlogError:
+def context_lost(writer: object, error: Exception, *, subject: str = "the context") -> RunlogError:
     """Returns the error for a stored change that cannot be applied."""
     reason = str(error) if isinstance(error, Unstorable) else "it does not fit the context of this host"
-    detail = f"The {writer} has changed the context, and this host cannot restore the change: {reason}."
+    detail = f"The {writer} has changed {subject}, and this host cannot restore the change: {reason}."
     return RunlogError("context_lost", detail)

@@ -128,6 +128,11 @@ class HeldRun:
         """Whether `stopped` has its reason."""
         return self.stopped.done()
 
+    @property
+    def is_cancelled(self) -> bool:
+        """Whether the work has stopped because somebody has cancelled the run."""
+        return self.has_stopped and self.stopped.result().code == "cancelled"
+
     def raise_if_stopped(self) -> None:
         """Raises CancelledError if the work has stopped."""
         if self.has_stopped:

@@ -79,6 +79,15 @@ class LiveMessage:
             self._has_ended = True
         return [with_metadata({"type": f"{self._type}_END", "messageId": self.id}, metadata)] if self.started else []
 
+    def end_after_stop(self, metadata: JsonObject | None = None) -> None:
+        """Ends the message of a run that was cancelled, and starts it first if necessary."""
+        with self._lock:
+            if self._has_ended:
+                return
+            self._start(self._writer.add_after_stop)
+        for event in self.end(metadata):
+            self._writer.add_after_stop(event)
+
     def withdraw(self) -> None:
         """Removes the message from the transcript, without waiting for a step record."""
         for event in self.end(WITHDRAWN):

@@ -17,8 +17,7 @@ async def publish_results_at_start(execution: Execution) -> None:
     # again. So the old results of a graph's tools are published only at the end.
     await _publish(execution, [tool for tool in earlier_steps.tools if not (resumes_interrupts and tool.is_of_graph)])
     if earlier_steps.tools:
-        await execution.read_messages()
-        earlier_steps.add_results(execution.branch["messages"])
+        earlier_steps.add_results(await execution.read_messages())
 
 
 async def publish_results_at_end(execution: Execution) -> None:

@@ -16,7 +16,7 @@ from .._api_types import JsonObject
 from .._cluster._history import read_branch
 from .._cluster._levels import Levels
 from .._cluster._nodes import Nodes
-from .._deferred_branch import DeferredBranch
+from .._deferred_branch import DeferredBranch, record_use_of_messages
 from .._errors import RunlogError
 from .._events import result_event, step_record
 from .._lease._append_queue import FirstEvents
@@ -54,13 +54,15 @@ class Execution:
 
         # The conversation.
         self.branch = branch
-        """The messages and the runs that lead up to this run."""
+        """The messages and the runs that lead up to this run. The messages can be missing, so use `messages`."""
         self.branch_query: JsonObject = {"head": held_run.first_run_id}
         """The request parameters that select the messages of `branch` as a prompt."""
         self.has_result_by_call_id = journal.has_result_by_call_id
         """Has the tool calls in the events of this run and of those that it retries. False means an open call."""
         self.begun_calls: set[str] = set()
         """The ids of the tool calls whose tools this host has begun."""
+        self.metadata_if_interrupted: dict[str, JsonObject] = {}
+        """By the id of a tool call: what an integration adds to the metadata if this host marks it as interrupted."""
         self.expected_models: set[str] = set()
         """The names of the models for which the run has built a prompt, without the attachments that they reject."""
         self._message_numbers = itertools.count(1)
@@ -200,9 +202,13 @@ class Execution:
     async def store_failure(self, events: list[JsonObject], record: JsonObject, call_id: str | None) -> None:
         """Stores the record of a failed or interrupted step. A tool call gets a result, unless it has one."""
         if call_id and not self.has_result_by_call_id.get(call_id):
-            mark = "failed" if "error" in record else "interrupted"
-            events = [*events, result_event(call_id, failed_result(record), {mark: True})]
+            metadata = {"failed": True} if "error" in record else self.interrupted_metadata(call_id)
+            events = [*events, result_event(call_id, failed_result(record), metadata)]
         await self.commit(events, record)
+
+    def interrupted_metadata(self, call_id: str) -> JsonObject:
+        """Returns the metadata for the result of a tool call that was cut off."""
+        return {"interrupted": True, **self.metadata_if_interrupted.get(call_id, {})}
 
     async def store_timeout(self, attempt: Attempt, call_id: str | None, *, repeat: bool) -> None:
         """Stores the failure of a tool that was cancelled because a timeout has ended its framework's loop."""
@@ -251,16 +257,28 @@ class Execution:
             )
             self.branch.update({name: runs[name] for name in ("runIds", "missingRunId") if name in runs})
 
-    async def read_messages(self) -> None:
-        """Reads the messages of `branch` if they are deferred, so that their first use does not block."""
+    async def read_messages(self) -> list[JsonObject]:
+        """Returns the messages of `branch`. If they are deferred, it reads them, so that `messages` does not block."""
         if isinstance(self.branch, DeferredBranch):
             await self.branch.read_all()
+        messages: list[JsonObject] = self.branch["messages"]
+        return messages
+
+    @property
+    def messages(self) -> list[JsonObject]:
+        """The messages of `branch`. A deferred read blocks here, so later runs of the agent defer nothing."""
+        record_use_of_messages(self.held_run)
+        if isinstance(self.branch, DeferredBranch):
+            self.branch.read_blocking()
+        messages: list[JsonObject] = self.branch["messages"]
+        return messages
 
     @property
     def recent_messages(self) -> list[JsonObject]:
         """The messages of `branch`. A graph can leave out the old ones that it has got, if they have no attachments."""
         recent = self.branch.recent if isinstance(self.branch, DeferredBranch) else None
-        return self.branch["messages"] if recent is None else recent
+        at_hand = self.branch.get("messages", recent)
+        return self.messages if at_hand is None else at_hand
 
     def add_note(self, note: JsonObject) -> None:
         """Adds to RUN_FINISHED. A new host skips finished steps, so the enclosing steps record the note."""

@@ -78,13 +78,17 @@ class Scopes:
         uses = outer.uses if outer else self._uses
         return uses[self._prefix() + escaped_name]
 
+    def upcoming_name(self, escaped_name: str, *, skip: int = 0) -> str:
+        """Returns what `next_name` would return after `skip` further calls. It uses no name up."""
+        return f"{self._prefix()}{escaped_name}#{self.count_of(escaped_name) + skip + 1}"
+
     def is_next(self, escaped_name: str) -> bool:
         """Returns whether a call of this step fits the log: it is recorded, or the scope's replay is over."""
         return not self.order().has_unreplayed_steps or self.is_recorded(escaped_name)
 
     def is_recorded(self, escaped_name: str) -> bool:
         """Returns whether an earlier host has called the next step with a name in the caller's scope."""
-        numbered = f"{self._prefix()}{escaped_name}#{self.count_of(escaped_name) + 1}"
+        numbered = self.upcoming_name(escaped_name)
         # An optional step is from a failed run that this run retries. The agent may call it, but need not.
         return numbered in self.order().recorded or self._journal.is_optional(numbered)
 

@@ -8,7 +8,7 @@ import copy
 import dataclasses
 import functools
 import itertools
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Iterator
 from typing import Any
 
 from langchain_core.callbacks import BaseCallbackHandler
@@ -207,6 +207,7 @@ def continue_at_checkpoints(
     first_step: Callable[[Any, str], int | None],
     is_new_call: Callable[[Any, RunnableConfig, CheckpointMetadata], bool],
     check_nodes: Callable[[Any, CheckpointTuple, Collection[str], Collection[str]], None],
+    begin_without_checkpoints: Callable[[Any, str], None],
 ) -> None:
     """Patches LangGraph's loop, so that a graph continues at its checkpoint as if the host had not changed.
 
@@ -215,6 +216,7 @@ def continue_at_checkpoints(
     - `first_step(namespace)` returns the superstep at which the count for `recursion_limit` has begun.
     - `is_new_call(config, metadata)` reports whether the newest checkpoint of a subgraph is from its previous call.
     - `check_nodes(checkpoint, nodes, channels)` raises if a subgraph lacks a node that its checkpoint needs.
+    - `begin_without_checkpoints(namespace)` announces a subgraph with `checkpointer=False`.
     """
 
     def before_first_superstep(loop: Any, original: Callable[[], Any]) -> Any:
@@ -235,7 +237,12 @@ def continue_at_checkpoints(
                 loop.stop -= supersteps_made
         return original()
 
-    _extend_loop(saver, "_first", before_first_superstep)
+    def without_checkpoints(loop: Any) -> None:
+        # The subgraph inherits `durability="sync"`, and would then await a future that it never creates.
+        loop._put_checkpoint_fut = _NothingToStore()
+        begin_without_checkpoints(checkpointer_of(loop.config), loop.config["configurable"].get("checkpoint_ns", ""))
+
+    _extend_loop(saver, "_first", before_first_superstep, without_checkpoints)
     if hasattr(_Loop, "_resume_error_handlers_if_applicable"):  # since LangGraph 1.2
         LANGGRAPH.require_in(_Loop, "PregelLoop", "_reapply_writes_to_succeeded_nodes")
         _extend_loop(saver, "_resume_error_handlers_if_applicable", _skip_finished_error_handlers)
@@ -263,12 +270,32 @@ def _skip_finished_error_handlers(loop: Any, add_tasks_of_handlers: Callable[[],
     loop._reapply_writes_to_succeeded_nodes({id: task for id, task in loop.tasks.items() if id not in old_task_ids})
 
 
-def _extend_loop(saver: type, name: str, around: Callable[[Any, Callable[[], Any]], Any]) -> None:
-    """Wraps a method of LangGraph's loop. The wrapper applies only to graphs whose checkpointer is a `saver`."""
+class _NothingToStore:
+    """A future that is done, for both the synchronous and the asynchronous loop."""
+
+    def result(self) -> None:
+        pass
+
+    def __await__(self) -> Iterator[None]:
+        return iter(())
+
+
+def _extend_loop(
+    saver: type,
+    name: str,
+    around: Callable[[Any, Callable[[], Any]], Any],
+    without_checkpoints: Callable[[Any], None] = lambda _: None,
+) -> None:
+    """Wraps a method of LangGraph's loop. The wrapper applies only to graphs whose checkpointer is a `saver`.
+
+    `without_checkpoints` runs before the method in those of their subgraphs that have `checkpointer=False`.
+    """
     method = getattr(_Loop, name)
 
     @functools.wraps(method)
     def extended(loop: Any, *arguments: Any, **options: Any) -> Any:
+        if loop.checkpointer is None and isinstance(checkpointer_of(loop.config), saver):
+            without_checkpoints(loop)
         call = functools.partial(method, loop, *arguments, **options)
         return around(loop, call) if isinstance(loop.checkpointer, saver) else call()
 

@@ -156,6 +156,10 @@ class ApiFormat(ABC):
     def extras(self) -> Iterator[ReplyExtra]:
         """Yields the reply's calls of the provider's built-in tools, their results, its sources and its files."""
 
+    def extras_so_far(self) -> Iterator[ReplyExtra]:
+        """Like `extras`, for a stream that has not ended."""
+        return self.extras()
+
     @abstractmethod
     def usage(self) -> list[JsonObject]:
         """Returns the tokens so far, with the field names of AG-UI. Unknown fields are None.

@@ -54,17 +54,12 @@ class ExtraEvents:
     def emit(self, attempt: Attempt, live_events: LiveEvents, request: ModelRequest, stored: StoredReply) -> None:
         """Adds the extras of a reply to its attempt. It lists those that it defers in `stored["late"]`."""
         character_count = event_count = 0
-        for index, extra in enumerate(extras_of(request, stored)):
-            position: _Position = {"at": index}
-            if extra.activity:  # a source, a file or a placeholder
-                position["messageId"] = live_events.next_id()
-            elif extra.tool_name:
-                position["callId"] = self._assign_log_id(extra, index, attempt, request, stored)
-                # During the stream, `live_events` has reserved a parent message for each built-in call, in their order.
-                position["messageId"] = live_events.parents.pop(0) if live_events.parents else attempt.text.id
-            else:  # only the result of a call
-                position["callId"] = self._open_log_id_by_provider_id.get(str(extra.call_id), str(extra.call_id))
-
+        extras = extras_of(request, stored)
+        ordinary_calls = len(calls_in(request, stored)) if extras else 0
+        for index, extra in enumerate(extras):
+            position = self._position_of(extra, index, attempt, live_events, ordinary_calls)
+            if extra.tool_name and extra.result is None:
+                stored.setdefault("openCalls", []).append([extra.call_id, position["callId"]])
             events = _events_of(extra, position)
             character_count += len(to_text(events))
             event_count += len(events)
@@ -74,6 +69,20 @@ class ExtraEvents:
                 deferred["places"].append(position)
             else:
                 attempt.events += events
+
+    def keep_finished_calls(self, attempt: Attempt, live_events: LiveEvents, extras: list[ReplyExtra]) -> None:
+        """Writes the calls that have a result, in a reply whose run was cancelled. They have had their effects."""
+        for index, extra in enumerate(extras):
+            position = self._position_of(extra, index, attempt, live_events, ordinary_calls=0)
+            if extra.result in (None, ""):  # Chat Completions has the empty text until a tool has finished
+                continue
+            events = _events_of(extra, position)
+            if extra.is_only_result:
+                # The step record with the call lacks this result. The mark makes a node put both into prompts.
+                events[-1]["metadata"] |= {"runlog.ofCancelledReply": True}
+            with suppress(RunlogError):  # the result is too large, so the cluster marks the call as interrupted
+                for event in events:
+                    self._execution.writer.add_after_stop(event)
 
     async def write_deferred(self, request: ModelRequest, stored: StoredReply) -> None:
         """Writes the deferred extras that the log lacks. Each host calls this before the SDK gets the reply."""
@@ -111,18 +120,27 @@ class ExtraEvents:
                 with suppress(RunlogError):  # a parallel request has stored it, or it is too large
                     await self._execution.commit([event])
 
-    def _assign_log_id(
-        self, call: ReplyExtra, index: int, attempt: Attempt, request: ModelRequest, stored: StoredReply
-    ) -> str:
-        """Returns a unique id for a tool call. If the call is open, it lists both its ids in `stored["openCalls"]`."""
+    def _position_of(
+        self, extra: ReplyExtra, index: int, attempt: Attempt, live_events: LiveEvents, ordinary_calls: int
+    ) -> _Position:
+        """Call this for the extras of a reply in their order. `ordinary_calls` counts its calls of the app's tools."""
+        position: _Position = {"at": index}
+        if extra.activity:  # a source, a file or a placeholder
+            position["messageId"] = live_events.next_id()
+        elif extra.tool_name:
+            position["callId"] = self._assign_log_id(extra, new_call_id(attempt.step.key, ordinary_calls + index))
+            # During the stream, `live_events` has reserved a parent message for each built-in call, in their order.
+            position["messageId"] = live_events.parents.pop(0) if live_events.parents else attempt.text.id
+        else:  # only the result of a call
+            position["callId"] = self._open_log_id_by_provider_id.get(str(extra.call_id), str(extra.call_id))
+        return position
+
+    def _assign_log_id(self, call: ReplyExtra, otherwise: str) -> str:
+        """Returns a unique id for a tool call, if possible that of the provider."""
         used_ids = self._execution.singleton(ScopeStates).used_call_ids
-        if isinstance(call.call_id, str) and _VALID_CALL_ID.fullmatch(call.call_id) and call.call_id not in used_ids:
-            log_id = call.call_id
-        else:  # the number continues after those of the reply's ordinary tool calls
-            log_id = new_call_id(attempt.step.key, len(calls_in(request, stored)) + index)
+        is_valid = isinstance(call.call_id, str) and _VALID_CALL_ID.fullmatch(call.call_id)
+        log_id: str = call.call_id if is_valid and call.call_id not in used_ids else otherwise
         used_ids.add(log_id)
-        if call.result is None:
-            stored.setdefault("openCalls", []).append([call.call_id, log_id])
         return log_id
 
     def _track_open_calls(self, stored: StoredReply) -> None:

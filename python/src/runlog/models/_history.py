@@ -52,8 +52,7 @@ async def history_for(
     """
     _check_arguments(run, format, model)
     query = {"format": format, "maxChars": max_chars, "model": model}
-    await run._in_host_loop(run._execution.read_messages())
-    conversation = run._execution.branch["messages"]
+    conversation = await run._in_host_loop(run._execution.read_messages())
     prompt = await run._in_host_loop(_read(run._execution, query, conversation))
     messages, system = prompt["messages"], prompt.get("system")
     if prompt["omitted"] and _has_only_instructions(messages):

@@ -4,6 +4,7 @@ A "silent" reply is stored, but kept out of the conversation. OpenAI can compute
 program then polls for it. Only the first poll that finds it finished counts as a new reply.
 """
 
+import asyncio
 from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass
 
@@ -50,7 +51,14 @@ async def fetch_reply(
     """Returns the value for the step record. The text of the reply is published while it arrives."""
     message_id = attempt.text.id
     exchange = Exchange(request, attempt, LiveEvents(None if is_silent else attempt))
-    stored = await _send_and_count_tokens(exchange, send)
+    try:
+        stored = await _send_and_count_tokens(exchange, send)
+    except asyncio.CancelledError:
+        if execution.held_run.is_cancelled and exchange.reader and not is_silent:
+            execution.singleton(ExtraEvents).keep_finished_calls(
+                attempt, exchange.live_events, exchange.reader.extras_so_far()
+            )
+        raise
     if not exchange.is_new_reply:
         # The provider has only queued the request. Or this is a poll, and the response is unfinished or already known.
         if not request.polled_response:

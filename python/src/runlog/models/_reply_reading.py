@@ -18,6 +18,7 @@ from ._api_format import BrokenStream
 from ._background_responses import is_unfinished
 from ._failures import no_reply_error, reported_error, request_ids_in, status_error
 from ._live_events import LiveEvents
+from ._providers._built_in_tools_and_sources import ReplyExtra, combine_extras
 from ._providers._sse import EventParser, ServerSentEvent
 from ._reply_rebuilding import response_of, set_echoed_fields
 from ._reply_record import StoredReply, calls_in
@@ -86,6 +87,10 @@ class ResponseReader:
             response_of(self._request, stored)
             calls_in(self._request, stored)
         return stored
+
+    def extras_so_far(self) -> list[ReplyExtra]:
+        """Returns the built-in tool calls, sources and files of a reply that was stopped."""
+        return combine_extras(self._format.extras_so_far()) if self.is_new_reply else []
 
     def usage(self) -> list[JsonObject]:
         """Returns the tokens of the attempt. It is empty if the provider has not begun its reply."""

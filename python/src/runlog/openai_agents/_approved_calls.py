@@ -20,7 +20,7 @@ class _EditNotSupported(RunlogError, ValueError):
 
 def result_of(execution: Execution, decision: Decision) -> JsonObject | None:
     """Returns the result that an earlier run has given to the call."""
-    messages = execution.branch["messages"]
+    messages = execution.messages
     call = find_call(messages, decision.call_id)
     return call and next((message for message in reversed(messages) if message.get("toolCallId") == call["id"]), None)
 

@@ -1,7 +1,7 @@
 """Publishes the tool results that no step has published, as soon as no guardrail can change or reject them.
 
 - The tool `lookup` has an output guardrail, so its step only *holds* the output "card 4242". The guardrail replaces it
-  with "blocked". The model gets "blocked", and so do readers.
+  with "blocked", or masks it in place. Readers get the same as the model.
 - A person denies the tool `refund`, which therefore has no step. The SDK makes up a result, and readers get that.
 
 Readers get a result after the last guardrail of its tool, or else from what the SDK gives the model. If the run ends
@@ -9,15 +9,18 @@ before that, they learn that the tool has finished, and that its result is withh
 """
 
 import asyncio
+import json
 from collections.abc import Iterable
 from typing import Any
 
 from .._api_types import JsonObject
 from .._errors import RunlogError
-from .._events import WITHHELD, as_text, result_event
+from .._events import WITHHELD, as_text, object_in, result_event
 from .._records._steps_of_earlier_resumes import EarlierStep
 from .._steps._execution import Execution
 from .._tool_call_ids import logged_id
+from ._reply_layout import METADATA, own_metadata
+from ._tool_outcome import with_change
 from ._tool_output_codec import for_the_model
 
 
@@ -30,6 +33,8 @@ class DelayedToolResults:
         self._execution = execution
         self._open_earlier_calls: set[str] = set()
         self._denied_calls: set[str] = set()
+        self.passed_earlier: set[str] = set()
+        """The held calls whose guardrails do not run again. `adopt_changed_result` has found what they passed."""
         self._publishing = asyncio.Lock()  # a guardrail can still pass a result while another tool fails the run
         execution.held_run.stopped.add_done_callback(self._withhold_after_cancel)
 
@@ -41,6 +46,29 @@ class DelayedToolResults:
     def hold(self, call_id: str, outcome: JsonObject) -> None:
         """Records that a tool has finished, and that its step has not published the result."""
         self._held[call_id] = outcome
+        self.passed_earlier.discard(call_id)
+
+    def change(self, call_id: str, change: JsonObject) -> None:
+        """Records that a guardrail has changed a held output in place. `ToolSubject` describes `change`."""
+        if held := self._held.get(call_id):
+            self._held[call_id] = with_change(held, change)
+
+    def adopt_changed_result(self, call_id: str, step_name: str) -> Any:
+        """Returns the output of a held call as its guardrails have changed and passed it in an earlier run, or None."""
+        held, tool = self._held.get(call_id), self._execution.journal.earlier_steps.continued_tools.get(step_name)
+        if not held or not tool or not tool.outcome:
+            return None
+        results = (message for message in reversed(self._execution.messages) if message["role"] == "tool")
+        result = next((result for result in results if result["toolCallId"] == tool.call_id), None)
+        if not result or result["content"] in (WITHHELD, as_text(held["output"])):
+            return None
+        if object_in(result, "metadata").keys() & {"failed", "denied", "interrupted"}:
+            return None
+        format = own_metadata(result)
+        output = json.loads(result["content"]) if format else result["content"]
+        self.change(call_id, {"output": output, "format": {METADATA: format} if format else {}})
+        self.passed_earlier.add(call_id)
+        return output
 
     async def release(self, call_id: str, replacement: str | None) -> None:
         """Publishes a held result that has passed its checks, or the text with which a guardrail has replaced it."""

@@ -4,6 +4,7 @@ Guardrails limit that. Readers get nothing until the input guardrails have passe
 nothing is streamed, and the final reply is "held": it is stored in the step, but published only after they have passed.
 """
 
+import asyncio
 from collections.abc import Callable
 from functools import partial
 from typing import Any
@@ -12,11 +13,12 @@ from agents import Model, ModelResponse
 
 from .._api_types import JsonObject
 from .._step import Step, current_attempt, current_step
+from ._cut_off_warnings import which_calls_ask
 from ._delayed_events import DelayedEvents
 from ._invoke_state import Invocation
 from ._model_proxy import ModelProxy
 from ._model_step import ModelArguments, ModelStep
-from ._reply_codec import response_of
+from ._reply_codec import json_of, response_of
 from ._reply_layout import order_of_results
 from ._reply_recorder import ReplyRecorder
 from ._stream_reply_collection import ModelStream
@@ -34,10 +36,13 @@ class DurableModel(ModelProxy):
     async def get_response(self, *arguments: Any, **options: Any) -> ModelResponse:
         if current_step() is not self._outer:  # user code calls this model inside its own step
             return await super().get_response(*arguments, **options)
-        request = ModelArguments(arguments, options)
+        request = self.request_of(arguments, options)
         reply = await ModelStep(self._invocation, self.original, request, partial(self._call_model, request)).run()
         if reply.get("held"):
             self._delayed_events.held_replies.append(reply)
+        if "asks" not in reply:
+            for call in self._invocation.calls:
+                self._invocation.cut_off_warnings.expect_old_call(call.call_id)
         return response_of(reply)
 
     async def _call_model(self, request: ModelArguments, stream: ModelStream) -> JsonObject:
@@ -57,11 +62,18 @@ class DurableModel(ModelProxy):
                 unpublished.clear()
 
         is_retry = execution.journal.retry_counts[attempt.name] > 0
-        reply = await self._read_reply(request, stream, publish, is_retry=is_retry)
+        try:
+            reply = await self._read_reply(request, stream, publish, is_retry=is_retry)
+        except asyncio.CancelledError:
+            if execution.held_run.is_cancelled and input_gate.is_open:
+                reply_events.stop(json_of(stream.finished_items))
+            raise
         ensure_call_ids(reply["output"], attempt.step.key, open_ids_of_earlier_runs(execution))
         # If the model got the last tool results in another order than their calls, later prompts must do the same.
         if order := order_of_results(request.named.get("input", [])):
             reply["results"] = order
+        if asks := which_calls_ask(reply["output"], request.tools):
+            reply["asks"] = asks
 
         await input_gate.wait()
         if has_output_guardrails and _is_final(reply):

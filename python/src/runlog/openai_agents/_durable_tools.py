@@ -19,11 +19,12 @@ from .._events import INTERRUPTED, TIMED_OUT
 from .._runtime._user_functions import await_if_needed
 from .._step import Attempt
 from .._steps._scope import escape_step_name
+from ._guardrail_records import recorded_output_change
 from ._guardrails import durable_guardrails, durable_output_guardrails
 from ._invoke_state import Invocation
 from ._private_api import sdk_tools, skip_output_schema, validation_changes
 from ._tool_failures import call_tool
-from ._tool_outcome import ToolCallState
+from ._tool_outcome import ToolCallState, with_change
 from ._tool_output_codec import storable
 from ._tool_step_value import read_outcome, store_outcome, value_for_text
 
@@ -74,6 +75,7 @@ class _Call:
     def __init__(self, invocation: Invocation, tool: FunctionTool, context: ToolContext[Any], arguments: str) -> None:
         self._invocation, self._tool, self._context, self._arguments = invocation, tool, context, arguments
         self._id = invocation.id_of_step(context.tool_call_id)  # the call's id, or its hash if it is too long
+        self._step_name = f"tool:{escape_step_name(self._id)}"
         self._sdk_state = ToolCallState(tool, context)
         self._has_run_here = False
         self._original_output: Any = None  # if the tool has run here, the SDK gets this, and not a copy from JSON
@@ -81,6 +83,7 @@ class _Call:
 
     async def perform(self) -> Any:
         """Runs or replays the tool's step, and returns the output for the SDK."""
+        full_step_name = self._invocation.execution.scopes.upcoming_name(self._invocation.prefix + self._step_name)
         value = await self._perform_step()
         # If the step has held the result back from readers, this also passes it to `delayed_events`.
         outcome = read_outcome(self._invocation, self._id, value, self._record)
@@ -89,14 +92,21 @@ class _Call:
             skip_output_schema(self._context)
         if self._has_run_here:
             return self._original_output
-        return await self._sdk_state.restore(outcome)
+        if change := recorded_output_change(self._invocation, self._tool, self._context.tool_call_id):
+            outcome = with_change(outcome, change)
+        output = await self._sdk_state.restore(outcome)
+        # After an interrupt has reopened, the guardrails run again. But they cannot mask the mere text of an object.
+        if isinstance(output, str) and (events := self._invocation.delayed_events):
+            changed = events.tool_results.adopt_changed_result(self._id, full_step_name)
+            return output if changed is None else changed
+        return output
 
     async def _perform_step(self) -> Any:
         """Returns the value of the step. After a timeout or a crash, its output is a text that tells the model so."""
         invocation = self._invocation
         try:
             return await invocation.step(
-                f"tool:{escape_step_name(self._id)}",
+                self._step_name,
                 self._attempt,
                 label=self._tool.name,
                 context=self._context.context,

@@ -1,8 +1,7 @@
 """Runs the SDK's guardrails as steps. Many call a model, so a new host could otherwise get another verdict.
 
-| guardrail of | its first argument         | the stored `verdict` | name of the step          |
-| an agent     | the context                | `tripwire_triggered` | `%guardrail:NAME`         |
-| a tool       | an object with the context | `behavior`           | `%guardrail:NAME:CALL_ID` |
+The guardrail of an agent gets three arguments: the context, the agent, and its input or final output. That of a tool
+gets one object with the context, and with the `output` if the tool has run.
 """
 
 import copy
@@ -19,8 +18,7 @@ from agents import (
 from .._api_types import JsonObject
 from .._runtime._threads import in_loop
 from .._runtime._user_functions import await_if_needed
-from .._step import Attempt
-from .._steps._scope import escape_step_name
+from ._guardrail_records import AgentSubject, ToolSubject, restore_agent_subject, step_name_of, value_with, verdict_in
 from ._invoke_state import Invocation
 from ._tool_output_codec import decoded, encoded
 from ._tool_step_value import may_be_checked_as_final_output
@@ -33,18 +31,19 @@ def durable_guardrails(invocation: Invocation, guardrails: list[Any] | None) -> 
 
 def durable_output_guardrails(invocation: Invocation, tool: FunctionTool) -> list[Any]:
     """Like `durable_guardrails`, for the output guardrails of a tool. The one that decides publishes the result."""
-    guardrails = durable_guardrails(invocation, tool.tool_output_guardrails)
+    guardrails = [_durable(invocation, guardrail, tool) for guardrail in tool.tool_output_guardrails or ()]
     return [_publishing(invocation, tool, guardrail, is_last=guardrail is guardrails[-1]) for guardrail in guardrails]
 
 
 def _publishing(invocation: Invocation, tool: FunctionTool, guardrail: Any, *, is_last: bool) -> Any:
     async def check(data: Any) -> Any:
-        output = await guardrail.guardrail_function(data)
-        kind, events = output.behavior["type"], invocation.delayed_events
+        call_id, events = invocation.id_of_step(data.context.tool_call_id), invocation.delayed_events
+        has_passed = events and call_id in events.tool_results.passed_earlier
+        output: Any = ToolGuardrailFunctionOutput.allow() if has_passed else await guardrail.guardrail_function(data)
+        kind = output.behavior["type"]
         # The SDK skips the remaining guardrails after one has replaced the result.
         is_decided = kind == "reject_content" or (kind == "allow" and is_last)
         if events and is_decided and not may_be_checked_as_final_output(invocation, tool):
-            call_id = invocation.id_of_step(data.context.tool_call_id)
             await events.tool_results.release(call_id, output.behavior.get("message"))
         return output
 
@@ -53,13 +52,14 @@ def _publishing(invocation: Invocation, tool: FunctionTool, guardrail: Any, *, i
     return copied
 
 
-def _durable(invocation: Invocation, guardrail: Any) -> Any:
+def _durable(invocation: Invocation, guardrail: Any, tool: FunctionTool | None = None) -> Any:
+    """`tool` is the one whose output the guardrail checks."""
     if invocation.is_durable(guardrail.guardrail_function):  # `mark_durable` below has marked it as wrapped
         return guardrail
     label = guardrail.get_name()
 
     async def check(*arguments: Any) -> Any:
-        output = await _Check(invocation, guardrail, label, arguments).perform()
+        output = await _Check(invocation, guardrail, label, arguments, tool).perform()
         # Readers get the first reply of the top-level agent only after all its input guardrails have passed. Only that
         # agent has `delayed_events`, which holds the reply back.
         if isinstance(guardrail, InputGuardrail) and invocation.delayed_events and not output.tripwire_triggered:
@@ -75,13 +75,14 @@ def _durable(invocation: Invocation, guardrail: Any) -> Any:
 class _Check:
     """One call of a guardrail."""
 
-    def __init__(self, invocation: Invocation, guardrail: Any, label: str, arguments: tuple[Any, ...]) -> None:
+    def __init__(
+        self, invocation: Invocation, guardrail: Any, label: str, arguments: tuple[Any, ...], tool: FunctionTool | None
+    ) -> None:
         self._invocation, self._guardrail, self._label, self._arguments = invocation, guardrail, label, arguments
+        self._tool = tool
         self._is_of_agent = isinstance(guardrail, InputGuardrail | OutputGuardrail)
         self._sdk_context = arguments[0] if self._is_of_agent else arguments[0].context
-        self._step_name = f"%guardrail:{escape_step_name(label)}"  # in the names of the user's steps, `%` is escaped
-        if not self._is_of_agent:
-            self._step_name += f":{escape_step_name(self._sdk_context.tool_call_id)}"
+        self._step_name = step_name_of(label, None if self._is_of_agent else self._sdk_context.tool_call_id)
         self._outputs_on_this_host: list[Any] = []  # the guardrail's own output, or empty if the step is replayed
 
     async def perform(self) -> Any:
@@ -90,15 +91,21 @@ class _Check:
         if invocation.caller.ended:  # an agent inside a tool has outlived that tool, so no step can begin
             return await self._call_guardrail()
         if await in_loop(invocation.execution.held_run.loop, self._skip_step_if_unrecorded()):
-            return await self._call_guardrail()
-        stored = await invocation.step(
-            self._step_name, self._attempt, label=self._label, context=self._sdk_context.context
-        )
+            stored = await self._check()
+        else:
+            stored = await invocation.step(
+                self._step_name, lambda _: self._check(), label=self._label, context=self._sdk_context.context
+            )
+        change = stored.get("change")
+        if change and self._tool and invocation.delayed_events:
+            invocation.delayed_events.tool_results.change(invocation.id_of_step(self._sdk_context.tool_call_id), change)
         if self._outputs_on_this_host:
             return self._outputs_on_this_host[0]
+        if change and self._is_of_agent:
+            restore_agent_subject(invocation.execution, self._label, self._arguments[-1], change)
         output_class = GuardrailFunctionOutput if self._is_of_agent else ToolGuardrailFunctionOutput
         output_info = decoded(stored, otherwise=None)
-        return output_class(output_info, stored["verdict"])
+        return output_class(output_info, verdict_in(stored))
 
     async def _skip_step_if_unrecorded(self) -> bool:
         """Returns True if this host replays a run in which an older version of this package gave the check no step."""
@@ -108,11 +115,21 @@ class _Check:
         scopes.next_name(name)  # uses up the 1 in `NAME#1`, so that later calls have the same numbers on all hosts
         return True
 
-    async def _attempt(self, _: Attempt) -> JsonObject:
+    async def _check(self) -> JsonObject:
+        """Runs the guardrail, and returns the value of its step."""
+        subject = self._subject()
         output = await self._call_guardrail()
         self._outputs_on_this_host.append(output)
         verdict = bool(output.tripwire_triggered) if self._is_of_agent else output.behavior
-        return {"verdict": verdict, **encoded(output.output_info)}
+        has_passed = not verdict if self._is_of_agent else output.behavior["type"] == "allow"
+        change = subject.change() if subject and has_passed else None
+        return value_with(verdict, change) | encoded(output.output_info)
+
+    def _subject(self) -> AgentSubject | ToolSubject | None:
+        if self._is_of_agent:
+            return AgentSubject(self._arguments[-1])
+        # The SDK keeps this object, also if the guardrail assigns another one to `output`.
+        return ToolSubject(self._tool, self._arguments[0].output) if self._tool else None
 
     async def _call_guardrail(self) -> Any:
         return await await_if_needed(self._guardrail.guardrail_function(*self._arguments))

@@ -82,6 +82,7 @@ async def invoke(
     context_lasts = start_with_last_context and await execution.singleton(LastingContexts).load(context)
     agent_input = AgentInput(run, agent, config, allow_untrusted=allow_untrusted_instructions)
     await agent_input.prepare(options, with_last_agent=start_with_last_agent)
+    runner.invocation.cut_off_warnings.begin_with(agent_input.messages)
     steering = SteeringMessages(runner.invocation, run.messages, steer=steer)
     steering.guardrails = runner.input_guardrails_of(agent_input.first_agent)
 

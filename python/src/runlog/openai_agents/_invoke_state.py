@@ -21,6 +21,7 @@ from .._step import Attempt, Step
 from .._steps._execution import Execution
 from .._steps._function_step import StepOptions, run_step
 from .._tool_call_ids import logged_id
+from ._cut_off_warnings import CutOffWarnings
 from ._delayed_events import DelayedEvents
 
 F = TypeVar("F", bound=Callable[..., Any])
@@ -63,6 +64,9 @@ class Invocation:
     """The replies and results that readers cannot get yet. Readers do not see inner agents, so these have none."""
     calls: list[Any] = field(default_factory=list)
     """The function calls in the newest reply. The model's step sets them, and a handoff finds its call's id here."""
+
+    def __post_init__(self) -> None:
+        self.cut_off_warnings = CutOffWarnings(self.execution)
 
     @property
     def execution(self) -> Execution:

@@ -12,6 +12,7 @@ from agents import Model, ModelResponse
 from agents.items import TResponseStreamEvent
 
 from ._invoke_state import Invocation
+from ._model_step import ModelArguments
 
 
 class ModelProxy(Model):
@@ -36,6 +37,11 @@ class ModelProxy(Model):
     def belongs_to(self, invocation: Invocation) -> bool:
         """Returns whether this proxy was made for an invocation, which is one call of the SDK's `Runner`."""
         return self._invocation is invocation
+
+    def request_of(self, arguments: tuple[Any, ...], options: dict[str, Any]) -> ModelArguments:
+        """Returns what the original model gets for the arguments from the SDK."""
+        request = ModelArguments(arguments, options)
+        return request.with_prompt(self._invocation.cut_off_warnings.add_to(request.prompt))
 
     async def get_response(self, *arguments: Any, **options: Any) -> ModelResponse:
         return await self.original.get_response(*arguments, **options)

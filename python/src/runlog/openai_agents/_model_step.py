@@ -36,6 +36,17 @@ class ModelArguments(NamedTuple):
         """The argument `input`, which follows the instructions."""
         return self.positional[1] if len(self.positional) > 1 else self.named.get("input")
 
+    @property
+    def tools(self) -> list[Any]:
+        """The argument `tools`, which follows the settings."""
+        return [*(self.positional[3] if len(self.positional) > 3 else self.named.get("tools", ()))]
+
+    def with_prompt(self, prompt: Any) -> "ModelArguments":
+        """Returns the arguments with another `input`."""
+        if len(self.positional) > 1:
+            return self._replace(positional=(self.positional[0], prompt, *self.positional[2:]))
+        return self._replace(named=self.named | {"input": prompt})
+
 
 class ModelStep:
     """One model call, with all its attempts on this host."""

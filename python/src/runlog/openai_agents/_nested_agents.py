@@ -140,17 +140,19 @@ class _InnerModel(ModelProxy):
         if self._invocation.caller.ended:
             return await super().get_response(*arguments, **options)
 
-        async def call_model(stream: ModelStream) -> JsonObject:
-            return stream.value_of(await self.original.get_response(*arguments, **options))
+        request = self.request_of(arguments, options)
 
-        return response_of(await self._step(ModelArguments(arguments, options), call_model))
+        async def call_model(stream: ModelStream) -> JsonObject:
+            return stream.value_of(await self.original.get_response(*request.positional, **request.named))
+
+        return response_of(await self._step(request, call_model))
 
     def stream_response(self, *arguments: Any, **options: Any) -> AsyncIterator[TResponseStreamEvent]:
         if self._invocation.caller.ended:
             return super().stream_response(*arguments, **options)
-        return self._stream(*arguments, **options)
+        return self._stream(self.request_of(arguments, options))
 
-    async def _stream(self, *arguments: Any, **options: Any) -> AsyncIterator[TResponseStreamEvent]:
+    async def _stream(self, request: ModelArguments) -> AsyncIterator[TResponseStreamEvent]:
         """Passes the events on as they arrive, but the last one only when the reply is stored."""
         events: asyncio.Queue[TResponseStreamEvent | None] = asyncio.Queue()  # None means that the step has ended
         ends: list[TResponseStreamEvent] = []  # the final event of the stream, which is held back
@@ -162,9 +164,9 @@ class _InnerModel(ModelProxy):
                 else:
                     events.put_nowait(event)
 
-            return await stream.read(self.original.stream_response(*arguments, **options), on_event)
+            return await stream.read(self.original.stream_response(*request.positional, **request.named), on_event)
 
-        step = asyncio.create_task(self._step(ModelArguments(arguments, options), call_model))
+        step = asyncio.create_task(self._step(request, call_model))
         step.add_done_callback(lambda _: events.put_nowait(None))
         try:
             while event := await events.get():

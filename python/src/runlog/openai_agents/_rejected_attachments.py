@@ -17,7 +17,7 @@ async def rejected_in(run: Run[Any], model: str) -> RejectedMessages:
     """Returns the attachments of `run.messages`, each with its rejection by `model` if it has one."""
     kept_by_id = {message.get("id"): message for message in run.messages}
     # All messages of the log, each in the agent's version if the agent has kept it.
-    all_messages = [kept_by_id.get(message["id"], message) for message in run._execution.branch["messages"]]
+    all_messages = [kept_by_id.get(message["id"], message) for message in run._execution.messages]
     attachments = (await read_rejected(run._execution, all_messages, model)).files
 
     # An attachment has the `index` of its message in `all_messages`, and a digest of its content as its `name`.

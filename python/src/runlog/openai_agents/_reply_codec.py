@@ -21,8 +21,12 @@ _USAGE = ("input_tokens", "input_tokens_details", "output_tokens", "output_token
 
 def reply_value(id: str | None, model: str, output: Sequence[TResponseOutputItem], usage: Any) -> JsonObject:
     """Returns the value of a model call's step."""
-    items = [{**item.model_dump(mode="json", exclude_unset=True), "type": item.type} for item in output]
-    return {"id": id, "model": model, "output": items, "usage": tokens_of(usage)}
+    return {"id": id, "model": model, "output": json_of(output), "usage": tokens_of(usage)}
+
+
+def json_of(items: Sequence[TResponseOutputItem]) -> list[JsonObject]:
+    """Returns the items of a reply as a record has them."""
+    return [{**item.model_dump(mode="json", exclude_unset=True), "type": item.type} for item in items]
 
 
 def turn_of(decision: object) -> JsonObject:

@@ -8,6 +8,7 @@ order, ids or other fields. The layout is that missing skeleton, and is stored i
   the layout has only `{"type": "stored", "id"}`.
 - `run`: the run with that step record, if any item is stored there.
 - `results`: the order in which the model got the previous reply's tool results, if not in the order of the calls.
+- `asks`: whether each call needs an approval. See `_cut_off_warnings`.
 """
 
 from typing import Any
@@ -31,16 +32,31 @@ _MAX_BYTES = 256_000  # of a layout, which shares an append with the step record
 _CALL_FIELDS = ("call_id", "arguments", "provider_data")  # the transcript has these fields of a tool call
 
 
-def layout_of(items: list[JsonObject], results: list[int] | None, run_id: str) -> JsonObject:
-    """Returns the metadata for the items of a reply."""
+def layout_of(reply: JsonObject, run_id: str) -> JsonObject:
+    """Returns the metadata for a reply, which is the value of a model's step."""
+    items = reply["output"]
     layout: JsonObject = {"items": [_entry(item) for item in items]}
-    if results:
-        layout["results"] = results
+    layout |= {name: reply[name] for name in ("results", "asks") if name in reply}
     if any(item["type"] not in IN_TRANSCRIPT for item in items):
         layout["run"] = run_id
     if len(to_bytes(layout)) > _MAX_BYTES:  # the messages have log probabilities, or the reasoning is very long
         layout |= {"items": [_reference(item) for item in items], "run": run_id}
     return {LAYOUT: layout}
+
+
+def layout_of_stopped(items: list[JsonObject], text: str, run_id: str) -> JsonObject:
+    """Returns the metadata for a reply that was stopped. A record has its first items, and its text can go further."""
+    entries = [_reference(item) for item in items]
+    if further_text := text[len(text_in(items)) :]:
+        part = {"type": "output_text", "text": further_text, "annotations": []}
+        entries.append(_entry({"type": "message", "status": "incomplete", "content": [part]}))
+    return {LAYOUT: {"items": entries, "run": run_id}}
+
+
+def text_in(items: list[JsonObject]) -> str:
+    """Returns the text that the transcript has for the items of a reply."""
+    parts = [part for item in items if item["type"] == "message" for part in item.get("content") or ()]
+    return "".join(part.get("text") or part.get("refusal") or "" for part in parts)
 
 
 def _entry(item: JsonObject) -> JsonObject:

@@ -12,7 +12,8 @@ from .._lease._live_message import LiveMessage
 from .._step import Attempt
 from .._steps._execution import Execution
 from .._tool_call_ids import id_metadata, logged_id
-from ._reply_layout import IN_TRANSCRIPT, METADATA, layout_of
+from ._reply_layout import IN_TRANSCRIPT, METADATA, layout_of, text_in
+from ._stopped_reply import keep_hosted_calls
 
 _TEXT_DELTAS = ("response.output_text.delta", "response.refusal.delta")
 _REASONING_DELTAS = ("response.reasoning_summary_text.delta", "response.reasoning_text.delta")
@@ -28,11 +29,13 @@ class ReplyRecorder:
         # For each reasoning message, the index of the summary part that was streamed last.
         self._last_summary_parts: dict[int, int] = {}
         self._streamed: set[str] = set()  # the ids of the messages that have got deltas
+        self._text_deltas: list[str] = []
 
     def stream(self, event: Any) -> None:
         """Publishes text and reasoning as they arrive."""
         if event.type in _TEXT_DELTAS:
             self._write(self._attempt.text, event.delta)
+            self._text_deltas.append(event.delta)
         elif event.type == "response.output_item.added" and event.item.type == "reasoning":
             self._attempt.reasoning(self._reasoning_index(event.output_index)).start()
         elif event.type in _REASONING_DELTAS:
@@ -55,14 +58,17 @@ class ReplyRecorder:
             self._finish_text(messages)
 
         calls = _of_type("function_call", items)
-        # `results` is the order in which the model got the last tool results, if that differs from their calls.
-        layout = layout_of(items, value.get("results"), self._run_id)
+        layout = layout_of(value, self._run_id)
         # The layout goes on the text message. If the reply has tool calls and no text, it goes on the first tool call.
         if items and (self._attempt.text.started or not calls):
             self._add_layout_to_text(layout)
             layout = {}
         for index, call in enumerate(calls):
             self._add_tool_call(call, layout if index == 0 else {})
+
+    def stop(self, finished_items: list[JsonObject]) -> None:
+        """Ends a reply whose run was cancelled."""
+        keep_hosted_calls(self._attempt, finished_items, "".join(self._text_deltas))
 
     def _add_layout_to_text(self, layout: JsonObject) -> None:
         self._attempt.text.start()
@@ -74,9 +80,7 @@ class ReplyRecorder:
 
     def _finish_text(self, messages: list[JsonObject]) -> None:
         """Joins all message items into the one assistant message."""
-        parts = [part for item in messages for part in item.get("content") or ()]
-        text = "".join(part.get("text") or part.get("refusal") or "" for part in parts)
-        self._write_unless_streamed(self._attempt.text, text)
+        self._write_unless_streamed(self._attempt.text, text_in(messages))
         self._attempt.end_metadata[self._attempt.text.id] = _metadata(messages[0], "id", "phase", "provider_data")
 
     def _add_tool_call(self, item: JsonObject, layout: JsonObject) -> None:

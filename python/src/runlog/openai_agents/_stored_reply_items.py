@@ -14,6 +14,7 @@ from .._earlier_turn_records import cache_of
 from .._records._steps_of_earlier_resumes import with_content
 from .._steps._execution import Execution
 from ._reply_layout import LAYOUT, layout_in
+from ._stopped_reply import STOPPED_ITEMS
 
 
 async def stored_items(execution: Execution, messages: list[JsonObject]) -> dict[str, JsonObject]:
@@ -46,6 +47,7 @@ async def _items_of_run(execution: Execution, run_id: str, newest_reply: JsonObj
         return [*json.loads(cached)]
     items: list[JsonObject] = []
     for record in await _read_records(execution, run_id):
+        items += record.get(STOPPED_ITEMS, ())
         own_name = record.get("step", "").rpartition("/")[2]  # without the names of the steps around it
         if own_name.startswith("model#"):
             match record.get("value"):

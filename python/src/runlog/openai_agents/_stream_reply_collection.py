@@ -31,7 +31,8 @@ class ModelStream:
         """The event with the whole reply. A token limit can have cut that reply off."""
         self.is_broken = False
         """Whether the stream has failed in such a way that a retry without a stream can succeed."""
-        self._items: list[TResponseOutputItem] = []  # some providers leave the output of the last event empty
+        self.finished_items: list[TResponseOutputItem] = []
+        """The items so far. Some providers leave the output of the last event empty."""
         self._has_begun = False  # whether the stream has started
         self._awaits_last_chunk = False  # whether a stream of Chat Completions has started, and not ended properly
 
@@ -56,7 +57,7 @@ class ModelStream:
             self.is_broken = True
             raise ModelBehaviorError("the model's stream ended before its reply was complete")
         response = self.end.response
-        model, output = getattr(response, "model", ""), response.output or self._items
+        model, output = getattr(response, "model", ""), response.output or self.finished_items
         # A model can also say whether the agent's turn ends. `turn_of` stores that in the value, too.
         return reply_value(response.id, model, output, response.usage) | turn_of(turn_decision(self.end))
 
@@ -72,7 +73,7 @@ class ModelStream:
             model = getattr(event.response, "model", "") or self._name
             self.usage = usage_of_model(model, tokens_of(event.response.usage))
         if event.type == "response.output_item.done":
-            self._items.append(event.item)
+            self.finished_items.append(event.item)
         elif event.type in ("response.completed", "response.incomplete") and not self._awaits_last_chunk:
             self.end = event
         elif event.type in ("response.failed", "error"):

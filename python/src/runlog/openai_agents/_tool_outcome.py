@@ -24,7 +24,7 @@ from ._private_api import (
 from ._reply_codec import tokens_of, usage_of
 from ._reply_layout import METADATA
 from ._run_state_codec import Paused, dump_state, load_state
-from ._tool_output_codec import decoded, encoded, for_the_model, parts_of, storable
+from ._tool_output_codec import decoded, encoded, for_the_model, format_of, storable
 
 Outcome = JsonObject
 """What a tool call has produced. All fields but `output` are optional.
@@ -92,8 +92,8 @@ class ToolCallState:
         has_lost_types = repr(json_output) != repr(output)
         if has_lost_types:
             details |= encoded(output)
-        if not isinstance(json_output, str):
-            _record_format(attempt, output)
+        if format := format_of(output, json_output):
+            attempt.result_metadata = (attempt.result_metadata or {}) | format
         if paused := self._paused_agent():
             details["paused"] = dump_state(paused.to_state())
         return details
@@ -106,9 +106,10 @@ class ToolCallState:
             await self._restore_paused_agent(outcome)
         # Prefer the typed object, which the user's code may read. But the model must get the same text as before, and
         # the text of a rebuilt object can differ, for example by a memory address.
-        typed_output = decoded(outcome, outcome["output"])
-        has_same_text = for_the_model(storable(self._tool, typed_output)) == for_the_model(outcome["output"])
-        return typed_output if has_same_text else outcome["output"]
+        json_output = copy.deepcopy(outcome["output"])  # a guardrail can change it in place
+        typed_output = decoded(outcome, json_output)
+        has_same_text = for_the_model(storable(self._tool, typed_output)) == for_the_model(json_output)
+        return typed_output if has_same_text else json_output
 
     def _paused_agent(self) -> Any:
         """Returns the result of the agent that is this tool, if it waits for approvals."""
@@ -129,10 +130,11 @@ def _has_failed(attempt: Attempt) -> bool:
     return bool((attempt.result_metadata or {}).get("failed"))
 
 
-def _record_format(attempt: Attempt, output: Any) -> None:
-    """Tells later runs how to parse the text of the result event: as content parts, or as other JSON."""
-    format_name = "parts" if parts_of(output) else "json"
-    attempt.result_metadata = (attempt.result_metadata or {}) | {METADATA: {format_name: True}}
+def with_change(outcome: Outcome, change: JsonObject) -> Outcome:
+    """Returns an outcome with the output that a guardrail has made of it. `ToolSubject` describes `change`."""
+    metadata = {name: value for name, value in (outcome.get("metadata") or {}).items() if name != METADATA}
+    details = {name: value for name, value in outcome.items() if name != "object"}
+    return details | change | {"metadata": (metadata | change["format"]) or None}
 
 
 def _add_tokens(usage: Usage, requests: list[JsonObject]) -> None:

@@ -15,6 +15,7 @@ from .._api_types import JsonObject
 from .._context._values import Unstorable, decode, encode
 from .._events import HELD, to_bytes, to_text
 from ._private_api import output_schema_of
+from ._reply_layout import METADATA
 
 _PARTS = (ToolOutputText, ToolOutputImage, ToolOutputFileContent)
 _MAX_OBJECT_BYTES = 100_000  # the step record also needs room for the tool's changes of the SDK's context object
@@ -41,6 +42,11 @@ def storable(tool: FunctionTool, output: Any) -> Any:
         return str(output)
     # A dict with the key HELD would be mistaken for a held result.
     return output if is_json and not (isinstance(output, dict) and HELD in output) else str(output)
+
+
+def format_of(output: Any, json_output: Any) -> JsonObject:
+    """Returns the metadata that tells later runs how to parse the text of a result: as content parts, or as JSON."""
+    return {} if isinstance(json_output, str) else {METADATA: {"parts" if parts_of(output) else "json": True}}
 
 
 def for_the_model(output: Any, **schema: Any) -> Any:

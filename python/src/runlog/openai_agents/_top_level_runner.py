@@ -74,6 +74,7 @@ class TopLevelRunner:
             steered_input = await steering.insert_into(data.model_data.input, data.context)
             # Some providers reuse a tool call id, and the SDK would keep only its last result. So number the repeats.
             data.model_data.input = with_numbered_calls(steered_input)
+            await self.invocation.cut_off_warnings.check_approvals(data.model_data.input)
             return await await_if_needed(users_filter(data) if users_filter else data.model_data)
 
         config.call_model_input_filter = prepare

@@ -49,9 +49,7 @@ def open_ids_of_earlier_runs(execution: Execution) -> set[str]:
     """Returns the ids of the tool calls of earlier runs that still have no result."""
     # The keys of `has_result_by_call_id` are the calls for which this run has a start or a result.
     still_open = [
-        id
-        for id in open_call_ids(execution.branch["messages"])
-        if without_suffix(id) not in execution.has_result_by_call_id
+        id for id in open_call_ids(execution.messages) if without_suffix(id) not in execution.has_result_by_call_id
     ]
     return {*still_open, *map(without_suffix, still_open)}
 

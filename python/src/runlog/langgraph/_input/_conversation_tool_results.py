@@ -4,17 +4,20 @@ A call can have another id there than in the graph: the log has a hash of an id 
 adds a suffix to an id that a provider has used before.
 """
 
+import json
 from collections.abc import Sequence
+from contextlib import suppress
 from typing import Any
 
 from langchain_core.messages import AIMessage, ToolMessage
 
 from ..._api_types import JsonObject
-from ..._events import as_text
-from ..._prompt_sanitizing import (
-    MISSING_RESULT,
-)
+from ..._events import as_text, dicts_in
+from ..._prompt_sanitizing import MISSING_RESULT
+from ..._result_parts import is_block, result_content
 from ..._tool_call_ids import logged_id
+from .._prompt_copy import mark_as_cut_off
+from ._user_message_content import blocks_of
 
 
 def missing_results(state: Sequence[Any], conversation: Sequence[JsonObject]) -> list[ToolMessage]:
@@ -42,10 +45,27 @@ def result_for(call_id: str | None, conversation: Sequence[JsonObject], otherwis
     """Returns the conversation's result for the newest call with an id, or else an error with the text `otherwise`."""
     for message in reversed(conversation):
         if message["role"] == "tool" and is_same_call_id(message["toolCallId"], call_id):
-            return ToolMessage(as_text(message["content"]), tool_call_id=call_id)
+            return _marked(ToolMessage(_content_of(message["content"]), tool_call_id=call_id))
         if any(is_same_call_id(call["id"], call_id) for call in message.get("toolCalls", ())):
             break  # this is the call itself, so older results with that id belong to other calls
-    return ToolMessage(otherwise, tool_call_id=call_id, status="error")
+    return _marked(ToolMessage(otherwise, tool_call_id=call_id, status="error"))
+
+
+def _marked(result: ToolMessage) -> ToolMessage:
+    """`MISSING_RESULT` also closes calls that were never approved, so `publish_missing_results` decides about it."""
+    return result if result.content == MISSING_RESULT else mark_as_cut_off(result)
+
+
+def _content_of(content: Any) -> Any:
+    """Converts the content of a result. Its files stay files, because their Base64 as a text would flood the prompt."""
+    if isinstance(content, list):
+        return blocks_of(dicts_in(content))
+    if isinstance(content, str) and content.startswith("[{"):  # `run.tool` stores the blocks of a tool as JSON
+        with suppress(ValueError):
+            blocks = json.loads(content)
+            if blocks == dicts_in(blocks) and all(map(is_block, blocks)) and isinstance(result_content(blocks), list):
+                return blocks
+    return as_text(content)
 
 
 def has_result(conversation: Sequence[JsonObject], call_id: str, content: object) -> bool:

@@ -11,10 +11,12 @@ from collections import defaultdict
 from collections.abc import Collection, Iterator, Mapping
 from typing import Any
 
+from langchain_core.messages import ToolMessage
 from langgraph.channels import BaseChannel
 from langgraph.checkpoint.base import CheckpointTuple
 
-from .._message_lookup import results_in
+from ..._tool_call_ids import logged_id
+from .._message_lookup import own_result, results_in
 from .._private_api import MISSING, NO_TASK
 from .._state._checkpointer import Saver
 from .._tools._tool_state_writes import Writes, writes_in
@@ -38,6 +40,14 @@ async def keep_writes(saver: Saver, channels: Mapping[str, Any], call_ids: Colle
     if numbered_writes:  # LangGraph applies the writes of NO_TASK before it continues
         outer_namespace, checkpoint_id = "", saved.checkpoint["id"]
         await saver.store.commit([["writes", thread_id, outer_namespace, checkpoint_id, NO_TASK, numbered_writes]])
+
+
+def returned_results(saver: Saver, call_id: str) -> Iterator[ToolMessage]:
+    """Yields the stored results of the durable tools whose calls had an id, the newest first."""
+    for key, stored in reversed(saver.store.state.tool_results.items()):
+        # A key has the call's id between spaces. So only the results that can fit are loaded.
+        if f" {logged_id(call_id)} " in key and (result := own_result(saver.load(stored), call_id)):
+            yield result
 
 
 def _written_by(call_ids: Collection[str], saver: Saver, saved: CheckpointTuple) -> dict[str, list[Any]]:

@@ -20,6 +20,11 @@ def human_message(message: JsonObject) -> HumanMessage:
     return HumanMessage(content if isinstance(content, str) else [_block(part) for part in content], id=message["id"])
 
 
+def blocks_of(parts: list[JsonObject]) -> list[JsonObject]:
+    """Converts the parts of any message. One that no model can read becomes a placeholder."""
+    return [_block(part_or_placeholder(part)) for part in parts]
+
+
 def parts_of(content: Any, before: Any) -> str | list[JsonObject]:
     """Converts edited LangChain content back to AG-UI parts. Attachments come from `before`, the original parts."""
     if isinstance(content, str):

@@ -166,11 +166,14 @@ class Saver(BaseCheckpointSaver[int]):
         finally:  # the loop can have ended
             self.write_order.written(task_id)
 
-    # LangGraph's loop calls the next three methods through the patch at the end of this file.
+    # LangGraph's loop calls the next four methods through the patch at the end of this file.
 
     def first_step(self, namespace: str) -> int | None:
         """Returns the superstep from which `recursion_limit` counts, or None to leave that to LangGraph."""
         return None
+
+    def begin_without_checkpoints(self, namespace: str) -> None:
+        """Learns of a subgraph with `checkpointer=False`, which calls no other method."""
 
     def is_new_call(self, config: RunnableConfig, newest: CheckpointMetadata) -> bool:
         """Reports whether a subgraph is called anew, and does not resume the call of its newest checkpoint."""
@@ -270,7 +273,11 @@ def _interrupt_operations(writes: Sequence[tuple[str, Any]]) -> Iterator[Operati
             yield ["ask", [interrupt.id for interrupt in value if hasattr(interrupt, "id")]]
 
 
-# Monkey-patches LangGraph's loop for graphs with this checkpointer. The lambda lets a subclass override its method.
+# Monkey-patches LangGraph's loop for graphs with this checkpointer. The lambdas let a subclass override its methods.
 continue_at_checkpoints(
-    Saver, lambda saver, namespace: saver.first_step(namespace), Saver.is_new_call, Saver.check_nodes
+    Saver,
+    lambda saver, namespace: saver.first_step(namespace),
+    Saver.is_new_call,
+    Saver.check_nodes,
+    lambda saver, namespace: saver.begin_without_checkpoints(namespace),
 )

@@ -22,6 +22,7 @@ from langgraph.checkpoint.base import (
 
 from .._drain import DrainHandler
 from .._input._steering import SteeringMessages
+from .._message_lookup import field_of, messages_in
 from .._namespaces import OUTERMOST, Graph, with_subgraphs
 from .._private_api import ERROR, INTERRUPT, allowed_classes, context_of
 from .._resume._rolled_back_tool_results import insert_rolled_back
@@ -107,6 +108,9 @@ class InvocationCheckpointer(Saver):
         held_run = self.store.execution.held_run
         continues = held_run.lease_number > 1 or held_run.is_retry
         return self.stored.first_step_of_run(namespace) if continues else None
+
+    def begin_without_checkpoints(self, namespace: str) -> None:
+        self._live_events.updates.record_graph_without_checkpoints(namespace)
 
     async def aget_tuple(self, config: RunnableConfig) -> CheckpointTuple | None:
         thread, namespace = thread_and_namespace(config)
@@ -200,10 +204,14 @@ class InvocationCheckpointer(Saver):
         LangGraph's own result has such an edit, so the stored state needs it, too.
         """
         edited = self._live_events.edited_in_place(task_id)
-        if not edited or any(channel in ("messages", ERROR, INTERRUPT) for channel, _ in writes):
+        if not edited or any(channel in (ERROR, INTERRUPT) for channel, _ in writes):
+            return writes
+        written = messages_in([value for channel, value in writes if channel == "messages"])
+        written_ids = {field_of(message, "id") for message in written}
+        if not (unwritten := [message for message in edited if message.id not in written_ids]):
             return writes
         self._edited.add(namespace)
-        return [*writes, ("messages", edited)]
+        return [("messages", unwritten), *writes]  # the node's own write can still remove them
 
     def _update_for_checkpoint(
         self, namespace: str, checkpoint: Checkpoint, reused: Collection[str], *, may_be_cached: bool

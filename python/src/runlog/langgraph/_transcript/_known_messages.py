@@ -50,6 +50,8 @@ class KnownMessages:
         self.subgraphs, self.hidden = subgraphs, hidden
         self.by_key: dict[Key, KnownMessage] = {}
         """The key is the id of the message. For a dictionary or tuple without one, it is Python's `id()`, an int."""
+        self.graphs_without_checkpoints: set[str] = set()
+        """Their nodes store no writes. So their messages stay new, until the node of an outer graph writes them."""
         self._converted: set[Key] = set()  # the int keys that `record_converted` has matched
 
     def __contains__(self, message: object) -> bool:
@@ -63,6 +65,8 @@ class KnownMessages:
             has_user_message = False
             for key, message, item in keyed_messages(channel, value):
                 known = self.by_key.get(key)
+                if known is None and namespace in self.graphs_without_checkpoints:
+                    continue
                 if known is None:
                     known = self.by_key[key] = KnownMessage(visible_form(message), namespace, channel, is_chat, item)
                 if is_chat and is_checkpoint:  # an input proves nothing: a `Send` can give a node any `messages`
@@ -110,6 +114,8 @@ class KnownMessages:
 
     def is_call_hidden(self, namespace: str, call_id: str) -> bool:
         """Reports whether readers lack the last tool call with an id. Two graphs can use the same id."""
+        if namespace in self.graphs_without_checkpoints:
+            return True
         if not self.hidden:
             return False
         callers = [known for known in self.by_key.values() if any(call.id == call_id for call in known.visible.calls)]

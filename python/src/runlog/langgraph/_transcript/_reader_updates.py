@@ -109,6 +109,10 @@ class ReaderUpdates:
         with self._lock:
             self._node_inputs[task_id] = self._known.record_state(namespace, {**state}, is_checkpoint=False)
 
+    def record_graph_without_checkpoints(self, namespace: str) -> None:
+        with self._lock:
+            self._known.graphs_without_checkpoints.add(namespace)
+
     def record_checkpoint(self, namespace: str, values: dict[str, Any]) -> None:
         with self._lock:
             self._known.record_state(namespace, values, is_checkpoint=True)

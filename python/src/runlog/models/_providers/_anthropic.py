@@ -128,7 +128,7 @@ class AnthropicFormat(ApiFormat):
 
     def _blocks(self) -> list[JsonObject]:
         """Returns the content blocks so far, in the form that they have without a stream."""
-        return [*(self._message["content"] or ()), *map(finished_block, self._merged_block_by_index.values())]
+        return [*(self._message.get("content") or ()), *map(finished_block, self._merged_block_by_index.values())]
 
     def _publish(self, index: int, block_or_delta: JsonObject) -> None:
         """Sends new content to the run's readers."""

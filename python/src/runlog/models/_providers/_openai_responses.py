@@ -110,6 +110,9 @@ class ResponsesFormat(ApiFormat):
     def extras(self) -> Iterator[ReplyExtra]:
         return extras_in(self._latest_response)
 
+    def extras_so_far(self) -> Iterator[ReplyExtra]:
+        return extras_in({"output": [item for _, item in sorted(self._finished_item_by_index.items())]})
+
     def usage(self) -> list[JsonObject]:
         return [openai_usage(self._latest_response, input_word="input", output_word="output")]
 

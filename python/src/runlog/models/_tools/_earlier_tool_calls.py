@@ -73,7 +73,7 @@ class EarlierCalls:
         If this run has no decision on the call's newest interrupt, it returns its state, such as "pending".
         Otherwise, or if the call has no result or no interrupt, it returns None.
         """
-        ids_with_result = [message.get("toolCallId") for message in self._earlier_messages()]
+        ids_with_result = [message.get("toolCallId") for message in await self._earlier_messages()]
         async with self._lock:
             interrupts = await self.interrupts.read([call_id]) if call_id in ids_with_result else []
         # `read` returns all interrupts, the newest first. Only those about the given call have a `call_id`.
@@ -83,7 +83,7 @@ class EarlierCalls:
     async def _read_open_calls(self) -> list[EarlierCall]:
         """Lists the tool calls that have no result, or whose tool an earlier run has left unfinished."""
         journal = self._execution.journal
-        messages = self._earlier_messages()
+        messages = await self._earlier_messages()
         ids_with_result = _ids_with_result(messages)
         begun_ids = {tool.call_id for tool in journal.earlier_steps.tools}
         call_by_id = _tool_calls_in(messages)
@@ -103,8 +103,9 @@ class EarlierCalls:
             for call_id in open_ids
         ]
 
-    def _earlier_messages(self) -> list[JsonObject]:
-        return objects_in(self._execution.branch["messages"])
+    async def _earlier_messages(self) -> list[JsonObject]:
+        await self._execution.read_messages()
+        return objects_in(self._execution.messages)
 
 
 def _ids_with_result(messages: list[JsonObject]) -> set[str | None]:

@@ -11,6 +11,7 @@ from ..._api_types import JsonObject
 from ..._errors import RunlogError
 from ..._events import result_event
 from ..._lease._append_sender import REJECTIONS
+from ..._prompt_sanitizing import EFFECT_WARNING
 from ..._result_parts import result_content
 from ..._steps._execution import Execution
 from ..._steps._scope import escape_step_name
@@ -21,10 +22,7 @@ from ._tool_call_interrupt_states import UNDECIDED_STATES
 from ._tool_result_matching import TrackedCall
 from ._tool_results_in_requests import SentResult
 
-_PLACEHOLDER_TEXTS = (
-    "It may have taken effect all the same: check before making it again.",
-    "This call has no result yet. It waits for a person's decision.",
-)
+_PLACEHOLDER_TEXTS = (EFFECT_WARNING, "This call has no result yet. It waits for a person's decision.")
 """When a node builds a prompt, it fills each missing tool result with a placeholder that contains one of these."""
 
 
@@ -55,7 +53,7 @@ def _only_repeats_earlier_run(execution: Execution, call: TrackedCall, sent: Sen
     if not call.earlier:  # this run has made the call
         return False
     call_ids = {call.id, sent.id or call.id}
-    earlier_messages = objects_in(execution.branch["messages"])
+    earlier_messages = objects_in(execution.messages)
     earlier_results = [message.get("content") for message in earlier_messages if message.get("toolCallId") in call_ids]
     return any(text in str(content) for text in _PLACEHOLDER_TEXTS) or content in earlier_results
 

@@ -1,0 +1,136 @@
+"""What the model gets for the calls of a turn that has ended early."""
+
+import json
+from typing import Any
+
+import pytest
+from graphs import TOOLS, Model, chat, runs, sequence, tool_node
+from langchain.agents import create_agent
+from langchain.agents.middleware import HumanInTheLoopMiddleware, wrap_tool_call
+from langchain_core.messages import BaseMessage, ToolMessage
+from langchain_core.tools import tool
+
+import ledger
+import runlog
+from earlier_release import OldHosts
+from runlog.langgraph import durable_tools, invoke
+from stage import CANCELLED, INTERRUPTED, NOT_ANSWERED, WARNING, Stage, resume_input
+
+BLOCKS = [
+    {"type": "text", "text": "The scan"},
+    {"type": "text", "text": "Page 1"},
+    {"type": "file", "base64": "JVBERi0x", "mime_type": "application/pdf", "filename": "scan.pdf"},
+    {"type": "image_url", "image_url": {"url": "data:image/png;base64,iVBORw0K", "detail": "low"}},
+]
+
+
+class Listener(Model):
+    def _script(self, messages: list[BaseMessage]) -> Any:
+        ledger.note(f"heard {json.dumps([message.content for message in messages if message.type == 'tool'])}")
+        return super()._script(messages)
+
+
+def heard() -> list[Any]:
+    return json.loads(ledger.entries("heard")[-1].removeprefix("heard "))
+
+
+@tool
+async def scan() -> list[Any]:
+    """Scans a letter."""
+    return BLOCKS
+
+
+def desk() -> Any:
+    return chat(Listener(), tool_node([*TOOLS, scan]))
+
+
+async def agent(run: runlog.Run) -> Any:
+    return await invoke(run, desk())
+
+
+@pytest.mark.parametrize("is_subgraph", [pytest.param(False, marks=pytest.mark.short), True])
+async def test_a_stop(stage: Stage, *, is_subgraph: bool) -> None:
+    chatting = runs(sequence(desk()) if is_subgraph else desk())
+    await stage.stop_at(chatting, await stage.ask("!scan !pay"), "pay", shown="The scan")
+    for text in ("Is it paid?", "Really?"):
+        state = (await stage.turn(chatting, text)).result
+        assert heard() == [BLOCKS, CANCELLED + WARNING]
+        assert [message.content for message in state["messages"] if message.type == "tool"] == [BLOCKS, CANCELLED]
+    assert (await stage.contents("tool"))[1:] == [CANCELLED]
+
+
+async def test_the_files_of_run_tool_stay_files(stage: Stage) -> None:
+    async def call_tools(state: Any) -> Any:
+        [call] = state["messages"][-1].tool_calls
+        result = await runlog.current_run().tool(call["id"], lambda _: BLOCKS)
+        await ledger.reach("scanned")
+        return {"messages": [ToolMessage(result, tool_call_id=call["id"])]}
+
+    await stage.stop_at(chatting := runs(chat(Listener(), call_tools)), await stage.ask("!scan"), "scanned")
+    await stage.turn(chatting, "What is on it?")
+    assert heard() == [BLOCKS]
+
+
+async def test_the_files_in_the_result_of_another_agent_stay_files(stage: Stage) -> None:
+    image = {"type": "image", "source": {"type": "data", "value": "iVBORw0K", "mimeType": "image/png"}}
+    events = [
+        {"type": "TOOL_CALL_START", "toolCallId": "c1", "toolCallName": "scan", "parentMessageId": "m1"},
+        {"type": "TOOL_CALL_END", "toolCallId": "c1"},
+        {"type": "TOOL_CALL_RESULT", "messageId": "r1", "toolCallId": "c1", "content": [image]},
+    ]
+    await stage.turn(lambda run: run.step("scan", lambda step: [step.emit(event) for event in events]))
+    await stage.turn(agent, "What is on it?")
+    assert heard() == [[{"type": "image", "base64": "iVBORw0K", "mime_type": "image/png"}]]
+
+
+async def test_a_takeover(stage: Stage) -> None:
+    with ledger.holding(["pay"]):
+        await stage.release_at(agent, run_id := await stage.ask("!pay"), "pay")
+    await stage.take(agent, run_id)
+    assert (heard(), await stage.contents("tool")) == ([INTERRUPTED + WARNING], [INTERRUPTED])
+
+
+def reviewed() -> Any:
+    middleware = [HumanInTheLoopMiddleware({"pay": True}), wrap_tool_call(durable_tools(no_repeat=["pay"]))]
+    return create_agent(Listener(), TOOLS, middleware=middleware)
+
+
+@pytest.mark.parametrize("is_subgraph", [False, True])
+@pytest.mark.parametrize(("make", "text"), [(desk, "!refund"), (reviewed, "!pay")])
+async def test_a_call_that_was_never_approved(stage: Stage, make: Any, text: str, *, is_subgraph: bool) -> None:
+    chatting = runs(sequence(make()) if is_subgraph else make())
+    await stage.turn(chatting, text, "waiting")
+    await stage.turn(chatting, "Leave it")
+    assert heard() == [NOT_ANSWERED]
+
+
+@pytest.mark.parametrize("denies", [False, True])
+async def test_an_approved_call(stage: Stage, *, denies: bool) -> None:
+    await stage.turn(chatting := runs(reviewed()), "!pay", "waiting")
+    await stage.stop_at(chatting, await stage.ask(resume_input(*await stage.interrupts(), {"approved": True})), "pay")
+    await stage.turn(
+        chatting, resume_input(*await stage.interrupts(), {"approved": False}) if denies else "Is it paid?"
+    )
+    assert heard() == [CANCELLED + WARNING]
+
+
+async def test_a_node_that_fails_without_a_result(stage: Stage) -> None:
+    def pays(_: Any) -> None:
+        raise ConnectionError
+
+    await stage.turn(chatting := runs(chat(Listener(), pays)), "!pay", "failed")
+    await stage.turn(chatting, "Is it paid?")
+    assert heard() == [NOT_ANSWERED + WARNING]
+
+
+async def test_hosts_of_level_17_and_new_ones_take_turns(stage: Stage, level_17: OldHosts) -> None:
+    await stage.stop_at(agent, await stage.ask("!pay"), "pay")
+    assert await level_17.take(agent, await stage.ask("Is it paid?")) == "completed"
+    await stage.stop_at(agent, await stage.ask("!scan !pay"), "pay", shown="The scan")
+    with ledger.holding(["model 2"]):
+        await stage.release_at(agent, run_id := await stage.ask("!weather"), "model 2")
+    assert heard() == [CANCELLED, BLOCKS, CANCELLED + WARNING, "sunny"]
+    shown = await stage.messages("tool")
+    assert await level_17.take(agent, run_id) == "completed"
+    assert heard() == [CANCELLED, BLOCKS, CANCELLED, "sunny"]
+    assert (await stage.messages("tool"), ledger.entries("weather")) == (shown, ["weather"])

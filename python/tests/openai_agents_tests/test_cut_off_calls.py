@@ -1,0 +1,150 @@
+"""The model learns that a call without a real result may have taken effect, unless it was never approved."""
+
+import asyncio
+from contextlib import ExitStack
+from typing import Any
+
+import pytest
+from agents import function_tool
+from assistant import assistant, pay, requests
+from comparison import World
+from provider import call
+
+import ledger
+import runlog
+from earlier_release import OldHosts
+from runlog.openai_agents import invoke
+from stage import CANCELLED, INTERRUPTED, NOT_ANSWERED, WARNING, Stage, resume_input, until
+
+
+@function_tool(needs_approval=True)
+async def refund() -> str:
+    await ledger.reach("refund")
+    return "refunded"
+
+
+async def always_ask(*_: Any) -> bool:
+    return True
+
+
+@function_tool(needs_approval=always_ask)
+def delete() -> str:
+    return "deleted"
+
+
+@function_tool(failure_error_function=None)
+def crash() -> str:
+    raise ConnectionError
+
+
+async def agent(run: runlog.Run) -> None:
+    await invoke(run, assistant(tools=[pay, refund, delete, crash]), no_repeat=["pay"])
+
+
+def heard() -> list[Any]:
+    return [item["output"] for item in requests()[-1]["input"] if "output" in item]
+
+
+async def next_prompt(stage: Stage) -> list[Any]:
+    await stage.turn(agent, "Is it done?")
+    return heard()
+
+
+async def approval(stage: Stage, **payload: Any) -> str:
+    return await stage.ask(resume_input(*await stage.interrupts(), {"approved": True, **payload}))
+
+
+@pytest.mark.short
+async def test_only_the_model_gets_the_warning(stage: Stage) -> None:
+    await stage.stop_at(agent, await stage.ask("!pay !refund"), "pay")
+    filtered = []
+    config = {"call_model_input_filter": lambda data: filtered.append(data.model_data.input) or data.model_data}
+    outcome = await stage.turn(lambda run: invoke(run, assistant(), run_config=config), "Is it paid?")
+    assert heard() == await next_prompt(stage) == [CANCELLED + WARNING, CANCELLED]
+    assert await stage.contents("tool") == [CANCELLED] * 2
+    assert WARNING.strip() not in str([filtered, outcome.result.to_input_list()])
+
+
+async def test_a_message_instead_of_an_approval(stage: Stage) -> None:
+    await stage.turn(agent, "!refund !delete", "waiting")
+    assert await next_prompt(stage) == [NOT_ANSWERED] * 2
+
+
+@pytest.mark.parametrize("is_lost", [False, True])
+async def test_an_approved_call(stage: Stage, *, is_lost: bool) -> None:
+    await stage.turn(agent, "!refund", "waiting")
+    run_id = await approval(stage)
+    if is_lost:
+        await stage.kill_at(agent, run_id, "refund")
+        await stage.lose(run_id)
+    else:
+        await stage.stop_at(agent, run_id, "refund")
+    assert await next_prompt(stage) == [(INTERRUPTED if is_lost else CANCELLED) + WARNING]
+
+
+async def test_a_call_beside_one_that_fails_the_run(stage: Stage) -> None:
+    with ledger.holding(["pay"]):
+        await stage.turn(agent, "!pay !crash", "failed")
+    assert (await next_prompt(stage))[0] == NOT_ANSWERED + WARNING
+
+
+async def test_a_late_approval_whose_run_fails(stage: Stage) -> None:
+    @function_tool(needs_approval=True, failure_error_function=None)
+    async def explode() -> str:
+        await until(lambda: ledger.entries("refund"))
+        raise ConnectionError
+
+    async def desk(run: runlog.Run) -> None:
+        await invoke(run, assistant(tools=[refund, explode]))
+
+    await stage.turn(desk, "!refund !explode", "waiting")
+    assert await next_prompt(stage) == [NOT_ANSWERED] * 2
+    decisions = [resume_input(one, True)["resume"][0] for one in await stage.interrupts()]
+    with ledger.holding(["refund"]):
+        await stage.turn(desk, {"resume": decisions}, "failed")
+    assert (await next_prompt(stage))[0] == INTERRUPTED + WARNING
+
+
+async def test_a_tool_that_is_approved_for_always(stage: Stage) -> None:
+    world = World()
+    desk = world.agent("desk", {"Go": call("refund"), "refund": call("refund")}, tools=[refund])
+    await stage.turn(lambda run: invoke(run, desk), "Go", "waiting")
+
+    def holds_the_second_call(data: Any) -> Any:
+        stack.enter_context(ledger.holding(["refund"]))
+        return data.model_data
+
+    run_id, config = await approval(stage, always=True), {"call_model_input_filter": holds_the_second_call}
+    with ExitStack() as stack:
+        host = asyncio.create_task(stage.take(lambda run: invoke(run, desk, run_config=config), run_id, "cancelled"))
+        await until(lambda: len(ledger.entries("refund")) == 2)
+        await stage.log.cancel(run_id)
+        await host
+    assert await next_prompt(stage) == ["refunded", CANCELLED + WARNING]
+
+
+async def test_a_call_that_level_17_has_closed_keeps_its_text(stage: Stage, level_17: OldHosts) -> None:
+    await level_17.kill_at(agent, run_id := await stage.ask("!pay"), "pay")
+    await stage.lose(run_id)
+    assert await next_prompt(stage) == [INTERRUPTED]
+
+
+async def test_calls_of_level_17_that_a_new_host_closes(stage: Stage, level_17: OldHosts) -> None:
+    await level_17.kill_at(agent, run_id := await stage.ask("!pay"), "pay")
+    await stage.take(agent, run_id)
+    assert heard() == [INTERRUPTED + WARNING]
+    assert await level_17.take(agent, await stage.ask("!refund")) == "waiting"
+    await stage.stop_at(agent, await approval(stage), "refund")
+    assert await next_prompt(stage) == [INTERRUPTED + WARNING, CANCELLED + WARNING]
+
+
+async def test_a_host_of_level_17_continues(stage: Stage, level_17: OldHosts) -> None:
+    await stage.stop_at(agent, await stage.ask("!pay"), "pay")
+    await stage.turn(agent, "!refund", "waiting")
+    run_id = await approval(stage)
+    with ledger.holding(["model 2"]):
+        await stage.release_at(agent, run_id, "model 2")
+    earlier = requests()[-1]["input"]
+    assert await level_17.take(agent, run_id) == "completed"
+    assert str(requests()[-1]["input"]) == str(earlier).replace(repr(WARNING)[1:-1], "")
+    assert (ledger.entries("pay"), ledger.entries("refund")) == (["pay"], ["refund"])
