@@ -4,7 +4,7 @@ from typing import Any
 
 import pytest
 from langgraph.channels import BinaryOperatorAggregate
-from langgraph.graph import StateGraph, add_messages
+from langgraph.graph import StateGraph, add_messages, message
 
 
 def use_channel(kind: str, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -12,8 +12,8 @@ def use_channel(kind: str, monkeypatch: pytest.MonkeyPatch) -> None:
     if kind == "plain":
         return
     if kind == "delta":
-        reducer = pytest.importorskip("deepagents._messages_reducer")._messages_delta_reducer
-        channel = pytest.importorskip("langgraph.channels.delta").DeltaChannel(reducer, snapshot_frequency=3)
+        delta = pytest.importorskip("langgraph.channels.delta")
+        channel = delta.DeltaChannel(message._messages_delta_reducer, snapshot_frequency=3)  # as in Deep Agents
     else:
         channel = pytest.importorskip("langgraph.channels.transcript").TranscriptChannel(list)
     compile = StateGraph.compile
