@@ -6,6 +6,7 @@ import { after, afterEach, before, describe, test } from "node:test";
 import { promisify } from "node:util";
 import { chromium } from "playwright-core";
 import { freePorts, startCluster, until } from "../../js/tests/stage.js";
+import { extraCertificatesFor } from "./certificates.mjs";
 import { insecure, insecureHost, launchOptions, setHidden, small } from "./chromium.mjs";
 import { newPace } from "./pace.mjs";
 
@@ -41,7 +42,11 @@ function exists(pid) {
 // start runs `npm start` in an example. Only the first start installs the packages. kill ends the example like a power
 // failure. With a key, the example uses the secure cluster.
 async function start(example, port, key) {
-  const access = key && { RUNLOG: secure.urls.join(","), RUNLOG_KEY: key, NODE_EXTRA_CA_CERTS: secure.ca };
+  const access = key && {
+    RUNLOG: secure.urls.join(","),
+    RUNLOG_KEY: key,
+    NODE_EXTRA_CA_CERTS: extraCertificatesFor(secure),
+  };
   const pace = newPace(cluster.dir);
   const env = {
     ...process.env,

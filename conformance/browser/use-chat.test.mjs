@@ -8,6 +8,7 @@ import { after, afterEach, before, describe, test } from "node:test";
 import { promisify } from "node:util";
 import { chromium } from "playwright-core";
 import { freePorts, startCluster, until } from "../../js/tests/stage.js";
+import { extraCertificatesFor } from "./certificates.mjs";
 import { insecure, insecureHost, launchOptions, small } from "./chromium.mjs";
 import { newPace } from "./pace.mjs";
 import { startProviders } from "./providers.mjs";
@@ -106,7 +107,7 @@ async function start(copy, settings) {
 const withKey = (tenant) => ({
   RUNLOG: secure.urls.join(","),
   RUNLOG_KEY: secure.key("--tenant", tenant, "--may", "read,write,create"),
-  NODE_EXTRA_CA_CERTS: secure.ca,
+  NODE_EXTRA_CA_CERTS: extraCertificatesFor(secure),
 });
 
 /**
