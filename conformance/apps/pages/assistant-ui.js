@@ -1,5 +1,6 @@
 // assistant-ui's runtime in React, as in your-app.md. The actions are those that its buttons call.
 import { createRequire } from "node:module";
+import { mock } from "node:test";
 import { Chat, useChat } from "@ai-sdk/react";
 import { AssistantChatTransport, useAISDKRuntime } from "@assistant-ui/react-ai-sdk";
 import { createElement, useEffect } from "react";
@@ -17,6 +18,19 @@ export async function withAssistantUi(stage) {
     open: async (saved) => open(stage.id, await routes.load(saved), routes),
     openOld: (messages) => open(stage.id, withParts(messages), routes),
   };
+}
+
+/**
+ * Presses Stop. assistant-ui takes a message without a reply out of its own list at once, and out of the chat in a
+ * timer. If React renders the chat in between, the message returns as an older version. So this runs the timer at once.
+ * @param {{ cancelRun(): void }} thread
+ */
+function cancelAtOnce(thread) {
+  const timers = mock.method(globalThis, "setTimeout", () => {}).mock;
+  thread.cancelRun();
+  const { calls } = timers;
+  timers.restore();
+  for (const call of calls) /** @type {() => void} */ (call.arguments[0])();
 }
 
 /** @type {(id: string, messages: any[], routes: import("./ai-sdk.js").Routes) => Promise<import("./types.js").Tab>} */
@@ -68,7 +82,7 @@ async function open(id, messages, { fetch, stop }) {
     },
     async stop() {
       await until("the start of the reply", () => chat.lastMessage?.role === "assistant" && isRendered());
-      thread.cancelRun();
+      cancelAtOnce(thread);
       await stop?.();
     },
     close: () => (root.unmount(), chat.stop()),
