@@ -10,9 +10,10 @@ import (
 // it a run's interrupts and decisions in the tracker's terms. The view finished_calls in docs/reference/operations.md reads them.
 
 type factsJSON struct {
-	Raised    []raisedJSON   `json:"raised,omitempty"`
-	Decisions []decisionJSON `json:"decisions,omitempty"`
-	Results   []resultJSON   `json:"results,omitempty"`
+	Raised      []raisedJSON   `json:"raised,omitempty"`
+	Decisions   []decisionJSON `json:"decisions,omitempty"`
+	Results     []resultJSON   `json:"results,omitempty"`
+	EditedTools []string       `json:"editedTools,omitempty"`
 }
 
 type raisedJSON struct {
@@ -55,6 +56,7 @@ func (k interruptKey) text() string { return strconv.FormatUint(uint64(k), 36) }
 func (w *WholeRun) OutcomeFacts() []byte {
 	out := factsJSON{Results: w.misleadingResults()}
 	tools := w.tallier.tools
+	out.EditedTools = sortedKeys(tools.ids.turn.editedTools)
 	isOwn := func(s subject[string]) bool { return tools.byID[s.call] != nil }
 	for _, r := range w.tallier.end.raised {
 		// If the run only raises an earlier review again, the calls of that one still count.

@@ -1,6 +1,7 @@
 package projection
 
 import (
+	"bytes"
 	"encoding/json"
 	"slices"
 	"strings"
@@ -73,6 +74,29 @@ func reviewVerdicts(payload []byte) (verdicts []verdict) {
 		verdicts = append(verdicts, reviewVerdict(v))
 	}
 	return verdicts
+}
+
+// editedTools returns the tools that the decisions in a run's input name in an edit. A person can edit a call into one of another
+// tool, and it is still the same call.
+func editedTools(input []byte) (names map[string]bool) {
+	if !bytes.Contains(input, []byte(`"edited_action"`)) { // saves parsing a whole history once more
+		return nil
+	}
+	add := func(decision []byte) {
+		if name := textOf(scan.Member(decision, "edited_action"), "name"); name != "" && textOf(decision, "type") == "edit" {
+			put(&names, name, true)
+		}
+	}
+	entries := scan.Elements(scan.Member(input, "resume"))
+	for entry, ok := entries.Next(); ok; entry, ok = entries.Next() {
+		payload := scan.Member(entry, "payload")
+		add(payload)
+		list := scan.Elements(scan.Member(payload, "decisions"))
+		for decision, ok := list.Next(); ok; decision, ok = list.Next() {
+			add(decision)
+		}
+	}
+	return names
 }
 
 func reviewVerdict(decision []byte) verdict {

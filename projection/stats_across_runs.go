@@ -25,10 +25,11 @@ type ThreadTally struct {
 // followedCall is a call of a thread.
 type followedCall struct {
 	name      string
-	madeIn    int   // the index of the run that has made it
-	run       int   // the index of the last run that has streamed it
-	resultRun int   // that of the run with its newest result, or -1
-	ms        int64 // negative: unknown
+	compared  string // see [TalliedCall.comparedName]
+	madeIn    int    // the index of the run that has made it
+	run       int    // the index of the last run that has streamed it
+	resultRun int    // that of the run with its newest result, or -1
+	ms        int64  // negative: unknown
 }
 
 // callFollower follows the calls of one thread. The zero value is ready for use.
@@ -81,7 +82,7 @@ func (f *callFollower) addCall(n int, run ThreadTally, i int) {
 	made, key := &run.Calls[i], run.keyOf(i)
 	at, known := f.newest[key]
 	isOpen := known && f.calls[at].resultRun < 0 && f.calls[at].run != n
-	if isOpen && run.hasID(i) && !namesOtherTool(f.calls[at].name, made.Name) {
+	if isOpen && run.hasID(i) && !namesOtherTool(f.calls[at].compared, made.comparedName()) {
 		f.outcomes.resume(at)
 		if !run.Resumes() {
 			f.calls[at].madeIn = n
@@ -96,7 +97,7 @@ func (f *callFollower) addCall(n int, run ThreadTally, i int) {
 		f.outcomes.begin(at)
 	}
 	c := &f.calls[at]
-	c.name, c.run, c.ms = made.Name, n, made.duration(run.Imported)
+	c.name, c.compared, c.run, c.ms = made.Name, made.comparedName(), n, made.duration(run.Imported)
 	if made.result != noResult {
 		f.outcomes.facts(at).setResult(made.result, false)
 		c.resultRun = n

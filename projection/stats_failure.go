@@ -2,6 +2,7 @@ package projection
 
 import (
 	"bytes"
+	"cmp"
 	"strings"
 
 	"github.com/runlog/runlog/event"
@@ -31,7 +32,9 @@ func (f *TalliedFailure) addException(raw []byte) {
 	}
 	steps := scan.Elements(scan.Member(scan.Member(raw, "event"), "by"))
 	step, _ := steps.Next()
-	f.Exception, f.ExceptionMessage, f.Step = failureText(scan.Member(cause, "name")), failureText(scan.Member(cause, "message")), failureText(step)
+	// In JavaScript, the name of many classes is just "Error".
+	f.Exception = cmp.Or(failureText(scan.Member(cause, "className")), failureText(scan.Member(cause, "name")))
+	f.ExceptionMessage, f.Step = failureText(scan.Member(cause, "message")), failureText(step)
 }
 
 func (f *TalliedFailure) addError(runError *eventFields) {

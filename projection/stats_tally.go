@@ -15,6 +15,8 @@ type Tally struct {
 	RunSummary
 	Calls []TalliedCall
 	Usage []event.ModelUsage
+	// Unmetered names the models that have replied without saying how many tokens they have used. So Usage lacks these.
+	Unmetered []event.ModelUsage
 	// Untitled says that the titles were not computed: see [NewUntitledTallier].
 	Untitled bool
 
@@ -40,7 +42,16 @@ type TalliedCall struct {
 	// timestamps in the events. They are negative if there is no such time. If a step has measured the tool, both are its duration.
 	LoggedMs, RecordedMs int64
 
-	result resultKind
+	result   resultKind
+	isEdited bool // its tool is among the run's [editedTools]
+}
+
+// comparedName returns the name by which [namesOtherTool] tells the call from another one with its id.
+func (c *TalliedCall) comparedName() string {
+	if c.isEdited {
+		return ""
+	}
+	return c.Name
 }
 
 // Called reports whether the run called a tool.
@@ -75,7 +86,7 @@ func (t *Tally) Size() int {
 	for _, c := range t.Calls {
 		n += overhead + len(c.Name)
 	}
-	for _, u := range t.Usage {
+	for _, u := range slices.Concat(t.Usage, t.Unmetered) {
 		n += overhead + len(u.Provider) + len(u.Model)
 	}
 	return n
@@ -223,6 +234,7 @@ func (t *Tallier) Tally() *Tally {
 	}
 	for i, c := range t.tools.list {
 		out.Calls[i] = c.tallied()
+		out.Calls[i].isEdited = t.tools.ids.turn.editedTools[out.Calls[i].Name]
 		out.ToolCalls++
 		if c.failed {
 			out.FailedToolCalls++
@@ -232,7 +244,7 @@ func (t *Tallier) Tally() *Tally {
 		if id := keyOf(c.id); !strings.HasPrefix(id, unnamedPrefix) {
 			key = callKey(id)
 		}
-		out.Started, out.startedTools = append(out.Started, key), append(out.startedTools, toolKeyOf(out.Calls[i].Name))
+		out.Started, out.startedTools = append(out.Started, key), append(out.startedTools, toolKeyOf(out.Calls[i].comparedName()))
 		if c.resulted == nil {
 			out.waiting = append(out.waiting, waitingCall{out.Calls[i].Waiting, out.startedTools[i]})
 		}
@@ -241,6 +253,7 @@ func (t *Tallier) Tally() *Tally {
 	if len(out.Usage) == 0 {
 		out.Usage = t.spent.Usage()
 	}
+	out.Unmetered = slices.Clone(t.spent.unmetered)
 	var sum event.ModelUsage
 	for _, u := range out.Usage {
 		AddUsage(&sum, u)

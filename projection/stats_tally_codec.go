@@ -16,13 +16,14 @@ import (
 //	ended at      varint
 //	started       count uvarint, then a call key uint64 for each
 //	calls         count uvarint, then for each: name, failed flag, interrupted flag, waiting uvarint, two durations varint,
-//	              kind of the result uint8
+//	              kind of the result uint8, edited flag
 //	late results  count uvarint, then for each: call key uint64, failed flag, interrupted flag, timed flag, duration varint,
 //	              streamed flag, kind uint8
 //	decisions     see writeDecisions
 //	end           see writeRunEnd
 //	usage         count uvarint, then for each: provider, model, and the tokens of input, output, cache reads and cache writes
 //	              as uvarints
+//	unmetered     count uvarint, then for each: provider, model
 //	failure       flag, then if it is set: code, message, exception, the exception's message, step
 
 // EncodeCounts returns the calls, the late results, the usage and the failure in their stored form.
@@ -41,6 +42,7 @@ func (t *Tally) EncodeCounts() []byte {
 		w.Varint(c.LoggedMs)
 		w.Varint(c.RecordedMs)
 		w.Byte(byte(c.result))
+		w.Flag(c.isEdited)
 	}
 	w.Uvarint(uint64(len(t.Late)))
 	for _, late := range t.Late {
@@ -63,6 +65,11 @@ func (t *Tally) EncodeCounts() []byte {
 		w.Uvarint(u.CachedInputTokens)
 		w.Uvarint(u.CacheWriteInputTokens)
 	}
+	w.Uvarint(uint64(len(t.Unmetered)))
+	for _, u := range t.Unmetered {
+		w.Text(u.Provider)
+		w.Text(u.Model)
+	}
 	if w.Flag(t.Failure != nil); t.Failure != nil {
 		for _, text := range []string{t.Failure.Code, t.Failure.Message, t.Failure.Exception, t.Failure.ExceptionMessage, t.Failure.Step} {
 			w.Text(text)
@@ -75,7 +82,7 @@ func (t *Tally) EncodeCounts() []byte {
 func (t *Tally) Clone() *Tally {
 	c := *t
 	c.Calls, c.waiting, c.Late, c.Usage = slices.Clone(t.Calls), slices.Clone(t.waiting), slices.Clone(t.Late), slices.Clone(t.Usage)
-	c.Started = slices.Clone(t.Started)
+	c.Started, c.Unmetered = slices.Clone(t.Started), slices.Clone(t.Unmetered)
 	return &c
 }
 
@@ -95,9 +102,9 @@ func (d *CountsDecoder) Decode(data []byte) (*Tally, error) {
 	t.Calls, t.waiting, t.Late, t.Usage, t.Untitled = t.Calls[:0], t.waiting[:0], t.Late[:0], t.Usage[:0], true
 	t.Number, t.Agent = r.Uvarint(), event.AgentName(d.intern(r.Bytes()))
 	t.EndedAt, t.Started = event.Time(r.Varint()), appendCallKeys(t.Started[:0], &r)
-	for range r.Count(7) { // the argument is the least size of an element
-		// The fields are Name, Failed, Interrupted, Waiting, LoggedMs, RecordedMs and result. Waiting is 0 if the call has its result.
-		c := TalliedCall{d.intern(r.Bytes()), r.Flag(), r.Flag(), CallKey(r.Uvarint()), r.Varint(), r.Varint(), resultKind(r.Byte())}
+	for range r.Count(8) { // the argument is the least size of an element
+		// The fields are Name, Failed, Interrupted, Waiting, LoggedMs, RecordedMs, result and isEdited. Waiting is 0 if the call has its result.
+		c := TalliedCall{d.intern(r.Bytes()), r.Flag(), r.Flag(), CallKey(r.Uvarint()), r.Varint(), r.Varint(), resultKind(r.Byte()), r.Flag()}
 		if t.Calls = append(t.Calls, c); c.Waiting != 0 {
 			t.waiting = append(t.waiting, waitingCall{call: c.Waiting})
 		}
@@ -111,6 +118,10 @@ func (d *CountsDecoder) Decode(data []byte) (*Tally, error) {
 			Provider: d.intern(r.Bytes()), Model: d.intern(r.Bytes()),
 			InputTokens: r.Uvarint(), OutputTokens: r.Uvarint(), CachedInputTokens: r.Uvarint(), CacheWriteInputTokens: r.Uvarint(),
 		})
+	}
+	t.Unmetered = t.Unmetered[:0]
+	for range r.Count(2) {
+		t.Unmetered = append(t.Unmetered, event.ModelUsage{Provider: d.intern(r.Bytes()), Model: d.intern(r.Bytes())})
 	}
 	if t.Failure = nil; r.Flag() {
 		t.Failure = &TalliedFailure{

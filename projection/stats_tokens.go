@@ -13,8 +13,9 @@ import (
 // Spending adds the tokens in the step records of a run, for each model. They count if the run's terminal event has no
 // usage: the run is open, or the cluster has ended it. The zero value has no records.
 type Spending struct {
-	models  []event.ModelUsage
-	indexes map[modelKey]int // in models
+	models    []event.ModelUsage
+	indexes   map[modelKey]int   // in models
+	unmetered []event.ModelUsage // see [Tally.Unmetered]
 }
 
 type modelKey struct{ provider, model string }
@@ -29,7 +30,9 @@ func (s *Spending) Apply(r event.Record) {
 
 // add takes the content of a step record.
 func (s *Spending) add(record []byte) {
-	for _, u := range usageOf(scan.Member(record, "usage")) {
+	usage := usageOf(scan.Member(record, "usage"))
+	s.addUnmetered(record, usage)
+	for _, u := range usage {
 		key := modelKey{u.Provider, u.Model}
 		if i, known := s.indexes[key]; known {
 			AddUsage(&s.models[i], u)
@@ -52,6 +55,27 @@ func (s *Spending) JSON() json.RawMessage {
 	}
 	b, _ := json.Marshal(s.models) // texts and numbers cannot fail
 	return b
+}
+
+// addUnmetered notes the models that have reported no tokens in a step that has succeeded. A stream of Chat Completions has none by
+// default. A call that has failed also has none, but costs nothing.
+func (s *Spending) addUnmetered(record []byte, usage []event.ModelUsage) {
+	hasTokens := func(u event.ModelUsage) bool { return u.InputTokens+u.OutputTokens > 0 }
+	if len(usage) == 0 || slices.ContainsFunc(usage, hasTokens) || !hasSucceeded(record) {
+		return
+	}
+	for _, u := range usage {
+		if name := (event.ModelUsage{Provider: u.Provider, Model: u.Model}); len(s.unmetered) < maxUnmetered && !slices.Contains(s.unmetered, name) {
+			s.unmetered = append(s.unmetered, name)
+		}
+	}
+}
+
+// maxUnmetered is far more models than a run uses.
+const maxUnmetered = 100
+
+func hasSucceeded(record []byte) bool {
+	return scan.Member(record, "step") != nil && scan.Member(record, "error") == nil && scan.Member(record, "interrupted") == nil
 }
 
 // maxTokens is the largest number that JSON readers can represent exactly.

@@ -52,7 +52,8 @@ func (r *idRewriter) callStart(f *eventFields) {
 // a result, or is from an earlier run and for another tool.
 func (r *idRewriter) startedCall(f *eventFields, id string) *callUse {
 	c, name := r.waiting(id), goString(f.get(fToolCallName))
-	if c != nil && c.run != r.run && namesOtherTool(c.name, name) && !r.level17 {
+	isEdited := r.turn.editedTools[name]
+	if c != nil && c.run != r.run && namesOtherTool(c.name, name) && !isEdited && !r.level17 {
 		r.displace(id)
 		c = nil
 	}
@@ -67,6 +68,9 @@ func (r *idRewriter) startedCall(f *eventFields, id string) *callUse {
 		put(&r.turn.continued, id, 1) // it continues a call that it has not begun
 	}
 	c.name, c.run = cmp.Or(name, c.name), r.run
+	if isEdited {
+		c.name = "" // if this run fails, the next decision can return to the first tool
+	}
 	return c
 }
 

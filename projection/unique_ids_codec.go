@@ -87,6 +87,10 @@ func (e *encoder) uniqueIDs(n *uniqueIDs) {
 	e.Text(n.turn.userMessage)
 	e.Uint64(n.turn.userContent)
 	e.Flag(n.turn.resumed)
+	e.Uvarint(uint64(len(n.turn.editedTools)))
+	for _, name := range sortedKeys(n.turn.editedTools) {
+		e.Text(name)
+	}
 	for _, counts := range []map[string]int{n.turn.streamed, n.turn.continued, n.turn.listed, n.turn.earlier} {
 		e.Uvarint(uint64(len(counts)))
 		for _, id := range sortedKeys(counts) {
@@ -147,6 +151,9 @@ func (d *decoder) uniqueIDs(n *uniqueIDs) {
 		}
 	}
 	n.turn.userMessage, n.turn.userContent, n.turn.resumed = d.Text(), d.Uint64(), d.Flag()
+	for range d.count() {
+		put(&n.turn.editedTools, d.Text(), true)
+	}
 	for _, counts := range []*map[string]int{&n.turn.streamed, &n.turn.continued, &n.turn.listed, &n.turn.earlier} {
 		for range d.count() {
 			id := d.Text()

@@ -65,6 +65,7 @@ func (n *uniqueIDs) edits(f *eventFields) []edit {
 		}
 		if scan.IsObject(f.get(fInput)) {
 			r.list(scan.Member(f.get(fInput), "messages"), inInput)
+			n.turn.editedTools = editedTools(f.get(fInput))
 		}
 	case event.TypeCustom:
 		// The run can take messages from a queued run of its thread. They count like those of an input.

@@ -18,6 +18,8 @@ type turnIDs struct {
 	userMessage string // the unique id of the user message that begins the turn, or "" until an input or a snapshot has it
 	userContent uint64 // a hash of its content, because a snapshot can give it another id
 	resumed     bool   // the input has no user message, so an earlier run has begun the turn. The first snapshot clears this
+	// editedTools are those of [editedTools]. A call of one of them counts as a call of an unknown tool, so that it keeps its id.
+	editedTools map[string]bool
 
 	// These count tool calls, by the id that the model or framework has given them. Several calls can have the same id.
 	streamed  map[string]int // the calls that the run's own events have begun

@@ -50,6 +50,7 @@ func callStories() []callStory {
 		snapshot    = `{"type":"MESSAGES_SNAPSHOT","messages":[` + callMessage + `,{"id":"IDdeclined","role":"tool","toolCallId":"ID","content":"declined"}]}`
 	)
 	refund, approves, denies := callOf("ID", "refund"), decisionWith(`{"approved":true}`), decisionWith(`{"approved":false}`)
+	edits := decisionWith(`{"type":"edit","edited_action":{"name":"weather","args":{}}}`)
 	approvesWithHistory := strings.Replace(approves, "[]", `[`+callMessage+
 		`,{"id":"IDdenied","role":"tool","toolCallId":"ID","content":"denied","metadata":{"denied":true}}]`, 1)
 	asks := []string{refund, interruptWith(`"reason":"tool_approval","toolCallId":"ID"`)}
@@ -92,6 +93,8 @@ func callStories() []callStory {
 		story("labelled", succeeded, labelled, run(denies, unmarked)),
 		story("labelled-ignored", denied, labelled, run(notAnswered)),
 		story("id-returns", succeeded, asks, run(callOf("ID", "weather"), paid)),
+		story("edited", succeeded, asks, run(edits, callOf("ID", "weather"), paid)),
+		story("edited-then-denied", interrupted, asks, run(edits, callOf("ID", "weather"), fails), run(denies, refund, denial)),
 		{"reviewed", []event.CallOutcome{succeeded, denied}, [][]string{
 			{refund, callOf("ID-b", "refund"), interruptWith(`"reason":"input_required","message":` + strconv.Quote(review))},
 			{decisionWith(`{"decisions":[{"type":"approve"},{"type":"reject"}]}`), paid, resultOf("ID-b", "no", "")},

@@ -55,6 +55,28 @@ func TestPeriodsAddUpIfARunMakesAnOpenCallAnew(t *testing.T) {
 	}
 }
 
+func TestCallThatIsEditedIntoAnotherToolStaysOneCall(t *testing.T) {
+	t.Parallel()
+	h := start(t)
+	const edit = `{"type":"edit","edited_action":{"name":"weather","args":{}}}`
+	weather := callOf("c", "weather", "{}")
+	for thread, turns := range map[string][][]string{
+		"listed": {{`{"decisions":[` + edit + `]}`, weather, callResult, turnEnds}},
+		"single": {{edit, weather, callResult, turnEnds}},
+		"again":  {{strings.Replace(edit, "weather", "mail", 1), callOf("c", "mail", "{}"), turnFails}, {`true`, weather, callResult, turnEnds}},
+	} {
+		h.must(200, "POST", "/v1/runs/"+thread+"/events", refundInterrupt(thread, ""))
+		for n, turn := range turns {
+			h.must(200, "POST", fmt.Sprint("/v1/runs/", thread, n, "/events"), turnIn(thread, `"status":"resolved","payload":`+turn[0], turn[1:]...))
+		}
+		last := fmt.Sprint("/v1/runs/", thread, len(turns)-1)
+		h.has(h.get(last+"/tools?scope=thread"), "toolCalls.#.name", `["weather"]`, "toolCalls.0.outcome", `"succeeded"`)
+		h.has(h.get(last+"/transcript?scope=thread"), "messages.#.toolCalls|@flatten|#.function.name", `["weather"]`)
+		h.has(h.get("/v1/stats?since=0&threadId="+thread), "tools.#.name", `["weather"]`, "tools.0.calls", "1")
+		h.has(h.get("/v1/threads?summary=true&prefix="+thread), "threads.0.summary.toolCalls", "1")
+	}
+}
+
 func TestResultForACallOfAnOmittedRunHidesNoFailure(t *testing.T) {
 	t.Parallel()
 	h := start(t)
