@@ -3082,7 +3082,8 @@ components:
       properties:
         usd: {type: number, format: double, description: US dollars for the tokens that have a price.}
         complete: {type: boolean, description: False if usd lacks some tokens.}
-        unpricedModels: {type: array, items: {type: string}, description: "Their models, as provider/model."}
+        unpricedModels: {type: array, items: {type: string}, description: "The models without a price, as provider/model."}
+        unmeteredModels: {type: array, items: {type: string}, description: The models that have replied without reporting their tokens.}
     Subtotal:
       type: object
       description: The figures of an interval or a group.

@@ -9,10 +9,12 @@ import (
 type CostEstimate struct {
 	// USD is the cost of the tokens that have a price, in whole billionths of a dollar.
 	USD float64 `json:"usd"`
-	// Complete is false if USD lacks some tokens. Their models are in UnpricedModels, if they are known.
+	// Complete is false if USD lacks some tokens. Their models are in the two sorted lists, if they are known.
 	Complete bool `json:"complete"`
-	// UnpricedModels are sorted. Each is named by the key that would give it a price, such as openai/my-model.
+	// UnpricedModels are named by the key that would give them a price, such as openai/my-model.
 	UnpricedModels []string `json:"unpricedModels,omitempty"`
+	// UnmeteredModels have replied without saying how many tokens they have used.
+	UnmeteredModels []string `json:"unmeteredModels,omitempty"`
 }
 
 // Plus returns the sum of two costs. A nil cost is unknown, and makes the sum incomplete. The sum of two such costs is nil.
@@ -25,11 +27,16 @@ func (c *CostEstimate) Plus(other *CostEstimate) *CostEstimate {
 	case other == nil:
 		other = new(CostEstimate)
 	}
-	unpriced := slices.Concat(c.UnpricedModels, other.UnpricedModels)
-	slices.Sort(unpriced)
 	return &CostEstimate{
-		USD: math.Round((c.USD+other.USD)*1e9) / 1e9, Complete: c.Complete && other.Complete, UnpricedModels: slices.Compact(unpriced),
+		USD: math.Round((c.USD+other.USD)*1e9) / 1e9, Complete: c.Complete && other.Complete,
+		UnpricedModels: sortedUnion(c.UnpricedModels, other.UnpricedModels), UnmeteredModels: sortedUnion(c.UnmeteredModels, other.UnmeteredModels),
 	}
+}
+
+func sortedUnion(a, b []string) []string {
+	both := slices.Concat(a, b)
+	slices.Sort(both)
+	return slices.Compact(both)
 }
 
 // RunCost is the cost of the tokens in a [RunUsage].

@@ -654,8 +654,10 @@ export interface CostEstimate {
   usd: number;
   /** It is false if `usd` lacks some tokens. */
   complete: boolean;
-  /** The models of these tokens, as "provider/model". */
+  /** The models without a price, as "provider/model". */
   unpricedModels?: string[];
+  /** The models that have replied without reporting their tokens. */
+  unmeteredModels?: string[];
 }
 
 /** The figures of an interval or a group. */

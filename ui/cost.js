@@ -31,18 +31,25 @@ export function costInWords({ usd, complete }) {
  * Says what an incomplete cost lacks: "no price for openai/my-model".
  * @param {Cost} cost
  */
-export function missingPrices({ unpricedModels = [] }) {
-  if (unpricedModels.length === 0) return "no price for some tokens";
-  const names = unpricedModels.slice(0, maxNames).map((name) => stripControls(name) || "a model without a name");
-  const more = unpricedModels.length - names.length;
-  return `no price for ${names.join(", ")}${more > 0 ? ` and ${number(more)} more` : ""}`;
+export function gapsOf({ unpricedModels = [], unmeteredModels = [] }) {
+  const gaps = [];
+  if (unpricedModels.length > 0) gaps.push(`no price for ${listOf(unpricedModels)}`);
+  if (unmeteredModels.length > 0) gaps.push(`no token count for some replies of ${listOf(unmeteredModels)}`);
+  return gaps.join(", and ") || "no price for some tokens";
+}
+
+/** @param {string[]} models */
+function listOf(models) {
+  const names = models.slice(0, maxNames).map((name) => stripControls(name) || "a model without a name");
+  const more = models.length - names.length;
+  return `${names.join(", ")}${more > 0 ? ` and ${number(more)} more` : ""}`;
 }
 
 /**
  * A cost with the models that it lacks: "≥ $12.50 (no price for openai/my-model)".
  * @param {Cost} cost
  */
-export const costWithGaps = (cost) => costInWords(cost) + (cost.complete ? "" : ` (${missingPrices(cost)})`);
+export const costWithGaps = (cost) => costInWords(cost) + (cost.complete ? "" : ` (${gapsOf(cost)})`);
 
 /**
  * A cost for a cell. An incomplete one stands out, and its tooltip names the models.
@@ -51,4 +58,4 @@ export const costWithGaps = (cost) => costInWords(cost) + (cost.complete ? "" : 
 export const costAmount = (cost) =>
   cost.complete
     ? costInWords(cost)
-    : html`<span class="warn" title="Incomplete: ${missingPrices(cost)}">${costInWords(cost)}</span>`;
+    : html`<span class="warn" title="Incomplete: ${gapsOf(cost)}">${costInWords(cost)}</span>`;

@@ -203,6 +203,7 @@ export interface Cost {
   usd: number;
   complete: boolean;
   unpricedModels?: string[];
+  unmeteredModels?: string[];
 }
 
 export interface Percentiles {

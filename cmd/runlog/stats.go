@@ -61,7 +61,7 @@ func (c *statsCmd) newReport() (*stats.Report, error) {
 		return nil, cli.UsageError("--by " + err.Error())
 	}
 	if c.Output == "csv" && (c.Interval == "") == (c.By == "") {
-		return nil, cli.UsageError("-o csv prints one table, so it needs either --interval or --by")
+		return nil, cli.UsageError("-o csv prints one table, so it needs either --interval or --by, and not both")
 	}
 	report := &stats.Report{Query: event.StatsQuery{RunFilter: c.Filter(), InheritMetadata: c.InheritMetadata, Interval: c.Interval, By: c.By}}
 	report.Zone = localZone()

@@ -28,6 +28,9 @@ const columns = {
   Cost: (g) => g.cost?.usd ?? 0,
 };
 
+const unknownCostNote = html`<p class="dim hint">A group with an incomplete cost can belong higher. Sort by tokens to
+  find it.</p>`;
+
 const incompleteNote = html`<p class="note">The ranking is incomplete, because there are more than ${number(maxGroups)}
   groups. The last row sums up the other runs. A filter or a shorter period gives fewer groups.</p>`;
 
@@ -61,7 +64,8 @@ export class GroupTable {
     const rows = [...shown, ...rest].map((g) =>
       this.#row(g, by, hasCost, g.rest ? nothing : shareBar(value(g), value(shown[0]))),
     );
-    return html`${rest.length > 0 ? incompleteNote : nothing}
+    const ranksUnknownCost = order.column === "Cost" && found.some((g) => !g.cost?.complete);
+    return html`${rest.length > 0 ? incompleteNote : nothing}${ranksUnknownCost ? unknownCostNote : nothing}
       <table class="bars" aria-label="Groups">
         <thead><tr><th scope="col">${isLong ? this.#findBox(by) : groupingTitle(by)}</th><td
           class="drawing wide"></td>${hasCost ? order.head("Cost") : nothing}${order.head("Tokens")}

@@ -1,5 +1,5 @@
 // What the charts over time show. Each measure draws all intervals, and puts one interval into words.
-import { costInWords, dollars, missingPrices } from "../cost.js";
+import { costInWords, dollars, gapsOf } from "../cost.js";
 import { duration, number, percent, short } from "../text/format.js";
 import { barPlot, durationPlot } from "./interval-plots.js";
 import { runCount, tokenCount, tokenParts } from "./subtotal.js";
@@ -72,7 +72,7 @@ const cost = {
     return barPlot(bars, (usd) => dollars(usd).replace(/\.00$/, ""), incomplete);
   },
   total: (interval) => costInWords(costOf(interval)),
-  parts: (interval) => ({ ...(!costOf(interval).complete && { unpriced: missingPrices(costOf(interval)) }) }),
+  parts: (interval) => ({ ...(!costOf(interval).complete && { unpriced: gapsOf(costOf(interval)) }) }),
 };
 
 /** @type {Measure} */

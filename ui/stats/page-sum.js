@@ -141,9 +141,13 @@ function addCosts(a, b) {
   return {
     usd: (a?.usd ?? 0) + (b?.usd ?? 0),
     complete: Boolean(a?.complete && b?.complete),
-    unpricedModels: [...new Set([...(a?.unpricedModels ?? []), ...(b?.unpricedModels ?? [])])].sort(),
+    unpricedModels: union(a?.unpricedModels, b?.unpricedModels),
+    unmeteredModels: union(a?.unmeteredModels, b?.unmeteredModels),
   };
 }
+
+/** @type {(a?: string[], b?: string[]) => string[]} */
+const union = (a = [], b = []) => [...new Set([...a, ...b])].sort();
 
 /**
  * Percentiles cannot be added up. They stay only if all durations are on one page.

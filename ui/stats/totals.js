@@ -1,6 +1,6 @@
 // The top of the statistics: the figures of the whole period, and its runs by status.
 import { html, nothing } from "../libraries/lit-html/lit-html.js";
-import { costAmount, missingPrices } from "../cost.js";
+import { costAmount, gapsOf } from "../cost.js";
 import { figure } from "../list-cells.js";
 import { number, percent, short } from "../text/format.js";
 import { sumOf } from "../token-counts.js";
@@ -14,9 +14,7 @@ import { runCount } from "./subtotal.js";
 export function totals(stats) {
   const { cost } = stats;
   const costNote =
-    cost && !cost.complete
-      ? html`<p class="note">The cost is incomplete: there is ${missingPrices(cost)}.</p>`
-      : nothing;
+    cost && !cost.complete ? html`<p class="note">The cost is incomplete: there is ${gapsOf(cost)}.</p>` : nothing;
   return html`${figures(stats)}${costNote}${statuses(stats)}`;
 }
 

@@ -150,7 +150,7 @@ func (c *statsRequest) add(ctx context.Context, r *foundRun) error {
 			return err
 		}
 		countsIn = subtotals{c.intervals.at(r.startedAt), group}
-		countsIn.addRun(r, tally, c.pricing.addRun(tally.Usage))
+		countsIn.addRun(r, tally, c.pricing.addRun(tally))
 		c.sum.AddRun(tally, r.status)
 		c.countWait(r)
 	}

@@ -3,12 +3,12 @@ package search
 import (
 	"context"
 	"errors"
-	"maps"
 	"slices"
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/fsm/internal/read"
 	"github.com/runlog/runlog/internal/prices"
+	"github.com/runlog/runlog/projection"
 )
 
 // The prices belong to the node and can change with each start. So nothing stores a cost, and each request computes it from tokens.
@@ -28,7 +28,7 @@ func (f *Finder) RunCost(ctx context.Context, id event.RunID) (*event.CostEstima
 	sc.archive.down = true
 	tally, _, err := sc.tally(ctx, sc.found(run))
 	if tally != nil {
-		return pricing.estimate(pricing.addRun(tally.Usage)), nil
+		return pricing.estimate(pricing.addRun(tally)), nil
 	}
 	if errors.Is(err, errSkipped) {
 		err = nil
@@ -39,7 +39,13 @@ func (f *Finder) RunCost(ctx context.Context, id event.RunID) (*event.CostEstima
 // costSum adds up costs. The zero value is that of no tokens.
 type costSum struct {
 	nanodollars float64
-	unpriced    map[string]bool // the models of the tokens that have no price
+	gaps        map[costGap]bool
+}
+
+// costGap is a model whose cost a sum lacks, at least in part.
+type costGap struct {
+	key         string
+	isUnmetered bool // it lacks the tokens, and not their price
 }
 
 func (s *costSum) add(other *costSum) {
@@ -47,18 +53,18 @@ func (s *costSum) add(other *costSum) {
 		return
 	}
 	s.nanodollars += other.nanodollars
-	if len(other.unpriced) > 0 {
-		for model := range other.unpriced { // in any order
-			s.addUnpriced(model)
+	if len(other.gaps) > 0 {
+		for gap := range other.gaps { // in any order
+			s.addGap(gap)
 		}
 	}
 }
 
-func (s *costSum) addUnpriced(model string) {
-	if s.unpriced == nil {
-		s.unpriced = make(map[string]bool)
+func (s *costSum) addGap(gap costGap) {
+	if s.gaps == nil {
+		s.gaps = make(map[costGap]bool)
 	}
-	s.unpriced[model] = true
+	s.gaps[gap] = true
 }
 
 // pricing computes the costs of one request. It is nil if the node has no prices, and all its results are then nil, too.
@@ -85,14 +91,14 @@ func newPricing(table prices.Table) *pricing {
 }
 
 // addRun adds the tokens of a run to the totals, and returns their cost. That is valid until the next call.
-func (p *pricing) addRun(usage []event.ModelUsage) *costSum {
+func (p *pricing) addRun(tally *projection.Tally) *costSum {
 	if p == nil {
 		return nil
 	}
 	p.run.nanodollars = 0
-	clear(p.run.unpriced)
-	for i := range usage {
-		u := &usage[i]
+	clear(p.run.gaps)
+	for i := range tally.Usage {
+		u := &tally.Usage[i]
 		model := p.modelOf(u)
 		cost, isComplete := model.price.Nanodollars(prices.Tokens{
 			Input: u.InputTokens, Output: u.OutputTokens, CacheRead: u.CachedInputTokens, CacheWrite: u.CacheWriteInputTokens,
@@ -100,8 +106,14 @@ func (p *pricing) addRun(usage []event.ModelUsage) *costSum {
 		for _, sum := range []*costSum{&p.run, &model.cost} {
 			sum.nanodollars += cost
 			if !isComplete || !model.hasPrice {
-				sum.addUnpriced(model.key)
+				sum.addGap(costGap{key: model.key})
 			}
+		}
+	}
+	for i := range tally.Unmetered {
+		model := p.modelOf(&tally.Unmetered[i])
+		for _, sum := range []*costSum{&p.run, &model.cost} {
+			sum.addGap(costGap{key: model.key, isUnmetered: true})
 		}
 	}
 	return &p.run
@@ -122,7 +134,17 @@ func (p *pricing) estimate(sum *costSum) *event.CostEstimate {
 	if p == nil {
 		return nil
 	}
-	return &event.CostEstimate{USD: sum.nanodollars / 1e9, Complete: len(sum.unpriced) == 0, UnpricedModels: slices.Sorted(maps.Keys(sum.unpriced))}
+	cost := &event.CostEstimate{USD: sum.nanodollars / 1e9, Complete: len(sum.gaps) == 0}
+	for gap := range sum.gaps { // sorted below
+		if gap.isUnmetered {
+			cost.UnmeteredModels = append(cost.UnmeteredModels, gap.key)
+		} else {
+			cost.UnpricedModels = append(cost.UnpricedModels, gap.key)
+		}
+	}
+	slices.Sort(cost.UnmeteredModels)
+	slices.Sort(cost.UnpricedModels)
+	return cost
 }
 
 // addTotals gives the statistics of the added runs their cost, and that of each model.
@@ -131,10 +153,12 @@ func (p *pricing) addTotals(stats *event.Stats) {
 		return
 	}
 	var total costSum
+	for _, model := range p.models { // in any order
+		total.add(&model.cost)
+	}
 	for i := range stats.Usage {
 		usage := &stats.Usage[i]
 		model := p.modelOf(usage)
-		total.add(&model.cost)
 		usage.Cost = p.estimate(&model.cost)
 		if model.hasPrice {
 			usage.PriceKey = model.key

@@ -52,6 +52,23 @@ func TestLostRunsHaveACause(t *testing.T) {
 	h.has(h.get("/v1/stats?since=0&by=cause"), "groups.#.runs.lost", "[2,0]", "groups.#.runs.failed", "[0,1]", "groups.0.value", `"host_lost"`, "runs.completed", "1")
 }
 
+func TestReplyWithoutTokensIsNotFree(t *testing.T) {
+	t.Parallel()
+	h := start(t)
+	const unmetered, counted = `"usage":[{"model":"priced"}]}`, `"usage":[{"model":"priced","inputTokens":2}]}`
+	for tenant, record := range map[string]string{
+		"a": `{"step":"model#1","value":"hi",` + unmetered,
+		"b": `{"step":"model#1","error":"429",` + unmetered,
+		"c": `{"retry":"model#1","error":"429",` + unmetered,
+	} {
+		h.must(200, "POST", "/v1/runs/"+tenant+":r/events", turnIn(tenant+":t", "", records(record)+`{"type":"RUN_FINISHED",`+counted))
+	}
+	const complete, incomplete = `{"usd":0.002,"complete":true}`, `{"usd":0.002,"complete":false,"unmeteredModels":["priced"]}`
+	h.has(h.get("/v1/stats?since=0&by=tenant"), "groups.#.cost", "["+incomplete+","+complete+","+complete+"]",
+		"cost.unmeteredModels", `["priced"]`, "usage.0.cost.complete", "false")
+	h.has(h.get("/v1/runs/a:r/usage"), "cost.own", incomplete)
+}
+
 func TestWrongStats(t *testing.T) {
 	t.Parallel()
 	h := start(t)

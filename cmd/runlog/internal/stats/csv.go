@@ -70,7 +70,7 @@ func valueCells(group *event.GroupStats) []string {
 
 var subtotalColumns = []string{
 	"runs", "running", "completed", "waiting", "cancelled", "failed", "lost", "tool_calls", "failed_tool_calls",
-	"input_tokens", "output_tokens", "cached_input_tokens", "p50_ms", "p99_ms", "estimated_usd", "cost_complete", "unpriced_models",
+	"input_tokens", "output_tokens", "cached_input_tokens", "p50_ms", "p99_ms", "estimated_usd", "cost_complete", "unpriced_models", "unmetered_models",
 }
 
 func subtotalCells(s *event.Subtotal) (cells []string) {
@@ -89,10 +89,11 @@ func subtotalCells(s *event.Subtotal) (cells []string) {
 		}
 	}
 	if s.Cost == nil {
-		return append(cells, "", "", "")
+		return append(cells, "", "", "", "")
 	}
 	usd := strconv.FormatFloat(s.Cost.USD, 'f', -1, 64)
-	return append(cells, usd, strconv.FormatBool(s.Cost.Complete), textCell(strings.Join(s.Cost.UnpricedModels, " ")))
+	return append(cells, usd, strconv.FormatBool(s.Cost.Complete),
+		textCell(strings.Join(s.Cost.UnpricedModels, " ")), textCell(strings.Join(s.Cost.UnmeteredModels, " ")))
 }
 
 func (r *Report) timeCell(t event.Time) string { return r.localTime(t).Format(time.RFC3339) }

@@ -1,6 +1,7 @@
 package stats
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -50,7 +51,10 @@ func (r *Report) localTime(t event.Time) time.Time { return time.UnixMilli(int64
 // PrintNotes says what the figures lack.
 func (r *Report) PrintNotes(w io.Writer) {
 	if cost := r.Stats.Cost; cost != nil && !cost.Complete {
-		fmt.Fprintln(w, "The cost is incomplete."+unpricedSentence(cost))
+		fmt.Fprintln(w, "The cost is incomplete."+gapsOf(cost))
+		if r.Query.By != "" && r.Query.By != event.ByCause {
+			fmt.Fprintln(w, "A group with an incomplete cost can belong higher in the ranking.")
+		}
 	}
 	if complete := r.Stats.GroupsComplete; complete != nil && !*complete {
 		fmt.Fprintf(w, "The ranking is incomplete: there are more than %d groups. The last row has the rest, which can include runs of any group.\n", event.MaxGroups)
@@ -60,13 +64,21 @@ func (r *Report) PrintNotes(w io.Writer) {
 	}
 }
 
-func unpricedSentence(cost *event.CostEstimate) string {
-	if len(cost.UnpricedModels) == 0 {
-		return " Not all nodes have --prices."
+// gapsOf returns sentences about what an incomplete cost lacks.
+func gapsOf(cost *event.CostEstimate) (text string) {
+	if len(cost.UnpricedModels) > 0 {
+		text += " The node's --prices lack " + listOf(cost.UnpricedModels) + "."
 	}
+	if len(cost.UnmeteredModels) > 0 {
+		text += " Some replies of " + listOf(cost.UnmeteredModels) + " have no token count: a stream can need include_usage."
+	}
+	return cmp.Or(text, " Not all nodes have --prices.")
+}
+
+func listOf(models []string) string {
 	var names []string
-	for _, model := range cost.UnpricedModels {
+	for _, model := range models {
 		names = append(names, fmt.Sprintf("%q", cli.Shorten(model, 200)))
 	}
-	return " The node's --prices lack " + strings.Join(names, ", ") + "."
+	return strings.Join(names, ", ")
 }
