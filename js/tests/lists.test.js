@@ -251,16 +251,17 @@ it("sync lists a user's runs and follows them without a gap, with a filter and w
 
 it("statistics have intervals and groups, with the ids of the program", async () => {
   const ofTenant = client({ tenant: "counted" });
+  class CardDeclined extends Error {}
   const fails = async (run) => {
     await run.defer("save", {}, { agent: "nobody" });
-    await run.step("charge", () => null.card);
+    await run.step("order", () => run.step("charge", () => Promise.reject(new CardDeclined("no"))));
   };
   const { runId, done } = await ofTenant.record(fails, { metadata: { customer: "ana" } });
   await done;
   const { groups, intervals } = await ofTenant.stats({ by: "cause", interval: "hour", timeZone: "Asia/Kolkata" });
   assert.deepEqual(
     groups.map(({ value, exception, example }) => [value, exception, example.runId, example.step]),
-    [["agent_failed", "TypeError", runId, "charge#1"]],
+    [["agent_failed", "CardDeclined", runId, "order#1"]],
   );
   assert.equal(new Date(intervals[0].start).getUTCMinutes(), 30);
   const count = async (options) =>

@@ -9,13 +9,19 @@ import { usageByModel } from "../records/terminal-event.js";
  */
 export function countsOf(usage) {
   if (!isTanstack(usage)) return usage ?? [];
+  const { cachedTokens, cacheWriteTokens } = usage.promptTokensDetails ?? {};
+  // `promptTokens` should include those of the cache. Some versions of TanStack's adapter for Anthropic leave them out.
+  // That is certain only if they are more than `promptTokens`.
+  const ofCache = (cachedTokens ?? 0) + (cacheWriteTokens ?? 0);
+  const leftOut = ofCache > usage.promptTokens ? ofCache : 0;
   return [
     {
-      inputTokens: usage.promptTokens,
+      inputTokens: usage.promptTokens + leftOut,
       outputTokens: usage.completionTokens,
-      totalTokens: usage.totalTokens,
+      totalTokens: usage.totalTokens && usage.totalTokens + leftOut,
       reasoningTokens: usage.completionTokensDetails?.reasoningTokens,
-      cachedInputTokens: usage.promptTokensDetails?.cachedTokens,
+      cachedInputTokens: cachedTokens,
+      cacheWriteInputTokens: cacheWriteTokens,
     },
   ];
 }

@@ -8,6 +8,7 @@ import { publicText } from "../steps/public-error.js";
 /**
  * @typedef {Object} Cause an exception, as all languages store it
  * @property {string} name
+ * @property {string} [className] that of a subclass of Error that sets no `name`. Statistics group failures by it
  * @property {string} message
  * @property {string | number} [code]
  * @property {number} [status]
@@ -24,6 +25,12 @@ import { publicText } from "../steps/public-error.js";
  */
 const tooLargeMessages = new WeakMap();
 
+/**
+ * The same for `className`.
+ * @type {WeakMap<object, string>}
+ */
+const storedClassNames = new WeakMap();
+
 const maxProperties = 32;
 const maxPropertyChars = 2000;
 /** The properties of an error that never go into `members`. */
@@ -39,8 +46,10 @@ export function causeOf(error) {
   try {
     const { name, message, code, status } = error ?? {};
     const members = storableProperties(error);
+    const className = name === "Error" ? classNameOf(error) : undefined;
     return {
       name: cut(typeof name === "string" ? name : "Error"),
+      ...(className && { className }),
       message: cut(typeof message === "string" ? message : textOf(error)),
       code: storableCode(code),
       status: Number.isSafeInteger(status) ? status : undefined,
@@ -58,12 +67,14 @@ export function causeOf(error) {
  * @param {Cause} cause
  * @param {string} [stack]
  */
-export function standInFor({ name = "Error", message, code, status, members, refusal, public: publicPart }, stack) {
+export function standInFor(cause, stack) {
+  const { name = "Error", className, message, code, status, members, refusal, public: publicPart } = cause;
   const ErrorClass = builtInErrors.find((type) => type.name === name) ?? Error;
   const error = new ErrorClass(message);
   Object.defineProperty(error, "name", { value: name, writable: true, configurable: true });
   error.stack = stack ?? String(error);
   if (refusal) tooLargeMessages.set(error, refusal);
+  if (className) storedClassNames.set(error, className);
   if (publicPart) Object.defineProperty(error, publicText, { value: publicPart });
   Object.assign(error, members);
   if (code !== undefined) Object.assign(error, { code });
@@ -80,6 +91,14 @@ export function standInFor({ name = "Error", message, code, status, members, ref
 export function causeIn(text) {
   const [, name = "Error", message = text] = /^([A-Z][\w.]*): (.*)$/s.exec(text) ?? [];
   return { name, message };
+}
+
+/** @param {any} error */
+function classNameOf(error) {
+  const name = error.constructor?.name;
+  return error instanceof Error && typeof name === "string" && name !== "Error"
+    ? cut(name)
+    : storedClassNames.get(error);
 }
 
 /** @param {unknown} error */

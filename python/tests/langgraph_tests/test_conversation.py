@@ -10,6 +10,7 @@ from comparison import Deaths, Script, plain, to_end, transcript
 from features import LIMA, REFUND, Parts, chain, loop, says
 from graphs import runs
 from langchain.agents.middleware import HumanInTheLoopMiddleware, PIIMiddleware, after_agent, wrap_tool_call
+from langchain_core.language_models import FakeMessagesListChatModel
 from langchain_core.messages import AIMessage
 from langgraph.graph import START, MessagesState, StateGraph
 from langgraph.types import Send, interrupt
@@ -216,3 +217,23 @@ async def test_tokens_by_model(stage: Stage) -> None:
     await stage.take(runs(chain(hidden, loop(Script(rounds=[[LIMA]]), features.weather)).compile()), run_id)
     [finished] = await stage.events(run_id, "RUN_FINISHED")
     assert finished["usage"] == [{"provider": "script", "inputTokens": 300, "outputTokens": 30, "totalTokens": 330}]
+
+
+@pytest.mark.parametrize(
+    "details",
+    [
+        {"cache_read": 60, "cache_creation": 10},
+        {"cache_read": 60, "cache_creation": 0, "ephemeral_5m_input_tokens": 7, "ephemeral_1h_input_tokens": 3},
+        {"priority_cache_read": 60, "priority_cache_creation": 10, "priority": 30},
+    ],
+)
+async def test_tokens_of_the_cache(stage: Stage, details: dict[str, int]) -> None:
+    usage: Any = {"input_tokens": 100, "output_tokens": 1, "total_tokens": 101, "input_token_details": details}
+
+    async def replies(_: MessagesState) -> None:
+        await FakeMessagesListChatModel(responses=[AIMessage("Hello", usage_metadata=usage)]).ainvoke("Hi")
+
+    run_id = await stage.ask()
+    await stage.take(runs(chain(replies).compile()), run_id)
+    [finished] = await stage.events(run_id, "RUN_FINISHED")
+    assert [(one["cachedInputTokens"], one["cacheWriteInputTokens"]) for one in finished["usage"]] == [(60, 10)]

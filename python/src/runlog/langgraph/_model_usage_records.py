@@ -150,10 +150,16 @@ def _tokens_of(message: AIMessage, settings: JsonObject) -> JsonObject:
         "outputTokens": usage.get("output_tokens"),
         "totalTokens": usage.get("total_tokens"),
         "reasoningTokens": output.get("reasoning"),
-        "cachedInputTokens": input.get("cache_read"),
-        "cacheWriteInputTokens": input.get("cache_creation"),
+        "cachedInputTokens": _sum_of(input, "cache_read"),
+        "cacheWriteInputTokens": _sum_of(input, "cache_creation", "_5m_input_tokens", "_1h_input_tokens"),
     }
     return without_none(tokens)
+
+
+def _sum_of(details: JsonObject, *suffixes: str) -> int | None:
+    """Adds up one kind of tokens. LangChain divides it by OpenAI's service tier, and by Anthropic's cache lifetime."""
+    counts = [count for name, count in details.items() if name.endswith(suffixes) and isinstance(count, int)]
+    return sum(counts) if counts else None
 
 
 def _first_message(response: LLMResult | None) -> Any:
