@@ -252,21 +252,28 @@ it("sync lists a user's runs and follows them without a gap, with a filter and w
 it("statistics have intervals and groups, with the ids of the program", async () => {
   const ofTenant = client({ tenant: "counted" });
   class CardDeclined extends Error {}
-  const fails = async (run) => {
-    await run.defer("save", {}, { agent: "nobody" });
-    await run.step("order", () => run.step("charge", () => Promise.reject(new CardDeclined("no"))));
-  };
-  const { runId, done } = await ofTenant.record(fails, { metadata: { customer: "ana" } });
+  const metadata = { customer: "ana" };
+  const { runId, done } = await ofTenant.record(
+    async (run) => {
+      await run.defer("save", {}, { agent: "nobody" });
+      await run.step("order", () => run.step("charge", () => Promise.reject(new CardDeclined("no"))));
+    },
+    { metadata },
+  );
   await done;
   const { groups, intervals } = await ofTenant.stats({ by: "cause", interval: "hour", timeZone: "Asia/Kolkata" });
   assert.deepEqual(
-    groups.map(({ value, exception, example }) => [value, exception, example.runId, example.step]),
+    groups?.map(({ value, exception, example }) => [value, exception, example?.runId, example?.step]),
     [["agent_failed", "CardDeclined", runId, "order#1"]],
   );
-  assert.equal(new Date(intervals[0].start).getUTCMinutes(), 30);
-  const count = async (options) =>
-    Object.values((await ofTenant.stats({ metadata: { customer: "ana" }, ...options })).runs).reduce((a, b) => a + b);
-  assert.deepEqual([await count(), await count({ inheritMetadata: true })], [1, 2]);
+  assert.equal(new Date(intervals?.[0].start ?? 0).getUTCMinutes(), 30);
+  for (const inheritMetadata of [false, true]) {
+    const { runs } = await ofTenant.stats({ metadata, inheritMetadata });
+    assert.equal(
+      Object.values(runs).reduce((a, b) => a + b),
+      inheritMetadata ? 2 : 1,
+    );
+  }
 });
 
 it("threads are listed without those of children", async () => {
