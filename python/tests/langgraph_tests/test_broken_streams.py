@@ -196,12 +196,13 @@ async def test_an_attachment_stays_if_only_a_request_without_it_fails(stage: Sta
 
 async def test_a_reply_may_name_the_url_of_a_rejected_attachment(stage: Stage) -> None:
     fetch = {"type": "server_tool_use", "id": "1", "name": "web_fetch", "input": {"url": "http://127.0.0.1/BROKEN.pdf"}}
+    fetched = {"type": "web_fetch_tool_result", "tool_use_id": "1", "content": {}}
     seen = []
 
     async def ask(state: MessagesState) -> Any:
         seen[:] = [message.content for message in state["messages"]]
         await Provider().model().ainvoke(state["messages"][-1:])
-        return {"messages": [AIMessage([fetch, {"type": "text", "text": "Found"}])]}
+        return {"messages": [AIMessage([fetch, fetched, {"type": "text", "text": "Found"}])]}
 
     agent = runs(StateGraph(MessagesState).add_node("ask", ask).add_edge(START, "ask").compile())
     await stage.turn(agent, "Find it")

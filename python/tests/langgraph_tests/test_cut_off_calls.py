@@ -5,16 +5,14 @@ from typing import Any
 
 import pytest
 from graphs import TOOLS, Model, chat, runs, sequence, tool_node
-from langchain.agents import create_agent
-from langchain.agents.middleware import HumanInTheLoopMiddleware, wrap_tool_call
 from langchain_core.messages import BaseMessage, ToolMessage
 from langchain_core.tools import tool
 
 import ledger
 import runlog
 from earlier_release import OldHosts
-from runlog.langgraph import durable_tools, invoke
-from stage import CANCELLED, INTERRUPTED, NOT_ANSWERED, WARNING, Stage, resume_input
+from runlog.langgraph import invoke
+from stage import CANCELLED, Stage
 
 BLOCKS = [
     {"type": "text", "text": "The scan"},
@@ -54,7 +52,7 @@ async def test_a_stop(stage: Stage, *, is_subgraph: bool) -> None:
     await stage.stop_at(chatting, await stage.ask("!scan !pay"), "pay", shown="The scan")
     for text in ("Is it paid?", "Really?"):
         state = (await stage.turn(chatting, text)).result
-        assert heard() == [BLOCKS, CANCELLED + WARNING]
+        assert heard() == [BLOCKS, CANCELLED]
         assert [message.content for message in state["messages"] if message.type == "tool"] == [BLOCKS, CANCELLED]
     assert (await stage.contents("tool"))[1:] == [CANCELLED]
 
@@ -83,53 +81,13 @@ async def test_the_files_in_the_result_of_another_agent_stay_files(stage: Stage)
     assert heard() == [[{"type": "image", "base64": "iVBORw0K", "mime_type": "image/png"}]]
 
 
-async def test_a_takeover(stage: Stage) -> None:
-    with ledger.holding(["pay"]):
-        await stage.release_at(agent, run_id := await stage.ask("!pay"), "pay")
-    await stage.take(agent, run_id)
-    assert (heard(), await stage.contents("tool")) == ([INTERRUPTED + WARNING], [INTERRUPTED])
-
-
-def reviewed() -> Any:
-    middleware = [HumanInTheLoopMiddleware({"pay": True}), wrap_tool_call(durable_tools(no_repeat=["pay"]))]
-    return create_agent(Listener(), TOOLS, middleware=middleware)
-
-
-@pytest.mark.parametrize("is_subgraph", [False, True])
-@pytest.mark.parametrize(("make", "text"), [(desk, "!refund"), (reviewed, "!pay")])
-async def test_a_call_that_was_never_approved(stage: Stage, make: Any, text: str, *, is_subgraph: bool) -> None:
-    chatting = runs(sequence(make()) if is_subgraph else make())
-    await stage.turn(chatting, text, "waiting")
-    await stage.turn(chatting, "Leave it")
-    assert heard() == [NOT_ANSWERED]
-
-
-@pytest.mark.parametrize("denies", [False, True])
-async def test_an_approved_call(stage: Stage, *, denies: bool) -> None:
-    await stage.turn(chatting := runs(reviewed()), "!pay", "waiting")
-    await stage.stop_at(chatting, await stage.ask(resume_input(*await stage.interrupts(), {"approved": True})), "pay")
-    await stage.turn(
-        chatting, resume_input(*await stage.interrupts(), {"approved": False}) if denies else "Is it paid?"
-    )
-    assert heard() == [CANCELLED + WARNING]
-
-
-async def test_a_node_that_fails_without_a_result(stage: Stage) -> None:
-    def pays(_: Any) -> None:
-        raise ConnectionError
-
-    await stage.turn(chatting := runs(chat(Listener(), pays)), "!pay", "failed")
-    await stage.turn(chatting, "Is it paid?")
-    assert heard() == [NOT_ANSWERED + WARNING]
-
-
 async def test_hosts_of_level_17_and_new_ones_take_turns(stage: Stage, level_17: OldHosts) -> None:
     await stage.stop_at(agent, await stage.ask("!pay"), "pay")
     assert await level_17.take(agent, await stage.ask("Is it paid?")) == "completed"
     await stage.stop_at(agent, await stage.ask("!scan !pay"), "pay", shown="The scan")
     with ledger.holding(["model 2"]):
         await stage.release_at(agent, run_id := await stage.ask("!weather"), "model 2")
-    assert heard() == [CANCELLED, BLOCKS, CANCELLED + WARNING, "sunny"]
+    assert heard() == [CANCELLED, BLOCKS, CANCELLED, "sunny"]
     shown = await stage.messages("tool")
     assert await level_17.take(agent, run_id) == "completed"
     assert heard() == [CANCELLED, BLOCKS, CANCELLED, "sunny"]

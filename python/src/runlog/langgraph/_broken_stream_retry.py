@@ -5,8 +5,7 @@ provider's client would retry a request whose connection breaks. To keep that be
 a stream. LangChain has no hook for this, so this module patches its chat models.
 
 The patch changes only the calls that have the callback handler `StreamEndCheck`, so none outside a run. That handler
-also turns a stream that ends early into an error, which causes the same retry. These calls also get their own copy of
-the prompt (see `_prompt_copy`).
+also turns a stream that ends early into an error, which causes the same retry.
 
 In this module, `run_id` is LangChain's id of one model call, and not the id of a run of runlog.
 """
@@ -21,7 +20,6 @@ from langchain_core.outputs import ChatGenerationChunk, ChatResult
 from .._breaks import is_broken_stream
 from ._callback_handler_group import handlers_in
 from ._private_api import extend_model_calls, without_stream
-from ._prompt_copy import copy_for_model
 from ._stream_end_detection import StreamProgress
 from ._transcript._live_events import LiveEvents
 
@@ -29,8 +27,7 @@ from ._transcript._live_events import LiveEvents
 def _with_retry(generate: Any) -> Any:
     """Decorates the synchronous method of a chat model with the retry."""
 
-    def generate_or_retry(model: BaseChatModel, messages: Any, *arguments: Any, **options: Any) -> Any:
-        arguments = (_prompt_for(messages, options), *arguments)
+    def generate_or_retry(model: BaseChatModel, *arguments: Any, **options: Any) -> Any:
         try:
             return generate(model, *arguments, **options)
         except Exception as error:
@@ -43,8 +40,7 @@ def _with_retry(generate: Any) -> Any:
 def _with_async_retry(generate: Any) -> Any:
     """Decorates the async method of a chat model with the retry."""
 
-    async def generate_or_retry(model: BaseChatModel, messages: Any, *arguments: Any, **options: Any) -> Any:
-        arguments = (_prompt_for(messages, options), *arguments)
+    async def generate_or_retry(model: BaseChatModel, *arguments: Any, **options: Any) -> Any:
         try:
             return await generate(model, *arguments, **options)
         except Exception as error:
@@ -52,11 +48,6 @@ def _with_async_retry(generate: Any) -> Any:
         return retry.publish(await generate(model, *arguments, **retry.options))
 
     return generate_or_retry
-
-
-def _prompt_for(messages: Any, options: dict[str, Any]) -> Any:
-    is_in_run = handlers_in(options.get("run_manager"), StreamEndCheck)
-    return copy_for_model(messages) if is_in_run else messages
 
 
 class _RetryWithoutStream:

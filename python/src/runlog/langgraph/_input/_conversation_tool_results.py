@@ -16,7 +16,6 @@ from ..._events import as_text, dicts_in
 from ..._prompt_sanitizing import MISSING_RESULT
 from ..._result_parts import is_block, result_content
 from ..._tool_call_ids import logged_id
-from .._prompt_copy import mark_as_cut_off
 from ._user_message_content import blocks_of
 
 
@@ -45,15 +44,10 @@ def result_for(call_id: str | None, conversation: Sequence[JsonObject], otherwis
     """Returns the conversation's result for the newest call with an id, or else an error with the text `otherwise`."""
     for message in reversed(conversation):
         if message["role"] == "tool" and is_same_call_id(message["toolCallId"], call_id):
-            return _marked(ToolMessage(_content_of(message["content"]), tool_call_id=call_id))
+            return ToolMessage(_content_of(message["content"]), tool_call_id=call_id)
         if any(is_same_call_id(call["id"], call_id) for call in message.get("toolCalls", ())):
             break  # this is the call itself, so older results with that id belong to other calls
-    return _marked(ToolMessage(otherwise, tool_call_id=call_id, status="error"))
-
-
-def _marked(result: ToolMessage) -> ToolMessage:
-    """`MISSING_RESULT` also closes calls that were never approved, so `publish_missing_results` decides about it."""
-    return result if result.content == MISSING_RESULT else mark_as_cut_off(result)
+    return ToolMessage(otherwise, tool_call_id=call_id, status="error")
 
 
 def _content_of(content: Any) -> Any:

@@ -18,7 +18,6 @@ from ..._prompt_sanitizing import MISSING_RESULT
 from ..._steps._execution import Execution
 from ..._tool_call_ids import logged_id
 from .._namespaces import OUTERMOST
-from .._prompt_copy import mark_as_cut_off
 from .._resume._reopened_interrupts import ReopenedInterrupts
 from .._resume._tool_rerun_rules import StartedCall
 from .._state._checkpointer import Saver
@@ -33,7 +32,7 @@ async def publish_missing_results(saver: Saver, results: list[ToolMessage]) -> N
     """Publishes those of the results for open calls that readers lack.
 
     It also changes `results` in place. An outdated result (see `_is_outdated`) becomes the error "interrupted". One
-    with files gets the blocks that its tool has returned. A call that may have run is marked as cut off.
+    with files gets the blocks that its tool has returned.
     """
     execution = saver.store.execution
     # A run can resume an interrupt, start tools, and fail. These are the calls of such runs that the graph has no
@@ -45,12 +44,9 @@ async def publish_missing_results(saver: Saver, results: list[ToolMessage]) -> N
         call_id = logged_id(result.tool_call_id)
         if _is_outdated(result, started_after_decision.get(call_id)):
             result.content, result.status = INTERRUPTED, "error"
-            mark_as_cut_off(result)
         elif result.content != MISSING_RESULT:
             _restore_blocks(saver, result)
             continue  # this result comes from the conversation, so readers have it
-        elif not _has_last_run_paused(saver.store):  # otherwise the call has waited for its approval
-            mark_as_cut_off(result)
         # Readers must not get a result without its call. They lack the calls of a model with the tag `nostream`.
         is_call_published = any(is_same_call_id(call["id"], call_id) for call in published_calls)
         if is_call_published and not execution.has_result_by_call_id.get(call_id):
@@ -108,13 +104,6 @@ def _restore_blocks(saver: Saver, result: ToolMessage) -> None:
         if isinstance(parts, list) and blocks_of(parts) == result.content:
             result.content = returned.content
             return
-
-
-def _has_last_run_paused(store: StateStore) -> bool:
-    thread_id, last_run = store.execution.held_run.thread_id, _run_before_retries(store)
-    return any(
-        store.state.paused_in[thread_id, namespace] == last_run for namespace, _ in store.state.paused(thread_id)
-    )
 
 
 def _is_outdated(result: ToolMessage, started: StartedCall | None) -> bool:

@@ -18,7 +18,6 @@ from ..._events import CANCELLED, INTERRUPTED
 from ..._tool_call_ids import logged_id
 from .._input._conversation_tool_results import result_for
 from .._message_lookup import call_ids_in, field_of, messages_in, new_replies, own_result
-from .._prompt_copy import mark_as_cut_off
 from .._state._record_format import Operation
 
 
@@ -33,7 +32,7 @@ def result_of(call_id: str, effect: JsonObject, stored: Any, conversation: list[
         # Readers may have seen this call as cancelled, and the model gets the same text. INTERRUPTED is the fallback.
         cancelled = result_for(call_id, conversation, INTERRUPTED).content == CANCELLED
         content = effect["error"] or (CANCELLED if cancelled else INTERRUPTED)
-        stored = mark_as_cut_off(ToolMessage(content, tool_call_id=call_id, status="error"))
+        stored = ToolMessage(content, tool_call_id=call_id, status="error")
     if message := own_result(stored, call_id):
         message.id, message.tool_call_id = message_id_of(call_id, effect), call_id
     return stored
@@ -41,7 +40,7 @@ def result_of(call_id: str, effect: JsonObject, stored: Any, conversation: list[
 
 def overwrite(rejection: BaseMessage | JsonObject, result: ToolMessage) -> None:
     """Replaces a node's rejection of a tool call with the real result, in place: the graph has the object already."""
-    for name in ("id", "content", "status", "artifact", "response_metadata"):
+    for name in ("id", "content", "status", "artifact"):
         if isinstance(rejection, dict):
             rejection[name] = getattr(result, name)
         else:

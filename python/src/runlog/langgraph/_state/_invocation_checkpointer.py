@@ -21,6 +21,7 @@ from langgraph.checkpoint.base import (
 )
 
 from .._drain import DrainHandler
+from .._input._open_provider_calls import OpenProviderCalls
 from .._input._steering import SteeringMessages
 from .._message_lookup import field_of, messages_in
 from .._namespaces import OUTERMOST, Graph, with_subgraphs
@@ -54,6 +55,7 @@ class InvocationCheckpointer(Saver):
         self._has_cache = any(subgraph.cache is not None for subgraph in graphs)  # a cache hit has no writes
         self._edited: set[str] = set()  # the namespaces whose messages a node has changed in place
         self._invoke_prefix: list[Any] = []  # of each `invoke` operation
+        self._open_calls = OpenProviderCalls()
 
         self.contexts = RuntimeContexts(self, name)
         """Stores and restores what nodes write into LangGraph's runtime context."""
@@ -139,10 +141,11 @@ class InvocationCheckpointer(Saver):
         # Add the messages that no node writes: those that a rollback has taken back, and new ones from the user.
         restored = self._insert_rolled_back(namespace, checkpoint)
         steering_ids = await self._steering.add(namespace, parent_id, checkpoint) if parent_id else []
+        has_removed_calls = self._open_calls.remove(namespace, checkpoint["channel_values"])
 
         # `new_versions` has only the changes that LangGraph knows of.
         changed_channels = {*new_versions, *restored}
-        if steering_ids or namespace in self._edited:
+        if steering_ids or has_removed_calls or namespace in self._edited:
             changed_channels.add("messages")
         self._edited.discard(namespace)
         reused = self._reusable_values(config, changed_channels)
@@ -191,6 +194,8 @@ class InvocationCheckpointer(Saver):
         # Suppose that a node has got a decision, and then failed. The run gives it that decision again. So remove the
         # decision from the writes, or the node would use it for two interrupts.
         writes = [*self.stored.without_new_decisions(id, saved.pending_writes or [])]
+        # An older host can have stored this checkpoint, and then failed because of such a call.
+        self._open_calls.remove(namespace, saved.checkpoint["channel_values"])
         # Record the messages as known to readers, so that they get no events again.
         self._live_events.updates.record_checkpoint(namespace, saved.checkpoint["channel_values"])
         for _, channel, value in writes:

@@ -20,7 +20,6 @@ from langgraph.types import Command
 
 from ..._api_types import JsonObject
 from ..._tool_call_ids import logged_id
-from .._prompt_copy import mark_as_cut_off
 from .._state._graph_state import GraphState
 from ._tool_state_writes import Writes, replay
 
@@ -67,8 +66,7 @@ class DurableCall:
 
     def error(self, content: str) -> ToolMessage:
         tool_call = self.request.tool_call
-        result = ToolMessage(content, tool_call_id=tool_call["id"] or "", name=tool_call["name"], status="error")
-        return mark_as_cut_off(result)
+        return ToolMessage(content, tool_call_id=tool_call["id"] or "", name=tool_call["name"], status="error")
 
 
 class CallKeys:
