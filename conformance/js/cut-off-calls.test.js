@@ -262,12 +262,27 @@ describe("a hook that changes a result in place", { concurrency: 4 }, () => {
 
   it("a callback of the AI SDK comes too late, and causes a warning", async (t) => {
     const warn = t.mock.method(console, "warn", () => {});
-    const options = { onToolExecutionEnd: (/** @type {any} */ { toolOutput }) => mask(toolOutput.output) };
+    /** @type {Record<string, unknown>} */
+    const replacements = { text: "card *", object: { card: "*" }, copied: { card: "1" } };
+    const onToolExecutionEnd = (/** @type {any} */ { toolOutput }) => {
+      if (toolOutput.toolName === "look") mask(toolOutput.output);
+      toolOutput.output = replacements[toolOutput.toolName] ?? toolOutput.output;
+    };
+    const tools = {
+      look: () => ({ card: "1" }),
+      text: () => "card 1",
+      object: () => ({ card: "1" }),
+      copied: () => ({ card: "1" }),
+      kept: () => "card 1",
+      silent: () => {},
+    };
     await new Thread(frameworks["the AI SDK"]).turn({
-      plan: [["look"]],
-      tools: { look: () => ({ card: "1" }) },
-      options,
+      plan: [Object.keys(tools)],
+      tools,
+      options: { onToolExecutionEnd },
     });
-    assert.match(warn.mock.calls.map((call) => call.arguments).join(), /output of the tool look.*inside execute/);
+    const warning = /output of the tool (\w+).*inside execute/;
+    const named = warn.mock.calls.flatMap((call) => warning.exec(call.arguments.join())?.[1] ?? []);
+    assert.deepEqual(named.sort(), ["look", "object", "text"]);
   });
 });

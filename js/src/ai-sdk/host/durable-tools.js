@@ -56,7 +56,7 @@ export function durableTool(loop, name, tool, repeat) {
     // If the approver has edited the call's input, these events write the new input to the log.
     const editEvents = steps.approvedIds.has(toolCallId) ? loop.edits.get(toolCallId) : undefined;
     const outcome = steps.tool(toolCallId, callTool, { ...stepOptions, edit: editEvents, marksCutOff: !isMarked });
-    return outcome.then((output) => loop.outputs.remember(output), rethrow);
+    return outcome.then((output) => loop.outputs.remember(toolCallId, output), rethrow);
   };
   return { ...tool, execute };
 }
