@@ -250,7 +250,7 @@ export class PageClient {
   async stats(options = {}) {
     const { interval, timeZone, by, inheritMetadata: inherits, ...filter } = checkOptions("stats", options);
     const inheritMetadata = flagOf("inheritMetadata", inherits) || undefined;
-    if (interval || by || inheritMetadata) await this._level.need(outcomesLevel, "these statistics", filter.signal);
+    if (interval || by || inheritMetadata) await this._level.need(outcomesLevel, "this option of stats", filter.signal);
     const query = await filterQuery(this.#client, filter, { interval, timeZone, by, inheritMetadata });
     return this._tenant.received(await this._nodes.json(`/v1/stats?${query}`, { signal: filter.signal }));
   }
