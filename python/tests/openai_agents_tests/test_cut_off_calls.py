@@ -65,6 +65,23 @@ async def test_only_the_model_gets_the_warning(stage: Stage) -> None:
     assert WARNING.strip() not in str([filtered, outcome.result.to_input_list()])
 
 
+async def never_ask(*_: Any) -> bool:
+    return False
+
+
+async def test_a_stop_with_functions_that_decide_about_approvals(stage: Stage) -> None:
+    @function_tool(needs_approval=never_ask)
+    async def book() -> str:
+        await ledger.reach("book")
+        return "booked"
+
+    await stage.stop_at(
+        lambda run: invoke(run, assistant(tools=[book, delete])), await stage.ask("!book !delete"), "book"
+    )
+    assert await next_prompt(stage) == [CANCELLED + WARNING, CANCELLED]
+    assert await stage.contents("tool") == [CANCELLED] * 2
+
+
 async def test_a_message_instead_of_an_approval(stage: Stage) -> None:
     await stage.turn(agent, "!refund !delete", "waiting")
     assert await next_prompt(stage) == [NOT_ANSWERED] * 2

@@ -8,11 +8,15 @@ Two kinds of calls are exempt:
 
 - A call that was never approved. Usually the node knows that. But a run can end before it asks for the approval. So the
   field `asks` of a reply says for each of its calls whether it needs one. It has None if a function decides that.
+  After a Stop, the host closes such a call with `notBegun` if its tool has not begun. A failed run can be retried, so
+  its calls stay open, and get the warning. A missing `begin` record proves nothing, because a crash can lose it.
 - A call that an older host has made and closed, so that old chats keep their prompts. Its reply lacks `asks`. If this
   host closes such a call, it marks the result with `warns`.
 """
 
+import asyncio
 from collections.abc import Iterator
+from functools import partial
 from typing import Any, NamedTuple
 
 from agents import FunctionTool
@@ -23,7 +27,7 @@ from .._cluster._history import read_call_outcomes
 from .._decisions import read_decisions
 from .._earlier_turn_records import cache_of
 from .._errors import RunlogError
-from .._events import object_in
+from .._events import CANCELLED, object_in, result_event
 from .._prompt_sanitizing import CUT_OFF_RESULTS, MISSING_RESULT, with_effect_warning
 from .._steps._execution import Execution
 from .._steps._scope import escape_step_name
@@ -43,6 +47,7 @@ class _CutOffCall(NamedTuple):
     """Its id and its output in prompts."""
     is_old: bool
     asks: bool | None
+    has_not_begun: bool = False
 
 
 class CutOffWarnings:
@@ -61,6 +66,8 @@ class CutOffWarnings:
             if call.is_old:
                 self._exempt.add(call.in_prompt)
                 self.expect_old_call(without_suffix(provider_id(call.call)))  # this run can bring its approval
+            elif call.has_not_begun:
+                self._exempt.add(call.in_prompt)
             elif call.asks is not False:
                 self._doubtful.append(call)
 
@@ -84,6 +91,12 @@ class CutOffWarnings:
             self._exempt |= {(call_id, output) for output in CUT_OFF_RESULTS}
         else:
             execution.metadata_if_interrupted[id_in_log] = {METADATA: {"warns": True}}
+
+    def expect_new_calls(self, items: list[JsonObject], asks: list[bool | None]) -> None:
+        """Takes a reply that this host has got from the model. So no other host can have begun its tools."""
+        calls = [item for item in items if item["type"] == "function_call"]
+        if ids := [logged_id(call["call_id"]) for call, ask in zip(calls, asks, strict=True) if ask is None]:
+            self._execution.held_run.stopped.add_done_callback(partial(_close_calls_not_begun, self._execution, ids))
 
     def add_to(self, prompt: Any) -> Any:
         """Returns a copy of a model's input with the warnings."""
@@ -118,6 +131,18 @@ def which_calls_ask(items: list[JsonObject], tools: list[Any]) -> list[bool | No
     return [None if callable(rule) else bool(rule) for rule in of_calls]
 
 
+def _close_calls_not_begun(execution: Execution, call_ids: list[str], stopped: asyncio.Future[RunlogError]) -> None:
+    """After a cancel, gives calls the result that the cluster would give them, with the mark `notBegun`."""
+    if stopped.cancelled() or stopped.result().code != "cancelled":
+        return
+    for call_id in call_ids:
+        is_open = execution.has_result_by_call_id.get(call_id) is False
+        if is_open and call_id not in execution.begun_calls:
+            result = result_event(call_id, CANCELLED, {"interrupted": True, METADATA: {"notBegun": True}})
+            execution.writer.add_after_stop(result)
+            execution.journal.add_events([result])
+
+
 def _is_cut_off(item: Any) -> bool:
     return isinstance(item, dict) and item.get("type") == "function_call_output" and item["output"] in CUT_OFF_RESULTS
 
@@ -133,7 +158,8 @@ def _cut_off_calls_in(messages: list[JsonObject]) -> Iterator[_CutOffCall]:
         asks = layout_in(reply).get("asks")
         in_prompt = item["call_id"], result["content"]
         if isinstance(asks, list) and index < len(asks):
-            yield _CutOffCall(reply["id"], call, in_prompt, is_old=False, asks=asks[index])
+            not_begun = bool(own_metadata(result).get("notBegun"))
+            yield _CutOffCall(reply["id"], call, in_prompt, is_old=False, asks=asks[index], has_not_begun=not_begun)
         else:  # a result with `warns` is from a tool that has begun
             yield _CutOffCall(reply["id"], call, in_prompt, is_old=not own_metadata(result).get("warns"), asks=False)
 

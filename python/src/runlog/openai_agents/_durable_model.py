@@ -74,6 +74,7 @@ class DurableModel(ModelProxy):
             reply["results"] = order
         if asks := which_calls_ask(reply["output"], request.tools):
             reply["asks"] = asks
+            self._invocation.cut_off_warnings.expect_new_calls(reply["output"], asks)
 
         await input_gate.wait()
         if has_output_guardrails and _is_final(reply):
