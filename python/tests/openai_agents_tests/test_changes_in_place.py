@@ -25,6 +25,7 @@ from provider import Provider
 import ledger
 import runlog
 from earlier_release import OldHosts
+from runlog._events import WITHHELD
 from runlog.openai_agents import invoke
 from stage import Stage, resume_input
 
@@ -46,6 +47,18 @@ class Table:
         return f"| {self.iban} |"
 
 
+class Row(dict[str, str]):
+    pass
+
+
+def mask_rows(output: Any, mask: str) -> None:
+    for row in output:
+        if isinstance(row, Account):
+            row.iban = mask
+        elif isinstance(row, Row):
+            row["iban"] = mask
+
+
 KINDS: dict[str, tuple[Any, Any]] = {
     "json": (lambda: {"iban": IBAN}, lambda output, mask: output.update(iban=mask)),
     "dataclass": (lambda: Account(IBAN), lambda output, mask: setattr(output, "iban", mask)),
@@ -54,6 +67,8 @@ KINDS: dict[str, tuple[Any, Any]] = {
         lambda output, mask: output.update(iban=mask),
     ),
     "parts": (lambda: [ToolOutputText(text=IBAN)], lambda output, mask: setattr(output[0], "text", mask)),
+    "large": (lambda: [Account(IBAN) for _ in range(1500)], mask_rows),
+    "subclass": (lambda: [Row(iban=IBAN)], mask_rows),
     "opaque": (lambda: Table(IBAN), lambda output, mask: setattr(output, "iban", mask)),
 }
 
@@ -75,7 +90,11 @@ def bank(kind: str = "json", *, needs_approval: bool = False, **members: Any) ->
         await ledger.reach("judge")
         return ToolGuardrailFunctionOutput.allow()
 
-    functions = [lambda _: ToolGuardrailFunctionOutput.allow(), mask, judge]
+    async def first(_: Any) -> ToolGuardrailFunctionOutput:
+        await ledger.reach("first")
+        return ToolGuardrailFunctionOutput.allow()
+
+    functions = [first, mask, judge]
     guardrails = [ToolOutputGuardrail(function, name="check") for function in functions]
     tool = function_tool(account, tool_output_guardrails=guardrails, needs_approval=needs_approval)
     return assistant(tools=[tool], **members)
@@ -83,6 +102,10 @@ def bank(kind: str = "json", *, needs_approval: bool = False, **members: Any) ->
 
 async def banker(run: runlog.Run) -> None:
     await invoke(run, bank())
+
+
+async def table_banker(run: runlog.Run) -> None:
+    await invoke(run, bank("opaque"))
 
 
 def heard(request: dict[str, Any]) -> list[Any]:
@@ -103,7 +126,7 @@ async def check_next_turn(stage: Stage, agent: Any) -> None:
     assert ledger.entries("account") == ["account"]
 
 
-@pytest.mark.parametrize("point", [None, "judge", "model 2"])
+@pytest.mark.parametrize("point", [None, "first", "judge", "model 2"])
 @pytest.mark.parametrize("kind", [pytest.param("json", marks=pytest.mark.short), *[*KINDS][1:]])
 async def test_a_masked_output_with_a_takeover(stage: Stage, kind: str, point: str | None) -> None:
     agent, run_id = lambda run: invoke(run, bank(kind)), await stage.ask("!account")
@@ -111,8 +134,82 @@ async def test_a_masked_output_with_a_takeover(stage: Stage, kind: str, point: s
         with ledger.holding([point]):
             await stage.release_at(agent, run_id, point)
     await stage.take(agent, run_id)
-    await check_next_turn(stage, agent)
-    assert len(ledger.entries("mask")) == 1
+    if kind == "opaque" and point in ("first", "judge"):
+        await check_withheld(stage, agent)
+    else:
+        await check_next_turn(stage, agent)
+        assert len(ledger.entries("mask")) == 1
+
+
+async def check_withheld(stage: Stage, agent: Any) -> None:
+    await stage.turn(agent, "Thanks")
+    assert all(heard(request) == [WITHHELD] for request in requests()[1:])
+    assert (await stage.contents("tool"))[-1] == WITHHELD
+    assert IBAN not in json.dumps(await stage.messages())
+    assert ledger.entries("account") == ["account"]
+
+
+async def test_an_output_above_the_limit_is_withheld(stage: Stage, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("runlog.openai_agents._tool_output_codec._MAX_CHECKED_BYTES", 0)
+    agent, run_id = lambda run: invoke(run, bank("large")), await stage.ask("!account")
+    for point in ("first", "model 2"):
+        with ledger.holding([point]):
+            await stage.release_at(agent, run_id, point)
+    await stage.take(agent, run_id)
+    await check_withheld(stage, agent)
+
+
+@pytest.mark.parametrize("kind", ["large", "opaque"])
+@pytest.mark.parametrize("reopens", [False, True])
+async def test_a_run_fails_before_the_mask(stage: Stage, kind: str, *, reopens: bool) -> None:
+    def fails(_: Any) -> ToolGuardrailFunctionOutput:
+        raise ConnectionError
+
+    broken, desk = bank(kind, needs_approval=reopens), bank(kind, needs_approval=reopens)
+    broken.tools[0].tool_output_guardrails[0].guardrail_function = fails
+    agent, input = lambda run: invoke(run, desk), "!account"
+    if reopens:
+        await stage.turn(agent, input, "waiting")
+        input = resume_input(*await stage.interrupts(), {"approved": True})
+    failed = await stage.turn(lambda run: invoke(run, broken), input, "failed")
+    await stage.take(agent, await (stage.ask(input) if reopens else stage.log.retry(failed.run_id)))
+    [result] = heard(requests()[-1])
+    assert (WITHHELD if kind == "opaque" else ledger.entries("mask")[0]) in result
+    assert IBAN not in json.dumps([requests(), await stage.messages()])
+    assert ledger.entries("account") == ["account"]
+
+
+async def test_a_reopened_interrupt_keeps_a_text_that_has_passed(stage: Stage) -> None:
+    passes = ToolOutputGuardrail(lambda _: ToolGuardrailFunctionOutput.allow())
+    tool = function_tool(lambda: Table("1"), name_override="read", tool_output_guardrails=[passes], needs_approval=True)
+
+    async def agent(run: runlog.Run, **config: Any) -> None:
+        await invoke(run, assistant(tools=[tool]), run_config=config)
+
+    await stage.turn(agent, "!read", "waiting")
+    approval = resume_input(*await stage.interrupts(), {"approved": True})
+    await stage.turn(lambda run: agent(run, call_model_input_filter=fails_after_a_result), approval, "failed")
+    await stage.turn(agent, approval)
+    assert heard(requests()[-1]) == await stage.contents("tool") == ["| 1 |"]
+
+
+@pytest.mark.parametrize(("output_type", "status"), [(Account, "failed"), (None, "completed")])
+async def test_a_final_output_without_its_types(stage: Stage, output_type: Any, status: str) -> None:
+    async def judge(*_: Any) -> GuardrailFunctionOutput:
+        await ledger.reach("judge")
+        return GuardrailFunctionOutput(None, False)
+
+    desk = assistant(
+        tools=[function_tool(lambda: Table(IBAN), name_override="read")],
+        tool_use_behavior="stop_on_first_tool",
+        output_type=output_type,
+        output_guardrails=[OutputGuardrail(judge)],
+    )
+    run_id = await stage.ask("!read")
+    with ledger.holding(["judge"]):
+        await stage.release_at(lambda run: invoke(run, desk), run_id, "judge")
+    await stage.take(lambda run: invoke(run, desk), run_id, status)
+    assert await stage.contents("tool") == [WITHHELD if output_type else f"| {IBAN} |"]
 
 
 def fails_after_a_result(data: Any) -> Any:
@@ -168,16 +265,17 @@ async def test_an_output_that_can_be_final(stage: Stage) -> None:
     assert mask in outcome.result.final_output
 
 
-async def test_a_tool_of_an_inner_agent(stage: Stage) -> None:
+@pytest.mark.parametrize("point", ["first", "model 2"])
+async def test_a_tool_of_an_inner_agent(stage: Stage, point: str) -> None:
     @function_tool
     async def clerk() -> str:
         return (await Runner.run(bank("opaque"), "!account")).final_output
 
     agent, run_id = lambda run: invoke(run, assistant(tools=[clerk])), await stage.ask("!clerk")
-    with ledger.holding(["model 2"]):
-        await stage.release_at(agent, run_id, "model 2")
+    with ledger.holding([point]):
+        await stage.release_at(agent, run_id, point)
     await stage.take(agent, run_id)
-    assert heard(requests()[-2]) == [f"| {mask} |" for mask in ledger.entries("mask")]
+    assert heard(requests()[-2]) == [WITHHELD if point == "first" else f"| {ledger.entries('mask')[0]} |"]
 
 
 async def test_an_unchanged_output_keeps_its_record(stage: Stage) -> None:
@@ -228,3 +326,12 @@ async def test_a_host_of_level_17_fails_at_a_changed_output(stage: Stage, level_
     await stage.take(banker, await stage.log.retry(run_id))
     assert heard(requests()[-1]) == [str({"iban": ledger.entries("mask")[0]})]
     assert ledger.entries("account") == ["account"]
+
+
+async def test_a_host_of_level_17_replays_a_withheld_output(stage: Stage, level_17: OldHosts) -> None:
+    run_id = await stage.ask("!account")
+    for point in ("first", "model 2"):
+        with ledger.holding([point]):
+            await stage.release_at(table_banker, run_id, point)
+    assert await level_17.take(table_banker, run_id) == "completed"
+    await check_withheld(stage, table_banker)

@@ -34,7 +34,7 @@ class DelayedToolResults:
         self._open_earlier_calls: set[str] = set()
         self._denied_calls: set[str] = set()
         self.passed_earlier: set[str] = set()
-        """The held calls whose guardrails do not run again. `adopt_changed_result` has found what they passed."""
+        """The held calls whose guardrails do not run again. `adopt_passed_result` has found their change."""
         self._publishing = asyncio.Lock()  # a guardrail can still pass a result while another tool fails the run
         execution.held_run.stopped.add_done_callback(self._withhold_after_cancel)
 
@@ -53,21 +53,22 @@ class DelayedToolResults:
         if held := self._held.get(call_id):
             self._held[call_id] = with_change(held, change)
 
-    def adopt_changed_result(self, call_id: str, step_name: str) -> Any:
-        """Returns the output of a held call as its guardrails have changed and passed it in an earlier run, or None."""
+    def adopt_passed_result(self, call_id: str, step_name: str) -> Any:
+        """Returns the output of a held call as its guardrails have passed it in an earlier run, or None."""
         held, tool = self._held.get(call_id), self._execution.journal.earlier_steps.continued_tools.get(step_name)
         if not held or not tool or not tool.outcome:
             return None
         results = (message for message in reversed(self._execution.messages) if message["role"] == "tool")
         result = next((result for result in results if result["toolCallId"] == tool.call_id), None)
-        if not result or result["content"] in (WITHHELD, as_text(held["output"])):
+        if not result or result["content"] == WITHHELD:
             return None
         if object_in(result, "metadata").keys() & {"failed", "denied", "interrupted"}:
             return None
         format = own_metadata(result)
         output = json.loads(result["content"]) if format else result["content"]
-        self.change(call_id, {"output": output, "format": {METADATA: format} if format else {}})
-        self.passed_earlier.add(call_id)
+        if result["content"] != as_text(held["output"]):  # otherwise the guardrails keep their steps, as on older hosts
+            self.change(call_id, {"output": output, "format": {METADATA: format} if format else {}})
+            self.passed_earlier.add(call_id)
         return output
 
     async def release(self, call_id: str, replacement: str | None) -> None:

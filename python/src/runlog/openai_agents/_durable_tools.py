@@ -24,9 +24,9 @@ from ._guardrails import durable_guardrails, durable_output_guardrails
 from ._invoke_state import Invocation
 from ._private_api import sdk_tools, skip_output_schema, validation_changes
 from ._tool_failures import call_tool
-from ._tool_outcome import ToolCallState, with_change
+from ._tool_outcome import Outcome, ToolCallState, with_change
 from ._tool_output_codec import storable
-from ._tool_step_value import read_outcome, store_outcome, value_for_text
+from ._tool_step_value import may_be_checked_as_final_output, read_outcome, store_outcome, value_for_text
 
 # After a tool's own timeout, the SDK cancels it, and would wait forever if it ignores that. So the step times out this
 # many seconds later.
@@ -76,7 +76,8 @@ class _Call:
         self._invocation, self._tool, self._context, self._arguments = invocation, tool, context, arguments
         self._id = invocation.id_of_step(context.tool_call_id)  # the call's id, or its hash if it is too long
         self._step_name = f"tool:{escape_step_name(self._id)}"
-        self._sdk_state = ToolCallState(tool, context)
+        has_guardrails = bool(tool.tool_output_guardrails) or may_be_checked_as_final_output(invocation, tool)
+        self._sdk_state = ToolCallState(tool, context, has_guardrails=has_guardrails)
         self._has_run_here = False
         self._original_output: Any = None  # if the tool has run here, the SDK gets this, and not a copy from JSON
         self._record: JsonObject = {}  # the fields of the step's record
@@ -84,21 +85,28 @@ class _Call:
     async def perform(self) -> Any:
         """Runs or replays the tool's step, and returns the output for the SDK."""
         full_step_name = self._invocation.execution.scopes.upcoming_name(self._invocation.prefix + self._step_name)
+        self._invocation.outputs_without_types.pop(self._context.tool_call_id, None)  # a provider can reuse the id
         value = await self._perform_step()
         # If the step has held the result back from readers, this also passes it to `delayed_events`.
         outcome = read_outcome(self._invocation, self._id, value, self._record)
         # An error text does not match the tool's output schema, so the SDK must not validate it.
         if outcome.get("skipsSchema") or outcome["output"] in (INTERRUPTED, TIMED_OUT):
             skip_output_schema(self._context)
-        if self._has_run_here:
-            return self._original_output
-        if change := recorded_output_change(self._invocation, self._tool, self._context.tool_call_id):
-            outcome = with_change(outcome, change)
-        output = await self._sdk_state.restore(outcome)
-        # After an interrupt has reopened, the guardrails run again. But they cannot mask the mere text of an object.
-        if isinstance(output, str) and (events := self._invocation.delayed_events):
-            changed = events.tool_results.adopt_changed_result(self._id, full_step_name)
-            return output if changed is None else changed
+        return self._original_output if self._has_run_here else await self._restore(outcome, full_step_name)
+
+    async def _restore(self, outcome: Outcome, full_step_name: str) -> Any:
+        """Returns the output of a tool that has run on another host, with the changes of its guardrails so far."""
+        invocation, call_id = self._invocation, self._context.tool_call_id
+        change = recorded_output_change(invocation, self._tool, call_id)
+        output, has_lost_types = await self._sdk_state.restore(with_change(outcome, change) if change else outcome)
+        if not has_lost_types:
+            return output
+        # After an interrupt has reopened, the guardrails run again. An earlier run can show what they have passed.
+        if not change and (events := invocation.delayed_events):
+            passed = events.tool_results.adopt_passed_result(self._id, full_step_name)
+            if passed is not None:
+                return passed
+        invocation.outputs_without_types[call_id] = output
         return output
 
     async def _perform_step(self) -> Any:

@@ -29,7 +29,7 @@ from .._events import object_in, to_text
 from .._steps._execution import Execution
 from .._steps._scope import escape_step_name
 from ._invoke_state import Invocation
-from ._tool_output_codec import encoded, format_of, storable
+from ._tool_output_codec import format_of, storable, types_for_guardrails
 
 # With a change, the verdict is in this field. Hosts that know no changes miss the field `verdict`, and raise. Otherwise
 # they would go on with what the guardrail has masked.
@@ -85,13 +85,13 @@ class ToolSubject:
         self._before = self._as_text()
 
     def change(self) -> JsonObject | None:
-        """If the output has changed, returns its `output` and `object` as in an `Outcome`, and its `format`."""
+        """If the output has changed, returns its `output` and its types as in an `Outcome`, and its `format`."""
         now = self._as_text()
         return None if now == self._before else json.loads(now)
 
     def _as_text(self) -> str:
         json_output = storable(self._tool, self._output)  # this can be the output itself, and so is no snapshot
-        types = {} if repr(json_output) == repr(self._output) else encoded(self._output)
+        types = types_for_guardrails(self._output, json_output)
         return to_text({"output": json_output, "format": format_of(self._output, json_output), **types})
 
 

@@ -2,6 +2,9 @@
 
 The guardrail of an agent gets three arguments: the context, the agent, and its input or final output. That of a tool
 gets one object with the context, and with the `output` if the tool has run.
+
+A new host can have only the text of a tool's output. A guardrail that masks a field would find none there, and allow
+it. So the guardrail does not run. Its step rejects the output as withheld, which later hosts replay.
 """
 
 import copy
@@ -16,6 +19,8 @@ from agents import (
 )
 
 from .._api_types import JsonObject
+from .._errors import RunlogError
+from .._events import WITHHELD
 from .._runtime._threads import in_loop
 from .._runtime._user_functions import await_if_needed
 from ._guardrail_records import AgentSubject, ToolSubject, restore_agent_subject, step_name_of, value_with, verdict_in
@@ -94,7 +99,7 @@ class _Check:
             stored = await self._check()
         else:
             stored = await invocation.step(
-                self._step_name, lambda _: self._check(), label=self._label, context=self._sdk_context.context
+                self._step_name, lambda _: self._attempt(), label=self._label, context=self._sdk_context.context
             )
         change = stored.get("change")
         if change and self._tool and invocation.delayed_events:
@@ -115,8 +120,27 @@ class _Check:
         scopes.next_name(name)  # uses up the 1 in `NAME#1`, so that later calls have the same numbers on all hosts
         return True
 
+    async def _attempt(self) -> JsonObject:
+        """Returns the value of the step. The guardrail runs only if it gets what a tool has returned."""
+        invocation = self._invocation
+        if self._tool and self._sdk_context.tool_call_id in invocation.outputs_without_types:
+            return value_with(ToolGuardrailFunctionOutput.reject_content(WITHHELD).behavior, None)
+        if self._has_final_output_lost_types():  # the guardrail of an agent has no verdict that replaces the output
+            cause = f"The guardrail {self._label} cannot check a tool's output, because this host has only its text."
+            remedy = "Let the tool return data that needs at most 8 MiB."
+            raise invocation.execution.fail(RunlogError("context_lost", f"{cause} {remedy}"))
+        return await self._check()
+
+    def _has_final_output_lost_types(self) -> bool:
+        if not isinstance(self._guardrail, OutputGuardrail):
+            return False
+        _, agent, final_output = self._arguments
+        is_text_anyway = agent.output_type in (None, str)  # the SDK then converts a tool's output
+        outputs = self._invocation.outputs_without_types.values()
+        return not is_text_anyway and any(output is final_output for output in outputs)
+
     async def _check(self) -> JsonObject:
-        """Runs the guardrail, and returns the value of its step."""
+        """Runs the guardrail, and returns its verdict and its change."""
         subject = self._subject()
         output = await self._call_guardrail()
         self._outputs_on_this_host.append(output)

@@ -64,6 +64,8 @@ class Invocation:
     """The replies and results that readers cannot get yet. Readers do not see inner agents, so these have none."""
     calls: list[Any] = field(default_factory=list)
     """The function calls in the newest reply. The model's step sets them, and a handoff finds its call's id here."""
+    outputs_without_types: dict[str, Any] = field(default_factory=dict)
+    """The outputs of which this host has only the JSON or the text, by call id. No guardrail may pass them."""
 
     def __post_init__(self) -> None:
         self.cut_off_warnings = CutOffWarnings(self.execution)

@@ -5,7 +5,7 @@ can pause for an approval.
 """
 
 import copy
-from typing import Any
+from typing import Any, NamedTuple
 
 from agents import FunctionTool, Usage
 from agents.tool_context import ToolContext
@@ -24,13 +24,14 @@ from ._private_api import (
 from ._reply_codec import tokens_of, usage_of
 from ._reply_layout import METADATA
 from ._run_state_codec import Paused, dump_state, load_state
-from ._tool_output_codec import decoded, encoded, for_the_model, format_of, storable
+from ._tool_output_codec import TYPES_LOST, decoded, encoded, for_the_model, format_of, storable, types_for_guardrails
 
 Outcome = JsonObject
 """What a tool call has produced. All fields but `output` are optional.
 
 - `output`: the output as JSON.
 - `object`: the output with its Python types, if JSON loses them.
+- `typesLost`: the output has guardrails, and its `object` cannot be stored.
 - `usage` or `innerUsage`: the tokens of each model request that the tool has made.
 - `paused`: the RunState of the tool's agent, if that agent waits for an approval.
 - `customData`: what the `custom_data_extractor` of an MCP server has returned.
@@ -43,6 +44,14 @@ INNER_USAGE = "innerUsage"
 
 A field `usage` there would be added to the run's total, and the inner model steps have counted these tokens already.
 """
+
+
+class RestoredOutput(NamedTuple):
+    """The output of a tool that has run on another host."""
+
+    value: Any
+    has_lost_types: bool
+    """Whether it is only the JSON or the text of what the tool has returned."""
 
 
 class UsageCounter:
@@ -66,8 +75,8 @@ class UsageCounter:
 class ToolCallState:
     """The part of the SDK's state that belongs to one tool call."""
 
-    def __init__(self, tool: FunctionTool, context: ToolContext[Any]) -> None:
-        self._tool, self._context = tool, context
+    def __init__(self, tool: FunctionTool, context: ToolContext[Any], *, has_guardrails: bool) -> None:
+        self._tool, self._context, self._has_guardrails = tool, context, has_guardrails
         # The SDK's key for the part of its registry that has the results of this run's agents. It is no scope of steps.
         self._scope = tool_state.get_agent_tool_state_scope(context)
 
@@ -89,8 +98,9 @@ class ToolCallState:
             skip_output_schema(self._context)
         if data := custom_data(self._context):
             details["customData"] = data
-        has_lost_types = repr(json_output) != repr(output)
-        if has_lost_types:
+        if self._has_guardrails:
+            details |= types_for_guardrails(output, json_output)
+        elif repr(json_output) != repr(output):
             details |= encoded(output)
         if format := format_of(output, json_output):
             attempt.result_metadata = (attempt.result_metadata or {}) | format
@@ -98,7 +108,7 @@ class ToolCallState:
             details["paused"] = dump_state(paused.to_state())
         return details
 
-    async def restore(self, outcome: Outcome) -> Any:
+    async def restore(self, outcome: Outcome) -> RestoredOutput:
         """Applies a stored outcome to the SDK's state, and returns the tool's output."""
         _add_tokens(self._context.usage, outcome.get(INNER_USAGE) or outcome.get("usage", []))
         set_custom_data(self._context, outcome.get("customData"))
@@ -109,7 +119,9 @@ class ToolCallState:
         json_output = copy.deepcopy(outcome["output"])  # a guardrail can change it in place
         typed_output = decoded(outcome, json_output)
         has_same_text = for_the_model(storable(self._tool, typed_output)) == for_the_model(json_output)
-        return typed_output if has_same_text else json_output
+        if has_same_text and typed_output is not json_output:
+            return RestoredOutput(typed_output, has_lost_types=False)
+        return RestoredOutput(json_output, has_lost_types="object" in outcome or TYPES_LOST in outcome)
 
     def _paused_agent(self) -> Any:
         """Returns the result of the agent that is this tool, if it waits for approvals."""
@@ -133,7 +145,7 @@ def _has_failed(attempt: Attempt) -> bool:
 def with_change(outcome: Outcome, change: JsonObject) -> Outcome:
     """Returns an outcome with the output that a guardrail has made of it. `ToolSubject` describes `change`."""
     metadata = {name: value for name, value in (outcome.get("metadata") or {}).items() if name != METADATA}
-    details = {name: value for name, value in outcome.items() if name != "object"}
+    details = {name: value for name, value in outcome.items() if name not in ("object", TYPES_LOST)}
     return details | change | {"metadata": (metadata | change["format"]) or None}
 
 

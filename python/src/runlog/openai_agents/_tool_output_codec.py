@@ -19,6 +19,11 @@ from ._reply_layout import METADATA
 
 _PARTS = (ToolOutputText, ToolOutputImage, ToolOutputFileContent)
 _MAX_OBJECT_BYTES = 100_000  # the step record also needs room for the tool's changes of the SDK's context object
+# A guardrail needs the object itself. The record then has no result event beside it, and can have 16 MiB.
+_MAX_CHECKED_BYTES = 8 << 20  # for both forms together
+
+TYPES_LOST = "typesLost"
+"""The field that stands instead of `object` if a guardrail needs the object, and it cannot be stored."""
 
 
 def parts_of(output: Any) -> list[Any]:
@@ -55,11 +60,26 @@ def for_the_model(output: Any, **schema: Any) -> Any:
     return ItemHelpers.tool_call_output_item(call, output, **schema)["output"]
 
 
-def encoded(output: Any) -> JsonObject:
+def types_for_guardrails(output: Any, json_output: Any) -> JsonObject:
+    """Returns the fields from which a new host gets the output for its guardrails, or learns that it cannot."""
+    if repr(json_output) == repr(output) and _has_only_json_types(output):
+        return {}
+    room = max(_MAX_CHECKED_BYTES - len(to_bytes(json_output)), _MAX_OBJECT_BYTES)
+    return encoded(output, room) or {TYPES_LOST: True}
+
+
+def _has_only_json_types(value: Any) -> bool:
+    """A subclass of dict prints like a dict, but a guardrail can ask for its class."""
+    if type(value) is dict or type(value) is list:
+        return all(map(_has_only_json_types, value.values() if type(value) is dict else value))
+    return isinstance(value, str | int | float | None)
+
+
+def encoded(output: Any, max_bytes: int = _MAX_OBJECT_BYTES) -> JsonObject:
     """Returns the field `object`, from which a new host makes an output with its types. It is empty if it cannot."""
     try:
         stored = {"object": encode(output)}
-        return stored if len(to_bytes(stored)) <= _MAX_OBJECT_BYTES else {}
+        return stored if len(to_bytes(stored)) <= max_bytes else {}
     except Unstorable:
         return {}
 
