@@ -15,7 +15,6 @@ import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/fsm"
 	"github.com/runlog/runlog/gateway"
-	"github.com/runlog/runlog/internal/prices"
 	"github.com/runlog/runlog/internal/test/await"
 	"github.com/runlog/runlog/raftlog"
 )
@@ -47,19 +46,20 @@ type testNode struct {
 }
 
 // newNode returns a node whose cluster supports the commands of a level.
-func newNode(t testing.TB, level event.Level) *testNode {
+func newNode(t testing.TB, level event.Level, change ...func(*fsm.Config)) *testNode {
 	t.Helper()
-	n := &testNode{Machine: openMachine(t), t: t, now: 1_700_000_000_000, watches: map[event.RunID]int{}}
+	n := &testNode{Machine: openMachine(t, change...), t: t, now: 1_700_000_000_000, watches: map[event.RunID]int{}}
 	n.commit(event.RaiseLevel{Level: level})
 	return n
 }
 
-func openMachine(t testing.TB) *fsm.Machine {
+func openMachine(t testing.TB, change ...func(*fsm.Config)) *fsm.Machine {
 	t.Helper()
-	m, err := fsm.Open(fsm.Config{
-		InMemory: true, FlushTimeout: await.Limit, ScanTime: await.Limit, Fatal: func(err error) { t.Error(err) },
-		Prices: prices.Table{"priced": {Input: new(0.001)}},
-	})
+	cfg := fsm.Config{InMemory: true, FlushTimeout: await.Limit, ScanTime: await.Limit, Fatal: func(err error) { t.Error(err) }}
+	for _, f := range change {
+		f(&cfg)
+	}
+	m, err := fsm.Open(cfg)
 	if err != nil {
 		t.Fatal(err)
 	}

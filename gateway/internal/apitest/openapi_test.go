@@ -196,7 +196,7 @@ func TestOpenAPIConformance(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := &conformance{start(t), router, map[string]bool{}}
+	c := &conformance{serve(t, pricedNode(t)), router, map[string]bool{}}
 	c.service()
 	c.runs()
 	c.events()

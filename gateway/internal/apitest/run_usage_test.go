@@ -11,7 +11,7 @@ import (
 func TestUsageIncludesChildren(t *testing.T) {
 	t.Parallel()
 	root := event.NewAccessKey()
-	h := start(t, secured(root))
+	h := serve(t, pricedNode(t), secured(root))
 	as := []string{"Authorization", "Bearer " + root.Text(), "Run-Epoch", "1"}
 	spend := func(path string, tokens int) {
 		h.must(200, "POST", path+"/events", records(fmt.Sprintf(`{"usage":[{"model":"priced","inputTokens":%d}]}`, tokens)), as...)

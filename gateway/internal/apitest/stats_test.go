@@ -5,7 +5,14 @@ import (
 	"testing"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm"
+	"github.com/runlog/runlog/internal/prices"
 )
+
+// pricedNode returns a node on which an input token of the model "priced" costs a tenth of a cent.
+func pricedNode(t *testing.T) *testNode {
+	return newNode(t, event.LevelCurrent, func(c *fsm.Config) { c.Prices = prices.Table{"priced": {Input: new(0.001)}} })
+}
 
 func TestGroupsShowOnlyWhatTheCredentialMayRead(t *testing.T) {
 	t.Parallel()
@@ -54,7 +61,7 @@ func TestLostRunsHaveACause(t *testing.T) {
 
 func TestReplyWithoutTokensIsNotFree(t *testing.T) {
 	t.Parallel()
-	h := start(t)
+	h := serve(t, pricedNode(t))
 	const unmetered, counted = `"usage":[{"model":"priced"}]}`, `"usage":[{"model":"priced","inputTokens":2}]}`
 	for tenant, record := range map[string]string{
 		"a": `{"step":"model#1","value":"hi",` + unmetered,
