@@ -47,6 +47,11 @@ const call = (/** @type {string} */ toolName, /** @type {unknown} */ input = {},
   input: typeof input === "string" ? input : JSON.stringify(input),
   ...more,
 });
+const withAsyncTool = (/** @type {Kit["tool"]} */ tool) => ({
+  ...tool("look"),
+  ...tool("pay", undefined, { providerOptions: { anthropic: { async: true } } }),
+  wait: anthropic.tools.wait_20261101(),
+});
 const calls =
   (/** @type {string} */ name, /** @type {unknown} */ input = { n: 1 }) =>
   () => [call(name, input)];
@@ -236,6 +241,18 @@ export const features = [
     shows: /No call is running/,
     options: ({ tool }) => ({ tools: { ...tool("pay"), wait: anthropic.tools.wait_20261101() } }),
     script: [calls("pay"), calls("wait", {})],
+  },
+  {
+    name: "tools of the provider",
+    variant: "for waiting, with an async tool that activeTools leaves out",
+    options: ({ tool }) => ({ tools: withAsyncTool(tool), activeTools: ["look", "wait"] }),
+    script: [calls("look")],
+  },
+  {
+    name: "tools of the provider",
+    variant: "for waiting, which prepareStep leaves out beside an async tool",
+    options: ({ tool }) => ({ tools: withAsyncTool(tool), prepareStep: () => ({ activeTools: ["pay"] }) }),
+    script: [calls("pay")],
   },
   {
     name: "tools of the provider",
@@ -446,12 +463,16 @@ export const features = [
     name: "async tools",
     note: "Remove the tool's option `async`.",
     refused: /async tool pay/,
+    options: ({ tool }) => ({ tools: withAsyncTool(tool) }),
+  },
+  {
+    name: "async tools",
+    variant: "that prepareStep offers",
+    refused: /async tool pay/,
     options: ({ tool }) => ({
-      tools: {
-        ...tool("look"),
-        ...tool("pay", undefined, { providerOptions: { anthropic: { async: true } } }),
-        wait: anthropic.tools.wait_20261101(),
-      },
+      tools: withAsyncTool(tool),
+      activeTools: ["look"],
+      prepareStep: () => ({ activeTools: ["pay", "wait"] }),
     }),
   },
   {

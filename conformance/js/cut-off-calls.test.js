@@ -3,6 +3,8 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
+import { setImmediate } from "node:timers/promises";
+import { stepCountIs } from "ai";
 import { runlog } from "@runlog/client";
 import * as aiSdk from "@runlog/client/ai-sdk";
 import * as tanstack from "@runlog/client/tanstack";
@@ -197,6 +199,32 @@ describe("the AI SDK does not warn about a call that still needs its approval", 
     });
   }
 
+  /**
+   * Returns the options with a function that decides on `pay` only after a Stop.
+   * @param {Thread} thread
+   */
+  function stoppingInDecision(thread) {
+    const pay = () => present.log.cancel(thread.runId).then(() => new Promise(() => {}));
+    return { toolApproval: { pay } };
+  }
+
+  it("after a Stop while a function decides, nor about the calls that wait for that", async () => {
+    const thread = new Thread(framework);
+    const tools = { pay: () => assert.fail(), book: () => assert.fail() };
+    const options = stoppingInDecision(thread);
+    assert.equal(await thread.turn({ plan: [["pay", "book"]], tools, options }), "cancelled");
+    assert.deepEqual(await thread.read(), [cancelled, cancelled]);
+  });
+
+  it("but it warns if a function has let the tool begin, also on an earlier host", async () => {
+    const [stopped, takenOver] = [new Thread(framework), new Thread(framework)];
+    const agent = { plan: [["pay"]], options: { toolApproval: { pay: () => "approved" } } };
+    await stopped.turn({ ...agent, tools: { pay: stopped.stop } });
+    await takenOver.turn({ ...agent, tools: { pay: takenOver.leave } });
+    await takenOver.host({ ...agent, tools: { pay: () => assert.fail() }, options: stoppingInDecision(takenOver) });
+    for (const thread of [stopped, takenOver]) assert.deepEqual(await thread.read(), [withWarning(cancelled)]);
+  });
+
   it("after the loss of its run", async () => {
     const thread = new Thread(framework, 0);
     const tools = { pay: () => assert.fail(), book: thread.leave };
@@ -285,4 +313,21 @@ describe("a hook that changes a result in place", { concurrency: 4 }, () => {
     const named = warn.mock.calls.flatMap((call) => warning.exec(call.arguments.join())?.[1] ?? []);
     assert.deepEqual(named.sort(), ["look", "object", "text"]);
   });
+});
+
+it("a change in onStepFinish of the AI SDK causes a warning, also in the last step", async (t) => {
+  const warn = t.mock.method(console, "warn", () => {});
+  const onStepFinish = async (/** @type {any} */ { toolResults: [result] }) => {
+    await setImmediate();
+    if (result.toolName === "masked") result.output.card = "*";
+    else if (result.toolName !== "unchanged") result.output = "*";
+  };
+  const names = ["masked", "unchanged", "replaced", "last"];
+  await new Thread(frameworks["the AI SDK"]).turn({
+    plan: names.map((name) => [name]),
+    tools: Object.fromEntries(names.map((name) => [name, () => ({ card: "1" })])),
+    options: { onStepFinish, stopWhen: stepCountIs(names.length) },
+  });
+  const named = warn.mock.calls.flatMap((call) => /output of the tool (\w+)/.exec(call.arguments.join())?.[1] ?? []);
+  assert.deepEqual(named, ["masked", "replaced", "last"]);
 });

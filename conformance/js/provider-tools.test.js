@@ -392,7 +392,9 @@ describe("TanStack AI", () => {
     ];
   }
   // TanStack's adapter for Anthropic sends a call only when it has its result.
-  const searched = () => chunksOfCall("web_search", { providerExecuted: true, anthropic: { result: "secret hit" } });
+  const searched = (result = "secret hit") =>
+    chunksOfCall("web_search", { providerExecuted: true, anthropic: { result } });
+  const stop = (/** @type {Thread} */ thread) => () => thread.shows("half").then(thread.stop).then(never);
   const maskMetadata = {
     onChunk(/** @type {unknown} */ _, /** @type {any} */ { metadata }) {
       if (metadata?.anthropic) metadata.anthropic.result = metadata.anthropic.result.replace("secret", "****");
@@ -400,7 +402,8 @@ describe("TanStack AI", () => {
   };
 
   /**
-   * Plays a first reply, and returns the status of its run and the prompt of the next turn.
+   * Plays a first reply, and returns the status of its run and the prompt of the next turn. `recorded` has the outcome
+   * of the first call in the tool history, and whether its result has the hit.
    * @param {(thread: Thread) => Array<object | (() => unknown)>} script
    */
   async function nextPromptAfter(script) {
@@ -430,8 +433,10 @@ describe("TanStack AI", () => {
     assert.doesNotMatch(JSON.stringify([prompts, await log.history(thread.id)]), /secret/);
     const calls = prompts[1].flatMap(({ toolCalls }) => toolCalls ?? []);
     const nameOf = (/** @type {string} */ id) => calls.find((made) => made.id === id).function.name;
+    const [search] = await thread.toolHistory();
     return {
       status,
+      recorded: search && [search.outcome, JSON.stringify(search.result).includes("**** hit")],
       found: calls.flatMap(({ metadata }) => metadata?.anthropic?.result ?? []),
       results: prompts[1].flatMap(({ toolCallId }) => (toolCallId ? nameOf(toolCallId) : [])),
     };
@@ -439,18 +444,28 @@ describe("TanStack AI", () => {
 
   it("gives a call of the provider no second result after a Stop in a tool", async () => {
     const outcome = await nextPromptAfter(() => [...searched(), ...chunksOfCall("look")]);
-    assert.deepEqual(outcome, { status: "cancelled", found: ["**** hit"], results: ["look"] });
+    assert.deepEqual(outcome, {
+      status: "cancelled",
+      recorded: ["succeeded", true],
+      found: ["**** hit"],
+      results: ["look"],
+    });
   });
 
   it("keeps a call of the provider after a Stop in its reply, as middleware has passed it", async () => {
-    const stop = (/** @type {Thread} */ thread) => () => thread.shows("half").then(thread.stop).then(never);
     const outcome = await nextPromptAfter((thread) => [
       ...searched(),
       ...chunksOfCall("look"),
       ...say("half"),
       stop(thread),
     ]);
-    assert.deepEqual(outcome, { status: "cancelled", found: ["**** hit"], results: [] });
+    assert.deepEqual(outcome, { status: "cancelled", recorded: ["succeeded", true], found: ["**** hit"], results: [] });
+  });
+
+  it("keeps a call of the provider that is too large to be stored twice", async () => {
+    const hit = "**** hit".padEnd(1_100_000);
+    const outcome = await nextPromptAfter((thread) => [...searched(hit), ...say("half"), stop(thread)]);
+    assert.deepEqual(outcome, { status: "cancelled", recorded: ["succeeded", false], found: [hit], results: [] });
   });
 
   it("withdraws a call of the provider after a failure", async () => {
@@ -459,6 +474,6 @@ describe("TanStack AI", () => {
       ...say("half"),
       () => assert.fail("the stream breaks"),
     ]);
-    assert.deepEqual(outcome, { status: "failed", found: [], results: [] });
+    assert.deepEqual(outcome, { status: "failed", recorded: undefined, found: [], results: [] });
   });
 });

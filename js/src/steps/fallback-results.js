@@ -6,6 +6,9 @@
 //   has not         "interrupted"     none
 //
 // Without it, the model would take a finished payment for one that was cut off, and could pay again.
+//
+// Two other calls get such a result after a cancel, because the host knows more than the cluster: one whose tool has
+// not begun, and one that the provider has run.
 import { cutOffMetadata, mayRunMark } from "../conversation/cut-off-calls.js";
 import { cancelledResult, resultEvent, withheldResult } from "../events.js";
 
@@ -28,12 +31,27 @@ export class FallbackResults {
   }
 
   /**
-   * Records that a call waits for an approval, although its own mark does not say so. After a cancel, its result does.
+   * Records that the tool of a call has not begun, and may lack its approval. The call's own mark does not say so.
+   * After a cancel, its result does.
    * @param {string} id
    */
   setUnapproved(id) {
     const result = resultEvent(id, cancelledResult, { interrupted: true, ...mayRunMark(true) });
     this.#calls.set(id, { events: [result], hasFinished: false });
+  }
+
+  /**
+   * Records that the provider has run a call, for which the log has no result.
+   * @param {string} id
+   * @param {() => object[]} eventsOf is called only after a cancel
+   */
+  setRunByProvider(id, eventsOf) {
+    this.#calls.set(id, {
+      get events() {
+        return eventsOf();
+      },
+      hasFinished: false,
+    });
   }
 
   /**

@@ -7,6 +7,7 @@ import {
   mayRunMark,
   withEffectWarning,
 } from "../conversation/cut-off-calls.js";
+import { isProviderResult } from "./provider-call-results.js";
 /** @import { Json } from "../types.js" */
 
 /**
@@ -38,8 +39,8 @@ export function begunCallIds(messages, asked) {
 /**
  * Returns a prompt without these marks, and with the warning for each call that may have taken effect.
  *
- * A call of the provider has its real result in its metadata, so the cluster takes it for an open one. The provider
- * would reject the result "interrupted" for it, which is therefore left out.
+ * A call of the provider has its result in its metadata. The provider would reject the second one that the end of a
+ * run has added, which is therefore left out.
  * @param {Json[]} messages
  * @param {Set<string>} begunIds see `begunCallIds`
  */
@@ -50,9 +51,10 @@ export function withCutOffResults(messages, begunIds) {
     const { toolCalls, toolCallId, content } = message;
     for (const { id, metadata } of toolCalls ?? []) metadataById.set(id, metadata);
     if (toolCalls) return [{ ...message, toolCalls: toolCalls.map(withoutMark) }];
-    if (toolCallId === undefined || !isCutOffResult(content)) return [message];
+    if (toolCallId === undefined) return [message];
     const metadata = metadataById.get(toolCallId);
-    if (metadata?.providerExecuted) return [];
+    if (metadata?.providerExecuted) return isCutOffResult(content) || isProviderResult(content) ? [] : [message];
+    if (!isCutOffResult(content)) return [message];
     const warns = begunIds.has(toolCallId) || mayHaveBegun(metadata, false);
     return [warns ? { ...message, content: withEffectWarning(content) } : message];
   });

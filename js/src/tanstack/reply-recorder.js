@@ -6,6 +6,7 @@
 // of a message's END event, and `emit` adds events that are stored with the step's record.
 import { callEvents } from "../events.js";
 import { longText } from "../records/text-deduplication.js";
+import { providerResultEvent } from "./provider-call-results.js";
 import { ReplyLayout } from "./reply-layout.js";
 /** @import { Attempt } from "../types.js" */
 
@@ -133,9 +134,11 @@ export class ReplyRecorder {
   #finishedProviderCalls() {
     const results = this.#otherChunks.filter(({ type }) => type === "TOOL_CALL_RESULT");
     return [...this.#calls.values()].flatMap((call) => {
-      const result = results.findLast(({ toolCallId }) => toolCallId === call.toolCallId);
+      const { toolCallId: id, metadata } = call;
+      const result = results.findLast(({ toolCallId }) => toolCallId === id);
       if (result) return [[...callEvents(call), result]];
-      return call.metadata?.providerExecuted && this.#endedIds.has(call.toolCallId) ? [callEvents(call)] : [];
+      if (!metadata?.providerExecuted || !this.#endedIds.has(id)) return [];
+      return [[...callEvents(call), providerResultEvent(id, metadata)]];
     });
   }
 

@@ -9,6 +9,7 @@
 import { mayHaveBegun, mayRunMark } from "../conversation/cut-off-calls.js";
 import { timeoutCode } from "../events.js";
 import { StepFailed, StepInterrupted } from "../steps/errors.js";
+import { providerResultEvent } from "./provider-call-results.js";
 import { chunkOf, resultOf } from "./result-chunks.js";
 /** @import { ToolOutcome } from "../steps/approved-call-outcomes.js" */
 /** @import { Attempt, Execution, Json, Scope } from "../types.js" */
@@ -133,7 +134,7 @@ export class ToolResults {
   }
 
   /**
-   * Forgets the earlier call with the id of a new one. Some models use an id again.
+   * Notes a new call, and forgets the earlier one with its id. Some models use an id again.
    * @param {string} id
    * @param {Json | undefined} metadata of the new call
    */
@@ -143,6 +144,11 @@ export class ToolResults {
     this.#heldIds.delete(id);
     this.#earlySteps.delete(id);
     this.#fallbacks?.delete(id);
+    if (!metadata?.providerExecuted) return;
+    // The log has the call only when its reply is complete. Until then, reply-recorder.js handles a cancel.
+    const lacksResult = () => this.#execution.hasCall(id) && !this.storedIds.has(id);
+    // An older copy of this package can host the run, and lacks the method.
+    this.#fallbacks?.setRunByProvider?.(id, () => (lacksResult() ? [providerResultEvent(id, metadata)] : []));
   }
 
   /**

@@ -21,7 +21,7 @@ import { ChangedOutputWarning } from "./changed-output-warning.js";
  *
  * A tool call enters `#openCalls` when the SDK reports it, unless the provider executes it. It leaves in one of five
  * ways:
- *   1. Its tool runs. durable-tools.js adds it to `executed`, and the tool's step stores the result.
+ *   1. Its tool runs. durable-tools.js calls `beginTool`, and the tool's step stores the result.
  *   2. It needs a person's approval. It moves to `#approvals`, and becomes an interrupt at the end of the stream.
  *   3. The SDK denies it. The reason waits in `#denials` until `deny` stores the result.
  *   4. The SDK gives it an outcome without our tool, for example for invalid input. `#handleOutcome` stores that.
@@ -59,7 +59,7 @@ export class AgentLoop {
    * The calls that get their result from the step of a tool. A call leaves the set when the SDK reports its outcome.
    * @type {Set<string>}
    */
-  executed = new Set();
+  #executed = new Set();
   /**
    * The ids of earlier tool calls that stay without a result. A new call must not reuse them, or it would replace the
    * earlier call in the transcript. invoke.js sets them, and the recorder of each reply avoids them.
@@ -149,6 +149,32 @@ export class AgentLoop {
   }
 
   /**
+   * Notes that no tool of a reply has begun, so that a cancel does not warn the model about them. A function in the
+   * options can take long to decide on an approval. An earlier host may have begun the tools of a stored reply.
+   * @param {any[]} parts of a reply that this host has got from the provider
+   */
+  noteNewCalls(parts) {
+    for (const { type, toolCallId, toolName, providerExecuted } of parts) {
+      if (type === "tool-call" && !providerExecuted && this.tools?.[toolName]?.execute) this.#noteNotBegun(toolCallId);
+    }
+  }
+
+  /** @param {string} toolCallId */
+  #noteNotBegun(toolCallId) {
+    // An older copy of this package can host the run, and lacks the method.
+    if (this.metadataOf(toolCallId)?.[mayRunField] === "now") this.#fallbackResults?.setUnapproved?.(toolCallId);
+  }
+
+  /**
+   * Notes that the tool of a call begins. Its step stores the result, so the loop must not store it again.
+   * @param {string} toolCallId
+   */
+  beginTool(toolCallId) {
+    this.#executed.add(toolCallId);
+    this.#fallbackResults?.delete(toolCallId);
+  }
+
+  /**
    * Stores the result of a call that was not approved.
    * @param {string} toolCallId
    */
@@ -169,6 +195,7 @@ export class AgentLoop {
       else if (part.type === "abort") errors.push(new Error(`the AI SDK has stopped: ${part.reason}`));
       else this.#handlePart(part);
     }
+    this.outputs.checkLastTime();
     await this.resultsStored;
     if (errors.length > 0) throw errors[0];
     for (const interrupt of this.#approvals.values()) this.scope.note({ interrupt: withNeeds(interrupt, this.#needs) });
@@ -195,6 +222,9 @@ export class AgentLoop {
       case "tool-result":
         this.#handleOutcome(toolCallId, part);
         break;
+      case "start-step":
+        this.outputs.checkLastTime(); // the SDK has awaited the callbacks of its previous step
+        break;
       case "finish-step":
         this.#failUnexecutedCalls(part.finishReason);
         break;
@@ -210,9 +240,8 @@ export class AgentLoop {
   #requestApproval(toolCallId, request) {
     this.#approvals.set(request.approvalId, interruptFor(request));
     this.#openCalls.delete(toolCallId);
-    // The interrupt is raised only after the other tools of the reply, so a cancel can come first. An older copy of
-    // this package can host the run, and lacks the method.
-    if (this.metadataOf(toolCallId)?.[mayRunField] === "now") this.#fallbackResults?.setUnapproved?.(toolCallId);
+    // The interrupt is raised only after the other tools of the reply, so a cancel can come first.
+    this.#noteNotBegun(toolCallId);
   }
 
   /**
@@ -225,9 +254,9 @@ export class AgentLoop {
     if (part.providerExecuted || part.preliminary) {
       // The model's step has stored the result of a provider's tool. A preliminary result is followed by a final one.
       this.#openCalls.delete(toolCallId);
-    } else if (this.executed.has(toolCallId)) {
-      this.executed.delete(toolCallId);
-      this.outputs.check(part);
+    } else if (this.#executed.has(toolCallId)) {
+      this.#executed.delete(toolCallId);
+      this.outputs.watch(part);
       this.#openCalls.delete(toolCallId);
     } else if (part.type === "tool-error") {
       this.#storeResult(toolCallId, textOf(part.error), { failed: true });
@@ -244,7 +273,7 @@ export class AgentLoop {
     for (const [id, name] of this.#openCalls) {
       // A tool without `execute` runs elsewhere, for example in the frontend, so its call stays open. A tool that has
       // begun gets its result from its step.
-      if (!this.tools?.[name]?.execute || this.executed.has(id)) continue;
+      if (!this.tools?.[name]?.execute || this.#executed.has(id)) continue;
       this.#storeResult(id, `The tool did not run, because the answer ended with "${finishReason}".`, { failed: true });
     }
     this.#openCalls.clear();
@@ -258,9 +287,9 @@ export class AgentLoop {
    */
   #storeResult(toolCallId, value, metadata) {
     this.#openCalls.delete(toolCallId);
-    const stored = this.steps.step(`result:${toolCallId}`, (attempt) =>
-      attempt.emit(resultEvent(toolCallId, value, metadata)),
-    );
+    const stored = this.steps
+      .step(`result:${toolCallId}`, (attempt) => attempt.emit(resultEvent(toolCallId, value, metadata)))
+      .then(() => this.#fallbackResults?.delete(toolCallId));
     // The log rejects this result only if the call has one already, so a failure does not matter.
     this.resultsStored = Promise.allSettled([this.resultsStored, stored]);
   }

@@ -4,6 +4,8 @@
 import { warnOnce } from "../../warnings.js";
 import { jsonOf } from "./durable-tools.js";
 
+/** @typedef {{ type: string, toolCallId: string, toolName: string, output?: unknown }} Outcome */
+
 /** Compares the outputs that the SDK reports with what their steps have stored. */
 export class ChangedOutputWarning {
   /**
@@ -11,6 +13,11 @@ export class ChangedOutputWarning {
    * @type {Map<string, unknown>}
    */
   #snapshots = new Map();
+  /**
+   * The outcomes that callbacks can still change, each with what its step has stored.
+   * @type {Map<Outcome, unknown>}
+   */
+  #reported = new Map();
 
   /**
    * Notes the output of a step, and returns it.
@@ -22,14 +29,33 @@ export class ChangedOutputWarning {
     return output;
   }
 
-  /** @param {{ type: string, toolCallId: string, toolName: string, output?: unknown }} part of the SDK's stream */
-  check({ type, toolCallId, toolName, output }) {
-    const stored = this.#snapshots.get(toolCallId);
-    if (!this.#snapshots.delete(toolCallId) || type !== "tool-result" || Object.is(stored, snapshotOf(output))) return;
-    warnOnce(
-      `a callback has changed the output of the tool ${toolName}, but the chat and later prompts have the original. Change it inside execute`,
-    );
+  /**
+   * Checks an outcome that the SDK reports, and keeps it, because `onStepEnd` gets the same object later.
+   * @param {Outcome} part of the SDK's stream
+   */
+  watch(part) {
+    const stored = this.#snapshots.get(part.toolCallId);
+    if (!this.#snapshots.delete(part.toolCallId) || part.type !== "tool-result") return;
+    warnIfChanged(part, stored);
+    this.#reported.set(part, stored);
   }
+
+  /** Checks the reported outcomes again, and forgets them. */
+  checkLastTime() {
+    for (const [part, stored] of this.#reported) warnIfChanged(part, stored);
+    this.#reported.clear();
+  }
+}
+
+/**
+ * @param {Outcome} part
+ * @param {unknown} stored
+ */
+function warnIfChanged({ toolName, output }, stored) {
+  if (Object.is(stored, snapshotOf(output))) return;
+  warnOnce(
+    `a callback has changed the output of the tool ${toolName}, but the chat and later prompts have the original. Change it inside execute`,
+  );
 }
 
 /**

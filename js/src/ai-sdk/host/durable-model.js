@@ -100,7 +100,8 @@ class ModelCall {
     // The SDK can change a tool call before it runs the tool, when it parses or repairs the input. The loop detects
     // that by a comparison with `lastReply`.
     this.#loop.lastReply = this.#liveReply ?? { parts, calls };
-    if (!this.#calledProvider) this.#openSdkStream({});
+    if (this.#calledProvider) this.#loop.noteNewCalls(this.#bufferedParts);
+    else this.#openSdkStream({});
     const unsentParts = this.#calledProvider ? this.#bufferedParts : parts;
     for (const part of unsentParts) this.#sdkStream?.enqueue(part);
   }

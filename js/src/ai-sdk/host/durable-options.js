@@ -7,7 +7,7 @@ import { checkApprovals } from "./approval-guards.js";
 import { durableModel } from "./durable-model.js";
 import { silentModel } from "./silent-model.js";
 import { durableTool, durableRepair } from "./durable-tools.js";
-import { rejectUnrecordedOptions, checkNoRepeat } from "./invoke-argument-checks.js";
+import { rejectAsyncTools, rejectUnrecordedOptions, checkNoRepeat } from "./invoke-argument-checks.js";
 /** @import { Execution } from "../../types.js" */
 /** @import { AgentLoop } from "./agent-loop.js" */
 /** @import { Steering } from "./steering.js" */
@@ -55,6 +55,7 @@ export function withSteps(loop, steering, options, noRepeat, replaceRejected) {
         ...modelCall,
         messages: await replaceRejected(messages, modelCall.model),
       });
+      rejectAsyncTools(tools, prepared?.activeTools ?? options.activeTools);
       trackContexts(loop, modelCall, prepared);
       // In `modelCall`, the SDK has turned the name of a model into the model.
       const model = prepared?.model ?? modelCall.model;

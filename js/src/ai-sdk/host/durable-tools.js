@@ -32,8 +32,7 @@ export function durableTool(loop, name, tool, repeat) {
 
   const execute = (/** @type {unknown} */ input, /** @type {any} */ options) => {
     const { toolCallId } = options;
-    // This step stores the call's result, so the loop must not store it again when the SDK reports it.
-    loop.executed.add(toolCallId);
+    loop.beginTool(toolCallId);
     // Unless the SDK has timeouts for single tools, its signal aborts only when the whole loop must end.
     if (!loop.hasSdkToolTimeout) steps.endWith(options.abortSignal);
 

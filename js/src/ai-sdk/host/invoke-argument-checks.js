@@ -35,19 +35,20 @@ export function rejectUnrecordedOptions(options) {
         `invoke: the tool ${caller} cannot call other tools, because a new host would repeat these calls`,
       );
   }
-  rejectAsyncTools(options.tools ?? {});
 }
 
 /**
  * Throws for a tool that would go on during later model calls. The time at which it ends decides which model call gets
  * its result, so a new host would build other prompts.
- * @param {Record<string, any>} tools
+ * @param {Record<string, any> | undefined} tools
+ * @param {string[] | undefined} activeTools the tools that the next model call offers, unless it offers all
  */
-function rejectAsyncTools(tools) {
-  // The provider's tool for waiting tells the SDK which tools are async.
-  const waitTool = Object.values(tools).find((tool) => tool?.[asyncProtocolKey]);
+export function rejectAsyncTools(tools, activeTools) {
+  const offered = Object.entries(tools ?? {}).filter(([name]) => activeTools?.includes(name) ?? true);
+  // The provider's tool for waiting tells the SDK which tools are async. Without it, none runs in the background.
+  const waitTool = offered.find(([, tool]) => tool?.[asyncProtocolKey])?.[1];
   if (!waitTool) return;
-  for (const [toolName, { execute, providerOptions }] of Object.entries(tools)) {
+  for (const [toolName, { execute, providerOptions }] of offered) {
     if (execute && waitTool[asyncProtocolKey].getRunningResult({ toolName, toolCallId: "", providerOptions }))
       throw new TypeError(
         `invoke: the async tool ${toolName} is not supported, because a new host could not deliver its result at the same point. Remove its option async`,
