@@ -17,6 +17,8 @@ type ThreadTally struct {
 	Counted bool
 	// Imported makes the recorded durations count, because the times of the log are those of the import.
 	Imported bool
+	// Settled replaces Tally and Counted for a settled run whose calls are counted already.
+	Settled []SettledCall
 
 	// [Statistics.AddCalls] sets how many calls count in this run, and how many of them have failed.
 	CountedCalls, CountedFailures uint64
@@ -132,7 +134,7 @@ type toolStatistics struct {
 // addThread counts the calls of a thread's runs, which come in the order of their creation.
 func (tools toolCounts) addThread(runs []ThreadTally) {
 	// Most threads need no follower, and its maps would cost more than the rest of their statistics.
-	if !slices.ContainsFunc(runs, func(run ThreadTally) bool { return run.AwaitsLaterRuns() }) {
+	if !slices.ContainsFunc(runs, func(run ThreadTally) bool { return run.Tally != nil && run.AwaitsLaterRuns() }) {
 		for n := range runs {
 			run := &runs[n]
 			for i := 0; run.Counted && i < len(run.Calls); i++ {
@@ -143,7 +145,11 @@ func (tools toolCounts) addThread(runs []ThreadTally) {
 	}
 	var follower callFollower
 	for n, run := range runs {
-		follower.follow(n, run)
+		if run.Tally == nil {
+			follower.followSettled(n, run.Settled)
+		} else {
+			follower.follow(n, run)
+		}
 	}
 	for i, c := range follower.calls {
 		if run := &runs[c.madeIn]; run.Counted {

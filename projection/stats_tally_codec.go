@@ -86,10 +86,18 @@ func (t *Tally) Clone() *Tally {
 	return &c
 }
 
+// CloneCalls is [Tally.Clone] for only what [Statistics.AddCalls] needs.
+func (t *Tally) CloneCalls() *Tally {
+	c := &Tally{Calls: slices.Clone(t.Calls), decisions: t.decisions, end: t.end}
+	c.Late, c.Started = slices.Clone(t.Late), slices.Clone(t.Started)
+	return c
+}
+
 // CountsDecoder reads the counts of many tallies with few allocations. The zero value is ready for use.
 type CountsDecoder struct {
-	tally Tally
-	names map[string]string
+	tally  Tally
+	names  map[string]string
+	recent [32]string // by length. To compare a name costs less than to hash it
 }
 
 // maxDecodedNames limits the names of tools and models that a [CountsDecoder] stores.
@@ -136,8 +144,9 @@ func (d *CountsDecoder) Decode(data []byte) (*Tally, error) {
 
 // intern returns a name as a string. It allocates each name only once.
 func (d *CountsDecoder) intern(b []byte) string {
-	if len(b) == 0 {
-		return ""
+	recent := &d.recent[len(b)%len(d.recent)]
+	if *recent == string(b) {
+		return *recent
 	}
 	name, known := d.names[string(b)]
 	if !known {
@@ -145,5 +154,6 @@ func (d *CountsDecoder) intern(b []byte) string {
 			put(&d.names, name, name) // creates the map if it is nil
 		}
 	}
+	*recent = name
 	return name
 }

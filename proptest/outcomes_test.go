@@ -35,6 +35,7 @@ func TestOutcomesAreWhatHappened(t *testing.T) {
 			deniesNoEffect(tools, written),
 			equal("outcomes of the tool history", outcomesOf(callsIn(tools)), outcomesOf(written.Calls)),
 			countsOutcomesOf(written.Calls, statisticsOf(thread).Tools),
+			countsOutcomesOf(written.Calls, settledApart(talliesOf(thread)).Tools),
 			namesWaitingCalls(tools, prompt.Messages),
 		)
 		if err != nil {
@@ -64,7 +65,27 @@ func outcomesOf(calls []conversation.MadeCall) (outcomes []string) {
 
 // statisticsOf counts the calls of a thread from the stored tallies of its runs.
 func statisticsOf(thread [][]event.Event) event.Stats {
-	var tallies []projection.ThreadTally
+	stats := projection.NewStatistics()
+	stats.AddCalls(talliesOf(thread))
+	return stats.Stats()
+}
+
+// settledApart is statisticsOf as a node computes it: each settled run alone, and then the others.
+func settledApart(tallies []projection.ThreadTally) event.Stats {
+	stats := projection.NewStatistics()
+	for n, run := range tallies {
+		if run.IsSettled() {
+			stats.AddCalls([]projection.ThreadTally{run})
+			tallies[n] = projection.ThreadTally{Settled: run.AppendSettledCalls(nil)}
+		} else {
+			tallies[n].Tally = run.CloneCalls()
+		}
+	}
+	stats.AddCalls(tallies)
+	return stats.Stats()
+}
+
+func talliesOf(thread [][]event.Event) (tallies []projection.ThreadTally) {
 	for n, run := range thread {
 		whole := projection.NewWholeRun(uint64(n+1), math.MaxInt)
 		for _, e := range run {
@@ -76,9 +97,7 @@ func statisticsOf(thread [][]event.Event) event.Stats {
 		}
 		tallies = append(tallies, projection.ThreadTally{Tally: counts, Counted: true})
 	}
-	stats := projection.NewStatistics()
-	stats.AddCalls(tallies)
-	return stats.Stats()
+	return tallies
 }
 
 // countsOutcomesOf checks that the entries of some statistics add up to the calls.

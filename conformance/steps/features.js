@@ -119,7 +119,7 @@ export const features = [
   ["log.thread", "Client.thread", "client.Client.Thread"],
   ["log.history", "Client.history", "client.Client.Branch client.PageQuery"],
   ["log.search", "Client.search", "client.Client.Search event.SearchQuery event.RunFilter"],
-  ["log.stats", "Client.stats", "client.Client.Stats event.RunFilter"],
+  ["log.stats", "Client.stats", "client.Client.StatsBy event.StatsQuery event.RunFilter"],
   [
     "log.threads",
     "Client.threads",

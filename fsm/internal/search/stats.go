@@ -33,7 +33,7 @@ func (f *Finder) StatsBy(ctx context.Context, q event.StatsQuery, may event.Read
 	sc := f.newScan(f.throttle.begin())
 	defer sc.pace.end()
 	c := statsRequest{
-		scan: sc, filter: &q.RunFilter, may: &may, threads: make(map[event.ThreadID][]scannedRun),
+		scan: sc, filter: &q.RunFilter, may: &may, threads: make(map[event.ThreadID]*scannedThread),
 		sum: projection.NewStatistics(), pricing: newPricing(f.settings.Prices), intervals: intervals, groups: newGroups(q.By, sc, allows),
 	}
 	if q.InheritMetadata && !q.Metadata.IsZero() {
@@ -64,8 +64,9 @@ type statsRequest struct {
 	skipped     uint64                      // the runs that were left out, because the archive could not be read
 	withoutHost map[event.WaitReason]uint64 // the open runs that have no host, by the reason
 
-	// threads has the scanned runs of each thread whose first run has not come yet, the newest first.
-	threads map[event.ThreadID][]scannedRun
+	threads map[event.ThreadID]*scannedThread // those whose first run has not come yet
+	spare   []*scannedThread                  // counted ones, whose memory the next threads use
+	tallies []projection.ThreadTally          // a buffer of countThread
 }
 
 func (c *statsRequest) result(stoppedAt *event.Time) event.Stats {

@@ -22,13 +22,20 @@ import (
 // always in the next run.
 const neighbourRuns = 10
 
+// scannedThread is a thread whose calls are not all counted yet.
+type scannedThread struct {
+	id      event.ThreadID
+	runs    []scannedRun             // the newest first
+	settled []projection.SettledCall // the memory for those of its runs
+}
+
 // scannedRun is a run of a thread whose calls are not counted yet.
 type scannedRun struct {
 	number    uint64 // in its thread
 	startedAt event.Time
 	// needsLater says that later runs can have results for its calls, and that the filter can omit them.
 	needsLater bool
-	calls      projection.ThreadTally // its Tally is nil if the run does not matter for any call
+	calls      projection.ThreadTally // its Tally is nil if the run is settled, or does not matter for any call
 	countsIn   subtotals
 }
 
@@ -42,28 +49,48 @@ func mayOmitLaterRuns(filter *event.RunFilter) bool {
 	return filter.Status != "" || filter.Until != nil || filter.Prefix != "" || filter.Agent != "" || !filter.Metadata.IsZero()
 }
 
-// addToThread keeps a run until the calls of its thread are counted.
-func (c *statsRequest) addToThread(ctx context.Context, threadID []byte, r *foundRun, calls projection.ThreadTally, countsIn subtotals) error {
-	later := c.threads[event.ThreadID(threadID)]
-	// Many threads have one run. They need no copy of its tally.
-	if isWhole := calls.Number == 1 && later == nil && !c.needsLaterRuns(r, calls.Tally); isWhole {
-		only := []projection.ThreadTally{calls}
-		c.sum.AddCalls(only)
-		countsIn.addCalls(&only[0])
+// addToThread counts the calls of a run if no other run can change them. It keeps what the other runs of the thread need.
+func (c *statsRequest) addToThread(ctx context.Context, threadID []byte, r *foundRun, calls projection.ThreadTally, countsIn subtotals) (err error) {
+	thread := c.threads[event.ThreadID(threadID)]
+	isOnlyRun, isSettled := calls.Number == 1 && thread == nil && !c.needsLaterRuns(r, calls.Tally), calls.IsSettled()
+	if isOnlyRun || isSettled {
+		alone := []projection.ThreadTally{calls}
+		c.sum.AddCalls(alone)
+		countsIn.addCalls(&alone[0])
+	}
+	if isOnlyRun {
 		return nil
 	}
-	thread := event.ThreadID(threadID)
-	run, err := c.keep(r, calls)
-	if err != nil {
+	if thread == nil {
+		thread = c.addThread(event.ThreadID(threadID))
+	}
+	run := scannedRun{number: calls.Number, startedAt: r.startedAt}
+	if isSettled {
+		first := len(thread.settled)
+		thread.settled = calls.AppendSettledCalls(thread.settled)
+		run.calls.Settled = thread.settled[first:]
+	} else if run, err = c.keep(r, calls); err != nil {
 		return err
 	}
 	run.countsIn = countsIn
-	if run.number > 1 {
-		c.threads[thread] = append(later, run)
+	if thread.runs = append(thread.runs, run); run.number > 1 {
 		return nil
 	}
-	delete(c.threads, thread)
-	return c.countThread(ctx, thread, append(later, run))
+	delete(c.threads, thread.id)
+	c.spare = append(c.spare, thread)
+	return c.countThread(ctx, thread)
+}
+
+func (c *statsRequest) addThread(id event.ThreadID) *scannedThread {
+	var thread *scannedThread
+	if last := len(c.spare) - 1; last >= 0 {
+		thread, c.spare = c.spare[last], c.spare[:last]
+	} else {
+		thread = new(scannedThread)
+	}
+	*thread = scannedThread{id, thread.runs[:0], thread.settled[:0]}
+	c.threads[id] = thread
+	return thread
 }
 
 // needsLaterRuns reports whether the scan can miss a later result for a call of a run. A call with a result runs again only if
@@ -86,40 +113,42 @@ func (c *statsRequest) keep(r *foundRun, calls projection.ThreadTally) (scannedR
 		}
 	}
 	if calls.ConcernsCalls() {
-		run.calls, run.calls.Tally = calls, calls.Clone()
+		run.calls, run.calls.Tally = calls, calls.CloneCalls()
 	}
 	return run, nil
 }
 
 // countRemainingThreads counts the calls of the threads whose first runs the scan has not met.
 func (c *statsRequest) countRemainingThreads(ctx context.Context) error {
-	// Runs of the same time are in the same file of the index, and only a few files are open at once.
-	byTime := func(a, b event.ThreadID) int {
-		return cmp.Compare(c.threads[a][0].startedAt, c.threads[b][0].startedAt)
-	}
-	var needNeighbours []event.ThreadID
-	for thread, runs := range c.threads { // in any order: only sums come of it
-		if slices.ContainsFunc(runs, func(run scannedRun) bool { return run.needsEarlier() || run.needsLater }) {
+	var needNeighbours []*scannedThread
+	for _, thread := range c.threads { // in any order: only sums come of it
+		if slices.ContainsFunc(thread.runs, func(run scannedRun) bool { return run.needsEarlier() || run.needsLater }) {
 			needNeighbours = append(needNeighbours, thread)
-		} else if err := c.countThread(ctx, thread, runs); err != nil {
+		} else if err := c.countThread(ctx, thread); err != nil {
 			return err
 		}
 	}
-	slices.SortFunc(needNeighbours, byTime)
+	// Runs of the same time are in the same file of the index, and only a few files are open at once.
+	slices.SortFunc(needNeighbours, func(a, b *scannedThread) int { return cmp.Compare(a.runs[0].startedAt, b.runs[0].startedAt) })
 	for _, thread := range needNeighbours {
-		if err := c.countThread(ctx, thread, c.threads[thread]); err != nil {
+		if err := c.countThread(ctx, thread); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// countThread counts the calls of a thread. runs are those that the scan has met.
-func (c *statsRequest) countThread(ctx context.Context, thread event.ThreadID, runs []scannedRun) error {
+// countThread counts the remaining calls of a thread.
+func (c *statsRequest) countThread(ctx context.Context, thread *scannedThread) error {
+	runs := thread.runs
+	if !slices.ContainsFunc(runs, func(run scannedRun) bool { return run.calls.Tally != nil }) {
+		return nil
+	}
 	byNumber := func(a, b scannedRun) int { return compareNumber(a, b.number) }
+	slices.Reverse(runs) // nearly always sorts them
 	slices.SortFunc(runs, byNumber)
 	for _, number := range missingNeighbours(runs) {
-		run, exists, err := c.readNeighbour(ctx, thread, number)
+		run, exists, err := c.readNeighbour(ctx, thread.id, number)
 		if err != nil {
 			return err
 		}
@@ -128,15 +157,16 @@ func (c *statsRequest) countThread(ctx context.Context, thread event.ThreadID, r
 		}
 		runs = append(runs, run)
 	}
-	slices.SortFunc(runs, byNumber)
-	runs = slices.DeleteFunc(runs, func(run scannedRun) bool { return run.calls.Tally == nil })
-	tallies := make([]projection.ThreadTally, len(runs))
-	for i := range runs {
-		tallies[i] = runs[i].calls
+	if len(runs) > len(thread.runs) {
+		slices.SortFunc(runs, byNumber)
 	}
-	c.sum.AddCalls(tallies)
+	c.tallies = c.tallies[:0]
 	for i := range runs {
-		runs[i].countsIn.addCalls(&tallies[i])
+		c.tallies = append(c.tallies, runs[i].calls)
+	}
+	c.sum.AddCalls(c.tallies)
+	for i := range runs {
+		runs[i].countsIn.addCalls(&c.tallies[i])
 	}
 	return nil
 }
