@@ -87,6 +87,16 @@ func TestResultForACallOfAnOmittedRunHidesNoFailure(t *testing.T) {
 	h.has(h.get("/v1/stats?since=0&status=completed"), "tools.#.name", `["lookup"]`, "tools.#.failed", "[1]")
 }
 
+func TestRepeatedResultOfASettledRunHidesNoFailure(t *testing.T) {
+	t.Parallel()
+	h := start(t)
+	failure := `{"type":"TOOL_CALL_RESULT","messageId":"f","toolCallId":"c","content":"503","metadata":{"failed":true}}`
+	h.must(200, "POST", "/v1/runs/fails/events", turnIn("t", "", callOf("c", "lookup", "{}"), failure, turnEnds))
+	h.must(200, "POST", "/v1/runs/pays/events", turnIn("t", "", callOf("c", "refund", "{}"), callResult, turnEnds))
+	h.must(200, "POST", "/v1/runs/repeats/events", turnIn("t", "", callResult, turnEnds))
+	h.has(h.get("/v1/stats?since=0"), "tools.#.name", `["lookup","refund"]`, "tools.#.failed", "[1,0]")
+}
+
 func TestListedInterruptsShowTheNewestBranch(t *testing.T) {
 	t.Parallel()
 	h := start(t)
