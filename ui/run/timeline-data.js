@@ -109,14 +109,6 @@ export class Outline {
   }
 
   /**
-   * The epoch that wrote the event at an offset.
-   * @param {number} offset
-   */
-  epochAt(offset) {
-    return this.epochs.findLast((e) => e.startedOffset <= offset);
-  }
-
-  /**
    * What the run waited for after a number of events, if the last one began a wait.
    * @param {number} offset
    */
