@@ -17,7 +17,7 @@ var (
 
 	errForm    = errors.New("must have five fields (minute, hour, day, month, weekday), or be @hourly, @daily, @weekly, @monthly or @every 90s")
 	errDialect = errors.New("has L, W, # or H, which are not supported")
-	errEvery   = errors.New("must have a duration from one second to 400 days after @every, in whole milliseconds, such as 90s, 1h30m or 48h")
+	errEvery   = errors.New("must have a duration in h, m, s or ms after @every, from one second to 9600h and in whole milliseconds, such as 90s, 1h30m, or 24h for one day")
 )
 
 const (

@@ -104,6 +104,12 @@ func TestLatestIsTheLastOfAll(t *testing.T) {
 	}
 }
 
+func TestErrorForDaysShowsHours(t *testing.T) {
+	if _, err := Parse("@every 1d", "UTC", time.Time{}); err == nil || !strings.Contains(err.Error(), "24h for one day") {
+		t.Error(err)
+	}
+}
+
 func TestRefusals(t *testing.T) {
 	now := utc(t, "2027-01-01T00:00:00")
 	for _, expression := range []string{
