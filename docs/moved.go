@@ -1,7 +1,7 @@
 package docs
 
 // Moved maps the address of each removed page to the place that has its content now. A node redirects by it, so that
-// bookmarks and the links in installed alarm rules keep working. testdata/addresses.txt has the published addresses.
+// bookmarks and the links in installed alarm rules keep working. The tests in internal/test/manual list the published addresses.
 var Moved = map[string]string{
 	// Guides for developers.
 	"explanation/restarts.md":                 "explanation/when-a-host-dies.md",

@@ -68,6 +68,7 @@ check_go_tests() { # file
   local folder
   folder=$(dirname "$1")
   [[ $1 != */testdata/* ]] || folder=${1%%/testdata/*}
+  [ "$folder" != docs ] || folder=internal/test/manual
   if grep -qs '^//go:build [^|]*soak' "$1"; then
     no_test "$1" "make soak PACKAGES=./$folder"
   elif ! compgen -G "$folder/*_test.go" >/dev/null; then
@@ -79,6 +80,7 @@ plan_go() { # file
   plan lint_go "$(nearest "$1" '*.go')"
   case $1 in
   conformance/archive/*) plan conformance/run archive ;;
+  docs/*) plan test_go internal/test/manual ;;
   *) plan test_go "$(nearest "$1" '*_test.go')" ;;
   esac
   # The tests of these packages cover the packages below them.
@@ -132,13 +134,13 @@ plan_declarations() { # file
   *.go | docs/openapi.* | docs/reference/*)
     plan go test ./gateway/internal/names
     plan go test ./cmd/runlog -run GeneratedPages
-    plan go test ./docs
+    plan go test ./internal/test/manual
     ;;
   js/*.js | js/*.ts)
     plan test_javascript conformance/js/declarations.test.js
-    plan go test ./docs
+    plan go test ./internal/test/manual
     ;;
-  python/src/*) plan go test ./docs ;;
+  python/src/*) plan go test ./internal/test/manual ;;
   esac
 }
 
@@ -150,11 +152,11 @@ plan_file() {
     check_go_tests "$1"
     ;;
   docs/openapi.*) plan go test ./gateway/internal/apitest -run OpenAPI ;;
-  *.md | docs/*) plan go test ./docs ;;
+  *.md | docs/*) plan go test ./internal/test/manual ;;
   python/requirements/*)
     plan python/check lint
     plan python/check "$(basename "$1" .txt)" pytest --quiet tests/core_tests/test_steps.py
-    plan go test ./docs # the manual names the tested versions
+    plan go test ./internal/test/manual # the manual names the tested versions
     ;;
   *.py | python/*.toml) plan_python "$1" ;;
   ui/*) plan_javascript "$1" page ;;

@@ -1,16 +1,18 @@
-package docs
+package manual
 
 import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/runlog/runlog/docs"
 )
 
 func TestSharedRows(t *testing.T) {
 	t.Parallel()
 	server, own := []string{"server", "URL"}, []string{"limit", "bytes"}
 	runs, threads := []string{"limit", "runs"}, []string{"limit", "threads"}
-	var shared SharedRows
+	var shared docs.SharedRows
 	sections := [][][]string{{server, threads}, {server, threads}, {server, threads}, {server, runs}, {runs}, {own}}
 	for i, rows := range sections {
 		shared.Add(fmt.Sprint(i), rows)

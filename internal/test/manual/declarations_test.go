@@ -1,4 +1,4 @@
-package docs
+package manual
 
 import (
 	"cmp"
@@ -31,7 +31,7 @@ var (
 // javaScriptOptions reads the table by which the package checks its options. The package's tests hold it to the types.
 func javaScriptOptions(t *testing.T) declarations {
 	t.Helper()
-	source := page(t, filepath.Join(root, "js/src/options/option-names.js"))
+	source := file(t, "js/src/options/option-names.js")
 	shared, calls := declarations{}, declarations{}
 	expand := func(list string) (names []string) {
 		for _, item := range jsItem.FindAllString(list, -1) {
@@ -92,9 +92,9 @@ func sourceOf(t *testing.T, pattern string) string {
 		t.Fatal(err)
 	}
 	var source strings.Builder
-	for _, file := range files {
-		if !strings.HasSuffix(file, "_test.go") {
-			source.WriteString(page(t, file))
+	for _, path := range files {
+		if !strings.HasSuffix(path, "_test.go") {
+			source.WriteString(read(t, path))
 		}
 	}
 	return source.String()

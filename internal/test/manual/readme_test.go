@@ -1,13 +1,12 @@
 //go:build e2e
 
-package docs
+package manual
 
 import (
 	"context"
 	"fmt"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"regexp"
 	"strings"
 	"syscall"
@@ -45,7 +44,7 @@ func TestReadmeCurlLines(t *testing.T) {
 // readmeBlock returns the README's only block of code in a language.
 func readmeBlock(t *testing.T, language string) string {
 	t.Helper()
-	blocks := regexp.MustCompile("(?ms)^```"+language+"\n(.*?)^```$").FindAllStringSubmatch(page(t, filepath.Join(root, "README.md")), -1)
+	blocks := regexp.MustCompile("(?ms)^```"+language+"\n(.*?)^```$").FindAllStringSubmatch(file(t, "README.md"), -1)
 	if len(blocks) != 1 {
 		t.Fatalf("the README has %d blocks of %s, want one", len(blocks), language)
 	}

@@ -1,24 +1,26 @@
-package docs
+package manual
 
 import (
 	"strings"
 	"testing"
+
+	"github.com/runlog/runlog/docs"
 )
 
 // Each address that a node has ever served is a page, or leads to a heading of a page with one redirect.
 func TestOldAddresses(t *testing.T) {
 	t.Parallel()
-	for address := range strings.FieldsSeq(page(t, "testdata/addresses.txt")) {
-		if _, err := Pages.ReadFile(address); err == nil {
-			if Moved[address] != "" {
+	for address := range strings.FieldsSeq(read(t, "testdata/addresses.txt")) {
+		if _, err := docs.Pages.ReadFile(address); err == nil {
+			if docs.Moved[address] != "" {
 				t.Errorf("%s exists, but Moved hides it", address)
 			}
 			continue
 		}
-		name, fragment, _ := strings.Cut(Moved[address], "#")
-		text, err := Pages.ReadFile(name)
+		name, fragment, _ := strings.Cut(docs.Moved[address], "#")
+		text, err := docs.Pages.ReadFile(name)
 		if err != nil || fragment != "" && !anchors(string(text))["#"+fragment] {
-			t.Errorf("%s is gone, and Moved leads to %q, which does not exist", address, Moved[address])
+			t.Errorf("%s is gone, and Moved leads to %q, which does not exist", address, docs.Moved[address])
 		}
 	}
 }
@@ -26,7 +28,7 @@ func TestOldAddresses(t *testing.T) {
 // Each anchor of a released page still exists. A line of testdata/anchors.txt has a page and its anchors.
 func TestOldAnchors(t *testing.T) {
 	t.Parallel()
-	for line := range strings.Lines(page(t, "testdata/anchors.txt")) {
+	for line := range strings.Lines(read(t, "testdata/anchors.txt")) {
 		name, fragments, _ := strings.Cut(line, " ")
 		present := anchors(page(t, name))
 		for fragment := range strings.FieldsSeq(fragments) {

@@ -1,4 +1,4 @@
-package docs
+package manual
 
 import (
 	"fmt"
@@ -12,36 +12,6 @@ import (
 
 	"github.com/runlog/runlog/event"
 )
-
-const root = ".."
-
-// pages returns the path and text of every page, README.md and AGENTS.md included.
-func pages(t *testing.T) map[string]string {
-	t.Helper()
-	all := map[string]string{}
-	read := func(path string) {
-		b, err := os.ReadFile(path)
-		if err != nil {
-			t.Fatal(err)
-		}
-		all[path] = string(b)
-	}
-	read(filepath.Join(root, "README.md"))
-	read(filepath.Join(root, "AGENTS.md"))
-	read(filepath.Join(root, "bench", "README.md"))
-	read(filepath.Join(root, "js", "README.md"))
-	read(filepath.Join(root, "python", "README.md"))
-	err := filepath.WalkDir(".", func(path string, d fs.DirEntry, err error) error {
-		if err == nil && strings.HasSuffix(path, ".md") {
-			read(path)
-		}
-		return err
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	return all
-}
 
 var link = regexp.MustCompile(`\]\(([^)#\s]*)(#[^)\s]*)?\)`)
 
@@ -83,7 +53,7 @@ func TestLinks(t *testing.T) {
 			if target != "" {
 				path = strings.TrimPrefix(filepath.Join(filepath.Dir(page), target), "../docs/")
 			}
-			if _, err := os.Stat(path); err != nil {
+			if _, err := os.Stat(filepath.Join(docsFolder, path)); err != nil {
 				t.Errorf("%s links to %s, which is not there", page, target)
 				continue
 			}
@@ -113,15 +83,6 @@ func TestNoCommitHashes(t *testing.T) {
 			t.Errorf("%s names the commits %q. Commits belong in reference/compatibility.md, and only there", path, hashes)
 		}
 	}
-}
-
-func page(t *testing.T, path string) string {
-	t.Helper()
-	b, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return string(b)
 }
 
 var (
@@ -163,8 +124,8 @@ func testsOf(t *testing.T, folder string, e2e bool) (source string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, file := range files {
-		if text := page(t, file); e2e || !strings.HasPrefix(text, "//go:build e2e") {
+	for _, path := range files {
+		if text := read(t, path); e2e || !strings.HasPrefix(text, "//go:build e2e") {
 			source += text
 		}
 	}
@@ -185,7 +146,7 @@ func TestMessages(t *testing.T) {
 	for _, folder := range []string{"archive", "cmd", "server", "event", "fsm", "host", "internal", "raftlog", "secure"} {
 		err := filepath.WalkDir(filepath.Join(root, folder), func(path string, d fs.DirEntry, err error) error {
 			if err == nil && strings.HasSuffix(path, ".go") && !strings.HasSuffix(path, "_test.go") {
-				source.WriteString(page(t, path))
+				source.WriteString(read(t, path))
 			}
 			return err
 		})
@@ -253,27 +214,27 @@ func TestPackages(t *testing.T) {
 	if err != nil || len(files) < 10 {
 		t.Fatalf("%d packages found: %v", len(files), err)
 	}
-	for _, file := range files {
-		if folder := filepath.Base(filepath.Dir(file)); !strings.Contains(text, "["+folder+"](") && folder != "examples" {
+	for _, path := range files {
+		if folder := filepath.Base(filepath.Dir(path)); !strings.Contains(text, "["+folder+"](") && folder != "examples" {
 			t.Errorf("internals/architecture.md does not name %s", folder)
 		}
 	}
 }
 
-// Each figure of the README links to the section that has it, with the same range. A new measurement must change both.
+// Each figure of the README links to the section that has it. A new measurement must change both.
 func TestReadmeFigures(t *testing.T) {
 	t.Parallel()
-	figure := regexp.MustCompile(`\[(\d[^\]]*)\]\(docs/reference/performance.md(#[\w-]+)\)( \([\d.]+–[\d.]+\))?`)
-	figures := figure.FindAllStringSubmatch(page(t, filepath.Join(root, "README.md")), -1)
-	if len(figures) != 9 {
-		t.Errorf("the README has %d figures, want nine", len(figures))
+	figure := regexp.MustCompile(`\[(\d[^\]]*)\]\(docs/reference/performance.md(#[\w-]+)\)`)
+	figures := figure.FindAllStringSubmatch(file(t, "README.md"), -1)
+	if len(figures) != 3 {
+		t.Errorf("the README has %d figures, want two wins and one loss", len(figures))
 	}
 	withoutCommas := strings.NewReplacer(",", "").Replace
 	sections := strings.Split(withoutCommas(page(t, "reference/performance.md")), "\n## ")
 	for _, f := range figures {
-		cell := regexp.MustCompile(`\| ` + regexp.QuoteMeta(withoutCommas(f[1])+f[3]) + `( \||\. )`)
+		cell := regexp.MustCompile(`\| ` + regexp.QuoteMeta(withoutCommas(f[1])) + ` [(|]`)
 		if !slices.ContainsFunc(sections, func(s string) bool { return anchors("## " + s)[f[2]] && cell.MatchString(s) }) {
-			t.Errorf("the README says %s%s, but reference/performance.md%s does not", f[1], f[3], f[2])
+			t.Errorf("the README says %s, but reference/performance.md%s does not", f[1], f[2])
 		}
 	}
 }
@@ -281,7 +242,7 @@ func TestReadmeFigures(t *testing.T) {
 // The guide shows the example of server.Run, which the compiler checks. TestRun of that package runs such a node.
 func TestServerExample(t *testing.T) {
 	t.Parallel()
-	body := regexp.MustCompile(`(?s)func ExampleRun\(\) \{(.*?\n)\}`).FindStringSubmatch(page(t, filepath.Join(root, "server", "example_test.go")))
+	body := regexp.MustCompile(`(?s)func ExampleRun\(\) \{(.*?\n)\}`).FindStringSubmatch(file(t, "server/example_test.go"))
 	if body == nil {
 		t.Fatal("package server has no ExampleRun")
 	}

@@ -1,4 +1,4 @@
-package docs
+package manual
 
 import (
 	"cmp"
@@ -20,7 +20,7 @@ var (
 func locked(t *testing.T, environment string) map[string]string {
 	t.Helper()
 	versions := map[string]string{}
-	for _, pin := range pinned.FindAllStringSubmatch(page(t, root+"/python/requirements/"+environment+".txt"), -1) {
+	for _, pin := range pinned.FindAllStringSubmatch(file(t, "python/requirements/"+environment+".txt"), -1) {
 		versions[pin[1]] = pin[2]
 	}
 	return versions
@@ -28,7 +28,7 @@ func locked(t *testing.T, environment string) map[string]string {
 
 func TestTestedVersionsAreLocked(t *testing.T) {
 	oldest, newest := locked(t, "oldest"), locked(t, "newest")
-	python := interpreters.FindStringSubmatch(page(t, root+"/python/environment"))
+	python := interpreters.FindStringSubmatch(file(t, "python/environment"))
 	oldest["python"], newest["python"] = python[1], python[2]
 	for name, version := range locked(t, "neighbours") {
 		newest[name] = cmp.Or(newest[name], version)
@@ -44,7 +44,7 @@ func TestTestedVersionsAreLocked(t *testing.T) {
 			t.Errorf("compatibility.md has %s, but the tests use %q and %q", row[0], oldest[name], newest[name])
 		}
 	}
-	sentry := sentryForNode.FindStringSubmatch(page(t, root+"/conformance/js/package.json"))
+	sentry := sentryForNode.FindStringSubmatch(file(t, "conformance/js/package.json"))
 	if !strings.Contains(table, "`@sentry/node` "+sentry[1]) {
 		t.Errorf("compatibility.md does not name @sentry/node %s", sentry[1])
 	}
@@ -52,7 +52,7 @@ func TestTestedVersionsAreLocked(t *testing.T) {
 
 func TestInstallLinesNameTestedVersions(t *testing.T) {
 	newest, all := locked(t, "newest"), pages(t)
-	all["examples/langgraph"] = page(t, root+"/examples/langgraph/README.md")
+	all["examples/langgraph"] = file(t, "examples/langgraph/README.md")
 	named := map[string]bool{}
 	for path, text := range all {
 		for _, pin := range pinned.FindAllStringSubmatch(strings.Join(captures(installLine, text), " "), -1) {
@@ -72,7 +72,7 @@ func TestInstallLinesNameTestedVersions(t *testing.T) {
 func TestAdaptersWarnOutsideTestedVersions(t *testing.T) {
 	oldest, newest := locked(t, "oldest"), locked(t, "newest")
 	for _, adapter := range []string{"langgraph", "openai_agents"} {
-		declared := adapterRange.FindStringSubmatch(page(t, root+"/python/src/runlog/"+adapter+"/_private_api.py"))
+		declared := adapterRange.FindStringSubmatch(file(t, "python/src/runlog/"+adapter+"/_private_api.py"))
 		name, first, last := declared[1], declared[2], declared[3]
 		if !strings.HasPrefix(oldest[name], first+".") || !strings.HasPrefix(newest[name], last+".") {
 			t.Errorf("%s/_private_api.py has %s, but the tests use %s and %s", adapter, declared[0], oldest[name], newest[name])
