@@ -36,6 +36,7 @@ type attribute struct {
 	into   headerField
 	of     *union   // of formObject and formList
 	values []string // of formEnum
+	advice string   // follows the flaw of a missing attribute
 }
 
 // need says what happens if an attribute is absent or null.
@@ -243,16 +244,25 @@ var patchOperation = &union{tag: "op", kinds: map[string][]attribute{
 	"remove": {pPath}, "move": {pFrom, pPath}, "copy": {pFrom, pPath},
 }}
 
+// openAIAdvice names all changes at once, because tool_calls causes no flaw: the client ignores it, and the calls are lost.
+const openAIAdvice = "; for a list in OpenAI's form, give each message an id, rename tool_call_id to toolCallId, and rename tool_calls to toolCalls"
+
+// Attributes of messages that a list in OpenAI's form lacks.
+var (
+	mID     = attribute{name: "id", form: formString, need: required, advice: openAIAdvice}
+	mCallID = attribute{name: "toolCallId", form: formString, need: required, advice: openAIAdvice}
+)
+
 // message is a message in a MESSAGES_SNAPSHOT or in a run's input.
 var message = &union{tag: "role", kinds: map[string][]attribute{
-	"developer": {aID, aText, aName, aEncrypted, aMetadata, aOwner},
-	"system":    {aID, aText, aName, aEncrypted, aMetadata, aOwner},
-	"assistant": {aID, {name: "content", form: formString}, {name: "toolCalls", form: formList, of: toolCall}, aName, aEncrypted, aMetadata, aOwner},
-	"user":      {aID, {name: "content", form: formContent, need: required, of: messagePart}, aName, aEncrypted, aMetadata, aOwner},
-	"tool": {aID, {name: "content", form: formToolOutput, need: required, of: messagePart},
-		{name: "toolCallId", form: formString, need: required}, {name: "error", form: formString}, aEncrypted, aMetadata, aOwner},
-	"reasoning": {aID, aText, aEncrypted, aMetadata, aOwner},
-	"activity": {aID, {name: "activityType", form: formString, need: required},
+	"developer": {mID, aText, aName, aEncrypted, aMetadata, aOwner},
+	"system":    {mID, aText, aName, aEncrypted, aMetadata, aOwner},
+	"assistant": {mID, {name: "content", form: formString}, {name: "toolCalls", form: formList, of: toolCall}, aName, aEncrypted, aMetadata, aOwner},
+	"user":      {mID, {name: "content", form: formContent, need: required, of: messagePart}, aName, aEncrypted, aMetadata, aOwner},
+	"tool": {mID, {name: "content", form: formToolOutput, need: required, of: messagePart},
+		mCallID, {name: "error", form: formString}, aEncrypted, aMetadata, aOwner},
+	"reasoning": {mID, aText, aEncrypted, aMetadata, aOwner},
+	"activity": {mID, {name: "activityType", form: formString, need: required},
 		{name: "content", form: formAnyObject, need: required}, aMetadata, aOwner},
 }}
 

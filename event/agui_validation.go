@@ -158,7 +158,7 @@ func (s *validator) attribute(a *attribute, list []objectField, v byteRange) boo
 	switch {
 	case v.to == 0:
 		if a.need >= required { // required, or present, which also allows null
-			s.reportFlaw("is missing")
+			s.reportFlaw("is missing" + a.advice)
 		}
 	case !s.isNull(v):
 		known = s.value(a, v)

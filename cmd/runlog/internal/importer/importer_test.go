@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -313,5 +314,37 @@ func TestDecisionCountsIfTheInterruptedRunGetsAnotherID(t *testing.T) {
 		if got := s.event("copy-answers", 0); !strings.Contains(got, `"resume":`) || !strings.Contains(got, `"runlog.recordedAskedBy":"asks"`) {
 			s.Error(got)
 		}
+	})
+}
+
+func TestListInTheFormOfOpenAI(t *testing.T) {
+	const calls = `[{"id":"c","type":"function","function":{"name":"f","arguments":"{}"}}]`
+	list := func(firstID, callsField, callIDField string) string {
+		return `[{` + firstID + `"role":"assistant","content":null,"` + callsField + `":` + calls + `},` +
+			`{"id":"b","role":"tool","` + callIDField + `":"c","content":"rain","tool_calls":null}]`
+	}
+	staged(t, func(s *stage) {
+		chat := func(run, messages string) []string {
+			return []string{s.file(run, started(run, `,"input":{"messages":`+messages+`}`), finished)}
+		}
+		for _, files := range [][]string{
+			{s.file("bare", list("", "tool_calls", "tool_call_id"))},
+			chat("without-id", list("", "tool_calls", "tool_call_id")),
+			chat("without-call-id", list(`"id":"a",`, "tool_calls", "tool_call_id")),
+		} {
+			result := must(s.try(s.Context(), "", files...))[0]
+			said := fmt.Sprint(result.Err, result.Notes)
+			for _, change := range []string{"each message an id", "tool_call_id to toolCallId", "tool_calls to toolCalls"} {
+				if !strings.Contains(said, change) {
+					s.Errorf("%s: %q lacks %q", result.File, said, change)
+				}
+			}
+		}
+		s.load("", chat("half", list(`"id":"a",`, "tool_calls", "toolCallId")), "2 half t [its transcript lacks the tool_calls of line 1:")
+		s.load("new-", chat("half", list(`"id":"a",`, "toolCalls", "toolCallId")), "2 new-half new-t []")
+
+		form := regexp.MustCompile(`\[\{.*\}\]`).FindString(chatHint)
+		hinted := s.file("hinted", strings.Replace(form, "[…]", list(`"id":"a",`, "toolCalls", "toolCallId"), 1))
+		s.load("", []string{hinted}, "2 hinted hinted []")
 	})
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/runlog/runlog/client/eventfile"
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/scan"
 )
 
 // recording is one run in a file.
@@ -66,6 +67,33 @@ func (r *recording) walk(strict bool) error {
 		w.Added = w.Added[:0]
 	}
 	return nil
+}
+
+// lineWithIgnoredCalls returns the first line that lists a message with its calls under OpenAI's name, or 0. Such a message is valid
+// AG-UI, but it has no calls.
+func (r *recording) lineWithIgnoredCalls() int {
+	for _, e := range r.events {
+		var list []byte
+		switch e.Header.Type {
+		case event.TypeRunStarted:
+			list = field(field(e.Raw, "input"), "messages")
+		case event.TypeMessagesSnapshot:
+			list = field(e.Raw, "messages")
+		}
+		messages := scan.Elements(list)
+		for message, ok := messages.Next(); ok; message, ok = messages.Next() {
+			if hasElements(field(message, "tool_calls")) && !hasElements(field(message, "toolCalls")) {
+				return e.Line
+			}
+		}
+	}
+	return 0
+}
+
+func hasElements(list []byte) bool {
+	elements := scan.Elements(list)
+	_, ok := elements.Next()
+	return ok
 }
 
 // size returns the number of bytes in the events.

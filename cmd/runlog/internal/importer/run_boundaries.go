@@ -40,7 +40,8 @@ type runExtent struct {
 }
 
 // chatHint is for a file that may be from another program.
-const chatHint = "to bring in a chat, append RUN_STARTED with its messages as the input and RUN_FINISHED in one request"
+const chatHint = `to import a chat, write it as [{"type":"RUN_STARTED","input":{"messages":[…]}},{"type":"RUN_FINISHED"}] ` +
+	"(for a list in OpenAI's form, give each message an id, rename tool_call_id to toolCallId, and rename tool_calls to toolCalls)"
 
 // errNotAGUI is for a file from another program whose objects have a field "type", but none of AG-UI's types.
 var errNotAGUI = errors.New("the file has no AG-UI event, such as RUN_STARTED or TEXT_MESSAGE_CONTENT; " + chatHint)
