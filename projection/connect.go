@@ -18,20 +18,20 @@ func Connect(run event.RunID, thread event.ThreadID, transcript, state Fold, cli
 	t := transcript.(*transcriptFold)
 	var clearing []byte
 	if t.differsInOrder(clientIDs) {
-		clearing = t.conv.clearingSnapshot()
+		clearing = t.conv.clearingSnapshot(t.conv.hasActivity())
 	}
 	return prelude(run, thread, t, state, clearing)
 }
 
 // clearingSnapshot returns a snapshot after which the client has only one message, with the id of the conversation's first one.
-func (c *conversation) clearingSnapshot() []byte {
+func (c *conversation) clearingSnapshot(clientHasActivity bool) []byte {
 	// The message is only a placeholder, which the real snapshot replaces. It is a reasoning message, because the client keeps
 	// all its reasoning if a snapshot has none.
 	m := &message{id: c.firstID(), role: roleReasoning, kind: contentText}
 	b := append(m.appendJSON([]byte(`{"type":"MESSAGES_SNAPSHOT","messages":[`)), ']')
 	// An activity is an AG-UI message that is only for display, such as a plan. The client keeps its activities if a snapshot
 	// has none. This metadata says that the snapshot is complete for all types of activities, so the client drops them.
-	if c.hasActivity() {
+	if clientHasActivity {
 		b = append(b, `,"metadata":{"@ag-ui/client":{"authoritativeActivityTypes":null}}`...)
 	}
 	return append(b, '}')

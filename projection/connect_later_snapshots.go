@@ -28,6 +28,7 @@ func IsSnapshot(raw []byte) bool {
 func (j *Joined) Snapshot(raw []byte, transcript Fold) [][]byte {
 	t := transcript.(*transcriptFold)
 	clientMessages, unnamedBefore := t.visibleMessages(), t.ids.unnamed.listed
+	hadActivity := t.conv.hasActivity() // the snapshot can replace it by another message with its id
 	t.Apply(event.Record{Raw: raw})
 	// Give the event the ids that the client knows. Tell then returns the events to send for it.
 	raw = j.names.Event(raw)
@@ -41,7 +42,8 @@ func (j *Joined) Snapshot(raw []byte, transcript Fold) [][]byte {
 	others := withoutFields(f.raw, "messages")
 	// Open the object again by cutting its closing brace, and add the transcript as "messages".
 	ordered := t.AppendJSON(appendFieldName(others[:len(others)-1], "messages"))
-	return append(j.Tell(t.conv.clearingSnapshot()), j.Tell(append(ordered, '}'))...)
+	clearing := t.conv.clearingSnapshot(hadActivity || t.conv.hasActivity())
+	return append(j.Tell(clearing), j.Tell(append(ordered, '}'))...)
 }
 
 // reorders reports whether a client with these messages would show the transcript in another order. The order is the same only

@@ -87,6 +87,19 @@ test("a client keeps nothing of a first message whose role it does not know", as
   await survive([{ name: "narrator", events }]);
 });
 
+test("a client moves an activity that a snapshot replaces by a later message", async () => {
+  const plan = { id: "a", role: "activity", activityType: "plan", content: {} };
+  const messages = [
+    { id: "q", role: "user", content: "Hello" },
+    { id: "a", role: "assistant", content: "Hi" },
+  ];
+  const events = [
+    { type: "RUN_STARTED", threadId: "t", runId: "r", input: { threadId: "t", runId: "r", messages: [plan] } },
+    { type: "MESSAGES_SNAPSHOT", messages },
+  ];
+  await survive([{ name: "activity", events }]);
+});
+
 // withdrawing makes about half of a run's END events withdraw their message or call.
 function withdrawing({ name, events }, seed) {
   const chosen = (e, i) => /^(TEXT_MESSAGE|REASONING_MESSAGE|TOOL_CALL)_END$/.test(e.type) && (i * 7 + seed) % 5 < 3;
