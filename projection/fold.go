@@ -43,7 +43,7 @@ const (
 	// KindTranscript can.
 	KindLevel15Transcript Kind = 5
 	// KindLevel17Transcript is the same for the rules before [event.LevelOutcomes]: a call that takes the id of an open call
-	// continues that call, even if it is for another tool.
+	// continues that call, even if it is for another tool. The message of an unseen call does not reserve its id.
 	KindLevel17Transcript Kind = 6
 )
 

@@ -3,8 +3,8 @@ package projection
 // The versions of the checkpoints. Raise one if its layout changes, or if any events give another fold than before. Otherwise
 // an upgraded node continues from the old result. TestChangedFoldHasNewVersion checks this.
 const (
-	transcriptVersion = 14
-	toolsVersion      = 14
+	transcriptVersion = 15
+	toolsVersion      = 15
 	stateVersion      = 1
-	outlineVersion    = 10
+	outlineVersion    = 11
 )

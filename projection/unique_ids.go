@@ -42,10 +42,10 @@ type uniqueIDs struct {
 	turn     turnIDs           // the user message and the calls of the current turn
 	level15  bool              // keep the rules of level 15: see [KindLevel15Transcript]
 	level17  bool              // keep those of level 17: see [KindLevel17Transcript]. It is also set with level15
-	// hasDisplaced says that a call has taken the id of an open call of another tool, which the rules of level 17 do not allow.
-	hasDisplaced bool
+	// differsFromLevel17 says that an id was decided by a rule that level 17 lacks.
+	differsFromLevel17 bool
 
-	used   map[uint64]uint64  // by hashed id: the run that first used it. Input messages have a second entry: see [hashOfInput]
+	used   map[uint64]uint64  // by hashed id: the run that first used it. Some have a second entry: see [hashOfInput], [hashOfUnseenCall]
 	reused map[idKey][]string // for an id with several uses: their unique ids, the oldest first
 
 	messages       map[string]*messageUse // what ids refer to in the current run, by [uniqueIDs.useKey]
@@ -147,6 +147,9 @@ func hashID(space idSpace, id string) uint64 {
 // hashOfInput returns a second key in [uniqueIDs.used] for a message that came in a run's input. An input counts as older than
 // its run, so the normal key has the number of the run before. This key has the number of the run itself, for [uniqueIDs.runOf].
 func hashOfInput(id string) uint64 { return hashID(messageIDs, id) + 1 }
+
+// hashOfUnseenCall returns a second key in [uniqueIDs.used] for a call that is known only by its result.
+func hashOfUnseenCall(id string) uint64 { return hashID(callIDs, id) + 1 }
 
 // runOf returns the number of the run that has brought the message with a unique id.
 func (n *uniqueIDs) runOf(uniqueID string) uint64 {
@@ -346,6 +349,9 @@ func (n *uniqueIDs) recordResult(uniqueID string) {
 		}
 		removeAliases(n.aliases, c, n.used[hashID(callIDs, uniqueID)]) // they are only for calls without a result
 	}
+	if !n.isUsed(callIDs, uniqueID) && !n.level17 {
+		put(&n.used, hashOfUnseenCall(uniqueID), n.run)
+	}
 	n.recordAsOlder(callIDs, uniqueID)
 }
 
@@ -370,6 +376,11 @@ func (n *uniqueIDs) owner(parent, id, uniqueCallID string) string {
 	}
 	uniqueID, count := n.allocate(messageIDs, uniqueCallID, 1)
 	// In the lists of a client that has read the plain events, the message has the producer's id of the call.
+	if uniqueCallID != id && !n.isUsed(messageIDs, id) && n.used[hashOfUnseenCall(id)] > 0 {
+		// Such a list can also have the unseen message of the first call with this id. It is as old as that call.
+		put(&n.used, hashID(messageIDs, id), n.used[hashID(callIDs, id)])
+		n.differsFromLevel17 = true
+	}
 	if uniqueCallID != id && n.isUsed(messageIDs, id) && !n.level15 {
 		n.recordReuse(messageIDs, id, uniqueID)
 	}

@@ -82,7 +82,7 @@ func namesOtherTool[Name comparable](a, b Name) bool {
 
 // displace frees the id of a call without a result. That call stays in the conversation as it is.
 func (r *idRewriter) displace(id string) {
-	r.hasDisplaced = true
+	r.differsFromLevel17 = true
 	if c := r.calls[id]; c != nil && !c.hasResult {
 		removeAliases(r.aliases, c, r.used[hashID(callIDs, c.uniqueID)])
 		delete(r.calls, id)
@@ -97,9 +97,11 @@ func previousCall(reused map[idKey][]string, newest string) string {
 	return ""
 }
 
-// HasDisplacedCall reports whether a call of a transcript has taken the id of an open call of another tool. Only then do
-// [KindTranscript] and [KindLevel17Transcript] differ.
-func HasDisplacedCall(transcript Fold) bool { return transcript.(*transcriptFold).ids.hasDisplaced }
+// DiffersFromLevel17 reports whether a [KindTranscript] has used a rule that [KindLevel17Transcript] lacks. Otherwise the two are
+// equal.
+func DiffersFromLevel17(transcript Fold) bool {
+	return transcript.(*transcriptFold).ids.differsFromLevel17
+}
 
 // result replaces the ids of a TOOL_CALL_RESULT, and records that its call has a result.
 func (r *idRewriter) result(f *eventFields) {

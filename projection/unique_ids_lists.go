@@ -186,7 +186,7 @@ func (r *idRewriter) list(raw []byte, snapshot bool) {
 		}
 		if m.resultOf != nil && (snapshot || !m.found) { // an input does not change existing messages
 			r.listResult(m, listedCalls, snapshot, i < beginning)
-		} else if m.resultOf != nil && r.hasDisplaced {
+		} else if m.resultOf != nil && r.differsFromLevel17 {
 			r.repeatResult(m)
 		}
 	}

@@ -90,3 +90,35 @@ func TestResultsForReusedIDs(t *testing.T) {
 		}
 	}
 }
+
+// A run is read without its thread, so it knows the first call "c" only by its result. No call has a parent, so all their
+// messages have the id "c", too.
+func TestSnapshotsWithTheMessageOfAnUnseenCall(t *testing.T) {
+	t.Parallel()
+	const call = `{"id":"c","role":"assistant","toolCalls":[{"id":"c","type":"function","function":{"name":"f","arguments":"%d"}}]}`
+	result := func(n int) string {
+		return fmt.Sprintf(`{"id":"m%d","role":"tool","toolCallId":"c","content":"result %[1]d"}`, n)
+	}
+	run := []string{`{"type":"RUN_STARTED","input":{"messages":[` + result(0) + `]}}`}
+	listed := []string{`{"id":"u","role":"user","content":"go"}`, fmt.Sprintf(call, 0), result(0)}
+	for n := 1; n <= 2; n++ {
+		listed = append(listed, fmt.Sprintf(call, n), result(n))
+		run = append(run, `{"type":"TOOL_CALL_START","toolCallId":"c","toolCallName":"f"}`, `{"type":"TOOL_CALL_END","toolCallId":"c"}`,
+			`{"type":"MESSAGES_SNAPSHOT","messages":[`+strings.Join(listed, ",")+`]}`)
+	}
+	tools, transcript := New(KindTools), New(KindTranscript)
+	for _, raw := range run {
+		tools.Apply(event.Record{Raw: []byte(raw)})
+		transcript.Apply(event.Record{Raw: []byte(raw)})
+	}
+	var calls []struct{ Arguments, Result string }
+	if err := json.Unmarshal(tools.AppendJSON(nil), &calls); err != nil {
+		t.Fatal(err)
+	}
+	if got, want := fmt.Sprint(calls), "[{1 result 1} {2 result 2}]"; got != want {
+		t.Errorf("the calls are %s, want %s", got, want)
+	}
+	if !DiffersFromLevel17(transcript) {
+		t.Error("the hosts of an older run would get the new ids")
+	}
+}

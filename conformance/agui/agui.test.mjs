@@ -157,7 +157,9 @@ test("every prefix of random runs", async (t) => {
   t.diagnostic(`${await comparePrefixes(numbered(seeds, (i) => generate(i, 60)))} prefixes of ${seeds} runs`);
 });
 test("a run in which the client repeats an id", async () => {
-  const events = generate(704, 60);
+  // The second use of "m" gets the id that the third message has.
+  const messages = ["m", "m", "m--2"].map((id, n) => ({ id, role: "user", content: `text ${n}` }));
+  const events = [{ type: "MESSAGES_SNAPSHOT", messages }];
   assert.ok(
     (await prefixes(unique([{ name: "repeats", events }])[0].events)).rows.some((row) =>
       repeatsAnId(JSON.parse(row).messages),

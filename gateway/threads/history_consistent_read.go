@@ -110,7 +110,7 @@ func mayBeDeleted(err error) bool {
 // useIDsOfActiveRun replaces the transcript of t by that of level 17 if the hosts of the active run get that one, and it differs.
 // Their interrupts would otherwise name calls that their messages lack.
 func (r history) useIDsOfActiveRun(ctx context.Context, t *threadRead, head event.RunID) error {
-	if t.ActiveRun == nil || !projection.HasDisplacedCall(t.transcript) {
+	if t.ActiveRun == nil || !projection.DiffersFromLevel17(t.transcript) {
 		return nil
 	}
 	rules, err := hosthistory.RulesOf(ctx, r.runs, r.threads.Roster(), t.ActiveRun)

@@ -156,7 +156,7 @@ func (rd *ProjectionReader) reviewByBothRules(ctx context.Context, runs []*state
 		if err == nil {
 			err = review(transcript)
 		}
-		if err != nil || !projection.HasDisplacedCall(transcript) {
+		if err != nil || !projection.DiffersFromLevel17(transcript) {
 			return err
 		}
 	}

@@ -63,7 +63,7 @@ func RulesOf(ctx context.Context, heads Heads, roster *event.Roster, run *event.
 func Branch(ctx context.Context, branches Branches, id event.RunID, at event.Offset, kind projection.Kind) (branch projection.ThreadFold, release func(), err error) {
 	if kind != projection.KindLevel15Transcript {
 		branch, release, err = branches.BranchTranscript(ctx, id, at)
-		if err != nil || kind == projection.KindTranscript || !projection.HasDisplacedCall(branch.Folds[0]) {
+		if err != nil || kind == projection.KindTranscript || !projection.DiffersFromLevel17(branch.Folds[0]) {
 			return branch, release, err
 		}
 		release()
