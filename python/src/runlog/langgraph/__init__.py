@@ -1,4 +1,77 @@
-"""LangGraph on runlog. Checkpoints are step records, so a new host continues at the last checkpoint."""
+"""LangGraph on runlog. Checkpoints are step records, so a new host continues at the last checkpoint.
+
+`invoke` runs a graph with a checkpointer that writes to the run's log. Callback handlers turn the graph's messages into
+events for *readers*, such as a frontend. `durable_tools` stores each tool's result before the tool's node has ended. So
+a chat exists twice: as the graph's *state*, which the model gets, and as the *conversation*, which readers get.
+
+# Files
+
+Begin with `_invoke.py`, which checks the options, and then read `_invocation.py`. It shows the way of a turn: it makes
+the input or resumes the interrupts, connects the checkpointer and the handlers, and streams the graph. Each folder has
+one subject, and its `__init__.py` describes it:
+
+    _state/              checkpoints and writes as step records, and the changes of the runtime context
+    _input/              the input of a new turn, which is what the state lacks of the conversation
+    _tools/              tool calls as steps
+    _transcript/         the events that readers get, and their corrections
+    _resume/             decisions on interrupts, and the rollback after a changed decision
+    _checkpoint_import/  the option `from_checkpointer`
+
+These files take part in running a graph:
+
+    _graph_stream.py          consumes the graph's stream, and ends its tool calls
+    _tool_node_wrapper.py     `durable_tools`, and the patch of ToolNode
+    _steps_in_nodes.py        how `run.step` and the waits behave inside a node
+    _model_usage_records.py   the tokens of each model call
+    _broken_stream_retry.py   repeats a model call whose stream has broken
+    _stream_end_detection.py  notices that a model's stream has ended too early
+    _drain.py                 stops a graph where a new host loses no work
+    _removed_nodes.py         notices that a deploy has removed a node that the run needs
+
+The other files share these helpers:
+
+    _private_api.py             the private names of LangGraph and LangChain. Check it first after their upgrade
+    _namespaces.py              LangGraph's paths of nodes and subgraphs
+    _channel_messages.py        the messages in one key of the state
+    _message_lookup.py          the messages, calls and results in any value
+    _callback_handler_group.py  several callback handlers as one
+    _event_loop_bridge.py       the run's event loop, for synchronous nodes and tools
+
+# Which file restores a tool's result
+
+`_tools/_tool_step_records.py` stores the result of a call of `durable_tools` under the *call key*, which
+`_tools/_tool_call.py` makes. A new host and a later run then get a result in one of these ways:
+
+    situation                                  file                                  the graph gets
+
+    The turn goes on, after a takeover or an interrupt:
+      the tool's node has ended                _state/_checkpointer.py               the node's stored writes
+      the node runs again, the call has ended  _tools/_tool_steps.py                 the result under the call key
+        and has written to the state           _tools/_tool_state_writes.py          these writes, too
+      a call of `no_repeat` was cut off        _tools/_tool_steps.py                 the error "interrupted"
+      a `run.tool` came before the interrupt   _resume/_steps_before_interrupt.py    the outcome of the earlier run
+
+    A run has failed after a decision, and another decision rolls the state back to the interrupt:
+      the graph reaches the call again         _resume/_tool_call_recovery.py        the old result or error (1)
+      a node now rejects the call              _resume/_tool_call_recovery.py        the same, inside the rejection
+      the node calls `run.tool` again          _resume/_steps_before_interrupt.py    the outcome of the failed run
+      the call came after the interrupt        _resume/_rolled_back_tool_results.py  the call with its result (2)
+
+    A new turn begins, although the last one has not ended:
+      the state has the call, but no result    _input/_conversation_tool_results.py  the conversation's result (3)
+        and the tool has written to the state  _input/_finished_tool_writes.py       these writes, too
+      the call is in an unfinished subgraph    _input/_unfinished_turn.py            the call with its result (4)
+      a paused subgraph has an open call       _input/_missing_tool_results.py       a result in its own checkpoint
+
+1. Unless `_resume/_tool_rerun_rules.py` lets the tool run again.
+2. `_resume/_message_saving_before_rollback.py` has saved these messages.
+3. Without one, the graph gets an error. `_input/_missing_tool_results.py` gives that error to readers, too. It also
+   replaces a denial if the tool has begun since, and restores the blocks of a result with files.
+4. Only if the subgraph shares the chat. The calls of a subgraph that a function or a tool calls stay out of the input.
+
+After a takeover, `run.tool` finds its result like any other step. In all cases, `_transcript/_tool_result_events.py`
+keeps readers from getting a graph's result twice.
+"""
 
 from ._invoke import checkpointer, invoke
 from ._tool_node_wrapper import durable_tools
