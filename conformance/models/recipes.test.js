@@ -71,6 +71,13 @@ class Shop {
     return (await log.ask({ messages }, { threadId: this.threadId, agent: this.threadId })).runId;
   }
 
+  /** Approves or denies the open interrupts, in their order, and returns the id of the new run. */
+  async decide(...payloads) {
+    const open = (await log.thread(this.threadId)).interrupts.filter(({ status }) => status === "pending");
+    const resume = payloads.map((payload, at) => ({ interruptId: open[at].interruptId, status: "resolved", payload }));
+    return (await log.ask({ resume }, { threadId: this.threadId, agent: this.threadId })).runId;
+  }
+
   async statusOf(runId) {
     await this.#until("the run has ended", async () => (await log.run(runId)).ended);
     return (await log.run(runId)).status;
@@ -82,6 +89,11 @@ class Shop {
     await this.stop();
     const release = { method: "DELETE", headers: { "Run-Epoch": "1" } };
     assert.ok((await fetch(`${cluster.url}/v1/runs/${runId}/lease`, release)).ok);
+    this.#start();
+  }
+
+  async replaceIdleHost() {
+    await this.stop();
     this.#start();
   }
 
@@ -165,6 +177,87 @@ for (const [name, { code, handoff, requestsBeforeSale }] of Object.entries(recip
     });
   });
 }
+
+describe("needsApproval in the recipe for OpenAI Agents", () => {
+  const additions = blocksOf("docs/howto/models.md", []).find(({ code }) => code.includes("result.interruptions"));
+  const [atStart, atEnd] = additions.code.split("\n\n");
+  let code = replaced(openaiAgents, "${key}`);", "${key}`, { needsApproval: true });");
+  code = replaced(code, "Runner, tool }", "RunContext, Runner, tool }");
+  code = replaced(code, /(async \(run\) => \{\n)(.*)(\}\);\n)$/s, `$1${atStart}\n$2${atEnd}$3`);
+  const handoff = { calls: [{ name: "transfer_to_billing", args: {} }] };
+  const charge = (euros) => ({ name: "charge", args: { euros } });
+
+  /** Returns a shop whose first run has asked about these calls. The model's later replies are texts. */
+  async function waitingShop(t, calls, { faults = [], program = code } = {}) {
+    let requestCount = 0;
+    const turns = () => [[handoff, { calls }][requestCount++] ?? { text: "Reply {n}" }];
+    const shop = new Shop(t, program, { turns, faults });
+    assert.equal(await shop.statusOf(await shop.ask("Pay")), "waiting");
+    return shop;
+  }
+
+  const resultsForModel = ({ model }) =>
+    model.requests
+      .at(-1)
+      .body.input.flatMap(({ type, output }) => (type === "function_call_output" ? [JSON.stringify(output)] : []))
+      .slice(1); // without that of the handoff
+
+  it("charges once, with a new host during the wait and another after the payment", limit, async (t) => {
+    const shop = await waitingShop(t, [charge(30)], { faults: [null, null, { hang: 2 }] });
+    await shop.replaceIdleHost();
+    const runId = await shop.decide({ approved: true });
+    await shop.replaceHostAt(3, runId);
+    assert.equal(await shop.statusOf(runId), "completed");
+
+    const { warnings, receipts } = await shop.stop();
+    assert.deepEqual([warnings, receipts.length], [[], 1]);
+    const paid = `Paid 30 euros, receipt ${receipts[0]}`;
+    assert.deepEqual((await shop.chat()).slice(3), ['call: charge{"euros":30}', `tool: ${paid}`, "assistant: Reply 4"]);
+    assert.deepEqual(resultsForModel(shop), [`"${paid}"`]);
+  });
+
+  it("tells the model of a denial, and runs only the approved one of two equal calls", limit, async (t) => {
+    const shop = await waitingShop(t, [charge(30), charge(30)]);
+    assert.equal(await shop.statusOf(await shop.decide({ approved: false }, { approved: true })), "completed");
+    const { warnings, receipts } = await shop.stop();
+    assert.deepEqual([warnings, receipts.length], [[], 1]);
+    assert.match(resultsForModel(shop).join("\n"), /^.*denied.*\n"Paid 30 euros.*$/);
+  });
+
+  it("asks again after an edit, and charges nothing after a denial", limit, async (t) => {
+    const shop = await waitingShop(t, [charge(30)]);
+    assert.equal(await shop.statusOf(await shop.decide({ approved: true, editedArgs: { euros: 1 } })), "failed");
+    assert.equal(await shop.statusOf(await shop.decide({ approved: false })), "completed");
+    const { warnings, receipts } = await shop.stop();
+    assert.deepEqual([warnings.length, receipts], [1, []]);
+    assert.match(warnings[0], /applies no edits/);
+    assert.match(resultsForModel(shop).join(), /denied/);
+  });
+
+  it("tells the model that a call without a decision waits, and runs it later", limit, async (t) => {
+    const shop = await waitingShop(t, [charge(30), charge(40)]);
+    assert.equal(await shop.statusOf(await shop.decide({ approved: true })), "completed");
+    assert.match(resultsForModel(shop).join("\n"), /^"Paid 30 euros.*\n.*waits for a person's decision.*$/);
+    assert.equal(await shop.statusOf(await shop.decide({ approved: true })), "completed");
+    assert.match(resultsForModel(shop).join("\n"), /^"Paid 30 euros.*\n"Paid 40 euros.*$/);
+    assert.equal((await shop.stop()).receipts.length, 2);
+  });
+
+  it("gives the model the error of an approved tool", limit, async (t) => {
+    const program = replaced(code, "=> `Paid", '=> euros > 10 ? Promise.reject(new Error("card declined")) : `Paid');
+    const shop = await waitingShop(t, [charge(30)], { program });
+    assert.equal(await shop.statusOf(await shop.decide({ approved: true })), "completed");
+    assert.match(resultsForModel(shop).join(), /card declined/);
+  });
+
+  it("skips the guardrails of the approved tool", limit, async (t) => {
+    const rejects = `{ name: "never", run: async () => ({ behavior: { type: "rejectContent", message: "No" } }) }`;
+    const program = replaced(code, "needsApproval: true", `needsApproval: true, inputGuardrails: [${rejects}]`);
+    const shop = await waitingShop(t, [charge(30)], { program });
+    assert.equal(await shop.statusOf(await shop.decide({ approved: true })), "completed");
+    assert.equal((await shop.stop()).receipts.length, 1);
+  });
+});
 
 it("each way to read Mastra's stream hides an error of the model, so the host warns", limit, async (t) => {
   const readers = `

@@ -19,7 +19,11 @@ from feature_table import Row
 from runlog.langgraph import durable_tools, invoke
 from stage import Stage
 
-BREAKPOINTS = Row("`interrupt_before`, `interrupt_after`", False, "a new host would pass them. Call `interrupt()`")
+BREAKPOINTS = Row(
+    "`interrupt_before`, `interrupt_after`",
+    False,
+    "a new host would pass them. [Add a node](#ask-before-the-tools-run)",
+)
 CHANNELS = Row("`DeltaChannel` and `TranscriptChannel`")  # in test_channels.py
 STRICT = Row(  # in test_strict_mode.py
     "`LANGGRAPH_STRICT_MSGPACK`", note="a stored result of a tool can only have the classes that a checkpoint can have"

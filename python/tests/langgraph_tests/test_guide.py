@@ -6,6 +6,7 @@ import re
 import subprocess
 import uuid
 from collections.abc import Iterator
+from importlib.util import find_spec
 from types import SimpleNamespace
 from typing import Any
 
@@ -14,16 +15,20 @@ import httpx
 import pytest
 from langchain.agents import create_agent
 from langchain.chat_models import init_chat_model
+from langchain_core.runnables import RunnableConfig
 from langchain_core.tools import tool
 from langgraph.checkpoint.memory import InMemorySaver
+from langgraph.graph import START, MessagesState, StateGraph
+from langgraph.prebuilt import ToolNode
+from langgraph.runtime import Runtime
 from langgraph.types import Command
 from payments import YES
 
 import ledger
 import runlog
 from cluster import REPOSITORY
-from runlog.langgraph import invoke
-from stage import INTERRUPTED, Stage, resume_input
+from runlog.langgraph import durable_tools, invoke
+from stage import INTERRUPTED, Stage, resume_input, until
 
 PROVIDERS: dict[str, dict[str, Any]] = {
     "openai": {"model_provider": "openai"},
@@ -33,7 +38,10 @@ PROVIDERS: dict[str, dict[str, Any]] = {
 }
 EMAIL = {"text": "Sending {n}", "calls": [{"name": "send_email", "args": {"to": "Ada"}}]}
 REFUND = {"text": "Refunding {n}", "calls": [{"name": "refund", "args": {"order": "7"}}]}
+LOOK_UP = {"text": "Looking {n}", "calls": [{"name": "look_up", "args": {"order": "7"}}]}
+HANDOFF = {"text": "Handing over {n}", "calls": [{"name": "transfer_to_desk", "args": {}}]}
 REPLY = {"text": "Done {n}"}
+APPROVAL = {"approved": True}
 
 
 @tool
@@ -134,6 +142,135 @@ async def test_tools_without_a_tool_node(stage: Stage, mock: Mock) -> None:
     assert ledger.entries() == ["look up", "email", "email"]
     assert await stage.contents("tool") == ["order 7 is late", "sent to Ada"]
     assert [one["content"] for one in mock.prompts()[-1]["messages"][-2:]] == await stage.contents("tool")
+
+
+def builder_with_model(names: dict[str, Any]) -> Any:
+    async def call_model(state: MessagesState) -> Any:
+        return {"messages": [await names["model"].ainvoke(state["messages"])]}
+
+    names["builder"] = StateGraph(MessagesState).add_node("model", call_model).add_edge(START, "model")
+    return names["builder"]
+
+
+async def with_two_tool_nodes(run: runlog.Run) -> Any:
+    def route(state: MessagesState) -> str:
+        calls = state["messages"][-1].tool_calls
+        return {"look_up": "read", "send_email": "write"}[calls[0]["name"]] if calls else "__end__"
+
+    names = program() | {"look_up": look_up, "send_email": send_email}
+    builder = builder_with_model(names).add_conditional_edges("model", route)
+    exec(block_with('add_node("read"'), names)
+    return await invoke(run, builder.add_edge("read", "model").add_edge("write", "model").compile())
+
+
+@pytest.mark.parametrize("mock", ["openai"], indirect=True)
+async def test_tool_nodes_share_durable_tools(stage: Stage, mock: Mock) -> None:
+    mock.script(LOOK_UP, EMAIL, REPLY)
+    await stage.kill_at(with_two_tool_nodes, run_id := await stage.ask(), "email")
+    await stage.take(with_two_tool_nodes, run_id)
+    assert ledger.entries() == ["look up", "email"]
+    assert await stage.contents() == ["Hello", "Looking 1", "order 7 is late", "Sending 2", INTERRUPTED, "Done 3"]
+
+
+async def with_config_and_context(run: runlog.Run) -> Any:
+    async def greet(state: MessagesState, config: RunnableConfig, runtime: Runtime[Any]) -> None:
+        assert runtime.context == {"user": run.created_by}
+        ledger.note(f"{config['configurable']['language']} {config['recursion_limit']}")
+        await ledger.reach("greet")
+
+    names = {"runlog": runlog, "invoke": invoke, "graph": graphs.sequence(greet)}
+    exec(block_with("context="), names)
+    return await names["agent"](run)
+
+
+async def test_each_host_passes_config_and_context(stage: Stage) -> None:
+    await stage.kill_at(with_config_and_context, run_id := await stage.ask(), "greet")
+    await stage.take(with_config_and_context, run_id)
+    assert ledger.entries() == ["de 50", "greet"] * 2
+
+
+async def with_review(run: runlog.Run) -> Any:
+    builder = builder_with_model(names := program())
+    builder.add_node("tools", ToolNode([look_up, send_email], awrap_tool_call=durable_tools(no_repeat=["send_email"])))
+    exec(block_with("def review("), names)
+    return await invoke(run, builder.add_edge("tools", "model").compile())
+
+
+@pytest.mark.parametrize("mock", ["openai"], indirect=True)
+async def test_the_review_node_does_not_ask_a_new_host_again(stage: Stage, mock: Mock) -> None:
+    mock.script(EMAIL, REPLY)
+    await stage.turn(with_review, status="waiting")
+    [asked] = await stage.interrupts()
+    assert ("send_email" in asked["message"], ledger.entries()) == (True, [])
+    await stage.kill_at(with_review, run_id := await stage.ask(resume_input(asked, APPROVAL)), "email")
+    await stage.take(with_review, run_id)
+    assert ledger.entries() == ["email"]
+    assert await stage.contents() == ["Hello", "Sending 1", INTERRUPTED, "Done 2"]
+
+
+@pytest.mark.parametrize("mock", ["openai"], indirect=True)
+@pytest.mark.parametrize("payload", [{"approved": False}, {"approved": True, "editedArgs": {"to": "Bob"}}, None])
+async def test_the_review_node_denies_all_calls(stage: Stage, mock: Mock, payload: Any) -> None:
+    mock.script({"text": "Both {n}", "calls": LOOK_UP["calls"] + EMAIL["calls"]}, REPLY)
+    await stage.turn(with_review, status="waiting")
+    [asked] = await stage.interrupts()
+    cancel = {"resume": [{"interruptId": asked["id"], "status": "cancelled"}]}
+    outcome = await stage.turn(with_review, resume_input(asked, payload) if payload else cancel)
+    assert ledger.entries() == []
+    assert await stage.contents() == ["Hello", "Both 1", "Not approved.", "Not approved.", "Done 2"]
+    assert [one["content"] for one in mock.prompts()[-1]["messages"][-2:]] == ["Not approved."] * 2
+    calls = stage.cluster.get(f"/v1/runs/{outcome.run_id}/tools", scope="thread")["toolCalls"]
+    assert [call["outcome"] for call in calls] == ["failed"] * 2
+
+
+async def supervisor(run: runlog.Run) -> Any:
+    names = program() | {"ToolNode": ToolNode, "send_email": send_email}
+    exec(block_with("create_supervisor(").replace(os.environ.get("LEAVE_OUT", ""), ""), names)
+    return await invoke(run, names["graph"])
+
+
+@pytest.mark.skipif(not find_spec("langgraph_supervisor"), reason="needs langgraph-supervisor")
+@pytest.mark.filterwarnings("ignore:create_react_agent has been moved")
+@pytest.mark.parametrize("mock", ["openai"], indirect=True)
+class TestSupervisor:
+    async def test_kills_and_an_approval(self, stage: Stage, mock: Mock) -> None:
+        mock.script(EMAIL, HANDOFF, REFUND, REPLY)
+        await stage.kill_at(supervisor, run_id := await stage.ask(), "email")
+        await stage.take(supervisor, run_id, "waiting")
+        run_id = await stage.ask(resume_input(*await stage.interrupts(), APPROVAL))
+        await stage.kill_at(supervisor, run_id, "refund")
+        await stage.take(supervisor, run_id)
+        first, second = ledger.entries("key")
+        assert (first, ledger.entries("email")) == (second, ["email"])
+        texts = ["Sending 1", "Handing over 2", "Refunding 3", "Done 4", "Transferring back to supervisor", "Done 5"]
+        assert await stage.contents("assistant") == texts
+        results = await stage.contents("tool")
+        assert results[::2] == [INTERRUPTED, "refunded"]
+        assert [one["content"] for one in mock.prompts()[-1]["messages"] if one["role"] == "tool"] == results
+
+    async def test_it_drops_durable_tools_without_the_handoff_tools(
+        self, stage: Stage, mock: Mock, monkeypatch: pytest.MonkeyPatch
+    ) -> None:
+        monkeypatch.setenv("LEAVE_OUT", ', create_handoff_tool(agent_name="desk")')
+        mock.script(EMAIL, REPLY)
+        await stage.kill_at(supervisor, run_id := await stage.ask(), "email")
+        await stage.take(supervisor, run_id)
+        assert ledger.entries() == ["email", "email"]
+
+    async def test_a_stop_inside_an_agent_loses_its_calls(self, stage: Stage, mock: Mock) -> None:
+        mock.script(HANDOFF, REFUND, REPLY, faults=[None, None, {"hang": 2}])
+        await stage.turn(supervisor, status="waiting")
+        run_id = await stage.ask(resume_input(*await stage.interrupts(), APPROVAL))
+        host = asyncio.create_task(stage.take(supervisor, run_id, "cancelled"))
+        await until(lambda: len(mock.prompts()) == 3 or host.done())
+        await stage.log.cancel(run_id)
+        await host
+
+        mock.script(REPLY)
+        await stage.turn(supervisor, "And now?")
+        assert "refunded" in await stage.contents("tool")
+        results = [one["content"] for one in mock.prompts()[-1]["messages"] if one["role"] == "tool"]
+        assert results == ["Successfully transferred to desk"]
 
 
 @pytest.mark.parametrize("mock", ["openai"], indirect=True)
