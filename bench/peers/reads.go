@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-// The cases of reading.
+// The cases of reading. runlog keeps the newest 32 MiB of events in memory, and decompresses the others in each replay.
 const (
 	replayTokens  = "replay of 50,000 tokens"
 	replayResults = "replay of 1,000 tool results"

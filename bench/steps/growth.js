@@ -171,7 +171,9 @@ const measurements = {
 };
 
 /**
- * Measures chats whose host asks for a prompt and streams 300 tokens, on a node that is never idle.
+ * Measures chats whose host asks for a prompt and streams 300 tokens. Another run writes all the time, so the node is
+ * never idle. The manual computes the open files of many turns from this, with 2 MiB for a table and 64 MiB for a file
+ * of the value log.
  * @param {System} system
  */
 async function costsOfChats(system) {

@@ -1,5 +1,6 @@
 // Measures a turn of a young and of an old chat with one node, and prints a table. What is compared takes turns, so that
-// other load disturbs it equally.
+// other load disturbs it equally. With all messages, the cost of a turn varies with the records since the last whole
+// state of the graph.
 //
 //   --only A,B        some of the keys of `chats`
 //   --old N           the turn of an old chat whose prompt does not grow (3000). With all messages, it is a tenth

@@ -108,7 +108,7 @@ async function step(_url, log) {
 }
 
 /**
- * The route and the host of docs/howto/your-app.md.
+ * The route and the host of docs/howto/your-app.md. The minimum is one read, the creation of the run, and its claim.
  * @param {string} _url
  * @param {Runlog} log
  */

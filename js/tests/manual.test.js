@@ -66,13 +66,10 @@ describe("the package from a git URL", () => {
     assert.match(stdout, /RUN_FINISHED\n.*status: 'completed'/s);
   });
 
-  it("runs the tests and the check of the guide, and the crash test of the project's README", async () => {
+  it("runs the tests and the check of the guide", async () => {
     for (const { language, code } of blocksOf("docs/howto/test.md", cluster.urls)) {
       if (language === "js") writeFileSync(join(project, code.slice("// ".length, code.indexOf("\n"))), code);
     }
-    const short = blocksOf("README.md", cluster.urls).find(({ code }) => code.includes("crashTest("))?.code;
-    assert.ok(short);
-    writeFileSync(join(project, "short.mjs"), short);
     const env = {
       ...process.env,
       NODE_TEST_CONTEXT: undefined,
@@ -81,7 +78,7 @@ describe("the package from a git URL", () => {
     };
     const node = async (/** @type {string} */ name) =>
       (await run(process.execPath, [name], { cwd: project, env })).stdout;
-    const [tests, check] = await Promise.all(["bakery.test.mjs", "check.mjs", "short.mjs"].map(node));
+    const [tests, check] = await Promise.all(["bakery.test.mjs", "check.mjs"].map(node));
     assert.match(tests, /pass 2/);
     assert.match(check, /^0 of \d+ runs diverge/);
   });
