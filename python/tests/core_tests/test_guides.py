@@ -19,14 +19,15 @@ from cluster import REPOSITORY
 GUIDES = [REPOSITORY / "docs" / "howto" / f"{name}.md" for name in ("steps", "queues", "approvals")]
 EXAMPLES = [text for guide in GUIDES for text in re.findall(r"^```python\n(.*?)^```", guide.read_text(), re.M | re.S)]
 MESSAGE = {"id": "m1", "role": "user", "content": "Hello"}
+ASK = 'on_busy="enqueue"'  # this example is checked with the one that serves its run
 
 
 class Reader:
     """Runs the examples that have a text. Their threads and agents get a prefix, because tests share a cluster."""
 
-    def __init__(self, log: runlog.Client, text: str) -> None:
+    def __init__(self, log: runlog.Client, text: str, own: str | None = None) -> None:
         [example] = [one for one in EXAMPLES if text in one]
-        self.log, self.own = log, uuid.uuid4().hex
+        self.log, self.own = log, own or uuid.uuid4().hex
         self.parts = example.replace("acme:", f"{self.own}:").replace('agent="', f'agent="{self.own}').split("\n\n")
         self.effects: list[Any] = []
 
@@ -115,7 +116,8 @@ async def change(reader: Reader) -> None:
 
 async def ask_and_serve(reader: Reader) -> None:
     heard: asyncio.Queue[Any] = asyncio.Queue()
-    host = asyncio.create_task(reader.follow(messages=[MESSAGE], agent=lambda run: heard.put(run.messages)))
+    await Reader(reader.log, ASK, reader.own).follow(messages=[MESSAGE])
+    host = asyncio.create_task(reader.follow(agent=lambda run: heard.put(run.messages)))
     try:
         assert await asyncio.wait_for(heard.get(), 60) == [MESSAGE]
     finally:
@@ -199,5 +201,5 @@ async def test_example(log: runlog.Client, text: str) -> None:
 
 
 def test_each_example_has_a_check() -> None:
-    checked = [*CHECKS, "# AWS Lambda", "# Cloud Run"]  # test_handler.py runs the last two
+    checked = [*CHECKS, ASK, "# AWS Lambda", "# Cloud Run"]  # test_handler.py runs the last two
     assert [example for example in EXAMPLES if not any(text in example for text in checked)] == []
