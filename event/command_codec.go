@@ -12,6 +12,17 @@ import (
 //
 // One type of command can have several kinds. A stored layout never changes, so new fields come with a new kind, and the
 // command's method Kind chooses by the fields that are in use.
+//
+// In the comments of the encoders, a field without a type is a str. Several bodies share these parts:
+//
+//	idempotency key  fp of the operation, the run's id and the header, or 16 zeros
+//	sender           flag [key; sub; has write flag]
+//	statuses         the bits of a u8, from the lowest: completed, waiting, cancelled, failed, lost
+//	body hash        xxHash64 over the length (u64) and the bytes of each event
+//	most bytes       the limit for the JSON of the events with which the cluster closes a run
+//	run messages     a count, a flag for records, and the events, each after its record's number
+//	configuration    type; pattern; count and streams; URL; wake stream; lease varint; description
+//	pack id          cluster id; term uvarint; number uvarint
 
 // encodable is implemented by every [Command]. encode appends the command's body.
 type encodable interface{ encode(dst []byte) []byte }

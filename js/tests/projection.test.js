@@ -148,3 +148,26 @@ it("an imported chat reaches no host, and keeps its messages", async () => {
   );
   assert.throws(() => fromUIMessages([{ id: "q", role: "user", content: "Hi" }]), /message 0 .* parts/);
 });
+
+it("a list in OpenAI's form keeps its tool calls after the changes of the manual", async () => {
+  const { code = "" } =
+    blocksOf("docs/reference/protocols.md", cluster.urls).find(({ code }) => code.includes("fromOpenAI")) ?? {};
+  const { fromOpenAI } = await import(`data:text/javascript,${encodeURIComponent(`export ${code}`)}`);
+  const call = { id: "c1", type: "function", function: { name: "weather", arguments: "{}" } };
+  const list = [
+    { role: "user", content: "A coat?" },
+    { role: "assistant", content: null, tool_calls: [call] },
+    { role: "tool", tool_call_id: "c1", content: "rain" },
+    { role: "assistant", content: "Yes." },
+  ];
+  const append = (/** @type {unknown[]} */ messages) =>
+    fetch(`${cluster.urls[0]}/v1/runs/from-openai/events`, {
+      method: "POST",
+      body: JSON.stringify([{ type: "RUN_STARTED", input: { messages } }, { type: "RUN_FINISHED" }]),
+    });
+  const { detail } = await (await append(list)).json();
+  assert.match(detail, /each message an id.*tool_call_id to toolCallId.*tool_calls to toolCalls/);
+  assert.equal((await append(fromOpenAI(list))).status, 200);
+  const { messages } = await (await fetch(`${cluster.urls[0]}/v1/threads/from-openai/envelope?format=openai`)).json();
+  assert.deepEqual(messages, list);
+});

@@ -1,6 +1,6 @@
 // A tool can be cut off after it has had its effect. Its stored result,
 // `{"status":"interrupted","reason":"cancelled"}`, sounds as if it had none. So the adapters add a warning to the
-// model's copy of that result.
+// model's copy of that result. The stored result lacks the warning.
 //
 // A provider signs its reasoning together with the prompt, so a result that a model has read must not change. Hence
 // only a call with the mark `runlog.mayRun` gets the warning. Older versions of this package have not marked their

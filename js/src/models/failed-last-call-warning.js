@@ -40,6 +40,7 @@ function warnIfFailed(runId, outcome) {
   // The text of the error stays out, because a provider can quote the prompt in it.
   const failure = status ? `has failed with the status ${status}` : "has failed";
   const advice = "If the agent has not handled that, its library has hidden the error. Throw it, so that the run fails";
+  // The key lacks the run, so a process warns once for each HTTP status.
   warnOnce(
     `run ${runId} has completed, but its last model call ${outcome.step} ${failure}. ${advice}`,
     `last model call ${failure}`,

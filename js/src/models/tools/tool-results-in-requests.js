@@ -55,7 +55,8 @@ export const resultsDigestOf = async (results) =>
   results.length > 0 ? (await digest(canonicalJson([results.length, results.at(-1)?.result]))).slice(0, 8) : undefined;
 
 /**
- * Returns the content of a result for AG-UI: a string, or a list of parts if the result has a file.
+ * Returns the content of a result for AG-UI: a string, or a list of parts if the result has a file. Several texts are
+ * joined with line breaks.
  * @param {Result} result
  */
 export function contentOf({ content }) {

@@ -61,7 +61,10 @@ def visible_form(message: BaseMessage) -> VisibleMessage:
 
 
 def result_for_readers(content: Any) -> str | list[JsonObject]:
-    """Returns the content of a result. LangChain's blocks become a text or parts, and any other list is JSON data."""
+    """Returns the content of a result. LangChain's blocks become a text or parts, and any other list is JSON data.
+
+    Texts, as from MCP, are joined with line breaks. A result with an image or a file stays a list of parts.
+    """
     return result_content(_as_json(content)) if any(map(is_block, dicts_in(content))) else text_of(content)
 
 
