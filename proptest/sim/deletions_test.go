@@ -53,12 +53,16 @@ func (s *simulation) deleteChat() {
 	s.checkDeletion()
 }
 
-// checkDeletion accepts only the inquiries that users still send to the threads of children.
+// checkDeletion accepts only the new runs that other users still create: inquiries in the threads of children, and webhooks.
 func (s *simulation) checkDeletion() {
 	for _, r := range s.runsOfDeletedChat() {
-		if !isInquiry(r.RunID) || r.CallerRunID != "" {
-			s.locked(func() { s.breaks(lawOfDeletion, r.ThreadID, "%s exists", r.RunID) })
-		}
+		isFromUser := r.CallerRunID == "" && (isInquiry(r.RunID) || isWebhook(r.RunID))
+		isSame := func(deleted event.Run) bool { return deleted.RunID == r.RunID && deleted.StartedAt == r.StartedAt }
+		s.locked(func() {
+			if !isFromUser || slices.ContainsFunc(s.deleted, isSame) {
+				s.breaks(lawOfDeletion, r.ThreadID, "%s exists", r.RunID)
+			}
+		})
 	}
 }
 

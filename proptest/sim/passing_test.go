@@ -15,7 +15,7 @@ import (
 // webhookMark ends the label of a job that does nothing.
 const webhookMark = "-webhook"
 
-func (r *run) isWebhook() bool { return strings.HasSuffix(string(r.id), webhookMark) }
+func isWebhook(id event.RunID) bool { return strings.HasSuffix(string(id), webhookMark) }
 
 // sendWebhook lets a host respond to a webhook after the first run of a job has failed, unless the thread is busy.
 func (s *simulation) sendWebhook(failed *run, job *program.Job) {
@@ -49,7 +49,7 @@ func passedRunsAreNamed(c court) {
 	for _, r := range where(c.retries, func(r *retry) bool { return r.err == nil && r.next.changes != nil }) {
 		for _, later := range c.inThread(r.of.thread) {
 			isBetween := later.offset() > r.of.end().Offset && later.offset() < r.next.offset()
-			if isBetween && later.isWebhook() && !slices.Contains(c.passed, later.id) {
+			if isBetween && isWebhook(later.id) && !slices.Contains(c.passed, later.id) {
 				c.objects(r.of.thread, "the retry of %s does not name %s", r.of.id, later.id)
 			}
 		}

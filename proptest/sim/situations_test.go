@@ -81,7 +81,7 @@ func situations() []situation {
 		{"a retry completes", inRun(func(_ *history, r *run) bool { return r.last.RetryOf != "" && r.finished() })},
 		{"a retry continues a child", inRun(func(_ *history, r *run) bool { return r.last.RetryOf != "" && r.finished() && r.isChild() })},
 		{"a retry from a step completes", inRun(func(h *history, r *run) bool { return h.wasCut(h.runs[r.last.RetryOf]) && r.finished() })},
-		{"a retry passes a webhook", inRun(func(h *history, r *run) bool { return r.isWebhook() && slices.Contains(h.passed, r.id) })},
+		{"a retry passes a webhook", inRun(func(h *history, r *run) bool { return isWebhook(r.id) && slices.Contains(h.passed, r.id) })},
 		{"a forced retry completes", inRun(func(_ *history, r *run) bool { return r.last.Forced && r.finished() })},
 		{"a retry is refused after a later step", refusedRetry(event.RetryLaterStep)},
 		{"a retry is refused after a cleanup", refusedRetry(event.RetryCleanedUp)},
