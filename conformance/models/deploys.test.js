@@ -135,6 +135,16 @@ it("each item gets its own result, or check has said why not", { concurrency: 60
       );
     }),
   );
-  for (const outcome of ["each item has its result", "check has found the divergence", "check has found the swap"])
+  for (const outcome of ["each item has its result", "check has found the divergence"])
     assert.ok(seen.has(outcome), outcome);
+});
+
+// Few drawn jobs swap results. Here, the old code searches a, ax and ay, and the new code begins with a, b and c.
+it("check finds the swap in a recursive loop that has become parallel", async (t) => {
+  t.mock.method(console, "warn", () => {});
+  const log = runlog(cluster.url, { leaseMs: 60_000, takeoverMs: 600_000 });
+  t.after(() => log.close());
+  const job = { items: [..."abc"], stages: ["search"], isRecursive: true, limit: 1, sharesNames: true };
+  const plan = { edit: "a parallel loop", job, next: random(0), stopAt: 7 };
+  assert.equal(judge(plan, await deploy(log, plan)), "check has found the swap");
 });

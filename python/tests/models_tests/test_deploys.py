@@ -106,10 +106,12 @@ def draw(chance: random.Random, edit: str) -> Job:
     )
 
 
-async def deploy(stage: Stage, chance: random.Random, old: Job, new: Job) -> tuple[runlog.Checked, runlog.Outcome]:
+async def deploy(
+    stage: Stage, chance: random.Random, old: Job, new: Job, stop_at: int
+) -> tuple[runlog.Checked, runlog.Outcome]:
     """Stops a job, checks the edited code, and lets that code continue."""
     run_id = await stage.ask(thread_id=uuid.uuid4().hex)
-    points, stop_at = itertools.count(1), chance.randint(1, 2 * old.steps)
+    points = itertools.count(1)
 
     async def jitter() -> None:
         for _ in range(chance.randrange(5)):
@@ -151,20 +153,29 @@ def judge(edit: str, job: Job, checked: runlog.Checked, outcome: runlog.Outcome)
     return "a swap is unseen" if is_unseen else "check has found the swap"
 
 
-async def test_each_item_gets_its_own_result_or_check_has_said_why_not(
-    stage: Stage, warned: pytest.LogCaptureFixture
-) -> None:
+@pytest.mark.usefixtures("warned")
+async def test_each_item_gets_its_own_result_or_check_has_said_why_not(stage: Stage) -> None:
     lanes = asyncio.Semaphore(30)
 
     async def play(seed: int) -> str:
         chance, edit = random.Random(seed), [*EDITS][seed % len(EDITS)]
         job = draw(chance, edit)
+        stop_at = chance.randint(1, 2 * job.steps)
         try:
             async with lanes:
-                return judge(edit, job, *await deploy(stage, chance, job, EDITS[edit](job)))
+                return judge(edit, job, *await deploy(stage, chance, job, EDITS[edit](job), stop_at))
         except Exception as error:
             raise AssertionError(f"seed {seed}, {edit}: {job}") from error
 
     seen = await asyncio.gather(*map(play, seeds(int(os.environ.get("DEPLOY_SEEDS", "60")))))
-    assert {*seen} >= {"each item has its result", "check has found the divergence", "check has found the swap"}
+    assert {*seen} >= {"each item has its result", "check has found the divergence"}
+
+
+async def test_check_finds_the_swap_in_a_recursive_loop_that_has_become_parallel(
+    stage: Stage, warned: pytest.LogCaptureFixture
+) -> None:
+    """Few drawn jobs swap results. Here, the old code searches a, ax and ay, and the new code begins with a, b, c."""
+    edit, job = "a parallel loop", Job("abc", ["search"], is_recursive=True, limit=1, shares_names=True)
+    checked, outcome = await deploy(stage, random.Random(0), job, EDITS[edit](job), stop_at=7)
+    assert judge(edit, job, checked, outcome) == "check has found the swap"
     assert re.search(r"The step \w+#\d+ is called earlier", warned.text)
