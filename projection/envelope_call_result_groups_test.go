@@ -36,6 +36,20 @@ func TestEnvelopeMessageGroups(t *testing.T) {
 	}
 }
 
+// A frontend can send a waiting call back in a message with another id. A model must not think that it was made twice.
+func TestCallInTwoMessagesIsOneCall(t *testing.T) {
+	t.Parallel()
+	const calls = `"role":"assistant","toolCalls":[{"id":"c","function":{"name":"pay"}}]`
+	msgs, _ := parseMessages([]byte(`[{"id":"a",` + calls + `},{"id":"r","role":"tool","toolCallId":"c","content":"paid"},{"id":"b",` + calls + `}]`))
+	var got string
+	for _, group := range groupsOf(msgs) {
+		got += group.text()
+	}
+	if want := "\n[assistant]\n[call c of pay] {}\n[result of c]\npaid\n"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
 // A signature fits only the whole reasoning. So a turn that is cut keeps both or neither.
 func TestReasoningIsNeverCut(t *testing.T) {
 	t.Parallel()

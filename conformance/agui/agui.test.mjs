@@ -29,6 +29,10 @@ function splitsResults(messages) {
   return messages.some((message, i) => known([message]).length === 0 && followsCall(messages[i + 1]));
 }
 
+// repeatsACall reports whether an input has listed a known call in a second message. A transcript has the result after
+// the first of these messages, as a prompt does. The client puts it after the last one.
+const repeatsACall = (messages) => repeatsAnId(messages.flatMap(({ toolCalls }) => toolCalls ?? []));
+
 // Below, the client gets the same events as our folds, with unique ids.
 async function comparePrefixes(runs) {
   const ours = fold(runs);
@@ -43,7 +47,7 @@ async function comparePrefixes(runs) {
         break;
       }
       const [got, want] = [{ messages: known(messages), state }, JSON.parse(row)].map((one) =>
-        comparable(one, run.events.slice(0, n + 1), splitsResults(messages)),
+        comparable(one, run.events.slice(0, n + 1), splitsResults(messages) || repeatsACall(messages)),
       );
       assert.deepEqual(got, want, `${run.name}: after event ${n}, ${JSON.stringify(run.events[n])}`);
       compared++;
@@ -166,6 +170,22 @@ test("a run in which the client repeats an id", async () => {
     ),
   );
   await comparePrefixes([{ name: "repeats", events }]);
+});
+test("a run whose input lists a waiting call in a second message", async () => {
+  const toolCalls = [{ id: "c", type: "function", function: { name: "f", arguments: "{}" } }];
+  const start = (runId, id) => ({
+    type: "RUN_STARTED",
+    threadId: "t",
+    runId,
+    input: { threadId: "t", runId, messages: [{ id, role: "assistant", toolCalls }] },
+  });
+  const result = { type: "TOOL_CALL_RESULT", messageId: "result", toolCallId: "c", content: "rain" };
+  const events = [start("r1", "first"), { type: "RUN_FINISHED", threadId: "t", runId: "r1" }, start("r2", "second")];
+  const runs = [{ name: "second message", events: [...events, result] }];
+  const ids = ({ messages }) => messages.map(({ id }) => id);
+  assert.deepEqual(ids(fold(runs)[0].prefixes.at(-1)), ["first", "result", "second"]);
+  assert.deepEqual(ids(JSON.parse((await whole(runs[0].events)).row)), ["first", "second", "result"]);
+  assert.equal(await comparePrefixes(runs), 4);
 });
 test("joining the corpus anywhere", async (t) => {
   t.diagnostic(`${await comparePreludes(ofCorpus)}`);
