@@ -22,7 +22,7 @@ from stage import Stage
 BREAKPOINTS = Row(
     "`interrupt_before`, `interrupt_after`",
     False,
-    "a new host would pass them. [Add a node](#ask-before-the-tools-run)",
+    "a new host would not stop there. [Add a node](#ask-before-the-tools-run)",
 )
 CHANNELS = Row("`DeltaChannel` and `TranscriptChannel`")  # in test_channels.py
 STRICT = Row(  # in test_strict_mode.py

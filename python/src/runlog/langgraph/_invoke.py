@@ -120,7 +120,10 @@ async def invoke(
 def _check_graph(outermost: Graph, options: InvokeOptions) -> None:
     for graph in with_subgraphs(outermost):
         if graph.interrupt_before_nodes or graph.interrupt_after_nodes:
-            raise ValueError("a new host would pass interrupt_before and interrupt_after. Call interrupt() in the node")
+            raise ValueError(
+                "invoke does not support interrupt_before and interrupt_after, because a new host would not stop there."
+                " Call interrupt() in a node instead"
+            )
         check_names(graph)
         if options.tool_timeout:
             check_durable(graph)
