@@ -22,13 +22,12 @@ type failedCall struct {
 // failedCalls returns those of these steps whose children have failed. first is the original run: if it was retried several
 // times, the oldest of the failed runs.
 func (rd *RetryReader) failedCalls(log *earlierLog, first *earlier.Run, steps []string) (failed []failedCall, err error) {
-	calls, err := rd.callsOf(log, first, steps)
+	calls, err := rd.awaitedCalls(log, first, steps)
 	for i := 0; i < len(calls) && err == nil; i++ {
 		err = rd.state.Lookup(func() error {
-			// A child runs in a thread whose id is computed from the call and the caller's thread.
-			child, ended, err := state.FindCall(rd.state, calls[i].Thread(log.reads[first].Run.Thread))
+			child, ended, err := state.FindCall(rd.state, calls[i].thread)
 			if ended && child != nil && child.Failed() {
-				failed = append(failed, failedCall{steps[i], child.ID})
+				failed = append(failed, failedCall{calls[i].step, child.ID})
 			}
 			return err
 		})

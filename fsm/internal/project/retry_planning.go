@@ -38,7 +38,7 @@ func (rd *RetryReader) PlanRetry(ctx context.Context, failed, id event.RunID, no
 	// A retry is useless if a failed step would only get the same failure from its child again.
 	children := &childPlans{reader: rd, note: draft.note, byChild: map[event.RunID]childPlan{}}
 	for _, cause := range draft.causes {
-		if err := rd.checkChild(ctx, cause.childThread, cause.step, children); err != nil {
+		if err := rd.checkChild(ctx, cause.thread, cause.step, children); err != nil {
 			return plan, err
 		}
 	}
@@ -54,15 +54,9 @@ type retryDraft struct {
 	note event.RetryNote
 
 	plan        event.RetryPlan
-	passed      []event.RunID  // the later runs of the thread that the retry bypasses
-	causes      []failureCause // their children can prevent the retry
-	failedCalls []failedCall   // the steps whose children have failed
-}
-
-// failureCause is a step in which the run has failed, and the thread that its child has, if it has called one.
-type failureCause struct {
-	step        string
-	childThread event.ThreadID
+	passed      []event.RunID // the later runs of the thread that the retry bypasses
+	causes      []awaitedCall // the steps in which the run has failed. Their children can prevent the retry
+	failedCalls []failedCall  // the steps whose children have failed
 }
 
 // fillDraft plans the retry from the chain, whose oldest run comes first. log reads the heads and events of these runs.
@@ -95,12 +89,8 @@ func (rd *RetryReader) fillDraft(d *retryDraft, log *earlierLog, chain []*earlie
 		return err
 	}
 	if !d.note.Forced { // force overrides all that the children of the causes could object
-		calls, err := rd.callsOf(log, chain[0], causes)
-		if err != nil {
+		if d.causes, err = rd.awaitedCalls(log, chain[0], causes); err != nil {
 			return err
-		}
-		for i, call := range calls {
-			d.causes = append(d.causes, failureCause{causes[i], call.Thread(failed.Thread)})
 		}
 	}
 	// A failed child matters for the steps that the retry leaves without an outcome, and for those that run again or go on.

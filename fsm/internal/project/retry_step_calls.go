@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/internal/state"
 	"github.com/runlog/runlog/projection/earlier"
 )
 
@@ -35,6 +36,31 @@ func (rd *RetryReader) callsOf(log *earlierLog, first *earlier.Run, steps []stri
 		calls = append(calls, call)
 	}
 	return calls, nil
+}
+
+// awaitedCall is a step, and the thread that its child has, if it has called one.
+type awaitedCall struct {
+	step   string
+	thread event.ThreadID
+}
+
+// awaitedCalls returns the calls of these steps, without those that have deferred a child. A step does not wait for such a child,
+// and a retry gets a new one.
+func (rd *RetryReader) awaitedCalls(log *earlierLog, first *earlier.Run, steps []string) (awaited []awaitedCall, err error) {
+	calls, err := rd.callsOf(log, first, steps)
+	for i := 0; i < len(calls) && err == nil; i++ {
+		thread := calls[i].Thread(log.head(first).Thread)
+		var isDeferred bool
+		err = rd.state.Lookup(func() error {
+			child, _, err := state.FindCall(rd.state, thread)
+			isDeferred = child != nil && state.IsDeferredChild(child)
+			return err
+		})
+		if !isDeferred {
+			awaited = append(awaited, awaitedCall{steps[i], thread})
+		}
+	}
+	return awaited, rd.state.StopIfDamaged(err)
 }
 
 // wasMade reports whether a call from that thread has a child, or has had one that is deleted.

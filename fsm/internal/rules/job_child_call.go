@@ -30,7 +30,7 @@ func checkCall(tx *transaction, c *event.CreateRun) (*stored.Run, event.Refusal,
 
 // recordCall records a new child in its caller. Both runs have been added to the state.
 func recordCall(tx *transaction, caller, child *stored.Run) error {
-	if isDeferredChild(child) {
+	if state.IsDeferredChild(child) {
 		return nil
 	}
 	caller = writableRun(tx, caller)
@@ -47,9 +47,6 @@ func recordCall(tx *transaction, caller, child *stored.Run) error {
 	}
 	return nil
 }
-
-// isDeferredChild reports whether r is a child that starts only after its caller has ended. No run waits for it.
-func isDeferredChild(r *stored.Run) bool { return r.Dispatch != nil && r.Dispatch.DeferOn != 0 }
 
 // wakeCallers is called after the run r has ended or was deleted. If that ends a call, it wakes the runs in the caller's thread that
 // wait for calls.
@@ -81,7 +78,7 @@ func wakeCallers(tx *transaction, r *stored.Run) error {
 // canEndCall reports whether the end of r can end a call for which a run waits.
 func canEndCall(tx *transaction, r *stored.Run) bool {
 	switch {
-	case isDeferredChild(r):
+	case state.IsDeferredChild(r):
 		return false
 	case r.Caller() != "":
 		return true

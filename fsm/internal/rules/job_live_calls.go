@@ -26,7 +26,7 @@ func eachCall(tx *transaction, thread event.ThreadID, work event.RunID, f func(c
 		if err != nil {
 			return err
 		}
-		if child != nil && isDeferredChild(child) {
+		if child != nil && state.IsDeferredChild(child) {
 			continue
 		}
 		belongs, err := belongsTo(tx, call, child, work)

@@ -18,7 +18,7 @@ func pendingStop(tx *transaction, r *stored.Run) (event.Stop, error) {
 		return r.Dispatch.Stop, nil
 	}
 	// Go up from caller to caller. A stop does not pass through a deferred child, which starts only after its caller's end.
-	for child := r; child.Caller() != "" && !isDeferredChild(child); {
+	for child := r; child.Caller() != "" && !state.IsDeferredChild(child); {
 		caller, err := state.FindCaller(tx.state, child)
 		if err != nil {
 			return event.StopNone, err

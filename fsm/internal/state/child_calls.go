@@ -74,6 +74,9 @@ func endsCall(r *stored.Run) bool {
 
 func hasCallerRun(r *stored.Run) bool { return r.Dispatch.OrZero().Caller != "" }
 
+// IsDeferredChild reports whether r is a child that starts only after its caller has ended. No run waits for it.
+func IsDeferredChild(r *stored.Run) bool { return r.Dispatch != nil && r.Dispatch.DeferOn != 0 }
+
 // findResumingRun follows a call from r through the later runs of its thread, as long as each ends with an interrupt. It returns
 // one of these:
 //   - The first run that has not ended with an interrupt. ended says whether this run is over.

@@ -472,6 +472,29 @@ func TestRetryDefersAgain(t *testing.T) {
 	h.interruptIs("t", "resolved")
 }
 
+// The step does not wait for its child, so the end of that child is no failure of the step.
+func TestRetryAfterATimeoutInTheStepThatDefers(t *testing.T) {
+	t.Parallel()
+	timedOut := func(on string) *harness {
+		h := start(t)
+		h.enqueue("a", "t", `,"timeoutMs":60000`)
+		h.claimOne("")
+		h.end("a", records(`{"begin":"refund#1"}`))
+		h.host(200, 1, "a/calls", `{"calls":[{"key":"`+event.StepKey("a", "refund#1")+`","agent":"refund","defer":{"on":["`+on+`"]}}]}`)
+		h.node.elapse(time.Minute)
+		h.node.expire("a")
+		h.shows("a", "error.code", `"run_timeout"`)
+		return h
+	}
+	timedOut("cancelled").must(201, "POST", "/v1/runs/a/retry", "")
+	timedOut("failed").must(201, "POST", "/v1/runs/a/retry", "") // no host has got the cleanup
+
+	h := timedOut("failed")
+	h.end(h.claimOne("refund"), `{"type":"TOOL_CALL_CHUNK","toolCallId":"c","toolCallName":"refund"}`+"\n"+agentFailed)
+	h.has(h.problem(409, "not_retryable", "POST", "/v1/runs/a/retry", ""), "reason", `"cleaned_up"`)
+	h.has(h.must(201, "POST", "/v1/runs/a/retry", `{"force":true}`), "keptFailures", "")
+}
+
 func TestNextMessageLearnsOfAToolWhoseDecisionHasStayed(t *testing.T) {
 	t.Parallel()
 	h := start(t)
