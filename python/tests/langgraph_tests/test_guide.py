@@ -174,7 +174,7 @@ async def test_tool_nodes_share_durable_tools(stage: Stage, mock: Mock) -> None:
 
 async def with_config_and_context(run: runlog.Run) -> Any:
     async def greet(state: MessagesState, config: RunnableConfig, runtime: Runtime[Any]) -> None:
-        assert runtime.context == {"user": run.created_by}
+        assert runtime.context == {"chat": run.thread_id}
         ledger.note(f"{config['configurable']['language']} {config['recursion_limit']}")
         await ledger.reach("greet")
 
