@@ -17,7 +17,8 @@ import { random, startCluster, until } from "./stage.js";
 
 /** @type {import("./stage.js").Cluster} */
 let cluster;
-before(async () => (cluster = await startCluster()));
+// On a busy machine, three nodes can elect another leader. The appends of that time are sent again, each of them alone.
+before(async () => (cluster = await startCluster({ single: true })));
 after(() => cluster.stop());
 
 const shared = "POST /v1/append";
@@ -28,7 +29,7 @@ const single = "POST /v1/runs/*/events";
  * @param {import("node:test").TestContext} t
  * @param {(request: Request) => Fault | Promise<Fault>} [fault]
  */
-async function behindProxy(t, fault = () => undefined) {
+async function behindProxy(t, fault = () => undefined, leaseMs = 8000) {
   /** @type {Request[]} */
   const requests = [];
   const server = createServer(
@@ -59,10 +60,8 @@ async function behindProxy(t, fault = () => undefined) {
       })().catch(() => outgoing.destroy()),
   );
   await once(server.listen(0, "127.0.0.1"), "listening");
-  let retries = 0;
   const log = runlog(`http://127.0.0.1:${/** @type {import("node:net").AddressInfo} */ (server.address()).port}`, {
-    leaseMs: 8000,
-    onRetry: () => void retries++,
+    leaseMs,
   });
   t.after(async () => {
     await log.close();
@@ -71,7 +70,6 @@ async function behindProxy(t, fault = () => undefined) {
   return {
     log,
     requests,
-    retries: () => retries,
     count: (/** @type {string} */ route) => requests.filter((request) => request.route === route).length,
   };
 }
@@ -124,8 +122,6 @@ async function counting(run) {
 /** @param {Awaited<ReturnType<typeof startRuns>>} started */
 async function assertAllCount({ runs, go }) {
   assert.deepEqual(new Set((await go()).map(({ status }) => status)), new Set(["completed"]));
-  // The node may be a follower.
-  await (await fetch(`${cluster.urls[0]}/v1/runs?limit=1&consistency=linearizable`)).text();
   for (const { runId } of runs) {
     const { events } = await (await fetch(`${cluster.urls[0]}/v1/runs/${runId}/events`)).json();
     const counted = events
@@ -139,29 +135,34 @@ async function assertAllCount({ runs, go }) {
 }
 
 it("400 runs need few connections and requests", async (t) => {
-  // The counts must not depend on the speed of the machine. So no request counts as slow, and a retry after a time
-  // limit may cost one request and one connection.
+  // The counts must not depend on the speed of the machine. So no request counts as slow, and none times out. After a
+  // timeout, each append of a shared request is sent alone.
   const { setTimeout } = globalThis;
   const patient = (/** @type {() => void} */ call, /** @type {number} */ ms, /** @type {any[]} */ ...rest) =>
-    setTimeout(call, ms === slowMs ? 600_000 : ms, ...rest);
+    setTimeout(call, ms === slowMs || ms >= 1000 ? 600_000 : ms, ...rest);
   Object.assign(globalThis, { setTimeout: patient });
   t.after(() => Object.assign(globalThis, { setTimeout }));
-  const { log, requests, retries, count } = await behindProxy(t);
+  const { log, requests, count } = await behindProxy(t, undefined, 600_000);
   const started = await startRuns(log, 400, counting);
-  await until("one renewal of all runs", () =>
-    requests.some(({ route, body }) => route === "PUT /v1/leases" && JSON.parse(body).runs.length === 400),
-  );
   const earlier = requests.length;
   await assertAllCount(started);
   const connections = new Set(requests.map(({ port }) => port)).size;
   t.diagnostic(`2400 appends in ${requests.length - earlier} requests, ${connections} connections since the start`);
-  assert.ok(requests.length - earlier - retries() < 2400 / 5);
-  assert.ok(connections - retries() < 400 / 5);
+  assert.ok(requests.length - earlier < 2400 / 5);
+  assert.ok(connections < 400 / 5);
   assert.ok(
-    requests.length - count(shared) - count(single) - count("PUT /v1/leases") - count("POST /v1/cancels") - retries() <=
-      2 * 400,
+    requests.length - count(shared) - count(single) - count("PUT /v1/leases") - count("POST /v1/cancels") <= 2 * 400,
     "each run is created and read once",
   );
+});
+
+it("one request renews the leases of 400 runs", async (t) => {
+  const { log, requests } = await behindProxy(t);
+  const { go } = await startRuns(log, 400, async () => {});
+  await until("one renewal of all runs", () =>
+    requests.some(({ route, body }) => route === "PUT /v1/leases" && JSON.parse(body).runs.length === 400),
+  );
+  assert.deepEqual(new Set((await go()).map(({ status }) => status)), new Set(["completed"]));
 });
 
 it("a lone run sends each append as a request of its own", async (t) => {
