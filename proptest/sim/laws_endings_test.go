@@ -141,7 +141,7 @@ func (h *history) staleIn(next *run, before, after error) (stale []*thrown) {
 		case t.by.Once || t.by.Op == program.OpFail:
 		case t.by.Op == program.OpCall:
 			child := h.runs[failure.RunID]
-			if !next.last.Forced && !h.retention && child != nil && child.end() != nil && child.end().Offset < next.offset() {
+			if !next.last.Forced && !h.retention && child != nil && child.end() != nil && child.end().Offset < next.offset() && !h.isOvertaken(child) {
 				stale = append(stale, t)
 			}
 		case len(own) == 0:

@@ -48,6 +48,15 @@ func (s *simulation) inquire(asker *run, job *program.Job) (asksAgain bool) {
 	return asksAgain
 }
 
+// isOvertaken reports whether an inquiry has raised an interrupt again while r was queued with the decision on it. The manual
+// says that such a run cannot be retried.
+func (h *history) isOvertaken(r *run) bool {
+	return r.isAnswer() && slices.ContainsFunc(h.inThread(r.thread), func(inquiry *run) bool {
+		wasAhead := inquiry.offset() < r.offset() && inquiry.end() != nil && inquiry.end().Offset > r.offset()
+		return isInquiry(inquiry.id) && inquiry.status() == event.StatusWaiting && wasAhead
+	})
+}
+
 // questionOf returns what a step asks.
 func (s *simulation) questionOf(it *program.Instruction) steps.Question {
 	q := steps.Question{ID: it.Label, ToolCallID: it.Calls[0]}

@@ -495,6 +495,21 @@ func TestRetryAfterATimeoutInTheStepThatDefers(t *testing.T) {
 	h.has(h.must(201, "POST", "/v1/runs/a/retry", `{"force":true}`), "keptFailures", "")
 }
 
+// The decision was for the first interrupt, and nobody has seen the second.
+func TestRetryRepeatsNoDecisionOnAnInterruptThatWasRaisedAgain(t *testing.T) {
+	t.Parallel()
+	h := start(t)
+	h.enqueue("a", "t", "")
+	h.end(h.claimOne(""), raisesInterrupt)
+	h.enqueue("again", "t", "")
+	h.claimOne("")
+	h.must(201, "POST", "/v1/runs", `{"runId":"b","threadId":"t","onBusy":"enqueue",`+resumesQ+"}")
+	h.end("again", raisesInterrupt)
+	h.end(h.claimOne(""), agentFailed)
+	h.interruptIs("t", "cancelled")
+	h.problem(409, "interrupt_not_pending", "POST", "/v1/runs/b/retry", "")
+}
+
 func TestNextMessageLearnsOfAToolWhoseDecisionHasStayed(t *testing.T) {
 	t.Parallel()
 	h := start(t)
