@@ -104,7 +104,10 @@ func TestFollowersLearnOfACommitAtOnce(t *testing.T) {
 	inBubble(t, func(_ string, c *Config) { c.CommitTimeout = 3 * time.Second }, func(t *testing.T, c *cluster) {
 		time.Sleep(10 * time.Second)
 		written := 0
-		for _, count := range []int{1, 1, 20, 1} {
+		// The scheduler can let a follower fall behind by a whole round. If that is more than one message, the follower can get
+		// the last entry only from the timer, because transport.Filling adds no uncommitted entry.
+		oneMessage := c.nodes[0].cfg.raftConfig().MaxAppendEntries
+		for _, count := range []int{1, 1, oneMessage, 1} {
 			c.proposeBig(t, c.follower(), written, written+count)
 			written += count
 			time.Sleep(3 * time.Millisecond)
