@@ -69,8 +69,14 @@ const (
 	// LevelOutcomes changes what the hosts of runs that begin at this level get. A call that takes the id of an earlier run's open
 	// call for another tool gets its own id, and a prompt says which calls wait for a decision. It adds no kind.
 	LevelOutcomes Level = 18
+	// LevelSafeDefaults says that all nodes are newer than the release 913d52ed. The packages of this version need it.
+	LevelSafeDefaults Level = 19
+
+	// LevelFloor is the level of the last release. Peers and packages must support it, and a node serves requests only from this
+	// level on. So only Apply and the readers of stored data meet lower levels.
+	LevelFloor = LevelOutcomes
 	// LevelCurrent is the highest level that this build can apply.
-	LevelCurrent = LevelOutcomes
+	LevelCurrent = LevelSafeDefaults
 )
 
 // ClusterMember is what the cluster stores about one node, in addition to its Raft configuration.

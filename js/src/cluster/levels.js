@@ -25,7 +25,7 @@ export const cancelCausesLevel = 16;
 /** The level of a cluster whose statistics have intervals, groups and inherited metadata. */
 export const outcomesLevel = 18;
 /** The level of the nodes that this package was released with. */
-export const packageLevel = 18;
+export const packageLevel = 19;
 /** A new cluster, or one whose last node was just upgraded, needs a moment to raise its level. */
 const graceMs = 3000;
 const pollMs = 200;

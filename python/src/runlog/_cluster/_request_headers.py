@@ -7,7 +7,7 @@ from ._access import Access
 from ._http import Headers, Request
 
 # The level of the nodes that this package was released with. A level numbers the features that a cluster has.
-PACKAGE_LEVEL = 18
+PACKAGE_LEVEL = 19
 
 
 class ClientHeaders:
