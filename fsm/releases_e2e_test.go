@@ -26,41 +26,33 @@ import (
 
 var seedsToRecord = flag.String("record", "", "seeds such as 1,2,3, whose logs TestReleasesAgree adds to testdata/recorded")
 
-// TestReleasesAgree draws logs, and lets the state machine of each release apply them. This version must get the same hashes
-// and results.
+// TestReleasesAgree draws logs at the level of each release, and lets the state machine of the last release apply them. This
+// version must get the same hashes and results.
 func TestReleasesAgree(t *testing.T) {
 	tier.Large(t)
-	seeds := tier.Seeds(40, 1000)
+	commit, levels := release.LastCommit(t), release.Levels(t)
+	recorder, last := buildRecorder(t, commit), levels[len(levels)-1]
 	if *seedsToRecord != "" {
-		seeds = nil
-		for seed := range strings.SplitSeq(*seedsToRecord, ",") {
-			seeds = append(seeds, must(strconv.ParseUint(seed, 10, 64)))
-		}
+		addRecording(t, commit, recorder, last)
+		return
 	}
-	for _, released := range release.Levels(t) {
-		commit := release.Commit(t, released)
-		t.Run(commit, func(t *testing.T) {
-			release.SkipUntested(t, released)
+	for _, level := range levels {
+		t.Run(fmt.Sprint("level=", level), func(t *testing.T) {
+			if level < last {
+				tier.Broad(t)
+			}
 			t.Parallel()
-			recorder, kept := buildRecorder(t, commit), new(bytes.Buffer)
-			for _, seed := range seeds {
-				t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
-					if recording := agree(t, recorder, drawLog(t, seed, released)); *seedsToRecord != "" {
-						kept.Write(recording)
-					}
-				})
-			}
-			for _, s := range situations(t) {
-				for level := range s.outcomes() {
-					if level <= released && (!s.newForm || s.since <= released) {
-						t.Run(fmt.Sprint(s.name, "/level=", level), func(t *testing.T) { agree(t, recorder, s.log(level)) })
-					}
-				}
-			}
-			if kept.Len() > 0 && !t.Failed() {
-				addRecording(t, commit, kept.Bytes())
+			for _, seed := range tier.Seeds(40, 1000) {
+				t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) { agree(t, recorder, drawLog(t, seed, level)) })
 			}
 		})
+	}
+	for _, s := range situations(t) {
+		for level := range s.outcomes() {
+			if level <= last && (!s.newForm || s.since <= last) {
+				t.Run(fmt.Sprint(s.name, "/level=", level), func(t *testing.T) { agree(t, recorder, s.log(level)) })
+			}
+		}
 	}
 }
 
@@ -100,8 +92,15 @@ func buildRecorder(t *testing.T, commit string) string {
 	return filepath.Join(dir, "recorder")
 }
 
-// addRecording appends to the file of a release, so older logs are never replaced.
-func addRecording(t *testing.T, commit string, recording []byte) {
+// addRecording appends a log for each seed of -record to the file of a release, so older logs are never replaced.
+func addRecording(t *testing.T, commit, recorder string, level event.Level) {
+	var recording []byte
+	for seed := range strings.SplitSeq(*seedsToRecord, ",") {
+		recording = append(recording, agree(t, recorder, drawLog(t, must(strconv.ParseUint(seed, 10, 64)), level))...)
+	}
+	if t.Failed() {
+		return
+	}
 	file := must(os.OpenFile("testdata/recorded/"+commit+".ndjson.zst", os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o644))
 	must(file.Write(must(zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedBestCompression))).EncodeAll(recording, nil)))
 	if err := file.Close(); err != nil {

@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -28,7 +29,7 @@ func TestChangedFoldHasNewVersion(t *testing.T) {
 	}
 	today := checkpointsIn(t, "..", input)
 	raised := strings.TrimSpace(string(outputOf(t, ".", nil, "git", "log", "-1", "--format=%h", "--", "fold_checkpoint_versions.go")))
-	for _, commit := range []string{raised, raised + "^", release.Commit(t, event.LevelJobs)} { // the parent, because a commit can raise too few versions
+	for _, commit := range []string{raised, raised + "^", release.LastCommit(t)} { // the parent, because a commit can raise too few versions
 		dir := release.Source(t, commit, "go.mod", "go.sum", "event", "internal", "projection")
 		for kind, checkpoints := range checkpointsIn(t, dir, input) {
 			for i, old := range checkpoints {
@@ -41,16 +42,17 @@ func TestChangedFoldHasNewVersion(t *testing.T) {
 	}
 }
 
-// The prompts of runs that began at level 15 or 17 must not change, so the code of that release is the oracle.
+// The prompts of runs that began at level 15 or 17 must not change, so the code of the last release is the oracle. That
+// code has passed this test with the releases before it.
 func TestOlderTranscriptsAreThoseOfTheirReleases(t *testing.T) {
 	runs := runsToCompare(t)
 	input, err := json.Marshal(runs)
 	if err != nil {
 		t.Fatal(err)
 	}
-	for kind, level := range map[Kind]event.Level{KindLevel15Transcript: event.LevelIdleRuns, KindLevel17Transcript: event.LevelCallAgent} {
-		dir := release.Source(t, release.Commit(t, level), "go.mod", "go.sum", "event", "internal", "projection")
-		released := checkpointsIn(t, dir, input, "json")[KindTranscript]
+	dir := release.Source(t, release.LastCommit(t), "go.mod", "go.sum", "event", "internal", "projection")
+	for _, kind := range []Kind{KindLevel15Transcript, KindLevel17Transcript} {
+		released := checkpointsIn(t, dir, input, strconv.Itoa(int(kind)))[kind]
 		for i, run := range runs {
 			fold := New(kind)
 			for _, raw := range run {

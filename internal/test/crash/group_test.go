@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/test/localnode"
 )
@@ -55,4 +56,23 @@ func (g *group) holds(n *localnode.Node, run event.RunID, want int) {
 	if got := readAll(g.t, n.URL(), run); len(got) != want {
 		g.t.Errorf("%s holds %d events of %s, not %d", n.ID, len(got), run, want)
 	}
+}
+
+// upgrade starts a node again with the current version.
+func upgrade(g *group, n *localnode.Node) {
+	g.t.Helper()
+	if n.Running() {
+		n.Stop()
+	}
+	n.Binary = ""
+	g.Restart(n)
+}
+
+func clusterOf(g *group) client.Cluster {
+	g.t.Helper()
+	c, err := g.Client.Cluster(g.t.Context())
+	if err != nil {
+		g.t.Fatal(err)
+	}
+	return c
 }

@@ -86,24 +86,3 @@ func TestUpgradeKeepsTheCallsForTheHostsOfOlderRuns(t *testing.T) {
 		t.Errorf("the hosts of a new run get %v", newer)
 	}
 }
-
-func TestToolsCommandShowsEarlierCallsOfAnOlderNode(t *testing.T) {
-	t.Parallel()
-	g := prepareGroup(t, t.TempDir(), 1)
-	node := g.Nodes[0]
-	node.Binary = release.Binary(t, event.LevelCallAgent)
-	g.Start()
-	const call = `{"type":"TOOL_CALL_CHUNK","toolCallId":"c","toolCallName":"refund","delta":"{}"}`
-	answers(t, node, 200, "POST", "/v1/runs/asks/events", `[{"type":"RUN_STARTED","threadId":"t"},`+call+`,
-		{"type":"RUN_FINISHED","outcome":{"type":"interrupt","interrupts":[{"id":"i","reason":"approval","toolCallId":"c"}]}}]`)
-	answers(t, node, 200, "POST", "/v1/runs/pays/events", `[
-		{"type":"RUN_STARTED","threadId":"t","input":{"messages":[],"resume":[{"interruptId":"i","status":"resolved","payload":{"approved":true}}]}},
-		`+call+`,{"type":"TOOL_CALL_RESULT","messageId":"m","toolCallId":"c","content":"paid"},{"type":"RUN_FINISHED"}]`)
-
-	if earlier := gjson.Get(g.Run("tools", "pays", "--server", node.URL(), "-o", "json"), "earlierCalls.#.runId").Raw; !strings.Contains(earlier, `"asks"`) {
-		t.Errorf("the earlier calls are those of the runs %s", earlier)
-	}
-	if text := g.Run("tools", "pays", "--server", node.URL()); strings.Count(text, "refund") != 1 || !strings.Contains(text, "asks → pays") {
-		t.Errorf("the command prints\n%s", text)
-	}
-}

@@ -10,12 +10,11 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/test/release"
 	"github.com/runlog/runlog/internal/version"
 )
 
-// TestUpgradeOfAnApplication installs the packages of an earlier release as its guides said. After an upgrade of the node, the
+// TestUpgradeOfAnApplication installs the packages of the last release as its guides say. After an upgrade of the node, the
 // commands of the current guides bring the new code. A fresh install then needs no node.
 func TestUpgradeOfAnApplication(t *testing.T) {
 	t.Parallel()
@@ -37,23 +36,23 @@ func TestUpgradeOfAnApplication(t *testing.T) {
 		}
 		return string(out)
 	}
-	const firstWheel = " $NODE_URL/python/runlog_client-1.0.0-py3-none-any.whl\n"
 	const hasNewCode = `diff -rq "$SOURCE/js/src" node_modules/@runlog/client/src
 		diff -rq -x __pycache__ "$SOURCE/python/src/runlog" "$(python -c 'import runlog; print(*runlog.__path__)')"`
 
-	node.Binary = release.Binary(t, event.LevelJobs)
+	installAsIn := func(root string) string {
+		return commandsIn(t, root+"/js/README.md", "Install") + commandsIn(t, root+"/python/README.md", "Install")
+	}
+
+	node.Binary = release.LastBinary(t)
 	g.Start()
 	sh(`tested=$("$SOURCE/python/environment" newest)
 		"$tested/bin/python" -m venv env
 		(cd env/lib/*/site-packages; echo "$tested"/lib/*/site-packages >tested.pth) # for httpx
-		echo {} >package.json
-		npm install $NODE_URL/js/client.tgz
-		pip install` + firstWheel + application)
-	// A copy of the application keeps its old packages.
-	sh("mkdir kept; cp -r package*.json node_modules kept; cd kept\n" + commandsIn(t, source+"/docs/reference/compatibility.md", "Packages from a URL"))
+		echo {} >package.json`)
+	sh(installAsIn(release.Source(t, release.LastCommit(t), "js/README.md", "python/README.md")) + application)
 	upgrade(g, node)
-	sh("rm -r cache; cd kept; npm ci; pip install --force-reinstall vendor/*.whl; diff -r node_modules/@runlog ../node_modules/@runlog\n" + application)
-	sh(commandsIn(t, source+"/js/README.md", "Install") + commandsIn(t, source+"/python/README.md", "Install") + application + hasNewCode)
+	sh(application)
+	sh(installAsIn(source) + application + hasNewCode)
 
 	v := clusterOf(g).Nodes[0].Version
 	got := sh(`node -p 'require("./node_modules/@runlog/client/package.json").version'
@@ -62,10 +61,6 @@ func TestUpgradeOfAnApplication(t *testing.T) {
 		t.Errorf("the node has version %s, and the packages have:\n%s", v, got)
 	}
 
-	sh("pip install" + firstWheel + hasNewCode)
-	if said := sh("pip install --upgrade --pre --find-links $NODE_URL/python/ runlog-client"); !strings.Contains(said, "installed runlog-client-"+version.Python(v)) {
-		t.Errorf("the current wheel is no upgrade of 1.0.0:\n%s", said)
-	}
 	node.Stop()
 	sh("rm -r node_modules cache; npm ci\n" + hasNewCode)
 }

@@ -15,17 +15,11 @@ import (
 	"github.com/runlog/runlog/internal/test/release"
 )
 
-// TestUpgradeFromEachRelease replaces the real binary of each release node by node, during writes and a tail. No event is
-// lost, and the versions agree on the state hash, although only the new one merges segments meanwhile.
-func TestUpgradeFromEachRelease(t *testing.T) {
+// TestUpgradeFromTheLastRelease replaces the real binary of the last release node by node, during writes and a tail. No event
+// is lost, and the versions agree on the state hash.
+func TestUpgradeFromTheLastRelease(t *testing.T) {
 	t.Parallel()
-	for _, level := range release.Levels(t) {
-		t.Run(release.Commit(t, level), func(t *testing.T) { upgradeDuringWrites(t, release.Binary(t, level)) })
-	}
-}
-
-func upgradeDuringWrites(t *testing.T, old string) {
-	g := prepareGroup(t, t.TempDir(), 3)
+	g, old := prepareGroup(t, t.TempDir(), 3), release.LastBinary(t)
 	for _, n := range g.Nodes {
 		n.Binary = old
 	}

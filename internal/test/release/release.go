@@ -51,6 +51,18 @@ func Binary(t testing.TB, level event.Level) string {
 	return script(t, "old-binary.sh", fmt.Sprint(level))
 }
 
+// LastCommit returns the short hash of the last release.
+func LastCommit(t testing.TB) string {
+	t.Helper()
+	return script(t, "releases.sh", "last")
+}
+
+// LastBinary returns the path of the last release's binary. It is built once for each machine.
+func LastBinary(t testing.TB) string {
+	t.Helper()
+	return script(t, "old-binary.sh", "last")
+}
+
 // Source returns a temporary folder with some paths of a commit, or with all its files.
 func Source(t testing.TB, commit string, paths ...string) string {
 	t.Helper()

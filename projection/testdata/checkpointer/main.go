@@ -1,12 +1,12 @@
-// This program reads a JSON list of runs, and prints their checkpoints by kind. With the argument "json", it prints
-// the projections instead. Tests build it with earlier commits.
+// This program reads a JSON list of runs, and prints their checkpoints by kind. With the number of a kind as its argument,
+// it prints the projections of that kind instead. Tests build it with earlier commits.
 package main
 
 import (
 	"encoding/json"
 	"log"
 	"os"
-	"slices"
+	"strconv"
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/projection"
@@ -14,27 +14,37 @@ import (
 
 func main() {
 	var runs [][][]byte
-	if err := json.NewDecoder(os.Stdin).Decode(&runs); err != nil {
-		log.Fatal(err)
-	}
-	checkpoints := map[projection.Kind][][]byte{}
-	for kind := projection.KindTranscript; kind <= projection.KindOutline; kind++ {
+	check(json.NewDecoder(os.Stdin).Decode(&runs))
+	results := map[projection.Kind][][]byte{}
+	if len(os.Args) > 1 {
+		number, err := strconv.Atoi(os.Args[1])
+		check(err)
+		kind := projection.Kind(number)
 		for _, run := range runs {
-			fold := projection.New(kind)
-			for i, raw := range run {
-				fold.Apply(event.Record{Offset: event.Offset(i), Time: event.Time(1000 + i), Raw: raw})
+			results[kind] = append(results[kind], fold(kind, run).AppendJSON(nil))
+		}
+	} else {
+		for kind := projection.KindTranscript; kind <= projection.KindOutline; kind++ {
+			for _, run := range runs {
+				checkpoint, err := fold(kind, run).MarshalBinary()
+				check(err)
+				results[kind] = append(results[kind], checkpoint)
 			}
-			data, err := fold.MarshalBinary()
-			if err != nil {
-				log.Fatal(err)
-			}
-			if slices.Contains(os.Args, "json") {
-				data = fold.AppendJSON(nil)
-			}
-			checkpoints[kind] = append(checkpoints[kind], data)
 		}
 	}
-	if err := json.NewEncoder(os.Stdout).Encode(checkpoints); err != nil {
+	check(json.NewEncoder(os.Stdout).Encode(results))
+}
+
+func fold(kind projection.Kind, run [][]byte) projection.Fold {
+	f := projection.New(kind)
+	for i, raw := range run {
+		f.Apply(event.Record{Offset: event.Offset(i), Time: event.Time(1000 + i), Raw: raw})
+	}
+	return f
+}
+
+func check(err error) {
+	if err != nil {
 		log.Fatal(err)
 	}
 }
