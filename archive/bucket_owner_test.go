@@ -15,7 +15,6 @@ import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/test/await"
 	"github.com/runlog/runlog/internal/test/faultybucket"
-	"github.com/runlog/runlog/raftlog"
 	"github.com/runlog/runlog/server"
 )
 
@@ -198,15 +197,6 @@ func TestBucketIsDownForTheOperator(t *testing.T) {
 			t.Errorf("a node with the same URL cannot join: %v", err)
 		}
 		c.off()
-	})
-}
-
-func TestOnNeedsTheLevel(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		c := start(t, faultybucket.New(), never, func(_ int, cfg *server.Config) { cfg.Level = event.LevelArchive - 1 })
-		if err := c.trySet(event.ArchiveChange{Enabled: new(true)}); !errors.Is(err, raftlog.ErrUpgrading) || c.status().Enabled || c.writes() > 0 {
-			t.Errorf("got %v and %d writes", err, c.writes())
-		}
 	})
 }
 

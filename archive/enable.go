@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/event"
-	"github.com/runlog/runlog/raftlog"
 )
 
 // This file switches the archive on and off. Before it is switched on, and before a node joins, the leader checks that the nodes
@@ -41,9 +40,6 @@ func (a *Archive) Set(ctx context.Context, change event.ArchiveChange) error {
 func (a *Archive) checkCanEnable(ctx context.Context) error {
 	if err := a.Log.ReadIndex(ctx); err != nil {
 		return err
-	}
-	if a.State.Roster().Level < event.LevelArchive {
-		return raftlog.ErrUpgrading
 	}
 	_, err := a.callLeader(ctx, request{CheckMembers: true})
 	if errors.Is(err, event.ErrArchiveUnavailable) && a.State.Archive().Enabled {

@@ -32,9 +32,6 @@ func (a *Archive) Erasure(ctx context.Context, index uint64, start bool) (*event
 		return nil, nil
 	}
 	reply, err := a.callLeader(ctx, request{Erasure: &erasureRequest{index, start}})
-	if err == nil && reply.Erasure == nil { // an older leader has taken this for a status request
-		return &event.ArchiveErasure{ErasureProgress: blocked("the leader's version cannot erase on request: upgrade the leader")}, nil
-	}
 	return reply.Erasure, err
 }
 

@@ -24,7 +24,7 @@ type draft struct {
 	spare   int64 // the size that the disk allows
 	writer  *fsm.PackWriter
 	rows    *packRows
-	catalog *index.Builder // the pack's file of the search index; nil while the cluster's level is too low for it
+	catalog *index.Builder // the pack's file of the search index
 }
 
 // newDraft returns a draft without runs. The caller closes it.
@@ -39,10 +39,8 @@ func (s *session) newDraft() (*draft, error) {
 	}
 	d.writer = s.State.NewPackWriter(&limitedWriter{w: d.buffer, limit: d.spare})
 	d.rows = s.collectRows(d.writer)
-	if s.writesIndexes() {
-		d.catalog = newCatalog()
-		d.writer.Index(d.catalog)
-	}
+	d.catalog = newCatalog()
+	d.writer.Index(d.catalog)
 	return d, nil
 }
 

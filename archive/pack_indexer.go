@@ -23,12 +23,6 @@ import (
 // The key of a catalog has a format version, and the keys of tables have none. So the leader also writes the tables again
 // whenever a catalog is missing, and an upgrade corrects both.
 
-// indexLevel is the level from which the leader writes catalogs. An older leader would not delete them.
-const indexLevel = event.LevelRetries
-
-// writesIndexes reports whether the cluster has [indexLevel].
-func (n *node) writesIndexes() bool { return n.State.Roster().Level >= indexLevel }
-
 // unindexedPacks are the packs whose catalogs the leader must check. A listing of the bucket (orphan_objects.go) and reports of
 // nodes (rpc.go) add to them, too.
 type unindexedPacks struct {
@@ -65,7 +59,6 @@ type packIndexer struct{ *session }
 
 // run works until ctx ends.
 func (s packIndexer) run(ctx context.Context) {
-	_ = s.await(ctx, func(*fsm.ArchiveState) bool { return s.writesIndexes() }) // or ctx has ended
 	retry := s.backoff(maxMaintenancePause)
 	for ctx.Err() == nil {
 		failure := s.indexQueued(ctx)
@@ -175,12 +168,10 @@ func newCatalog() *index.Builder { return index.NewBuilder(func() error { return
 // its catalog. If the write fails, or a run has changed since the draft, the [packIndexer] does it.
 func (s *session) putDraftedIndex(ctx context.Context, id event.PackID, d *draft) {
 	// The draft's catalog is right if the pack's runs are still as they were when the draft read them (d.rows.runs).
-	if d.catalog != nil {
-		runs, err := s.State.PackRuns(ctx, id)
-		runs = slices.DeleteFunc(runs, func(r fsm.ArchiveRun) bool { return r.Deleted })
-		if err == nil && slices.Equal(runs, d.rows.runs) && s.putIndex(ctx, id, d.catalog) == nil {
-			return
-		}
+	runs, err := s.State.PackRuns(ctx, id)
+	runs = slices.DeleteFunc(runs, func(r fsm.ArchiveRun) bool { return r.Deleted })
+	if err == nil && slices.Equal(runs, d.rows.runs) && s.putIndex(ctx, id, d.catalog) == nil {
+		return
 	}
 	s.unindexed.add(id)
 }

@@ -8,7 +8,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/fsm/index"
 	"github.com/runlog/runlog/internal/test/await"
 	"github.com/runlog/runlog/internal/test/faultybucket"
@@ -60,26 +59,5 @@ func TestTheIndexOfAPack(t *testing.T) {
 		}
 		c.checkSearch("kept")
 		c.verify()
-	})
-}
-
-// A leader of an earlier level would not erase the words. The packs of that time get their index after the upgrade.
-func TestPacksGetTheirIndexAfterAnUpgrade(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		level := event.LevelArchive
-		c := start(t, faultybucket.New(), never, func(_ int, cfg *server.Config) { cfg.Level = level })
-		c.end("old")
-		c.on(0)
-		c.awaitDropped()
-		c.checkSearch("old")
-		if keys := c.keys(index.Folder); len(keys) > 0 {
-			t.Fatalf("before the upgrade, the bucket has %v", keys)
-		}
-		level = event.LevelCurrent
-		for i := range 3 {
-			c.Restart(i)
-		}
-		await.Until(c, "the pack has its index", func() bool { return bytes.Contains(c.indexedText(), []byte("\nold\n")) })
-		c.checkSearch("old")
 	})
 }

@@ -153,9 +153,7 @@ func (n *node) reportDamage(ctx context.Context) {
 				sleep.For(ctx, n.ShipEvery)
 			}
 		case id := <-n.reader.unindexed:
-			if n.writesIndexes() {
-				_, _ = n.callLeader(ctx, request{Unindexed: &id}) // the next read reports it again
-			}
+			_, _ = n.callLeader(ctx, request{Unindexed: &id}) // the next read reports it again
 		case <-ctx.Done():
 			return
 		}

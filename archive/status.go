@@ -15,9 +15,6 @@ import (
 // Status returns the leader's view of the archive. An audit, the search for objects that the bucket has lost, can be due. Status
 // then waits at most a second for it.
 func (a *Archive) Status(ctx context.Context) (event.ArchiveStatus, error) {
-	if a.State.Roster().Level < event.LevelArchive {
-		return a.Local(), nil // nothing is archived, and the leader may not know the request
-	}
 	reply, err := a.callLeader(ctx, request{}) // an empty request asks for the status
 	if err != nil {
 		return event.ArchiveStatus{}, err

@@ -17,15 +17,14 @@ type Sender struct {
 	Writes bool
 }
 
-// UnscopedID is a marker for a run that is created while the cluster is upgraded to [LevelEndings].
+// UnscopedID is a marker in stored entries, for a run that was created while its cluster was upgraded to [LevelEndings].
 //
-// A run's id can be derived from the request's Idempotency-Key. Below that level, the id depends on this header alone: it is
-// "unscoped". From that level on, it also depends on the header's scope. If a command with an unscoped id were applied after
-// the upgrade, a retry of the request could create a second run under the scoped id. So Apply then rejects a command that has
-// the marker, with [ErrStaleVerdict].
+// A run's id can be derived from the request's Idempotency-Key. Below that level, the id depended on this header alone: it was
+// "unscoped". From that level on, it also depends on the header's scope. If a command with an unscoped id had been applied after
+// the upgrade, a retry of the request could have created a second run under the scoped id. So Apply then rejects a command that
+// has the marker, with [ErrStaleVerdict].
 //
-// The marker is a value of [CreateRun].LeaseMs, which a command without a holder does not use. It has no field of its own,
-// because older nodes must be able to apply the command.
+// The marker is a value of [CreateRun].LeaseMs, which a command without a holder does not use.
 const UnscopedID = -1
 
 func appendSender(dst []byte, s *Sender) []byte {

@@ -65,14 +65,13 @@ func (cs Claims) Pick(ctx context.Context, c event.Claim, wait time.Duration) (P
 // Take is [Claims.Pick], but the leader can also acquire runs that are created while the claim waits. It first asks the [Permit]
 // in ctx whether the caller may still write. After ErrOutcomeUnknown, a retry of the claim gets the runs if there are any.
 func (cs Claims) Take(ctx context.Context, c event.Claim, wait time.Duration) (Picked, error) {
-	state := cs.assigner.state
-	// Only a claim that waits and has room for runs can get new runs, and only if all members know the command for that.
-	if wait <= 0 || c.Max == 0 || state.Roster().Level < event.KindClaimNewRuns.Level() {
+	// Only a claim that waits and has room for runs can get new runs.
+	if wait <= 0 || c.Max == 0 {
 		return cs.Pick(ctx, c, wait)
 	}
 	// The index is read before the permit is checked, so the credential was valid at this entry. If an access key changes
 	// later, the leader acquires no runs for the claim.
-	c.Checked = state.Applied()
+	c.Checked = cs.assigner.state.Applied()
 	if err := checkPermit(ctx); err != nil {
 		return Picked{}, err
 	}
@@ -200,8 +199,7 @@ func (cs Claims) Unclaimed(runs event.ReadyRuns) (newestHost uint64, ok bool) {
 type PickArgs struct {
 	Claim event.Claim
 	Wait  time.Duration
-	// Checked replaces that of the claim. Earlier versions do not keep the calls of a claim in order. They neither send nor read
-	// this field, so no run is acquired for a call from or to such a node.
+	// Checked replaces that of the claim. The leader reads only this one.
 	Checked uint64
 	// Heard is the leader's newest call of which the follower knows: see claim_call_order.go.
 	Heard arrival
@@ -223,7 +221,6 @@ func (l *lessorClient) pickArgs(c event.Claim, wait time.Duration) *PickArgs {
 // WithdrawReply is the response to the withdrawal of a claim.
 type WithdrawReply struct {
 	NoRuns bool // the claim has no runs, and gets none
-	Unused bool // earlier versions have [Empty] here, and gob needs a field that both sides know
 }
 
 // Pick responds to the claim of a follower. It is a method of the follower's connection, so that the claim ends when that

@@ -67,7 +67,7 @@ func (g *group) creations() (all []creation) {
 // finish with the assignments.
 func (a *assigner) reserve(lt *leaderTerm, g *group) (assignments []*assignment) {
 	creations := g.creations()
-	if len(creations) == 0 || a.state.Roster().Level < event.KindClaimNewRuns.Level() {
+	if len(creations) == 0 {
 		return nil
 	}
 	// A claim gets a run only if its credential was checked after the last change of an access key.

@@ -24,7 +24,7 @@ const (
 //
 // The log's time is the timestamp that the leader writes into each entry, and it never goes back. So if the clocks were once
 // an hour too fast and are right again, the log's time stays an hour ahead of the time of day. The state stores this offset
-// as AheadMs, and the command SetClock changes it. SetClock exists from event.LevelEndings on.
+// as AheadMs, and the command SetClock changes it.
 type clockSync struct {
 	wallClock    func() time.Time
 	skips        bool // the node has the test clock: see [Config.Skips]
@@ -33,7 +33,6 @@ type clockSync struct {
 	state        interface {
 		Applied() uint64
 		Clock() event.Clock
-		Roster() *event.Roster
 	}
 }
 
@@ -51,7 +50,7 @@ func (s *clockSync) termStart(ctx context.Context) (event.Time, []event.Command)
 	}
 	// If the agreed time is later than the log's, the log's time jumps forward. If it is earlier, the offset records that.
 	now := max(was.Now, agreed)
-	if ahead := aheadMs(now, agreed); ahead != was.AheadMs && s.state.Roster().Level >= event.LevelEndings {
+	if ahead := aheadMs(now, agreed); ahead != was.AheadMs {
 		return now, []event.Command{event.SetClock{AheadMs: ahead}}
 	}
 	return now, nil
@@ -74,8 +73,8 @@ func (s *clockSync) askMajority(ctx context.Context) (replies []memberReply) {
 // log's time.
 func (s *clockSync) correction(now event.Time, replies []memberReply) (_ event.SetClock, needed bool) {
 	stored, readings := s.state.Clock().AheadMs, readClocks(replies)
-	// The test clock follows no wall clock, older members do not know SetClock, and a median needs a majority of the clocks.
-	if s.skips || s.state.Roster().Level < event.LevelEndings || len(readings) <= len(replies)/2 {
+	// The test clock follows no wall clock, and a median needs a majority of the clocks.
+	if s.skips || len(readings) <= len(replies)/2 {
 		return event.SetClock{}, false
 	}
 	// Compute the offset from the present readings, and store it if it differs too much from the stored one.
@@ -102,10 +101,10 @@ func readClocks(replies []memberReply) (readings []event.Time) {
 	return readings
 }
 
-// hasClocks reports whether the member has sent its clocks, which older versions do not. A reply that took half of
-// correctionMs or more does not count, because its readings are too inaccurate.
+// hasClocks reports whether the member has sent its clocks. A reply that took half of correctionMs or more does not count,
+// because its readings are too inaccurate.
 func (r memberReply) hasClocks() bool {
-	return r.status != nil && r.status.WallTime != 0 && r.took < correctionMs*time.Millisecond/2
+	return r.status != nil && r.took < correctionMs*time.Millisecond/2
 }
 
 // advanceToNow adds the time since the reply to one of its clocks.

@@ -2,9 +2,6 @@ package raftlog
 
 import (
 	"context"
-	"errors"
-	"net/rpc"
-	"strings"
 	"sync"
 
 	"github.com/hashicorp/raft"
@@ -58,11 +55,7 @@ func (n *Node) Erasure(ctx context.Context, index uint64, start bool) ([]event.N
 
 // progressOf returns what the reply of a member, or the error of the request, means.
 func progressOf(srv raft.Server, reply event.NodeErasure, err error) event.ErasureProgress {
-	serverErr, _ := errors.AsType[rpc.ServerError](err)
 	switch {
-	case strings.Contains(string(serverErr), "can't find method"):
-		// This is net/rpc's text for a method that the other node does not have.
-		return event.ErasureProgress{State: event.ErasureBlocked, Detail: "its version cannot erase: upgrade the node"}
 	case err != nil:
 		return event.ErasureProgress{State: event.ErasureUnreachable, Detail: err.Error()}
 	case reply.ID != string(srv.ID):

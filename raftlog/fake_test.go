@@ -146,7 +146,7 @@ func (s *fakeState) applyOne(c event.Command) event.Result {
 	case event.SetClock:
 		s.img.AheadMs = c.AheadMs
 	case event.RaiseLevel:
-		s.img.Roster.Level = c.Level
+		s.img.Roster.Level = max(s.img.Roster.Level, c.Level)
 	case event.SetMember:
 		s.img.Roster.Members = append(withoutMember(s.img.Roster.Members, c.ID), c.ClusterMember)
 	case event.DropMember:

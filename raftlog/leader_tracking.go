@@ -31,6 +31,7 @@ type leadership struct {
 		ClusterID() string
 		LeaderTerm() uint64
 		LogTime() event.Time
+		Roster() *event.Roster
 	}
 	level     func() event.Level // of a cluster that this node creates
 	clockSync *clockSync
@@ -196,14 +197,14 @@ func (l *leadership) reconcile(ctx context.Context) bool {
 // leader term counts from the entry's time, however long the commit takes.
 func (l *leadership) startTerm(ctx context.Context, term uint64) (*leaderTerm, error) {
 	c := event.LeaderStart{Term: term, ClusterID: l.state.ClusterID()}
-	commands := []event.Command{c}
+	level := event.LevelFloor // all peers support it, also those that are down: see level.go
 	if c.ClusterID == "" {
 		// This is the first leader of a new cluster. It chooses the cluster's id, and its level: the version of the rules.
-		c.ClusterID = datadir.NewID()
-		commands = append(commands[:0], c)
-		if level := l.level(); level > event.LevelRuns {
-			commands = append(commands, event.RaiseLevel{Level: level})
-		}
+		c.ClusterID, level = datadir.NewID(), l.level()
+	}
+	commands := []event.Command{c}
+	if level > l.state.Roster().Level {
+		commands = append(commands, event.RaiseLevel{Level: level})
 	}
 	// clockCommands record how far the log's time is ahead of the time of day, if that has changed. The function asleep tells the
 	// leader term's clock how long this machine was suspended.

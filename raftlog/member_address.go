@@ -2,8 +2,6 @@ package raftlog
 
 import (
 	"context"
-	"errors"
-	"net/rpc"
 
 	"github.com/hashicorp/raft"
 
@@ -50,8 +48,6 @@ func (m *membership) checkReachableFrom(ctx context.Context, conf raft.Configura
 	var found Greeting
 	err := m.requests.Call(ctx, raft.ServerAddress(spec.Raft), "GreetAt", &self.Address, &found)
 	switch {
-	case errors.As(err, new(rpc.ServerError)):
-		return nil // an older version does not know the call
 	case err != nil || found.Instance == m.peerIdentity.instance:
 		// Either the call has failed, or the new node has reached this very process, and err is nil.
 		return err

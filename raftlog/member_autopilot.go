@@ -82,8 +82,7 @@ func (a *autopilot) reconcile(ctx context.Context, caughtUp map[string]int) erro
 		return err
 	}
 	replies := a.statusPoller.ask(ctx, conf.Servers)
-	// The remaining steps need the roster, which exists only from LevelMembers on.
-	if err := a.raiseLevel(ctx, replies); err != nil || a.state.Roster().Level < event.LevelMembers {
+	if err := a.raiseLevel(ctx, replies); err != nil {
 		return err
 	}
 	if err := a.correctClock(ctx, replies); err != nil {
@@ -115,8 +114,7 @@ func (a *autopilot) raiseLevel(ctx context.Context, replies []memberReply) error
 		}
 		level = min(level, r.status.Level)
 	}
-	// LevelRuns is the first level, so no cluster must be raised to it.
-	if level <= max(a.state.Roster().Level, event.LevelRuns) {
+	if level <= a.state.Roster().Level {
 		return nil
 	}
 	// a.propose would reject this command, because it needs the very level that it sets. So it goes directly to Raft.
@@ -141,7 +139,7 @@ func (a *autopilot) correctClock(ctx context.Context, replies []memberReply) err
 
 // updateRoster updates a member's entry in the roster with what the member says about itself.
 func (a *autopilot) updateRoster(ctx context.Context, s raft.Server, status *Status) error {
-	if status == nil || status.DirID == "" {
+	if status == nil {
 		return nil
 	}
 	record, known := a.state.Roster().Member(string(s.ID))

@@ -259,15 +259,11 @@ func (m *membership) add(ctx context.Context, spec NodeSpec) error {
 // checkNewNode asks the new node who it is, and returns its entry for the roster.
 func (m *membership) checkNewNode(ctx context.Context, conf raft.Configuration, spec NodeSpec) (event.ClusterMember, error) {
 	none := event.ClusterMember{}
-	roster := m.state.Roster()
 	if spec.ID == "" {
 		return none, rejectChange("the node has no id")
 	}
 	if _, _, err := net.SplitHostPort(spec.Raft); err != nil && m.tcp {
 		return none, rejectChange("the raft address %q is not host:port", spec.Raft)
-	}
-	if roster.Level < event.LevelMembers {
-		return none, rejectChange("a member has an older version that does not support membership changes: upgrade all members first")
 	}
 	for _, s := range conf.Servers {
 		if s.Address == raft.ServerAddress(spec.Raft) && s.ID != raft.ServerID(spec.ID) {
@@ -278,8 +274,8 @@ func (m *membership) checkNewNode(ctx context.Context, conf raft.Configuration, 
 	if err != nil {
 		return none, err
 	}
-	if remote.Level < roster.Level {
-		return none, rejectChange("node %s supports level %d, but the cluster has reached level %d: upgrade the node first", spec.ID, remote.Level, roster.Level)
+	if err := checkPeerLevel(&remote, m.state.Roster().Level); err != nil {
+		return none, rejectChange("%v", err)
 	}
 	// A new node must be able to reach this one. A member with a new address must not still run at its old one.
 	if have, member := serverOf(conf, spec.ID); !member {

@@ -111,8 +111,8 @@ func Open(cfg Config) (n *Node, err error) {
 			n = nil
 		}
 	}()
-	if have := cfg.State.Roster().Level; have > cfg.Level {
-		return n, fmt.Errorf("the cluster has reached level %d and this build knows levels up to %d: run a newer build", have, cfg.Level)
+	if err = checkStoredLevel(&cfg); err != nil {
+		return n, err
 	}
 	if n.identity, err = datadir.Claim(cfg.Dir, cfg.NodeID, cfg.LogStore); err != nil {
 		return n, err

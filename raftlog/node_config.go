@@ -72,8 +72,8 @@ type Config struct {
 	// that was away for a short time does not need the snapshot. The default is 64 MiB for each. A leader keeps more
 	// while a follower catches up.
 	SnapshotBytes, TrailingBytes int64
-	// Level is the newest level, or version of the rules, that this node supports. Tests lower it to behave like an older build.
-	// The default is event.LevelCurrent.
+	// Level is the newest level, or version of the rules, that this node supports. The default is event.LevelCurrent. Tests
+	// lower it to event.LevelFloor, to behave like the last release.
 	Level event.Level
 	// HoldLevel keeps the cluster at its level while this node is a member, so that all nodes can return to their earlier
 	// build. A new cluster still gets its first level.
@@ -157,6 +157,9 @@ func (c Config) withDefaults() (Config, error) {
 	orDefault(&c.TrailingBytes, 64<<20)
 	orDefault(&c.EraseAfter, 6*time.Hour)
 	orDefault(&c.Level, event.LevelCurrent)
+	if c.Level < event.LevelFloor {
+		return c, fmt.Errorf("config: level %d is below %d", c.Level, event.LevelFloor)
+	}
 	if c.WallClock == nil {
 		c.WallClock = time.Now
 	}

@@ -21,7 +21,8 @@ const readyLag = 1000
 
 // Ready returns the checks that say whether clients should send requests to this node. All must be OK: a leader is known and
 // reachable, the state has caught up with that leader's term, the disk is not full, the store has not failed, the node is a
-// member, its state hash is not in doubt, and it has found no second cluster. Ready asks no other node and does not wait.
+// member, its state hash is not in doubt, it has found no second cluster, and its data has the level that it needs. Ready asks no
+// other node and does not wait.
 func (n *Node) Ready() []Check {
 	// following says that a leader has recently sent this node its log. n.matching is the layer of the transport that sees this.
 	// Some tests have no such layer, and then it is assumed.
@@ -29,7 +30,7 @@ func (n *Node) Ready() []Check {
 	return []Check{
 		n.leadership.check(), caughtUpCheck(n.Status(), n.state.LeaderTerm(), following), diskCheck(&n.cfg),
 		n.failure.check(n.cfg.LogStore), memberCheck(n.raft, n.cfg.NodeID), n.hashCheck.check(), forwardingCheck(n.contact),
-		n.splitBrain.check(),
+		n.splitBrain.check(), levelCheck(n.state.Roster().Level),
 	}
 }
 

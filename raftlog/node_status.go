@@ -46,11 +46,10 @@ type Status struct {
 	Version string `json:"version,omitempty"`
 	// HoldsLevel: the node runs with --hold-level, so the cluster does not move to a higher feature level.
 	HoldsLevel bool `json:"holdsLevel,omitempty"`
-	// Instance is a random id that the node gets at each start, and Raft the address that it advertises. Older versions send
-	// neither.
+	// Instance is a random id that the node gets at each start, and Raft the address that it advertises.
 	Instance string `json:"-"`
 	Raft     string `json:"-"`
-	// WallTime is the clock of the node's machine, and LogTime its estimate of the log's time. Older versions send 0.
+	// WallTime is the clock of the node's machine, and LogTime its estimate of the log's time.
 	WallTime event.Time `json:"-"`
 	LogTime  event.Time `json:"-"`
 	// Exporting: the node prepares a snapshot for another one, which gets no entries meanwhile.

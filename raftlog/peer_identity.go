@@ -28,7 +28,7 @@ type Greeting struct {
 	Instance string
 	// Newcomer is set on a connection for Raft: the node has never led or followed a leader.
 	Newcomer bool
-	// Level is the newest level of commands that the node supports. 0: unknown.
+	// Level is the newest level of commands that the node supports. runlog doctor sends 0.
 	Level event.Level
 	// Version names the node's build, for people. Empty: unknown.
 	Version string
@@ -82,10 +82,8 @@ func (g *peerIdentity) checkPeer(remote *Greeting) error {
 	if local := g.clusterID(); local != "" && remote.ClusterID != "" && local != remote.ClusterID {
 		return fmt.Errorf("node %s is of cluster %s, node %s of cluster %s", g.nodeID, local, remote.NodeID, remote.ClusterID)
 	}
-	// A node below the cluster's level must not get its snapshot either. It would, for example, show the content of step records,
-	// which newer versions hide.
-	if reached := g.state.Roster().Level; remote.Level != 0 && remote.Level < reached {
-		return fmt.Errorf("node %s supports level %d, but the cluster has reached level %d: upgrade the node first", remote.NodeID, remote.Level, reached)
+	if err := checkPeerLevel(remote, g.state.Roster().Level); err != nil {
+		return err
 	}
 	g.recordLevel(remote)
 	if g.stateIsOfOldCluster() {

@@ -132,7 +132,7 @@ func (n *Node) AskLeader(ctx context.Context, request []byte) ([]byte, error) {
 		if leader, ok := n.leadership.remoteLeader(); ok {
 			err = n.requests.Ask(ctx, leader, "Answer", args, &reply)
 		} else {
-			reply.Body, err = n.handleRequest(ctx, args)
+			reply.Body, err = (&service{n}).handleRequest(ctx, args)
 		}
 		if err == nil {
 			return reply.Body, nil
@@ -151,18 +151,18 @@ func (s *service) Answer(args *Question, reply *Question) (err error) {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), s.n.cfg.HoldFor)
 	defer cancel()
-	reply.Body, err = s.n.handleRequest(ctx, args)
+	reply.Body, err = s.handleRequest(ctx, args)
 	return err
 }
 
-func (n *Node) handleRequest(ctx context.Context, q *Question) ([]byte, error) {
+func (s *service) handleRequest(ctx context.Context, q *Question) ([]byte, error) {
 	switch {
-	case q.ForLeader && n.leadership.leaderTerm.Load() == nil:
+	case q.ForLeader && s.n.leadership.leaderTerm.Load() == nil:
 		return nil, errNotReady
-	case n.cfg.Answer == nil:
+	case s.n.cfg.Answer == nil:
 		return nil, errors.New("this node serves no such requests")
 	}
-	return n.cfg.Answer(ctx, q.Body)
+	return s.n.cfg.Answer(ctx, q.Body)
 }
 
 // Traced says that these events were written by a request that belongs to a trace. It is not stored: only nodes that run
@@ -181,8 +181,7 @@ type Traced struct {
 // tracedWithin limits how long a member can take to accept a [Traced].
 const tracedWithin = time.Second
 
-// ShareTraced tells the other members. It returns when they have responded or a second has passed. Older versions do not
-// know the call and ignore it.
+// ShareTraced tells the other members. It returns when they have responded or a second has passed.
 func (n *Node) ShareTraced(t Traced) {
 	conf, err := configuration(n.raft)
 	if err != nil {

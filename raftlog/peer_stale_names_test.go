@@ -63,7 +63,7 @@ func TestNoNodeRespondsForAnother(t *testing.T) {
 }
 
 func TestHashCountsOnlyForItsNode(t *testing.T) {
-	for sender, counts := range map[string]bool{"n2": true, "n3": false, "": true} {
+	for sender, counts := range map[string]bool{"n2": true, "n3": false} {
 		if got := (&StateHashReply{Known: true, NodeID: sender}).countsFor("n2"); got != counts {
 			t.Errorf("a reply of %q counts for n2: %v", sender, got)
 		}

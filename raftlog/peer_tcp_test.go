@@ -144,20 +144,6 @@ func TestWhoIsAdmitted(t *testing.T) {
 	}
 }
 
-func TestLevelsOfGreetings(t *testing.T) {
-	t.Parallel()
-	state := openFake(&fakeDisk{})
-	g := &peerIdentity{nodeID: "a", level: event.LevelSteps, state: state}
-	older := &Greeting{NodeID: "b", Level: event.LevelAccess}
-	if err := g.checkPeer(older); err != nil || g.firstLevel() != event.LevelAccess {
-		t.Errorf("a new cluster with an older node: level %d, %v", g.firstLevel(), err)
-	}
-	state.img.ClusterID, state.img.Roster.Level = "1", event.LevelSteps
-	if err := g.checkPeer(older); err == nil {
-		t.Error("a node below the level of the cluster is admitted")
-	}
-}
-
 func TestConfigIsChecked(t *testing.T) {
 	t.Parallel()
 	good := Config{NodeID: "a", Dir: "d", RaftAddr: "x:1", State: openFake(&fakeDisk{}), Fatal: func(error) {}}

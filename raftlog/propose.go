@@ -60,7 +60,7 @@ func (c *committer) admit(cmd event.Command) (encoded []byte, size int, err erro
 		if size, err = c.admitAppends(a); err != nil {
 			return nil, 0, err
 		}
-		return c.encoder.encode(a, c.level()), size, nil
+		return c.encoder.encode(a), size, nil
 	}
 	encoded = event.AppendCommand(make([]byte, 0, 512), cmd)
 	size = event.Size(encoded)

@@ -37,7 +37,7 @@ func (c *committer) appendAll(ctx context.Context, appends []*event.Append, deli
 		deliver(results)
 		return
 	}
-	encoded := c.encoder.encodeAll(appends, c.level())
+	encoded := c.encoder.encodeAll(appends)
 	c.metrics.pending.Add(float64(len(encoded)))
 	// finished is called before deliver, which can wait for a slow client. Meanwhile others must be able to write.
 	finished := func(appends, bytes int) {

@@ -36,10 +36,10 @@ func newEncoder() encoder {
 // of one event.
 var frameBuffers = sync.Pool{New: func() any { return new([]byte) }}
 
-// encode encodes an append. It compresses large events only if the cluster's level says that all members can read them.
-func (e encoder) encode(a *event.Append, level event.Level) []byte {
+// encode encodes an append. It compresses large events.
+func (e encoder) encode(a *event.Append) []byte {
 	size := appendSize(a)
-	if !compresses(a, level) {
+	if !compresses(a) {
 		return event.AppendCommand(make([]byte, 0, size), a)
 	}
 	buf := frameBuffers.Get().(*[]byte)
@@ -62,11 +62,11 @@ func (e encoder) encode(a *event.Append, level event.Level) []byte {
 }
 
 // encodeAll is encode for several appends. Those that are not compressed share one piece of memory.
-func (e encoder) encodeAll(appends []*event.Append, level event.Level) [][]byte {
+func (e encoder) encodeAll(appends []*event.Append) [][]byte {
 	encoded, size := make([][]byte, len(appends)), 0
 	for i, a := range appends {
-		if compresses(a, level) {
-			encoded[i] = e.encode(a, level)
+		if compresses(a) {
+			encoded[i] = e.encode(a)
 		} else {
 			size += appendSize(a)
 		}
@@ -81,8 +81,8 @@ func (e encoder) encodeAll(appends []*event.Append, level event.Level) [][]byte 
 	return encoded
 }
 
-func compresses(a *event.Append, level event.Level) bool {
-	return level >= event.KindCompressedAppend.Level() && slices.ContainsFunc(a.Events, compressible)
+func compresses(a *event.Append) bool {
+	return slices.ContainsFunc(a.Events, compressible)
 }
 
 func compressible(e event.Event) bool {

@@ -5,14 +5,11 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/hashicorp/raft"
 
 	"github.com/runlog/runlog/event"
-	"github.com/runlog/runlog/internal/test/await"
 )
 
 // spaces returns JSON of that size, which compresses to almost nothing.
@@ -23,20 +20,18 @@ func TestWhichAppendsAreCompressed(t *testing.T) {
 	e := newEncoder()
 	for _, c := range []struct {
 		size   int
-		level  event.Level
 		sender *event.Sender
 		want   event.Kind
 	}{
-		{minCompressedBytes - 1, event.LevelCurrent, nil, event.KindAppend},
-		{minCompressedBytes, event.LevelConversations, nil, event.KindCompressedAppend},
-		{minCompressedBytes, event.LevelConversations, &event.Sender{}, event.KindCompressedAppend},
-		{minCompressedBytes, event.LevelLifetimes, nil, event.KindAppend},
-		{maxCompressedBytes, event.LevelCurrent, nil, event.KindCompressedAppend},
-		{maxCompressedBytes + 1, event.LevelCurrent, nil, event.KindAppend},
+		{minCompressedBytes - 1, nil, event.KindAppend},
+		{minCompressedBytes, nil, event.KindCompressedAppend},
+		{minCompressedBytes, &event.Sender{}, event.KindCompressedAppend},
+		{maxCompressedBytes, nil, event.KindCompressedAppend},
+		{maxCompressedBytes + 1, nil, event.KindAppend},
 	} {
 		a := appendOf("r", spaces(c.size))
 		a.Sender = c.sender
-		if got := event.Kind(e.encode(a, c.level)[0]); got != c.want {
+		if got := event.Kind(e.encode(a)[0]); got != c.want {
 			t.Errorf("%+v: %v", c, got)
 		}
 	}
@@ -46,7 +41,7 @@ func TestSnapshotsAreLeftToTheirSegment(t *testing.T) {
 	t.Parallel()
 	a := appendOf("r", spaces(minCompressedBytes))
 	a.Events[0].Header.Type = event.TypeStateSnapshot
-	if compresses(a, event.LevelCurrent) {
+	if compresses(a) {
 		t.Error("a snapshot gets a frame of its own")
 	}
 }
@@ -54,7 +49,6 @@ func TestSnapshotsAreLeftToTheirSegment(t *testing.T) {
 func TestLargeEventsAreCompressedInTheLog(t *testing.T) {
 	t.Parallel()
 	inBubble(t, nil, func(t *testing.T, c *cluster) {
-		await.Pass(5 * time.Second) // a new cluster raises its level
 		large, other, leader := spaces(100_000), spaces(9000), c.nodes[c.leader()]
 		for _, i := range []int{c.leader(), c.follower()} {
 			run := event.RunID(fmt.Sprint("r", i))
@@ -83,9 +77,8 @@ func TestLargeEventsAreCompressedInTheLog(t *testing.T) {
 func TestLimitsCountDecompressedBytes(t *testing.T) {
 	t.Parallel()
 	inBubble(t, nil, func(t *testing.T, c *cluster) {
-		await.Pass(5 * time.Second) // a new cluster raises its level
 		a, leader := appendOf("r", spaces(event.MaxEntryBytes*2/3)), c.nodes[c.leader()].committer
-		command := leader.encoder.encode(a, event.LevelCurrent)
+		command := leader.encoder.encode(a)
 		if queued, _ := newQueue().add(nil, false, command, command); queued[0].group == queued[1].group {
 			t.Error("one entry has both appends")
 		}
@@ -97,15 +90,4 @@ func TestLimitsCountDecompressedBytes(t *testing.T) {
 			}
 		}
 	})
-}
-
-// A follower can apply a new level before its leader does.
-func TestLeaderAcceptsWhatAFollowerHasCompressed(t *testing.T) {
-	t.Parallel()
-	behind := &committer{state: new(fakeState), noSpace: new(atomic.Bool), splitBrain: new(splitBrain)}
-	command := newEncoder().encode(appendOf("r", spaces(minCompressedBytes)), event.LevelCurrent)
-	_, refused := behind.removeInadmissible(&group{commands: [][]byte{command, command}, fromPeer: []bool{true, false}})
-	if refused[0] != nil || !errors.Is(refused[1], ErrUpgrading) {
-		t.Errorf("refused: %v", refused)
-	}
 }

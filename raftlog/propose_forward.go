@@ -23,8 +23,8 @@ type ForwardArgs struct{ Commands [][]byte }
 // event.AppendResult encodes it. If there are no outcomes, the node is not the leader.
 type ForwardReply struct{ Answers [][]byte }
 
-// The outcome codes of a forwarded command. Nodes of different versions exchange them, so they must stay stable. After
-// outcomeUnknown, newer versions also send the reason.
+// The outcome codes of a forwarded command. Nodes of different versions exchange them, so they must stay stable. The reason follows
+// outcomeUnknown.
 const (
 	outcomeDone        byte = 0
 	outcomeNotAppended byte = 1

@@ -16,7 +16,7 @@ func (c *committer) removeInadmissible(g *group) (count int, rejected map[int]er
 			continue
 		case splitBrainErr != nil: // this node is a cluster of its own, but a node of its bootstrap list belongs to another one
 			err = splitBrainErr
-		case needsUpgrade(command, level, g.fromPeer[i]):
+		case exceeds(command, level):
 			err = ErrUpgrading
 		case noSpace && event.Grows(command):
 			c.lessor.renewRejected(command) // the host of a rejected append is alive, so it keeps its lease
@@ -33,11 +33,5 @@ func (c *committer) removeInadmissible(g *group) (count int, rejected map[int]er
 	return count, rejected
 }
 
-// level returns the level that all members support, as far as this node knows. A roster with 0 has the first level, LevelRuns.
-func (c *committer) level() event.Level { return max(c.state.Roster().Level, event.LevelRuns) }
-
-// needsUpgrade reports whether a command needs a newer level than all members support. Another node can have applied the new
-// level a moment before this one. Its command then passes if it proves that.
-func needsUpgrade(command []byte, level event.Level, fromPeer bool) bool {
-	return exceeds(command, level) && !(fromPeer && provesLevel(command))
-}
+// level returns the level that all members support, as far as this node knows.
+func (c *committer) level() event.Level { return max(c.state.Roster().Level, event.LevelFloor) }

@@ -3,6 +3,7 @@
 package raftlog
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"sync"
@@ -71,4 +72,10 @@ func TestLargeEvents(t *testing.T) {
 			}
 		}
 	}
+}
+
+// largeEvent returns an event of the largest size.
+func largeEvent() []byte {
+	const before, after = `{"type":"RAW","event":"`, `"}`
+	return fmt.Appendf(nil, "%s%s%s", before, bytes.Repeat([]byte("x"), event.MaxEventBytes-len(before)-len(after)), after)
 }

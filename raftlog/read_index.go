@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/rpc"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -86,11 +85,10 @@ func (r *readIndexer) index(ctx context.Context) (uint64, error) {
 	return reply.Index, err
 }
 
-// ReadIndexArgs names the node that reads, and its term after the read began. Older versions send [Empty].
+// ReadIndexArgs names the node that reads, and its term after the read began.
 type ReadIndexArgs struct {
 	NodeID, DirID string
 	Term          uint64
-	Unused        bool // gob needs a field that both versions know
 }
 
 // ReadIndexReply is a log index that includes everything committed before the read began.
@@ -139,9 +137,6 @@ func (r *readIndexer) keyIndex(ctx context.Context) (uint64, error) {
 	}
 	var reply ReadIndexReply
 	err := r.requests.Ask(ctx, leader, "KeyIndex", &Empty{}, &reply)
-	if errors.As(err, new(rpc.ServerError)) {
-		return r.index(ctx) // the leader has an older version without this request
-	}
 	return reply.Index, err
 }
 

@@ -156,9 +156,6 @@ func TestFollowerIsAWitness(t *testing.T) {
 			defer cancel()
 			return follower.requests.Ask(ctx, leader, "ReadIndex", args, new(ReadIndexReply))
 		}
-		if err := ask(&Empty{}); err != nil {
-			t.Errorf("an older version: %v", err)
-		}
 		c.fabric.Lose(func(p fabric.Packet) bool { return p.Dialer == leader })
 		defer c.fabric.Lose(nil)
 		dir, term := follower.identity.DirID, follower.raft.CurrentTerm()

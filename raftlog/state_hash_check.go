@@ -91,7 +91,6 @@ func (c *hashCheck) compare(ctx context.Context, index uint64) hashComparison {
 		}
 		asked.Go(func() {
 			var reply StateHashReply
-			// A node of an older version does not know this request. It counts as a node that did not respond.
 			if err := c.requests.Ask(ctx, s.Address, "StateHash", &StateHashArgs{index}, &reply); err != nil || !reply.countsFor(s.ID) {
 				return
 			}
@@ -189,14 +188,14 @@ type StateHashArgs struct{ Index uint64 }
 type StateHashReply struct {
 	Known bool
 	Hash  uint64
-	// NodeID is the node that responds. Older versions leave it empty, and name themselves only when the connection opens.
+	// NodeID is the node that responds.
 	NodeID string
 }
 
 // countsFor reports whether the reply has the hash of that member. After a change of addresses, another node can respond at the
 // member's address. That node's hash must not count twice.
 func (r *StateHashReply) countsFor(member raft.ServerID) bool {
-	return r.Known && (r.NodeID == "" || r.NodeID == string(member))
+	return r.Known && r.NodeID == string(member)
 }
 
 // StateHash responds to the comparison of another node.

@@ -48,7 +48,7 @@ func (s *simulation) retryFrom(d dice, failed *run, job *program.Job) (next *run
 			next.job, s.passed = job, append(s.passed, created.PassedRunIDs...)
 		}
 	})
-	s.expect(failed.thread, err, event.ErrInterruptNotPending, client.ErrUpgradePending, event.ErrNotRetryable)
+	s.expect(failed.thread, err, event.ErrInterruptNotPending, event.ErrNotRetryable)
 	return next
 }
 

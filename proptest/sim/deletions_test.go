@@ -42,10 +42,8 @@ func situationsOfDeletions() []situation {
 // deleteChat comes after the last message of the chat's user.
 func (s *simulation) deleteChat() {
 	d := roll(s.seed, "deletion")
-	for waits := true; waits; waits = s.inTrial() {
-		if !s.rest(d.upTo(pick(d, 100*time.Millisecond, 2*time.Second))) {
-			return
-		}
+	if !s.rest(d.upTo(pick(d, 100*time.Millisecond, 2*time.Second))) {
+		return
 	}
 	runs := s.runsOfDeletedChat()
 	s.note(deletedChat, "the user deletes the chat", func(moment) { s.deleted = runs })

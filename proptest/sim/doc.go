@@ -5,7 +5,7 @@
 //
 // Every tenth seed has three nodes. Users ask, interrupt, cancel, approve and retry. Hosts are killed at any append or in a
 // loop, paused, drained, or crashed by a step. Nodes restart, lose elections or packets, purge runs, forget ids and have
-// wrong clocks. Some clusters begin at a held level, which rises while their runs work.
+// wrong clocks.
 //
 // laws_test.go lists all laws, and these are the main ones:
 //

@@ -44,11 +44,8 @@ var nodeFaults = []nodeFault{
 		_ = s.cluster.Node(i).TransferLeadership(s.ctx) // a follower refuses
 	}},
 	{"gets another clock", func(s *simulation) bool { return s.clocks }, (*simulation).changeClock},
-	{moved, func(s *simulation) bool { return s.queue && s.nodeFaults && !s.inTrial() }, (*simulation).move},
-	endOfTrial,
+	{moved, func(s *simulation) bool { return s.queue && s.nodeFaults }, (*simulation).move},
 }
-
-var endOfTrial = nodeFault{upgraded, (*simulation).inTrial, (*simulation).endTrial}
 
 func wrongClock(d dice) time.Duration {
 	return pick(d, -30*time.Second, -4*time.Second, 4*time.Second, time.Hour)
@@ -74,13 +71,7 @@ func (s *simulation) startCluster() {
 		if !s.nodeFaults && !s.clocks && !s.drills {            // the node never restarts
 			inMemory(i, cfg)
 		}
-		if s.upgrades() {
-			s.upgrade.configure(i, cfg)
-		}
 	})
-	if s.upgrades() {
-		s.beginTrial()
-	}
 }
 
 var inMemory = testcluster.Log(func(cfg *raftlog.Config) {
@@ -110,10 +101,6 @@ func (s *simulation) disturbNodes() {
 	for pause := d.upTo(stormTime / 2); len(fitting()) > 0 && time.Since(s.began)+pause < stormTime; pause = time.Second + d.upTo(stormTime) {
 		time.Sleep(pause)
 		s.disturb(d, pick(d, fitting()...))
-	}
-	if s.inTrial() {
-		time.Sleep(d.upTo(max(stormTime-time.Since(s.began), 0)))
-		s.disturb(d, endOfTrial)
 	}
 }
 

@@ -178,7 +178,7 @@ func (h *history) mayRefuse(r *retry, refusal *event.NotRetryable) bool {
 		return h.retention
 	case event.RetryMovedOn: // a queued message that no host has seen is no reason
 		return h.retention || slices.ContainsFunc(h.inThread(r.of.thread), func(later *run) bool {
-			if r.forced && !h.upgrades() && later.id == r.of.id+webhookMark { // it has ended before the request
+			if r.forced && later.id == r.of.id+webhookMark { // it has ended before the request
 				return false
 			}
 			had := later.first(event.ChangeAcquired, event.ChangeEnded)

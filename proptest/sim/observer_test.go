@@ -17,15 +17,6 @@ var latest = client.View{Read: client.Read{Linearizable: true}}
 
 // observe notes the changes of all runs. After a restore, it takes those that it has missed from the backup.
 func (s *simulation) observe() {
-	if s.inTrial() { // that level has no edits
-		for c, err := range s.client.Changes(s.upgrade.held, client.ChangesFrom{}) {
-			if err == nil {
-				s.noteChange(c)
-			} else if s.inTrial() {
-				s.expect("", err)
-			}
-		}
-	}
 	for {
 		for c, err := range s.client.Changes(s.ctx, client.ChangesFrom{Offset: s.observed, Edits: true}) {
 			var gone struct{ First event.Offset }

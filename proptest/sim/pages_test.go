@@ -15,9 +15,7 @@ func (s *simulation) readPages(r *run, messages int) (pages [][]client.Message, 
 	q := client.PageQuery{Turns: 1 + roll(s.seed, "pages", string(r.id)).IntN(2), View: latest}
 	for range messages + 1 {
 		page, err := s.client.BranchPage(s.ctx, r.id, q)
-		if s.upgrades() && errors.Is(err, client.ErrUpgradePending) {
-			return nil, nil
-		} else if err != nil {
+		if err != nil {
 			return nil, err
 		}
 		pages = slices.Insert(pages, 0, page.Messages)

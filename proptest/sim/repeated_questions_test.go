@@ -25,7 +25,7 @@ func isInquiry(id event.RunID) bool { return strings.Contains(string(id), inquir
 
 // inquire reports whether the agent has asked again. The observer then lets the user follow that run.
 func (s *simulation) inquire(asker *run, job *program.Job) (asksAgain bool) {
-	if s.inTrial() || isInquiry(asker.id) || !roll(s.seed, "inquire", job.Label).chance(0.4) {
+	if isInquiry(asker.id) || !roll(s.seed, "inquire", job.Label).chance(0.4) {
 		return false
 	}
 	id, terms := event.RunID(fmt.Sprint(job.Label, inquiryMark, s.words.Add(1))), s.terms[job]
@@ -59,10 +59,7 @@ func (h *history) isOvertaken(r *run) bool {
 
 // questionOf returns what a step asks.
 func (s *simulation) questionOf(it *program.Instruction) steps.Question {
-	q := steps.Question{ID: it.Label, ToolCallID: it.Calls[0]}
-	if !s.upgrades() {
-		q.Expects = "approval"
-	}
+	q := steps.Question{ID: it.Label, ToolCallID: it.Calls[0], Expects: "approval"}
 	if it.ExpiresMs > 0 {
 		q.ExpiresAt = time.Now().Add(millis(it.ExpiresMs))
 	}

@@ -200,7 +200,6 @@ type simulation struct {
 	skews   [3]atomic.Int64
 	network atomic.Pointer[network]
 	version atomic.Pointer[version]
-	upgrade upgrade
 	pausing chan struct{} // has a token while somebody pauses agents, so that nobody else ends that pause
 
 	ctx        context.Context // ends with the simulation

@@ -94,7 +94,7 @@ func situations() []situation {
 		{"a question is approved again under retention", func(h *history) bool {
 			return h.retention && slices.ContainsFunc(h.answers, func(a *answer) bool { return a.again && a.err == nil })
 		}},
-		fault(killed), fault(paused), fault(drained), fault(stopped), acrossLevels, repeatedQuestion,
+		fault(killed), fault(paused), fault(drained), fault(stopped), repeatedQuestion,
 	}
 	for _, f := range nodeFaults {
 		if f.name != moved {
@@ -145,7 +145,7 @@ func situationsOfJobs() []situation {
 		{"a host with a lost lease writes in a drill", func(h *history) bool {
 			return h.drill != nil && slices.ContainsFunc(h.drill.stays, func(s *stay) bool { return len(h.drill.rivalsOf(s)) > 0 })
 		}},
-		fault(moved), fault("restarts"), fault("hands over"), acrossLevels,
+		fault(moved), fault("restarts"), fault("hands over"),
 	}
 }
 

@@ -18,7 +18,7 @@ func (s *simulation) summarize(host string) *steps.Summarize {
 	if s.overlaps {
 		return &steps.Summarize{AboveChars: above, Write: s.summarizeFacts}
 	}
-	if s.upgrades() || !roll(s.seed, "summaries").chance(0.5) {
+	if !roll(s.seed, "summaries").chance(0.5) {
 		return nil
 	}
 	write := func(_ context.Context, messages []client.Message, _ *steps.Step) (string, error) {

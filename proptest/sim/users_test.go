@@ -177,7 +177,7 @@ func (s *simulation) approve(d dice, thread event.ThreadID, job *program.Job, ag
 	if again {
 		s.repair(d, thread, job)
 	}
-	if !s.upgrades() && roll(s.seed, "unclear", job.Label).chance(0.5) {
+	if roll(s.seed, "unclear", job.Label).chance(0.5) {
 		s.answerUnclearly(thread, job)
 	}
 	in := answerTo(job, true)

@@ -1,7 +1,6 @@
 package failover
 
 import (
-	"cmp"
 	"context"
 	"log/slog"
 	"slices"
@@ -15,8 +14,7 @@ import (
 )
 
 const (
-	// campaignAfter is for how many periods a candidate waits for the leadership transfer. The leader may have an older version, or
-	// may be unable to ask.
+	// campaignAfter is for how many periods a candidate waits for the leadership transfer. The leader may be unable to ask.
 	campaignAfter = 14
 	// requestTimeout limits a request to the other voters.
 	requestTimeout = time.Second
@@ -54,7 +52,7 @@ type Reach struct {
 	CutOff bool
 	// Candidate says that the node also reaches enough voters that are cut off to be elected by them.
 	Candidate bool
-	// LastIndex is the end of the node's log. Older versions send 0.
+	// LastIndex is the end of the node's log.
 	LastIndex uint64
 }
 
@@ -153,9 +151,7 @@ func (s *Succession) checkCandidacy(ctx context.Context, leader Leader) (candida
 			if r.CutOff {
 				cutOff++
 			}
-			// An older version sends no index. Its log then counts as equally long, and the ids decide.
-			remoteLast := cmp.Or(r.LastIndex, local.LastIndex)
-			before := remoteLast > local.LastIndex || remoteLast == local.LastIndex && voters[i].ID < self
+			before := r.LastIndex > local.LastIndex || r.LastIndex == local.LastIndex && voters[i].ID < self
 			first = first && !(r.Candidate && before)
 		}
 		candidate = cutOff > len(voters)/2

@@ -37,8 +37,7 @@ func truncate(args *raft.AppendEntriesRequest) {
 // copies everything at each step. For 16 MiB, these copies are half a gigabyte.
 const pieceBytes = 256 << 10
 
-// wholeBytes is the size up to which an entry is sent in one piece. Older versions cannot join pieces, but they write
-// no entries of this size. Larger entries need event.LevelAgentStreams, which all members then support.
+// wholeBytes is the size up to which an entry is sent in one piece.
 const wholeBytes = 4 << 20
 
 // split divides large entries into pieces, which have the index of their entry. It does not change its argument.

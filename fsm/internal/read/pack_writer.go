@@ -25,7 +25,6 @@ import (
 // a PackWriter.
 type PackWriter struct {
 	state *state.State
-	level event.Level
 	w     io.Writer
 	sum   hash.Hash
 	pack  event.ArchiveRuns
@@ -49,7 +48,7 @@ type FoldedRun struct {
 
 // NewPackWriter begins a pack. w should be memory or a local file, because a view of the state is open during a write.
 func (rd *ArchiveReader) NewPackWriter(w io.Writer) *PackWriter {
-	p := &PackWriter{state: rd.state, level: rd.state.Level(), w: w, sum: sha256.New()}
+	p := &PackWriter{state: rd.state, w: w, sum: sha256.New()}
 	p.write([]byte(stored.PackMagic))
 	return p
 }
@@ -139,10 +138,7 @@ func (p *PackWriter) writeRun(ctx context.Context, packed *event.PackedRun) (end
 		packed.Summary = archived.Summary
 	} else {
 		tally := whole.Tally()
-		if p.level < event.LevelRetries {
-			tally.CachedInputTokens = 0 // older members cannot read such a summary
-		}
-		tally.Started = nil // older members cannot read that either. The summary in the search index has it
+		tally.Started = nil // the summary in a pointer has no such field. The one in the search index has it
 		packed.Summary = tally.Encode()
 	}
 	// A run without an id is deleted, and only forks keep it. It gets no row in the index, and no projections.

@@ -18,7 +18,7 @@ import (
 // TestTryAnUpgrade upgrades all nodes with --hold-level, goes back, upgrades again and agrees, during writes and a tail.
 func TestTryAnUpgrade(t *testing.T) {
 	t.Parallel()
-	old := release.Binary(t, event.LevelJobs)
+	old := release.LastBinary(t)
 	g := prepareGroup(t, t.TempDir(), 3)
 	for _, n := range g.Nodes {
 		n.Binary = old

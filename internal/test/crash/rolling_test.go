@@ -121,7 +121,7 @@ func appendPlainly(ctx context.Context, url string) (status int, err error) {
 func TestRollingUpgrade(t *testing.T) {
 	t.Parallel()
 	g := prepareGroup(t, t.TempDir(), 3)
-	old := []string{"--bootstrap", g.Members(), "--level", "1"}
+	old := []string{"--bootstrap", g.Members(), "--level", fmt.Sprint(event.LevelFloor)}
 	for _, n := range g.Nodes {
 		n.Serve(old...)
 	}
@@ -137,12 +137,8 @@ func TestRollingUpgrade(t *testing.T) {
 		return c.Level
 	}
 	for i, n := range g.Nodes {
-		if got := level(); got != 1 {
+		if got := level(); got != uint64(event.LevelFloor) {
 			t.Errorf("with %d nodes upgraded the level is %d", i, got)
-		}
-		var p *client.Problem
-		if _, err := g.Client.AddNode(t.Context(), client.NewNode{ID: "n4", Raft: "127.0.0.1:1"}); !errors.As(err, &p) || !strings.Contains(p.Detail, "upgrade all members first") {
-			t.Errorf("with %d nodes upgraded a node is added: %v", i, err)
 		}
 		g.fill(event.RunID(fmt.Sprintf("r%d", i)), 10)
 		n.Stop()

@@ -69,7 +69,7 @@ func (c *Cluster) awaitLevel() {
 	}
 	c.Settle()
 	await.Value(c.t, fmt.Sprint("the cluster has level ", level), func() event.Level {
-		return max(c.Node(0).State.Roster().Level, event.LevelRuns)
+		return c.Node(0).State.Roster().Level
 	}, func(got event.Level) bool { return got >= level })
 	c.Settle()
 }
