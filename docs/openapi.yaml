@@ -10,7 +10,7 @@ info:
     Failures are application/problem+json (RFC 9457), with a type that begins with urn:runlog:problem:. Any
     other failure is not from runlog, and does not say whether the request was carried out. Some proxies decode the %2F
     of an id. So a client can repeat its percent-encoded path, from /v1/ on and without the query, in the header Runlog-Path.
-    runlog's own packages send their level in the header Runlog-Client-Level, or in the parameter clientLevel. Other clients need neither.
+    runlog's own packages send their level in the header Runlog-Client-Level, or in the parameter clientLevel. A node rejects a package that is too old with package_outdated. Other clients need neither.
 servers:
   - url: /
 security:
@@ -3499,5 +3499,5 @@ components:
             stream_not_found, stream_gone, stream_exists, stream_closed, content_type_conflict, stream_seq_conflict,
             producer_reset, fork_source, fork_offset, stream_name_taken, fork_source_gone, subscription_not_found,
             subscription_exists, wake_fenced, wake_claimed, nothing_pending, bad_ack, too_many_subscriptions,
-            upgrade_pending, unauthenticated, forbidden, key_not_found, node_not_found, node_refused, quorum_at_risk,
+            upgrade_pending, package_outdated, unauthenticated, forbidden, key_not_found, node_not_found, node_refused, quorum_at_risk,
             archive_unavailable, archive_damaged, archive_mismatch]

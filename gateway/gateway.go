@@ -18,6 +18,7 @@ import (
 // group of routes. It turns their errors into problems, which are error responses in JSON (RFC 9457).
 type Gateway struct {
 	resources  []resource
+	log        Log
 	logger     *slog.Logger
 	metrics    *metrics
 	onResponse func(r *http.Request, route string, status int)
@@ -38,7 +39,7 @@ func New(cfg Config) (*Gateway, error) {
 	if err != nil {
 		return nil, fmt.Errorf("gateway: %w", err)
 	}
-	g := &Gateway{logger: cfg.Logger, access: cfg.Access, onResponse: cfg.OnAnswer, onIgnored: cfg.OnIgnored, draining: make(chan struct{})}
+	g := &Gateway{log: cfg.Log, logger: cfg.Logger, access: cfg.Access, onResponse: cfg.OnAnswer, onIgnored: cfg.OnIgnored, draining: make(chan struct{})}
 	if g.metrics, err = newMetrics(cfg.Registry); err != nil {
 		return nil, fmt.Errorf("gateway: %w", err)
 	}

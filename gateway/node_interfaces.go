@@ -36,6 +36,8 @@ type Log interface {
 	ReadIndex(ctx context.Context) error
 	// WaitApplied returns once this node's state includes the log up to index.
 	WaitApplied(ctx context.Context, index uint64) error
+	// AwaitFloor returns once this node's state has [event.LevelFloor].
+	AwaitFloor(ctx context.Context) error
 }
 
 // Reader is a node's own state. fsm.Machine implements it. It can be behind the committed log.

@@ -44,7 +44,7 @@ func resources(cfg *Config, m *metrics, live *flow.Live) ([]resource, error) {
 		hasLeader := func() bool {
 			return slices.ContainsFunc(cfg.Cluster.Ready(), func(c Check) bool { return c.Name == "leader" && c.OK })
 		}
-		node := access.Node{Keys: cfg.Keys, Led: hasLeader, FindThread: state.FindThread, HasLevel: state.HasLevel}
+		node := access.Node{Keys: cfg.Keys, Led: hasLeader, FindThread: state.FindThread}
 		if err := cfg.Access.Open(node, cfg.Registry); err != nil {
 			return nil, err
 		}
@@ -64,7 +64,7 @@ func resources(cfg *Config, m *metrics, live *flow.Live) ([]resource, error) {
 		web.API{},
 		&admin.API{
 			Cluster: cfg.Cluster, Archive: cfg.Archive, State: state, Log: log, Checker: cfg.Access, Keys: cfg.Keys,
-			Rules: cfg.Claims, Metrics: cfg.Registry, Drain: live.Drain, Logger: cfg.Logger,
+			Metrics: cfg.Registry, Drain: live.Drain, Logger: cfg.Logger,
 		},
 		&runs.API{Reader: cfg.Reader, Summaries: cfg.Finder, State: state, Log: log, Leases: clock, Folds: folds, Live: live, MinLease: cfg.MinLease},
 		&agents.API{Reader: cfg.Reader, State: state, Log: log},

@@ -36,8 +36,8 @@ func (g *Gateway) routes() (all []route) {
 
 // guarded returns the handler of a route. On a secure node it first checks what the route needs.
 func (g *Gateway) guarded(r *route) request.Handler {
-	// The wrappers run from the outside in. They check for unknown names, conditional headers, and filters that the route lacks.
-	handler := nameChecked(r, conditioned(r, withFilterCheck(r)))
+	// The wrappers run from the outside in. They check the levels, unknown names, conditional headers, and filters that the route lacks.
+	handler := withLevelCheck(r, g.log, nameChecked(r, conditioned(r, withFilterCheck(r))))
 	if g.access == nil {
 		return handler
 	}

@@ -25,10 +25,13 @@ type refusing struct {
 func (r *refusing) Propose(context.Context, event.Command) (event.Result, error) {
 	return event.Result{Refusal: r.refusal}, r.err
 }
+func (r *refusing) AwaitFloor(context.Context) error          { return nil }
 func (r *refusing) ReadIndex(context.Context) error           { return nil }
 func (r *refusing) WaitApplied(context.Context, uint64) error { return nil }
 
 type noReader struct{ gateway.Reader }
+
+func (noReader) Roster() *event.Roster { return &event.Roster{Level: event.LevelCurrent} }
 
 type noCluster struct{ gateway.Cluster }
 

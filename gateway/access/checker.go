@@ -47,8 +47,6 @@ type Node struct {
 	// FindThread returns the thread of a run. If the run does not exist or its thread is not accepted, the error is
 	// event.ErrRunNotFound. Both cases take the same steps, so a caller cannot tell them apart.
 	FindThread func(ctx context.Context, id event.RunID, accept func(event.ThreadID) bool) (event.ThreadID, error)
-	// HasLevel reports whether all members support a level.
-	HasLevel func(ctx context.Context, level event.Level) (bool, error)
 }
 
 // Keys are the access keys in a node's state. fsm.Machine implements it. Returned keys are never changed.

@@ -25,7 +25,7 @@ func checkCreateCommand(ctx context.Context, c *Caller, cmd event.CreateRun) (ev
 	}
 	if err == nil {
 		// Apply does not see the request, so the command must say who has sent it.
-		cmd.Sender, err = senderOf(ctx, c, cmd.Thread)
+		cmd.Sender = senderOf(c, cmd.Thread)
 	}
 	return cmd, err
 }
@@ -105,7 +105,7 @@ func (c *Caller) openRunStream(ctx context.Context, cmd *event.OpenRunStream) er
 		cmd.Messages.Events, err = checkFirstEvents(c, cmd.Run, thread, cmd.Messages.Events)
 	}
 	if err == nil {
-		cmd.Sender, err = senderOf(ctx, c, thread)
+		cmd.Sender = senderOf(c, thread)
 	}
 	return err
 }
@@ -170,4 +170,14 @@ func SameTenant(id event.RunID, thread event.ThreadID) error {
 // findAnyThread returns the thread of a run, whatever the caller may do with it, or event.ErrRunNotFound.
 func findAnyThread(ctx context.Context, c *Caller, id event.RunID) (event.ThreadID, error) {
 	return c.findThread(ctx, id, func(event.ThreadID) bool { return true })
+}
+
+// senderOf describes who sends a command that can create a run in a thread: the key, the ticket's subject, and whether this
+// credential may write the thread. The command carries this, because Apply does not see the request. The result is nil without
+// a credential.
+func senderOf(c *Caller, thread event.ThreadID) *event.Sender {
+	if c.Key == "" {
+		return nil
+	}
+	return &event.Sender{Creator: event.Creator{Key: c.Key, Sub: c.Subject}, Writes: c.Thread(event.MayWrite, thread) == nil}
 }

@@ -37,9 +37,7 @@ func (c *Caller) Append(ctx context.Context, b *event.Batch) error {
 			return err
 		}
 		// Apply does not see the request, so the command carries who has sent it.
-		if b.Sender, err = senderOf(ctx, c, b.Events[0].Header.ThreadID); err != nil {
-			return err
-		}
+		b.Sender = senderOf(c, b.Events[0].Header.ThreadID)
 	}
 	return checkThreadEffects(ctx, c, b.Run, b.Events)
 }

@@ -21,9 +21,8 @@ type API struct {
 	Archive Archive // nil: the routes of the archive do not exist
 	State   *replica.State
 	Log     replica.Log
-	Checker *access.Checker                     // nil: there is no access control. Programs that use tickets still work, and there are no keys
-	Keys    access.Keys                         // can be nil without a Checker
-	Rules   interface{ Roster() *event.Roster } // has the level of the cluster. nil: it is not shown
+	Checker *access.Checker // nil: there is no access control. Programs that use tickets still work, and there are no keys
+	Keys    access.Keys     // can be nil without a Checker
 	Metrics prometheus.Gatherer
 	Drain   flow.Drain
 	Logger  *slog.Logger

@@ -1,7 +1,6 @@
 package admin
 
 import (
-	"cmp"
 	"net/http"
 	"time"
 
@@ -12,7 +11,6 @@ import (
 	"github.com/runlog/runlog/gateway/access"
 	"github.com/runlog/runlog/gateway/request"
 	"github.com/runlog/runlog/gateway/response"
-	"github.com/runlog/runlog/raftlog"
 )
 
 // This file has the routes for credentials: who is calling (/v1/access), tickets (/v1/tickets) and keys (/v1/keys). A key is a
@@ -38,11 +36,8 @@ func (api *API) getAccess(c *gin.Context) error {
 		Subject   string        `json:"sub,omitempty"`
 		Grants    []event.Grant `json:"grants,omitempty"`
 		ExpiresAt *event.Time   `json:"expiresAt,omitempty"`
-		Level     event.Level   `json:"level,omitempty"`
-	}{}
-	if api.Rules != nil {
-		body.Level = api.Rules.Roster().Level
-	}
+		Level     event.Level   `json:"level"`
+	}{Level: api.State.Runs.Roster().Level}
 	who := access.Of(c.Request.Context())
 	if who == nil {
 		body.Open = true
@@ -75,13 +70,6 @@ func (api *API) createTicket(c *gin.Context) error {
 	grants, subject := grantsOf(o), o.Text("sub", access.MaxSubjectBytes)
 	if o.Err != nil {
 		return o.Err
-	}
-	// A grant can prescribe ("fix") values of the runs that are created with it. An older node would reject a ticket with such
-	// a grant.
-	if event.AnyFixesRuns(grants) {
-		if has, err := api.State.HasLevel(c.Request.Context(), event.LevelOfGrants(grants)); !has {
-			return cmp.Or(err, raftlog.ErrUpgrading)
-		}
 	}
 	ticket, expires, err := access.Sign(c, grants, subject, time.Duration(life)*time.Millisecond)
 	if err != nil {

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/gateway/request"
 )
 
@@ -16,18 +15,14 @@ type Mark string
 
 const markLetters = "abcdefghijklmnopqrstuvwxyz0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZ-_"
 
-// MarkOf reads ?attachmentMark=. During an upgrade, an older member can lack the route from which the reader would fetch the
-// attachments. The result is then empty, so that they stay in the response.
-func MarkOf(q *request.Query, roster func() *event.Roster) Mark {
+// MarkOf reads ?attachmentMark=.
+func MarkOf(q *request.Query) Mark {
 	if !q.Has("attachmentMark") {
 		return ""
 	}
 	mark := q.Text("attachmentMark")
 	if len(mark) < 16 || len(mark) > 64 || strings.Trim(mark, markLetters) != "" {
 		q.Fail("attachmentMark", "must be 16 to 64 random letters, digits, - or _")
-	}
-	if roster().Level < event.LevelJobs {
-		return ""
 	}
 	return Mark(mark)
 }

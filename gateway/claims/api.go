@@ -46,8 +46,6 @@ type Node interface {
 	RunsByAgent() (map[event.AgentName]*event.AgentStatus, error)
 	// Agents returns the settings of all agents.
 	Agents() *event.Agents
-	// Roster returns the cluster's members, and the feature level that all of them support.
-	Roster() *event.Roster
 }
 
 // Reader reads from this node's own state what a host needs to begin a claimed run, such as its input and its step records.

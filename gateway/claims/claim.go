@@ -37,12 +37,6 @@ func (api *API) claim(c *gin.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := api.checkLevel(c.Request.Context()); err != nil {
-		return err
-	}
-	if err := r.summary.CheckLevel(c.Request.Context(), api.State); err != nil {
-		return err
-	}
 	if r.wait > 0 {
 		// A claim that waits counts against the node's limit of waiting readers, and is freed from the server's time limits.
 		end, err := api.Live.Admit(c)
@@ -56,18 +50,6 @@ func (api *API) claim(c *gin.Context) error {
 		return err
 	}
 	return api.respond(c, got, r)
-}
-
-// checkLevel rejects a claim while some member of the cluster does not know claims.
-func (api *API) checkLevel(ctx context.Context) error {
-	known := func() bool { return api.Claims.Roster().Level >= event.LevelClaims }
-	if known() {
-		return nil
-	}
-	if err := api.State.Freshen(ctx); err != nil || known() {
-		return err
-	}
-	return raftlog.ErrUpgrading
 }
 
 // awaitRuns waits for the claim's turn, and acquires the runs that the leader has picked. If Apply gives it none of them,

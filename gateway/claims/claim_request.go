@@ -49,7 +49,7 @@ func (api *API) parse(c *gin.Context) (*claimRequest, error) {
 	if o.Err != nil {
 		return nil, o.Err
 	}
-	q := request.NewQuery(c.Request) // earlier versions reject unknown fields, but not unknown parameters
+	q := request.NewQuery(c.Request)
 	// instance is a random id of the host's process. With leaves, this process says that it takes no more runs.
 	instance, leaves := event.InstanceOf(q.ID("instance")), q.Flag("leaves", false)
 	if leaves && (instance == event.Instance{} || most > 0) {

@@ -9,7 +9,6 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/gateway/response"
-	"github.com/runlog/runlog/raftlog"
 )
 
 // listAgents is GET /v1/agents. For each agent, it lists the counts of its runs, its live hosts and its settings. Only the leader
@@ -18,10 +17,6 @@ func (api *API) listAgents(c *gin.Context) error {
 	ctx := c.Request.Context()
 	if err := api.State.Freshen(ctx); err != nil {
 		return err
-	}
-	// The list needs a compatibility level that the cluster has only after all its members are upgraded.
-	if api.Claims.Roster().Level < event.LevelJobs {
-		return raftlog.ErrUpgrading
 	}
 	// The leader knows each agent's live hosts, and how long its oldest ready run has waited.
 	fromLeader, err := api.Claims.Service(ctx)

@@ -89,16 +89,6 @@ func (s *State) Freshen(ctx context.Context) error {
 	return s.Settle(ctx, "", Freshness{linearizable: true})
 }
 
-// HasLevel reports whether all members of the cluster support a level, which is a version of the replicated commands. Before it
-// says no, it makes sure that this node is not behind.
-func (s *State) HasLevel(ctx context.Context, level event.Level) (bool, error) {
-	if s.Runs.Roster().Level >= level {
-		return true, nil
-	}
-	err := s.Freshen(ctx)
-	return s.Runs.Roster().Level >= level, err
-}
-
 // ETagPrefix returns the beginning of each ETag that names an offset. After a restore from a backup, the same offset can
 // stand for other events. So the prefix is the time of the last restore, which begins an era. It is empty if there was
 // none. Call it after the read, because a restored node serves reads before its era begins.

@@ -22,44 +22,18 @@ type Log struct {
 	State *State
 }
 
-// Propose implements [Proposer]. It checks whether the caller may send this command, adapts the command to the oldest
-// member of the cluster, and adds the request's condition, such as If-Match. Afterwards it records the write, so that
-// reads through this node see it.
+// Propose implements [Proposer]. It checks whether the caller may send this command, and adds the request's condition, such as
+// If-Match. Afterwards it records the write, so that reads through this node see it.
 func (l Log) Propose(ctx context.Context, cmd event.Command) (event.Result, error) {
 	cmd, err := access.Of(ctx).Command(ctx, cmd)
 	if err != nil {
 		return event.Result{}, err
 	}
-	if l.State != nil {
-		cmd = l.State.forMembers(cmd)
-	}
-	sent := request.WithCondition(ctx, cmd)
-	// Older members do not know conditions. forLevel then checks the condition on this node, and returns the plain command.
-	if c, ok := sent.(*event.Conditional); ok && l.State != nil {
-		if sent, err = l.forLevel(ctx, c); err != nil {
-			return event.Result{}, err
-		}
-	}
-	res, err := l.Proposer.Propose(ctx, sent)
+	res, err := l.Proposer.Propose(ctx, request.WithCondition(ctx, cmd))
 	if err == nil && l.State != nil {
 		l.State.Wrote(cmd, res.Index)
 	}
 	return res, err
-}
-
-// forMembers returns a command in a form that all members of the cluster know. A host that acquires a run says with
-// KnowsRetries that it can continue the retry of a failed run. Older members do not know this flag, so it is cleared
-// while there are any. Such a cluster has no retries anyway.
-func (s *State) forMembers(cmd event.Command) event.Command {
-	switch c := cmd.(type) {
-	case event.AcquireLease:
-		c.KnowsRetries = c.KnowsRetries && s.Runs.Roster().Level >= event.LevelRetries
-		return c
-	case event.CreateRun:
-		c.KnowsRetries = c.KnowsRetries && s.Runs.Roster().Level >= event.LevelRetries
-		return c
-	}
-	return cmd
 }
 
 // Wrote records a command that was applied at index. Later reads through this node wait for it.

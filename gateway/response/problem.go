@@ -29,6 +29,7 @@ const (
 	CodeInternal         = "internal"
 	CodeChangesGone      = "changes_gone"
 	CodeOriginRefused    = "origin_refused"
+	CodePackageOutdated  = "package_outdated"
 	CodeUnauthenticated  = "unauthenticated"
 	CodeForbidden        = event.CodeForbidden
 
@@ -113,9 +114,10 @@ var problems = map[string]problemKind{
 	codeOutcomeUnknown: {status: 504, title: "The outcome is unknown", detail: "the request may or may not have been carried out; " +
 		"an append is safe to repeat with the same producer headers or Expected-Offset; " +
 		"for other requests, see /docs/reference/api.md#repeated-requests"},
-	CodeChangesGone:   {status: 410, title: "No longer kept"},
-	CodeOriginRefused: {status: 403, title: "The request comes from another site's page"},
-	codeUpgrading:     {status: 503, title: "An upgrade is under way", detail: "not every member of the cluster supports this operation yet, or one runs with --hold-level; nothing was written", retry: true},
+	CodeChangesGone:     {status: 410, title: "No longer kept"},
+	CodeOriginRefused:   {status: 403, title: "The request comes from another site's page"},
+	CodePackageOutdated: {status: 400, title: "The runlog package is too old for this node"},
+	codeUpgrading:       {status: 503, title: "An upgrade is under way", detail: "not every member of the cluster supports this operation yet, or one runs with --hold-level; nothing was written", retry: true},
 
 	event.CodeArchiveUnavailable: {status: 503, title: "The archive is not available", detail: "the events are only in the archive, " +
 		"and it cannot be read now; GET /v1/cluster/archive and the node's log have the cause", retry: true},

@@ -68,6 +68,7 @@ func TestOtherProblems(t *testing.T) {
 		CodeInternal:        errors.New("anything"),
 		CodeChangesGone:     coding(CodeChangesGone),
 		CodeOriginRefused:   coding(CodeOriginRefused),
+		CodePackageOutdated: coding(CodePackageOutdated),
 		CodeUnauthenticated: coding(CodeUnauthenticated), CodeForbidden: coding(CodeForbidden),
 	}
 	for _, code := range []string{raftlog.MemberNotFound, raftlog.MemberRefused, raftlog.MemberAtRisk} {

@@ -12,9 +12,8 @@ import (
 const nowHeader = "Runlog-Now"
 
 // addCallerClock passes the caller's time to Apply. A client computes startAt from its own clock, such as "now plus one
-// hour". If that clock is behind, the run would start early, and with the client's time Apply can prevent that. The header
-// is optional, so a cluster that cannot use it yet takes startAt as it is.
-func (api *API) addCallerClock(c *gin.Context, cmd *event.CreateRun) error {
+// hour". If that clock is behind, the run would start early, and with the client's time Apply can prevent that.
+func addCallerClock(c *gin.Context, cmd *event.CreateRun) error {
 	sentAt, err := request.NumberHeader(c.Request.Header, nowHeader)
 	switch {
 	case err != nil || sentAt == nil || cmd.StartAt == 0:
@@ -22,9 +21,6 @@ func (api *API) addCallerClock(c *gin.Context, cmd *event.CreateRun) error {
 	case int64(cmd.StartAt)-int64(*sentAt) > request.MaxAheadMs:
 		return response.Invalid("header", nowHeader, "must be at most 400 days before startAt, in milliseconds since 1970")
 	}
-	clusterKnowsSentAt, err := api.State.HasLevel(c.Request.Context(), event.LevelEndings)
-	if clusterKnowsSentAt {
-		cmd.SentAt = event.Time(*sentAt)
-	}
-	return err
+	cmd.SentAt = event.Time(*sentAt)
+	return nil
 }

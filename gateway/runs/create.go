@@ -53,11 +53,6 @@ func (api *API) createRun(c *gin.Context) error {
 		return err
 	}
 	res, err := api.create(c, o, key)
-	// How a run's id is derived from the Idempotency-Key depends on the level of the cluster. If the level has risen since the
-	// command was built, Apply refuses it, and the id is derived again. See event.UnscopedID.
-	if errors.Is(res.Refusal, event.ErrStaleVerdict) {
-		res, err = api.create(c, o, key)
-	}
 	if err != nil {
 		return err
 	}
@@ -70,7 +65,7 @@ func (api *API) create(c *gin.Context, o *request.Object, key string) (res event
 	cmd, err := api.parseCreate(c.Request, o, key)
 	if err == nil {
 		// With the time of the caller's clock, Apply can correct a startAt that was computed from a clock that is behind.
-		err = api.addCallerClock(c, cmd)
+		err = addCallerClock(c, cmd)
 	}
 	if err != nil {
 		return res, err

@@ -11,8 +11,8 @@ import (
 )
 
 // If a request names no run id, the id is derived from its Idempotency-Key, so that a retry on any node names the same run.
-// From [event.LevelEndings] on, the id also depends on the scope of the key, which is its namespace: usually the tenant, but
-// the thread for a frontend. See [access.Caller.KeyScope].
+// The id also depends on the scope of the key, which is its namespace: usually the tenant, but the thread for a frontend.
+// See [access.Caller.KeyScope].
 
 // nameRun sets the id of a run that the request does not name.
 func (api *API) nameRun(ctx context.Context, cmd *event.CreateRun, key string) error {
@@ -20,27 +20,19 @@ func (api *API) nameRun(ctx context.Context, cmd *event.CreateRun, key string) e
 	prefix := who.RunPrefix(cmd.Thread)
 	cmd.Run = NewID(prefix, key)
 	if key != "" {
-		scoped, err := api.State.HasLevel(ctx, event.LevelEndings)
-		switch {
-		case scoped:
-			cmd.Run, err = api.scopedID(ctx, prefix, cmd.Thread, key)
-		// The cluster is still at an older level, so the id has no scope. But the cluster can be upgraded before the command is
-		// applied, and a retry of the request could then create the run under its scoped id: there would be two runs. The marker
-		// UnscopedID makes Apply refuse this command after an upgrade. It is put into LeaseMs, which is unused without a holder.
-		case cmd.Holder == "":
-			cmd.LeaseMs = event.UnscopedID
-		}
+		id, err := api.scopedID(ctx, prefix, cmd.Thread, key)
 		if err != nil {
 			return err
 		}
+		cmd.Run = id
 	}
 	// The node has chosen this id. So the caller needs a grant only for the run's thread, and none for the id.
 	who.Generated(cmd.Run)
 	return nil
 }
 
-// scopedID returns the id for a key in its scope. If the first attempt came before the upgrade, its run has the id without a
-// scope. This node has all such runs, because it has the level.
+// scopedID returns the id for a key in its scope. A run from before [event.LevelEndings] has the id without a scope. This node
+// has all such runs, because it has a later level.
 func (api *API) scopedID(ctx context.Context, prefix string, thread event.ThreadID, key string) (event.RunID, error) {
 	who, unscoped := access.Of(ctx), NewID(prefix, key)
 	scope := who.KeyScope(thread)
@@ -50,7 +42,7 @@ func (api *API) scopedID(ctx context.Context, prefix string, thread event.Thread
 	case errors.Is(err, event.ErrRunNotFound):
 	case err != nil:
 		return "", err
-	// A run from before the upgrade has this key. It is the request's own run only if its thread gives the same scope. The first
+	// Such an older run has this key. It is the request's own run only if its thread gives the same scope. The first
 	// condition is for a run that was created without a thread, and so got a thread with the run's own id.
 	case run.ThreadID == event.ThreadID(unscoped) && who.KeyScope("") == scope, who.KeyScope(run.ThreadID) == scope:
 		return unscoped, nil

@@ -38,7 +38,7 @@ func (api *API) selectionOf(c *gin.Context, kind projection.Kind) (selection, er
 	case projection.KindTranscript:
 		part.messages = q.Count("messages", -1, 0, maxMessages)
 		part.history = part.scope != event.ScopeRun
-		part.mark = attachment.MarkOf(q, api.Reader.Roster)
+		part.mark = attachment.MarkOf(q)
 		if q.Has("known") {
 			part.known = known.Parse(q.Text("known"))
 		}
@@ -60,10 +60,7 @@ func (api *API) selectionOf(c *gin.Context, kind projection.Kind) (selection, er
 			q.Fail("fromRun", "needs scope=branch")
 		}
 	}
-	if q.Err != nil {
-		return part, q.Err
-	}
-	return part, part.summary.CheckLevel(c.Request.Context(), api.State)
+	return part, q.Err
 }
 
 // suffix distinguishes the ETag of a partial response.

@@ -50,9 +50,9 @@ func (api *API) retryRun(c *gin.Context) error {
 	if (note.Forced || note.From != "" || note.RetryKept) && errNotWriter != nil {
 		return errNotWriter
 	}
-	// A forced retry may pass over later runs of the thread that have done nothing, if all nodes know that rule.
-	note.MayPass = note.Forced && api.State.Runs.Roster().Level >= event.LevelIdleRuns
-	cmd, keptFailures, err := retryWith(ctx, api.State, api.Reader, api.Folds, &failed, note)
+	// A forced retry may pass over later runs of the thread that have done nothing.
+	note.MayPass = note.Forced
+	cmd, keptFailures, err := retryWith(ctx, api.Reader, api.Folds, &failed, note)
 	if refusal, ok := errors.AsType[*event.NotRetryable](err); ok && errNotWriter != nil {
 		refusal.Step, refusal.ChildRunID = "", ""
 	}

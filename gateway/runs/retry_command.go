@@ -7,9 +7,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/gateway/flow"
-	"github.com/runlog/runlog/gateway/replica"
 	"github.com/runlog/runlog/gateway/response"
-	"github.com/runlog/runlog/raftlog"
 )
 
 // This file builds the command that retries a failed run. The retry is a new run, whose RUN_STARTED has an [event.RetryNote]: the
@@ -24,23 +22,22 @@ type RetryPlanner interface {
 
 // Retry returns the command that continues a failed run. The new id has the same prefix as that of the failed run, so the
 // same grants cover it. It skips no later run of the thread, because nobody would learn which messages to send again.
-func Retry(ctx context.Context, state *replica.State, planner RetryPlanner, folds *flow.Folds, failed *event.Run, force bool) (cmd event.CreateRun, err error) {
-	cmd, _, err = retryWith(ctx, state, planner, folds, failed, event.RetryNote{Forced: force})
+func Retry(ctx context.Context, planner RetryPlanner, folds *flow.Folds, failed *event.Run, force bool) (cmd event.CreateRun, err error) {
+	cmd, _, err = retryWith(ctx, planner, folds, failed, event.RetryNote{Forced: force})
 	return cmd, err
 }
 
 // RetryKept is [Retry] with [event.RetryNote.RetryKept]: the "kept failures" of [retryWith] run again, too.
-func RetryKept(ctx context.Context, state *replica.State, planner RetryPlanner, folds *flow.Folds, failed *event.Run, force bool) (cmd event.CreateRun, err error) {
-	cmd, _, err = retryWith(ctx, state, planner, folds, failed, event.RetryNote{Forced: force, RetryKept: true})
+func RetryKept(ctx context.Context, planner RetryPlanner, folds *flow.Folds, failed *event.Run, force bool) (cmd event.CreateRun, err error) {
+	cmd, _, err = retryWith(ctx, planner, folds, failed, event.RetryNote{Forced: force, RetryKept: true})
 	return cmd, err
 }
 
 // retryWith builds the command for a retry with the options in note. It also returns the "kept failures": the failed steps that the
 // retry does not run again, although the log does not show whether the agent has handled them.
-func retryWith(ctx context.Context, state *replica.State, planner RetryPlanner, folds *flow.Folds, failed *event.Run, note event.RetryNote) (cmd event.CreateRun, keptFailures []string, err error) {
-	if err := recordRetryRules(ctx, state, &note); err != nil {
-		return cmd, nil, err
-	}
+func retryWith(ctx context.Context, planner RetryPlanner, folds *flow.Folds, failed *event.Run, note event.RetryNote) (cmd event.CreateRun, keptFailures []string, err error) {
+	// The note stores the rules for what a retry runs again, so that each of its hosts gets the same step records.
+	note.ByCause, note.ByCancel = true, true
 	// The prefix ends with the last ":" or "/": for "acme:jobs/7", it is "acme:jobs/".
 	prefix := string(failed.RunID[:strings.LastIndexAny(string(failed.RunID), ":/")+1])
 	cmd = event.CreateRun{Run: NewID(prefix, ""), Thread: failed.ThreadID, Parent: failed.RunID, Grammar: event.GrammarStrict, Retry: true, Force: note.Forced}
@@ -64,28 +61,8 @@ func retryWith(ctx context.Context, state *replica.State, planner RetryPlanner, 
 		cmd.Started, err = startedWith(&cmd, plan.Input, metadata)
 	}
 	// The retry needs its own copies of the deferred children: runs that start when their caller ends, for example to clean up.
-	// They exist from LevelEndings on, as ByCause does.
-	if err == nil && note.ByCause {
+	if err == nil {
 		err = copyDeferred(ctx, planner, &cmd)
 	}
 	return cmd, plan.Doubts.Failed, err
-}
-
-// recordRetryRules writes into note which rules the cluster's level has for what a retry runs again. So each host of the retry gets
-// the same step records, also after an upgrade. It rejects an option that the level does not have.
-func recordRetryRules(ctx context.Context, state *replica.State, note *event.RetryNote) (err error) {
-	// ByCause: the step whose failure has made the agent throw always runs again.
-	if note.ByCause, err = state.HasLevel(ctx, event.LevelEndings); err != nil {
-		return err
-	}
-	// ByCancel: a step that was cancelled because another one failed runs again together with that one.
-	level := state.Runs.Roster().Level
-	note.ByCancel = level >= event.LevelCancelCauses
-	switch {
-	case note.Forced && !note.ByCause,
-		note.From != "" && level < event.LevelLifetimes,
-		note.RetryKept && !note.ByCancel:
-		return raftlog.ErrUpgrading
-	}
-	return nil
 }

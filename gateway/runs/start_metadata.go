@@ -12,7 +12,7 @@ import (
 )
 
 // Some facts show only in the request that creates a run, such as who has sent it. The node stores them as marks in the
-// metadata of RUN_STARTED. Each mark allows something, so a run without marks, from an older node, is on the safe side.
+// metadata of RUN_STARTED. Each mark allows something, so a stored run without marks is on the safe side.
 //
 // Some marks depend on which function of runlog's JavaScript or Python package has sent the request. submit, chatTransport and
 // chatResponse pass on what a chat's frontend has sent. The node recognises them by the form of the request, above all by its
@@ -32,7 +32,7 @@ const trustedEditsKey = "runlog.trustedEdits"
 func marksOf(r *http.Request, o *request.Object, cmd *event.CreateRun, input []byte) []byte {
 	onBusy, _ := o.Get("onBusy")
 	marks := make(map[string]bool)
-	if hasTrustedEdits(r, cmd, onBusy.Str, input) {
+	if hasTrustedEdits(r, cmd, input) {
 		marks[trustedEditsKey] = true
 	}
 	// A run that is its own parent begins a new branch. That is an edit of a chat's first message, or else an independent job.
@@ -49,7 +49,7 @@ func marksOf(r *http.Request, o *request.Object, cmd *event.CreateRun, input []b
 
 // hasTrustedEdits reports whether a request has editedArgs that a server has chosen itself. The credential must have write,
 // and there must be no sign that the server only passes on the decisions of its frontend.
-func hasTrustedEdits(r *http.Request, cmd *event.CreateRun, onBusy string, input []byte) bool {
+func hasTrustedEdits(r *http.Request, cmd *event.CreateRun, input []byte) bool {
 	hasEdit := false
 	for _, decision := range gjson.GetBytes(input, "resume").Array() {
 		// The function submit of the JavaScript package marks the decisions that it passes on from a frontend.
@@ -61,21 +61,13 @@ func hasTrustedEdits(r *http.Request, cmd *event.CreateRun, onBusy string, input
 	// A request with a holder comes from a route of the app that executes and records the run itself. Such a route passes on the
 	// request of its frontend.
 	isRecorded := cmd.Holder != ""
-	if !hasEdit || isRecorded || mayBeOlderSubmit(r, cmd.Thread, onBusy, input) {
+	if !hasEdit || isRecorded {
 		return false
 	}
 	return access.Of(r.Context()).Thread(event.MayWrite, cmd.Thread) == nil
 }
 
-// mayBeOlderSubmit reports whether a request can come from an older version of submit, which did not yet mark a frontend's
-// decisions with runlog.forwarded. A package's level is the version of the rules that it knows. Every package with submit sends
-// it, so 0 means another client. Packages from [event.LevelSnapshotOrder] on do not count as older.
-func mayBeOlderSubmit(r *http.Request, thread event.ThreadID, onBusy string, input []byte) bool {
-	level := request.ClientLevel(r)
-	return level > 0 && level < event.LevelSnapshotOrder && rejectsIfBusy(r, thread, onBusy) && gjson.GetBytes(input, "messages").Exists()
-}
-
-// mayComeFromChat reports whether a request with newBranch has a form in which the packages of any release edit or regenerate
+// mayComeFromChat reports whether a request with newBranch has a form in which the packages edit or regenerate
 // the first message of a chat:
 //
 //   - submit and chatTransport send onBusy as "interrupt" or "reject". They leave it out only if a grant fixes another value.
@@ -83,7 +75,7 @@ func mayBeOlderSubmit(r *http.Request, thread event.ThreadID, onBusy string, inp
 //   - chatResponse sends the onBusy of its app, and a message with the mark of the AI SDK.
 //   - All of them cancel the interrupts that they have found open.
 func mayComeFromChat(r *http.Request, thread event.ThreadID, onBusy string, input []byte) bool {
-	return onBusy == "interrupt" || rejectsIfBusy(r, thread, onBusy) && !request.IsFromPython(r) ||
+	return onBusy == "interrupt" || rejectsIfBusy(r, thread, onBusy) && !isFromPython(r) ||
 		gjson.GetBytes(input, "messages.#(metadata.ai-sdk)").Exists() || gjson.GetBytes(input, "resume.0").Exists()
 }
 
@@ -91,3 +83,5 @@ func mayComeFromChat(r *http.Request, thread event.ThreadID, onBusy string, inpu
 func rejectsIfBusy(r *http.Request, thread event.ThreadID, onBusy string) bool {
 	return onBusy == "reject" || onBusy == "" && access.FixesOnBusy(r, thread)
 }
+
+func isFromPython(r *http.Request) bool { return r.UserAgent() == "runlog-python" }

@@ -31,8 +31,6 @@ type Reader interface {
 	EarlierSteps(ctx context.Context, id event.RunID) (event.EarlierSteps, error)
 	// RetriedSteps is for a run that retries a failed one. It returns the step records that the retry takes over, and their runs.
 	RetriedSteps(ctx context.Context, retry event.RunID) (event.RetriedSteps, []event.RunID, error)
-	// Roster returns the replicated data about the cluster. This package needs its feature level, and its last restore.
-	Roster() *event.Roster
 	// Watch subscribes to changes of a run. The run need not exist yet.
 	Watch(id event.RunID) flow.Watch
 	// Fold computes a projection from the events before at, for the snapshot of a client that joins.
@@ -127,7 +125,7 @@ func (api *API) parseEventsRequest(c *gin.Context, id event.RunID) (eventsReques
 	req.live, req.envelope = q.Flag("live", true), q.Flag("envelope", false)
 	req.join = q.OneOf("join", "", "snapshot") != ""
 	req.scope = q.Scope(event.ScopeThread)
-	req.mark = attachment.MarkOf(q, api.Reader.Roster)
+	req.mark = attachment.MarkOf(q)
 	if q.Has("attachmentMark") && req.form != request.FormSSE {
 		q.Fail("attachmentMark", "needs Accept: text/event-stream")
 	}

@@ -13,7 +13,6 @@ import (
 	"github.com/runlog/runlog/gateway/request"
 	"github.com/runlog/runlog/gateway/response"
 	"github.com/runlog/runlog/internal/rawjson"
-	"github.com/runlog/runlog/raftlog"
 )
 
 // getStepRecords is GET /v1/runs/{runId}/records. It returns a page of the run's step records with their content. These are the
@@ -46,10 +45,6 @@ func (api *API) getStepRecords(c *gin.Context) error {
 			page, err = api.Reader.StepRecords(ctx, id, from, limit, maxBytes)
 			return err
 		})
-		if err == nil {
-			// A restore raises the epochs of open runs by a huge number. An older host would take that for as many takeovers.
-			page.Records, err = api.hideEpochJump(c.Request, id, from, page.Records)
-		}
 		b = append(b, `{"records":[`...)
 		// Each turn writes one element of the array, and removes its records from left. A joined row has two records.
 		for left, comma := page.Records, ""; len(left) > 0; comma = "," {
@@ -77,7 +72,7 @@ func (api *API) appendStepHistory(ctx context.Context, b []byte, id event.RunID,
 	// The run is no retry. It can still continue steps of earlier runs.
 	case run.RetryOf == "":
 		return api.appendEarlierSteps(ctx, append(b, `,"earlier":`...), &run)
-	// The run retries a failed one, but this host is too old for that. It would execute all finished steps again.
+	// The run retries a failed one, but this host has not said that it can do that. It would execute all finished steps again.
 	case !knowsRetries:
 		return nil, &event.NotRetryable{Reason: event.RetryOlderHost}
 	}
@@ -130,13 +125,9 @@ func (api *API) appendEarlierSteps(ctx context.Context, b []byte, run *event.Run
 }
 
 // AnswerStepRecords responds with the page of step records that build returns. The page should end after maxBytes. The routes
-// for a run's step tree and for a thread's records use it, too. Hosts use these routes to ask whether they may write step
-// records. So the response is an error until the cluster accepts them.
+// for a run's step tree and for a thread's records use it, too.
 func (api *API) AnswerStepRecords(c *gin.Context, build func(ctx context.Context, maxBytes int) ([]byte, error)) error {
 	ctx := c.Request.Context()
-	if err := api.requireSteps(ctx); err != nil {
-		return err
-	}
 	var b []byte
 	// Folds.Answer runs build within the node's memory budget for responses. free returns that memory.
 	free, err := api.Folds.Answer(ctx, func(ctx context.Context) (_ []byte, err error) {
@@ -149,13 +140,4 @@ func (api *API) AnswerStepRecords(c *gin.Context, build func(ctx context.Context
 	defer free()
 	c.Writer.Header().Set("Cache-Control", "no-store")
 	return response.JSON(c, http.StatusOK, b)
-}
-
-// requireSteps returns an error if a member of the cluster does not know step records.
-func (api *API) requireSteps(ctx context.Context) error {
-	has, err := api.State.HasLevel(ctx, event.LevelSteps)
-	if !has && err == nil {
-		err = raftlog.ErrUpgrading
-	}
-	return err
 }

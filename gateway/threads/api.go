@@ -178,7 +178,7 @@ func (api *API) getThread(c *gin.Context) error {
 		return err
 	}
 	sel := event.ThreadQuery{Head: r.head(), Limit: r.q.Count("limit", event.DefaultRunLimit, 1, event.MaxRunLimit), Before: r.q.Text("before")}
-	messages, mark := r.messages(), attachment.MarkOf(r.q, api.Threads.Roster)
+	messages, mark := r.messages(), attachment.MarkOf(r.q)
 	// ?known is a token from an earlier response. It says which messages the reader has, so that they can be left out.
 	var lists *known.Lists
 	if r.q.Has("known") {
@@ -189,8 +189,6 @@ func (api *API) getThread(c *gin.Context) error {
 	if err := r.finish(api.State, c); err != nil {
 		return err
 	}
-	// Older nodes and clients need the cursor in an older form.
-	cursors := api.cursorsFor(c)
 	return api.respondWithThread(c, r.id, sel, func(t *threadRead) ([]byte, error) {
 		for i := range t.Runs {
 			t.Runs[i].Open = nil // a list of runs omits the messages and calls that each has left open
@@ -216,7 +214,7 @@ func (api *API) getThread(c *gin.Context) error {
 			interrupt.Interrupt, interrupt.Response = mark.Apply(interrupt.Interrupt), mark.Apply(interrupt.Response)
 		}
 		// The JSON is built in three parts: the id and the cursor, the messages, and the rest.
-		return appendThreadRest(mark.Apply(appendMessages(appendThreadHead(nil, t, cursors), t.transcript, messages, lists)), t)
+		return appendThreadRest(mark.Apply(appendMessages(appendThreadHead(nil, t), t.transcript, messages, lists)), t)
 	})
 }
 
@@ -242,9 +240,8 @@ func (api *API) getThreadTranscript(c *gin.Context) error {
 	if err := r.finish(api.State, c); err != nil {
 		return err
 	}
-	cursors := api.cursorsFor(c)
 	return api.respondWithThread(c, r.id, sel, func(t *threadRead) ([]byte, error) {
-		b := projection.AppendHistory(appendThreadHead(nil, t, cursors), t.transcript)
+		b := projection.AppendHistory(appendThreadHead(nil, t), t.transcript)
 		return append(appendMissing(b, t), '}'), nil
 	})
 }
@@ -289,9 +286,9 @@ func (api *API) sendThread(c *gin.Context, id event.ThreadID, sel event.ThreadQu
 }
 
 // appendThreadHead appends the part of the response before the messages.
-func appendThreadHead(dst []byte, t *threadRead, cursors cursorForm) []byte {
+func appendThreadHead(dst []byte, t *threadRead) []byte {
 	dst = response.AppendString(append(dst, `{"threadId":`...), string(t.ThreadID))
-	return append(cursors.append(append(dst, `,"cursor":"`...), t.Cursor), `","messages":`...)
+	return append(appendCursor(append(dst, `,"cursor":"`...), t.Cursor), `","messages":`...)
 }
 
 // appendMissing appends the field missingRunId, if the requested chain of parents stops early at a run that is gone.

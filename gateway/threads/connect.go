@@ -38,7 +38,7 @@ func (api *API) connectThread(c *gin.Context) error {
 	}
 	query := request.NewQuery(c.Request)
 	// With ?attachmentMark=, the events get placeholders instead of attachments, and the client fetches these separately.
-	freshness, mark := replica.FreshnessOf(query), attachment.MarkOf(query, api.Threads.Roster)
+	freshness, mark := replica.FreshnessOf(query), attachment.MarkOf(query)
 	if query.Err != nil {
 		return query.Err
 	}

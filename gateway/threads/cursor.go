@@ -2,9 +2,6 @@ package threads
 
 import (
 	"strconv"
-	"strings"
-
-	"github.com/gin-gonic/gin"
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/gateway/response"
@@ -17,9 +14,14 @@ import (
 // and change 0.10 to 0.1.
 const cursorMark = "c"
 
+// appendCursor appends a cursor with its mark.
+func appendCursor(dst []byte, c event.ThreadCursor) []byte {
+	dst = strconv.AppendUint(append(dst, cursorMark...), uint64(c.Ordinal), 10)
+	return response.AppendOffset(append(dst, '.'), c.Offset)
+}
+
 // cursorForm writes the thread cursors of one response.
 type cursorForm struct {
-	mark string
 	laps event.Ordinal // is added to each ordinal: see [lap]
 }
 
@@ -34,25 +36,16 @@ const (
 	lapBits               = 0xff * lap
 )
 
-// cursorsFor returns the form for a request. Nodes of older versions and Go programs with an older package client read only
-// cursors without the mark. So the mark is left out while the cluster's level is too low, and for Go's default user agent.
-func (api *API) cursorsFor(c *gin.Context) cursorForm {
-	if api.Threads.Roster().Level < event.LevelAgentStreams || strings.HasPrefix(c.Request.UserAgent(), "Go-http-client/") {
-		return cursorForm{}
-	}
-	return cursorForm{mark: cursorMark}
-}
-
 // append appends a cursor.
 func (f cursorForm) append(dst []byte, c event.ThreadCursor) []byte {
-	dst = strconv.AppendUint(append(dst, f.mark...), uint64(c.Ordinal+f.laps), 10)
-	return response.AppendOffset(append(dst, '.'), c.Offset)
+	c.Ordinal += f.laps
+	return appendCursor(dst, c)
 }
 
-// parse reads a cursor with or without the mark. It moves the laps from the ordinal into f, so that append adds them again to
-// the cursors of the response.
+// parse reads a cursor with or without the mark, because programs have stored both forms. It moves the laps from the ordinal
+// into f, so that append adds them again to the cursors of the response.
 func (f *cursorForm) parse(text string) (event.ThreadCursor, error) {
-	c, err := event.ParseThreadCursor(strings.TrimPrefix(text, cursorMark))
+	c, err := event.ParseThreadCursor(text)
 	f.laps, c.Ordinal = c.Ordinal&lapBits, c.Ordinal&^lapBits
 	return c, err
 }

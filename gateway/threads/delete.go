@@ -14,7 +14,6 @@ import (
 	"github.com/runlog/runlog/gateway/access"
 	"github.com/runlog/runlog/gateway/replica"
 	"github.com/runlog/runlog/internal/sleep"
-	"github.com/runlog/runlog/raftlog"
 )
 
 // This file deletes a thread. With options, it first cancels the open runs, and also deletes the threads of all children.
@@ -62,11 +61,6 @@ type deletion struct {
 // are open runs, it cancels them. Otherwise it deletes the threads.
 func (d deletion) run(c *gin.Context) error {
 	ctx := c.Request.Context()
-	if known, err := d.api.State.HasLevel(ctx, event.LevelLifetimes); err != nil {
-		return err
-	} else if !known {
-		return raftlog.ErrUpgrading
-	}
 	// deleted says that the last round has deleted all that it found. errStillActive is the error for giving up.
 	deleted, errStillActive := false, event.ErrRunActive
 	for round := range maxRounds {

@@ -25,11 +25,8 @@ func (api *API) getPrompt(c *gin.Context) error {
 	if err != nil {
 		return err
 	}
-	q := promptQueryOf(&r, c.Request, api.Threads.Roster)
+	q := promptQueryOf(&r, api.Threads.Roster)
 	if err := r.finish(api.State, c); err != nil {
-		return err
-	}
-	if err := q.summary.CheckLevel(c.Request.Context(), api.State); err != nil {
 		return err
 	}
 	var b []byte

@@ -2,14 +2,12 @@ package threads
 
 import (
 	"math"
-	"net/http"
 	"regexp"
 	"strings"
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/gateway/attachment"
 	"github.com/runlog/runlog/gateway/internal/summary"
-	"github.com/runlog/runlog/gateway/request"
 	"github.com/runlog/runlog/projection"
 	"github.com/runlog/runlog/projection/export"
 )
@@ -37,11 +35,11 @@ type promptQuery struct {
 var attachmentPosition = regexp.MustCompile(`^[0-9a-f]{8}\.\d+$`)
 
 // promptQueryOf reads the parameters of a request, and reports invalid ones to r.q.
-func promptQueryOf(r *threadRequest, httpRequest *http.Request, roster func() *event.Roster) *promptQuery {
+func promptQueryOf(r *threadRequest, roster func() *event.Roster) *promptQuery {
 	q := &promptQuery{thread: r.id, roster: roster, leftOut: map[string]bool{}}
 	q.head = r.head()
 	q.model = r.q.Text("model")
-	q.mark = attachment.MarkOf(r.q, roster)
+	q.mark = attachment.MarkOf(r.q)
 	q.format = export.Format(r.q.OneOf("format", "openai", "openai", "responses", "anthropic", "gemini"))
 	// The default is the upper bound, which stands for no limit.
 	q.maxChars = r.q.Count("maxChars", maxEnvelopeChars, projection.MinEnvelopeChars, maxEnvelopeChars)
@@ -62,14 +60,6 @@ func promptQueryOf(r *threadRequest, httpRequest *http.Request, roster func() *e
 			r.q.Fail("leftOut", "must be positions of attachments such as 0a1b2c3d.0, separated by commas")
 		}
 	}
-	q.allFiles = r.q.Flag("allFiles", q.format != export.FormatResponses || !isFromOlderJavaScript(httpRequest))
+	q.allFiles = r.q.Flag("allFiles", true)
 	return q
-}
-
-// isFromOlderJavaScript reports whether a request has the form that older versions of the JavaScript package send. They do not send
-// allFiles, and they lose a document's URL and a picture's id when they convert a prompt for OpenAI Agents. So for them,
-// allFiles is false by default in the format responses.
-func isFromOlderJavaScript(r *http.Request) bool {
-	query := r.URL.Query()
-	return request.ClientLevel(r) == 0 && query.Has("known") && query.Has("attachmentMark") && !request.IsFromPython(r)
 }

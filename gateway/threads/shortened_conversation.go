@@ -39,7 +39,6 @@ func (api *API) getEnvelope(c *gin.Context) error {
 	if err := r.finish(api.State, c); err != nil {
 		return err
 	}
-	cursors := api.cursorsFor(c)
 	return api.respondWithThread(c, r.id, sel, func(t *threadRead) ([]byte, error) {
 		packing := projection.Packing{MaxChars: chars, Format: format, ForHost: at != nil, NamesWaitingCalls: true}
 		var transcript projection.Fold
@@ -61,7 +60,7 @@ func (api *API) getEnvelope(c *gin.Context) error {
 		case err != nil:
 			return nil, err
 		}
-		b := appendEnvelope(nil, t, &env, format, cursors)
+		b := appendEnvelope(nil, t, &env, format)
 		if at != nil { // older nodes ignore at, and a client must be able to tell
 			b = response.AppendOffset(append(b, `,"offset":`...), *at)
 		}
@@ -89,9 +88,9 @@ func (api *API) transcriptForHost(ctx context.Context, head event.RunID, at even
 }
 
 // appendEnvelope appends the response with the envelope env, without its closing brace.
-func appendEnvelope(dst []byte, t *threadRead, env *projection.Rehydration, format projection.EnvelopeFormat, cursors cursorForm) []byte {
+func appendEnvelope(dst []byte, t *threadRead, env *projection.Rehydration, format projection.EnvelopeFormat) []byte {
 	dst = response.AppendString(append(dst, `{"threadId":`...), string(t.ThreadID))
-	dst = cursors.append(append(dst, `,"cursor":"`...), t.Cursor)
+	dst = appendCursor(append(dst, `,"cursor":"`...), t.Cursor)
 	dst = append(dst, `","format":"`+string(format)+`",`...)
 	if env.System != "" {
 		dst = append(response.AppendString(append(dst, `"system":`...), env.System), ',')

@@ -18,8 +18,8 @@ func (api *API) getStepRecords(c *gin.Context) error {
 		return err
 	}
 	var after event.ThreadCursor
-	// A cursor, such as "c2.17", names a run by its position in the thread, and an offset in that run. cursorMark is its "c".
-	cursors := cursorForm{mark: cursorMark}
+	// A cursor, such as "c2.17", names a run by its position in the thread, and an offset in that run.
+	var cursors cursorForm
 	if text := r.q.Text("cursor"); text != "" {
 		if after, err = cursors.parse(text); err != nil {
 			r.q.Fail("cursor", "is "+err.Error())

@@ -75,12 +75,12 @@ func (api *API) getThreadEvents(c *gin.Context) error {
 		return err
 	}
 	t := &feed{
-		threads: api.Threads, runs: api.Runs, replica: api.State, cursors: api.cursorsFor(c),
+		threads: api.Threads, runs: api.Runs, replica: api.State,
 		thread: r.id, fresh: replica.FreshnessOf(r.q),
 	}
 	follow := r.q.Flag("live", true)
 	// With ?attachmentMark=, attachments are filtered out of the events, and the reader fetches them separately.
-	mark := attachment.MarkOf(r.q, api.Threads.Roster)
+	mark := attachment.MarkOf(r.q)
 	if r.q.Has("after") {
 		if t.after, err = t.cursors.parse(r.q.Text("after")); err != nil {
 			r.q.Fail("after", "is "+err.Error())

@@ -14,7 +14,6 @@ import (
 	"github.com/runlog/runlog/gateway/response"
 	"github.com/runlog/runlog/gateway/runs"
 	"github.com/runlog/runlog/projection"
-	"github.com/runlog/runlog/raftlog"
 )
 
 // API serves hosts whose runs wait: for a time, for a message in the thread's queue, or for a call, which is a child run. All
@@ -39,8 +38,6 @@ type Node interface {
 	FirstOfWork(ctx context.Context, id event.RunID) (event.RunID, error)
 	// WatchWaits subscribes to the inboxes and calls of a thread.
 	WatchWaits(thread event.ThreadID) flow.Watch
-	// Roster returns the level that all members support.
-	Roster() *event.Roster
 }
 
 // Reader is the part of a node's own state that has the runs.
@@ -92,9 +89,6 @@ func hostOf(c *gin.Context) (h host, err error) {
 func (api *API) freshHeldRun(ctx context.Context, h host) (event.Run, error) {
 	if err := api.State.Freshen(ctx); err != nil {
 		return event.Run{}, err
-	}
-	if api.Waits.Roster().Level < event.LevelClaims {
-		return event.Run{}, raftlog.ErrUpgrading
 	}
 	return api.heldRun(ctx, h)
 }

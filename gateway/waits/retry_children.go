@@ -60,7 +60,7 @@ func (c retriedCaller) submitRetry(ctx context.Context, key string, child *event
 	if event.RetryNoteOf(first.Records[0].Raw).RetryKept {
 		retry = runs.RetryKept
 	}
-	cmd, err := retry(ctx, c.api.State, c.api.Runs, c.api.Folds, child, c.run.Forced)
+	cmd, err := retry(ctx, c.api.Runs, c.api.Folds, child, c.run.Forced)
 	if err != nil {
 		return 0, err
 	}

@@ -1,7 +1,6 @@
 package apitest
 
 import (
-	"fmt"
 	"strings"
 	"testing"
 
@@ -177,15 +176,6 @@ func TestPriorityNeedsThePermissionOfALimit(t *testing.T) {
 			h.must(status, "PATCH", "/v1/agents"+path, `{"paused":true}`, bearer(h.newKey("["+grant+"]", backend).Text())...)
 		}
 	}
-}
-
-func TestTicketWithAPriorityWaitsForTheUpgrade(t *testing.T) {
-	t.Parallel()
-	root := event.NewAccessKey()
-	h := serve(t, newNode(t, event.LevelEndings), secured(root))
-	body := func(runs string) string { return fmt.Sprintf(`{"grants":[%s]}`, pageGrant(`"thread":"t"`, runs)) }
-	h.problem(503, "upgrade_pending", "POST", "/v1/tickets", body(`{"priority":"low"}`), bearer(root.Text())...)
-	h.must(201, "POST", "/v1/tickets", body(freeSupport), bearer(root.Text())...)
 }
 
 func (c *conformance) agentSettings() {

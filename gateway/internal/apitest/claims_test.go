@@ -250,13 +250,6 @@ func TestWrongFieldsOfWaitingRuns(t *testing.T) {
 	h.must(201, "POST", "/v1/runs", `{"holder":"h","agent":null,"limit":null,"startAt":null,"onBusy":null}`)
 }
 
-func TestClaimsNeedTheirLevel(t *testing.T) {
-	t.Parallel()
-	h := serve(t, newNode(t, event.LevelArchive))
-	h.problem(503, "upgrade_pending", "POST", "/v1/claims", `{"holder":"h"}`)
-	h.has(h.get("/v1/access"), "level", "7")
-}
-
 func TestClaimsStayWithinTheirGrants(t *testing.T) {
 	t.Parallel()
 	root := event.NewAccessKey()

@@ -243,7 +243,7 @@ func TestFiniteReadPassesOverDeletedRuns(t *testing.T) {
 	}
 	h.must(204, "DELETE", "/v1/runs/b", "")
 	h.must(204, "DELETE", "/v1/runs/d", "")
-	for after, want := range map[string][]string{"0.0": {"0.1", "0.2", "2.1", "2.2"}, "1.1": {"2.1", "2.2"}, "3.1": nil} {
+	for after, want := range map[string][]string{"c0.0": {"c0.1", "c0.2", "c2.1", "c2.2"}, "c1.1": {"c2.1", "c2.2"}, "c3.1": nil} {
 		s := h.sse("/v1/threads/t/events?live=false&after=" + after)
 		var got []string
 		for range want {

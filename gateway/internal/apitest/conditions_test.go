@@ -4,8 +4,6 @@ import (
 	"slices"
 	"sync"
 	"testing"
-
-	"github.com/runlog/runlog/event"
 )
 
 func TestConditionsOfStreams(t *testing.T) {
@@ -101,7 +99,7 @@ func TestWritesThatOnlyCreate(t *testing.T) {
 	}
 }
 
-func TestConditionsAtHeldLevels(t *testing.T) {
+func TestConditionsOfRepeatedWrites(t *testing.T) {
 	t.Parallel()
 	at := func(tail string, headers ...string) []string {
 		return append(headers, "Expected-Offset", tail, "Content-Type", "application/json")
@@ -109,28 +107,21 @@ func TestConditionsAtHeldLevels(t *testing.T) {
 	numbered := func(tail, seq string, headers ...string) []string {
 		return at(tail, append(headers, "Producer-Id", "p", "Producer-Epoch", "0", "Producer-Seq", seq)...)
 	}
-	for _, level := range []event.Level{event.LevelJobs, event.LevelChanges} {
-		h := serve(t, newNode(t, level))
-		for _, path := range []string{"/v1/stream/s", "/v1/stream/runs/r"} {
-			h.must(404, "PUT", path, started(), at("1")...)
-			h.must(201, "PUT", path, started(), at("0", "If-None-Match", "*")...)
-			etag := h.get(path).header.Get("ETag")
-			h.problem(409, "offset_conflict", "POST", path, custom(1), numbered("0", "0")...)
-			h.must(200, "POST", path, custom(1), numbered("1", "0", "If-Match", etag)...)
-			h.must(204, "POST", path, custom(1), numbered("1", "0", "If-Match", etag)...)
-			h.problem(409, "offset_conflict", "POST", path, custom(2), numbered("1", "1")...)
-			h.problem(412, "precondition_failed", "POST", path, custom(2), at("2", "If-Match", etag)...)
-			h.must(200, "POST", path, finished(), numbered("2", "1", "Stream-Closed", "true")...)
-			h.must(204, "POST", path, finished(), numbered("2", "1", "Stream-Closed", "true")...)
-			h.has(h.get(path), "#", "3")
-		}
-		h.problem(409, "offset_conflict", "DELETE", "/v1/runs/r", "", at("2")...)
-		h.must(204, "DELETE", "/v1/runs/r", "", at("3")...)
-		h.must(201, "PUT", "/v1/schedules/s", `{"cron":"@daily"}`, "If-None-Match", "*")
-		for _, c := range h.node.proposed {
-			if c.Kind().Level() > level {
-				t.Errorf("level %d got a %s", level, c.Kind())
-			}
-		}
+	h := start(t)
+	for _, path := range []string{"/v1/stream/s", "/v1/stream/runs/r"} {
+		h.must(404, "PUT", path, started(), at("1")...)
+		h.must(201, "PUT", path, started(), at("0", "If-None-Match", "*")...)
+		etag := h.get(path).header.Get("ETag")
+		h.problem(409, "offset_conflict", "POST", path, custom(1), numbered("0", "0")...)
+		h.must(200, "POST", path, custom(1), numbered("1", "0", "If-Match", etag)...)
+		h.must(204, "POST", path, custom(1), numbered("1", "0", "If-Match", etag)...)
+		h.problem(409, "offset_conflict", "POST", path, custom(2), numbered("1", "1")...)
+		h.problem(412, "precondition_failed", "POST", path, custom(2), at("2", "If-Match", etag)...)
+		h.must(200, "POST", path, finished(), numbered("2", "1", "Stream-Closed", "true")...)
+		h.must(204, "POST", path, finished(), numbered("2", "1", "Stream-Closed", "true")...)
+		h.has(h.get(path), "#", "3")
 	}
+	h.problem(409, "offset_conflict", "DELETE", "/v1/runs/r", "", at("2")...)
+	h.must(204, "DELETE", "/v1/runs/r", "", at("3")...)
+	h.must(201, "PUT", "/v1/schedules/s", `{"cron":"@daily"}`, "If-None-Match", "*")
 }

@@ -132,10 +132,3 @@ func TestOpenTicketCarriesItsRuns(t *testing.T) {
 	h.has(h.must(201, "POST", "/v1/runs", `{"threadId":"acme:t"}`, bearer(ticket)...), "agent", `"support"`, "limit.max", "1")
 	h.has(h.must(201, "POST", "/v1/runs", `{"threadId":"acme:other"}`, bearer(ticket)...), "agent", "")
 }
-
-func TestFixedRunsWaitForTheUpgrade(t *testing.T) {
-	t.Parallel()
-	root := event.NewAccessKey()
-	h := serve(t, newNode(t, event.LevelRetries), secured(root))
-	h.problem(503, "upgrade_pending", "POST", "/v1/tickets", `{"grants":[`+pageGrant(`"thread":"t"`, freeSupport)+`]}`, bearer(root.Text())...)
-}

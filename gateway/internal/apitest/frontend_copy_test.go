@@ -188,14 +188,6 @@ func TestAttachmentMarks(t *testing.T) {
 	}
 }
 
-func TestAttachmentsStayDuringAnUpgrade(t *testing.T) {
-	t.Parallel()
-	h := serve(t, newNode(t, event.LevelEndings))
-	file := strings.Repeat("AAAA", 2000)
-	h.must(201, "POST", "/v1/runs", askWithFile("r", file))
-	h.has(h.get("/v1/threads/t?attachmentMark="+pageMark), "messages.0.content.0.source.value", `"`+file+`"`)
-}
-
 func TestTheRefusalNamesALargeAttachment(t *testing.T) {
 	tier.Large(t)
 	h := start(t)

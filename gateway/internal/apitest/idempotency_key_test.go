@@ -6,7 +6,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/gateway"
-	"github.com/runlog/runlog/raftlog"
+	"github.com/runlog/runlog/gateway/runs"
 )
 
 // keyed creates a run with an Idempotency-Key, and returns its id.
@@ -56,7 +56,8 @@ func TestKeysOfAFrontendBelongToItsThread(t *testing.T) {
 	}
 }
 
-func TestRepeatedRequestAcrossTheUpgrade(t *testing.T) {
+// A run from before level 10 has an id that follows from its key without a scope.
+func TestRepeatedRequestFindsARunWithAnUnscopedID(t *testing.T) {
 	t.Parallel()
 	root := event.NewAccessKey()
 	page := bearer(ticketOf(t, root, `[{"may":["create"],"prefix":"acme:"}]`))
@@ -64,41 +65,34 @@ func TestRepeatedRequestAcrossTheUpgrade(t *testing.T) {
 		config []func(*gateway.Config)
 		as     []string
 		other  string // a thread in another scope
+		// The beginnings of the ids that the node chooses for a run in acme:1, and for one without a thread.
+		prefix, prefixAlone string
 	}{
 		"open":    {other: "beta:1"},
-		"backend": {[]func(*gateway.Config){secured(root)}, bearer(root.Text()), "beta:1"},
-		"page":    {[]func(*gateway.Config){secured(root)}, page, "acme:2"},
+		"backend": {[]func(*gateway.Config){secured(root)}, bearer(root.Text()), "beta:1", "acme:", ""},
+		"page":    {[]func(*gateway.Config){secured(root)}, page, "acme:2", "acme:", "acme:"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			n := newNode(t, event.LevelRetries)
-			h := serve(t, n, c.config...)
-			first, alone, deleted := h.keyed("k", "acme:1", c.as...), h.keyed("alone", "", c.as...), event.RunID(h.keyed("deleted", "acme:1", c.as...))
-			n.commit(event.CancelRun{Run: deleted})
-			n.commit(event.DeleteRun{Run: deleted})
-
-			// This attempt reaches the log only after the upgrade and after its retry.
-			var late event.Command
-			n.disturb = func(cmd event.Command) (bool, error) { late = cmd; return false, raftlog.ErrOutcomeUnknown }
-			h.problem(504, "outcome_unknown", "POST", "/v1/runs", `{"threadId":"acme:late"}`, append([]string{"Idempotency-Key", "late"}, c.as...)...)
-			// The upgrade comes between the choice of this request's id and its command.
-			n.disturb = func(event.Command) (bool, error) {
-				n.commit(event.RaiseLevel{Level: event.LevelEndings})
-				return true, nil
+			h := start(t, c.config...)
+			unscoped := func(prefix, key, threadField string) string {
+				id := string(runs.NewID(prefix, key))
+				h.must(201, "POST", "/v1/runs", `{"runId":"`+id+`"`+threadField+`}`, append([]string{"Idempotency-Key", key}, c.as...)...)
+				return id
 			}
-			during := h.keyed("during", "acme:1", c.as...)
-			n.disturb = nil
+			const inThread = `,"threadId":"acme:1"`
+			first, alone := unscoped(c.prefix, "k", inThread), unscoped(c.prefixAlone, "alone", "")
+			deleted := event.RunID(unscoped(c.prefix, "deleted", inThread))
+			h.node.commit(event.CancelRun{Run: deleted})
+			h.node.commit(event.DeleteRun{Run: deleted})
 
-			if h.keyed("k", "acme:1", c.as...) != first || h.keyed("alone", "", c.as...) != alone || h.keyed("during", "acme:1", c.as...) != during {
+			if h.keyed("k", "acme:1", c.as...) != first || h.keyed("alone", "", c.as...) != alone {
 				t.Error("a repetition has made a second run")
 			}
 			h.problem(410, "run_deleted", "POST", "/v1/runs", `{"threadId":"acme:1"}`, append([]string{"Idempotency-Key", "deleted"}, c.as...)...)
 			if h.keyed("k", c.other, c.as...) == first {
 				t.Error("another scope has got the run")
 			}
-			h.keyed("late", "acme:late", c.as...)
-			n.apply(late)
-			h.has(h.get("/v1/threads/acme:late", c.as...), "runs.#", "1")
 		})
 	}
 }

@@ -4,8 +4,6 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-
-	"github.com/runlog/runlog/event"
 )
 
 // Some editors on Windows write a byte-order mark at the start of a file.
@@ -76,31 +74,22 @@ func TestPolyfillsResume(t *testing.T) {
 	h.problem(400, "bad_request", "GET", "/v1/runs/r/events?lastEventId=x", "", "Accept", "text/event-stream")
 }
 
-// No software can read a thread's cursor as a number. Old cursors still work.
+// No software can read a thread's cursor as a number. Stored cursors without the mark work, too.
 func TestThreadCursorsAreNoNumbers(t *testing.T) {
 	t.Parallel()
 	h := start(t)
 	h.must(200, "POST", "/v1/runs/r/events", startIn("t")+strings.Repeat("\n"+custom(1), 9))
-	browser := []string{"User-Agent", "Mozilla/5.0"}
 	for _, path := range []string{"/v1/threads/t", "/v1/threads/t/transcript", "/v1/threads/t/envelope"} {
-		if got := h.get(path, browser...).json(t, "cursor"); got != "c0.10" {
+		if got := h.get(path).json(t, "cursor"); got != "c0.10" {
 			t.Errorf("%s: cursor %v", path, got)
-		}
-		if got := h.get(path).json(t, "cursor"); got != "0.10" { // an older package client cannot read the new form
-			t.Errorf("%s for Go: cursor %v", path, got)
 		}
 	}
 	for _, after := range []string{"0.9", "c0.9"} {
-		if f := h.sse("/v1/threads/t/events?after="+after, browser...).event(); f.id != "c0.10" {
+		if f := h.sse("/v1/threads/t/events?after=" + after).event(); f.id != "c0.10" {
 			t.Errorf("after %s: %+v", after, f)
 		}
 	}
-	if got := h.problem(416, "offset_out_of_range", "GET", "/v1/threads/t/events?after=c0.11", "", browser...).json(t, "cursor"); got != "c0.10" {
+	if got := h.problem(416, "offset_out_of_range", "GET", "/v1/threads/t/events?after=c0.11", "").json(t, "cursor"); got != "c0.10" {
 		t.Errorf("beyond the end: cursor %v", got)
-	}
-	older := serve(t, newNode(t, event.LevelAgentStreams-1))
-	older.append("a", startIn("t"))
-	if got := older.get("/v1/threads/t", browser...).json(t, "cursor"); got != "0.1" {
-		t.Errorf("with an older member: cursor %v", got)
 	}
 }

@@ -126,8 +126,6 @@ func TestMarksOfRequests(t *testing.T) {
 	asRoot := bearer(root.Text())
 	asPage := bearer(ticketOf(t, root, `[{"may":["create"],"prefix":""}]`))
 	asFixed := bearer(ticketOf(t, root, `[{"may":["create"],"prefix":"","runs":{"onBusy":"allow"}}]`))
-	asFixedRoute := bearer(ticketOf(t, root, `[{"may":["create","write"],"prefix":"","runs":{"onBusy":"allow"}}]`))
-	atLevel := func(level string) []string { return append([]string{"Runlog-Client-Level", level}, asRoot...) }
 	const edit = `"resume":[{"interruptId":"q","status":"resolved","payload":{"approved":true,"editedArgs":{"euros":1}}`
 	const asSubmit = `"onBusy":"reject","input":{"messages":[],` + edit + `}]}`
 	const trusted, independent = `{"runlog.trustedEdits":true}`, `{"runlog.independent":true}`
@@ -137,15 +135,10 @@ func TestMarksOfRequests(t *testing.T) {
 		want    string
 	}{
 		"staff":        {`"input":{` + edit + `}]}`, asRoot, trusted},
-		"older-ask":    {`"input":{"messages":[],` + edit + `}]}`, atLevel("14"), trusted},
-		"ask":          {asSubmit, atLevel("16"), trusted},
 		"http":         {asSubmit, asRoot, trusted},
 		"no-edit":      {`"input":{"resume":[{"interruptId":"q",` + approved + `}]}`, asRoot, ""},
 		"page":         {`"input":{` + edit + `}]}`, asPage, ""},
-		"submit":       {`"input":{` + edit + `,"metadata":{"runlog.forwarded":true}}]}`, atLevel("16"), ""},
-		"submit-14":    {asSubmit, atLevel("14"), ""},
-		"submit-15":    {asSubmit, atLevel("15"), ""},
-		"submit-fixed": {`"input":{"messages":[],` + edit + `}]}`, append(asFixedRoute, "Runlog-Client-Level", "15"), ""},
+		"submit":       {`"input":{` + edit + `,"metadata":{"runlog.forwarded":true}}]}`, asRoot, ""},
 		"record":       {`"holder":"h","input":{` + edit + `}]}`, asRoot, ""},
 		"job":          {asJob + saying("m"), asPage, independent},
 		"python-job":   {asJob + `"onBusy":"reject",` + saying("m"), append([]string{"User-Agent", "runlog-python"}, asRoot...), independent},

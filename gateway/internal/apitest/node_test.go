@@ -195,6 +195,9 @@ func (n *testNode) Propose(_ context.Context, c event.Command) (event.Result, er
 	return event.Result{}, err
 }
 
+// AwaitFloor does not wait, so that tests can write runs at an older level.
+func (n *testNode) AwaitFloor(context.Context) error { return nil }
+
 func (n *testNode) ReadIndex(ctx context.Context) error {
 	n.readIndexes.Add(1)
 	n.mu.Lock()

@@ -94,7 +94,7 @@ func TestThreadPurged(t *testing.T) {
 		}
 	}
 	for _, query := range []string{"after=2.0&", "after=0.0&", ""} {
-		if r := h.must(200, "GET", "/v1/threads/t/events?"+query+"live=false", ""); !strings.Contains(string(r.body), "id: 2.2\n") {
+		if r := h.must(200, "GET", "/v1/threads/t/events?"+query+"live=false", ""); !strings.Contains(string(r.body), "id: c2.2\n") {
 			t.Errorf("%s: %s", query, r)
 		}
 	}

@@ -290,14 +290,6 @@ func TestStepRecordsOfAThread(t *testing.T) {
 	h.has(h.get("/v1/threads/t/records?fromRun=open&cursor="+cursor), "records.#.runId", `["c"]`)
 }
 
-func TestStepRecordsWaitForTheLevel(t *testing.T) {
-	t.Parallel()
-	h := serve(t, newNode(t, event.LevelAccess))
-	h.run("r")
-	h.problem(503, "upgrade_pending", "GET", "/v1/runs/r/records", "")
-	h.problem(503, "upgrade_pending", "GET", "/v1/threads/r/records", "")
-}
-
 func TestLargestToolResultWithItsRecord(t *testing.T) {
 	tier.Large(t)
 	t.Parallel()

@@ -57,15 +57,6 @@ func TestShortConversationOnAllRoutes(t *testing.T) {
 	check(h.get("/v1/runs/d"+shortPath), "Q4")
 }
 
-func TestShortConversationNeedsItsLevel(t *testing.T) {
-	t.Parallel()
-	h := serve(t, newNode(t, event.LevelChanges))
-	h.append("r", userMessageIn("u", `"Q"`))
-	h.problem(503, "upgrade_pending", "GET", "/v1/runs/r"+shortPath, "")
-	h.problem(503, "upgrade_pending", "GET", promptPath+"r&summarized=true", "")
-	h.problem(503, "upgrade_pending", "POST", "/v1/claims?summarized=true", `{"holder":"h"}`)
-}
-
 // Each route must give an open run the same after the upgrade.
 func TestOnlyRunsFromLevel14AreWeighed(t *testing.T) {
 	t.Parallel()

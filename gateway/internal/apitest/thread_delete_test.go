@@ -159,12 +159,3 @@ func TestDeletionChecksAllGrantsFirst(t *testing.T) {
 	h.must(204, "DELETE", deleteFamily, "", "Authorization", "Bearer "+ticketOf(t, root, "["+ofThread+`,{"may":["delete","create","write"],"prefix":"t/"}]`))
 	h.threadsAre()
 }
-
-func TestOptionsOfADeletionNeedTheirLevel(t *testing.T) {
-	t.Parallel()
-	h := serve(t, newNode(t, event.LevelChanges))
-	for _, option := range []string{"cancel", "children"} {
-		h.problem(503, "upgrade_pending", "DELETE", "/v1/threads/t?"+option+"=true", "")
-		h.must(204, "DELETE", "/v1/threads/t?"+option+"=false", "")
-	}
-}

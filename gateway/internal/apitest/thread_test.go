@@ -66,32 +66,32 @@ func TestThread(t *testing.T) {
 	t.Parallel()
 	h := start(t)
 	r := h.must(200, "GET", "/v1/threads/t", "")
-	if want := `{"threadId":"t","cursor":"0.0","messages":[],"activeRun":null,"queued":[],"runs":[],"interrupts":[]}`; string(r.body) != want {
+	if want := `{"threadId":"t","cursor":"c0.0","messages":[],"activeRun":null,"queued":[],"runs":[],"interrupts":[]}`; string(r.body) != want {
 		t.Errorf("unknown: %s", r)
 	}
 	h.append("a", startIn("t"), said("m1", "one"), interrupted(`{"id":"i","reason":"<&>"}`))
-	if got := h.thread("t").String(); got != "0.5 m1=one | a" {
+	if got := h.thread("t").String(); got != "c0.5 m1=one | a" {
 		t.Error(got)
 	}
 	h.must(201, "POST", "/v1/runs", `{"runId":"b","threadId":"t","parentRunId":"a"}`)
 	h.append("b", said("m2", "two"))
 	h.append("other", startIn("u"), said("mx", "x"))
 	v := h.thread("t?consistency=linearizable")
-	if got := v.String(); got != "1.4 m1=one m2=two | b a active b" || len(v.Interrupts) != 1 || string(v.Interrupts[0].Interrupt) != `{"id":"i","reason":"<&>"}` {
+	if got := v.String(); got != "c1.4 m1=one m2=two | b a active b" || len(v.Interrupts) != 1 || string(v.Interrupts[0].Interrupt) != `{"id":"i","reason":"<&>"}` {
 		t.Error(got, v.Interrupts)
 	}
 	h.must(201, "POST", "/v1/runs", `{"runId":"c","threadId":"t","parentRunId":"a"}`)
 	h.append("c", said("m3", "three"))
 	for path, want := range map[string]string{
-		"t":                          "1.4 m1=one m2=two | c b a active c", // b must end first, then c follows
-		"t?messages=false":           "1.4 | c b a active c",
-		"t?messages=1&limit=1":       "1.4 m2=two | c active c",
-		"t?head=c":                   "1.4 m1=one m3=three | c a active c",
-		"t?head=a":                   "1.4 m1=one | a active c",
-		"t/transcript":               "1.4 m1=one m2=two |",
-		"t/transcript?head=c":        "1.4 m1=one m3=three |",
-		"t?messages=0&limit=2":       "1.4 | c b active c",
-		"t?messages=true&limit=1000": "1.4 m1=one m2=two | c b a active c",
+		"t":                          "c1.4 m1=one m2=two | c b a active c", // b must end first, then c follows
+		"t?messages=false":           "c1.4 | c b a active c",
+		"t?messages=1&limit=1":       "c1.4 m2=two | c active c",
+		"t?head=c":                   "c1.4 m1=one m3=three | c a active c",
+		"t?head=a":                   "c1.4 m1=one | a active c",
+		"t/transcript":               "c1.4 m1=one m2=two |",
+		"t/transcript?head=c":        "c1.4 m1=one m3=three |",
+		"t?messages=0&limit=2":       "c1.4 | c b active c",
+		"t?messages=true&limit=1000": "c1.4 m1=one m2=two | c b a active c",
 	} {
 		if got := h.thread(path).String(); got != want {
 			t.Errorf("%s: %s, want %s", path, got, want)
@@ -100,7 +100,7 @@ func TestThread(t *testing.T) {
 	if v := h.thread("t?messages=1&limit=1"); v.MessagesOmitted != 1 || v.NextCursor == "" || h.thread("t?limit=1&before=" + v.NextCursor).Runs[0].RunID != "b" {
 		t.Errorf("%+v", v)
 	}
-	if got := h.thread("t?head=c&before=" + h.thread("t?head=c&limit=1").NextCursor).String(); got != "1.4 m1=one m3=three | a active c" {
+	if got := h.thread("t?head=c&before=" + h.thread("t?head=c&limit=1").NextCursor).String(); got != "c1.4 m1=one m3=three | a active c" {
 		t.Errorf("the older page of a chain: %s", got)
 	}
 	for _, query := range []string{"limit=0", "limit=1001", "before=x", "messages=maybe", "messages=-1", "head=%00", "minOffset=1", "minToken=x"} {
@@ -138,11 +138,11 @@ func TestThreadIsOfOneMoment(t *testing.T) {
 		v := h.thread("t" + query)
 		h.node.afterThread = nil
 		folded := event.Offset(1 + 3*len(v.Messages))
-		if v.Runs[0].Tail != folded || v.Cursor != "0."+folded.String() {
+		if v.Runs[0].Tail != folded || v.Cursor != "c0."+folded.String() {
 			t.Errorf("%d: cursor %s, tail %d, messages of %d events", i, v.Cursor, v.Runs[0].Tail, folded)
 		}
 	}
-	if got := h.thread("t").String(); !strings.HasPrefix(got, "1.4 m0=0 m1=new m2=new m3=new mb=next | b a") {
+	if got := h.thread("t").String(); !strings.HasPrefix(got, "c1.4 m0=0 m1=new m2=new m3=new mb=next | b a") {
 		t.Error(got)
 	}
 }
@@ -161,19 +161,19 @@ func TestThreadEvents(t *testing.T) {
 		}
 		return strings.Join(got, " ")
 	}
-	if got := ids(s, 6); got != "0.1 0.2 0.3 0.4 1.1 1.2" {
+	if got := ids(s, 6); got != "c0.1 c0.2 c0.3 c0.4 c1.1 c1.2" {
 		t.Error(got)
 	}
 	h.append("b", finished())
 	h.append("c", startIn("t"))
-	if got := ids(s, 2); got != "1.3 2.1" {
+	if got := ids(s, 2); got != "c1.3 c2.1" {
 		t.Error(got)
 	}
-	if got := ids(h.sse("/v1/threads/t/events?after=0.4"), 4); got != "1.1 1.2 1.3 2.1" {
+	if got := ids(h.sse("/v1/threads/t/events?after=0.4"), 4); got != "c1.1 c1.2 c1.3 c2.1" {
 		t.Error(got)
 	}
-	again := h.sse("/v1/threads/t/events?after=0.0&live=false", "Last-Event-ID", "1.2")
-	if got := ids(again, 2); got != "1.3 2.1" {
+	again := h.sse("/v1/threads/t/events?after=0.0&live=false", "Last-Event-ID", "c1.2")
+	if got := ids(again, 2); got != "c1.3 c2.1" {
 		t.Error(got)
 	}
 	again.end()
@@ -183,12 +183,12 @@ func TestThreadEvents(t *testing.T) {
 			h.problem(400, "bad_request", "GET", "/v1/threads/t/events", "", "Last-Event-ID", bad)
 		}
 	}
-	for _, beyond := range []string{"2.2", "3.0", "0.5", "7.7"} {
-		if beyond == "0.5" {
+	for _, beyond := range []string{"c2.2", "c3.0", "c0.5", "c7.7"} {
+		if beyond == "c0.5" {
 			continue // the cursor is before the thread's end and after that run's end, so nothing is missing
 		}
 		r := h.problem(416, "offset_out_of_range", "GET", "/v1/threads/t/events?after="+beyond, "")
-		if r.json(t, "cursor") != "2.1" || r.json(t, "after") != beyond {
+		if r.json(t, "cursor") != "c2.1" || r.json(t, "after") != beyond {
 			t.Error(r)
 		}
 	}
@@ -213,7 +213,7 @@ func TestThreadEventsThroughAnElection(t *testing.T) {
 	elect()
 	h.append("a", custom(2))
 	h.must(200, "GET", "/v1/threads/t?consistency=linearizable", "")
-	if f := s.event(); f.id != "0.3" {
+	if f := s.event(); f.id != "c0.3" {
 		t.Error(f)
 	}
 }
@@ -241,7 +241,7 @@ func TestEnvelope(t *testing.T) {
 	h := start(t)
 	h.append("a", startIn("t"), said("m1", "hello"), finished())
 	r := h.must(200, "GET", "/v1/threads/t/envelope", "")
-	if r.json(t, "kept") != 1.0 || r.json(t, "omitted") != 0.0 || r.json(t, "cursor") != "0.5" || !strings.Contains(string(r.body), `"runlog.envelope"`) {
+	if r.json(t, "kept") != 1.0 || r.json(t, "omitted") != 0.0 || r.json(t, "cursor") != "c0.5" || !strings.Contains(string(r.body), `"runlog.envelope"`) {
 		t.Error(r)
 	}
 	r = h.must(200, "GET", "/v1/threads/t/envelope?format=text&maxChars=1000", "")

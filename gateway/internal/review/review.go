@@ -85,8 +85,7 @@ func (p *Proposer) reviewDecisions(ctx context.Context, cmd event.Command) error
 		thread = cmp.Or(head.ThreadID, started.Header.ThreadID, event.ThreadID(run))
 	}
 	review, err := p.Reader.ReviewAnswers(ctx, thread, run, started, p.admit)
-	// Older members do not know the stamp. With them, the check above is the only one.
-	if err == nil && p.State.Runs.Roster().Level >= event.LevelConversations {
+	if err == nil {
 		started.Header.Dialogue.Review = review
 	}
 	return err

@@ -5,12 +5,10 @@ import (
 	"math"
 
 	"github.com/runlog/runlog/event"
-	"github.com/runlog/runlog/gateway/replica"
 	"github.com/runlog/runlog/gateway/request"
 	"github.com/runlog/runlog/gateway/response"
 	"github.com/runlog/runlog/internal/memory"
 	"github.com/runlog/runlog/projection"
-	"github.com/runlog/runlog/raftlog"
 )
 
 // Query has the parameters with which a request asks for the "short conversation": the one in which the newest summary replaces
@@ -40,18 +38,6 @@ func QueryOf(q *request.Query) Query {
 		q.Fail("atSummary", "cannot be used together with at")
 	}
 	return s
-}
-
-// CheckLevel rejects a request with summarized=true while the cluster can have older nodes. Such a node would ignore the
-// parameter and return all messages.
-func (s Query) CheckLevel(ctx context.Context, state *replica.State) error {
-	if !s.Wanted {
-		return nil
-	}
-	if known, err := state.HasLevel(ctx, event.LevelLifetimes); known || err != nil {
-		return err
-	}
-	return raftlog.ErrUpgrading
 }
 
 // Of returns the conversation that the request wants: the whole branch, or the short conversation. A branch is a run with its

@@ -104,7 +104,7 @@ var parts = map[string][]string{
 	"gateway/internal/review":      {"event", "gateway/flow", "gateway/replica"},
 	"gateway/internal/names":       {"gateway/internal/prefer", "gateway/response"},
 	"gateway/internal/hosthistory": {"event", "projection"},
-	"gateway/internal/summary":     {"event", "projection", "raftlog", "gateway/response", "gateway/request", "gateway/replica", "internal/memory"},
+	"gateway/internal/summary":     {"event", "projection", "gateway/response", "gateway/request", "internal/memory"},
 
 	"gateway/response": {"event", "raftlog", "internal/rawjson"},
 	"gateway/flow":     {"gateway/response", "internal/remotewait", "internal/memory", "internal/socket", "internal/sse", "event", "internal/rawjson"},
@@ -116,12 +116,12 @@ var parts = map[string][]string{
 	"gateway/leases":   {"event", "raftlog", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica"},
 	"gateway/replay":   {"event", "gateway/internal/createhint", "event/alignment", "raftlog", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica"},
 	"gateway/streams":  {"event", "gateway/internal/createhint", "gateway/internal/names", "raftlog", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica", "internal/rawjson", "internal/sse"},
-	"gateway/runs":     {"event", "gateway/internal/hosthistory", "gateway/internal/summary", "gateway/attachment", "gateway/known", "projection", "projection/export", "raftlog", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica", "gateway/leases"},
-	"gateway/tail":     {"event", "event/scan", "gateway/attachment", "projection", "projection/steptree", "raftlog", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica", "internal/rawjson", "internal/sse"},
-	"gateway/threads":  {"event", "gateway/internal/hosthistory", "gateway/internal/summary", "raftlog", "gateway/attachment", "gateway/known", "projection", "projection/export", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica", "gateway/leases", "gateway/runs", "gateway/tail", "internal/memory", "internal/rawjson", "internal/sse"},
+	"gateway/runs":     {"event", "gateway/internal/hosthistory", "gateway/internal/summary", "gateway/attachment", "gateway/known", "projection", "projection/export", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica", "gateway/leases"},
+	"gateway/tail":     {"event", "event/scan", "gateway/attachment", "projection", "projection/steptree", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica", "internal/rawjson", "internal/sse"},
+	"gateway/threads":  {"event", "gateway/internal/hosthistory", "gateway/internal/summary", "gateway/attachment", "gateway/known", "projection", "projection/export", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica", "gateway/leases", "gateway/runs", "gateway/tail", "internal/memory", "internal/rawjson", "internal/sse"},
 	"gateway/skip":     {"event", "gateway/access", "gateway/response", "gateway/flow", "gateway/request"},
 	"gateway/search":   {"event", "projection/words", "gateway/access", "gateway/response", "gateway/request", "gateway/replica", "internal/timetable"},
-	"gateway/admin":    {"event", "raftlog", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica"},
+	"gateway/admin":    {"event", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica"},
 	"gateway/web":      {"docs", "js", "python", "ui", "internal/version", "gateway/internal/manual", "gateway/access", "gateway/response", "gateway/request"},
 }
 
