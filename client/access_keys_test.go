@@ -11,13 +11,14 @@ import (
 
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/mocknode"
 )
 
 // The calls about keys and tickets send what the API documents, and return its refusals.
 func TestKeys(t *testing.T) {
 	t.Parallel()
 	var sent string
-	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	s := httptest.NewServer(mocknode.WithLevel(func(w http.ResponseWriter, r *http.Request) {
 		b, _ := io.ReadAll(r.Body)
 		sent = r.Method + " " + r.URL.Path + " " + string(b)
 		w.Header().Set("Content-Type", "application/json")

@@ -123,7 +123,7 @@ func TestAppendsShareAStream(t *testing.T) {
 func TestAppendsWithoutAStream(t *testing.T) {
 	t.Parallel()
 	for name, stream := range map[string]http.HandlerFunc{
-		"an older node":              refuse(http.StatusNotFound, "not_found", nil),
+		"an unknown route":           refuse(http.StatusNotFound, "not_found", nil),
 		"another method":             refuse(http.StatusMethodNotAllowed, "method_not_allowed", nil),
 		"a page of a proxy":          func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "<html>") },
 		"a proxy that waits for all": func(_ http.ResponseWriter, r *http.Request) { _, _ = io.Copy(io.Discard, r.Body) },

@@ -6,6 +6,8 @@ import (
 	"log/slog"
 	"net/http"
 	"time"
+
+	"github.com/runlog/runlog/event"
 )
 
 // Config holds the addresses of the cluster and the time limits. Only Servers or Access is required.
@@ -36,6 +38,10 @@ type Config struct {
 	// IdleTimeout is how long a tail may receive nothing, not even a heartbeat, before it reconnects. 0 means
 	// 20 s, a little more than the time between two heartbeats.
 	IdleTimeout time.Duration
+
+	// MinLevel is the lowest level of a cluster that the client uses: see [ErrUpgradePending]. 0 means [event.LevelCurrent], the
+	// level of this version. A tool for operators sets [event.LevelFloor], so that it also works during an upgrade.
+	MinLevel event.Level
 	// Inject and Extract connect the client with OpenTelemetry. Both can be nil. Inject adds the span of ctx to a request that
 	// creates a run. Extract returns a context with the span that a header names. Package steps calls it for each agent and
 	// attempt, if the cluster exports runs:

@@ -14,6 +14,8 @@ import (
 // This file has an operator's calls: read the cluster's members, add and remove nodes, transfer the leadership, and
 // download a backup.
 
+const clusterPath = "/v1/cluster"
+
 // Cluster describes the nodes as one of them sees them.
 type Cluster struct {
 	ClusterID string        `json:"clusterId"`
@@ -23,7 +25,7 @@ type Cluster struct {
 	// ComparedIndex is the log entry at which the responding node last compared the states of all nodes. 0 means
 	// that it has not compared them yet.
 	ComparedIndex uint64 `json:"comparedIndex,omitempty"`
-	// Node is the id of the responding node. Older versions do not say it.
+	// Node is the id of the responding node.
 	Node string `json:"node,omitempty"`
 }
 
@@ -56,7 +58,7 @@ type operator struct{ *servers }
 // Cluster reads the cluster's members.
 func (c *operator) Cluster(ctx context.Context) (Cluster, error) {
 	var cl Cluster
-	if err := c.get(ctx, "/v1/cluster", nil, &cl); err != nil {
+	if err := c.get(ctx, clusterPath, nil, &cl); err != nil {
 		return Cluster{}, fmt.Errorf("cluster: %w", err)
 	}
 	return cl, nil

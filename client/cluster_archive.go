@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net/http"
 	"time"
@@ -17,7 +16,7 @@ const archivePath = "/v1/cluster/archive"
 func (c *operator) Archive(ctx context.Context) (event.ArchiveStatus, error) {
 	var s event.ArchiveStatus
 	if err := c.get(ctx, archivePath, nil, &s); err != nil {
-		return event.ArchiveStatus{}, fmt.Errorf("archive: %w", explainOldNode(err))
+		return event.ArchiveStatus{}, fmt.Errorf("archive: %w", err)
 	}
 	return s, nil
 }
@@ -43,15 +42,7 @@ func (c *operator) SetArchive(ctx context.Context, change event.ArchiveChange) (
 		err = decode(resp, &s)
 	}
 	if err != nil {
-		return event.ArchiveStatus{}, fmt.Errorf("set the archive: %w", explainOldNode(err))
+		return event.ArchiveStatus{}, fmt.Errorf("set the archive: %w", err)
 	}
 	return s, nil
-}
-
-// explainOldNode adds the cause to the response of a node that does not have the archive's route.
-func explainOldNode(err error) error {
-	if p, ok := errors.AsType[*Problem](err); ok && p.Code == "not_found" {
-		return fmt.Errorf("%w. The node's version has no archive: upgrade all nodes first", err)
-	}
-	return err
 }

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"io"
 	"net/http"
-	"strings"
 	"sync/atomic"
 	"testing"
 
@@ -56,18 +55,6 @@ func TestSetArchiveFails(t *testing.T) {
 		_, err := c.SetArchive(t.Context(), event.ArchiveChange{Enabled: new(true)})
 		if !errors.Is(err, f.want) || errors.Is(err, event.ErrArchiveDamaged) || errors.Is(err, client.ErrUnavailable) {
 			t.Errorf("%s: %v", f.code, err)
-		}
-	}
-}
-
-func TestArchiveOfAnOldNode(t *testing.T) {
-	t.Parallel()
-	c := newClient(t, serve(t, refuse(http.StatusNotFound, "not_found", nil)))
-	_, readErr := c.Archive(t.Context())
-	_, setErr := c.SetArchive(t.Context(), event.ArchiveChange{Enabled: new(true)})
-	for _, err := range []error{readErr, setErr} {
-		if err == nil || !strings.Contains(err.Error(), "upgrade all nodes") {
-			t.Errorf("got %v", err)
 		}
 	}
 }

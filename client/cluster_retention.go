@@ -29,10 +29,6 @@ func (c *operator) SetRetention(ctx context.Context, r event.Retention) error {
 		event.Retention
 		ForgetAfterMs *int64 `json:"forgetAfterMs"` // without null, the cluster would keep its value
 	}{r, r.ForgetAfterMs})
-	// ForgetAfterMs is the time after which the id of a deleted run is free again. An older node would silently ignore it.
-	if err == nil && r.ForgetAfterMs != nil {
-		err = c.RequireLevel(ctx, event.LevelChanges, "forgotten ids")
-	}
 	if err == nil {
 		_, err = c.do(ctx, &call{method: http.MethodPut, path: retentionPath, body: body, repeatable: true})
 	}

@@ -24,7 +24,7 @@ func (c *operator) ClusterViews(ctx context.Context) []ClusterView {
 		view.Server = server.String()
 		requests.Go(func() {
 			// try makes one attempt at server i, with c.attempt as its timeout.
-			resp, failed := c.try(ctx, uint32(i), &call{method: http.MethodGet, path: "/v1/cluster", repeatable: true}, c.defaultAttemptTimeout)
+			resp, failed := c.try(ctx, uint32(i), &call{method: http.MethodGet, path: clusterPath, repeatable: true}, c.defaultAttemptTimeout)
 			if failed != nil {
 				view.Err = c.withProxy(uint32(i), failed.err) // names the HTTP proxy, if one may be the cause
 				return

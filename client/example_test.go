@@ -10,11 +10,12 @@ import (
 
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/mocknode"
 )
 
 // cluster returns a stand-in for a cluster.
 func cluster(h http.HandlerFunc) (c *client.Client, stop func()) {
-	s := httptest.NewServer(typed(h))
+	s := httptest.NewServer(typed(mocknode.WithLevel(h)))
 	c, err := client.New(client.Config{Servers: []string{s.URL}})
 	if err != nil {
 		panic(err)

@@ -42,7 +42,7 @@ func (f *fakeRun) fault(kind string, h http.HandlerFunc) {
 
 func (f *fakeRun) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	kind := r.Method + " " + r.URL.Path[strings.LastIndex(r.URL.Path, "/")+1:]
-	if kind == "POST cancels" { // as an old node responds: only renewals and appends tell of a cancel
+	if kind == "POST cancels" { // it is rejected, so only renewals and appends tell of a cancel
 		refuse(http.StatusNotFound, "not_found", nil)(w, r)
 		return
 	}

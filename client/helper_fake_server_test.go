@@ -13,12 +13,13 @@ import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/freeport"
 	"github.com/runlog/runlog/internal/test/await"
+	"github.com/runlog/runlog/internal/test/mocknode"
 )
 
 // serve starts a server with the test's handler and returns its URL.
 func serve(t *testing.T, h http.HandlerFunc) string {
 	t.Helper()
-	s := httptest.NewServer(typed(h))
+	s := httptest.NewServer(typed(mocknode.WithLevel(h)))
 	t.Cleanup(func() {
 		s.CloseClientConnections() // Close would wait for an open stream of appends
 		s.Close()

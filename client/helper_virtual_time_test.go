@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/client"
+	"github.com/runlog/runlog/internal/test/mocknode"
 	"github.com/runlog/runlog/internal/test/pipes"
 )
 
@@ -31,7 +32,10 @@ func inBubble(t *testing.T, test func(*testing.T, *bubble)) {
 }
 
 // serve starts a server with the test's handler and returns its URL.
-func (b *bubble) serve(h http.HandlerFunc) string {
+func (b *bubble) serve(h http.HandlerFunc) string { return b.serveAll(mocknode.WithLevel(h)) }
+
+// serveAll is like serve, but h also gets the requests for the level.
+func (b *bubble) serveAll(h http.HandlerFunc) string {
 	addr := fmt.Sprintf("n%d:80", len(b.servers))
 	l := pipes.Listen(addr)
 	b.servers[addr] = l

@@ -21,7 +21,7 @@ const (
 	cancelsAfter = 50 * time.Millisecond
 	// cancelsWait is how long a node may hold one request. A node that hangs delays the cancels by this time.
 	cancelsWait = 10 * time.Second
-	// cancelsRejectedFor is the pause after a rejected request, usually by an old node. The responses to renewals and
+	// cancelsRejectedFor is the pause after a rejected request, for example by a proxy. The responses to renewals and
 	// appends still tell of a cancel.
 	cancelsRejectedFor = time.Minute
 )

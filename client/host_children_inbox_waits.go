@@ -3,7 +3,6 @@ package client
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"net/http"
 	"time"
@@ -31,17 +30,6 @@ type NewCall struct {
 	Defer *Deferral `json:"defer,omitempty"`
 }
 
-// Needs returns the arguments of [Client.RequireLevel] for the newest feature of the call. The level is 0 for a plain call.
-func (c *NewCall) Needs() (level event.Level, feature string) {
-	switch {
-	case c.Metadata != nil:
-		return event.LevelJobs, "a child with metadata"
-	case c.TimeoutMs != 0 || c.Defer != nil:
-		return event.LevelEndings, "a child that is deferred or has a timeout"
-	}
-	return 0, ""
-}
-
 // Deferral says when a deferred child runs.
 type Deferral struct {
 	// On lists the statuses of its caller after which it runs. Empty means all.
@@ -49,16 +37,8 @@ type Deferral struct {
 }
 
 // Call creates up to 1,000 child runs, each one once. It returns the state of the calls in the same order. A call that
-// the cluster rejects has ended with an error. Until all nodes support TimeoutMs, Defer and Metadata, the error for
-// them is [ErrUpgradePending].
+// the cluster rejects has ended with an error.
 func (h *Handle) Call(ctx context.Context, calls []NewCall) ([]event.Call, error) {
-	for i := range calls {
-		if level, feature := calls[i].Needs(); level != 0 {
-			if err := h.c.RequireLevel(ctx, level, feature); err != nil {
-				return nil, fmt.Errorf("create children of run %s: %w", h.run.RunID, err)
-			}
-		}
-	}
 	var states []event.Call
 	// A proxy can reject this request for good, for example because an input is too large. The guard then uses lookUp to
 	// ask a node which of the children exist; see http_proxy_rejected_writes.go.
@@ -184,10 +164,9 @@ func (h *Handle) RejoinLimit(ctx context.Context) error {
 	return nil
 }
 
-// send makes a repeatable request to a resource below the run. body and got can be nil. If a node replies that an upgrade is
-// pending, the request is not sent again (finalCode).
+// send makes a repeatable request to a resource below the run. body and got can be nil.
 func (h *Handle) send(ctx context.Context, method, below string, body, got any) (err error) {
-	r := &call{method: method, path: runPath(h.run.RunID, below), repeatable: true, finalCode: codeUpgradePending}
+	r := &call{method: method, path: runPath(h.run.RunID, below), repeatable: true}
 	if body != nil {
 		if r.body, err = rawjson.Marshal(body); err != nil {
 			return err
@@ -201,10 +180,6 @@ func (h *Handle) do(ctx context.Context, r *call, got any) error {
 	r.header = epochHeader(h.run.Epoch)
 	a, err := h.c.do(ctx, r)
 	switch {
-	case needsUpgrade(err):
-		// This node, or another one, is too old for the route. Let the next call begin at the next node.
-		h.c.current.Store(h.c.next(h.c.current.Load(), 1))
-		return errors.Join(ErrUpgradePending, err)
 	case err != nil:
 		h.stopIfLost(err)
 		return err

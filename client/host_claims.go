@@ -68,7 +68,6 @@ type ClaimedRun struct {
 	CallerStatus event.Status `json:"callerStatus,omitempty"`
 	// ClockAhead estimates the time of the log minus this machine's clock, at the claim. It can be negative. The estimate ignores
 	// how long the response was under way, so the true difference is never smaller. Clock has further comparisons of the clocks.
-	// Clock is nil if the node has an older version.
 	ClockAhead time.Duration `json:"-"`
 	Clock      *ClaimClock   `json:"-"`
 	// SkippedMs is how far tests had moved the time of a temporary node; see [Client.AwaitSkips]. Other nodes leave it nil.
@@ -80,7 +79,7 @@ type ClaimedRun struct {
 	// leaves them out if they are large or take long to read. They are then nil: use [Client.Events] and [Client.Branch].
 	Input    json.RawMessage `json:"input,omitempty"`
 	Messages []Message       `json:"messages,omitempty"`
-	// Metadata is that of the run, or {}. It is nil if the cluster has left it out, too, or has an older version.
+	// Metadata is that of the run, or {}. It is nil if the cluster has left it out, too.
 	Metadata json.RawMessage `json:"metadata,omitempty"`
 	// RetryOf and FirstRunID are those of the [event.Run]. Input, Messages and CreatedBy are those of the first run.
 	RetryOf    event.RunID    `json:"retryOf,omitempty"`
@@ -115,8 +114,6 @@ type ClaimClock struct {
 // the same IdempotencyKey to get them. Otherwise their leases expire, and that counts as a crash of the host.
 //
 // A claim takes no run from a [Handle] of this client. If the lease of a handle has expired, the claim renews it.
-//
-// Until all nodes support claims, the error is [ErrUpgradePending].
 func (c *Client) Claim(ctx context.Context, claim Claim) ([]ClaimedRun, error) {
 	claim.IdempotencyKey = cmp.Or(claim.IdempotencyKey, rand.Text())
 	// The loop repeats only if the claim would take over expired leases; see the comment above nothingConfirmed.
@@ -159,26 +156,18 @@ func (c *leases) sendClaim(ctx context.Context, claim Claim, confirmed string) (
 		}{claim, waitMs}
 	})
 	r.header = http.Header{"Idempotency-Key": {claim.IdempotencyKey}}
-	r.query = url.Values{"confirmed": {confirmed}} // an older node ignores a parameter, but rejects a field
+	r.query = url.Values{"confirmed": {confirmed}}
 	setText(r.query, "instance", claim.Instance)
 	if claim.Leaves {
 		r.query.Set("leaves", "true")
 	}
 	if claim.AboveChars != 0 {
-		if err := c.RequireLevel(ctx, event.LevelLifetimes, "a summary"); err != nil {
-			return nil, unconfirmed{}, err
-		}
 		r.query.Set("summarized", "true")
 		r.query.Set("aboveChars", strconv.Itoa(claim.AboveChars))
 	}
 	requestedAt := time.Now()
 	a, err := c.do(ctx, r)
 	respondedAt := time.Now()
-	if needsUpgrade(err) {
-		// This node is too old. Let the next call begin at the next node.
-		c.current.Store(c.next(c.current.Load(), 1))
-		err = ErrUpgradePending
-	}
 	var got struct {
 		Runs []struct {
 			ClaimedRun

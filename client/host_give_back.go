@@ -4,20 +4,14 @@ import (
 	"context"
 	"fmt"
 	"net/http"
-
-	"github.com/runlog/runlog/event"
 )
 
 // GiveBack releases a claimed run, like [Handle.Release], so that another host tries it. Call it if this host's code does not
 // fit the run's step records, for example during a deploy that has changed the steps.
 //
 // instance names this process, as the field Instance of its claims does. Such claims do not get the run again. If no other host
-// is left to try, the run fails with the code steps_diverged and this message. The call may be repeated. Until all nodes support
-// it, the error is [ErrUpgradePending].
+// is left to try, the run fails with the code steps_diverged and this message. The call may be repeated.
 func (h *Handle) GiveBack(ctx context.Context, instance, message string) error {
-	if err := h.c.RequireLevel(ctx, event.LevelJobs, "giving a run back"); err != nil {
-		return fmt.Errorf("give back run %s: %w", h.run.RunID, err)
-	}
 	ctx, done, err := h.beginWrite(ctx)
 	if err == nil {
 		defer done()

@@ -46,7 +46,7 @@ type call struct {
 // waitingCall returns a repeatable POST that the server may hold for some time. body gets what is left of that time, so a
 // retry does not wait longer than the first attempt.
 func waitingCall(path string, wait time.Duration, body func(waitMs int64) any) *call {
-	r := &call{method: http.MethodPost, path: path, repeatable: true, finalCode: codeUpgradePending, waitUntil: time.Now().Add(wait)}
+	r := &call{method: http.MethodPost, path: path, repeatable: true, waitUntil: time.Now().Add(wait)}
 	r.encode = func() ([]byte, error) {
 		// The time is rounded up to whole milliseconds.
 		return rawjson.Marshal(body((r.remainingWait() + time.Millisecond - 1).Milliseconds()))

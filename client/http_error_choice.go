@@ -18,7 +18,7 @@ func mostInformative(earlier, last error) error {
 	case isProblem(last):
 		// The newest error response wins.
 		return last
-	case explainsSilence(earlier):
+	case explainsSilence(earlier), errors.Is(earlier, ErrUpgradePending): // a node that is down can be why the level stays
 		return earlier
 	case isProblem(earlier), errors.As(earlier, new(*tls.CertificateVerificationError)), errors.Is(earlier, errSilent):
 		// The earlier server was at least reached. That says more than a last attempt that got no connection, or timed out
@@ -47,7 +47,7 @@ func isUnconnected(err error) bool {
 // withProxy adds to the error of an attempt which HTTP proxy the environment has chosen for server at, because that proxy
 // may be the cause. It adds nothing if the error is the response of a node, or if the program has passed an HTTP client.
 func (s *servers) withProxy(at uint32, err error) error {
-	if !s.hasDefaultTransport || isProblem(err) && asProxyResponse(err) == nil || errors.As(err, new(event.Refusal)) {
+	if !s.hasDefaultTransport || isProblem(err) && asProxyResponse(err) == nil || errors.As(err, new(event.Refusal)) || errors.Is(err, ErrUpgradePending) {
 		return err
 	}
 	return webproxy.Explain(err, s.all[at])

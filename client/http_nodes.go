@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -13,6 +14,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/client/internal/inflight"
+	"github.com/runlog/runlog/event"
 )
 
 // This file has the addresses of the cluster's nodes, and the state that all requests to them share. http_retries.go sends a call.
@@ -34,9 +36,9 @@ type servers struct {
 	ownWrites             ownWrites         // the token of the client's newest write, for read-your-writes
 	short                 shortRequests     // limits the number of concurrent requests
 	// probing has an element while a call of AvoidSilentNodes sends probes.
-	probing chan struct{}
-	// level is a level (a version of the cluster's rules) that a node has reported, or 0.
-	level atomic.Uint64
+	probing  chan struct{}
+	minLevel event.Level // Config.MinLevel
+	hasLevel atomic.Bool // a node has reported minLevel or a higher one
 	// authorization is the header that every request has. It is empty for an open cluster.
 	authorization string
 	// The default transport is from newTransport, and uses the proxy of the environment.
@@ -56,6 +58,7 @@ func newServers(cfg Config) (*servers, error) {
 	s := &servers{
 		authorization:       credential,
 		hasDefaultTransport: cfg.HTTPClient == nil,
+		minLevel:            cmp.Or(cfg.MinLevel, event.LevelCurrent),
 
 		// Reads, writes and cancels each have their own slots.
 		short:                 shortRequests{newSlots(), newSlots(), newSlots()},

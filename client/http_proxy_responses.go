@@ -17,7 +17,7 @@ import (
 // The file also decides when a call stops retrying after proxy responses, and which redirects the client follows.
 
 // expectedFields has the field names by which a route's successful response is recognised. The response contains one of
-// them, in every version of runlog. A route with an empty list never responds with an object (see withoutContent). Routes that
+// them. A route with an empty list never responds with an object (see withoutContent). Routes that
 // are not listed may respond with any object.
 var expectedFields = map[string][]string{
 	"access": {`"open"`}, "agents": {`"paused"`}, "agents/*": {`"agent"`}, "cancels": {`"runs"`}, "changes": {`"tail"`},

@@ -14,6 +14,7 @@ import (
 
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/mocknode"
 	"github.com/runlog/runlog/internal/test/tier"
 )
 
@@ -78,11 +79,11 @@ func TestResponsesOfAProxy(t *testing.T) {
 		for kind, answer := range proxyResponses {
 			for name, use := range uses {
 				var until atomic.Int64
-				c := b.client(b.serve(func(w http.ResponseWriter, r *http.Request) {
+				c := b.client(b.serveAll(func(w http.ResponseWriter, r *http.Request) {
 					if time.Now().UnixNano() < until.Load() {
 						answer(w, r)
 					} else {
-						node(w, r)
+						mocknode.WithLevel(node)(w, r)
 					}
 				}))
 				outage := func(d time.Duration) (time.Duration, error) {
@@ -232,11 +233,11 @@ func TestAppendsAvoidASlowStream(t *testing.T) {
 func TestAProbeFindsASilentNodeBehindOneAddress(t *testing.T) {
 	inBubble(t, func(t *testing.T, b *bubble) {
 		var requests atomic.Int64
-		c := b.client(b.serve(func(w http.ResponseWriter, r *http.Request) {
+		c := b.client(b.serveAll(func(w http.ResponseWriter, r *http.Request) {
 			if io.Copy(io.Discard, r.Body); requests.Add(1)%3 == 1 {
 				<-r.Context().Done()
 			}
-			node(w, r)
+			mocknode.WithLevel(node)(w, r)
 		}))
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()

@@ -16,7 +16,7 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-const anyResponse = `{"runId":"r","tail":1,"epoch":1,"open":null,"level":15}`
+const anyResponse = `{"runId":"r","tail":1,"epoch":1,"open":null}`
 
 // createMany starts 500 creations at once, and gives check the error of each.
 func createMany(ctx context.Context, c *client.Client, n client.NewRun, check func(error)) (wait func()) {

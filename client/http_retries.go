@@ -39,11 +39,7 @@ func (s *servers) repeat(ctx context.Context, r *call, until time.Time) (*respon
 	for n := 0; ; n++ {
 		// The attempts go round the servers, beginning with the current one.
 		server := s.next(history.firstServer, n)
-		// The first attempt of an append can use an open append stream. If that has sent nothing, both results are nil.
-		resp, failed := s.tryFirstAttempt(ctx, n, r, time.Until(until))
-		if resp == nil && failed == nil {
-			resp, failed = s.try(ctx, server, r, time.Until(until))
-		}
+		resp, failed := s.attempt(ctx, n, server, r, until)
 		if failed == nil {
 			s.switchTo(server, n, r, &history)
 			s.ownWrites.add(resp.header) // keep the token of a write, so that later reads see that write
@@ -65,6 +61,21 @@ func (s *servers) repeat(ctx context.Context, r *call, until time.Time) (*respon
 			return nil, fmt.Errorf("%w: %w", gaveUp(r, history.maybeApplied), history.cause)
 		}
 	}
+}
+
+// attempt makes attempt n of a call.
+func (s *servers) attempt(ctx context.Context, n int, server uint32, r *call, until time.Time) (*response, *failure) {
+	// The status must also show a cluster that has no leader, or waits for its upgrade.
+	if r.path != clusterPath {
+		if failed := s.checkLevel(ctx, server, time.Until(until)); failed != nil {
+			return nil, failed
+		}
+	}
+	// The first attempt of an append can use an open append stream. If that has sent nothing, both results are nil.
+	if resp, failed := s.tryFirstAttempt(ctx, n, r, time.Until(until)); resp != nil || failed != nil {
+		return resp, failed
+	}
+	return s.try(ctx, server, r, time.Until(until))
 }
 
 // attemptHistory is what the attempts of one call have shown so far.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/mocknode"
 	"github.com/runlog/runlog/internal/test/tier"
 )
 
@@ -18,6 +19,9 @@ import (
 type slowLink struct{ answer string }
 
 func (l slowLink) RoundTrip(r *http.Request) (*http.Response, error) {
+	if r.URL.Path == "/v1/access" {
+		l.answer = mocknode.Access
+	}
 	n, err := io.Copy(io.Discard, r.Body)
 	if err != nil {
 		return nil, err

@@ -89,9 +89,20 @@ type finalError struct{ error }
 // Unwrap returns the wrapped error.
 func (e finalError) Unwrap() error { return e.error }
 
+// errorOf returns the error of a connection that has not opened.
+func errorOf(failed *failure) error {
+	if failed.final {
+		return finalError{failed.err}
+	}
+	return failed.err
+}
+
 // connect opens one connection and reads it to its end. alive is true if the server has served the stream. It is false after an
 // error response.
 func (f *follower) connect(ctx context.Context, at uint32) (how end, alive bool, err error) {
+	if failed := f.s.checkLevel(ctx, at, f.s.defaultAttemptTimeout); failed != nil {
+		return endLost, false, errorOf(failed)
+	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	// The server has Config.AttemptTimeout to respond.
@@ -115,10 +126,7 @@ func (f *follower) connect(ctx context.Context, at uint32) (how end, alive bool,
 	case !hasType(resp, "text/event-stream"):
 		failed := classifyResponse(resp)
 		f.s.recordResponse(failed.err)
-		if failed.final {
-			return endLost, false, finalError{failed.err}
-		}
-		return endLost, false, failed.err
+		return endLost, false, errorOf(failed)
 	}
 	f.s.recordResponse(nil)
 	f.s.current.Store(at)

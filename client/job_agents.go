@@ -15,15 +15,9 @@ import (
 const agentsPath = "/v1/agents"
 
 // Agents lists each agent that has open runs, a live host or settings. Runs that name no agent are listed under the name "".
-//
-// Until all nodes support the settings of agents, the error is [ErrUpgradePending]. This also holds for SetAgent and PauseAgents.
 func (c *operator) Agents(ctx context.Context) (event.AgentList, error) {
 	var list event.AgentList
-	err := c.RequireLevel(ctx, event.LevelJobs, "the list of agents")
-	if err == nil {
-		err = c.get(ctx, agentsPath, nil, &list)
-	}
-	if err != nil {
+	if err := c.get(ctx, agentsPath, nil, &list); err != nil {
 		return event.AgentList{}, fmt.Errorf("list agents: %w", err)
 	}
 	return list, nil
@@ -69,5 +63,5 @@ func (c *operator) patchAgents(ctx context.Context, path string, fields map[stri
 	if err != nil {
 		return nil, err
 	}
-	return c.doAtLevel(ctx, event.LevelJobs, "the settings of agents", &call{method: http.MethodPatch, path: path, body: body, repeatable: true})
+	return c.do(ctx, &call{method: http.MethodPatch, path: path, body: body, repeatable: true})
 }

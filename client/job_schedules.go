@@ -24,9 +24,6 @@ func (c *schedules) PutSchedule(ctx context.Context, id event.ScheduleID, plan e
 		event.SchedulePlan
 		Paused *bool `json:"paused,omitempty"`
 	}{plan, paused})
-	if err == nil && plan.RetainMs != nil {
-		err = c.RequireLevel(ctx, event.LevelChanges, "schedules with RetainMs")
-	}
 	if err != nil {
 		return event.Schedule{}, fmt.Errorf("put schedule %s: %w", id, err)
 	}
@@ -49,7 +46,7 @@ func (c *schedules) oneSchedule(ctx context.Context, verb string, id event.Sched
 	r.path, r.repeatable = schedulePath(id), true
 	var a *response
 	if err = event.CheckID("the id", string(id)); err == nil {
-		a, err = c.doAtLevel(ctx, event.LevelJobs, "schedules", r)
+		a, err = c.do(ctx, r)
 	}
 	if err == nil && a.status != http.StatusNoContent {
 		err = decode(a, &s)
@@ -61,15 +58,14 @@ func (c *schedules) oneSchedule(ctx context.Context, verb string, id event.Sched
 }
 
 // Schedules lists the schedules whose id begins with prefix, in order of their ids. It requests the next page when the loop needs
-// it. The sequence ends after the last schedule or with an error. If a node is too old for schedules, the cluster cannot have
-// any. The sequence is then empty, without an error.
+// it. The sequence ends after the last schedule or with an error.
 func (c *schedules) Schedules(ctx context.Context, prefix string) iter.Seq2[event.Schedule, error] {
 	return func(yield func(event.Schedule, error) bool) {
 		v := url.Values{}
 		setText(v, "prefix", prefix)
 		for {
 			var page event.SchedulePage
-			if err := c.get(ctx, "/v1/schedules", v, &page); err != nil && !needsUpgrade(err) {
+			if err := c.get(ctx, "/v1/schedules", v, &page); err != nil {
 				yield(event.Schedule{}, fmt.Errorf("list schedules: %w", err))
 				return
 			}

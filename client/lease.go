@@ -150,9 +150,6 @@ func (c *leases) Cancel(ctx context.Context, id event.RunID, reason string, with
 // CancelWithQuestions is Cancel, after which no approval can continue the run's work. If the run has ended with
 // interrupts, it cancels those that are pending. If the run is open, the interrupts that it has resumed do not open again.
 func (c *leases) CancelWithQuestions(ctx context.Context, id event.RunID, reason string, within time.Duration) (event.Run, error) {
-	if err := c.RequireLevel(ctx, event.LevelChanges, "the cancel of interrupts"); err != nil {
-		return event.Run{}, fmt.Errorf("cancel run %s: %w", id, err)
-	}
 	return c.cancel(ctx, id, reason, within, true)
 }
 

@@ -36,7 +36,7 @@ func (f *fleet) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		json.NewDecoder(r.Body).Decode(&n)
 		reply(http.StatusCreated, map[string]any{"runId": n.RunID, "threadId": "t", "epoch": 1,
 			"lease": map[string]any{"holder": n.Holder, "leaseMs": n.LeaseMs, "state": "held"}})(w, r)
-	case kind == "POST /v1/cancels": // as an old node responds
+	case kind == "POST /v1/cancels":
 		refuse(http.StatusNotFound, "not_found", nil)(w, r)
 	case kind == "PUT /v1/leases":
 		f.renewAll(w, r)

@@ -28,7 +28,7 @@ type ListedStream struct {
 func streamPath(name event.StreamName) string { return "/v1/stream/" + url.PathEscape(string(name)) }
 
 // Streams lists the plain streams whose names begin with prefix, sorted by name. If the client's credential is limited to certain
-// prefixes, the list has only the streams below these. A node of an older version responds with the problem not_found.
+// prefixes, the list has only the streams below these.
 func (c *plainStreams) Streams(ctx context.Context, prefix string) iter.Seq2[ListedStream, error] {
 	return func(yield func(ListedStream, error) bool) {
 		v := url.Values{"limit": {strconv.Itoa(event.MaxRunLimit)}}

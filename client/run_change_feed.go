@@ -29,9 +29,9 @@ type ChangesFrom struct {
 	// Oldest starts with the oldest stored change. Tail starts with the next new change. Offset is ignored if
 	// either is set.
 	Oldest, Tail bool
-	// Prefix and ThreadPrefix select runs by their own ids and by those of their threads. They need [event.LevelChanges].
+	// Prefix and ThreadPrefix select runs by their own ids and by those of their threads.
 	Prefix, ThreadPrefix string
-	// Edits adds deletions, purges and patches: see [event.ChangeKind.IsEdit]. It needs that level, too.
+	// Edits adds deletions, purges and patches: see [event.ChangeKind.IsEdit].
 	Edits bool
 }
 
@@ -78,15 +78,10 @@ type changesTail struct {
 	wanted ChangesFrom
 }
 
-// locate checks that the cluster supports the filters, and converts Oldest or Tail to an offset. So if the connection
-// breaks before the first change, the next connection starts at the same offset.
+// locate converts Oldest or Tail to an offset. So if the connection breaks before the first change, the next connection
+// starts at the same offset.
 func (t *changesTail) locate(ctx context.Context) error {
 	from := t.wanted
-	if from.Prefix != "" || from.ThreadPrefix != "" || from.Edits {
-		if err := t.s.RequireLevel(ctx, event.LevelChanges, "changes with a prefix or with edits"); err != nil {
-			return err
-		}
-	}
 	if !from.Oldest && !from.Tail {
 		return nil
 	}

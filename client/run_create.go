@@ -63,28 +63,6 @@ type NewRun struct {
 	IdempotencyKey string `json:"-"`
 }
 
-// newestField returns the name of the set field that needs the highest cluster level, and that level. An older node would
-// ignore the field. The name is empty if all versions know all fields that are set.
-func (n NewRun) newestField() (string, event.Level) {
-	switch {
-	case n.KeepWaiting:
-		return "keepWaiting", event.LevelJobs
-	case n.Priority != "":
-		return "priority", event.LevelJobs
-	case n.TimeoutMs != 0:
-		return "timeoutMs", event.LevelEndings
-	case n.Agent != "":
-		return "agent", event.LevelClaims
-	case n.StartAt != 0:
-		return "startAt", event.LevelClaims
-	case n.Limit != nil:
-		return "limit", event.LevelClaims
-	case n.OnBusy == "enqueue" || n.OnBusy == "interrupt":
-		return "onBusy " + n.OnBusy, event.LevelClaims
-	}
-	return "", 0
-}
-
 // CreatedRun is the result of CreateRun.
 type CreatedRun struct {
 	event.Run
@@ -105,14 +83,7 @@ type CreatedRun struct {
 // CreateRun creates a run. If the run already exists in the same thread, CreateRun returns it, and acquires its
 // lease if Holder is set. Refusals: [event.ErrRunExists], [event.ErrThreadBusy], [event.ErrLeaseHeld],
 // [event.ErrRunEnded], [event.ErrRunDeleted], [event.ErrQueueFull], [event.ErrNotReady].
-//
-// Until all nodes support each field that is set, the error is [ErrUpgradePending].
 func (c *Client) CreateRun(ctx context.Context, n NewRun) (CreatedRun, error) {
-	if field, level := n.newestField(); field != "" {
-		if err := c.RequireLevel(ctx, level, field); err != nil {
-			return CreatedRun{}, fmt.Errorf("create run %s: %w", n.RunID, err)
-		}
-	}
 	key := n.IdempotencyKey
 	if key == "" {
 		key = rand.Text()

@@ -11,7 +11,7 @@ import (
 )
 
 // ErrNoFirstInput means that the cluster does not give the input of the first run in a chain of resumes and retries.
-var ErrNoFirstInput = errors.New("the run that began this work is deleted, this credential may not read it, or the node is too old")
+var ErrNoFirstInput = errors.New("the run that began this work is deleted, or this credential may not read it")
 
 // FirstInput returns the RunAgentInput of the run with which a run's chain of resumes and retries began, or [ErrNoFirstInput].
 // It is {} if that run had none.
@@ -22,8 +22,8 @@ func (c *Client) FirstInput(ctx context.Context, id event.RunID) (json.RawMessag
 		err = decode(a, &got)
 	}
 	p, isProblem := errors.AsType[*Problem](err)
-	// The three reasons of ErrNoFirstInput: the node is too old, the credential may not read the run, or it is deleted.
-	if needsUpgrade(err) || isProblem && p.Code == "forbidden" || err == nil && got.Input == nil {
+	// The two reasons of ErrNoFirstInput: the credential may not read the run, or it is deleted.
+	if isProblem && p.Code == "forbidden" || err == nil && got.Input == nil {
 		err = ErrNoFirstInput
 	}
 	if err != nil {

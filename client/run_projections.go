@@ -134,18 +134,14 @@ type BranchPage struct {
 	NextCursor string `json:"nextCursor"` // for the older turns; empty on the last page
 }
 
-// BranchPage reads a branch backwards, one page for each call. Until all nodes can do that, the error is [ErrUpgradePending].
+// BranchPage reads a branch backwards, one page for each call.
 func (c *Client) BranchPage(ctx context.Context, id event.RunID, q PageQuery) (BranchPage, error) {
 	v := q.View.query()
 	v.Set("scope", "branch")
 	v.Set("turns", strconv.Itoa(q.Turns))
 	setText(v, "before", q.Before)
 	var page BranchPage
-	err := c.RequireLevel(ctx, event.LevelLifetimes, "a page of a branch")
-	if err == nil {
-		err = c.get(ctx, runPath(id, "/transcript"), v, &page)
-	}
-	if err != nil {
+	if err := c.get(ctx, runPath(id, "/transcript"), v, &page); err != nil {
 		return BranchPage{}, fmt.Errorf("branch of run %s: %w", id, err)
 	}
 	return page, nil
@@ -157,7 +153,7 @@ type ToolHistory struct {
 	Offset    event.Offset `json:"offset"`
 	ToolCalls []ToolCall   `json:"toolCalls"`
 	// RelatedCalls are the calls that the run shares with other runs, as after an approval. They include what later runs have done,
-	// unless [View.At] is set. The list needs [View.Related] and the verb read on the thread. An older node does not send it.
+	// unless [View.At] is set. The list needs [View.Related] and the verb read on the thread.
 	RelatedCalls []ToolCall `json:"relatedCalls,omitempty"`
 }
 

@@ -145,10 +145,6 @@ func (c *Client) Runs(ctx context.Context, q event.RunQuery) iter.Seq2[event.Run
 // [Read.Linearizable].
 func (c *Client) RunsWith(ctx context.Context, q event.RunQuery, r Read) iter.Seq2[event.Run, error] {
 	return func(yield func(event.Run, error) bool) {
-		if err := c.checkRunQuery(ctx, q); err != nil {
-			yield(event.Run{}, fmt.Errorf("list runs: %w", err))
-			return
-		}
 		for {
 			var page event.RunPage
 			query := runQuery(q)
@@ -168,24 +164,6 @@ func (c *Client) RunsWith(ctx context.Context, q event.RunQuery, r Read) iter.Se
 			q.Cursor = page.NextCursor
 		}
 	}
-}
-
-// checkRunQuery returns an error if a node could be too old for one of the filters, and would ignore it. The cases go
-// from the highest cluster level to the lowest, so the first one that applies covers the others.
-func (s *servers) checkRunQuery(ctx context.Context, q event.RunQuery) error {
-	switch {
-	case q.MinDurationMs != 0 || q.OnlyFailedChildren:
-		return s.RequireLevel(ctx, event.LevelLifetimes, "the filters minDurationMs and children")
-	case q.ThreadPrefix != "":
-		return s.RequireLevel(ctx, event.LevelChanges, "the filter threadPrefix")
-	case q.Wait == event.WaitPause:
-		return s.RequireLevel(ctx, event.LevelJobs, "the filter wait=pause")
-	case !q.Metadata.IsZero() || q.Since != nil || q.Until != nil:
-		return s.RequireLevel(ctx, event.LevelRetries, "the filters metadata, since and until")
-	case q.Wait != "" || q.Agent != "" || q.Caller != "":
-		return s.RequireLevel(ctx, event.LevelClaims, "the filters wait, agent and callerRunId")
-	}
-	return nil
 }
 
 // setFilters sets the filters that all lists have.

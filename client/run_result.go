@@ -35,7 +35,7 @@ func (e *NotCompleted) Is(target error) bool {
 const (
 	// resultWait is how long a node may hold one request for the end of a run. A node that hangs delays it by this time.
 	resultWait = 5 * time.Second
-	// resultPause is the least time between two such requests. An older node responds at once.
+	// resultPause is the least time between two such requests. A node that shuts down responds at once.
 	resultPause = 250 * time.Millisecond
 )
 

@@ -13,10 +13,9 @@ import (
 // That host does not repeat the steps that have finished. A second call returns the same run, and Created is then false.
 // The credential needs the verb create on the thread.
 //
-// Refusals: [event.ErrNotRetryable], [event.ErrRunNotFound], [event.ErrRunDeleted]. Until all nodes support retries, the
-// error is [ErrUpgradePending].
+// Refusals: [event.ErrNotRetryable], [event.ErrRunNotFound], [event.ErrRunDeleted].
 func (c *Client) Retry(ctx context.Context, id event.RunID) (CreatedRun, error) {
-	return sendRetry(ctx, c, id, event.LevelRetries, "a retry", nil)
+	return sendRetry(ctx, c, id, nil)
 }
 
 // ForceRetry is like [Client.Retry]. It also accepts a run whose earlier work may have been undone, as a refund undoes a charge:
@@ -25,7 +24,7 @@ func (c *Client) Retry(ctx context.Context, id event.RunID) (CreatedRun, error) 
 // It also skips later runs of the thread that have ended without a step, a child, a tool call or a reply: see
 // [CreatedRun.PassedRunIDs].
 func (c *Client) ForceRetry(ctx context.Context, id event.RunID) (CreatedRun, error) {
-	return sendRetry(ctx, c, id, event.LevelEndings, "a forced retry", []byte(`{"force":true}`))
+	return sendRetry(ctx, c, id, []byte(`{"force":true}`))
 }
 
 // RetryFrom is like [Client.Retry], but also repeats one top-level step and all that came after it. The parameter from is that
@@ -36,7 +35,7 @@ func (c *Client) RetryFrom(ctx context.Context, id event.RunID, from string, for
 	if err != nil {
 		return CreatedRun{}, err
 	}
-	return sendRetry(ctx, c, id, event.LevelLifetimes, "a retry from a step", body)
+	return sendRetry(ctx, c, id, body)
 }
 
 // RetryKept is like [Client.Retry], but also repeats the steps of [CreatedRun.KeptFailures].
@@ -46,12 +45,12 @@ func (c *Client) RetryFrom(ctx context.Context, id event.RunID, from string, for
 // [Client.ForceRetry]. The credential also needs the verb write.
 func (c *Client) RetryKept(ctx context.Context, id event.RunID, force bool) (CreatedRun, error) {
 	body := fmt.Appendf(nil, `{"retryKept":true,"force":%t}`, force)
-	return sendRetry(ctx, c, id, event.LevelCancelCauses, "a retry of kept failures", body)
+	return sendRetry(ctx, c, id, body)
 }
 
-func sendRetry(ctx context.Context, c *Client, id event.RunID, level event.Level, feature string, body []byte) (CreatedRun, error) {
+func sendRetry(ctx context.Context, c *Client, id event.RunID, body []byte) (CreatedRun, error) {
 	var run CreatedRun
-	a, err := c.doAtLevel(ctx, level, feature, &call{method: http.MethodPost, path: runPath(id, "/retry"), body: body, repeatable: true})
+	a, err := c.do(ctx, &call{method: http.MethodPost, path: runPath(id, "/retry"), body: body, repeatable: true})
 	if err == nil {
 		err = decode(a, &run)
 	}

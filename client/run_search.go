@@ -25,7 +25,7 @@ func (c *finder) Search(ctx context.Context, q event.SearchQuery) (event.SearchP
 		v.Set("limit", strconv.Itoa(q.Limit))
 	}
 	var page event.SearchPage
-	if err := c.scanRuns(ctx, "/v1/search", q.RunFilter, v, &page); err != nil {
+	if err := c.scan(ctx, "/v1/search", v, &page); err != nil {
 		return event.SearchPage{}, fmt.Errorf("search: %w", err)
 	}
 	return page, nil
@@ -36,8 +36,8 @@ func (c *finder) Stats(ctx context.Context, f event.RunFilter) (event.Stats, err
 	return c.StatsBy(ctx, event.StatsQuery{RunFilter: f})
 }
 
-// StatsBy is Stats with intervals, groups and inherited metadata. It returns [ErrUpgradePending] if the cluster is too old for
-// these. If the result is not complete, its Since is the Until for the older runs.
+// StatsBy is Stats with intervals, groups and inherited metadata. If the result is not complete, its Since is the Until for
+// the older runs.
 func (c *finder) StatsBy(ctx context.Context, q event.StatsQuery) (stats event.Stats, err error) {
 	v := filterQuery(q.RunFilter)
 	setText(v, "interval", string(q.Interval))
@@ -46,31 +46,10 @@ func (c *finder) StatsBy(ctx context.Context, q event.StatsQuery) (stats event.S
 	if q.InheritMetadata {
 		v.Set("inheritMetadata", "true")
 	}
-	if q.Interval != "" || q.By != "" || q.InheritMetadata {
-		err = c.RequireLevel(ctx, event.LevelOutcomes, "intervals, groups and inherited metadata")
-	}
-	if err == nil {
-		err = c.scanRuns(ctx, "/v1/stats", q.RunFilter, v, &stats)
-	}
-	if err != nil {
+	if err := c.scan(ctx, "/v1/stats", v, &stats); err != nil {
 		return event.Stats{}, fmt.Errorf("statistics: %w", err)
 	}
 	return stats, nil
-}
-
-// scanRuns calls [servers.scan] for a request with a filter. It fails if an older node could ignore a part of the filter.
-func (c *finder) scanRuns(ctx context.Context, path string, f event.RunFilter, q url.Values, v any) error {
-	if f.ThreadPrefix != "" {
-		if err := c.RequireLevel(ctx, event.LevelChanges, "the filter threadPrefix"); err != nil {
-			return err
-		}
-	}
-	if f.Agent != "" || !f.Metadata.IsZero() {
-		if err := c.RequireLevel(ctx, event.LevelRetries, "the filters metadata and agent"); err != nil {
-			return err
-		}
-	}
-	return c.scan(ctx, path, q, v)
 }
 
 func filterQuery(f event.RunFilter) url.Values {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"net/http"
 
 	"github.com/runlog/runlog/event"
 )
@@ -14,20 +13,9 @@ import (
 
 // StepRecords reads all step records of a run, oldest first. The Raw of each one is the whole RAW event. The
 // credential needs the permission write.
-//
-// Until all nodes support step records, it returns [ErrUpgradePending] at once. A host must not append a step
-// record before a call has succeeded, because an old node shows step records to every reader.
 func (c *Client) StepRecords(ctx context.Context, id event.RunID, r Read) ([]event.Record, error) {
 	history, err := c.stepRecords(ctx, id, r)
 	return history.Records, err
-}
-
-// StepRecordsWithEarlier returns the Records and Earlier of [Client.PastSteps].
-//
-// Deprecated: Use [Client.PastSteps], which also accepts a run from [Client.Retry].
-func (c *Client) StepRecordsWithEarlier(ctx context.Context, id event.RunID, r Read) (records []event.Record, earlier []event.EarlierStep, err error) {
-	history, err := c.stepRecords(ctx, id, r, "earlier")
-	return history.Records, history.Earlier, err
 }
 
 // PastSteps is all that a host must know of the steps before its own.
@@ -42,9 +30,6 @@ type PastSteps struct {
 // PastSteps is like [Client.StepRecords]. It also returns the steps that the run continues from earlier runs, because it
 // is a retry or an interrupt has opened again. The credential needs the permission write for those runs, too. Call it after the
 // run's RUN_STARTED is written, because the decisions in that event say which interrupts the run resumes.
-//
-// Earlier is nil if the node is too old to know such steps. The next call then begins with another node. Otherwise
-// Earlier is not nil, and usually empty.
 func (c *Client) PastSteps(ctx context.Context, id event.RunID, r Read) (PastSteps, error) {
 	return c.stepRecords(ctx, id, r, "earlier", "retried")
 }
@@ -61,11 +46,6 @@ func (c *Client) stepRecords(ctx context.Context, id event.RunID, r Read, flags 
 		}
 		query.Set("from", from.String())
 		query.Set("limit", "10000")
-		// A node's reply that the upgrade is pending is final: the call is not retried.
-		resp, err := c.do(ctx, &call{method: http.MethodGet, path: runPath(id, "/records"), query: query, repeatable: true, finalCode: codeUpgradePending})
-		if needsUpgrade(err) {
-			err = ErrUpgradePending
-		}
 		var page struct {
 			Records []struct {
 				Offset event.Offset    `json:"offset"`
@@ -78,18 +58,11 @@ func (c *Client) stepRecords(ctx context.Context, id event.RunID, r Read, flags 
 			Earlier            []event.EarlierStep `json:"earlier"`
 			event.RetriedSteps                     // its fields are at the top level of the page
 		}
-		if err == nil {
-			err = decode(resp, &page)
-		}
-		if err != nil {
+		if err := c.get(ctx, runPath(id, "/records"), query, &page); err != nil {
 			return PastSteps{}, fmt.Errorf("step records of run %s: %w", id, err)
 		}
 		if from == 0 {
 			history.Earlier, history.Retried = page.Earlier, page.RetriedSteps
-			if len(flags) > 0 && page.Earlier == nil {
-				// The node is too old for the flags. Let the next call begin at the next node.
-				c.current.Store(c.next(c.current.Load(), 1))
-			}
 		}
 		for _, e := range page.Records {
 			history.Records = append(history.Records, event.Record{Offset: e.Offset, Epoch: e.Epoch, Time: e.Time, Raw: e.Event})

@@ -1,7 +1,6 @@
 package client_test
 
 import (
-	"errors"
 	"fmt"
 	"net/http"
 	"testing"
@@ -23,23 +22,9 @@ func TestStepRecordsReadsPastAnEmptyPage(t *testing.T) {
 	}
 }
 
-func TestStepRecordsDuringAnUpgrade(t *testing.T) {
+func TestPastStepsComeWithTheFirstPage(t *testing.T) {
 	t.Parallel()
-	for code, status := range map[string]int{"upgrade_pending": 503, "not_found": 404} {
-		c := newClient(t, serve(t, func(w http.ResponseWriter, _ *http.Request) {
-			w.Header().Set("Content-Type", "application/problem+json")
-			w.WriteHeader(status)
-			fmt.Fprintf(w, `{"type":"urn:runlog:problem:%s","code":%[1]q}`, code)
-		}))
-		if _, err := c.StepRecords(t.Context(), "r", client.Read{}); !errors.Is(err, client.ErrUpgradePending) {
-			t.Errorf("%s: %v", code, err)
-		}
-	}
-}
-
-func TestStepRecordsWithEarlier(t *testing.T) {
-	t.Parallel()
-	for member, want := range map[string]int{``: -1, `,"earlier":[]`: 0, `,"earlier":[{"runId":"b","name":"s#1"}]`: 1} {
+	for member, want := range map[string]int{`,"earlier":[]`: 0, `,"earlier":[{"runId":"b","name":"s#1"}]`: 1} {
 		c := newClient(t, serve(t, func(w http.ResponseWriter, r *http.Request) {
 			if r.URL.Query().Get("earlier") == "true" {
 				fmt.Fprintf(w, `{"records":[],"next":4,"tail":9%s}`, member)
@@ -47,9 +32,9 @@ func TestStepRecordsWithEarlier(t *testing.T) {
 				fmt.Fprint(w, `{"records":[{"offset":8,"event":{}}],"next":9,"tail":9}`)
 			}
 		}))
-		records, earlier, err := c.StepRecordsWithEarlier(t.Context(), "r", client.Read{})
-		if err != nil || len(records) != 1 || len(earlier) != max(0, want) || (earlier == nil) != (want < 0) {
-			t.Errorf("with %s: %+v, %+v, %v", member, records, earlier, err)
+		past, err := c.PastSteps(t.Context(), "r", client.Read{})
+		if err != nil || len(past.Records) != 1 || len(past.Earlier) != want {
+			t.Errorf("with %s: %+v, %v", member, past, err)
 		}
 	}
 }

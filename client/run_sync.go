@@ -50,11 +50,11 @@ type SyncItem struct {
 // After a change, read the run with [Read.Linearizable]. Store the result and Next in one transaction.
 //
 // Sync waits for the cluster without limit. It ends with an error when ctx is done, when the credential is refused, and with
-// [ErrUpgradePending] below [event.LevelChanges].
+// [ErrUpgradePending].
 func (c *finder) Sync(ctx context.Context, q SyncQuery) iter.Seq2[SyncItem, error] {
 	return func(yield func(SyncItem, error) bool) {
 		s := syncer{c.servers, q, yield}
-		err := retryWhileUnavailable(ctx, func() error { return c.RequireLevel(ctx, event.LevelChanges, "Sync") })
+		var err error
 		for err == nil {
 			if s.From == nil {
 				err = s.relist(ctx)

@@ -101,13 +101,6 @@ func setText(v url.Values, name, value string) {
 	}
 }
 
-// Threads lists the threads whose id begins with prefix.
-//
-// Deprecated: Use [Client.ListThreads] with Prefix.
-func (c *threads) Threads(ctx context.Context, prefix string) iter.Seq2[event.ThreadSummary, error] {
-	return c.ListThreads(ctx, ThreadListQuery{Prefix: prefix})
-}
-
 // ThreadListQuery selects threads for a list.
 type ThreadListQuery struct {
 	Prefix  string // of the thread id
@@ -121,25 +114,10 @@ type ThreadListQuery struct {
 	Read
 }
 
-// requireLevel fails if a node can be too old for a filter.
-func (q *ThreadListQuery) requireLevel(ctx context.Context, s *servers) error {
-	switch {
-	case q.NoChildren:
-		return s.RequireLevel(ctx, event.LevelIdleRuns, "a list without children")
-	case q.Agent != "" || !q.Metadata.IsZero() || q.Since != nil || q.Until != nil:
-		return s.RequireLevel(ctx, event.LevelRetries, "the filters metadata, agent, since and until")
-	}
-	return nil
-}
-
 // ListThreads lists threads, the one with the latest activity first. It requests the next page when the loop needs it.
 // The sequence ends after the last thread or with an error.
 func (c *threads) ListThreads(ctx context.Context, q ThreadListQuery) iter.Seq2[event.ThreadSummary, error] {
 	return func(yield func(event.ThreadSummary, error) bool) {
-		if err := q.requireLevel(ctx, c.servers); err != nil {
-			yield(event.ThreadSummary{}, fmt.Errorf("list threads: %w", err))
-			return
-		}
 		v := q.Read.query()
 		setText(v, "prefix", q.Prefix)
 		setFilters(v, q.Agent, q.Metadata, q.Since, q.Until)
@@ -181,7 +159,7 @@ func (c *threads) PatchThread(ctx context.Context, id event.ThreadID, metadata j
 	body, err := rawjson.Marshal(patch)
 	var a *response
 	if err == nil {
-		a, err = c.doAtLevel(ctx, event.LevelRetries, "the metadata of threads", &call{method: http.MethodPatch, path: threadPath(id, ""), body: body})
+		a, err = c.do(ctx, &call{method: http.MethodPatch, path: threadPath(id, ""), body: body})
 	}
 	var got struct{ Metadata json.RawMessage }
 	if err == nil {
@@ -199,7 +177,7 @@ func (c *threads) DeleteThread(ctx context.Context, id event.ThreadID) error {
 	return c.DeleteThreadWith(ctx, id, DeleteThreadOptions{})
 }
 
-// DeleteThreadOptions say what a deletion includes. Below [event.LevelLifetimes], they fail with [ErrUpgradePending].
+// DeleteThreadOptions say what a deletion includes.
 type DeleteThreadOptions struct {
 	// Cancel ends the open runs first, without waiting for their hosts.
 	Cancel bool
@@ -212,17 +190,13 @@ type DeleteThreadOptions struct {
 const deletionTimeout = 10 * time.Second
 
 // DeleteThreadWith is [Client.DeleteThread] with options. After an error, a part can be deleted. Call it again to finish the work.
-func (c *threads) DeleteThreadWith(ctx context.Context, id event.ThreadID, o DeleteThreadOptions) (err error) {
+func (c *threads) DeleteThreadWith(ctx context.Context, id event.ThreadID, o DeleteThreadOptions) error {
 	r := &call{method: http.MethodDelete, path: threadPath(id, ""), repeatable: true}
 	if o.Cancel || o.Children {
 		r.query = url.Values{"cancel": {strconv.FormatBool(o.Cancel)}, "children": {strconv.FormatBool(o.Children)}}
 		r.timeout = max(c.defaultAttemptTimeout, deletionTimeout)
-		err = c.RequireLevel(ctx, event.LevelLifetimes, "the options cancel and children")
 	}
-	if err == nil {
-		_, err = c.do(ctx, r)
-	}
-	if err != nil {
+	if _, err := c.do(ctx, r); err != nil {
 		return fmt.Errorf("delete thread %s: %w", id, err)
 	}
 	return nil

@@ -24,8 +24,8 @@ func (c *threads) ThreadEvents(ctx context.Context, id event.ThreadID, after eve
 	}
 }
 
-// threadRead is the state of one call of ThreadEvents. It does not trust the end of a response, because older nodes and some
-// proxies end one normally when it is cut off.
+// threadRead is the state of one call of ThreadEvents. It does not trust the end of a response, because some proxies end one
+// normally when it is cut off.
 type threadRead struct {
 	threadTail
 	yield func(event.ThreadRecord, error) bool

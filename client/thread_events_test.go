@@ -27,7 +27,7 @@ func framesOf(cursors string) (frames string) {
 	return frames
 }
 
-// The node ends each response normally, as older nodes do when they stop.
+// The node ends each response normally, as some proxies do when a node stops.
 func TestThreadEventsAreCompleteOrFail(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {

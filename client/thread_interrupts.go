@@ -24,24 +24,15 @@ func (c *threads) InterruptsWith(ctx context.Context, q event.InterruptQuery, r 
 		setText(v, "threadId", string(q.ThreadID))
 		setText(v, "agent", string(q.Agent))
 		setText(v, "cursor", q.Cursor)
-		if q.Outcomes { // an older node ignores it, so its outcomes are unknown
+		if q.Outcomes {
 			v.Set("outcomes", "true")
-		}
-		// Find the cluster level that the query needs. what names the feature in the error for a cluster that is too old.
-		level, what := event.LevelRetries, "the list of interrupts"
-		if q.ThreadID != "" || q.Agent != "" { // an older node would ignore them
-			level, what = event.LevelEndings, "the filters threadId and agent of interrupts"
 		}
 		if q.Limit > 0 {
 			v.Set("limit", strconv.Itoa(q.Limit))
 		}
 		for {
 			var page event.InterruptPage
-			err := c.RequireLevel(ctx, level, what)
-			if err == nil {
-				err = c.scan(ctx, "/v1/interrupts", v, &page)
-			}
-			if err != nil {
+			if err := c.scan(ctx, "/v1/interrupts", v, &page); err != nil {
 				yield(event.ListedInterrupt{}, fmt.Errorf("list interrupts: %w", err))
 				return
 			}

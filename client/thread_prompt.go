@@ -35,7 +35,7 @@ type Prompt struct {
 }
 
 // Prompt reads a conversation for a model. Unlike an [Envelope], it does not change while the run works. An agent with
-// steps calls steps.Prompt. If the node is too old, the error is [ErrUpgradePending].
+// steps calls steps.Prompt.
 func (c *threads) Prompt(ctx context.Context, id event.ThreadID, q PromptQuery) (Prompt, error) {
 	v := q.Read.query()
 	setText(v, "head", string(q.Head))
@@ -49,18 +49,11 @@ func (c *threads) Prompt(ctx context.Context, id event.ThreadID, q PromptQuery) 
 		v.Set("resultsAt", strconv.FormatUint(uint64(q.ResultsAt), 10))
 	}
 	if q.SummarizedAt != 0 {
-		if err := c.RequireLevel(ctx, event.LevelLifetimes, "a summary"); err != nil {
-			return Prompt{}, err
-		}
 		v.Set("summarized", "true")
 		v.Set("at", q.SummarizedAt.String())
 	}
 	var p Prompt
-	err := c.get(ctx, threadPath(id, "/prompt"), v, &p)
-	if needsUpgrade(err) {
-		err = ErrUpgradePending
-	}
-	if err != nil {
+	if err := c.get(ctx, threadPath(id, "/prompt"), v, &p); err != nil {
 		return Prompt{}, fmt.Errorf("prompt of thread %s: %w", id, err)
 	}
 	return p, nil

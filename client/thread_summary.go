@@ -34,8 +34,7 @@ type NextSummary struct {
 	Before   string    `json:"before"` // the id of the first message that stays
 }
 
-// SummarizedBranch reads the short conversation. An agent with steps gets it through steps.Config.Summarize. Until all nodes
-// know summaries, the error is [ErrUpgradePending].
+// SummarizedBranch reads the short conversation. An agent with steps gets it through steps.Config.Summarize.
 func (c *Client) SummarizedBranch(ctx context.Context, id event.RunID, q SummaryQuery) (SummarizedBranch, error) {
 	v := q.View.query()
 	v.Set("scope", "branch")
@@ -47,12 +46,7 @@ func (c *Client) SummarizedBranch(ctx context.Context, id event.RunID, q Summary
 		}
 	}
 	var b SummarizedBranch
-	// Summaries came with this level, although its name does not say so.
-	err := c.RequireLevel(ctx, event.LevelLifetimes, "a summary")
-	if err == nil {
-		err = c.get(ctx, runPath(id, "/transcript"), v, &b)
-	}
-	if err != nil {
+	if err := c.get(ctx, runPath(id, "/transcript"), v, &b); err != nil {
 		return SummarizedBranch{}, fmt.Errorf("branch of run %s: %w", id, err)
 	}
 	return b, nil

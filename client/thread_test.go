@@ -22,7 +22,7 @@ func TestInterruptsWithOutcomes(t *testing.T) {
 		if r.URL.Query().Get("outcomes") == "true" {
 			entry["callOutcome"] = event.CallDenied
 		}
-		reply(http.StatusOK, map[string]any{"open": true, "level": event.LevelCurrent, "interrupts": []any{entry}})(w, r)
+		reply(http.StatusOK, map[string]any{"interrupts": []any{entry}})(w, r)
 	}))
 	var got []event.CallOutcome
 	for _, outcomes := range []bool{false, true} {

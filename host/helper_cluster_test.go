@@ -32,8 +32,6 @@ type stage struct {
 	t    *testing.T
 	ctx  context.Context
 	disk string
-	// oldNodes makes the cluster respond to requests for step records as during an upgrade.
-	oldNodes atomic.Bool
 	// refuseTakeover makes the next request for a lease fail.
 	refuseTakeover atomic.Bool
 	// proxyLimit is the size above which a proxy rejects an append. 0 means that there is no proxy.
@@ -79,9 +77,6 @@ func (s *stage) RoundTrip(r *http.Request) (*http.Response, error) {
 	s.observe(r)
 	if r.Method == http.MethodPost && strings.HasSuffix(r.URL.Path, "/lease") && s.refuseTakeover.Swap(false) {
 		return problemResponse(http.StatusForbidden, "forbidden"), nil
-	}
-	if s.oldNodes.Load() && strings.HasSuffix(r.URL.Path, "/records") {
-		return problemResponse(http.StatusServiceUnavailable, "upgrade_pending"), nil
 	}
 	if s.proxyLimit > 0 && strings.HasSuffix(r.URL.Path, "/events") && r.ContentLength > s.proxyLimit {
 		w := httptest.NewRecorder()

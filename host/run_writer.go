@@ -208,7 +208,7 @@ func (r *runWriter) append(batch []event.Event) error {
 			batch = slices.Clone(batch)
 			batch[invalid.Index] = translation.Remark(batch[invalid.Index], invalid.Reason)
 			continue
-		case errors.Is(err, event.ErrTooLarge): // a proxy has a limit or a firewall, or the node has an earlier version
+		case errors.Is(err, event.ErrTooLarge): // a proxy has a limit or a firewall
 			return r.appendRejected(batch, err)
 		case errors.As(err, &refusal):
 			// The cluster has decided against the write, for example because another host has the run.

@@ -12,11 +12,12 @@ import (
 
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/mocknode"
 )
 
 func TestRunWriterChangesOnlyWhatCannotPass(t *testing.T) {
 	var stored []json.RawMessage
-	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	node := httptest.NewServer(mocknode.WithLevel(func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
 		var events []json.RawMessage
 		if len(body) > 10_000 || strings.Contains(string(body), "forbidden") || json.Unmarshal(body, &events) != nil {

@@ -46,16 +46,16 @@ type origin struct {
 // storedRecord is what a session remembers of its record.
 type storedRecord struct {
 	mu     channelMutex // held from reading the record to writing it
-	origin *origin      // nil: not read yet, or the session has none
+	origin *origin      // nil: not read yet
 	newest record       // the newest version that this process has seen
 }
 
 // metadata is the field "acp" in the metadata of a session's first run. If the session has a key, hosts read only
-// Sealed. The other fields are then for people, and for hosts of older versions.
+// Sealed. The other fields are then for people.
 type metadata struct {
 	record
 	Sealed []byte `json:"sealed,omitempty"`
-	// Settings are the settings that older hosts have stored, without their order.
+	// Settings are the settings of a plain record that lacks Choices, without their order.
 	Settings map[string]setting `json:"settings,omitempty"`
 }
 

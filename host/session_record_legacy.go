@@ -3,8 +3,8 @@ package host
 // A session's record has what a host needs to open the session again (session_record.go). It is stored in the metadata of the
 // session's first run, normally encrypted. The key is in a step record, which readers of the thread do not get.
 //
-// This file is about sessions whose record is plain metadata. Hosts wrote such records before step records existed, and a host
-// still does while the cluster has older nodes. The file reads these records. session_record_upgrade.go encrypts them.
+// This file is about sessions whose record is plain metadata. Sessions from before step records have this form.
+// The file reads these records. session_record_upgrade.go encrypts them.
 
 import (
 	"cmp"
@@ -15,12 +15,8 @@ import (
 	"strings"
 
 	"github.com/runlog/runlog/event"
-	"github.com/runlog/runlog/host/jsonrpc"
 	"github.com/runlog/runlog/host/translation"
 )
-
-var errSecretsNeedUpgrade = translation.Failure(jsonrpc.CodeInternal, "upgrade_pending",
-	"mcpServers and _meta can contain secrets, and older nodes would show them to readers. Upgrade all nodes first", nil)
 
 // publicParams returns the parameters of a session without those that can contain secrets.
 func publicParams(params json.RawMessage) json.RawMessage {
@@ -32,16 +28,6 @@ func publicParams(params json.RawMessage) json.RawMessage {
 
 // isSecret reports whether a parameter of a session can contain secrets. Only the directories are known to be harmless.
 func isSecret(param string) bool { return param != "cwd" && param != "additionalDirectories" }
-
-// hasSecrets reports whether such a parameter has a value that is not empty.
-func hasSecrets(params json.RawMessage) bool {
-	for name, value := range fieldsOf(params) {
-		if isSecret(name) && !slices.Contains([]string{"null", "[]", "{}"}, string(encode(value))) {
-			return true
-		}
-	}
-	return false
-}
 
 // plain returns the record in the plain metadata of a session. It ignores a login in there. Choices has the settings in the order
 // of their changes. Records of the oldest hosts have m.Settings instead.

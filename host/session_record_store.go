@@ -20,8 +20,6 @@ import (
 //
 //   - The "origin" is a step record, which never changes. It has a random key and the first version of the record.
 //   - Each later version is "sealed": encrypted with that key, and stored in the run's metadata.
-//
-// A cluster with older nodes has no step records. A session then has no origin, and its record is "plain" metadata.
 
 // records reads and writes the records of sessions.
 type records struct {
@@ -45,18 +43,7 @@ func (r *records) create(ctx context.Context, s *session, first record) error {
 	if err != nil {
 		return err
 	}
-	var events []event.Event
-	// This read only tests whether the cluster supports step records. While it has older nodes, it does not (ErrUpgradePending).
-	// The session then has only the metadata, which is not acceptable if its parameters have secrets.
-	switch _, err := r.client.StepRecords(ctx, id, linearizable); {
-	case err == nil:
-		events = append(events, newOrigin(first))
-	case !errors.Is(err, client.ErrUpgradePending):
-		return err
-	case hasSecrets(first.Params):
-		return errSecretsNeedUpgrade
-	}
-	events = append(events, event.Event{Raw: encode(map[string]any{"type": "RUN_FINISHED", "threadId": s.id, "runId": id})})
+	events := []event.Event{newOrigin(first), {Raw: encode(map[string]any{"type": "RUN_FINISHED", "threadId": s.id, "runId": id})}}
 	tail := event.Offset(1) // the new run has only its RUN_STARTED
 	if _, err := r.client.Append(ctx, event.Batch{Run: id, Expect: &tail, Events: events}); err != nil {
 		return err
@@ -104,13 +91,9 @@ func (r *records) read(ctx context.Context, s *session) (record, error) {
 		return record{}, err
 	}
 	m := metadataOf(run)
-	// The origin never changes, so it is read only once. A session without one gets it now, unless the cluster still has older
-	// nodes. The record then comes from the plain metadata.
+	// The origin never changes, so it is read only once. A session without one gets it now.
 	if s.stored.origin == nil {
 		o, err := r.originOrUpgrade(ctx, s.id, m)
-		if errors.Is(err, client.ErrUpgradePending) {
-			return r.plain(ctx, s.id, m)
-		}
 		if err != nil {
 			return record{}, err
 		}
@@ -168,35 +151,20 @@ func (r *records) change(ctx context.Context, s *session, edit func(*record)) (r
 		return before, nil
 	}
 	after.Revision++
-	fields, err := metadataPatch(s.stored.origin, before, after)
-	if err != nil {
-		return record{}, err
-	}
-	if err := r.patch(ctx, s.id, fields); err != nil {
+	if err := r.patch(ctx, s.id, metadataPatch(s.stored.origin, after)); err != nil {
 		return record{}, err
 	}
 	s.stored.newest = after
 	return after, nil
 }
 
-// metadataPatch returns the fields that store a new version of the record. sessionOrigin is nil if the session has no key yet.
-func metadataPatch(sessionOrigin *origin, before, after record) (map[string]any, error) {
-	fields := map[string]any{"host": after.Host, "native": after.Native}
-	if sessionOrigin != nil {
-		if bytes.Equal(after.Params, sessionOrigin.First.Params) {
-			// The size of metadata is limited, so omit what the origin has. adoptSealed puts it back.
-			after.Params = nil
-		}
-		fields["sealed"] = sessionOrigin.Key.seal(after)
-		return fields, nil
+// metadataPatch returns the fields that store a new version of the record.
+func metadataPatch(sessionOrigin *origin, version record) map[string]any {
+	if bytes.Equal(version.Params, sessionOrigin.First.Params) {
+		// The size of metadata is limited, so omit what the origin has. adoptSealed puts it back.
+		version.Params = nil
 	}
-	// Without a key, the record is plain metadata, in which new secrets would be readable.
-	if hasSecrets(after.Params) && !bytes.Equal(before.Params, after.Params) {
-		return nil, errSecretsNeedUpgrade
-	}
-	// "untold" is the stored name of NeedsHistory.
-	fields["params"], fields["untold"], fields["choices"] = after.Params, after.NeedsHistory, append([]setting{}, after.Choices...)
-	return fields, nil
+	return map[string]any{"host": version.Host, "native": version.Native, "sealed": sessionOrigin.Key.seal(version)}
 }
 
 // patch changes fields of a session's metadata. It is safe to repeat, because only the session's host writes them.

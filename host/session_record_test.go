@@ -182,30 +182,6 @@ func TestSessionsOfAnOldHost(t *testing.T) {
 	})
 }
 
-// Old nodes would show a step record to every reader. Sessions without secrets work meanwhile.
-func TestDuringAnUpgradeOfTheCluster(t *testing.T) {
-	onStage(t, func(t *testing.T, s *stage) {
-		s.oldNodes.Store(true)
-		h := s.host()
-		a := s.actor("c1", h)
-		a.request("session/set_mode", `"modeId":"plan"`)
-		want(t, "a prompt", a.ask("say one"), "end_turn")
-		for _, m := range []string{"session/new", "session/load"} {
-			if failed := a.request(m, withToken("secret")).Error; failed == nil || !strings.Contains(failed.Message, "upgrade_pending") {
-				t.Errorf("%s with a secret: %v", m, failed)
-			}
-		}
-		if got := a.readable(); strings.Contains(got, "secret") || strings.Contains(got, event.StepRecordSource) {
-			t.Errorf("the session has %s", got)
-		}
-		s.oldNodes.Store(false)
-		a.restart(h)
-		want(t, "a prompt after the upgrade", a.ask("say two"), "end_turn")
-		want(t, "the settings", strings.Join(s.journal(s.disk, "set"), " "), "mode=plan mode=plan")
-		contains(t, "the session has", a.readable(), event.StepRecordSource)
-	})
-}
-
 // The first host's agent still has the session open, with the old mode and without the turn on the second host.
 func TestSessionReturnsFromAnotherHost(t *testing.T) {
 	onStage(t, func(t *testing.T, s *stage) {

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"time"
 
-	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/sleep"
 )
@@ -21,17 +20,14 @@ import (
 // upgradePause is the time between two attempts to upgrade the sessions.
 const upgradePause = 10 * time.Second
 
-// upgradeSessions upgrades all sessions of the agent, also those that nobody uses any more. It tries until that succeeds. While
-// the cluster has older nodes, each attempt fails with client.ErrUpgradePending, which is expected and not logged.
+// upgradeSessions upgrades all sessions of the agent, also those that nobody uses any more. It tries until that succeeds.
 func (h *Host) upgradeSessions() {
 	for {
 		err := h.upgradeAll()
 		if err == nil || h.ctx.Err() != nil {
 			return
 		}
-		if !errors.Is(err, client.ErrUpgradePending) {
-			h.log.Warn("some older sessions still have their parameters in metadata; the host tries again", "error", err)
-		}
+		h.log.Warn("some older sessions still have their parameters in metadata; the host tries again", "error", err)
 		if sleep.For(h.ctx, upgradePause) != nil {
 			return
 		}
@@ -49,11 +45,7 @@ func (h *Host) upgradeAll() (failed error) {
 			continue
 		}
 		// originOrUpgrade upgrades the session as a side effect.
-		_, err := h.records.originOrUpgrade(h.ctx, run.ThreadID, m)
-		if errors.Is(err, client.ErrUpgradePending) {
-			return err
-		}
-		if err != nil {
+		if _, err := h.records.originOrUpgrade(h.ctx, run.ThreadID, m); err != nil {
 			failed = err
 		}
 	}

@@ -1,8 +1,6 @@
 package steps
 
 import (
-	"cmp"
-	"context"
 	"encoding/json"
 	"errors"
 	"slices"
@@ -10,7 +8,6 @@ import (
 
 	"github.com/tidwall/gjson"
 
-	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/event"
 )
 
@@ -33,7 +30,7 @@ func (outdatedInterrupt) Unwrap() error { return ErrInterruptOutdated }
 
 // interruptsOfBranch selects from all interrupts of a thread those that the runs of a branch have raised. input is the
 // RunAgentInput of this run. Only the interrupts that its decisions resolve keep their ToolCall.
-func interruptsOfBranch(ctx context.Context, c *client.Client, all []event.Interrupt, branch []event.RunID, input json.RawMessage) ([]event.Interrupt, error) {
+func interruptsOfBranch(all []event.Interrupt, branch []event.RunID, input json.RawMessage) ([]event.Interrupt, error) {
 	isElsewhere := func(i event.Interrupt) bool { return !slices.Contains(branch, i.RunID) }
 	// payloads has the payload of each decision in input that resolves an interrupt, by the interrupt's id.
 	payloads := make(map[string]gjson.Result)
@@ -51,8 +48,8 @@ func interruptsOfBranch(ctx context.Context, c *client.Client, all []event.Inter
 			all[n].ToolCall = nil
 		case !isElsewhere(i):
 			// This run decides on a call of its own branch.
-			if err := completeCall(ctx, c, &all[n], id); err != nil {
-				return nil, err
+			if i.ToolCall != nil && strings.TrimSpace(i.ToolCall.Arguments) == "" {
+				i.ToolCall.Arguments = "{}" // so that the agent always gets JSON
 			}
 		case payload.Type == gjson.True || payload.Get("approved").Type == gjson.True:
 			// This run approves a call of another branch. A denial would do no harm, and is dropped below.
@@ -60,47 +57,4 @@ func interruptsOfBranch(ctx context.Context, c *client.Client, all []event.Inter
 		}
 	}
 	return slices.DeleteFunc(all, isElsewhere), nil
-}
-
-// completeCall reads the call of an interrupt if an older node has left it out. It turns empty arguments into JSON.
-func completeCall(ctx context.Context, c *client.Client, i *event.Interrupt, id string) (err error) {
-	if i.ToolCall == nil {
-		i.ToolCall, err = readAskedCall(ctx, c, i.RunID, id)
-	}
-	if i.ToolCall != nil && strings.TrimSpace(i.ToolCall.Arguments) == "" {
-		i.ToolCall.Arguments = "{}"
-	}
-	if errors.Is(err, event.ErrRunDeleted) {
-		return nil
-	}
-	return err
-}
-
-// readAskedCall finds the tool call that an interrupt asks about. Like a node, it searches first in the interrupted run,
-// and then in that run's branch.
-func readAskedCall(ctx context.Context, c *client.Client, interrupted event.RunID, id string) (*event.AskedCall, error) {
-	fresh := client.View{Read: client.Read{Linearizable: true}}
-	own, err := c.Transcript(ctx, interrupted, fresh)
-	if call := findCall(own.Messages, id); call != nil || err != nil {
-		return call, err
-	}
-	branch, err := c.Branch(ctx, interrupted, fresh)
-	return findCall(branch.Messages, id), err
-}
-
-// findCall returns the last tool call with an id, or nil. If a model uses an id again, a transcript adds a suffix, as in
-// "c1--2", and the suffix differs between transcripts. So without an exact match, findCall takes another spelling of the id.
-func findCall(messages []client.Message, id string) *event.AskedCall {
-	var exact, similar *event.AskedCall
-	spellings := event.SpellingsOfCall(id)
-	for _, m := range messages {
-		for _, call := range m.ToolCalls {
-			if call.ID == id {
-				exact = new(event.AskedCall(call.Function))
-			} else if slices.ContainsFunc(event.SpellingsOfCall(call.ID), func(s string) bool { return slices.Contains(spellings, s) }) {
-				similar = new(event.AskedCall(call.Function))
-			}
-		}
-	}
-	return cmp.Or(exact, similar)
 }

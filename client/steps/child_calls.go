@@ -95,18 +95,6 @@ func objectOf(value any, what string) (json.RawMessage, error) {
 func (t stepCall) createChild(begin record, call client.NewCall) (event.Call, error) {
 	x := t.outer.execution
 	call.Key, call.TimeoutMs = t.key, t.timeoutMs()
-	// Check here that the cluster is new enough for this call. The client's own check would fail all calls of the batch, and
-	// the host would repeat that request for ever. Instead, only this call fails.
-	const anyLevel = 0
-	if level, feature := call.Needs(); level != anyLevel {
-		err := x.requireLevel(level, feature)
-		if errors.Is(err, client.ErrUpgradePending) {
-			return event.Call{Ended: true, Error: err.Error(), Code: "upgrade_pending"}, t.beginWait(begin, noTime)
-		}
-		if err != nil {
-			x.writer.stop(err) // stopped returns it below
-		}
-	}
 	if err := t.outer.stopped(); err != nil {
 		return event.Call{}, err
 	}

@@ -31,7 +31,7 @@ type clock struct {
 	began        time.Time     // with the monotonic clock
 	logAhead     event.Time    // a lower bound for the time of the log, by which the cluster wakes released runs
 	clusterAhead time.Duration // for the cluster's clock, the time of day on a majority of the nodes, by which interrupts expire
-	stamp        *clockStamp   // for this host's records. nil without a claim, or from an older node
+	stamp        *clockStamp   // for this host's records. nil without a claim
 
 	// With a temporary node, a test can skip time. Both numbers are milliseconds.
 	skipped       *atomic.Int64 // how far skips have moved this clock. nil with any other node

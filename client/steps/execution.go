@@ -1,10 +1,8 @@
 package steps
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"log/slog"
 	"slices"
 	"sync"
@@ -101,18 +99,6 @@ func (x *execution) storeIf(check func() error, events []event.Event, records ..
 		x.journal.add(r)
 	}
 	return nil
-}
-
-// requireLevel returns [client.ErrUpgradePending] if the cluster is too old for a feature.
-func (x *execution) requireLevel(level event.Level, feature string) (tooOld error) {
-	err := x.writer.retry(func(ctx context.Context) error {
-		err := x.handle.Client().RequireLevel(ctx, level, feature)
-		if errors.Is(err, client.ErrUpgradePending) {
-			tooOld, err = err, nil
-		}
-		return err
-	})
-	return cmp.Or(err, tooOld)
 }
 
 // close stops the work, and waits for the goroutines of this package.

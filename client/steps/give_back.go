@@ -15,17 +15,15 @@ import (
 //
 // A run from a claim goes back to the cluster, because another host can have other code. Any other run fails.
 func (x *execution) leaveDiverged(ctx context.Context, why error) error {
-	// probe is set only in a crash test. There all hosts have the same code, so another host would diverge, too.
-	if x.claimed != nil && x.probe == nil {
-		switch err := x.giveBack(ctx, why); {
-		case err == nil:
-			return fmt.Errorf("%w: %w", client.ErrReleased, why)
-		case !errors.Is(err, client.ErrUpgradePending):
-			return notEnded(err, why)
-		}
+	// Only a run from a claim can be given back. probe is set only in a crash test.
+	// There all hosts have the same code, so another host would diverge, too.
+	if x.claimed == nil || x.probe != nil {
+		return x.failStopped(ctx, "steps_diverged", why)
 	}
-	// The run cannot be given back: it is not from a claim, this is a crash test, or the cluster is too old.
-	return x.failStopped(ctx, "steps_diverged", why)
+	if err := x.giveBack(ctx, why); err != nil {
+		return notEnded(err, why)
+	}
+	return fmt.Errorf("%w: %w", client.ErrReleased, why)
 }
 
 // failStopped ends the run with the error that has stopped its work.
@@ -52,24 +50,17 @@ func notEnded(err, why error) error {
 // giveBack returns a claimed run to the cluster, which offers it to other hosts but not to this one. It keeps trying while
 // the cluster cannot be reached, because an expired lease would count as a crash, and could bring the run here again.
 func (x *execution) giveBack(ctx context.Context, why error) error {
+	// This record says that the host has not died. Only a later host that does not use Serve needs it, to count the takeovers.
+	_, _ = x.handle.Append(ctx, record{Released: true}.event())
 	// unknown becomes true when an attempt may have been carried out.
-	for releaseRecorded, unknown := false, false; ; {
-		err := x.handle.Client().RequireLevel(ctx, event.LevelJobs, "giving a run back")
-		if err == nil && !releaseRecorded {
-			// This record says that the host has not died. Only a later host that does not use Serve needs it, to count the
-			// takeovers.
-			_, _ = x.handle.Append(ctx, record{Released: true}.event())
-			releaseRecorded = true
-		}
-		if err == nil {
-			err = x.handle.GiveBack(ctx, x.slotYielder.hostSlot.instance, why.Error())
-		}
+	for unknown := false; ; {
+		err := x.handle.GiveBack(ctx, x.slotYielder.hostSlot.instance, why.Error())
 		// If an attempt without a response has succeeded, its retry finds that the run has another host, or has ended.
 		if err == nil || unknown && isLost(err) {
 			return nil
 		}
 		unknown = unknown || errors.Is(err, client.ErrOutcomeUnknown)
-		if errors.Is(err, client.ErrUpgradePending) || !isTransient(err) || x.config.draining() || sleep.For(x.hostCtx, retryPause) != nil {
+		if !isTransient(err) || x.config.draining() || sleep.For(x.hostCtx, retryPause) != nil {
 			return err
 		}
 	}

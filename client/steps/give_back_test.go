@@ -3,7 +3,6 @@ package steps_test
 import (
 	"context"
 	"errors"
-	"io"
 	"net/http"
 	"strings"
 	"testing"
@@ -12,40 +11,9 @@ import (
 	"github.com/runlog/runlog/client/steps"
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/test/await"
-	"github.com/runlog/runlog/internal/test/tier"
 )
 
-// conformance/steps has the rules for a cluster that takes runs back.
-
-func TestDivergedRunFailsAtOnceOnAnOldCluster(t *testing.T) {
-	tier.Long(t)
-	onStage(t, func(s *stage) {
-		s.handle("/v1/access", func(*http.Request, sender) (*http.Response, error) {
-			return &http.Response{StatusCode: http.StatusOK, Body: io.NopCloser(strings.NewReader(`{"open":true,"level":10}`))}, nil
-		})
-		s.create("r", client.NewRun{})
-		charged := make(chan struct{})
-		first := s.serve(steps.Host{}, func(ctx context.Context, _ event.Run) error {
-			must(steps.Do(ctx, "charge", returning(1, nil)))
-			close(charged)
-			<-ctx.Done()
-			return ctx.Err()
-		})
-		await.Receive(s, "the first step", charged)
-		s.close(first)
-
-		ends := make(chan error, 1)
-		defer s.close(s.serve(steps.Host{OnEnd: func(_ event.Run, err error) { ends <- err }}, func(ctx context.Context, _ event.Run) error {
-			return second(steps.Do(ctx, "pay", returning(1, nil)))
-		}))
-		if err := await.Receive(s, "the end of the work", ends); !errors.Is(err, steps.ErrDiverged) || errors.Is(err, client.ErrReleased) {
-			s.Errorf("the work ends with %v", err)
-		}
-		if run := s.state(); run.Status != event.StatusFailed || run.Error.Code != "steps_diverged" || !strings.Contains(run.Error.Message, "charge#1") {
-			s.Errorf("the run is %s with %+v", run.Status, run.Error)
-		}
-	})
-}
+// conformance/steps has the rules for runs that a host gives back.
 
 // ErrDiverged without ErrReleased says that the run has failed.
 func TestDivergedRunIsNotReportedAsFailedWhileItIsOpen(t *testing.T) {

@@ -21,11 +21,6 @@ type Conversation struct {
 	Interrupts []event.Interrupt
 	// Input is the RunAgentInput with which the run was created. It is nil if there was none.
 	Input json.RawMessage
-	// CutOff is empty, unless a host with an older version of this package has begun the run. Then it has the ids of
-	// the calls to which that host has given the result "interrupted". [Tool] returns this result again.
-	//
-	// Deprecated: Use Messages, which has a result for each call whose tool must not run again.
-	CutOff []string
 }
 
 // History reads the conversation for the agent that got ctx. It waits while the cluster cannot be reached. The
@@ -55,22 +50,20 @@ func History(ctx context.Context) (c Conversation, err error) {
 	}
 	// An earlier run may have resumed the same interrupt, begun the approved tools, and then failed.
 	for _, tool := range x.earlier.tools {
-		if !tool.Answered && x.journal.isLegacyCutOff(tool.ToolCallID) { // Answered: the branch has a result for the call
-			c.CutOff = append(c.CutOff, tool.ToolCallID)
-		} else if tool.Result != nil { // the tool has finished, but the branch lacks its result
+		// Result is set if the tool has finished, but the branch lacks its result. Answered says that the branch has a result.
+		if tool.Result != nil && (tool.Answered || !x.journal.hasCutOffWithoutStart(tool.ToolCallID)) {
 			c.addResult(tool)
 		}
 	}
-	slices.Sort(c.CutOff)
 	return c, nil
 }
 
 // unnamedStep is the name under which a function that is no step keeps the run on its host.
 const unnamedStep = ""
 
-// isLegacyCutOff reports whether an older version of this package has given a call the outcome "interrupted". Only that version has
-// stored no start record for it. Programs for that version take the result from [Tool].
-func (j *journal) isLegacyCutOff(callID string) bool {
+// hasCutOffWithoutStart reports whether a call has the outcome "interrupted" without a start record. Older runs have this form.
+// Their agents got no result in the messages and called [Tool], so a new host must do the same, or the run would diverge.
+func (j *journal) hasCutOffWithoutStart(callID string) bool {
 	tool := j.history(toolPrefix + escape(callID) + "#1") // the first step for that call
 	return tool.begins == 0 && tool.outcome != nil && tool.outcome.Interrupted
 }
@@ -135,7 +128,7 @@ func readConversation(ctx context.Context, c *client.Client, run event.Run, clai
 	if err != nil {
 		return Conversation{}, err
 	}
-	interrupts, err := interruptsOfBranch(ctx, c, thread.Interrupts, branch.RunIDs, input)
+	interrupts, err := interruptsOfBranch(thread.Interrupts, branch.RunIDs, input)
 	return Conversation{Messages: branch.Messages, Interrupts: interrupts, Input: input}, err
 }
 

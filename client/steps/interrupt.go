@@ -23,8 +23,7 @@ type Question struct {
 	// Without it, the user who asks for a refund can also approve it.
 	NeedsWrite bool `json:"-"`
 	// Expects is empty or "approval". With "approval", the cluster rejects a resolved decision unless the field approved of its
-	// payload is a boolean. If the cluster's feature level is below [event.LevelLifetimes], [Interrupt] then returns
-	// [client.ErrUpgradePending].
+	// payload is a boolean.
 	Expects string `json:"-"`
 }
 
@@ -53,15 +52,9 @@ func Interrupt(ctx context.Context, q Question) error {
 		Metadata fields `json:"metadata,omitempty"`
 	}{q, fields{}}
 	if q.NeedsWrite {
-		if err := s.execution.requireLevel(event.LevelRetries, "an interrupt that needs write"); err != nil {
-			return err
-		}
 		interrupt.Metadata[event.NeedsKey] = "write"
 	}
 	if q.Expects != "" {
-		if err := s.execution.requireLevel(event.LevelLifetimes, "an interrupt that expects an approval"); err != nil {
-			return err
-		}
 		interrupt.Metadata[event.ExpectsKey] = q.Expects
 	}
 	raw, err := rawjson.Marshal(interrupt)

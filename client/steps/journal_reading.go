@@ -26,10 +26,6 @@ import (
 func readJournal(ctx context.Context, c *client.Client, run event.Run) (*journal, []event.EarlierStep, error) {
 	history, err := c.PastSteps(ctx, run.RunID, client.Read{Linearizable: true})
 	stored, earlier := history.Records, history.Earlier
-	if err == nil && earlier == nil {
-		// The node is too old to report the steps of earlier runs. Go on only if there can be none.
-		err = checkNoEarlierRuns(ctx, c, run)
-	}
 	if err != nil {
 		return nil, nil, err
 	}

@@ -1,10 +1,8 @@
 package steps
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"slices"
 
@@ -88,16 +86,13 @@ func readPosition(x *execution) (p position, err error) {
 	return p, err
 }
 
-// readPrompt retries while the cluster cannot be reached. The writer would also retry [client.ErrUpgradePending], which must be
-// returned at once. So that error goes past the writer, in the variable tooOld.
-func readPrompt(x *execution, q client.PromptQuery) (p client.Prompt, tooOld error) {
-	err := x.writer.retry(func(ctx context.Context) (err error) {
-		if p, err = x.handle.Client().Prompt(ctx, x.handle.Run().ThreadID, q); errors.Is(err, client.ErrUpgradePending) {
-			tooOld, err = err, nil
-		}
+// readPrompt retries while the cluster cannot be reached.
+func readPrompt(x *execution, q client.PromptQuery) (p client.Prompt, err error) {
+	err = x.writer.retry(func(ctx context.Context) (err error) {
+		p, err = x.handle.Client().Prompt(ctx, x.handle.Run().ThreadID, q)
 		return err
 	})
-	return p, cmp.Or(err, tooOld)
+	return p, err
 }
 
 // isDialogue reports whether a message is part of the conversation, and no instruction.

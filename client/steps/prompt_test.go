@@ -4,11 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"strings"
 	"testing"
 
-	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/client/steps"
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/test/tier"
@@ -113,13 +111,6 @@ func TestTheErrorsOfAPromptNameTheirCause(t *testing.T) {
 				if p, err := steps.Prompt(ctx, c.format, steps.PromptOptions{MaxChars: c.maxChars}); !strings.Contains(fmt.Sprint(err), c.says) {
 					s.Errorf("%+v: %s, %v", c, p.Messages, err)
 				}
-			}
-			s.intercept.Store(new(func(r *http.Request, send sender) (*http.Response, error) {
-				r.URL.Path = strings.Replace(r.URL.Path, "/prompt", "/unknown", 1)
-				return send(r)
-			}))
-			if _, err := steps.Prompt(ctx, "openai", steps.PromptOptions{}); !errors.Is(err, client.ErrUpgradePending) {
-				s.Errorf("a node without the route: %v", err)
 			}
 			return nil
 		})

@@ -20,7 +20,7 @@ func isTransient(err error) bool {
 	if p, ok := errors.AsType[*client.Problem](err); ok && p.Code != "" { // without a code, it is a proxy response
 		return p.Status >= http.StatusInternalServerError || p.Status == http.StatusTooManyRequests || p.Status == http.StatusRequestTimeout
 	}
-	return errors.Is(err, client.ErrUnavailable) || errors.Is(err, client.ErrOutcomeUnknown) || errors.Is(err, client.ErrUpgradePending)
+	return errors.Is(err, client.ErrUnavailable) || errors.Is(err, client.ErrOutcomeUnknown)
 }
 
 // isRefusal reports whether the cluster's rules have decided that nothing is written, for whatever reason.

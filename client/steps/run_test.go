@@ -137,23 +137,6 @@ func TestOwnEndIsNotAnError(t *testing.T) {
 	})
 }
 
-func TestNoRecordBeforeTheUpgrade(t *testing.T) {
-	onStage(t, func(s *stage) {
-		upgrade := time.Now().Add(6 * time.Second)
-		s.intercept.Store(new(func(r *http.Request, send sender) (*http.Response, error) {
-			if time.Now().Before(upgrade) && isAppend(r) {
-				s.Error("an append before the upgrade")
-			}
-			if time.Now().Before(upgrade) && strings.HasSuffix(r.URL.Path, "/records") {
-				r = r.Clone(r.Context())
-				r.URL.Path += "-unknown" // the response of an old node
-			}
-			return send(r)
-		}))
-		s.host(nil, func(ctx context.Context) error { call(ctx); return nil })
-	})
-}
-
 func TestInterruptsAndHistory(t *testing.T) {
 	onStage(t, func(s *stage) {
 		ask := func(id event.RunID, newBranch bool, resume string) *client.Handle {

@@ -64,7 +64,7 @@ func Serve(ctx context.Context, c *client.Client, agent Agent) error {
 }
 
 // Serve claims the runs that were created for a host to execute, and works on each one like [Config.Run]. This includes
-// the runs of hosts that have died or stopped. Serve waits while the cluster cannot be reached, or has an older version.
+// the runs of hosts that have died or stopped. Serve waits while the cluster cannot be reached, or has not been upgraded.
 //
 // If the agent cannot follow the records of a run, Serve gives that run back, and does not get it again; see [ErrDiverged].
 //
@@ -206,10 +206,6 @@ func (s *serving) repeatClaim(ctx context.Context, claim client.Claim, wanted <-
 		runs, err := s.claimUntil(ctx, claim, wanted)
 		if err == nil {
 			return runs, nil
-		}
-		if s.Summarize != nil && errors.Is(err, client.ErrUpgradePending) {
-			// Serve usually waits for an upgrade of the cluster. With Summarize, it reports the error instead.
-			return nil, err
 		}
 		unknown = unknown || errors.Is(err, client.ErrOutcomeUnknown)
 		if !warned && isTransient(err) && ctx.Err() == nil {

@@ -315,7 +315,7 @@ func TestLostResponsesOfAClaimCostNoTakeover(t *testing.T) {
 	})
 }
 
-// An older node asks for no confirmation.
+// Without the parameter confirmed, a claim gets a run whose lease has expired at once.
 func TestServeGetsARunAgainThatItStillWorksOn(t *testing.T) {
 	onStage(t, func(s *stage) {
 		s.create("r", client.NewRun{})
@@ -359,39 +359,22 @@ func TestRunThatAHostCannotBeginIsNotClaimedInALoop(t *testing.T) {
 
 func TestServeWaitsForAnUpgradeButNotForAPermission(t *testing.T) {
 	onStage(t, func(s *stage) {
-		s.create("r", client.NewRun{})
-		s.handle("/v1/claims", func(*http.Request, sender) (*http.Response, error) { return problem(http.StatusNotFound, "not_found") })
+		s.handle("", func(r *http.Request, _ sender) (*http.Response, error) {
+			if r.URL.Path != "/v1/access" {
+				s.Errorf("the last release has got %s %s", r.Method, r.URL)
+			}
+			level := fmt.Sprintf(`{"open":true,"level":%d}`, event.LevelFloor)
+			return &http.Response{StatusCode: http.StatusOK, Body: io.NopCloser(strings.NewReader(level))}, nil
+		})
 		v := s.serve(steps.Host{}, doNothing)
-		time.Sleep(2 * time.Second)
+		time.Sleep(10 * time.Minute)
 		s.intercept.Store(nil)
+		s.create("r", client.NewRun{})
 		s.wantStatus("r", event.StatusCompleted)
 		s.handle("/v1/claims", func(*http.Request, sender) (*http.Response, error) { return problem(http.StatusForbidden, "forbidden") })
 		defer v.stop()
 		if p, ok := errors.AsType[*client.Problem](await.Receive(s, "the end of Serve", v.served)); !ok || p.Code != "forbidden" {
 			s.Errorf("Serve returned %v", p)
-		}
-	})
-}
-
-func TestOldNodeGetsNoFieldThatItWouldIgnore(t *testing.T) {
-	tier.Long(t)
-	onStage(t, func(s *stage) {
-		s.handle("", func(r *http.Request, _ sender) (*http.Response, error) {
-			if r.URL.Path != "/v1/access" {
-				s.Errorf("an old node has got %s %s", r.Method, r.URL)
-			}
-			return &http.Response{StatusCode: http.StatusOK, Body: io.NopCloser(strings.NewReader(`{"open":true}`))}, nil
-		})
-		for _, n := range []client.NewRun{{Agent: "a"}, {StartAt: 1}, {Limit: &event.Limit{Key: "k", Max: 1}}, {OnBusy: "enqueue"}, {OnBusy: "interrupt"},
-			{KeepWaiting: true}, {Priority: event.PriorityLow}} {
-			if _, err := s.client.CreateRun(s.Context(), n); !errors.Is(err, client.ErrUpgradePending) {
-				s.Errorf("CreateRun(%+v) returned %v", n, err)
-			}
-		}
-		for _, err := range s.client.Runs(s.Context(), event.RunQuery{Wait: event.WaitHost}) {
-			if !errors.Is(err, client.ErrUpgradePending) {
-				s.Errorf("Runs returned %v", err)
-			}
 		}
 	})
 }

@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"net/http"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -197,29 +195,5 @@ func TestRunThatTimesOutKeepsNoSlotAndCanBeRetried(t *testing.T) {
 		s.run = must(s.client.Retry(s.Context(), "r")).RunID
 		s.wantStatus(s.run, event.StatusCompleted)
 		s.wantTranscript("tool: done")
-	})
-}
-
-func TestOldClusterIsNamed(t *testing.T) {
-	tier.Long(t)
-	onStage(t, func(s *stage) {
-		s.handle("/v1/access", func(*http.Request, sender) (*http.Response, error) {
-			return &http.Response{StatusCode: http.StatusOK, Body: io.NopCloser(strings.NewReader(`{"open":true,"level":9}`))}, nil
-		})
-		for _, err := range []error{second(s.client.CreateRun(s.Context(), client.NewRun{TimeoutMs: 1})), second(s.client.ForceRetry(s.Context(), "r"))} {
-			if !errors.Is(err, client.ErrUpgradePending) {
-				s.Errorf("the client returns %v", err)
-			}
-		}
-		s.twice(func(ctx context.Context) {
-			if err := steps.Interrupt(ctx, steps.Question{ID: "q", Expects: "approval"}); !errors.Is(err, client.ErrUpgradePending) {
-				s.Errorf("the question returns %v", err)
-			}
-			for _, err := range []error{second(steps.Call[any](ctx, "call", steps.Child{Timeout: time.Hour})), steps.Defer(ctx, "defer", steps.Child{})} {
-				if stepError(err).Code != "upgrade_pending" {
-					s.Errorf("the step returns %v", err)
-				}
-			}
-		})
 	})
 }

@@ -1,13 +1,11 @@
 package steps
 
 import (
-	"context"
 	"encoding/json"
 	"fmt"
 	"slices"
 	"sync"
 
-	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/event"
 )
 
@@ -97,34 +95,6 @@ func (e *earlierRuns) recordCalls(events []event.Event) {
 			return e.Header.Type == event.TypeToolCallStart && tool.isCall(e.Header.ID)
 		})
 	}
-}
-
-// checkNoEarlierRuns is for a node that is too old to tell what earlier runs have done. It returns
-// [client.ErrUpgradePending] if another run may have resumed an interrupt that this run resumes.
-func checkNoEarlierRuns(ctx context.Context, c *client.Client, run event.Run) error {
-	raw, err := readInput(ctx, c, run.RunID)
-	if err != nil || !hasResume(raw) {
-		return err
-	}
-	// Read the two newest runs and the interrupts, but no messages.
-	thread, err := c.Thread(ctx, run.ThreadID, client.ThreadQuery{Limit: 2, Messages: new(0), Read: client.Read{Linearizable: true}})
-	if err != nil {
-		return err
-	}
-	if !isOnlyResume(run.RunID, thread.Runs, thread.Interrupts) {
-		return client.ErrUpgradePending
-	}
-	return nil
-}
-
-// isOnlyResume reports whether no other run can have resumed the interrupts that run id decides on. That is sure if it is the
-// newest run, and the run directly before it has raised them all.
-func isOnlyResume(id event.RunID, newestFirst []event.Run, interrupts []event.Interrupt) bool {
-	if len(newestFirst) < 2 || newestFirst[0].RunID != id {
-		return false
-	}
-	previous := newestFirst[1].RunID
-	return !slices.ContainsFunc(interrupts, func(i event.Interrupt) bool { return i.ByRunID == id && i.RunID != previous })
 }
 
 // hasResume reports whether a RunAgentInput resumes an interrupt.

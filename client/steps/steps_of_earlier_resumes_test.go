@@ -3,7 +3,6 @@ package steps_test
 import (
 	"context"
 	"errors"
-	"net/http"
 	"testing"
 	"time"
 
@@ -48,8 +47,7 @@ func (s *stage) loseInTool() {
 	time.Sleep(5 * time.Second)
 }
 
-// Older programs call Tool for each id in CutOff, with a function that must not run.
-func TestProgramsThatReadCutOff(t *testing.T) {
+func TestDecisionAfterACutOffTool(t *testing.T) {
 	tier.Long(t)
 	for _, c := range []struct {
 		name, input string
@@ -58,7 +56,7 @@ func TestProgramsThatReadCutOff(t *testing.T) {
 	}{
 		{"after the same answer", approval, nil, "tool: paid"},
 		{"after another question", "{}", nil, "tool: " + lost},
-		{"in a run of the older package", approval, []string{`{"step":"tool:pay%2F1#1","interrupted":true}`}, "tool: " + lost},
+		{"in a stored run without a start record", approval, []string{`{"step":"tool:pay%2F1#1","interrupted":true}`}, "tool: " + lost},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			onStage(t, func(s *stage) {
@@ -68,15 +66,12 @@ func TestProgramsThatReadCutOff(t *testing.T) {
 				agent := func(ctx context.Context) {
 					history := must(steps.History(ctx))
 					seen := lines(history.Messages)
-					for _, id := range history.CutOff {
-						_, err := steps.Tool[string](ctx, id, nil)
-						if !errors.Is(err, steps.ErrInterrupted) {
-							s.Fatal(err)
-						}
-						seen = append(seen, "tool: "+err.Error())
-					}
 					if len(seen) == 1 {
-						seen = append(seen, "tool: "+must(steps.Tool(ctx, payID, returning("paid", nil))))
+						result, err := steps.Tool(ctx, payID, returning("paid", nil))
+						if errors.Is(err, steps.ErrInterrupted) {
+							result = err.Error()
+						}
+						seen = append(seen, "tool: "+result)
 					}
 					s.wantLines(seen, "assistant:  → f({})", c.want)
 				}
@@ -85,34 +80,6 @@ func TestProgramsThatReadCutOff(t *testing.T) {
 			})
 		})
 	}
-}
-
-func TestOnlyASecondDecisionWaitsForANewNode(t *testing.T) {
-	tier.Long(t)
-	onStage(t, func(s *stage) {
-		upgrade := time.Now().Add(15 * time.Second)
-		s.intercept.Store(new(func(r *http.Request, send sender) (*http.Response, error) {
-			if query := r.URL.Query(); query.Has("earlier") && time.Now().Before(upgrade) {
-				query.Del("earlier")
-				r = r.Clone(r.Context())
-				r.URL.RawQuery = query.Encode()
-			}
-			return send(r)
-		}))
-		s.ask()
-		if s.loseInTool(); time.Now().After(upgrade) {
-			s.Error("the question or its first answer has waited")
-		}
-		err := steps.Run(s.Context(), s.start("again", approval), func(context.Context) error {
-			if time.Now().Before(upgrade) {
-				return errors.New("the second answer has not waited")
-			}
-			return nil
-		})
-		if err != nil {
-			s.Error(err)
-		}
-	})
 }
 
 // The approved tool keeps its child after a second decision. A new call of the model has a new child, also if it reuses an id.

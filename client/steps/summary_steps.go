@@ -15,7 +15,7 @@ import (
 // its own ("%summary#1", "%summary#2", …), so that all hosts of a run give the agent the same conversation.
 
 // Summarize replaces the older turns of a long conversation with a summary, for [History] and [Prompt]. Readers of the thread
-// keep all messages. Below level 13, the error of [Host.Serve] and [Config.Run] is [client.ErrUpgradePending].
+// keep all messages.
 type Summarize struct {
 	// A conversation with more than AboveChars gets a summary before the agent starts. Characters count as for
 	// [PromptOptions.MaxChars].
@@ -58,7 +58,7 @@ func summarize(ctx context.Context, root *scope) error {
 	if x.config.Summarize == nil {
 		return nil
 	}
-	if err := cmp.Or(x.config.Summarize.check(), x.requireLevel(event.LevelLifetimes, "Summarize")); err != nil {
+	if err := x.config.Summarize.check(); err != nil {
 		return err
 	}
 	s := summaries{Summarize: x.config.Summarize, x: x}

@@ -48,9 +48,6 @@ func UsageSoFar(ctx context.Context, name string) (Usage, error) {
 			return Usage{}, err
 		}
 		x := s.execution
-		if err := x.requireLevel(event.LevelJobs, "UsageSoFar"); err != nil {
-			return Usage{}, err
-		}
 		var family event.RunUsage
 		err = x.writer.retry(func(ctx context.Context) (err error) {
 			family, err = x.handle.Client().Usage(ctx, x.handle.Run().RunID, client.Read{Linearizable: true})

@@ -28,7 +28,6 @@ func TestWholeBill(t *testing.T) {
 		end := fmt.Appendf(nil, `{"type":"RUN_FINISHED","usage":[{"model":"m","inputTokens":%d,"outputTokens":1}]}`, tokens)
 		must(run.Append(ctx, event.Event{Raw: end}))(t)
 	}
-	check(t, c.Client.RequireLevel(ctx, event.LevelCurrent, "the test"))
 	const likeAChild = "acme:ana/0123456789abcdef"
 	chat, other := start(likeAChild, `{"customer":"acme"}`), start("acme2:chat", `{"customer":"acme2"}`)
 	child := call(chat)

@@ -16,7 +16,7 @@ import (
 const (
 	// MaxEvent is the largest event that the host writes. It stays below the log's limit, because the log adds a few bytes.
 	MaxEvent = event.MaxEventBytes - 64<<10
-	// SmallEvent is the same limit for nodes of earlier versions.
+	// SmallEvent is the most that is left of an event that a proxy has rejected.
 	SmallEvent = event.MaxBatchBytes - 4096
 	// keptText is how many bytes of a text are kept if its event would be too large.
 	keptText = 256 << 10
