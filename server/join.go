@@ -12,6 +12,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/runlog/runlog/client"
+	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/sleep"
 	"github.com/runlog/runlog/raftlog/datadir"
 )
@@ -27,7 +28,7 @@ const joinEvery = time.Second
 func (n *Node) join(ctx context.Context) {
 	c := n.cfg
 	trust, err := c.Security.Trust(c.JoinAccess)
-	config := client.Config{Servers: c.Join, RetryFor: 5 * time.Second, TLS: trust, Access: c.JoinAccess}
+	config := client.Config{Servers: c.Join, RetryFor: 5 * time.Second, TLS: trust, Access: c.JoinAccess, MinLevel: event.LevelFloor}
 	var allServers *client.Client // a client for all servers in c.Join
 	if err == nil {
 		allServers, err = client.New(config)

@@ -73,7 +73,7 @@ func (c *askCmd) Run(ctx context.Context, t *cli.Terminal) error {
 }
 
 func (c *askCmd) newRun() (client.NewRun, error) {
-	if c.Thread == "" { // a new thread is not busy, and an older cluster knows no queues
+	if c.Thread == "" { // a new thread is not busy
 		c.OnBusy = ""
 	}
 	// The message's id is derived from the idempotency key, so that a repeated command sends the same input.

@@ -82,7 +82,7 @@ func (c *devCmd) Run(ctx context.Context, t *cli.Terminal, given *kong.Context) 
 
 // startArchive switches the archive on, once for each cluster. So it stays off after "runlog cluster archive off".
 func startArchive(ctx context.Context, group *supervise.Cluster) error {
-	// The data can be from an older version. Then the cluster needs a moment to reach the level of the archive.
+	// The data can be from an older version. Then the cluster needs a moment to raise its level.
 	cl, err := client.New(client.Config{Servers: []string{group.Nodes[0].URL()}, RetryFor: 15 * time.Second})
 	if err != nil {
 		return err

@@ -44,15 +44,6 @@ func (c *eraseCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	if job.Client, err = c.ConnectToOne(ctx, t); err != nil {
 		return err
 	}
-	// During an upgrade, some nodes may not know the requests of an erasure. With a client for each server, the job can try them all.
-	for _, server := range c.Server {
-		one := cli.Connection{Server: []string{server}, CredentialFile: c.CredentialFile}
-		cl, err := one.RetryingClient(time.Second)
-		if err != nil {
-			return err
-		}
-		job.Nodes = append(job.Nodes, cl)
-	}
 	report, err := job.Run(ctx)
 	if err != nil {
 		return err

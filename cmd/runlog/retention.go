@@ -18,15 +18,13 @@ type clusterRetentionCmd struct {
 	cli.Connection
 	MaxAge      string `help:"Delete runs this long after their end: 720h, 30d. m means minutes. none: no limit." type:"word" placeholder:"DURATION"`
 	MaxRuns     string `help:"Keep only this number of ended runs, the latest ones. none: no limit." type:"word" placeholder:"NUMBER"`
-	ForgetAfter string `help:"Forget the ids of deleted and purged runs after this time, which must be above 24h. Upgrade the packages of all hosts first. never: keep the ids." type:"word" placeholder:"DURATION"`
+	ForgetAfter string `help:"Forget the ids of deleted and purged runs after this time, which must be above 24h. never: keep the ids." type:"word" placeholder:"DURATION"`
 	Yes         bool   `help:"Do not ask on a terminal." env:"-"`
 	Output      string `short:"o" enum:"text,json" default:"text" help:"text or json."`
 }
 
-// forgetWarning is printed when the user sets --forget-after. Hosts with old packages fail only much later, when the cluster
-// forgets the first id.
-const forgetWarning = `warning: upgrade the packages of all hosts within %s. When the first id is forgotten, epochs no longer begin at 1.
-Packages that are older than this option can then fail runs with too_many_takeovers, and programs that always send "Run-Epoch: 1" are fenced.
+// forgetWarning is printed when the user sets --forget-after. The programs that it names fail only much later.
+const forgetWarning = `warning: in %s, the first id is forgotten, and epochs then no longer begin at 1. Programs that always send "Run-Epoch: 1" are then fenced.
 "--forget-after never" prevents this only until then.
 `
 

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/runlog/runlog/cmd/runlog/internal/cli"
+	"github.com/runlog/runlog/internal/test/mocknode"
 )
 
 // TestRetentionAfterRestore: a restored cluster purges nothing until the retention is set again. The command that sets
@@ -15,7 +16,7 @@ import (
 func TestRetentionAfterRestore(t *testing.T) {
 	t.Parallel()
 	response := `{"maxAgeMs":86400000,"maxRuns":null,"suspended":true}`
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	server := httptest.NewServer(mocknode.WithLevel(func(w http.ResponseWriter, r *http.Request) {
 		if r.Method == http.MethodPut {
 			response = `{"maxAgeMs":172800000,"maxRuns":null}`
 		}

@@ -66,7 +66,7 @@ func readCause(ctx context.Context, cl *client.Client, id event.RunID) (string, 
 	var exception string
 	if run.Error.Code == "agent_failed" {
 		tree, err := cl.Steps(ctx, id, client.Read{})
-		if _, isProblem := errors.AsType[*client.Problem](err); err != nil && !isProblem && !errors.Is(err, client.ErrUpgradePending) {
+		if _, isProblem := errors.AsType[*client.Problem](err); err != nil && !isProblem {
 			return run.Error.Message, err
 		}
 		exception = exceptionOf(tree)
@@ -74,7 +74,7 @@ func readCause(ctx context.Context, cl *client.Client, id event.RunID) (string, 
 	return cmp.Or(exception, run.Error.Message, run.Error.Code), nil
 }
 
-// exceptionOf returns the exception with which an agent has ended. Older hosts store none, so the error of a last step stands in.
+// exceptionOf returns the exception with which an agent has ended. Older runs have none, so the error of a last step stands in.
 func exceptionOf(tree event.StepTree) string {
 	if f := tree.Failure; f != nil {
 		if f.Name == "" || f.Name == "Error" || strings.HasPrefix(f.Message, f.Name) {

@@ -88,8 +88,8 @@ func withRelatedCalls(ctx context.Context, cl *client.Client, id event.RunID, vi
 	if h.ToolHistory, err = cl.Tools(ctx, id, view); err != nil {
 		return h, err
 	}
-	if h.RelatedCalls == nil { // the credential may not read the thread, or the node is older
-		return withEarlierResults(ctx, cl, h)
+	if h.RelatedCalls == nil { // the credential may not read the thread
+		return h, nil
 	}
 	isOwn := func(call client.ToolCall) bool { return call.RunID == id }
 	hasOtherResult := func(call client.ToolCall) bool {
@@ -103,25 +103,6 @@ func withRelatedCalls(ctx context.Context, cl *client.Client, id event.RunID, vi
 	}
 	h.earlier = slices.DeleteFunc(slices.Clone(atOffset.RelatedCalls), isOwn)
 	h.EarlierCalls = slices.DeleteFunc(slices.Clone(h.earlier), func(call client.ToolCall) bool { return call.ResultRunID != id })
-	return h, err
-}
-
-// withEarlierResults adds the calls of earlier runs whose results the run has given. It reads the whole branch, which every version
-// of the node can send.
-func withEarlierResults(ctx context.Context, cl *client.Client, h toolHistory) (toolHistory, error) {
-	branch, err := cl.Tools(ctx, h.RunID, client.View{At: &h.Offset, Scope: event.ScopeBranch})
-	if mayNotReadThread(err) {
-		return h, nil
-	}
-	h.EarlierCalls = slices.DeleteFunc(branch.ToolCalls, func(call client.ToolCall) bool { return call.ResultRunID != h.RunID })
-	for _, earlier := range h.EarlierCalls {
-		for _, own := range h.ToolCalls {
-			if own.ResultOffset != nil && *own.ResultOffset == *earlier.ResultOffset && idInEvents(own) == idInEvents(earlier) {
-				earlier.OwnCallID = own.ToolCallID
-			}
-		}
-		h.earlier = append(h.earlier, earlier)
-	}
 	return h, err
 }
 

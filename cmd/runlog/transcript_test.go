@@ -8,12 +8,13 @@ import (
 	"testing"
 
 	"github.com/runlog/runlog/cmd/runlog/internal/cli"
+	"github.com/runlog/runlog/internal/test/mocknode"
 )
 
 // TestControlCharacters: no form of output controls a terminal, and a pipe gets JSON as it is.
 func TestControlCharacters(t *testing.T) {
 	t.Parallel()
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	server := httptest.NewServer(mocknode.WithLevel(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
 		io.WriteString(w, `{"runId":"r","messages":[{"id":"m","role":"user","content":"a`+"\u009b"+`b\u001bc"}]}`)
 	}))

@@ -86,7 +86,7 @@ func (c *claimsCmd) measure(ctx context.Context, t *cli.Terminal, others backlog
 		return p, err
 	}
 	addr := map[string]string{"leader": nodeRoles.leader, "follower": nodeRoles.followers[0]}[c.Via]
-	hosts, err := newClaimingHosts(ctx, addr)
+	hosts, err := newClaimingHosts(addr)
 	if err != nil {
 		return p, err
 	}

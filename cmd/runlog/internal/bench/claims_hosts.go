@@ -2,7 +2,6 @@ package bench
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"sync"
 	"time"
@@ -19,17 +18,9 @@ type claimingHosts struct {
 	prefix string // of the threads that they claim
 }
 
-// newClaimingHosts waits until the new cluster accepts claims.
-func newClaimingHosts(ctx context.Context, addr string) (claimingHosts, error) {
+func newClaimingHosts(addr string) (claimingHosts, error) {
 	cl, err := client.New(client.Config{Servers: []string{"http://" + addr}, RetryFor: setupTimeout})
-	if err != nil {
-		return claimingHosts{}, err
-	}
-	for end := time.Now().Add(setupTimeout); ; sleep.For(ctx, 100*time.Millisecond) {
-		if _, err := cl.Claim(ctx, client.Claim{Holder: "bench"}); !errors.Is(err, client.ErrUpgradePending) || time.Now().After(end) {
-			return claimingHosts{client: cl}, err
-		}
-	}
+	return claimingHosts{client: cl}, err
 }
 
 // claim waits for one run.

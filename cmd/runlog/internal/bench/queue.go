@@ -85,7 +85,7 @@ func (c *queueCmd) measure(ctx context.Context, t *cli.Terminal, p *queuePoint) 
 	if err != nil {
 		return err
 	}
-	hosts, err := newClaimingHosts(ctx, nodeRoles.leader)
+	hosts, err := newClaimingHosts(nodeRoles.leader)
 	if err != nil {
 		return err
 	}

@@ -58,9 +58,6 @@ func (c *schedulesCmd) measure(ctx context.Context, t *cli.Terminal) (result sch
 	if err != nil {
 		return result, err
 	}
-	if err := cl.RequireLevel(ctx, event.LevelJobs, "schedules"); err != nil {
-		return result, err
-	}
 	nodeRoles, err := findRoles(ctx, cl)
 	if err != nil {
 		return result, err

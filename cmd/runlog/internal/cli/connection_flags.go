@@ -92,7 +92,7 @@ func (c *Connection) RetryingClient(d time.Duration) (*client.Client, error) {
 		c.Server = DevServers
 	}
 	c.Server = PreferTLS(c.Server, access)
-	cl, err := client.New(client.Config{Servers: c.Server, Access: access, RetryFor: d})
+	cl, err := client.New(client.Config{Servers: c.Server, Access: access, RetryFor: d, MinLevel: event.LevelFloor})
 	if err != nil {
 		return nil, UsageError(err.Error())
 	}

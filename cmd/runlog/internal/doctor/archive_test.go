@@ -12,6 +12,7 @@ import (
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/test/faultybucket"
+	"github.com/runlog/runlog/internal/test/mocknode"
 )
 
 func TestArchive(t *testing.T) {
@@ -88,7 +89,7 @@ func TestArchiveProblemOfOneNode(t *testing.T) {
 	for _, s := range []event.ArchiveStatus{
 		{}, {Problem: event.CodeArchiveMismatch, ProblemDetail: "node n2"}, {Problem: event.CodeArchiveMismatch, ProblemDetail: "node n2"},
 	} {
-		node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _ = json.NewEncoder(w).Encode(s) }))
+		node := httptest.NewServer(mocknode.WithLevel(func(w http.ResponseWriter, _ *http.Request) { _ = json.NewEncoder(w).Encode(s) }))
 		checkNodeArchive(t.Context(), &r, client.Config{Servers: []string{node.URL}})
 		node.Close()
 	}

@@ -72,7 +72,7 @@ func (e *Examination) Cluster(ctx context.Context, levelIfSilent Level) {
 
 // config returns the configuration of a client for some servers.
 func (e *Examination) config(retryFor time.Duration, servers ...string) client.Config {
-	return client.Config{Servers: servers, RetryFor: retryFor, TLS: e.trust, Access: e.Access}
+	return client.Config{Servers: servers, RetryFor: retryFor, TLS: e.trust, Access: e.Access, MinLevel: event.LevelFloor}
 }
 
 // takeCensus asks the given servers for their views. It then also asks the other members that the best view names, because the
@@ -111,7 +111,7 @@ func (e *Examination) takeCensus(ctx context.Context) (census.Census, error) {
 // misleads reports whether v came from the advertised address of a healthy member, but another node has sent it. The address then
 // means something else on this machine than in the cluster's network, as 127.0.0.1 does at the other end of a tunnel.
 func misleads(best, v client.ClusterView) bool {
-	return v.Cluster.Node != "" && slices.ContainsFunc(best.Cluster.Nodes, func(n client.ClusterNode) bool {
+	return slices.ContainsFunc(best.Cluster.Nodes, func(n client.ClusterNode) bool {
 		return urlOf(best, n) == v.Server && n.Role != "unreachable" && n.Role != "stranger" && !isFrom(v, best, n)
 	})
 }
@@ -158,10 +158,7 @@ func (e *Examination) settings(ctx context.Context, best client.ClusterView) {
 		return
 	}
 	checkArchive(ctx, &e.Report, cl)
-	// A cluster below this level has no pauses.
-	if event.Level(best.Cluster.Level) >= event.LevelJobs {
-		checkPauses(ctx, &e.Report, cl)
-	}
+	checkPauses(ctx, &e.Report, cl)
 }
 
 // members asks each member that runs whether it is ready. It prefers the address at which the member has responded, because

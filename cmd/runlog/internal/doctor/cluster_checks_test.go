@@ -10,20 +10,22 @@ import (
 	"testing"
 
 	"github.com/runlog/runlog/client"
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/mocknode"
 )
 
 // readyNode responds as a ready node with a view.
 func readyNode(view *client.Cluster) http.HandlerFunc {
-	return func(w http.ResponseWriter, r *http.Request) {
+	return mocknode.WithLevel(func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
 		case "/v1/cluster":
 			_ = json.NewEncoder(w).Encode(view)
 		case "/readyz":
 			_, _ = io.WriteString(w, `{"ready":true,"checks":[{"name":"leader","ok":true}]}`)
-		default:
-			_, _ = io.WriteString(w, `{}`)
+		default: // no archive, and no paused agents
+			_, _ = io.WriteString(w, `{"paused":false}`)
 		}
-	}
+	})
 }
 
 // The members advertise addresses that work only in their own network, and doctor runs outside of it.
@@ -65,7 +67,7 @@ func TestFromAnotherNetwork(t *testing.T) {
 				}
 			}
 			for _, n := range members {
-				listen(n.ID, readyNode(&client.Cluster{ClusterID: "c", Leader: "n1", Node: n.ID, Nodes: members}))
+				listen(n.ID, readyNode(&client.Cluster{ClusterID: "c", Leader: "n1", Node: n.ID, Nodes: members, Level: uint64(event.LevelFloor)}))
 			}
 			e.Cluster(t.Context(), Problem)
 			var text strings.Builder

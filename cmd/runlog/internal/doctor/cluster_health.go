@@ -116,6 +116,7 @@ var nextStep = map[string]string{
 	"caughtUp":   "wait, then run: runlog cluster status",
 	"forwarding": "allow connections from this node to the Raft address of the leader, which \"runlog cluster status\" shows",
 	"cluster":    "follow this message, or see \"Two clusters\" in the guide to repairs",
+	"level":      "runlog cluster status",
 	"disk":       "df -h",
 	"store":      "journalctl -u runlog",
 	"member":     "start the node with --join, or stop it",

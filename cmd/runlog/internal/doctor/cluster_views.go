@@ -10,6 +10,7 @@ import (
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/cmd/runlog/internal/census"
 	"github.com/runlog/runlog/cmd/runlog/internal/cli"
+	"github.com/runlog/runlog/event"
 )
 
 // Views compares what each node says with best, the most current view of the cluster. level says whether a disagreement is
@@ -27,15 +28,18 @@ func Views(r *Report, c census.Census, best *client.Cluster, level Level) {
 
 // compareView compares the view of one node with best, and reports the first difference.
 func compareView(r *Report, v client.ClusterView, best *client.Cluster, level Level) {
-	// id names the node that has sent the view. It is empty for older versions. known is that node as best describes it, and self
-	// is that node as it describes itself.
+	// id names the node that has sent the view. known is that node as best describes it, and self is that node as it describes
+	// itself.
 	view, id := &v.Cluster, v.Cluster.Node
 	known, member := census.Member(best, id)
 	self, _ := census.Member(view, id)
 	switch {
 	case len(view.Nodes) == 0:
 		r.add(level, v.Server, "read its log. It needs --join with the URL of a member that runs", "this node has no cluster yet")
-	case id != "" && !member:
+	case view.ClusterID != "" && event.Level(view.Level) < event.LevelFloor:
+		r.add(level, v.Server, "stop all nodes, upgrade them, and start them without --hold-level",
+			"this node has level %d, and this version needs level %d", view.Level, event.LevelFloor)
+	case !member:
 		r.add(level, v.Server, "stop it, and take its address from all clients. To add it, start it with --join URL",
 			"node %s is not a member of the cluster: it was removed, or never added. Its data is out of date", id)
 	case census.IsCopy(best, view):
@@ -48,7 +52,7 @@ func compareView(r *Report, v client.ClusterView, best *client.Cluster, level Le
 	case best.Leader != "" && view.Leader == "":
 		r.add(level, v.Server, "allow connections between the Raft addresses, which \"runlog cluster status\" shows",
 			"this node is cut off from the leader %s, and its data can be out of date", best.Leader)
-	case best.Leader != "" && id != "" && memberIDs(view) != memberIDs(best):
+	case best.Leader != "" && memberIDs(view) != memberIDs(best):
 		r.add(level, v.Server, "if this stays, the nodes began with different --bootstrap lists: runlog cluster remove "+id+", then start it on an empty directory with --join",
 			"this node has the members %s, but the leader has %s", memberIDs(view), memberIDs(best))
 	case best.Leader != "":

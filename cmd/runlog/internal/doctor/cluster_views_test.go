@@ -8,11 +8,12 @@ import (
 
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/cmd/runlog/internal/census"
+	"github.com/runlog/runlog/event"
 )
 
 // viewOf returns the view of a node in a healthy cluster that n1 leads.
 func viewOf(id string) client.ClusterView {
-	c := client.Cluster{ClusterID: "c", Leader: "n1", Node: id}
+	c := client.Cluster{ClusterID: "c", Leader: "n1", Node: id, Level: uint64(event.LevelFloor)}
 	for _, member := range []string{"n1", "n2", "n3"} {
 		c.Nodes = append(c.Nodes, client.ClusterNode{ID: member, Raft: member + ":2", HTTP: member + ":1", Role: "follower", Instance: member})
 	}
@@ -27,7 +28,7 @@ func TestViews(t *testing.T) {
 		text   string
 	}{
 		{"healthy", func(*client.Cluster) {}, ""},
-		{"an older version", func(c *client.Cluster) { c.Node = "" }, ""},
+		{"an older version", func(c *client.Cluster) { c.Node, c.Level = "", 11 }, "has level 11, and this version needs level 18"},
 		{"two leaders in an election", func(c *client.Cluster) { c.Leader = "n2" }, ""},
 		{"cut off", func(c *client.Cluster) { c.Leader = "" }, "cut off from the leader n1"},
 		{"a broken link", func(c *client.Cluster) { c.Nodes[2].Role = "unreachable" }, "cannot reach node n3"},

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/cmd/runlog/internal/census"
+	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/raftlog"
 	"github.com/runlog/runlog/raftlog/datadir"
 )
@@ -131,6 +132,8 @@ func reportHandshake(r *Report, m datadir.Member, theirs, self raftlog.Greeting)
 	// Refused has any other reason for which the peer rejects this node.
 	case theirs.Refused != "":
 		r.add(Problem, subject, "runlog cluster status", "%s rejects this node: %s", m.ID, theirs.Refused)
+	case theirs.Level != 0 && theirs.Level < event.LevelFloor:
+		r.add(Problem, subject, "stop all nodes, upgrade them, and start them again", "%s supports level %d, and this version needs level %d", m.ID, theirs.Level, event.LevelFloor)
 	case theirs.Version != "" && theirs.Version != self.Version:
 		r.add(Warning, subject, "finish the upgrade: install the same version on all nodes", "responds at %s. Its version is %s, and this program's is %s", m.Raft, theirs.Version, self.Version)
 	default:

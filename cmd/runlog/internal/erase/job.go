@@ -16,8 +16,6 @@ import (
 // Timeout and Progress are required.
 type Job struct {
 	Client *client.Client
-	// Nodes has one client for each server of Client. They are used if Client meets a node of an older version.
-	Nodes []*client.Client
 	// Prefix selects the threads, the schedules and the data of TanStack AI to delete. If it is empty, nothing is deleted.
 	Prefix string
 	// Streams also deletes the other plain streams with the Prefix.
@@ -75,8 +73,6 @@ func (j *Job) Run(ctx context.Context) (*Report, error) {
 	case err == nil:
 		report.addLocations(&erasure, j.Wait)
 		report.addForks(erasure.Forks, before.Forks, j.Prefix)
-	case isOldNode(err):
-		report.addNotReached("the nodes at --server have a version that cannot erase: upgrade all nodes")
 	// Any failure except a missing permission.
 	case problem == nil || problem.Code != event.CodeForbidden:
 		report.addNotReached("the cluster did not say where the content still is: %v", err)

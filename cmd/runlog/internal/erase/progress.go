@@ -2,11 +2,9 @@ package erase
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
-	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/cmd/runlog/internal/cli"
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/sleep"
@@ -53,27 +51,12 @@ func (j *Job) follow(ctx context.Context) (event.Erasure, error) {
 	}
 }
 
-// requestErasure sends one request about the erasure. During an upgrade, it looks for a node that knows the request.
+// requestErasure reads the state of the erasure, and can start it.
 func (j *Job) requestErasure(ctx context.Context, index uint64, start bool) (event.Erasure, error) {
-	send := (*client.Client).Erasure
 	if start {
-		send = (*client.Client).StartErasure
+		return j.Client.StartErasure(ctx, index)
 	}
-	erasure, err := send(j.Client, ctx, index)
-	if isOldNode(err) {
-		for _, node := range j.Nodes {
-			if erasure, err := send(node, ctx, index); err == nil {
-				return erasure, nil
-			}
-		}
-	}
-	return erasure, err
-}
-
-// isOldNode reports whether a node does not have the route of a request.
-func isOldNode(err error) bool {
-	p, ok := errors.AsType[*client.Problem](err)
-	return ok && p.Code == "not_found"
+	return j.Client.Erasure(ctx, index)
 }
 
 // locationWatch is what the job keeps of a location.

@@ -28,28 +28,12 @@ type streamList struct {
 	nameOnly  []event.StreamName            // only their names have the prefix, and --streams was not given
 	namesakes map[string][]event.StreamName // by the tenant of their store
 	metadata  uint64                        // the number of TanStack's values that can be about the selected threads
-
-	unknown bool // no node can list streams
 }
 
 // listStreams reads the names of all streams, because the stream of a chat has a name that does not begin with the thread's id.
-// During an upgrade, it looks for a node that knows the request.
 func (j *Job) listStreams(ctx context.Context) (*streamList, error) {
-	l, err := j.listStreamsAt(ctx, j.Client)
-	if !isOldNode(err) {
-		return l, err
-	}
-	for _, node := range j.Nodes {
-		if l, err := j.listStreamsAt(ctx, node); err == nil {
-			return l, nil
-		}
-	}
-	return &streamList{unknown: true}, nil
-}
-
-func (j *Job) listStreamsAt(ctx context.Context, node *client.Client) (*streamList, error) {
 	l := &streamList{pointers: map[storeName]event.StreamName{}, namesakes: map[string][]event.StreamName{}}
-	for s, err := range node.Streams(ctx, "") {
+	for s, err := range j.Client.Streams(ctx, "") {
 		if err != nil {
 			return nil, err
 		}

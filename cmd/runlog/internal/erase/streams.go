@@ -59,15 +59,9 @@ func (j *Job) deleteStream(ctx context.Context, name event.StreamName, l *stream
 // reportStreams names the streams that exist at the end of the job. results is from deleteStreams.
 func (j *Job) reportStreams(ctx context.Context, results map[event.StreamName]error, report *Report) {
 	l, err := j.listStreams(ctx)
-	switch {
-	case err != nil:
+	if err != nil {
 		report.addNotReached("the cluster did not say which streams are left: %v", err)
 		return
-	// With --wait or --streams, unchecked streams make the erasure incomplete. Otherwise they only cause a warning.
-	case l.unknown && (j.Wait || j.Streams):
-		report.addNotReached("the nodes at --server have a version that cannot list streams: upgrade them")
-	case l.unknown:
-		report.warn("The nodes at --server have a version that cannot list streams, so the chats of TanStack AI were not checked.")
 	}
 	for _, name := range l.selected {
 		if reason := results[name]; reason != nil {

@@ -23,7 +23,7 @@ import (
 // It warns if the credential cannot see all streams.
 func (j *Job) checkGrants(ctx context.Context, report *Report) error {
 	who, err := j.Client.Caller(ctx)
-	if isOldNode(err) || err == nil && who.Open {
+	if err == nil && who.Open {
 		return nil // there is no access control
 	}
 	covers := func(g event.Grant) bool {
