@@ -2095,7 +2095,7 @@ paths:
         - name: file
           in: path
           required: true
-          description: The name that /python/ links, or client.whl for the same file. The name runlog_client-1.0.0-py3-none-any.whl is deprecated. It has the current code, too, but calls it version 1.0.0.
+          description: The name that /python/ links, or client.whl for the same file.
           schema: {type: string}
       responses:
         "200":

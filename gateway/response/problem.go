@@ -113,7 +113,7 @@ var problems = map[string]problemKind{
 	CodeUnavailable: {status: 503, title: "Not available now", detail: "there is no leader, or this node is too far behind; nothing was written", retry: true},
 	codeOutcomeUnknown: {status: 504, title: "The outcome is unknown", detail: "the request may or may not have been carried out; " +
 		"an append is safe to repeat with the same producer headers or Expected-Offset; " +
-		"for other requests, see /docs/reference/api.md#repeated-requests"},
+		"for other requests, see /docs/reference/api.md#idempotent-requests"},
 	CodeChangesGone:     {status: 410, title: "No longer kept"},
 	CodeOriginRefused:   {status: 403, title: "The request comes from another site's page"},
 	CodePackageOutdated: {status: 400, title: "The runlog package is too old for this node"},

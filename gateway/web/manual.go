@@ -8,7 +8,6 @@ import (
 
 	"github.com/gin-gonic/gin"
 
-	"github.com/runlog/runlog/docs"
 	"github.com/runlog/runlog/gateway/internal/manual"
 )
 
@@ -17,9 +16,6 @@ import (
 // redirects are relative, because a proxy can serve the node below a path. manual.Root gives the "../" that lead back to /docs/.
 func getManual(c *gin.Context) error {
 	name := strings.TrimPrefix(c.Param("page"), "/")
-	if to, moved := docs.Moved[name]; moved {
-		return redirect(c, http.StatusMovedPermanently, manual.Root(name)+to)
-	}
 	// Below /docs/source/ are the unchanged files, such as the Markdown of a page.
 	if file, ok := strings.CutPrefix(name, manual.Sources); ok {
 		return getManualSource(c, file)

@@ -53,7 +53,6 @@ func TestManualLinks(t *testing.T) {
 		"js/README.md":     "<title>@runlog/client",
 		"js/index.d.ts":    "export ",
 		"python/README.md": `<h2 id="openai-agents-sdk">`,
-		"howto/repair.md":  `<a id="a-lost-majority"></a>`,
 		"web-page.png":     "\x89PNG",
 		"howto/monitor.md": "dashboard grafana.json (packaging/monitoring/grafana.json in the repository).",
 	} {
@@ -63,9 +62,6 @@ func TestManualLinks(t *testing.T) {
 	}
 	reader.follow(root + "/")
 	reader.follow(root + "/search?q=lease")
-	for name := range docs.Moved {
-		reader.follow(root + "/" + name)
-	}
 }
 
 // A coding agent gets each page as Markdown, by a link of llms.txt or by its Accept header.

@@ -43,15 +43,10 @@ Description-Content-Type: text/markdown
 	wheelFormat = "Wheel-Version: 1.0\nGenerator: runlog\nRoot-Is-Purelib: true\nTag: py3-none-any\n"
 )
 
-var (
-	currentWheel = sync.OnceValue(func() packageFile { return wheelOf(version.Python(Version())) })
-	// firstWheel has the current code at the URL that early guides named. pip wants the version of the URL in the wheel.
-	firstWheel = wheelOf("1.0.0")
-)
-
-func wheelOf(version string) packageFile {
-	return packageFile{"runlog_client-" + version + "-py3-none-any.whl", "application/zip", sync.OnceValues(func() ([]byte, error) { return packWheel(version) })}
-}
+var currentWheel = sync.OnceValue(func() packageFile {
+	v := version.Python(Version())
+	return packageFile{"runlog_client-" + v + "-py3-none-any.whl", "application/zip", sync.OnceValues(func() ([]byte, error) { return packWheel(v) })}
+})
 
 // wheelInfo returns the folder with the files that describe a wheel.
 func wheelInfo(version string) string { return "runlog_client-" + version + ".dist-info/" }
@@ -69,8 +64,6 @@ func getWheel(c *gin.Context) error {
 	switch strings.TrimPrefix(c.Request.URL.Path, "/python/") { // decoded, because pip sends a plus as %2B
 	case "client.whl", currentWheel().name:
 		return currentWheel().serve(c)
-	case firstWheel.name:
-		return firstWheel.serve(c)
 	}
 	return response.ErrNoRoute
 }

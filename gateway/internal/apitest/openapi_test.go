@@ -222,7 +222,7 @@ func TestOpenAPIConformance(t *testing.T) {
 }
 
 func (c *conformance) service() {
-	for _, path := range []string{"/", "/ui", "/ui/cluster", "/docs/README.md", "/docs/search?q=lease", "/llms.txt", "/openapi.json", "/js/client.tgz", "/python/", "/python/runlog_client-1.0.0-py3-none-any.whl", "/healthz", "/readyz", "/metrics", "/v1/cluster"} {
+	for _, path := range []string{"/", "/ui", "/ui/cluster", "/docs/README.md", "/docs/search?q=lease", "/llms.txt", "/openapi.json", "/js/client.tgz", "/python/", "/python/client.whl", "/healthz", "/readyz", "/metrics", "/v1/cluster"} {
 		c.check(200, "GET", path, "")
 	}
 	c.check(204, "POST", "/v1/cluster/transfer-leadership", "{}")

@@ -5,7 +5,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/runlog/runlog/docs"
 	"github.com/runlog/runlog/internal/test/tier"
 )
 
@@ -52,7 +51,7 @@ func TestManual(t *testing.T) {
 	tier.Large(t)
 	t.Parallel()
 	h := start(t)
-	page := string(h.must(200, "GET", "/docs/howto/alarms/no-leader.md", "").body)
+	page := string(h.must(200, "GET", "/docs/howto/monitor.md", "").body)
 	page += string(h.must(200, "GET", "/docs/reference/metrics.md", "").body)
 	for _, part := range []string{"<title>Monitor a cluster – runlog</title>", `<h3 id="runlognoleader">`, `aria-current="page">Metrics<`, "<td><code>runlog_gateway_request_seconds</code></td>\n<td>route, status</td>"} {
 		if !strings.Contains(page, part) {
@@ -60,11 +59,6 @@ func TestManual(t *testing.T) {
 		}
 	}
 	h.must(200, "GET", "/docs", "")
-	for from, to := range docs.Moved {
-		if got := h.must(200, "GET", "/docs/"+from, ""); got.String() != h.get("/docs/"+to).String() {
-			t.Errorf("%s does not lead to %s", from, to)
-		}
-	}
 	h.must(200, "GET", "/docs/howto/alarms/rules.yml", "")
 	h.must(404, "GET", "/docs/nowhere.md", "")
 	h.must(404, "GET", "/docs/../go.mod", "")

@@ -36,7 +36,7 @@ go() { echo true; [[ $1 != vet && $1 != build ]]; }
 
 func TestCheckTestsTheManualAfterAChangedPage(t *testing.T) {
 	t.Parallel()
-	for _, changed := range []string{"README.md", "docs/howto/chat.md", "docs/howto/alarms/rules.yml", "docs/moved.go"} {
+	for _, changed := range []string{"README.md", "docs/howto/chat.md", "docs/howto/alarms/rules.yml", "docs/markdown_table_writer.go"} {
 		out, err := check(t, changed, "eval() { true; }")
 		if err != nil || !strings.Contains(out, "== go test ./internal/test/manual ") {
 			t.Errorf("after a change of %s, the check returned %v after\n%s", changed, err, out)
@@ -52,7 +52,7 @@ func TestCheckNamesFilesWithoutTest(t *testing.T) {
 		"js/src/steps/new.js":              true,
 		"python/src/runlog/_client.py":     true,
 		"docs/README.md":                   true,
-		"docs/moved.go":                    true,
+		"docs/markdown_table_writer.go":    true,
 		"event/new/new.go":                 false,
 		"internal/test/crash/kill_test.go": true,
 		"proptest/recorded_runs_test.go":   false,

@@ -15,17 +15,11 @@ import (
 
 var link = regexp.MustCompile(`\]\(([^)#\s]*)(#[^)\s]*)?\)`)
 
-var (
-	oldAnchor   = regexp.MustCompile(`<a id="([\w-]+)"></a>`)
-	notInAnchor = regexp.MustCompile(`[^\p{L}\p{N} _-]`)
-)
+var notInAnchor = regexp.MustCompile(`[^\p{L}\p{N} _-]`)
 
-// anchors returns the fragments that GitHub gives a page's headings, and those that the page keeps for old links.
+// anchors returns the fragments that GitHub gives a page's headings.
 func anchors(text string) map[string]bool {
 	found := map[string]bool{}
-	for _, id := range captures(oldAnchor, text) {
-		found["#"+id] = true
-	}
 	for line := range strings.Lines(text) {
 		heading, ok := strings.CutPrefix(strings.TrimLeft(line, "#"), " ")
 		if !ok || line[0] != '#' {

@@ -9,7 +9,7 @@ import (
 
 const errorsHead = `# Error codes
 
-Each error of the HTTP API has one of these codes. The rules of the API say [what to do about them](api.md#problems).
+Each error of the HTTP API has one of these codes. The rules of the API say [what to do about them](api.md#errors).
 
 `
 
