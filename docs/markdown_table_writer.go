@@ -1,26 +1,8 @@
 package docs
 
 import (
-	"regexp"
 	"strings"
 )
-
-// placeholder is the place of a generated table in a page: a comment with its name, and a quote that tells readers of
-// the repository where to find the table.
-var placeholder = regexp.MustCompile(`(?m)^<!-- generated: (\w+) -->\n(?:>.*\n)+`)
-
-// Fill replaces each placeholder of a page by the Markdown that the function with its name returns. A placeholder
-// without a function stays.
-//
-// Deprecated: The pages have no placeholders.
-func Fill(page []byte, tables map[string]func() string) []byte {
-	return placeholder.ReplaceAllFunc(page, func(place []byte) []byte {
-		if table := tables[string(placeholder.FindSubmatch(place)[1])]; table != nil {
-			return []byte(table())
-		}
-		return place
-	})
-}
 
 // Table returns a Markdown table. The cells are Markdown, too. Without rows, the table is empty.
 func Table(heads []string, rows [][]string) string {

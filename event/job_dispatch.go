@@ -142,11 +142,6 @@ func (d *Dispatch) QueuedOrSkipped() bool {
 	return d != nil && (d.Turn == TurnQueued || d.Turn == TurnSkipped)
 }
 
-// Unheard calls [Dispatch.QueuedOrSkipped].
-//
-// Deprecated: Use [Dispatch.QueuedOrSkipped].
-func (d *Dispatch) Unheard() bool { return d.QueuedOrSkipped() }
-
 // Passed reports whether the forced retry of an earlier run has bypassed this one: see [RetryNote.Passed]. Then the messages
 // of this run are not on the retry's branch.
 func (d *Dispatch) Passed() bool { return d != nil && d.Turn == TurnPassed }

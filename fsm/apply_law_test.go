@@ -10,6 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/internal/state"
 	"github.com/runlog/runlog/internal/test/tier"
 	"github.com/runlog/runlog/internal/test/workload"
 )
@@ -94,7 +95,7 @@ func TestReadersAreWoken(t *testing.T) {
 			version uint64
 		}
 		last, ctx := map[[2]any]seen{}, context.Background()
-		look := func(what string, id any, w *Watch, answer any) {
+		look := func(what string, id any, w *state.Watch, answer any) {
 			was, known := last[[2]any{what, id}]
 			if known {
 				defer w.Close() // the first watch stays

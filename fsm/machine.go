@@ -16,19 +16,19 @@ import (
 // its readers. The readers can be passed on separately. Only Raft's FSM goroutine can call Apply, ApplyBatch, Snapshot
 // and Restore. Everything else can be called from any goroutine.
 type Machine struct {
-	RunReader
-	ThreadReader
-	ChangeReader
-	StreamReader
-	SubscriptionReader
-	ScheduleReader
-	LeaseReader
-	WaitReader
-	RetryReader
-	AccessReader
-	ProjectionReader
-	Finder
-	Deadlines
+	read.RunReader
+	read.ThreadReader
+	read.ChangeReader
+	read.StreamReader
+	read.SubscriptionReader
+	read.ScheduleReader
+	read.LeaseReader
+	read.WaitReader
+	project.RetryReader
+	read.AccessReader
+	project.ProjectionReader
+	search.Finder
+	read.Deadlines
 	ArchiveReader
 	LocalCopies
 
@@ -45,9 +45,8 @@ type Machine struct {
 	indexer             *search.Indexer
 	onLease, afterLease func(term uint64, changed []event.LeaseView) // set before the first entry, or nil
 
-	appliedAtOpen uint64    // the applied index that Open found
-	applied       waitIndex // the index of the last entry that was applied
-	flushes       waitIndex // the index of the last entry that is in Badger
+	applied waitIndex // the index of the last entry that was applied
+	flushes waitIndex // the index of the last entry that is in Badger
 }
 
 // Open opens the state in cfg.Dir, or creates an empty one. It fails with [stored.ErrDamaged] if the stored state is damaged.
@@ -66,7 +65,6 @@ func Open(cfg Config) (*Machine, error) {
 	}
 	m := newMachine(cfg)
 	m.useStore(st, &res)
-	m.appliedAtOpen = m.state.Active.Meta.Index
 	m.flusher.start()
 	m.indexer.Start()
 	return m, nil
@@ -159,9 +157,6 @@ func (m *Machine) Applied() uint64 { return m.applied.get() }
 
 // Flushed returns the applied index of the state in Badger.
 func (m *Machine) Flushed() uint64 { return m.flushes.get() }
-
-// AppliedAtOpen returns the applied index that [Open] found. The log is replayed from there.
-func (m *Machine) AppliedAtOpen() uint64 { return m.appliedAtOpen }
 
 // WaitApplied returns once the entry at index has been applied.
 func (m *Machine) WaitApplied(ctx context.Context, index uint64) error {

@@ -148,24 +148,6 @@ func TestBusyNodeMerges(t *testing.T) {
 	})
 }
 
-func TestMergeInOneCall(t *testing.T) {
-	t.Parallel()
-	m := open(t, "")
-	defer m.close(t)
-	want := m.stream(t, "r", longTexts()...)
-	r := must(m.state.ReadRun("r"))
-	defer r.Close()
-	//lint:ignore SA1019 old programs call it
-	if err := r.Store.Merge(r.Run); err != nil {
-		t.Fatal(err)
-	}
-	if _, merged := m.segmentsOf("r"); merged != 4 {
-		t.Errorf("%d merged keys", merged)
-	}
-	m.doMaintenance(t)
-	m.requireRun(t, "r", want)
-}
-
 // Something happens after each step of a merge. The last run has more old segments than one step removes.
 func TestMergeIsInterrupted(t *testing.T) {
 	tier.Long(t)

@@ -61,10 +61,6 @@ type Config struct {
 	// route, and the names as the header Runlog-Ignored lists them. They come from the client, so they can be user data. It can
 	// be nil.
 	OnIgnored func(route, names string)
-	// Commands is ignored.
-	//
-	// Deprecated: The manual always has the commands and flags of runlog.
-	Commands func() string
 	// Heartbeat is the interval of comments in an idle server-sent event stream. Default 15 s.
 	Heartbeat time.Duration
 	// FlushTimeout is the time limit for one write to a reader. A slower reader is disconnected, and can

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/rogpeppe/go-internal/txtar"
+
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/test/corpus"
 )
@@ -85,7 +86,7 @@ func inClientOrder(t testing.TB, transcript, level15 Fold) []byte {
 	t.Helper()
 	got, want := transcript.AppendJSON(nil), level15.AppendJSON(nil)
 	sorted := func(list []byte) [][]byte { return slices.SortedFunc(slices.Values(elementsOf(list)), bytes.Compare) }
-	if !slices.EqualFunc(sorted(got), sorted(want), bytes.Equal) || !HasSnapshot(transcript) && !bytes.Equal(got, want) {
+	if !slices.EqualFunc(sorted(got), sorted(want), bytes.Equal) || !transcript.(*transcriptFold).hasSnapshot && !bytes.Equal(got, want) {
 		t.Errorf("the transcript is\n%s\nbut at level 15\n%s", got, want)
 	}
 	return want

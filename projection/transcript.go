@@ -25,7 +25,7 @@ type transcriptFold struct {
 	removedBy map[string]uint64
 	bytes     int // estimated serialised size
 
-	hasSnapshot bool                   // see [HasSnapshot]
+	hasSnapshot bool                   // it has processed a MESSAGES_SNAPSHOT
 	outcomes    outcomeTracker[string] // see transcript_waiting_calls.go
 }
 

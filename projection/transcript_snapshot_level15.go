@@ -3,10 +3,6 @@ package projection
 // Up to level 15, a transcript merged a MESSAGES_SNAPSHOT in the same order as the published AG-UI client. The prompts of runs
 // from that time must not change, so the old rule stays here. transcript_snapshot_order.go has the current one.
 
-// HasSnapshot reports whether a transcript has processed a MESSAGES_SNAPSHOT. Only then can [KindTranscript] and
-// [KindLevel15Transcript] differ in their order.
-func HasSnapshot(transcript Fold) bool { return transcript.(*transcriptFold).hasSnapshot }
-
 // inClientOrder returns the conversation after a snapshot for [KindLevel15Transcript], as the published client merges it.
 // Existing messages keep their order, and new ones follow. omitted decides which messages stay although the snapshot lacks them.
 //

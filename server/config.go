@@ -94,10 +94,6 @@ type Config struct {
 	DroppedLogLines func() uint64
 	// RaftMetrics adds the metrics of the Raft library. They are global, so set it for only one node of a process.
 	RaftMetrics bool
-	// Commands is ignored.
-	//
-	// Deprecated: The manual always has the commands and flags of runlog.
-	Commands func() string
 	// Advise gets the error of a failed attempt to join a cluster. It returns advice for the operator, or "". It is optional.
 	Advise func(error) string
 	// OnAbandon is called after a serious error, before the node closes its connections. The process should then end

@@ -51,20 +51,6 @@ func (at *Merging) Step(txn *badger.Txn, w *Writer, r *Run) (complete bool, err 
 	return complete, w.Err
 }
 
-// Merge takes all steps of a run's merge.
-//
-// Deprecated: Use [Merging.Step], which does not hold up other work for a long run.
-func (st *Store) Merge(r *Run) (err error) {
-	var at Merging
-	for complete := false; !complete && err == nil; {
-		err = st.Update(func(txn *badger.Txn) (err error) {
-			complete, err = at.Step(txn, &Writer{To: txn, Packer: st.Packer}, r)
-			return err
-		})
-	}
-	return err
-}
-
 // merger gathers segments into ones of mergedSegmentBytes, and hands each to put.
 type merger struct {
 	packer *packer

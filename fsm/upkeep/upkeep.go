@@ -29,9 +29,6 @@ type Host struct {
 
 	Ended  *EndedIndex
 	Merged prometheus.Counter // runs whose segments were merged
-
-	// Deprecated: Leave it out. The maintenance reads from Store.
-	Meta func() stored.Meta
 }
 
 // EndedIndex says how much of the index of ended runs can be used. The search for runs whose retention is over reads that index,

@@ -65,11 +65,6 @@ func WokenFor(c *gin.Context, sponsor Sponsor) error {
 	return nil
 }
 
-// Woken is [WokenFor] for a token without a sponsor.
-//
-// Deprecated: Use [WokenFor].
-func Woken(c *gin.Context) { _ = WokenFor(c, Sponsor{}) } // only a sponsor can fail
-
 // credentialOf returns a credential that ends together with a sponsor, or an error if the sponsor has ended.
 func (k *Checker) credentialOf(sponsor Sponsor) (*credential, error) {
 	halves := k.publicKeys(sponsor.Key)

@@ -65,14 +65,6 @@ func ReadStart(ctx context.Context, reader ChildReader, child event.RunID) (star
 	return start, nil
 }
 
-// ChildInput returns the input that a child has got from its caller, or nil.
-//
-// Deprecated: Use [ReadStart].
-func ChildInput(ctx context.Context, reader ChildReader, child event.RunID) ([]byte, error) {
-	start, err := ReadStart(ctx, reader, child)
-	return start.Input, err
-}
-
 // Event builds the RUN_STARTED event of a child.
 func (s Start) Event(child *event.CreateRun) (*event.Event, error) {
 	if s.Unset == nil {

@@ -7,7 +7,6 @@ import (
 	"sync"
 
 	"github.com/gin-gonic/gin"
-	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/runlog/runlog/docs"
 	"github.com/runlog/runlog/gateway/access"
@@ -16,16 +15,7 @@ import (
 )
 
 // API serves the files that are part of the binary. Everybody may read them.
-type API struct {
-	// Commands is ignored.
-	//
-	// Deprecated: The manual always has the commands and flags of runlog.
-	Commands func() string
-	// Metrics is ignored.
-	//
-	// Deprecated: The manual always has the metrics of runlog.
-	Metrics prometheus.Collector
-}
+type API struct{}
 
 // Routes registers the handlers of this package.
 func (API) Routes(route request.Router) {

@@ -93,19 +93,6 @@ func (s *Scribe) Asked() (interrupt string, params json.RawMessage) {
 	return s.lastInterrupt.id, s.lastInterrupt.params
 }
 
-// AskedBy returns the agent's request that led to an interrupt in an outcome. It returns nil if no interrupt
-// has that id.
-func AskedBy(outcome json.RawMessage, interrupt string) json.RawMessage {
-	var e loggedEvent
-	_ = json.Unmarshal(outcome, &e.Outcome) // on an error, there is no such interrupt
-	for _, q := range e.Outcome.Interrupts {
-		if q.ID == interrupt {
-			return q.Metadata.ACP
-		}
-	}
-	return nil
-}
-
 // Answered marks the call of the last permission request as allowed or rejected. decision is the response that the agent gets. A
 // call that has its result already stays as it is.
 func (s *Scribe) Answered(decision json.RawMessage) {
@@ -116,13 +103,4 @@ func (s *Scribe) Answered(decision json.RawMessage) {
 			c.consent = rejected
 		}
 	}
-}
-
-// Told returns the prompt that tells an agent a decision, if the agent was restarted after its permission request. The prompt
-// describes the call only from that request. [Scribe.Continuation] returns a prompt that describes the whole turn.
-func Told(decision, params json.RawMessage) string {
-	// Let a temporary Scribe see the request, so that it can describe the call. Its events are not needed.
-	s := NewScribe("", 1)
-	s.Ask("", "", params)
-	return s.Continuation(decision, true) // true: the agent has not got this decision yet
 }

@@ -6,10 +6,11 @@ import (
 	"os"
 	"testing"
 
+	"pgregory.net/rapid"
+
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/host/jsonrpc"
 	"github.com/runlog/runlog/internal/test/tier"
-	"pgregory.net/rapid"
 )
 
 // texts are examples of an agent's output: halves of a surrogate pair, numbers that a float cannot represent,
@@ -212,9 +213,6 @@ func TestAnswer(t *testing.T) {
 		if allows := err == nil && string(got) != selected("no"); allows != (row.Means == "yes" && row.FitsApproval) {
 			t.Errorf("%s: %s, %v", row.Payload, got, err)
 		}
-	}
-	if got := Told(json.RawMessage(selected("no")), asked); got != "You asked for permission about rm, and were restarted before the answer came. The answer is: No (reject_once). Continue with the request." {
-		t.Error(got)
 	}
 }
 

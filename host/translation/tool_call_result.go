@@ -79,11 +79,6 @@ func (s *Scribe) Interrupt(reason string) []event.Event {
 	return out
 }
 
-// Interrupted returns the result of an interrupted call. The call may have had an effect.
-func Interrupted(call, message, reason string) json.RawMessage {
-	return interrupted(call, message, object("status", "interrupted", "reason", reason))
-}
-
 func interrupted(call, message string, content json.RawMessage) json.RawMessage {
 	return object("type", "TOOL_CALL_RESULT", "messageId", message, "toolCallId", call, "role", "tool",
 		"content", string(content), "metadata", object("interrupted", true))

@@ -47,15 +47,6 @@ func (b block) hasSignature() bool {
 	return b.Type == "redacted_thinking" || b.Type == "thinking" && len(stringBody(b.raw, "signature")) > 0
 }
 
-// Anthropic returns the fields system and messages for the Messages API. The roles of the messages alternate, and the
-// first one is the user's. messages must have the same form as for [Convert].
-//
-// Deprecated: Use [Convert] with [FormatAnthropic].
-func Anthropic(messages []json.RawMessage) (system string, out []json.RawMessage) {
-	p := Convert(messages, FormatAnthropic, Options{})
-	return p.System, p.Messages
-}
-
 // writeAnthropic returns the system prompt and the messages. With alternate, it inserts a placeholder for a missing reply: see
 // [anthropicConversation.lacksReply].
 func writeAnthropic(groups []messageGroup, alternate bool) (system string, out []json.RawMessage) {

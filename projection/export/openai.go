@@ -37,13 +37,6 @@ type openAIPart struct {
 	File  map[string]string `json:"file,omitempty"`
 }
 
-// OpenAI returns messages for the Chat Completions API. That API has no form for reasoning, so it is left out.
-//
-// Deprecated: Use [Convert] with [FormatOpenAI].
-func OpenAI(messages []json.RawMessage) []json.RawMessage {
-	return Convert(messages, FormatOpenAI, Options{}).Messages
-}
-
 // writeOpenAI returns the messages. The first result is for formats with a separate system prompt. Here it is empty, because
 // system messages are among the others. alternate adds and joins messages so that user and assistant take turns.
 func writeOpenAI(groups []messageGroup, alternate bool) (_ string, out []json.RawMessage) {

@@ -1,6 +1,6 @@
 // Package damage keeps a node from using data again that it has found damaged.
 //
-// If code finds damage, it returns an error that wraps one of this package's errors or [fsm.ErrDamaged]. The node then
+// If code finds damage, it returns an error that wraps one of this package's errors or [stored.ErrDamaged]. The node then
 // stops, and [Condemn] leaves a marker file in its data directory. The next start replaces the marked part with another node's
 // before it opens that part (package repair). Some damage ends the process before any code can report it. Then [Opening]
 // notices that processes die again and again.

@@ -23,7 +23,6 @@ type HostCommand struct {
 	RunID      event.RunID    `name:"run" required:""`
 	ThreadID   event.ThreadID `name:"thread" required:""`
 	Holder     event.HolderID `required:""`
-	Journal    string         `help:"Deprecated: leave it out. The run itself has all that the next host needs."`
 	TakeOver   bool           `help:"Take the run over from another host, and continue it."`
 	Next       bool           `help:"Reply to the second user message of the script."`
 	StaysIn    string         `help:"The step that does not end before SIGCONT: tool or answer. So the host is still in it when it is killed or paused."`
