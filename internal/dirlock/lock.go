@@ -4,11 +4,13 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+
+	"github.com/gofrs/flock"
 )
 
 // Lock locks a data directory against other processes. It is taken before any store is opened. So a second
 // process gets a clear error and changes nothing.
-type Lock struct{ file *os.File }
+type Lock struct{ file *flock.Flock }
 
 // Take locks a directory. It creates the directory if it does not exist. owner names the kind of
 // process in the error.
@@ -16,17 +18,13 @@ func Take(dir, owner string) (*Lock, error) {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return nil, err
 	}
-	f, err := os.OpenFile(filepath.Join(dir, "lock"), os.O_CREATE|os.O_RDWR, 0o644)
+	f := flock.New(filepath.Join(dir, "lock"), flock.SetFlag(os.O_CREATE|os.O_RDWR), flock.SetPermissions(0o644))
+	acquired, err := f.TryLock()
 	if err != nil {
 		return nil, err
 	}
-	acquired, err := flock(f)
-	if err == nil && !acquired {
-		err = fmt.Errorf("%s is already running on %s", owner, dir)
-	}
-	if err != nil {
-		f.Close()
-		return nil, err
+	if !acquired {
+		return nil, fmt.Errorf("%s is already running on %s", owner, dir)
 	}
 	return &Lock{f}, nil
 }
@@ -44,11 +42,8 @@ func (l *Lock) Release() error { return l.file.Close() }
 
 // Taken reports whether a process uses the data directory. To find out, it takes the lock for a moment. It creates nothing.
 func Taken(dir string) bool {
-	f, err := os.OpenFile(filepath.Join(dir, "lock"), os.O_RDWR, 0)
-	if err != nil {
-		return false
-	}
+	f := flock.New(filepath.Join(dir, "lock"), flock.SetFlag(os.O_RDWR))
 	defer f.Close()
-	acquired, err := flock(f)
+	acquired, err := f.TryLock()
 	return err == nil && !acquired
 }
