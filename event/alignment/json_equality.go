@@ -79,7 +79,7 @@ func textOf(value []byte) string { return string(units(bodyOf(value))) }
 // sameJSON reports whether two JSON values mean the same. The order of fields does not matter. Strings are compared by
 // their UTF-16 units and numbers by their exact decimal value. So 1 and 1.0 are the same, because one program can write
 // both with two serialisers, but different integers above 2^53 are not. An absent value, nil, equals only another
-// absent value.
+// absent value. rawjson.Equal would take all halves of surrogate pairs for the same character.
 func sameJSON(a, b []byte) bool {
 	if bytes.Equal(a, b) {
 		return true

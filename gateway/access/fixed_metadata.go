@@ -2,9 +2,9 @@ package access
 
 import (
 	"bytes"
-	"encoding/json"
-	"reflect"
 	"slices"
+
+	"github.com/runlog/runlog/internal/rawjson"
 
 	"github.com/runlog/runlog/event/scan"
 )
@@ -49,7 +49,7 @@ func joinMetadata(metadata, fixed []byte) ([]byte, error) {
 	var kept []jsonField
 	for _, m := range fieldsOf(metadata) {
 		at := slices.IndexFunc(added, m.is)
-		if at >= 0 && sameJSON(m.value, added[at].value) {
+		if at >= 0 && rawjson.Equal(m.value, added[at].value) {
 			continue // the request repeats a fixed field, which is added once at the end
 		}
 		at = slices.IndexFunc(added, func(f jsonField) bool { return bytes.EqualFold(scan.Text(m.name), scan.Text(f.name)) })
@@ -76,16 +76,4 @@ func keepMetadata(metadata, fixed, earlier []byte) []byte {
 		}
 	}
 	return objectOf(list)
-}
-
-func sameJSON(a, b []byte) bool {
-	decode := func(raw []byte) (v any, ok bool) {
-		d := json.NewDecoder(bytes.NewReader(raw))
-		d.UseNumber()
-		ok = d.Decode(&v) == nil
-		return v, ok
-	}
-	x, okX := decode(a)
-	y, okY := decode(b)
-	return okX && okY && reflect.DeepEqual(x, y)
 }
