@@ -8,7 +8,7 @@ import (
 	"os"
 	"strings"
 
-	"github.com/runlog/runlog/client/eventfile"
+	"github.com/runlog/runlog/internal/textfile"
 )
 
 // Access is how a program reaches a secure cluster: the content of an access file. `runlog secure pki` writes one for the
@@ -27,9 +27,9 @@ func ReadAccess(path string) (*Access, error) {
 		return nil, err
 	}
 	defer f.Close()
-	b, err := io.ReadAll(eventfile.Text(io.LimitReader(f, 1<<20))) // some editors add a byte-order mark
+	b, err := textfile.ReadAll(io.LimitReader(f, 1<<20))
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("%s: %w", path, err)
 	}
 	a := new(Access)
 	if text := strings.TrimSpace(string(b)); strings.HasPrefix(text, "{") {

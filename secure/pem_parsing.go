@@ -7,14 +7,13 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
+	"io"
 	"net/url"
 	"slices"
 	"strings"
 	"time"
 
-	"golang.org/x/text/encoding"
-	"golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/transform"
+	"github.com/runlog/runlog/internal/textfile"
 )
 
 // Parsing of certificates and keys in PEM form, and the URI with which a certificate names its node.
@@ -96,11 +95,8 @@ func certifies(c *x509.Certificate, key []byte) bool {
 
 // Text returns a text file as UTF-8 without a byte-order mark. Some editors and shells write other forms.
 func Text(file []byte) []byte {
-	b, _, err := transform.Bytes(unicode.BOMOverride(encoding.Nop.NewDecoder()), file)
-	if err != nil {
-		return file // the parser of the file then says what is wrong
-	}
-	return b
+	text, _ := io.ReadAll(textfile.NewReader(bytes.NewReader(file))) // it reads from memory
+	return text
 }
 
 // chain returns the parsed certificates of a pair. The pair was parsed before, so there is no error.

@@ -7,6 +7,6 @@
 //
 // An event that spans several lines is returned on one line. All other events keep their exact bytes.
 //
-// The text may be UTF-8 or UTF-16, with or without a byte-order mark. Lines may end with LF or CRLF. Every
+// The text may be UTF-8, or UTF-16 with a byte-order mark. Lines may end with LF or CRLF. Every
 // event and every error has the number of the line on which it begins.
 package eventfile

@@ -10,6 +10,8 @@ import (
 	"math/bits"
 	"strings"
 
+	"github.com/runlog/runlog/internal/textfile"
+
 	"github.com/runlog/runlog/event"
 )
 
@@ -75,8 +77,7 @@ func (r *Reader) Next() (Entry, error) {
 
 // open skips the white space at the start, detects the form of the input, and creates the JSON decoder.
 func (r *Reader) open() {
-	// Text removes a byte-order mark, and converts UTF-16 to UTF-8.
-	text := bufio.NewReaderSize(Text(r.src), 64<<10)
+	text := bufio.NewReaderSize(textfile.NewReader(r.src), 64<<10)
 	r.lines = &lineCounter{r: text, line: 1}
 	for {
 		c, err := text.ReadByte()
@@ -166,6 +167,9 @@ func (r *Reader) event() (Entry, error) {
 // decoder's unread bytes begin.
 func (r *Reader) fail(err error) error {
 	rest := r.unread()
+	if bytes.Count(rest[:min(len(rest), 4)], []byte{0}) > 1 {
+		err = textfile.ErrZeroBytes
+	}
 	// If the unread bytes begin at the byte that peek returned, that can be the comma before the value. It is not the bad input.
 	if r.array && r.lines.read-int64(len(rest)) == r.next {
 		rest = bytes.TrimLeft(bytes.TrimPrefix(rest, []byte(",")), whiteSpace)

@@ -18,15 +18,15 @@ const module = "github.com/runlog/runlog/"
 // not listed may import none. The packages in internal, except test, import only each other.
 var ours = map[string][]string{
 	"event":        {"internal/rawjson"},
-	"projection":   {"event", "internal/traceparent"},
+	"projection":   {"event", "internal/rawjson", "internal/traceparent"},
 	"fsm":          {"event", "projection", "internal/durable", "internal/prices", "internal/timetable", "internal/watchdog"},
 	"raftlog":      {"event", "fsm", "lease", "internal/address", "internal/diskspace", "internal/durable", "internal/firstbyte", "internal/watchdog"},
 	"archive":      {"event", "projection", "fsm", "raftlog", "internal/remotewait", "internal/diskspace", "internal/durable", "internal/tempfile", "internal/rawjson"},
 	"lease":        {"event"},
 	"gateway":      {"event", "projection", "raftlog", "docs", "js", "python", "ui", "internal/memory", "internal/forwardedport", "internal/rawjson", "internal/socket", "internal/sse", "internal/timetable", "internal/version"},
-	"client":       {"event", "internal/rawjson", "internal/traceparent", "internal/webproxy"},
+	"client":       {"event", "internal/textfile", "internal/rawjson", "internal/traceparent", "internal/webproxy"},
 	"host":         {"event", "client", "internal/address", "internal/rawjson", "internal/sse"},
-	"secure":       {"event", "internal/durable", "internal/firstbyte", "internal/socket"},
+	"secure":       {"event", "internal/textfile", "internal/durable", "internal/firstbyte", "internal/socket"},
 	"docs":         {},
 	"js":           {},
 	"python":       {},
@@ -34,7 +34,7 @@ var ours = map[string][]string{
 	"server":       {"event", "projection", "internal/traceparent", "fsm", "archive", "raftlog", "gateway", "client", "secure", "internal/address", "internal/dirlock", "internal/diskspace", "internal/durable", "internal/openfiles", "internal/prices", "internal/forwardedport"},
 	"cmd/packages": {"gateway"},
 	"cmd/versions": {"js", "python", "internal/version"},
-	"cmd/runlog":   {"event", "projection", "fsm", "archive", "raftlog", "gateway", "server", "client", "host", "secure", "internal/address", "internal/dirlock", "internal/diskspace", "internal/durable", "internal/freeport", "internal/memory", "internal/openfiles", "internal/prices", "internal/socket", "internal/timetable", "internal/rawjson", "internal/webproxy"},
+	"cmd/runlog":   {"event", "internal/textfile", "projection", "fsm", "archive", "raftlog", "gateway", "server", "client", "host", "secure", "internal/address", "internal/dirlock", "internal/diskspace", "internal/durable", "internal/freeport", "internal/memory", "internal/openfiles", "internal/prices", "internal/socket", "internal/timetable", "internal/rawjson", "internal/webproxy"},
 }
 
 // parts says which packages of this module one below another of ours may import, where that is less than its top folder may: so the
@@ -53,7 +53,7 @@ var parts = map[string][]string{
 	"event/scan":      {},
 
 	"projection/export":  {"event", "event/scan"},
-	"projection/earlier": {"event", "event/scan", "projection"},
+	"projection/earlier": {"event", "internal/rawjson", "event/scan", "projection"},
 
 	"projection/runtrace": {"event", "event/scan", "projection", "internal/traceparent"},
 	"projection/steptree": {"event", "event/scan"},
@@ -109,7 +109,7 @@ var parts = map[string][]string{
 	"gateway/response": {"event", "raftlog", "internal/rawjson"},
 	"gateway/flow":     {"gateway/response", "internal/remotewait", "internal/memory", "internal/socket", "internal/sse", "event", "internal/rawjson"},
 	"gateway/request":  {"event", "event/scan", "gateway/internal/names", "gateway/internal/prefer", "gateway/response", "gateway/flow", "internal/remotewait", "internal/socket"},
-	"gateway/access":   {"event", "event/scan", "projection", "raftlog", "gateway/response", "gateway/flow", "gateway/request"},
+	"gateway/access":   {"event", "internal/rawjson", "event/scan", "projection", "raftlog", "gateway/response", "gateway/flow", "gateway/request"},
 	"gateway/replica":  {"event", "gateway/access", "gateway/response", "gateway/flow", "gateway/request"},
 	"gateway/agents":   {"event", "gateway/access", "gateway/response", "gateway/request", "gateway/replica"},
 	"gateway/appends":  {"event", "event/scan", "gateway/internal/createhint", "raftlog", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica", "gateway/leases"},

@@ -5,13 +5,12 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"strings"
 
-	"github.com/alecthomas/kong"
+	"github.com/runlog/runlog/internal/textfile"
 
-	"github.com/runlog/runlog/client/eventfile"
+	"github.com/alecthomas/kong"
 )
 
 // ConfigFile is the path of a JSON file with flags, for example {"id": "n1", "data": "/var/lib/runlog"}. A list
@@ -36,9 +35,9 @@ func readConfig(path string) (map[string]any, error) {
 		return nil, err
 	}
 	defer f.Close()
-	b, err := io.ReadAll(eventfile.Text(f)) // some editors add a byte-order mark
+	b, err := textfile.ReadAll(f)
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("%s: %w", path, err)
 	}
 	if !json.Valid(b) {
 		err = json.Unmarshal(b, new(any)) // returns the reason
