@@ -41,8 +41,8 @@ type OwnedSubscribe struct {
 	Owner KeyID
 }
 
-// Kind returns the command's number. A grant can fix values of the runs that its key creates, such as their agent. Older nodes do
-// not know these fields, so such a key has a kind of its own, and one that fixes the priority has another.
+// Kind returns the command's number. A grant can fix values of the runs that its key creates, such as their agent. Such a key
+// is stored with a kind of its own, and one that fixes the priority with another.
 func (c *CreateKey) Kind() Kind {
 	switch LevelOfGrants(c.Grants) {
 	case LevelJobs:

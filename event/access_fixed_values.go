@@ -43,7 +43,7 @@ func AnyFixesRuns(grants []Grant) bool {
 	return slices.ContainsFunc(grants, func(g Grant) bool { return g.Runs != nil })
 }
 
-// LevelOfGrants returns the first [Level] (version of the rules) whose nodes know all fields of the grants.
+// LevelOfGrants returns the first [Level] (version of the rules) that has all fields of the grants. It selects the stored form.
 func LevelOfGrants(grants []Grant) Level {
 	switch {
 	case slices.ContainsFunc(grants, func(g Grant) bool { return g.Runs != nil && g.Runs.Priority != "" }):

@@ -62,7 +62,7 @@ func (r *Roster) EraAt(index uint64) (number uint64) {
 }
 
 // positionBits is how many bits of a cursor's [Ordinal] count the runs. The era is above them, and has no field of its own,
-// because earlier clients parse and compare cursors.
+// because programs store cursors, and clients compare them.
 const positionBits = 40
 
 // In returns the ordinal with an era in its high bits, as a cursor has it.

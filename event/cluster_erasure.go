@@ -27,7 +27,7 @@ const (
 	ErasureFailing ErasureState = "failing"
 	// ErasureUnreachable means that a node did not respond.
 	ErasureUnreachable ErasureState = "unreachable"
-	// ErasureBlocked means that an operator must act first, for example upgrade a node.
+	// ErasureBlocked means that an operator must act first.
 	ErasureBlocked ErasureState = "blocked"
 )
 

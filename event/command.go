@@ -126,7 +126,7 @@ func (a *Append) Kind() Kind {
 }
 
 // Kind returns the command's number. CreateRun has gained fields over time, and each group of them has added an encoding with its
-// own number. Kind chooses the oldest encoding that has all the fields in use, so that older nodes can read the command.
+// own number. A command is stored in the oldest encoding that has all its fields in use.
 // In the names of the kinds, "Signed" refers to Sender, and "Ending" to timeouts and deferred children.
 func (c CreateRun) Kind() Kind {
 	switch {

@@ -24,8 +24,7 @@ type Condition struct {
 	// Exists requires that the run or stream exists, and that it has one of Versions if there are any.
 	Exists   bool
 	Versions []StreamVersion
-	// Unless is If-None-Match, or nil without that header. It is always nil in a cluster below [LevelLifetimes], whose nodes
-	// ignore the header.
+	// Unless is If-None-Match, or nil without that header. Entries from before [LevelLifetimes] lack it.
 	Unless *Exclusion
 }
 

@@ -25,16 +25,15 @@ const (
 // After the parts that the first byte names, one of these tags can follow, and then its content.
 //
 // The result of a claim has four layouts, and each extends the one before it. The encoder takes the shortest one that holds
-// the result, so older nodes can read it as long as it uses no newer feature. The status of the caller is for
-// deferred children, which run after their caller has ended.
+// the result. The status of the caller is for deferred children, which run after their caller has ended.
 const (
 	resultStream         = 1
 	resultSubscription   = 2
 	resultClaimed        = 3
 	resultMetadata       = 4
-	resultOrigins        = 5 // resultClaimed, and then where each run comes from. Only clusters of LevelRetries have it
-	resultCallerStatuses = 6 // resultOrigins, and then the status of each run's caller. Only clusters of LevelEndings have it
-	resultJobs           = 7 // resultCallerStatuses, and then the job of each run. Only clusters of LevelJobs have it
+	resultOrigins        = 5 // resultClaimed, and then where each run comes from, from LevelRetries on
+	resultCallerStatuses = 6 // resultOrigins, and then the status of each run's caller, from LevelEndings on
+	resultJobs           = 7 // resultCallerStatuses, and then the job of each run, from LevelJobs on
 )
 
 // AppendResult appends the encoding of r to dst.

@@ -39,7 +39,7 @@ type Interrupt struct {
 const NeedsKey = "runlog.needs"
 
 // ExpectsKey is a field of an interrupt's metadata. With the value "approval", or any other except null, a resolved decision needs
-// a payload whose field approved is a boolean. It needs [LevelLifetimes].
+// a payload whose field approved is a boolean. Interrupts from before [LevelLifetimes] lack it.
 const ExpectsKey = "runlog.expects"
 
 // IndependentKey is a field of the metadata of RUN_STARTED. With the value true, the run begins an independent job.

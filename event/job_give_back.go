@@ -48,8 +48,8 @@ func (r Refusers) Has(in Instance) bool {
 	return false
 }
 
-// GivenBack is what the cluster knows about the hosts that could not follow the step records of a run. Only clusters of
-// [LevelJobs] have it.
+// GivenBack is what the cluster knows about the hosts that could not follow the step records of a run. Runs from before
+// [LevelJobs] lack it.
 type GivenBack struct {
 	By Refusers
 	// Epoch and Message are those of the last [GiveBack].

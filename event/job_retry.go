@@ -30,9 +30,9 @@ type RetryNote struct {
 	// continues. It is stored as [Run.Forced], and so not in this JSON.
 	Forced bool `json:"-"`
 	// From is the option "from": a top-level step that runs again with all later ones, even if they have finished. The host gets
-	// the records that it would have got if it had taken over when that step first began. It needs [LevelLifetimes].
+	// the records that it would have got if it had taken over when that step first began.
 	From string `json:"from,omitempty"`
-	// MayPass lets a forced retry bypass later runs of the thread, which would otherwise prevent it. It needs [LevelIdleRuns].
+	// MayPass lets a forced retry bypass later runs of the thread, which would otherwise prevent it. Notes from before [LevelIdleRuns] lack it.
 	// It is only an input for the plan, so it is not stored.
 	MayPass bool `json:"-"`
 	// Passed has the bypassed runs, the oldest first. Each has ended without a step, a child, a tool call or a reply.

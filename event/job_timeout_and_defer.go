@@ -32,7 +32,7 @@ const (
 const CodeResultNotStored = "result_not_stored"
 
 // Ending has a run's timeouts, the reason why it was stopped, and the state of a deferred child. It is a part of [Dispatch],
-// which only clusters of [LevelEndings] have.
+// which runs from before [LevelEndings] lack.
 type Ending struct {
 	// Timeout is the run's own. It begins when the first host gets the run.
 	Timeout Timeout

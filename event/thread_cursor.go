@@ -26,7 +26,7 @@ func (c ThreadCursor) String() string {
 	return strconv.FormatUint(uint64(c.Ordinal), 10) + "." + strconv.FormatUint(uint64(c.Offset), 10)
 }
 
-// ParseThreadCursor reads a cursor that [ThreadCursor.String] wrote, with or without a "c" before it. Newer nodes send
+// ParseThreadCursor reads a cursor that [ThreadCursor.String] wrote, with or without a "c" before it. Nodes send
 // the "c", so that no software treats a cursor as a number. Signs, spaces and leading zeros are [ErrBadThreadCursor].
 func ParseThreadCursor(text string) (ThreadCursor, error) {
 	text = strings.TrimPrefix(text, "c")

@@ -29,7 +29,7 @@ func nameChecked(r *route, handler request.Handler) request.Handler {
 
 var strictHandling = []string{"handling=strict"}
 
-// confirmStrict tells a client that sent "Prefer: handling=strict" that this node follows it. Older nodes do not.
+// confirmStrict tells a client that sent "Prefer: handling=strict" that this node follows it.
 func confirmStrict(c *gin.Context) {
 	if prefer.Strict(c.Request.Header) {
 		c.Writer.Header()["Preference-Applied"] = strictHandling

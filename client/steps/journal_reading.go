@@ -90,7 +90,7 @@ func (j *journal) addRecords(stored []event.Record) (map[event.Offset]*record, e
 			return nil, fmt.Errorf("the step record at offset %d: %w", s.Offset, err)
 		}
 		isOutcome := r.Step != ""
-		// In an outcome without TookMs, an older package has used the field usage for something else than tokens.
+		// In a stored outcome without TookMs, the field usage has something else than tokens.
 		if !isOutcome || r.TookMs != nil {
 			j.tokens.addList(r.Usage)
 		}

@@ -21,8 +21,8 @@ import (
 const (
 	accessKeyVersion = 1
 
-	accessKeyVersionFixing = 2 // of a key whose grants fix values of runs: only clusters of event.LevelEndings have it
-	accessKeyVersionJobs   = 3 // of a key whose grants fix a priority: only clusters of event.LevelJobs have it
+	accessKeyVersionFixing = 2 // of a key whose grants fix values of runs, from event.LevelEndings on
+	accessKeyVersionJobs   = 3 // of a key whose grants fix a priority, from event.LevelJobs on
 )
 
 // AccessKeyKey is the database key of an access key. The value of a revoked one is overwritten with [Forgotten].
@@ -51,7 +51,7 @@ func AccessKeyKey(id event.KeyID) []byte { return append([]byte{keyAccessKey}, i
 //   - with bit 6, the fixed priority: str
 func EncodeAccessKey(k *event.Key) []byte {
 	var e Encoder
-	// Use the oldest version that can hold the grants, so that older nodes can read the key.
+	// A key is stored in the oldest version that can hold its grants.
 	switch event.LevelOfGrants(k.Grants) {
 	case event.LevelJobs:
 		e.Byte(accessKeyVersionJobs)

@@ -17,8 +17,8 @@ func (o *Overlay) SetRoster(r *event.Roster, size int) {
 
 const (
 	rosterVersion              = 1
-	rosterVersionEras          = 2 // written after a restore: only clusters of event.LevelChanges have it
-	rosterVersionTimes         = 3 // the eras have times: only clusters of event.LevelLifetimes have it
+	rosterVersionEras          = 2 // written after a restore, from event.LevelChanges on
+	rosterVersionTimes         = 3 // the eras have times, from event.LevelLifetimes on
 	rosterVersionUpgraded      = 4 // written after an upgrade to event.LevelLifetimes
 	rosterVersionConversations = 5 // written after an upgrade to event.LevelConversations
 	rosterVersionSnapshotOrder = 6 // written after an upgrade to event.LevelSnapshotOrder

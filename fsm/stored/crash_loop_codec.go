@@ -16,7 +16,7 @@ import "github.com/runlog/runlog/event"
 const (
 	neverTakenOver = 0
 	takenOver      = 1
-	// takenOverInStreak is followed by the three counts. Only clusters of event.LevelEndings or above have them.
+	// takenOverInStreak is followed by the three counts, from event.LevelEndings on.
 	takenOverInStreak = 2
 )
 
@@ -24,7 +24,7 @@ func encodeTakeover(e *Encoder, d *event.Dispatch) {
 	switch {
 	case !d.TakenOver:
 		e.Byte(neverTakenOver)
-	// Without the newer counts, the short form is enough, which older nodes can read.
+	// Without the newer counts, the short form is stored.
 	case d.Streak == event.Streak{} && d.Owed == 0:
 		e.Byte(takenOver)
 	default:

@@ -5,7 +5,7 @@ import (
 	"github.com/runlog/runlog/event/encoding"
 )
 
-// Each version of a stored [Interrupt] adds fields, and only clusters of some level have it. Stays says that the interrupt does
+// Each version of a stored [Interrupt] adds fields, and is written from some level on. Stays says that the interrupt does
 // not open again. ApprovedBy, Pinned and FormerAsker keep its approval and its run when a later run raises one with the same id.
 const (
 	interruptVersion         = 1
@@ -62,7 +62,7 @@ func (i *Interrupt) Encode() []byte {
 	return e.B
 }
 
-// oldestVersion returns the oldest version that has all fields in use, so that older nodes can read the value.
+// oldestVersion returns the version in which the value is stored: the oldest one that has all fields in use.
 func (i *Interrupt) oldestVersion() byte {
 	switch {
 	case i.Call != "" || i.ApprovedBy != StreamID{} || i.Pinned || i.FormerAsker != StreamID{}:

@@ -135,7 +135,7 @@ func LinkKey(sid StreamID, name event.StreamName) []byte {
 }
 
 // LateLinkKey returns the key which says that a stream had already expired when a subscription named it. It has the kind of a
-// [LinkKey], but begins with the stream's id, not the subscription's. So older versions find no subscription for it, and skip it.
+// [LinkKey], but begins with the stream's id, not the subscription's. So no subscription has it among its links.
 // It is not part of the state hash.
 func LateLinkKey(subscription, stream StreamID) []byte {
 	return append(LogKey(keySubscribed, stream), subscription[:]...)

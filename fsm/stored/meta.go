@@ -44,9 +44,9 @@ const (
 	// MetaVersion is the oldest version of the stored form. The later ones add fields.
 	MetaVersion = 3
 
-	metaVersionRetention  = 4 // written once there is any retention: only clusters of event.LevelRetention have it
-	metaVersionAhead      = 5 // written while the log's time is ahead: only clusters of event.LevelEndings have it
-	metaVersionForgetting = 6 // written once ForgetAfterMs was set: only clusters of event.LevelChanges have it
+	metaVersionRetention  = 4 // written once there is any retention, from event.LevelRetention on
+	metaVersionAhead      = 5 // written while the log's time is ahead, from event.LevelEndings on
+	metaVersionForgetting = 6 // written once ForgetAfterMs was set, from event.LevelChanges on
 )
 
 // MetaKey is the key of [Meta].
@@ -79,7 +79,7 @@ var MetaKey = []byte{keyMeta}
 //     switched on; the cycle; when it began
 func (m *Meta) Encode() []byte {
 	var e Encoder
-	// Use the oldest version that has all fields in use, so that older nodes can read the value.
+	// The value is stored in the oldest version that has all its fields in use.
 	version := byte(MetaVersion)
 	if m.Retention.Used() || m.Retention.Suspended {
 		version = metaVersionRetention

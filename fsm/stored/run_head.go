@@ -94,12 +94,12 @@ const (
 	headDeleted = 0 // replaces the head of a deleted run
 	HeadVersion = 3 // the oldest version that can be read. A run that needs no later one still gets it
 
-	headVersionRetained = 4 // of a run with a retention of its own: only clusters of event.LevelRetention have it
-	headVersionTaken    = 5 // of a run with earlier holders: only clusters of event.LevelAccess have it
-	headVersionWaiting  = 6 // of a run with a dispatch: only clusters of event.LevelClaims have it
-	headVersionOrigin   = 7 // of a run with an origin: only clusters of event.LevelRetries have it
-	headVersionEnding   = 8 // of a run with an event.Ending: only clusters of event.LevelEndings have it
-	headVersionJob      = 9 // of a run with an event.Job: only clusters of event.LevelJobs have it
+	headVersionRetained = 4 // of a run with a retention of its own, from event.LevelRetention on
+	headVersionTaken    = 5 // of a run with earlier holders, from event.LevelAccess on
+	headVersionWaiting  = 6 // of a run with a dispatch, from event.LevelClaims on
+	headVersionOrigin   = 7 // of a run with an origin, from event.LevelRetries on
+	headVersionEnding   = 8 // of a run with an event.Ending, from event.LevelEndings on
+	headVersionJob      = 9 // of a run with an event.Job, from event.LevelJobs on
 )
 
 // Statuses are the numbers under which statuses are stored. Add only at the end.
@@ -159,7 +159,7 @@ func IsDeleted(value []byte) bool { return len(value) == 1 && value[0] == headDe
 // The head lists the open spans. A span that is not in this list does not count, even if its key still exists.
 func (h *Head) encode() []byte {
 	e := Encoder{encoding.Writer{B: make([]byte, 0, 256)}}
-	// Use the oldest version that has all fields in use, so that older nodes can read the head.
+	// A head is stored in the oldest version that has all its fields in use.
 	job := hasJob(h.Dispatch)
 	ending := job || hasEnding(h.Dispatch)
 	switch {

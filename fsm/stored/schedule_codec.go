@@ -36,7 +36,7 @@ type ScheduleProgress struct {
 
 const (
 	scheduleVersion       = 1
-	scheduleVersionLonger = 2 // settings end with RetainMs, and progress with Skipped: only clusters of event.LevelChanges have it
+	scheduleVersionLonger = 2 // settings end with RetainMs, and progress with Skipped, from event.LevelChanges on
 )
 
 // The last byte of a schedule's keys. No id has these bytes, so the keys are in the order of the ids.
@@ -62,7 +62,7 @@ func (s *Schedule) EncodeSettings() []byte {
 	e.Text(string(s.Owner.Key))
 	e.Flag(s.Owner.Revocable)
 	e.Flag(s.Paused)
-	// The longer version is used only if needed, so that older nodes can read the value. The first byte is the version.
+	// The longer version is stored only if it is needed. The first byte is the version.
 	if s.RetainMs != nil {
 		e.B[0] = scheduleVersionLonger
 		e.Varint(*s.RetainMs)

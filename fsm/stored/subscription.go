@@ -47,7 +47,7 @@ type Link struct {
 const (
 	subscriptionVersion = 1
 
-	subscriptionVersionOwned = 2 // of a subscription with an owner: only clusters of event.LevelAccess have it
+	subscriptionVersionOwned = 2 // of a subscription with an owner, from event.LevelAccess on
 )
 
 // Forgotten is the value that overwrites a deleted subscription, link, schedule or access key. Their encodings begin with a

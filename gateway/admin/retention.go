@@ -28,7 +28,7 @@ func (api *API) getRetention(c *gin.Context) error {
 }
 
 // setRetention is PUT /v1/cluster/retention. Both limits are required, because a missing or misspelled one
-// would be removed. Earlier clients do not know forgetAfterMs, so it stays if it is missing.
+// would be removed. forgetAfterMs is optional, and stays if it is missing.
 func (api *API) setRetention(c *gin.Context) error {
 	o, err := request.ReadObject(c)
 	if err != nil {

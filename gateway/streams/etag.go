@@ -38,14 +38,13 @@ func (e etags) of(s *event.Stream, start, end event.Offset, closed bool) string 
 }
 
 // clusterDigits returns 20 digits that stand for the cluster, because another cluster has the same generations. They are
-// written directly before the start offset. Older nodes take them for a part of that offset, which they ignore. So If-Match
-// works on all nodes during an upgrade.
+// written directly before the start offset.
 func (e etags) clusterDigits() string {
 	return fmt.Sprintf("%020d", xxhash.Sum64String(e.cluster.ClusterID()))
 }
 
 // etagForm matches an ETag without its quotes and its era. The groups are the generation, the cluster, the end offset and
-// the mark for closed. The cluster is optional, because older nodes do not name it.
+// the mark for closed. The cluster is optional, because programs have stored ETags without it.
 var etagForm = regexp.MustCompile(`^(.+):(\d{20})?\d+:(\d+)(:c)?$`)
 
 // versionOf returns how far the reader with an ETag knows its stream. An ETag from another cluster, or from before a restore,

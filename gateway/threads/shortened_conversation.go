@@ -61,7 +61,7 @@ func (api *API) getEnvelope(c *gin.Context) error {
 			return nil, err
 		}
 		b := appendEnvelope(nil, t, &env, format)
-		if at != nil { // older nodes ignore at, and a client must be able to tell
+		if at != nil {
 			b = response.AppendOffset(append(b, `,"offset":`...), *at)
 		}
 		return append(b, '}'), nil

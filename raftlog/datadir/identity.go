@@ -49,7 +49,7 @@ func Claim(dir, nodeID, logStore string) (Identity, error) {
 }
 
 // twins returns the two files with checksums in which the identity is stored. Either one can replace the other. node.json is a
-// third copy, for people and for older versions.
+// third copy, for people. The oldest directories have only that one.
 func twins(dir string) durable.Twins { return durable.Twins{Path: filepath.Join(dir, "node")} }
 
 // Read returns the directory's identity. [fs.ErrNotExist]: it has none yet.

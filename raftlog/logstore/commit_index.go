@@ -14,7 +14,7 @@ import (
 //
 // The file with the log's last index ([logMark]) gets a second record for that: the index (8 bytes) and the term (8) of a
 // committed entry, and their CRC-32C (4). Like the first record, it is not synced, so it can be too old after a power failure.
-// Older versions ignore it.
+// The oldest directories lack it.
 const (
 	committedAt    = markBytes
 	committedBytes = 20

@@ -27,8 +27,8 @@ func patchRun(tx *transaction, c *event.PatchRun) (event.Result, error) {
 			return refuse(refusal), nil
 		}
 	}
-	// A patch that changes nothing is not written, so the change feed does not report it. Below this level of the cluster, it
-	// is written, because nodes of older versions do that, and all nodes must have the same state.
+	// A patch that changes nothing is not written, so the change feed does not report it. Entries from before this level
+	// have written it, and must replay with the same state.
 	if tx.level >= event.LevelChanges && sameMetadata(r.Metadata, merged) && (c.Retain == nil || sameRetention(r.RetainMs, c.Retain.Ms)) {
 		return event.Result{Run: r.View()}, nil
 	}
