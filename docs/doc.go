@@ -1,3 +1,3 @@
-// Package docs has the manual that each node serves: the pages, the OpenAPI document, and the addresses of pages that
-// have moved. It also renders the tables of the generated pages.
+// Package docs has the manual that each node serves: the pages and the OpenAPI document.
+// It also renders the tables of the generated pages.
 package docs

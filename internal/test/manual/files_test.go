@@ -34,11 +34,11 @@ func page(t *testing.T, path string) string {
 	return read(t, filepath.Join(docsFolder, path))
 }
 
-// pages returns the text of every page by its path from the folder docs. The main READMEs and AGENTS.md count as pages.
+// pages returns the text of every page by its path from the folder docs. The main READMEs, AGENTS.md and the changelog count as pages.
 func pages(t *testing.T) map[string]string {
 	t.Helper()
 	all := map[string]string{}
-	for _, path := range []string{"../README.md", "../AGENTS.md", "../bench/README.md", "../js/README.md", "../python/README.md"} {
+	for _, path := range []string{"../README.md", "../AGENTS.md", "../CHANGELOG.md", "../bench/README.md", "../js/README.md", "../python/README.md"} {
 		all[path] = page(t, path)
 	}
 	err := fs.WalkDir(os.DirFS(docsFolder), ".", func(path string, _ fs.DirEntry, err error) error {
