@@ -95,7 +95,7 @@ func decodeProblem(status int, h http.Header, body []byte) error {
 	}
 	p := &got.Problem
 	p.Status, p.Raw = status, body
-	// Every missing permission has the code "forbidden". DecodeRefusal would take each for [event.AnswerForbidden], which is only
+	// Every missing permission has the code "forbidden". DecodeRefusal would take each for [event.DecisionForbidden], which is only
 	// about decisions on interrupts.
 	if p.Code == event.CodeForbidden {
 		return p

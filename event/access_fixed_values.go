@@ -96,7 +96,7 @@ func checkUnsetRuns(raw []byte) error {
 		if scan.IsNull(g.Runs) {
 			return errors.New("have runs without a value; leave the field out to fix nothing")
 		}
-		fields := scan.Members(g.Runs)
+		fields := scan.Fields(g.Runs)
 		for name, value, ok := fields.Next(); ok; name, value, ok = fields.Next() {
 			if scan.IsNull(value) || (string(name) == "onBusy" || string(name) == "priority") && string(value) == `""` {
 				return fmt.Errorf("have runs.%s without a value; leave the field out to let the caller choose", name)

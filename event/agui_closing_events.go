@@ -81,9 +81,9 @@ func (c *closers) add(h Header, pieces ...string) {
 	for _, piece := range pieces {
 		raw = append(raw, piece...)
 	}
-	if h.Lane != "" {
+	if h.SubagentRunID != "" {
 		raw = append(raw, `,"subagentRunId":`...)
-		raw = append(raw, quote(h.Lane)...)
+		raw = append(raw, quote(h.SubagentRunID)...)
 	}
 	c.events = append(c.events, Event{Raw: append(raw, '}'), Header: h})
 }
@@ -99,7 +99,7 @@ func (c *closers) messages(p *Progress) {
 	} {
 		for _, s := range p.Spans {
 			if s.Kind == kind.span && !s.Chunked {
-				c.add(Header{Type: kind.end, ID: s.ID, Lane: s.Lane}, `"messageId":`, quote(s.ID))
+				c.add(Header{Type: kind.end, ID: s.ID, SubagentRunID: s.Lane}, `"messageId":`, quote(s.ID))
 			}
 		}
 	}
@@ -109,12 +109,12 @@ func (c *closers) messages(p *Progress) {
 func (c *closers) calls(p *Progress, reason string) {
 	for _, s := range p.Spans {
 		if s.Kind == SpanToolCall && !s.Ended && !s.Chunked {
-			c.add(Header{Type: TypeToolCallEnd, ID: s.ID, Lane: s.Lane}, `"toolCallId":`, quote(s.ID))
+			c.add(Header{Type: TypeToolCallEnd, ID: s.ID, SubagentRunID: s.Lane}, `"toolCallId":`, quote(s.ID))
 		}
 	}
 	for _, s := range p.Spans {
-		if s.Kind == SpanToolCall && !s.Answered {
-			c.add(Header{Type: TypeToolCallResult, ID: s.ID, MessageID: s.ID + "-result", Lane: s.Lane},
+		if s.Kind == SpanToolCall && !s.HasResult {
+			c.add(Header{Type: TypeToolCallResult, ID: s.ID, MessageID: s.ID + "-result", SubagentRunID: s.Lane},
 				`"messageId":`, quote(s.ID+"-result"), `,"toolCallId":`, quote(s.ID),
 				`,"content":"{\"status\":\"interrupted\",\"reason\":\"`, reason, `\"}","role":"tool","metadata":{"interrupted":true}`)
 		}
@@ -131,7 +131,7 @@ func interruptedBy(status Status) string {
 func (c *closers) steps(p *Progress) {
 	for _, s := range p.Spans {
 		if s.Kind == SpanStep {
-			c.add(Header{Type: TypeStepFinished, ID: s.ID, Lane: s.Lane}, `"stepName":`, quote(s.ID))
+			c.add(Header{Type: TypeStepFinished, ID: s.ID, SubagentRunID: s.Lane}, `"stepName":`, quote(s.ID))
 		}
 	}
 }

@@ -40,7 +40,7 @@ func TestClosersAreAccepted(t *testing.T) {
 		for range rapid.IntRange(0, 25).Draw(t, "events") {
 			id := rapid.SampledFrom([]string{"a", "b", `quote"d\`, "c\u0001"}).Draw(t, "id")
 			lane := rapid.SampledFrom([]string{"", "", "sub"}).Draw(t, "lane")
-			h := Header{ID: id, MessageID: id + "m", Lane: lane, Named: true, Type: rapid.SampledFrom([]Type{
+			h := Header{ID: id, MessageID: id + "m", SubagentRunID: lane, Named: true, Type: rapid.SampledFrom([]Type{
 				TypeRunStarted, TypeTextMessageStart, TypeTextMessageEnd, TypeReasoningStart, TypeReasoningMessageStart, TypeToolCallStart,
 				TypeToolCallEnd, TypeToolCallResult, TypeTextMessageChunk, TypeToolCallChunk, TypeStepStarted, TypeSubagentStarted, TypeReasoningMessageChunk,
 			}).Draw(t, "type")}
@@ -87,7 +87,7 @@ func TestClosersAreAccepted(t *testing.T) {
 func TestClosersBytes(t *testing.T) {
 	t.Parallel()
 	p := Progress{Started: true, Spans: []Span{
-		{Kind: SpanText, ID: "m"}, {Kind: SpanToolCall, ID: "c"}, {Kind: SpanToolCall, ID: "d", Ended: true}, {Kind: SpanToolCall, ID: "e", Answered: true}, {Kind: SpanStep, ID: "s", Lane: "sub"},
+		{Kind: SpanText, ID: "m"}, {Kind: SpanToolCall, ID: "c"}, {Kind: SpanToolCall, ID: "d", Ended: true}, {Kind: SpanToolCall, ID: "e", HasResult: true}, {Kind: SpanStep, ID: "s", Lane: "sub"},
 	}}
 	var got []string
 	for _, e := range Closers(&p, "r", "t", StatusLost) {

@@ -36,9 +36,9 @@ type Header struct {
 	ID string
 	// MessageID is the id of the message that a TOOL_CALL_RESULT creates.
 	MessageID string
-	// Lane is the event's subagentRunId: the subagent that sent it, or empty for the run's own agent. Each of them has its own
+	// SubagentRunID names the subagent that sent the event. It is empty for the run's own agent. Each of them has its own
 	// chunk streams.
-	Lane string
+	SubagentRunID string
 	// RunID, ThreadID and ParentRunID are ids that RUN_STARTED and RUN_FINISHED contain.
 	RunID       RunID
 	ThreadID    ThreadID

@@ -31,7 +31,7 @@ func appendEventBytes(dst []byte, e *Event) []byte {
 		bit uint64
 		set bool
 	}{
-		{bitID, h.ID != ""}, {bitMessageID, h.MessageID != ""}, {bitLane, h.Lane != ""},
+		{bitID, h.ID != ""}, {bitMessageID, h.MessageID != ""}, {bitLane, h.SubagentRunID != ""},
 		{bitRunID, h.RunID != ""}, {bitThreadID, h.ThreadID != ""}, {bitParentRunID, h.ParentRunID != ""},
 		{bitOutcome, h.Outcome != 0}, {bitNamed, h.Named}, {bitFlaw, h.Flaw != ""},
 		{bitDialogue, h.Dialogue != nil}, {bitReview, h.Dialogue != nil && h.Dialogue.Review != 0},
@@ -47,7 +47,7 @@ func appendEventBytes(dst []byte, e *Event) []byte {
 		bit uint64
 		s   string
 	}{
-		{bitID, h.ID}, {bitMessageID, h.MessageID}, {bitLane, h.Lane},
+		{bitID, h.ID}, {bitMessageID, h.MessageID}, {bitLane, h.SubagentRunID},
 		{bitRunID, string(h.RunID)}, {bitThreadID, string(h.ThreadID)}, {bitParentRunID, string(h.ParentRunID)},
 	} {
 		if mask&f.bit != 0 {
@@ -83,7 +83,7 @@ func (w *wireDecoder) event(e *Event) {
 		h.MessageID = w.Text()
 	}
 	if mask&bitLane != 0 {
-		h.Lane = w.Text()
+		h.SubagentRunID = w.Text()
 	}
 	if mask&bitRunID != 0 {
 		h.RunID = RunID(w.Text())

@@ -138,7 +138,7 @@ func (w *Walk) closeChunks(h *Header) {
 	case TypeSubagentFinished, TypeSubagentError:
 		w.closeChunkStream(h.ID)
 	default:
-		w.closeChunkStream(h.Lane)
+		w.closeChunkStream(h.SubagentRunID)
 	}
 }
 
@@ -189,7 +189,7 @@ func (w *Walk) start(kind SpanKind, h *Header) string {
 	if reason := w.checkStart(kind, h.ID); reason != "" {
 		return reason
 	}
-	return w.open(Span{Kind: kind, ID: h.ID, Lane: h.Lane})
+	return w.open(Span{Kind: kind, ID: h.ID, Lane: h.SubagentRunID})
 }
 
 // checkStart checks that an id can be started. In a strict run it must not be open. Without [Rules.Reuse] it must also be new.
@@ -243,7 +243,7 @@ func (w *Walk) open(s Span) string {
 	}
 	// Answered says that a tool call has its result before its END. The run can have a result with this id already, which was for
 	// a call in an earlier run. Without Reuse, that result counts for the new call. With Reuse, these are two different calls.
-	s.Answered = s.Kind == SpanToolCall && w.rules.Strict && !w.rules.Reuse && w.used(HashID(spanResult, s.ID))
+	s.HasResult = s.Kind == SpanToolCall && w.rules.Strict && !w.rules.Reuse && w.used(HashID(spanResult, s.ID))
 	w.add(s)
 	return ""
 }
@@ -286,7 +286,7 @@ func (w *Walk) result(h *Header) string {
 		// With Reuse, an id can stand for a new call after an earlier one got its result. Then only the present call counts.
 		hasResult := used
 		if w.rules.Reuse && i >= 0 {
-			hasResult = w.Spans[i].Answered
+			hasResult = w.Spans[i].HasResult
 		}
 		if hasResult {
 			return fmt.Sprintf("tool call %q has a result already; calls that run at the same time need different ids", h.ID)
@@ -304,17 +304,17 @@ func (w *Walk) result(h *Header) string {
 // chunked handles a *_CHUNK event. The event continues the chunk stream of its agent or subagent, or starts a new one.
 func (w *Walk) chunked(kind SpanKind, h *Header) string {
 	// Find the stream that the chunk continues.
-	lane, open := h.Lane, -1
+	lane, open := h.SubagentRunID, -1
 	if h.ID != "" {
 		if i := w.find(kind, h.ID); i >= 0 && w.Spans[i].Chunked && !w.Spans[i].Ended {
 			open = i
 		}
-	} else if open = w.streamOfChunkWithoutID(kind, h.Lane); open >= 0 {
+	} else if open = w.streamOfChunkWithoutID(kind, h.SubagentRunID); open >= 0 {
 		lane = w.Spans[open].Lane
 	}
 	if open >= 0 {
-		if w.rules.Strict && h.Lane != "" && h.Lane != w.Spans[open].Lane {
-			return fmt.Sprintf("subagentRunId %q does not match the open stream's", h.Lane)
+		if w.rules.Strict && h.SubagentRunID != "" && h.SubagentRunID != w.Spans[open].Lane {
+			return fmt.Sprintf("subagentRunId %q does not match the open stream's", h.SubagentRunID)
 		}
 		return ""
 	}
@@ -364,7 +364,7 @@ func (w *Walk) trackUnchecked(kind SpanKind, h *Header, start bool) string {
 	i := w.find(kind, h.ID)
 	switch {
 	case start && i < 0:
-		return w.open(Span{Kind: kind, ID: h.ID, Lane: h.Lane})
+		return w.open(Span{Kind: kind, ID: h.ID, Lane: h.SubagentRunID})
 	case !start && i >= 0:
 		w.remove(i)
 	}

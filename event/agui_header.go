@@ -77,7 +77,7 @@ func (s *validator) fill(h *Header) {
 	h.Flaw = s.flaw
 	h.ID = s.id(headerID)
 	h.MessageID = s.id(headerMessageID)
-	h.Lane = s.id(headerSubagent) // the subagent that has sent the event, or "" for the agent itself
+	h.SubagentRunID = s.id(headerSubagent) // the subagent that has sent the event, or "" for the agent itself
 	h.RunID, h.ThreadID, h.ParentRunID = RunID(s.id(headerRunID)), ThreadID(s.id(headerThreadID)), RunID(s.id(headerParentRunID))
 	// Named: a TOOL_CALL_CHUNK has a toolCallName. The first test skips a value that is absent or has only its two quotes.
 	h.Named = s.headerValues[headerNamed].to-s.headerValues[headerNamed].from > 2 && s.id(headerNamed) != ""

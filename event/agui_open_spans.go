@@ -30,8 +30,8 @@ type Span struct {
 	Chunked bool
 	// Ended says that a tool call has its END. The span stays in the list until the call has its result.
 	Ended bool
-	// Answered says that a tool call has its result, but not yet its END.
-	Answered bool
+	// HasResult says that a tool call has its result, but not yet its END.
+	HasResult bool
 	// Seq is the number of the span in its run, in order of starting, from 1.
 	Seq uint64
 }
@@ -123,7 +123,7 @@ func (p *Progress) remove(i int) {
 
 // end closes span i. A tool call without a result stays in the list until the result comes. Other spans are removed.
 func (p *Progress) end(i int) {
-	if s := &p.Spans[i]; s.Kind != SpanToolCall || s.Answered {
+	if s := &p.Spans[i]; s.Kind != SpanToolCall || s.HasResult {
 		p.remove(i)
 		return
 	}
@@ -136,7 +136,7 @@ func (p *Progress) recordResult(i int) {
 		p.remove(i)
 		return
 	}
-	p.change(i, func(s *Span) { s.Answered = true })
+	p.change(i, func(s *Span) { s.HasResult = true })
 }
 
 func (p *Progress) change(i int, f func(*Span)) {

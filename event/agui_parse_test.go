@@ -85,9 +85,9 @@ func TestHeader(t *testing.T) {
 	}{
 		{`{"type":"RUN_STARTED","threadId":"t","runId":"r","parentRunId":"p"}`, Header{Type: TypeRunStarted, RunID: "r", ThreadID: "t", ParentRunID: "p"}},
 		{`{"type":"TOOL_CALL_RESULT","toolCallId":"c","messageId":"m","content":"x"}`, Header{Type: TypeToolCallResult, ID: "c", MessageID: "m"}},
-		{`{"type":"TEXT_MESSAGE_CHUNK","messageId":"m","subagentRunId":"s","delta":"d"}`, Header{Type: TypeTextMessageChunk, ID: "m", Lane: "s"}},
+		{`{"type":"TEXT_MESSAGE_CHUNK","messageId":"m","subagentRunId":"s","delta":"d"}`, Header{Type: TypeTextMessageChunk, ID: "m", SubagentRunID: "s"}},
 		{`{"type":"TOOL_CALL_CHUNK","toolCallId":"c","toolCallName":"n"}`, Header{Type: TypeToolCallChunk, ID: "c", Named: true}},
-		{`{"type":"RUN_FINISHED","outcome":{"type":"interrupt","interrupts":[{"id":"i","reason":"r"}]}}`, Header{Type: TypeRunFinished, Outcome: OutcomeInterrupt, Dialogue: &Dialogue{Asked: []string{"i"}}}},
+		{`{"type":"RUN_FINISHED","outcome":{"type":"interrupt","interrupts":[{"id":"i","reason":"r"}]}}`, Header{Type: TypeRunFinished, Outcome: OutcomeInterrupt, Dialogue: &Dialogue{Raised: []string{"i"}}}},
 		{`{"type":"RUN_FINISHED","outcome":{"type":"interrupt","interrupts":[]}}`, Header{Type: TypeRunFinished, Outcome: OutcomeInterrupt, Flaw: "outcome.interrupts is empty"}},
 		{`{"type":"RUN_FINISHED","outcome":{"type":"sideways"}}`, Header{Type: TypeRunFinished}},
 		{`{"type":"TEXT_MESSAGE_CONTENT","messageId":"m"}`, Header{Type: TypeTextMessageContent, ID: "m", Flaw: "delta is missing"}},
@@ -145,7 +145,7 @@ func genEvent() *rapid.Generator[Event] {
 	return rapid.Custom(func(t *rapid.T) Event {
 		h := Header{
 			Type: Type(rapid.IntRange(0, 36).Draw(t, "type")), ID: rapid.SampledFrom([]string{"", "m1", "c1"}).Draw(t, "id"),
-			MessageID: rapid.SampledFrom([]string{"", "m"}).Draw(t, "messageId"), Lane: rapid.SampledFrom([]string{"", "s"}).Draw(t, "lane"),
+			MessageID: rapid.SampledFrom([]string{"", "m"}).Draw(t, "messageId"), SubagentRunID: rapid.SampledFrom([]string{"", "s"}).Draw(t, "lane"),
 			RunID: RunID(genID("r").Draw(t, "run")), ThreadID: ThreadID(genID("t").Draw(t, "thread")),
 			Outcome: Outcome(rapid.IntRange(0, 2).Draw(t, "outcome")), Named: rapid.Bool().Draw(t, "named"),
 			Flaw: rapid.SampledFrom([]string{"", "delta is missing"}).Draw(t, "flaw"),

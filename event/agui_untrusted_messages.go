@@ -71,7 +71,7 @@ type fieldMatch struct {
 
 // matchingFields returns all fields with a name. Parsers differ in which one they keep, and Go's ignores the case.
 func matchingFields(object []byte, name string) (found []fieldMatch) {
-	fields := scan.Members(object)
+	fields := scan.Fields(object)
 	for n, value, ok := fields.Next(); ok; n, value, ok = fields.Next() {
 		if n = scan.Text(n); bytes.EqualFold(n, []byte(name)) {
 			found = append(found, fieldMatch{value, string(n) == name})
@@ -180,7 +180,7 @@ func checkText(e []byte, h *Header, started map[string]bool) error {
 			return errors.New("metadata must not have " + UntrustedKey)
 		}
 	}
-	id := string(scan.Member(e, "messageId"))
+	id := string(scan.Field(e, "messageId"))
 	switch h.Type {
 	case TypeTextMessageStart, TypeReasoningMessageStart:
 		started[id] = started[id] || h.Flaw == "" // projections ignore an event that they cannot read

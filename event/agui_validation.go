@@ -75,7 +75,7 @@ func (s *validator) prependPath(wasValid bool, name string, index int) {
 
 // fields appends the fields of the object at v to list.
 func (s *validator) fields(v byteRange, list []objectField) []objectField {
-	fields := scan.Members(s.raw[v.from:])
+	fields := scan.Fields(s.raw[v.from:])
 	for {
 		name, value, ok := fields.Next()
 		if !ok {

@@ -66,10 +66,10 @@ func (r *Roster) EraAt(index uint64) (number uint64) {
 const positionBits = 40
 
 // In returns the ordinal with an era in its high bits, as a cursor has it.
-func (n Ordinal) In(era uint64) Ordinal { return n.Place() | Ordinal(era)<<positionBits }
+func (n Ordinal) In(era uint64) Ordinal { return n.Position() | Ordinal(era)<<positionBits }
 
-// Place returns the position of the run in its thread, which is the ordinal of a cursor without its era.
-func (n Ordinal) Place() Ordinal { return n & (1<<positionBits - 1) }
+// Position returns the position of the run in its thread, which is the ordinal of a cursor without its era.
+func (n Ordinal) Position() Ordinal { return n & (1<<positionBits - 1) }
 
 // Era returns the era in the ordinal of a cursor.
 func (n Ordinal) Era() uint64 { return uint64(n >> positionBits) }

@@ -75,15 +75,15 @@ func genLeaseCommand(t *rapid.T, run RunID) Command {
 	return rapid.SampledFrom([]Command{
 		AcquireLease{Run: run, Holder: "h", LeaseMs: 1500, IfEpoch: &e, Steal: true, Key: HashKey("lease", "k")},
 		AcquireLease{Run: run, Holder: "h"}, ReviveLease{run, e, 0}, ReviveLease{run, e, 60_000}, ReleaseLease{run, e, nil}, ReleaseLease{run, e, ptr(int64(0))},
-		CancelWithQuestions{run, "reason", 10000},
-		LapseLease{run, e, n}, ExpireRun{run, e, n, 7}, CancelRun{run, "reason", 10000}, EnforceCancel{run, e, n, 8},
+		CancelWithInterrupts{run, "reason", 10000},
+		ExpireLease{run, e, n}, ExpireRun{run, e, n, 7}, CancelRun{run, "reason", 10000}, EnforceCancel{run, e, n, 8},
 		SetMember{ClusterMember{"n", "d", "h", false}}, DropMember{"n"}, RaiseLevel{7}, Refound{"c"}, SetClock{int64(n)},
-		AcquireLock{"l", "h", 2000, IdempotencyKey{3}}, ReleaseLock{"l", e}, LapseLock{"l", e},
+		AcquireLock{"l", "h", 2000, IdempotencyKey{3}}, ReleaseLock{"l", e}, ExpireLock{"l", e},
 		SetRetention{Retention{MaxRuns: ptr(int64(n))}}, PurgeRun{run, uint64(n)}, PatchRun{Run: run, Patch: []byte(`{}`), Retain: &RetainPatch{ptr(int64(n))}},
 		CreateRun{Run: run, Thread: "t", RetainMs: ptr(int64(n))},
 		CreateRun{Run: run, Thread: "t", Agent: "a", Interrupt: true, StartAt: Time(n), Limit: Limit{"k", 2}}, AcquireLease{Run: run, Holder: "h", Agent: "a"},
 		&ClaimRuns{Holder: "h", Picks: []Pick{{run, e, 3}}}, StartRun{run}, &ClaimNewRuns{Holder: "h", Runs: []NewRun{{run, 3}}},
-		&ReleaseToWait{run, e, Time(n), true, []CallID{{1}, {2}}}, SetPlace{run, e, true}, CreateRun{Run: run, Thread: "t", Caller: "c", CallerEpoch: e},
+		&ReleaseToWait{run, e, Time(n), true, []CallID{{1}, {2}}}, SetSlot{run, e, true}, CreateRun{Run: run, Thread: "t", Caller: "c", CallerEpoch: e},
 		CreateRun{Run: run, Thread: "t", Parent: "p", Retry: true}, CreateRun{Run: run, Thread: "t", Holder: "h", KnowsRetries: true, Sender: &Sender{Creator{"k", "s"}, true}},
 		AcquireLease{Run: run, Holder: "h", KnowsRetries: true}, PatchThread{"t", []byte(`{}`)},
 		SetAgent{"a", AgentPatch{Paused: ptr(false)}}, SetAgent{"", AgentPatch{Concurrency: ptr(3), KeepWaiting: ptr(true)}}, PauseAgents{true},
@@ -93,7 +93,7 @@ func genLeaseCommand(t *rapid.T, run RunID) Command {
 		GiveBack{run, e, Instance{1}, "m"}, FailGivenBack{run, e, n, 9},
 		&Conditional{Condition{Unless: &Exclusion{}}, DeleteSchedule{"s"}},
 		&Conditional{Condition{Run: run, Tail: &n}, DeleteRun{run}},
-		SetRetention{Retention{ForgetAfterMs: ptr(int64(n))}}, ForgetRun{run}, ForgetPlaces{[16]byte{1, 15: 2}},
+		SetRetention{Retention{ForgetAfterMs: ptr(int64(n))}}, ForgetRun{run}, ForgetPositions{[16]byte{1, 15: 2}},
 		&PutSchedule{ID: "s", Plan: SchedulePlan{Cron: "@daily", RetainMs: ptr(int64(n))}},
 		TimeOut{run}, CreateRun{Run: run, Thread: "t", Caller: "c", TimeoutMs: 5, DeferOn: EveryEnd},
 		CreateRun{Run: run, Thread: "t", Retry: true, Force: true, Deferred: []DeferredChild{{Run: "d", Started: genEvent().Draw(t, "started"), Limit: Limit{"k", 2}, On: 3}}},
@@ -156,7 +156,7 @@ func TestEntryGolden(t *testing.T) {
 		"put_retained_schedule": &PutSchedule{ID: "s", Plan: SchedulePlan{Cron: "@daily", RetainMs: ptr(RetainForever)}},
 		"set_forgetting":        SetRetention{Retention{MaxRuns: ptr(int64(1000)), ForgetAfterMs: ptr(int64(172_800_000))}},
 		"forget_run":            ForgetRun{"r1"},
-		"forget_places":         ForgetPlaces{[16]byte{1, 15: 2}},
+		"forget_places":         ForgetPositions{[16]byte{1, 15: 2}},
 
 		"give_back":       GiveBack{"r1", 3, InstanceOf("i"), "no step a#1"},
 		"fail_given_back": FailGivenBack{"r1", 3, 300, 4096},
@@ -164,7 +164,7 @@ func TestEntryGolden(t *testing.T) {
 		"excluding":   &Conditional{Condition{Stream: "s", Unless: &Exclusion{[]StreamVersion{{"g", 3, true}}}}, DeleteStream{"s"}},
 		"conditional": &Conditional{Condition{Stream: "s", Tail: ptr(Offset(3)), Exists: true, Versions: []StreamVersion{{"g", 3, true}}}, DeleteStream{"s"}},
 
-		"cancel_with_questions": CancelWithQuestions{"r1", "user", 10000},
+		"cancel_with_questions": CancelWithInterrupts{"r1", "user", 10000},
 
 		"time_out": TimeOut{"r1"},
 		"create_ending_run": CreateRun{Run: "r2", Thread: "t1", Parent: "r1", Metadata: []byte(`{}`), Retry: true, SentAt: 9, TimeoutMs: 5000, DeferOn: 4, Force: true,
@@ -173,13 +173,13 @@ func TestEntryGolden(t *testing.T) {
 		"acquire_lease":  AcquireLease{Run: "r1", Holder: "h", LeaseMs: 1500, IfEpoch: ptr(Epoch(3)), Steal: true, Key: IdempotencyKey{9}},
 		"revive_lease":   ReviveLease{"r1", 3, 60_000},
 		"release_lease":  ReleaseLease{"r1", 3, ptr(int64(60000))},
-		"lapse_lease":    LapseLease{"r1", 3, 300},
+		"lapse_lease":    ExpireLease{"r1", 3, 300},
 		"expire_run":     ExpireRun{"r1", 3, 300, 4096},
 		"cancel_run":     CancelRun{"r1", "user", 10000},
 		"enforce_cancel": EnforceCancel{"r1", 3, 300, 4096},
 		"acquire_lock":   AcquireLock{"l1", "h", 1500, IdempotencyKey{9}},
 		"release_lock":   ReleaseLock{"l1", 77},
-		"lapse_lock":     LapseLock{"l1", 77},
+		"lapse_lock":     ExpireLock{"l1", 77},
 
 		"append_dialogue": &Append{Batch{Run: "r1", Events: []Event{
 			e(`{"type":"RUN_STARTED","input":{"resume":[{"interruptId":"i1","status":"resolved","payload":true},{"interruptId":"i2","status":"cancelled"}]}}`),
@@ -205,7 +205,7 @@ func TestEntryGolden(t *testing.T) {
 		"claim_runs":             &ClaimRuns{"h", "a", 1500, 60_000, 5, IdempotencyKey{9}, []Pick{{"r1", 0, 0}, {"r2", 3, 4}}},
 		"start_run":              StartRun{"r1"},
 		"release_to_wait":        &ReleaseToWait{"r1", 2, 1_800_000_000_000, true, []CallID{CallOf("k")}},
-		"set_place":              SetPlace{"r1", 2, true},
+		"set_place":              SetSlot{"r1", 2, true},
 		"create_signed_run":      CreateRun{Run: "r2", Thread: "t1", Parent: "r1", Metadata: []byte(`{}`), Retry: true, Sender: &Sender{Creator{"k", "s"}, true}},
 		"signed_append":          &Append{Batch{Run: "r1", Events: []Event{}, Sender: &Sender{Creator: Creator{Key: "k"}}}},
 		"open_signed_run_stream": &OpenRunStream{Run: "r1", Sender: &Sender{Creator: Creator{"k", "s"}}},
@@ -293,7 +293,7 @@ func TestRefusalsRoundTrip(t *testing.T) {
 		&Diverged{Offset: 3, Stored: []byte(`{"a":1}`), Replayed: []byte(`{"a":2}`), Field: "a", Hint: "why"}, &TooLarge{What: "w", Limit: 1}, &OffsetOutOfRange{Offset: 9, Tail: 3},
 		&InterruptNotPending{InterruptID: "i", Status: InterruptResolved, ByRunID: "r"}, &KeyNotFound{},
 		&NotReady{Wait: &Wait{For: WaitTime, Until: 5}, Agent: "a"}, &QueueFull{Limit: 100},
-		&NotRetryable{RetryLaterStep, "refund#1", "child", &StepNames{[]string{"model#1"}, 2}, MaxPassedRuns}, &ThreadNotFound{}, &PreconditionFailed{}, &ScheduleNotFound{}, &AnswerForbidden{InterruptID: "i", Member: "agent", Needs: Grant{May: []Verb{MayWrite}, Thread: "t"}},
+		&NotRetryable{RetryLaterStep, "refund#1", "child", &StepNames{[]string{"model#1"}, 2}, MaxPassedRuns}, &ThreadNotFound{}, &PreconditionFailed{}, &ScheduleNotFound{}, &DecisionForbidden{InterruptID: "i", Member: "agent", Needs: Grant{May: []Verb{MayWrite}, Thread: "t"}},
 	}
 	full = append(full, fullStreamRefusals()...)
 	full = append(full, fullSubscriptionRefusals()...)

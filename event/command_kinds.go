@@ -21,13 +21,13 @@ const (
 	KindAcquireLease  Kind = 6
 	KindReviveLease   Kind = 7
 	KindReleaseLease  Kind = 8
-	KindLapseLease    Kind = 9
+	KindExpireLease   Kind = 9
 	KindExpireRun     Kind = 10
 	KindCancelRun     Kind = 11
 	KindEnforceCancel Kind = 12
 	KindAcquireLock   Kind = 13
 	KindReleaseLock   Kind = 14
-	KindLapseLock     Kind = 15
+	KindExpireLock    Kind = 15
 
 	KindCreateStream    Kind = 20
 	KindAppendStream    Kind = 21
@@ -42,7 +42,7 @@ const (
 	KindLinkStreams Kind = 32
 	KindClaimWake   Kind = 33
 	KindAckWake     Kind = 34
-	KindLapseWake   Kind = 35
+	KindExpireWake  Kind = 35
 	KindNoteWebhook Kind = 36
 
 	KindDeleteThread Kind = 40
@@ -78,7 +78,7 @@ const (
 	KindCreateWaitingRun  Kind = 92
 	KindAcquireNamedLease Kind = 93
 	KindReleaseToWait     Kind = 94
-	KindSetPlace          Kind = 95
+	KindSetSlot           Kind = 95
 	// Subscribe and OwnedSubscribe have a further kind, which is used for a subscription to ready runs.
 	KindSubscribeReady      Kind = 96
 	KindOwnedSubscribeReady Kind = 97
@@ -121,13 +121,13 @@ const (
 	KindExcluding Kind = 200
 
 	// SetRetention has a second kind, which is used if the cluster must forget ids.
-	KindSetForgetting Kind = 175
-	KindForgetRun     Kind = 176
-	KindForgetPlaces  Kind = 177
+	KindSetForgetting   Kind = 175
+	KindForgetRun       Kind = 176
+	KindForgetPositions Kind = 177
 	// PutSchedule has a second kind, which is used if it sets how long the runs are kept.
 	KindPutRetainedSchedule Kind = 178
 
-	KindCancelWithQuestions Kind = 190
+	KindCancelWithInterrupts Kind = 190
 
 	KindCompressedAppend Kind = 210
 )
@@ -167,16 +167,16 @@ var kinds = [...]kindInfo{
 	KindAcquireLease:  {name: "AcquireLease", level: LevelRuns, decode: decodeAcquireLease, repeatable: keyedLease},
 	KindReviveLease:   {name: "ReviveLease", level: LevelRuns, decode: decodeReviveLease, repeatable: always},
 	KindReleaseLease:  {name: "ReleaseLease", level: LevelRuns, decode: decodeReleaseLease, repeatable: always},
-	KindLapseLease:    {name: "LapseLease", level: LevelRuns, decode: decodeLapseLease},
+	KindExpireLease:   {name: "ExpireLease", level: LevelRuns, decode: decodeExpireLease},
 	KindExpireRun:     {name: "ExpireRun", level: LevelRuns, decode: decodeExpireRun, cost: closingCost},
 	KindCancelRun:     {name: "CancelRun", level: LevelRuns, decode: decodeCancelRun, cost: cancelCost, repeatable: always},
 	KindEnforceCancel: {name: "EnforceCancel", level: LevelRuns, decode: decodeEnforceCancel, cost: closingCost},
 
-	KindCancelWithQuestions: {name: "CancelWithQuestions", level: LevelChanges, decode: decodeCancelWithQuestions, cost: cancelCost, repeatable: always},
+	KindCancelWithInterrupts: {name: "CancelWithInterrupts", level: LevelChanges, decode: decodeCancelWithInterrupts, cost: cancelCost, repeatable: always},
 
 	KindAcquireLock: {name: "AcquireLock", level: LevelRuns, decode: decodeAcquireLock, repeatable: keyedLock},
 	KindReleaseLock: {name: "ReleaseLock", level: LevelRuns, decode: decodeReleaseLock, repeatable: always},
-	KindLapseLock:   {name: "LapseLock", level: LevelRuns, decode: decodeLapseLock},
+	KindExpireLock:  {name: "ExpireLock", level: LevelRuns, decode: decodeExpireLock},
 
 	KindCreateStream:    {name: "CreateStream", level: LevelMembers, decode: decodeCreateStream, grows: true, cost: streamChangeCost, repeatable: keyedStream},
 	KindAppendStream:    {name: "AppendStream", level: LevelMembers, decode: decodeAppendStream, grows: true, finishes: lastMessages, cost: streamChangeCost, repeatable: numberedMessages},
@@ -191,7 +191,7 @@ var kinds = [...]kindInfo{
 	KindLinkStreams: {name: "LinkStreams", level: LevelMembers, decode: decodeLinkStreams, grows: true, cost: wakingCost, repeatable: always},
 	KindClaimWake:   {name: "ClaimWake", level: LevelMembers, decode: decodeClaimWake, cost: wakingCost},
 	KindAckWake:     {name: "AckWake", level: LevelMembers, decode: decodeAckWake, cost: wakingCost},
-	KindLapseWake:   {name: "LapseWake", level: LevelMembers, decode: decodeLapseWake, cost: wakingCost},
+	KindExpireWake:  {name: "ExpireWake", level: LevelMembers, decode: decodeExpireWake, cost: wakingCost},
 	KindNoteWebhook: {name: "NoteWebhook", level: LevelMembers, decode: decodeNoteWebhook},
 
 	KindSetMember:  {name: "SetMember", level: LevelMembers, decode: decodeSetMember},
@@ -223,7 +223,7 @@ var kinds = [...]kindInfo{
 	KindCreateWaitingRun:  {name: "CreateWaitingRun", level: LevelClaims, decode: decodeCreateWaitingRun, grows: true, cost: creationCost, repeatable: keyedCreation},
 	KindAcquireNamedLease: {name: "AcquireNamedLease", level: LevelClaims, decode: decodeAcquireNamedLease, repeatable: keyedLease},
 	KindReleaseToWait:     {name: "ReleaseToWait", level: LevelClaims, decode: decodeReleaseToWait, cost: cancelCost, repeatable: always},
-	KindSetPlace:          {name: "SetPlace", level: LevelClaims, decode: decodeSetPlace},
+	KindSetSlot:           {name: "SetSlot", level: LevelClaims, decode: decodeSetSlot},
 
 	KindSubscribeReady:      {name: "SubscribeReady", level: LevelClaims, decode: decodeSubscribe, grows: true, cost: wakingCost, repeatable: keyedSubscription},
 	KindOwnedSubscribeReady: {name: "OwnedSubscribeReady", level: LevelClaims, decode: decodeOwnedSubscribe, grows: true, cost: wakingCost, repeatable: keyedSubscription},
@@ -256,7 +256,7 @@ var kinds = [...]kindInfo{
 
 	KindSetForgetting:       {name: "SetForgetting", level: LevelChanges, decode: decodeSetForgetting, repeatable: always},
 	KindForgetRun:           {name: "ForgetRun", level: LevelChanges, decode: decodeForgetRun},
-	KindForgetPlaces:        {name: "ForgetPlaces", level: LevelChanges, decode: decodeForgetPlaces},
+	KindForgetPositions:     {name: "ForgetPositions", level: LevelChanges, decode: decodeForgetPositions},
 	KindPutRetainedSchedule: {name: "PutRetainedSchedule", level: LevelChanges, decode: decodePutRetainedSchedule, grows: true, repeatable: always},
 
 	KindCompressedAppend: {name: "CompressedAppend", level: LevelConversations, decode: decodeCompressedAppend, grows: true, finishes: compressedAppendEndsRun, repeatable: numberedCompressedAppend},

@@ -331,7 +331,7 @@ var refusals = map[string]func() Refusal{
 	CodeThreadPurged:        func() Refusal { return new(ThreadPurged) },
 	CodeKeyNotFound:         func() Refusal { return new(KeyNotFound) },
 	CodeNotReady:            func() Refusal { return new(NotReady) },
-	CodeForbidden:           func() Refusal { return new(AnswerForbidden) },
+	CodeForbidden:           func() Refusal { return new(DecisionForbidden) },
 	CodePreconditionFailed:  func() Refusal { return new(PreconditionFailed) },
 	CodeThreadNotFound:      func() Refusal { return new(ThreadNotFound) },
 	CodeScheduleNotFound:    func() Refusal { return new(ScheduleNotFound) },

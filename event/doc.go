@@ -37,18 +37,16 @@
 //
 //	alignment  compares a replay with the log of its run
 //	encoding   writes and reads binary fields
-//	places     counts the concurrency slots of agents
 //	scan       finds the parts of JSON text without decoding it
+//	slots      counts the concurrency slots of agents
 //
-// # Words in exported names
+// # Words in names
 //
-// Some exported names have their own word for a common term:
+// A name that repeats a JSON field or value keeps its word:
 //
-//	Question, Asked   an interrupt; raised by a run that ends with it
-//	Answer, Answered  the decision that resumes an interrupt; for a tool call, its result
-//	Place             a concurrency slot; in a thread, the position of a run
-//	Member            a field of a JSON object, except for the members of the cluster
-//	Lane              the agent or subagent of an event
-//	Lapse             to expire
-//	Verdict           a command that the leader proposes when a time is over. Apply checks it again
+//	Asked, Question   an interrupt; raised by a run that ends with it
+//	Answer, Answered  the decision that resumes an interrupt; for a tool call, its result; of a model, its reply
+//	Lapsed            expired
+//
+// A verdict is a command that the leader proposes when a time is over. Apply checks it again.
 package event

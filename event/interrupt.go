@@ -31,7 +31,7 @@ type Interrupt struct {
 	AnsweredBy Creator `json:"answeredBy,omitzero"`
 	// ToolCall is the call as the approver saw it, without any edit. In a [ThreadView], this field is set only while the run
 	// that has resolved the interrupt is open.
-	ToolCall *AskedCall `json:"toolCall,omitempty"`
+	ToolCall *InterruptCall `json:"toolCall,omitempty"`
 }
 
 // NeedsKey is a field of an interrupt's metadata. With the value "write", or any other except null, only a credential with
@@ -71,18 +71,18 @@ type InterruptPage struct {
 // ListedInterrupt is an interrupt with what a person needs to decide on it. Its JSON is part of the API.
 type ListedInterrupt struct {
 	Interrupt
-	ThreadID ThreadID   `json:"threadId"`
-	Agent    AgentName  `json:"agent,omitempty"`
-	AskedAt  Time       `json:"askedAt"`
-	ToolCall *AskedCall `json:"toolCall,omitempty"` // hides Interrupt.ToolCall, also in the JSON
+	ThreadID ThreadID       `json:"threadId"`
+	Agent    AgentName      `json:"agent,omitempty"`
+	AskedAt  Time           `json:"askedAt"`
+	ToolCall *InterruptCall `json:"toolCall,omitempty"` // hides Interrupt.ToolCall, also in the JSON
 	// CallOutcome is what has become of the call on the thread's newest branch, and ResultRunID the run that has given it a
 	// result. They need [InterruptQuery.Outcomes], and are empty if they are unknown or the credential may not read the thread.
 	CallOutcome CallOutcome `json:"callOutcome,omitempty"`
 	ResultRunID RunID       `json:"resultRunId,omitempty"`
 }
 
-// AskedCall is the tool call that an interrupt names, as the interrupted run has stored it.
-type AskedCall struct {
+// InterruptCall is the tool call that an interrupt names, as the interrupted run has stored it.
+type InterruptCall struct {
 	Name      string `json:"name"`
 	Arguments string `json:"arguments"`
 }

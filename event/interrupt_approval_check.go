@@ -42,9 +42,9 @@ func ListsMessages(e *Event) bool {
 
 // inputHasCalls reports whether a message in the input of a RUN_STARTED has a tool call.
 func inputHasCalls(started []byte) bool {
-	list := scan.Elements(scan.Member(scan.Member(bareOf(started), "input"), "messages"))
+	list := scan.Elements(scan.Field(scan.Field(bareOf(started), "input"), "messages"))
 	for v, ok := list.Next(); ok; v, ok = list.Next() {
-		calls := scan.Elements(scan.Member(v, "toolCalls"))
+		calls := scan.Elements(scan.Field(v, "toolCalls"))
 		if _, has := calls.Next(); has {
 			return true
 		}
@@ -52,9 +52,9 @@ func inputHasCalls(started []byte) bool {
 	return false
 }
 
-// AskedCalls returns the ids of the calls that the interrupts of a RUN_FINISHED name, by the ids of the interrupts. Apply stores
+// CallsOfInterrupts returns the ids of the calls that the interrupts of a RUN_FINISHED name, by the ids of the interrupts. Apply stores
 // the result, so the rules must not change.
-func AskedCalls(finished []byte) map[string]string {
+func CallsOfInterrupts(finished []byte) map[string]string {
 	calls := make(map[string]string)
 	list := scan.Elements(InterruptsOf(finished))
 	for v, ok := list.Next(); ok; v, ok = list.Next() {

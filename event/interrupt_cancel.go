@@ -1,16 +1,16 @@
 package event
 
-// CancelWithQuestions is a [CancelRun] that also cancels interrupts, so that no approval can continue the run's work. For a run
+// CancelWithInterrupts is a [CancelRun] that also cancels interrupts, so that no approval can continue the run's work. For a run
 // that has ended with interrupts, it cancels those that are pending. For an open run, the interrupts that it has resumed do not
 // open again. Any other run is rejected with [RunEnded].
-type CancelWithQuestions CancelRun
+type CancelWithInterrupts CancelRun
 
 // Kind implements [Command].
-func (CancelWithQuestions) Kind() Kind { return KindCancelWithQuestions }
+func (CancelWithInterrupts) Kind() Kind { return KindCancelWithInterrupts }
 
 // encode writes: as CancelRun.
-func (c CancelWithQuestions) encode(dst []byte) []byte { return CancelRun(c).encode(dst) }
+func (c CancelWithInterrupts) encode(dst []byte) []byte { return CancelRun(c).encode(dst) }
 
-func decodeCancelWithQuestions(w *wireDecoder) Command {
-	return CancelWithQuestions(decodeCancelRun(w).(CancelRun))
+func decodeCancelWithInterrupts(w *wireDecoder) Command {
+	return CancelWithInterrupts(decodeCancelRun(w).(CancelRun))
 }

@@ -26,9 +26,9 @@ func (t Terms) Expired(now Time) bool { return t.ExpiresAt != 0 && now >= t.Expi
 
 // TermsOf reads the terms of one interrupt. Apply stores the result, so the rules must not change.
 func TermsOf(interrupt []byte) Terms {
-	metadata := scan.Member(interrupt, "metadata")
+	metadata := scan.Field(interrupt, "metadata")
 	has := func(key string) bool { // any value counts, so that a misspelled one does not lift the condition
-		value := scan.Member(metadata, key)
+		value := scan.Field(metadata, key)
 		return value != nil && !scan.IsNull(value)
 	}
 	return Terms{ExpiresAt: parseISOTime(textIn(interrupt, "expiresAt")), NeedsWrite: has(NeedsKey), ExpectsApproval: has(ExpectsKey)}
@@ -36,12 +36,12 @@ func TermsOf(interrupt []byte) Terms {
 
 // InterruptsOf returns the JSON array with the interrupts of a RUN_FINISHED, bare or wrapped, or nil.
 func InterruptsOf(raw []byte) []byte {
-	return scan.Member(scan.Member(bareOf(raw), "outcome"), "interrupts")
+	return scan.Field(scan.Field(bareOf(raw), "outcome"), "interrupts")
 }
 
-// AskedTerms returns the terms of the interrupts in a RUN_FINISHED, bare or wrapped, by their ids. If several interrupts have
+// TermsOfInterrupts returns the terms of the interrupts in a RUN_FINISHED, bare or wrapped, by their ids. If several interrupts have
 // one id, NeedsWrite and ExpectsApproval are set if any of them sets them, and the last one gives the expiry time.
-func AskedTerms(raw []byte) map[string]Terms {
+func TermsOfInterrupts(raw []byte) map[string]Terms {
 	terms := make(map[string]Terms)
 	list := scan.Elements(InterruptsOf(raw))
 	for v, ok := list.Next(); ok; v, ok = list.Next() {
@@ -53,34 +53,34 @@ func AskedTerms(raw []byte) map[string]Terms {
 	return terms
 }
 
-// AnswerHasPayload reports whether a RUN_STARTED, bare or wrapped, has a payload in its decision on an interrupt.
-func AnswerHasPayload(raw []byte, id string) bool { return payloadFor(raw, id) != nil }
+// DecisionHasPayload reports whether a RUN_STARTED, bare or wrapped, has a payload in its decision on an interrupt.
+func DecisionHasPayload(raw []byte, id string) bool { return payloadFor(raw, id) != nil }
 
-// AnswerDecides reports whether the decision on an interrupt clearly approves or denies: every JSON parser finds the same
+// DecisionIsClear reports whether the decision on an interrupt clearly approves or denies: every JSON parser finds the same
 // boolean field approved in its payload.
-func AnswerDecides(started *Event, id string) bool {
+func DecisionIsClear(started *Event, id string) bool {
 	payload := payloadFor(started.Raw, id)
-	approved := string(scan.Member(payload, "approved"))
-	return (approved == "true" || approved == "false") && isUnambiguousField(payload, "approved") && HasPlainAnswers(started)
+	approved := string(scan.Field(payload, "approved"))
+	return (approved == "true" || approved == "false") && isUnambiguousField(payload, "approved") && HasPlainDecisions(started)
 }
 
 // payloadFor returns the first payload for an interrupt that is not null, or nil.
 func payloadFor(raw []byte, id string) []byte {
-	list := scan.Elements(scan.Member(scan.Member(bareOf(raw), "input"), "resume"))
+	list := scan.Elements(scan.Field(scan.Field(bareOf(raw), "input"), "resume"))
 	for v, ok := list.Next(); ok; v, ok = list.Next() {
-		if payload := scan.Member(v, "payload"); textIn(v, "interruptId") == id && payload != nil && !scan.IsNull(payload) {
+		if payload := scan.Field(v, "payload"); textIn(v, "interruptId") == id && payload != nil && !scan.IsNull(payload) {
 			return payload
 		}
 	}
 	return nil
 }
 
-// HasPlainAnswers reports whether every JSON parser finds the same decisions in an event, and whether the cluster checks
+// HasPlainDecisions reports whether every JSON parser finds the same decisions in an event, and whether the cluster checks
 // all of them. Parsers differ in which of two equal names they keep, and some ignore the case of names.
-func HasPlainAnswers(e *Event) bool {
+func HasPlainDecisions(e *Event) bool {
 	raw := bareOf(e.Raw)
-	input := scan.Member(raw, "input")
-	resume := scan.Member(input, "resume")
+	input := scan.Field(raw, "input")
+	resume := scan.Field(input, "resume")
 	if !isUnambiguousField(raw, "input") || !isUnambiguousField(input, "resume") {
 		return false
 	}
@@ -111,7 +111,7 @@ func isPlainDecision(decision []byte) bool {
 
 // isUnambiguousField reports whether an object has a field at most once, and no other spelling of its name.
 func isUnambiguousField(object []byte, want string) bool {
-	seen, fields := false, scan.Members(object)
+	seen, fields := false, scan.Fields(object)
 	for raw, _, ok := fields.Next(); ok; raw, _, ok = fields.Next() {
 		if name := string(scan.Text(raw)); strings.EqualFold(name, want) {
 			if seen || name != want {
@@ -133,7 +133,7 @@ func bareOf(raw []byte) []byte {
 
 // textIn returns the text of a field, or "" if it is no string.
 func textIn(object []byte, name string) string {
-	v := scan.Member(object, name)
+	v := scan.Field(object, name)
 	if !scan.IsString(v) {
 		return ""
 	}

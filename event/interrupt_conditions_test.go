@@ -38,12 +38,12 @@ func FuzzPlainAnswers(f *testing.F) {
 				Resume []struct{ InterruptID, Status string }
 			}
 		}
-		if err != nil || e.Header.Type != TypeRunStarted || !HasPlainAnswers(&e) || json.Unmarshal(e.Raw, &read) != nil {
+		if err != nil || e.Header.Type != TypeRunStarted || !HasPlainDecisions(&e) || json.Unmarshal(e.Raw, &read) != nil {
 			return
 		}
-		var checked []Answer
+		var checked []DecisionRef
 		if d := e.Header.Dialogue; d != nil {
-			checked = d.Answers
+			checked = d.Decisions
 		}
 		if len(checked) != len(read.Input.Resume) {
 			t.Fatalf("the cluster checks %v, and a host reads %v", checked, read.Input.Resume)

@@ -21,26 +21,26 @@ type Decision struct {
 // [Wrap]. Apply stores the result, so the rules must not change.
 func DecisionsOf(started []byte) map[string]Decision {
 	decisions := make(map[string]Decision)
-	list := scan.Elements(scan.Member(scan.Member(bareOf(started), "input"), "resume"))
+	list := scan.Elements(scan.Field(scan.Field(bareOf(started), "input"), "resume"))
 	for v, ok := list.Next(); ok; v, ok = list.Next() {
-		decisions[textIn(v, "interruptId")] = Decision{AskedBy: askedByIn(scan.Member(v, "metadata")), Permits: permits(v)}
+		decisions[textIn(v, "interruptId")] = Decision{AskedBy: askedByIn(scan.Field(v, "metadata")), Permits: permits(v)}
 	}
 	return decisions
 }
 
 // askedByIn reads [AskedByKey]. If the value is no string, it returns its JSON, so that a mistake does not switch the check off.
 func askedByIn(metadata []byte) RunID {
-	if value := scan.Member(metadata, AskedByKey); !scan.IsString(value) && !scan.IsNull(value) {
+	if value := scan.Field(metadata, AskedByKey); !scan.IsString(value) && !scan.IsNull(value) {
 		return RunID(value)
 	}
 	return RunID(textIn(metadata, AskedByKey))
 }
 
 func permits(entry []byte) bool {
-	payload := scan.Member(entry, "payload")
+	payload := scan.Field(entry, "payload")
 	// A plain no is the payload false, or {"approved":false}. If parsers could read that field differently, a host might see
 	// a yes.
-	denies := string(payload) == "false" || string(scan.Member(payload, "approved")) == "false" && isUnambiguousField(payload, "approved")
+	denies := string(payload) == "false" || string(scan.Field(payload, "approved")) == "false" && isUnambiguousField(payload, "approved")
 	return InterruptStatus(textIn(entry, "status")) == InterruptResolved && !denies
 }
 

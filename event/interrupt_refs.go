@@ -15,17 +15,17 @@ const MaxInterrupts = 100
 // Dialogue lists the interrupts that an event raises or resumes. It contains only ids, so the state machine needs no JSON
 // to decide about them.
 type Dialogue struct {
-	// Asked lists the interrupts of a RUN_FINISHED with an interrupt outcome.
-	Asked []string
-	// Answers lists the decisions in RUN_STARTED's input.resume.
-	Answers []Answer
+	// Raised lists the interrupts of a RUN_FINISHED with an interrupt outcome.
+	Raised []string
+	// Decisions lists the decisions in RUN_STARTED's input.resume.
+	Decisions []DecisionRef
 	// Review is the version of the thread at which the proposing node has checked the decisions. Apply refuses them if that
 	// version is outdated. It is set from [LevelConversations] on.
 	Review Review
 }
 
-// Answer is one entry of input.resume: the decision on one interrupt.
-type Answer struct {
+// DecisionRef is one entry of input.resume: the decision on one interrupt.
+type DecisionRef struct {
 	InterruptID string
 	Cancelled   bool // status cancelled; otherwise resolved
 }
@@ -35,10 +35,10 @@ func (h *Header) raisedInterrupts(outcome gjson.Result) *Dialogue {
 	var d Dialogue
 	for i, v := range outcome.Get("interrupts").Array() {
 		if id, ok := h.interruptID(i, v.Get("id")); ok {
-			d.Asked = append(d.Asked, id)
+			d.Raised = append(d.Raised, id)
 		}
 	}
-	if len(d.Asked) == 0 {
+	if len(d.Raised) == 0 {
 		return nil
 	}
 	return &d
@@ -62,10 +62,10 @@ func (h *Header) resumeEntries(input gjson.Result) *Dialogue {
 			continue
 		}
 		if id, ok := h.interruptID(i, v.Get("interruptId")); ok {
-			d.Answers = append(d.Answers, Answer{id, status == string(InterruptCancelled)})
+			d.Decisions = append(d.Decisions, DecisionRef{id, status == string(InterruptCancelled)})
 		}
 	}
-	if len(d.Answers) == 0 {
+	if len(d.Decisions) == 0 {
 		return nil
 	}
 	return &d
@@ -89,12 +89,12 @@ func (h *Header) interruptID(i int, v gjson.Result) (string, bool) {
 
 // appendDialogue writes: count and ids of the raised interrupts; count and, per decision, id and cancelled (uint8).
 func appendDialogue(dst []byte, d *Dialogue) []byte {
-	dst = binary.AppendUvarint(dst, uint64(len(d.Asked)))
-	for _, id := range d.Asked {
+	dst = binary.AppendUvarint(dst, uint64(len(d.Raised)))
+	for _, id := range d.Raised {
 		dst = encoding.AppendBytes(dst, id)
 	}
-	dst = binary.AppendUvarint(dst, uint64(len(d.Answers)))
-	for _, a := range d.Answers {
+	dst = binary.AppendUvarint(dst, uint64(len(d.Decisions)))
+	for _, a := range d.Decisions {
 		dst = encoding.AppendFlag(encoding.AppendBytes(dst, a.InterruptID), a.Cancelled)
 	}
 	return dst
@@ -104,10 +104,10 @@ func appendDialogue(dst []byte, d *Dialogue) []byte {
 func (w *wireDecoder) dialogue() *Dialogue {
 	var d Dialogue
 	for range w.Count(1) {
-		d.Asked = append(d.Asked, w.Text())
+		d.Raised = append(d.Raised, w.Text())
 	}
 	for range w.Count(2) {
-		d.Answers = append(d.Answers, Answer{w.Text(), w.Byte() != 0})
+		d.Decisions = append(d.Decisions, DecisionRef{w.Text(), w.Byte() != 0})
 	}
 	return &d
 }

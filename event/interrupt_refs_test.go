@@ -10,10 +10,10 @@ import (
 func TestDialogueIsReadAndTravels(t *testing.T) {
 	t.Parallel()
 	for raw, want := range map[string]*Dialogue{
-		`{"type":"RUN_FINISHED","outcome":{"type":"interrupt","interrupts":[{"id":"a","reason":"r"},{"id":"b","reason":"r"}]}}`: {Asked: []string{"a", "b"}},
+		`{"type":"RUN_FINISHED","outcome":{"type":"interrupt","interrupts":[{"id":"a","reason":"r"},{"id":"b","reason":"r"}]}}`: {Raised: []string{"a", "b"}},
 		`{"type":"RUN_FINISHED","outcome":{"type":"success","interrupts":[{"id":"a"}]}}`:                                        nil,
 		`{"type":"RUN_STARTED","input":{"resume":[{"interruptId":"a","status":"resolved","payload":{"x":1}},` +
-			`{"interruptId":"b","status":"cancelled"}]}}`: {Answers: []Answer{{"a", false}, {"b", true}}},
+			`{"interruptId":"b","status":"cancelled"}]}}`: {Decisions: []DecisionRef{{"a", false}, {"b", true}}},
 		`{"type":"RUN_STARTED","input":{"messages":[]}}`:                                                      nil,
 		`{"type":"RUN_STARTED","input":{"resume":[]}}`:                                                        nil,
 		`{"type":"CUSTOM","name":"n","value":1,"input":{"resume":[{"interruptId":"a","status":"resolved"}]}}`: nil,

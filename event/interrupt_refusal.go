@@ -49,11 +49,11 @@ func (e *InterruptNotPending) Error() string {
 // Is matches any [InterruptNotPending].
 func (e *InterruptNotPending) Is(t error) bool { return sameCode(e, t) }
 
-// CodeForbidden is the code of [AnswerForbidden]. The gateway uses it for its own checks of credentials, too.
+// CodeForbidden is the code of [DecisionForbidden]. The gateway uses it for its own checks of credentials, too.
 const CodeForbidden = "forbidden"
 
-// AnswerForbidden: a decision on an interrupt needs the permission write, and its credential lacks it. See [NeedsKey].
-type AnswerForbidden struct {
+// DecisionForbidden: a decision on an interrupt needs the permission write, and its credential lacks it. See [NeedsKey].
+type DecisionForbidden struct {
 	InterruptID string `json:"interruptId,omitempty"`
 	Needs       Grant  `json:"needs"`
 	// Member is the name of a field of the request. It is set if only this field needs write.
@@ -61,15 +61,15 @@ type AnswerForbidden struct {
 }
 
 // Code is forbidden.
-func (*AnswerForbidden) Code() string { return CodeForbidden }
+func (*DecisionForbidden) Code() string { return CodeForbidden }
 
 // Error names the missing permission.
-func (e *AnswerForbidden) Error() string {
+func (e *DecisionForbidden) Error() string {
 	if e.Member != "" {
 		return "only a credential with write on the thread can give another " + e.Member + " to a run that resumes an interrupt or continues a call"
 	}
 	return "only a credential with write on the thread can resume this interrupt"
 }
 
-// Is matches any [AnswerForbidden].
-func (e *AnswerForbidden) Is(t error) bool { return sameCode(e, t) }
+// Is matches any [DecisionForbidden].
+func (e *DecisionForbidden) Is(t error) bool { return sameCode(e, t) }

@@ -69,7 +69,7 @@ type Dispatch struct {
 	StartAt Time
 	// Await is set while the run waits for its start time, or after a [ReleaseToWait].
 	Await Await
-	Place Place // the state of its concurrency slot
+	Slot  SlotState // the state of its concurrency slot
 	Turn  Turn
 	// TakenBy is the run whose inbox has taken the messages of this one.
 	TakenBy RunID
@@ -106,23 +106,23 @@ func (d *Dispatch) Limited() bool { return d != nil && d.Limit.Key != "" }
 // Deferred reports whether the run waits for its thread, or for what Await names. This covers more than deferred children.
 func (d *Dispatch) Deferred() bool { return d != nil && (d.Turn == TurnQueued || d.Await != Await{}) }
 
-// PlacedWith reports whether a run with that lease has a concurrency slot ("place"). Otherwise it must wait for one before it
+// HasSlotWith reports whether a run with that lease has a concurrency slot. Otherwise it must wait for one before it
 // gets a host. It has one if its lease is held, or has expired ("lapsed") and the run has kept its slot.
-func (d *Dispatch) PlacedWith(lease LeaseState) bool {
-	return lease == LeaseStateHeld || lease == LeaseStateLapsed && (d == nil || d.Place != PlaceLeft)
+func (d *Dispatch) HasSlotWith(lease LeaseState) bool {
+	return lease == LeaseStateHeld || lease == LeaseStateLapsed && (d == nil || d.Slot != SlotLeft)
 }
 
-// PlaceWith returns how a run counts in its limit, if its lease is held or has expired. With [PlaceTaken] it uses a slot, and
-// with [PlaceYielded] it does not. An expired lease keeps a slot for the next host, unless the run had none when the lease
-// expired ([PlaceLeft]).
-func (d *Dispatch) PlaceWith(lease LeaseState) Place {
+// SlotWith returns how a run counts in its limit, if its lease is held or has expired. With [SlotTaken] it uses a slot, and
+// with [SlotYielded] it does not. An expired lease keeps a slot for the next host, unless the run had none when the lease
+// expired ([SlotLeft]).
+func (d *Dispatch) SlotWith(lease LeaseState) SlotState {
 	switch {
-	case d.Place == PlaceLeft: // it has no slot, even if its host has come back and holds the lease again
-		return PlaceYielded
+	case d.Slot == SlotLeft: // it has no slot, even if its host has come back and holds the lease again
+		return SlotYielded
 	case lease != LeaseStateHeld:
-		return PlaceTaken
+		return SlotTaken
 	}
-	return d.Place
+	return d.Slot
 }
 
 // TimedOut reports whether the run must end as failed, with [CodeRunTimeout].

@@ -51,14 +51,14 @@ type Leftover struct {
 
 // RetryNoteOf returns the note in the RUN_STARTED of a retry. It is the zero value if there is none.
 func RetryNoteOf(started []byte) (note RetryNote) {
-	_ = json.Unmarshal(scan.Member(scan.Member(started, "metadata"), RetryKey), &note)
+	_ = json.Unmarshal(scan.Field(scan.Field(started, "metadata"), RetryKey), &note)
 	return note
 }
 
 // PassedBy returns [RetryNote.Passed] from the RUN_STARTED of a retry.
 func PassedBy(started []byte) (runs []RunID) {
-	note := scan.Member(scan.Member(started, "metadata"), RetryKey)
-	list := scan.Elements(scan.Member(note, "passed"))
+	note := scan.Field(scan.Field(started, "metadata"), RetryKey)
+	list := scan.Elements(scan.Field(note, "passed"))
 	for id, ok := list.Next(); ok && scan.IsString(id); id, ok = list.Next() {
 		withoutQuotes := id[1 : len(id)-1]
 		runs = append(runs, RunID(scan.Text(withoutQuotes)))

@@ -22,9 +22,9 @@ const (
 
 // The codes with which timeouts end runs and calls.
 const (
-	CodeRunTimeout      = "run_timeout"      // of a RUN_ERROR
-	CodeStepTimeout     = "step_timeout"     // of a [Call] whose child has timed out
-	CodeQuestionExpired = "question_expired" // of a [Call] whose child has got no decision in time
+	CodeRunTimeout       = "run_timeout"      // of a RUN_ERROR
+	CodeStepTimeout      = "step_timeout"     // of a [Call] whose child has timed out
+	CodeInterruptExpired = "question_expired" // of a [Call] whose child has got no decision in time
 )
 
 // CodeResultNotStored is the code in the record of a step whose function has returned, but whose result or events could not be

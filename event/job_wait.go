@@ -54,9 +54,9 @@ type ReleaseToWait struct {
 	Calls   []CallID
 }
 
-// SetPlace gives up the concurrency slot ("place") that a run with a host has in its [Limit]. If Yield is false, it takes the
+// SetSlot gives up the concurrency slot that a run with a host has in its [Limit]. If Yield is false, it takes the
 // slot back. If the run must wait for a slot, Result.Run has a Wait.
-type SetPlace struct {
+type SetSlot struct {
 	Run   RunID
 	Epoch Epoch
 	Yield bool
@@ -66,17 +66,17 @@ type SetPlace struct {
 func (*ReleaseToWait) Kind() Kind { return KindReleaseToWait }
 
 // Kind returns the command's number.
-func (SetPlace) Kind() Kind { return KindSetPlace }
+func (SetSlot) Kind() Kind { return KindSetSlot }
 
-// Place is the state of a run's concurrency slot: how a run with a host counts in its [Limit]. The numbers are stored.
-type Place uint8
+// SlotState is the state of a run's concurrency slot: how a run with a host counts in its [Limit]. The numbers are stored.
+type SlotState uint8
 
 // The states of a slot.
 const (
-	PlaceTaken   Place = 0
-	PlaceYielded Place = 1 // the run only waits for its children, and does not count
-	PlaceWanted  Place = 2 // the run gets the next free slot
-	PlaceLeft    Place = 3 // its lease has expired while it had no slot, so its next host must wait for one
+	SlotTaken   SlotState = 0
+	SlotYielded SlotState = 1 // the run only waits for its children, and does not count
+	SlotWanted  SlotState = 2 // the run gets the next free slot
+	SlotLeft    SlotState = 3 // its lease has expired while it had no slot, so its next host must wait for one
 )
 
 // WaitingEventName is the name of the CUSTOM event that [ReleaseToWait] appends. Its value is a [Wait].
@@ -137,7 +137,7 @@ type Call struct {
 	Error string          `json:"error,omitempty"`
 	// Unset tells the caller's host which fields of Value were not set: see [UnsetOfResult].
 	Unset json.RawMessage `json:"unset,omitempty"`
-	// Code is [CodeStepTimeout], [CodeQuestionExpired], or the code of the child's RUN_ERROR.
+	// Code is [CodeStepTimeout], [CodeInterruptExpired], or the code of the child's RUN_ERROR.
 	Code string `json:"code,omitempty"`
 	// Cause is the exception that has ended the child's agent: see [CauseOfFailure]. It comes from a step record, so only the
 	// caller's host gets it.
@@ -155,7 +155,7 @@ func CauseOfFailure(raw []byte) json.RawMessage {
 		return cause
 	}
 	var kept [][]byte
-	fields := scan.Members(failure)
+	fields := scan.Fields(failure)
 	for name, value, ok := fields.Next(); ok; name, value, ok = fields.Next() {
 		if text := string(scan.Text(name)); text != "stack" && text != "cause" {
 			kept = append(kept, slices.Concat([]byte(`"`), name, []byte(`":`), value))

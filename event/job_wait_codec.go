@@ -30,8 +30,8 @@ func decodeReleaseToWait(w *wireDecoder) Command {
 	return c
 }
 
-// encode writes: run; epoch uvarint; yield flag. SetPlace gives up (yields) a run's concurrency slot, or takes it again.
-func (c SetPlace) encode(dst []byte) []byte {
+// encode writes: run; epoch uvarint; yield flag. SetSlot gives up (yields) a run's concurrency slot, or takes it again.
+func (c SetSlot) encode(dst []byte) []byte {
 	w := encoding.Writer{B: dst}
 	w.Text(string(c.Run))
 	w.Uvarint(uint64(c.Epoch))
@@ -39,6 +39,6 @@ func (c SetPlace) encode(dst []byte) []byte {
 	return w.B
 }
 
-func decodeSetPlace(w *wireDecoder) Command {
-	return SetPlace{Run: RunID(w.Text()), Epoch: Epoch(w.Uvarint()), Yield: w.Flag()}
+func decodeSetSlot(w *wireDecoder) Command {
+	return SetSlot{Run: RunID(w.Text()), Epoch: Epoch(w.Uvarint()), Yield: w.Flag()}
 }

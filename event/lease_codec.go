@@ -56,12 +56,12 @@ func decodeReleaseLease(w *wireDecoder) Command {
 }
 
 // encode writes: run; epoch uvarint; tail uvarint.
-func (c LapseLease) encode(dst []byte) []byte {
+func (c ExpireLease) encode(dst []byte) []byte {
 	return appendNameAndEpoch(dst, c.Run, c.Epoch, uint64(c.Tail))
 }
 
-func decodeLapseLease(w *wireDecoder) Command {
-	return LapseLease{Run: RunID(w.Text()), Epoch: Epoch(w.Uvarint()), Tail: Offset(w.Uvarint())}
+func decodeExpireLease(w *wireDecoder) Command {
+	return ExpireLease{Run: RunID(w.Text()), Epoch: Epoch(w.Uvarint()), Tail: Offset(w.Uvarint())}
 }
 
 // encode writes: run; epoch uvarint; tail uvarint; most bytes uvarint.
@@ -119,12 +119,12 @@ func decodeReleaseLock(w *wireDecoder) Command {
 }
 
 // encode writes: name; epoch uvarint.
-func (c LapseLock) encode(dst []byte) []byte {
+func (c ExpireLock) encode(dst []byte) []byte {
 	return appendNameAndEpoch(dst, c.Name, c.Epoch)
 }
 
-func decodeLapseLock(w *wireDecoder) Command {
-	return LapseLock{Name: LockName(w.Text()), Epoch: Epoch(w.Uvarint())}
+func decodeExpireLock(w *wireDecoder) Command {
+	return ExpireLock{Name: LockName(w.Text()), Epoch: Epoch(w.Uvarint())}
 }
 
 // appendNameAndEpoch appends the id of a run or the name of a lock, an epoch, and further numbers as uvarints.

@@ -44,16 +44,16 @@ type ReleaseLease struct {
 // DefaultReleaseWindowMs is the minimum time that a released run waits for a new host.
 const DefaultReleaseWindowMs = 60_000
 
-// LapseLease is the lessor's verdict that a lease has expired. The run can still be taken over. Apply refuses a
+// ExpireLease is the lessor's verdict that a lease has expired. The run can still be taken over. Apply refuses a
 // verdict (StaleVerdict) if the run's epoch or tail has changed, so an append that came first wins.
-type LapseLease struct {
+type ExpireLease struct {
 	Run   RunID
 	Epoch Epoch
 	Tail  Offset
 }
 
 // ExpireRun is the lessor's verdict that the takeover window is over. In one entry, the cluster closes the run's open messages,
-// tool calls and the like, and ends the run with RUN_ERROR, code host_lost. Apply refuses it in the same cases as LapseLease,
+// tool calls and the like, and ends the run with RUN_ERROR, code host_lost. Apply refuses it in the same cases as ExpireLease,
 // and also if closing would write more than MaxBytes.
 type ExpireRun struct {
 	Run      RunID
@@ -99,8 +99,8 @@ type ReleaseLock struct {
 	Epoch Epoch
 }
 
-// LapseLock is the lessor's verdict that a lock's lease has expired.
-type LapseLock struct {
+// ExpireLock is the lessor's verdict that a lock's lease has expired.
+type ExpireLock struct {
 	Name  LockName
 	Epoch Epoch
 }
@@ -123,7 +123,7 @@ func (ReviveLease) Kind() Kind { return KindReviveLease }
 func (ReleaseLease) Kind() Kind { return KindReleaseLease }
 
 // Kind returns the command's number.
-func (LapseLease) Kind() Kind { return KindLapseLease }
+func (ExpireLease) Kind() Kind { return KindExpireLease }
 
 // Kind returns the command's number.
 func (ExpireRun) Kind() Kind { return KindExpireRun }
@@ -141,7 +141,7 @@ func (AcquireLock) Kind() Kind { return KindAcquireLock }
 func (ReleaseLock) Kind() Kind { return KindReleaseLock }
 
 // Kind returns the command's number.
-func (LapseLock) Kind() Kind { return KindLapseLock }
+func (ExpireLock) Kind() Kind { return KindExpireLock }
 
 // LeaseView is what the lessor must know about one run or lock.
 type LeaseView struct {

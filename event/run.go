@@ -35,9 +35,9 @@ const (
 	LeaseStateReleased LeaseState = "released"
 )
 
-// Placed reports whether a run with this lease uses a concurrency slot of its [Limit]. A run with an expired lease does,
+// HasSlot reports whether a run with this lease uses a concurrency slot of its [Limit]. A run with an expired lease does,
 // because its host may still work.
-func (s LeaseState) Placed() bool { return s == LeaseStateHeld || s == LeaseStateLapsed }
+func (s LeaseState) HasSlot() bool { return s == LeaseStateHeld || s == LeaseStateLapsed }
 
 // Lease is the right to write to a run, as readers see it.
 type Lease struct {

@@ -20,31 +20,31 @@ func (e Epoch) InCycle(cycle uint64) Epoch { return Epoch(cycle)*EpochsPerCycle 
 // unless [Retention.ForgetAfterMs] is over.
 type ForgetRun struct{ Run RunID }
 
-// ForgetPlaces is the leader's verdict that [Retention.ForgetAfterMs] is over for the oldest runs of a thread, which are deleted.
-// A thread numbers its runs in order, and a deleted run keeps its position ("place") there until this command removes it. With
+// ForgetPositions is the leader's verdict that [Retention.ForgetAfterMs] is over for the oldest runs of a thread, which are deleted.
+// A thread numbers its runs in order, and a deleted run keeps its position there until this command removes it. With
 // its last position, the thread is forgotten. Apply refuses the command (StaleVerdict) if no position can be removed.
-type ForgetPlaces struct {
+type ForgetPositions struct {
 	// Thread is the first half of the SHA-256 of the id. The cluster has nothing else of the id of an empty thread.
 	Thread [16]byte
 }
 
-// MaxForgottenPlaces is how many positions one [ForgetPlaces] checks. Apply uses it, so it must stay stable.
-const MaxForgottenPlaces = 16
+// MaxForgottenPositions is how many positions one [ForgetPositions] checks. Apply uses it, so it must stay stable.
+const MaxForgottenPositions = 16
 
 // Kind returns the command's number.
 func (ForgetRun) Kind() Kind { return KindForgetRun }
 
 // Kind returns the command's number.
-func (ForgetPlaces) Kind() Kind { return KindForgetPlaces }
+func (ForgetPositions) Kind() Kind { return KindForgetPositions }
 
 func (c ForgetRun) encode(dst []byte) []byte { return encoding.AppendBytes(dst, c.Run) }
 func decodeForgetRun(w *wireDecoder) Command { return ForgetRun{Run: RunID(w.Text())} }
 
 // encode writes: the thread's hash, 16 bytes.
-func (c ForgetPlaces) encode(dst []byte) []byte { return append(dst, c.Thread[:]...) }
+func (c ForgetPositions) encode(dst []byte) []byte { return append(dst, c.Thread[:]...) }
 
-func decodeForgetPlaces(w *wireDecoder) Command {
-	var c ForgetPlaces
+func decodeForgetPositions(w *wireDecoder) Command {
+	var c ForgetPositions
 	copy(c.Thread[:], w.Take(16))
 	return c
 }

@@ -63,7 +63,7 @@ func (l Labels) Match(metadata []byte) bool {
 // repeated, the last field counts.
 func LabelsIn(metadata []byte) map[string]string {
 	labels := make(map[string]string)
-	fields := scan.Members(bytes.TrimSpace(metadata))
+	fields := scan.Fields(bytes.TrimSpace(metadata))
 	for rawName, value, ok := fields.Next(); ok; rawName, value, ok = fields.Next() {
 		name := string(scan.Text(rawName))
 		delete(labels, name) // an earlier field with this name no longer counts, even if this one is no label

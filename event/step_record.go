@@ -26,7 +26,7 @@ func IsStepRecord(raw []byte) bool {
 		return false
 	}
 	var isRaw, fromSteps bool
-	fields := scan.Members(raw)
+	fields := scan.Fields(raw)
 	for name, value, ok := fields.Next(); ok; name, value, ok = fields.Next() {
 		switch string(scan.Text(name)) {
 		case "type":
@@ -50,7 +50,7 @@ func HideStepRecord(raw []byte) []byte {
 	// In a wrapped message, the event is in the field chunk. That field can be repeated, so each one is checked.
 	var visible []byte
 	done := 0
-	fields := scan.Members(raw)
+	fields := scan.Fields(raw)
 	for name, value, ok := fields.Next(); ok; name, value, ok = fields.Next() {
 		if string(scan.Text(name)) == "chunk" && IsStepRecord(value) {
 			at := scan.Offset(raw, value)
@@ -82,7 +82,7 @@ func recordField(raw []byte, name string) []byte {
 
 // lastField returns the value of the last field with that name, or nil.
 func lastField(object []byte, want string) (found []byte) {
-	fields := scan.Members(object)
+	fields := scan.Fields(object)
 	for name, value, ok := fields.Next(); ok; name, value, ok = fields.Next() {
 		if string(scan.Text(name)) == want {
 			found = value

@@ -68,7 +68,7 @@ type Step struct {
 	// Told is a key of [StepTree.Told]. It is set for a model call whose host stores instructions.
 	Told string `json:"told,omitempty"`
 	// Answer is the reply of a model call, if an adapter, the durable fetch or the durable transport has stored it.
-	Answer *ModelAnswer `json:"answer,omitempty"`
+	Answer *ModelReply `json:"answer,omitempty"`
 }
 
 // Told is what a model was told beside the conversation: instructions, tools and settings. Only writers of the run may read it.
@@ -78,13 +78,13 @@ type Told struct {
 	Settings     json.RawMessage `json:"settings,omitempty"` // an object, with the names of the library or the provider
 }
 
-// ModelAnswer is the beginning of a model's reply. A text that was cut ends with "…".
-type ModelAnswer struct {
+// ModelReply is the beginning of a model's reply. A text that was cut ends with "…".
+type ModelReply struct {
 	Text  string      `json:"text"`
 	Calls []ModelCall `json:"calls,omitempty"`
 }
 
-// ModelCall is the call of a tool in a [ModelAnswer].
+// ModelCall is the call of a tool in a [ModelReply].
 type ModelCall struct {
 	Name      string `json:"name"`
 	Arguments string `json:"arguments"`

@@ -34,7 +34,7 @@ func Wrap(dst []byte, seq uint64, event []byte) []byte {
 // raw must be valid JSON.
 func Unwrap(raw []byte) (seq uint64, event []byte, ok bool) {
 	var version, number []byte
-	fields := scan.Members(raw)
+	fields := scan.Fields(raw)
 	// seen counts the fields v, seq and chunk. A record has exactly three of them.
 	for seen := 0; ; seen++ {
 		name, value, more := fields.Next()

@@ -86,14 +86,14 @@ func decodeAckWake(w *wireDecoder) Command {
 }
 
 // encode writes: id; generation uvarint.
-func (c LapseWake) encode(dst []byte) []byte {
+func (c ExpireWake) encode(dst []byte) []byte {
 	dst = encoding.AppendBytes(dst, c.ID)
 	dst = binary.AppendUvarint(dst, c.Generation)
 	return dst
 }
 
-func decodeLapseWake(w *wireDecoder) Command {
-	return LapseWake{ID: SubscriptionID(w.Text()), Generation: w.Uvarint()}
+func decodeExpireWake(w *wireDecoder) Command {
+	return ExpireWake{ID: SubscriptionID(w.Text()), Generation: w.Uvarint()}
 }
 
 // encode writes: id; failing flag.

@@ -54,9 +54,9 @@ type Ack struct {
 	Offset Offset
 }
 
-// LapseWake is the leader's verdict that the lease of a woken consumer has expired. Apply checks this with the log's own
+// ExpireWake is the leader's verdict that the lease of a woken consumer has expired. Apply checks this with the log's own
 // clock.
-type LapseWake struct {
+type ExpireWake struct {
 	ID         SubscriptionID
 	Generation uint64
 }
@@ -88,7 +88,7 @@ func (ClaimWake) Kind() Kind { return KindClaimWake }
 func (*AckWake) Kind() Kind { return KindAckWake }
 
 // Kind returns the command's number.
-func (LapseWake) Kind() Kind { return KindLapseWake }
+func (ExpireWake) Kind() Kind { return KindExpireWake }
 
 // Kind returns the command's number.
 func (NoteWebhook) Kind() Kind { return KindNoteWebhook }

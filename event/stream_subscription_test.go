@@ -16,7 +16,7 @@ func genSubscriptionCommand(t *rapid.T) Command {
 	return rapid.SampledFrom([]Command{
 		&Subscribe{ID: "s", Config: subscriptionConfig(), Base: "http://h", Keys: SigningKeys{Seed: [32]byte{1}, Token: [32]byte{2}}, Key: IdempotencyKey{3}},
 		&Subscribe{ID: "s"}, Unsubscribe{"s"}, &LinkStreams{"s", []StreamName{"a"}, []StreamName{"b"}}, ClaimWake{"s", "w"},
-		&AckWake{ID: "s", Generation: g, WakeID: "w", Acks: []Ack{{"a", 3}}, Done: true}, LapseWake{"s", g}, NoteWebhook{"s", true},
+		&AckWake{ID: "s", Generation: g, WakeID: "w", Acks: []Ack{{"a", 3}}, Done: true}, ExpireWake{"s", g}, NoteWebhook{"s", true},
 	}).Draw(t, "subscription command")
 }
 
@@ -27,7 +27,7 @@ func goldenSubscriptionCommands() map[string]Command {
 		"link_streams": &LinkStreams{"s1", []StreamName{"a"}, []StreamName{"b"}},
 		"claim_wake":   ClaimWake{"s1", "worker-1"},
 		"ack_wake":     &AckWake{ID: "s1", Generation: 300, WakeID: "w_1", Acks: []Ack{{"a", 3}}, Done: true},
-		"lapse_wake":   LapseWake{"s1", 300},
+		"lapse_wake":   ExpireWake{"s1", 300},
 		"note_webhook": NoteWebhook{"s1", true},
 	}
 }

@@ -67,7 +67,7 @@ func deadlockOfALimit(t tb) []event.Command {
 		event.SetAgent{AgentPatch: event.AgentPatch{Concurrency: new(1)}},
 		event.CreateRun{Run: "keeper", Thread: "u", Started: begins, Limit: one, TakeoverMs: new(int64(1000))},
 		event.AcquireLease{Run: "keeper", Holder: "dead", LeaseMs: 1000},
-		event.LapseLease{Run: "keeper", Epoch: 1, Tail: 1},
+		event.ExpireLease{Run: "keeper", Epoch: 1, Tail: 1},
 		event.CreateRun{Run: "caller", Thread: "t", Started: begins},
 		event.AcquireLease{Run: "caller", Holder: "alive", LeaseMs: 1000},
 		event.CreateRun{Run: event.RunID(thread), Thread: thread, Started: begins, Caller: "caller", CallerEpoch: 1, Agent: "other", Limit: one},

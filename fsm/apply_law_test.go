@@ -28,7 +28,7 @@ func TestRefusedCommandChangesNothing(t *testing.T) {
 			commands := slices.Clone(c.entry.Commands)
 			for i, r := range c.results {
 				if r.Refusal != nil && !endsWhatIsOver(m, commands[i], r.Refusal) {
-					commands[i] = event.LapseLock{Name: "none"} // the others keep their positions
+					commands[i] = event.ExpireLock{Name: "none"} // the others keep their positions
 				}
 			}
 			for i, r := range m.doAt(c.entry.Time, commands...) {

@@ -111,7 +111,7 @@ func (w *dispatchWorld) disturb(t *rapid.T) {
 	end.Epoch = &r.Epoch
 	w.do(t, rapid.SampledFrom([]event.Command{
 		end, end, event.CancelRun{Run: r.RunID}, event.StartRun{Run: r.RunID}, event.ReleaseLease{Run: r.RunID, Epoch: r.Epoch},
-		event.LapseLease{Run: r.RunID, Epoch: r.Epoch, Tail: r.Tail}, event.ReviveLease{Run: r.RunID, Epoch: r.Epoch},
+		event.ExpireLease{Run: r.RunID, Epoch: r.Epoch, Tail: r.Tail}, event.ReviveLease{Run: r.RunID, Epoch: r.Epoch},
 		event.AcquireLease{Run: r.RunID, Holder: "by hand", LeaseMs: 1000, Agent: r.Agent, Steal: true},
 	}).Draw(t, "command"))
 }
@@ -148,7 +148,7 @@ func (w *dispatchWorld) wait(t *rapid.T) {
 			}
 		}
 	case "place":
-		c := event.SetPlace{Run: r.RunID, Epoch: r.Epoch, Yield: rapid.Bool().Draw(t, "yield")}
+		c := event.SetSlot{Run: r.RunID, Epoch: r.Epoch, Yield: rapid.Bool().Draw(t, "yield")}
 		switch got := w.do(t, c); {
 		case c.Yield:
 			w.yielded[r.RunID] = r.Epoch
@@ -197,7 +197,7 @@ func (w *dispatchWorld) check(t *rapid.T) {
 			t.Fatalf("%s waits for its thread, and no older run is open", r.RunID)
 		}
 		w.checkAsleep(t, r)
-		if seen[r.ThreadID] = true; r.Limit != nil && r.Lease != nil && r.Lease.State.Placed() && w.yielded[r.RunID] != r.Epoch {
+		if seen[r.ThreadID] = true; r.Limit != nil && r.Lease != nil && r.Lease.State.HasSlot() && w.yielded[r.RunID] != r.Epoch {
 			key := r.Limit.In(r.ThreadID)
 			placed[key], most[key] = placed[key]+1, map[string]int{"k": 2, "l": 1}[key.Key]
 		}
@@ -242,7 +242,7 @@ func TestReadyRunsAreTheSameEverywhere(t *testing.T) {
 // The caller has given its slot to another run. In whatever way it loses its host, the next one must wait for a slot.
 func TestYieldedSlotDoesNotComeBackWithANewHost(t *testing.T) {
 	t.Parallel()
-	lapse, rejoin := event.LapseLease{Run: "caller", Epoch: 1, Tail: 1}, event.SetPlace{Run: "caller", Epoch: 1}
+	lapse, rejoin := event.ExpireLease{Run: "caller", Epoch: 1, Tail: 1}, event.SetSlot{Run: "caller", Epoch: 1}
 	for name, commands := range map[string][]event.Command{
 		"its host lives":               {},
 		"its host dies":                {lapse},
@@ -254,7 +254,7 @@ func TestYieldedSlotDoesNotComeBackWithANewHost(t *testing.T) {
 		m.do(t, event.RaiseLevel{Level: event.LevelEndings})
 		for _, id := range []event.RunID{"caller", "other"} {
 			m.do(t, event.CreateRun{Run: id, Thread: "t", Started: ptr(ev(t, started)), Limit: event.Limit{Key: "k", Max: 1}},
-				event.AcquireLease{Run: id, Holder: "h", LeaseMs: 1000}, event.SetPlace{Run: id, Epoch: 1, Yield: id == "caller"})
+				event.AcquireLease{Run: id, Holder: "h", LeaseMs: 1000}, event.SetSlot{Run: id, Epoch: 1, Yield: id == "caller"})
 		}
 		results := m.do(t, append(commands, steal, event.ReleaseLease{Run: "other", Epoch: 1}, steal)...)[len(commands):]
 		if !errors.Is(results[0].Refusal, event.ErrNotReady) || results[2].Refusal != nil {
@@ -296,7 +296,7 @@ func TestRunsFromBeforeClaims(t *testing.T) {
 			event.AcquireLease{Run: "taken", Holder: "h", LeaseMs: 1000}, event.AcquireLease{Run: "own", Holder: "h", LeaseMs: 1000}, own)
 		m.flushNow(t)
 		for _, id := range []event.RunID{"taken", "held", "own"} {
-			m.do(t, event.LapseLease{Run: id, Epoch: 1, Tail: 1})
+			m.do(t, event.ExpireLease{Run: id, Epoch: 1, Tail: 1})
 		}
 		m.do(t, event.RaiseLevel{Level: event.LevelClaims})
 	}, func(m *machine, where string) {

@@ -120,7 +120,7 @@ func TestWhenAnIDIsForgotten(t *testing.T) {
 	s.must(forgetting(nil)) // earlier deletions count from here
 	s.pass(forgetHours - 1)
 	s.must(event.DeleteRun{Run: "r1"}, forgetting(nil))
-	for _, r := range s.try(event.ForgetRun{Run: "r0"}, event.ForgetRun{Run: "r2"}, event.ForgetRun{Run: "x"}, event.ForgetPlaces{Thread: stored.FingerprintOf("t")}, event.ForgetPlaces{}) {
+	for _, r := range s.try(event.ForgetRun{Run: "r0"}, event.ForgetRun{Run: "r2"}, event.ForgetRun{Run: "x"}, event.ForgetPositions{Thread: stored.FingerprintOf("t")}, event.ForgetPositions{}) {
 		if !errors.Is(r.Refusal, event.ErrStaleVerdict) {
 			t.Fatalf("a wrong verdict gets %v", r.Refusal)
 		}

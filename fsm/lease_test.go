@@ -98,17 +98,17 @@ func TestFencing(t *testing.T) {
 	if r := m.do(t, event.AcquireLease{Run: "r", Holder: "g", LeaseMs: 1500})[0]; !errors.Is(r.Refusal, event.ErrLeaseHeld) {
 		t.Fatalf("taken while held: %+v", r)
 	}
-	if r := m.do(t, event.LapseLease{Run: "r", Epoch: 1, Tail: 6})[0]; r.Refusal != nil || runState(t, m).Lease.State != event.LeaseStateLapsed {
+	if r := m.do(t, event.ExpireLease{Run: "r", Epoch: 1, Tail: 6})[0]; r.Refusal != nil || runState(t, m).Lease.State != event.LeaseStateLapsed {
 		t.Fatalf("%+v", r)
 	}
 	if r := appendAt(t, m, 1, custom(1)); r.Refusal != nil || runState(t, m).Lease.State != event.LeaseStateHeld {
 		t.Fatalf("the lapsed holder goes on: %+v", r)
 	}
-	m.do(t, event.LapseLease{Run: "r", Epoch: 1, Tail: 7})
+	m.do(t, event.ExpireLease{Run: "r", Epoch: 1, Tail: 7})
 	if r := m.do(t, event.ReviveLease{Run: "r", Epoch: 1})[0]; r.Refusal != nil || runState(t, m).Lease.State != event.LeaseStateHeld {
 		t.Fatalf("a late renewal: %+v", r)
 	}
-	m.do(t, event.LapseLease{Run: "r", Epoch: 1, Tail: 7})
+	m.do(t, event.ExpireLease{Run: "r", Epoch: 1, Tail: 7})
 	taken := m.do(t, event.AcquireLease{Run: "r", Holder: "g", LeaseMs: 1500})[0]
 	if taken.Refusal != nil || taken.Run.Epoch != 2 || taken.Run.Tail != 7 {
 		t.Fatalf("%+v", taken)
@@ -225,7 +225,7 @@ func TestLocks(t *testing.T) {
 	if r := take("l", "g", ""); r.LockEpoch != 3 {
 		t.Fatalf("an epoch was given twice: %+v", r)
 	}
-	if r := m.do(t, event.LapseLock{Name: "l", Epoch: 1})[0]; !errors.Is(r.Refusal, event.ErrStaleVerdict) {
+	if r := m.do(t, event.ExpireLock{Name: "l", Epoch: 1})[0]; !errors.Is(r.Refusal, event.ErrStaleVerdict) {
 		t.Fatalf("%+v", r)
 	}
 	if views, bad := m.Leases(); len(views) != 2 || len(bad) != 0 {

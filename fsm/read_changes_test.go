@@ -54,7 +54,7 @@ func TestChanges(t *testing.T) {
 		}
 		step([]string{"created r running e0  t0", "acquired r running e1 h t0"}, event.CreateRun{Run: "r", Thread: "t", Holder: "h", LeaseMs: 1500})
 		step(nil, leased(started, custom(1)))
-		step([]string{"lapsed r running e1 h t2"}, event.LapseLease{Run: "r", Epoch: 1, Tail: 2})
+		step([]string{"lapsed r running e1 h t2"}, event.ExpireLease{Run: "r", Epoch: 1, Tail: 2})
 		step(nil, leased(custom(2)), event.ReviveLease{Run: "r", Epoch: 1, LeaseMs: 2000})
 		step([]string{"released r running e1 h t3"}, event.ReleaseLease{Run: "r", Epoch: 1})
 		step(nil, event.ReleaseLease{Run: "r", Epoch: 1})

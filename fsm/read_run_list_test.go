@@ -34,7 +34,7 @@ func TestListings(t *testing.T) {
 			case "fail":
 				m.do(t, event.CancelRun{Run: id}, event.EnforceCancel{Run: id, Epoch: r.Epoch, Tail: r.Tail, MaxBytes: 1 << 20})
 			case "lapse":
-				m.do(t, event.LapseLease{Run: id, Epoch: r.Epoch, Tail: r.Tail})
+				m.do(t, event.ExpireLease{Run: id, Epoch: r.Epoch, Tail: r.Tail})
 			case "release":
 				m.do(t, event.ReleaseLease{Run: id, Epoch: r.Epoch})
 			case "flush":

@@ -166,12 +166,12 @@ func TestRunStreamWriters(t *testing.T) {
 	refused(t, write(nil, "b", false, started), event.ErrLeaseHeld)
 	refused(t, write(nil, "", true), event.ErrLeaseHeld)
 	accepted(t, write(nil, "a", false, started))
-	m.do(t, event.LapseLease{Run: "r", Epoch: 1, Tail: 1})
+	m.do(t, event.ExpireLease{Run: "r", Epoch: 1, Tail: 1})
 	accepted(t, write(nil, "a", false, custom(1))) // renews
 	if r := runState(t, m); r.Lease.State != event.LeaseStateHeld {
 		t.Fatalf("%+v", r.Lease)
 	}
-	m.do(t, event.LapseLease{Run: "r", Epoch: 1, Tail: 2})
+	m.do(t, event.ExpireLease{Run: "r", Epoch: 1, Tail: 2})
 	if r := accepted(t, open("b")); r.Created || r.Run.Epoch != 2 {
 		t.Fatalf("%+v", r.Run)
 	}

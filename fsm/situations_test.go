@@ -105,7 +105,7 @@ func situations(t tb) []situation {
 	return []situation{{
 		name:     "a user cancels a child's interrupt in a run of another agent",
 		commands: slices.Concat(reviewerAndDefaultAgentAsk, userCancels("p", "q")),
-		want:     new(event.AnswerForbidden).Code(), since: event.LevelCallAgent, before: "waits for host",
+		want:     new(event.DecisionForbidden).Code(), since: event.LevelCallAgent, before: "waits for host",
 	}, {
 		name:     "a user cancels another agent's interrupt in a run of the child's agent",
 		commands: slices.Concat(reviewerAndDefaultAgentAsk, userCancels("q", "p")),
@@ -319,7 +319,7 @@ func situations(t tb) []situation {
 	}, {
 		name: "a steal needs a place if the run has given up its own",
 		commands: slices.Concat(running, commands{
-			event.SetPlace{Run: "main", Epoch: 1, Yield: true}, event.CreateRun{Run: "other", Thread: "t", Started: begins, Limit: one}, acquire("other"),
+			event.SetSlot{Run: "main", Epoch: 1, Yield: true}, event.CreateRun{Run: "other", Thread: "t", Started: begins, Limit: one}, acquire("other"),
 			event.AcquireLease{Run: "main", Holder: "next", LeaseMs: 1000, Steal: true},
 		}),
 		want: event.CodeNotReady, since: event.LevelEndings, before: "running",
@@ -360,14 +360,14 @@ func situations(t tb) []situation {
 			event.CreateRun{Run: "other", Thread: thread, Started: begins, Agent: "other"}, batch(t, "other", failed),
 			event.CreateRun{Run: "retry", Thread: thread, Parent: "other", Retry: true, Started: begins, Sender: user},
 		}),
-		want: new(event.AnswerForbidden).Code(), since: event.LevelEndings, before: "waits for host",
+		want: new(event.DecisionForbidden).Code(), since: event.LevelEndings, before: "waits for host",
 	}, {
 		name: "a user cannot answer two agents at once through a stream",
 		commands: commands{
 			ask("asker", "q"), event.CreateRun{Run: "other", Thread: "t", Started: begins, Agent: "other"}, batch(t, "other", interruptedEnd("p")),
 			&event.OpenRunStream{Run: "answer", Sender: user, Messages: event.RunMessages{Events: []event.Event{ev(t, resumingStart("resolved", "q", "p"))}}},
 		},
-		want: new(event.AnswerForbidden).Code(), since: event.LevelEndings, before: "waits for host",
+		want: new(event.DecisionForbidden).Code(), since: event.LevelEndings, before: "waits for host",
 	}, {
 		name: "a cancel wakes a run that has too much to close at once",
 		commands: slices.Concat(running, commands{

@@ -63,7 +63,7 @@ func hashedSteps(t *testing.T) []event.Command {
 		event.PatchRun{Run: "r", Patch: []byte(`{"a":null,"b":2}`)},
 		event.ReleaseLease{Run: "r", Epoch: 1, TakeoverMs: ptr(int64(60_000))},
 		event.AcquireLease{Run: "r", Holder: "g", LeaseMs: 2000},
-		event.LapseLease{Run: "r", Epoch: 2, Tail: 3},
+		event.ExpireLease{Run: "r", Epoch: 2, Tail: 3},
 		event.ReviveLease{Run: "r", Epoch: 2, LeaseMs: 3000},
 		event.ExpireRun{Run: "r", Epoch: 2, Tail: 3, MaxBytes: 4096},
 		create("q"),
@@ -73,7 +73,7 @@ func hashedSteps(t *testing.T) []event.Command {
 		batch(t, "s", `{"type":"RUN_STARTED","threadId":"u"}`, interruptedEnd("i")),
 		event.DeleteThread{Thread: "u"},
 		event.AcquireLock{Name: "l", Holder: "h", LeaseMs: 1000},
-		event.LapseLock{Name: "l", Epoch: 1},
+		event.ExpireLock{Name: "l", Epoch: 1},
 		event.AcquireLock{Name: "l", Holder: "h", LeaseMs: 1000},
 		event.ReleaseLock{Name: "l", Epoch: 2},
 		&event.CreateStream{Name: "a", ContentType: "text/plain", TTLSeconds: &ttl, Messages: [][]byte{[]byte("one")}},
@@ -104,7 +104,7 @@ func hashedSteps(t *testing.T) []event.Command {
 	wakeID := fmt.Sprintf("w_%x_1", len(steps)) // the last step began this wake
 	add(event.ClaimWake{ID: "pull", Worker: "k"},
 		&event.AckWake{ID: "pull", Generation: 1, WakeID: wakeID, Acks: []event.Ack{{Stream: "a", Offset: 3}}},
-		event.LapseWake{ID: "pull", Generation: 1},
+		event.ExpireWake{ID: "pull", Generation: 1},
 		&event.Subscribe{ID: "web", Config: event.SubscriptionConfig{Type: event.SubscriptionWebhook, Pattern: "*", URL: "http://h", LeaseMs: 1000}},
 		event.NoteWebhook{ID: "web", Failing: true},
 		event.Refound{ClusterID: "d"},
@@ -136,9 +136,9 @@ func hashedSteps(t *testing.T) []event.Command {
 		event.CreateRun{Run: "w3", Thread: "w", Started: ptr(ev(t, started)), Enqueue: true, Limit: one},
 		event.CancelRun{Run: "w2"},
 		event.AcquireLease{Run: "w1", Holder: "h", LeaseMs: 1000, Agent: "a"},
-		event.LapseLease{Run: "w1", Epoch: 1, Tail: 1},
+		event.ExpireLease{Run: "w1", Epoch: 1, Tail: 1},
 		&event.ClaimRuns{Holder: "h", Agent: "a", LeaseMs: 1000, MaxTakeovers: 1, Key: event.IdempotencyKey{1}, Picks: []event.Pick{{Run: "w1", Epoch: 1, Company: 1}}},
-		event.LapseLease{Run: "w1", Epoch: 2, Tail: 1},
+		event.ExpireLease{Run: "w1", Epoch: 2, Tail: 1},
 		&event.ClaimRuns{Holder: "h", Agent: "a", LeaseMs: 1000, MaxTakeovers: 1, Key: event.IdempotencyKey{2}, Picks: []event.Pick{{Run: "w1", Epoch: 2, Company: 1}}},
 		event.CreateRun{Run: "w4", Thread: "w", Started: ptr(ev(t, started)), Interrupt: true})
 	child, takes := event.CallOf("k").Thread("c"), batch(t, "c1", string(event.TakeRecord(1)))
@@ -146,7 +146,7 @@ func hashedSteps(t *testing.T) []event.Command {
 	add(event.CreateRun{Run: "c1", Thread: "c", Started: ptr(ev(t, started)), Limit: event.Limit{Key: "c", Max: 1}},
 		event.AcquireLease{Run: "c1", Holder: "h", LeaseMs: 1000},
 		event.CreateRun{Run: event.RunID(child), Thread: child, Started: ptr(ev(t, started)), Caller: "c1", CallerEpoch: 1},
-		event.SetPlace{Run: "c1", Epoch: 1, Yield: true},
+		event.SetSlot{Run: "c1", Epoch: 1, Yield: true},
 		&event.ReleaseToWait{Run: "c1", Epoch: 1, Until: 1 << 40, Message: true, Calls: []event.CallID{event.CallOf("k")}},
 		event.CreateRun{Run: "c2", Thread: "c", Started: ptr(ev(t, started)), Enqueue: true},
 		event.AcquireLease{Run: "c1", Holder: "h", LeaseMs: 1000},
@@ -211,11 +211,11 @@ func hashedSteps(t *testing.T) []event.Command {
 		event.Refound{ClusterID: "restored"},
 		event.LeaderStart{Term: 2})
 	add(batch(t, "asker", started, `{"type":"RUN_FINISHED","outcome":{"type":"interrupt","interrupts":[{"id":"q","reason":"r"}]}}`),
-		event.CancelWithQuestions{Run: "asker"})
+		event.CancelWithInterrupts{Run: "asker"})
 	add(&event.PutSchedule{ID: "s", Plan: event.SchedulePlan{Cron: "@daily", RetainMs: ptr(int64(5))}},
 		event.SetRetention{Retention: event.Retention{ForgetAfterMs: ptr(int64(1))}},
 		event.ForgetRun{Run: "g"},
-		event.ForgetPlaces{Thread: stored.FingerprintOf("g")},
+		event.ForgetPositions{Thread: stored.FingerprintOf("g")},
 		event.CreateRun{Run: "g", Thread: "g", Holder: "h", LeaseMs: 1000})
 	add(event.RaiseLevel{Level: event.LevelLifetimes},
 		&event.Conditional{If: event.Condition{Run: "new", Unless: &event.Exclusion{}}, Command: event.CreateRun{Run: "new", Thread: "new"}})

@@ -98,7 +98,7 @@ func TestWakeLapses(t *testing.T) {
 		t.Fatalf("%+v", w)
 	}
 	for i, now := range []event.Time{5999, 6000} {
-		r := m.Apply(lawEntry(uint64(5+i), now, event.LapseWake{ID: "u", Generation: 1})).([]event.Result)[0]
+		r := m.Apply(lawEntry(uint64(5+i), now, event.ExpireWake{ID: "u", Generation: 1})).([]event.Result)[0]
 		if stale := errors.Is(r.Refusal, event.ErrStaleVerdict); stale != (now < 6000) {
 			t.Fatalf("at %d: %+v", now, r)
 		}

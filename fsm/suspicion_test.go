@@ -51,7 +51,7 @@ func TestProgressClearsSuspicion(t *testing.T) {
 					a.Epoch = &got[0].Epoch
 					m.doAt(noon+event.Time(hosts+1)*c.apart, a)
 				}
-				m.do(t, event.LapseLease{Run: "r", Epoch: got[0].Epoch, Tail: got[0].Tail + event.Offset(len(c.events))})
+				m.do(t, event.ExpireLease{Run: "r", Epoch: got[0].Epoch, Tail: got[0].Tail + event.Offset(len(c.events))})
 			}
 			run, err := m.Run(t.Context(), "r")
 			if stopped := run.Error != nil && run.Error.Code == event.CodeTooManyTakeovers; err != nil || hosts != want || stopped != (want < survives) {
@@ -70,7 +70,7 @@ func TestSuspicionIsStored(t *testing.T) {
 	everywhere(t, func(m *machine) {
 		m.doAt(noon, event.RaiseLevel{Level: event.LevelEndings})
 		m.do(t, event.CreateRun{Run: "r", Thread: "t", Started: ptr(ev(t, started))}, event.AcquireLease{Run: "r", Holder: "h", LeaseMs: 1000},
-			event.LapseLease{Run: "r", Epoch: 1, Tail: 1}, &event.ClaimRuns{Holder: "g", LeaseMs: 1000, Picks: []event.Pick{{Run: "r", Epoch: 1}}})
+			event.ExpireLease{Run: "r", Epoch: 1, Tail: 1}, &event.ClaimRuns{Holder: "g", LeaseMs: 1000, Picks: []event.Pick{{Run: "r", Epoch: 1}}})
 		cutOff := batch(t, "r", `{"type":"RAW","source":"runlog.record","event":{"step":"a","interrupted":true}}`)
 		cutOff.Epoch = ptr(event.Epoch(2))
 		m.do(t, cutOff)

@@ -2,7 +2,7 @@ package lease
 
 import (
 	"github.com/runlog/runlog/event"
-	"github.com/runlog/runlog/event/places"
+	"github.com/runlog/runlog/event/slots"
 )
 
 // This file applies the settings of agents to the runs that wait for a host.
@@ -15,7 +15,7 @@ import (
 // [readyRuns].
 type agents struct {
 	settings *event.Agents
-	slots    places.Count
+	slots    slots.Count
 
 	pauseOfAll       windowPause                      // lasts while all agents are paused
 	pauseOfUnoffered windowPause                      // for the runs that no claim can get. It follows the settings of the unnamed agent, ""
@@ -23,7 +23,7 @@ type agents struct {
 }
 
 // gate decides with the present settings which runs can get a slot.
-func (a *agents) gate() *places.Gate { return a.slots.Gate(a.settings) }
+func (a *agents) gate() *slots.Gate { return a.slots.Gate(a.settings) }
 
 // Agents returns the settings of agents that the Lessor follows, or nil.
 func (l *Lessor) Agents() *event.Agents { return l.readyRuns.settings }
@@ -70,14 +70,14 @@ func (a *agents) pauseOf(it *leaseItem) *windowPause {
 }
 
 // count records for the slots of a run's agent that the run is now absent, ready, or on a host.
-func (rr *readyRuns) count(o *offer, state places.State) {
+func (rr *readyRuns) count(o *offer, state slots.State) {
 	rr.slots.Move(o.run(), o.counted, state)
 	o.counted = state
 }
 
 // recount is count with its consequences: the run's tenant moves in the order of claims, and the agent may have got or lost a free
 // slot. Unlike count, it must not be called during a search, because it changes the trees.
-func (rr *readyRuns) recount(o *offer, state places.State) {
+func (rr *readyRuns) recount(o *offer, state slots.State) {
 	rr.count(o, state)
 	rr.rerank(o.agent(), event.Tenant(o.name))
 	if rr.settings.Of(o.agent()).Concurrency > 0 {

@@ -2,7 +2,7 @@ package lease
 
 import (
 	"github.com/runlog/runlog/event"
-	"github.com/runlog/runlog/event/places"
+	"github.com/runlog/runlog/event/slots"
 )
 
 // A claim is a host's request for runs. This file makes an offer for each run that claims can get, now or after its present host.
@@ -20,11 +20,11 @@ type offer struct {
 	since    event.Time      // the time of the run's last change
 	lease    *leaseOwner     // while its lease is held or has expired
 
-	enqueued bool         // it is in a tree
-	company  int32        // noDeath while its host is not known to have died. companyUnknown if the number is not known
-	promised *Waiter      // the claim for which it was picked, until that claim is applied
-	counted  places.State // how it counts in the slots of its agent
-	givenUp  bool         // its host has released it with a takeover window of 0, which asks the cluster to end it
+	enqueued bool        // it is in a tree
+	company  int32       // noDeath while its host is not known to have died. companyUnknown if the number is not known
+	promised *Waiter     // the claim for which it was picked, until that claim is applied
+	counted  slots.State // how it counts in the slots of its agent
+	givenUp  bool        // its host has released it with a takeover window of 0, which asks the cluster to end it
 }
 
 // leaseOwner says who has a run, or has had it last.
@@ -37,7 +37,7 @@ func (o *offer) agent() event.AgentName { return o.dispatch.OrZero().Agent }
 
 func (o *offer) thread() event.ThreadID { return event.ThreadID(o.name) }
 
-func (o *offer) run() places.Run { return places.RunOf(o.thread(), o.dispatch, o.item.state) }
+func (o *offer) run() slots.Run { return slots.RunOf(o.thread(), o.dispatch, o.item.state) }
 
 // claimable reports whether the run is ready, provided that its limit and its agent have a free slot.
 // Deferred says that the run waits for its turn in its thread, or for a time, a message or a call.
@@ -102,7 +102,7 @@ func (l *Lessor) offer(it *leaseItem, v *event.LeaseView, company int32) {
 	// A node covers the threads from name to last. That of an offer has only one thread.
 	o.node = node{name: string(v.Offer.Thread), last: string(v.Offer.Thread), rank: o.rankAt(v.Offer.Order), of: o}
 	o.givenUp = it.state == event.LeaseStateReleased && it.windowMs != nil && *it.windowMs == 0
-	if v.State.Placed() { // the lease is held or has expired
+	if v.State.HasSlot() { // the lease is held or has expired
 		o.lease = &leaseOwner{v.Holder, v.Offer.Key}
 	}
 	it.offer = o

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/event"
-	"github.com/runlog/runlog/event/places"
+	"github.com/runlog/runlog/event/slots"
 )
 
 // A host asks for work with a claim, and the leader picks ready runs for it. This file keeps the waiting claims, and makes
@@ -278,7 +278,7 @@ func (cs *Claims) assignFrom(agent event.AgentName, first *list.Element, allowSa
 	// The trees of ready runs must not change during a search. The searches are over now, so the picked runs can leave them.
 	for _, sc := range served {
 		for o := range sc.promised {
-			cs.readyRuns.dequeue(o, places.OnHost)
+			cs.readyRuns.dequeue(o, slots.OnHost)
 		}
 		sc.until, cs.withPicks[sc.Waiter] = cs.windowPauses.now()+promiseTime, struct{}{}
 		cs.stopWaiting(sc.Waiter)
@@ -301,7 +301,7 @@ func (cs *Claims) pickNext(sc searchingClaim) bool {
 	// Count the run at once, so that the next pick sees it: for its host, in its agent's slots, as the turn of its tenant
 	// (o.name is the run's thread), and in the slots of its limit.
 	cs.readyRuns.holders.add(sc.host, o, o.suspicion())
-	cs.readyRuns.count(o, places.OnHost)
+	cs.readyRuns.count(o, slots.OnHost)
 	cs.readyRuns.turns.of(o.agent()).serve(event.Tenant(o.name))
 	if o.needsSlot() {
 		cs.readyRuns.limitOf(o).usedSlots++ // not addUsedSlots, because the trees must not change before the search is over

@@ -68,7 +68,7 @@ func (s *stage) pass(d time.Duration) {
 		s.Advance(100*time.Millisecond, true)
 		for _, verdict := range s.Due(1 << 20) {
 			switch c := verdict.(type) {
-			case event.LapseLease:
+			case event.ExpireLease:
 				s.change(c.Run, lapsed)
 			case event.ExpireRun:
 				s.lost = append(s.lost, c.Run)

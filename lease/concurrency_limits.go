@@ -31,15 +31,15 @@ func (c *cohort) full() bool { return c.limit.usedSlots >= c.max }
 func (o *offer) limitKey() event.LimitKey { return o.dispatch.Limit.In(o.thread()) }
 
 // needsSlot reports whether the run must get a slot in a limit before it gets a host. It need not if its lease is held, or has
-// expired while the run had a slot. Package event says "place" for a slot.
+// expired while the run had a slot.
 func (o *offer) needsSlot() bool {
-	return o.dispatch.Limited() && !o.dispatch.PlacedWith(o.item.state)
+	return o.dispatch.Limited() && !o.dispatch.HasSlotWith(o.item.state)
 }
 
 // hasSlot reports whether the run counts in a limit. A run with a lease does not count while it has yielded its slot, for example
 // because it only waits for its children.
 func (o *offer) hasSlot() bool {
-	return o.dispatch.Limited() && !o.needsSlot() && o.dispatch.PlaceWith(o.item.state) != event.PlaceYielded
+	return o.dispatch.Limited() && !o.needsSlot() && o.dispatch.SlotWith(o.item.state) != event.SlotYielded
 }
 
 // joinCohort adds a ready run that needs a slot to its cohort.

@@ -13,10 +13,10 @@ import (
 	"github.com/runlog/runlog/internal/test/tier"
 )
 
-func (s *stage) setSlot(id event.RunID, slot event.Place) {
+func (s *stage) setSlot(id event.RunID, slot event.SlotState) {
 	s.change(id, func(v *event.LeaseView) {
 		d := *v.Offer.Dispatch
-		d.Place = slot
+		d.Slot = slot
 		v.Offer.Dispatch = &d
 	})
 }
@@ -58,29 +58,29 @@ func (c *callers) awaitsChild(id event.RunID) bool {
 }
 
 // nextSlot returns the slot that the host of a run gets if it asks now.
-func (c *callers) nextSlot(id event.RunID) event.Place {
+func (c *callers) nextSlot(id event.RunID) event.SlotState {
 	d := c.runs[id].Offer.Dispatch
 	taken := c.where(func(other event.RunID) bool {
 		v := c.runs[other]
-		return v.State.Placed() && v.Offer.Dispatch.Limit.Key == d.Limit.Key && v.Offer.Dispatch.Place == event.PlaceTaken
+		return v.State.HasSlot() && v.Offer.Dispatch.Limit.Key == d.Limit.Key && v.Offer.Dispatch.Slot == event.SlotTaken
 	})
 	switch {
 	case d.Limited() && c.awaitsChild(id):
-		return event.PlaceYielded
-	case d.Place != event.PlaceTaken && len(taken) >= d.Limit.Max:
-		return event.PlaceWanted
+		return event.SlotYielded
+	case d.Slot != event.SlotTaken && len(taken) >= d.Limit.Max:
+		return event.SlotWanted
 	}
-	return event.PlaceTaken
+	return event.SlotTaken
 }
 
 func (c *callers) canGoOn(id event.RunID) bool {
-	slot := c.runs[id].Offer.Dispatch.Place
-	return c.hasHost(id) && (slot != c.nextSlot(id) || slot == event.PlaceTaken && !c.awaitsChild(id))
+	slot := c.runs[id].Offer.Dispatch.Slot
+	return c.hasHost(id) && (slot != c.nextSlot(id) || slot == event.SlotTaken && !c.awaitsChild(id))
 }
 
 func (c *callers) goOn(id event.RunID) {
 	switch slot := c.nextSlot(id); {
-	case slot != c.runs[id].Offer.Dispatch.Place:
+	case slot != c.runs[id].Offer.Dispatch.Slot:
 		c.setSlot(id, slot)
 	case c.open[id] || len(c.runs) > 30:
 		c.end(id)
@@ -106,14 +106,14 @@ func (c *callers) claim() {
 			if len(got) == 0 {
 				break
 			}
-			c.setSlot(got[0], event.PlaceTaken)
+			c.setSlot(got[0], event.SlotTaken)
 		}
 	}
 }
 
 func (c *callers) killHost(id event.RunID) {
-	if c.change(id, lapsed); c.runs[id].Offer.Dispatch.Place != event.PlaceTaken {
-		c.setSlot(id, event.PlaceLeft)
+	if c.change(id, lapsed); c.runs[id].Offer.Dispatch.Slot != event.SlotTaken {
+		c.setSlot(id, event.SlotLeft)
 	}
 }
 
@@ -172,12 +172,12 @@ func TestRunThatKeepsAWantedLimitGetsAHost(t *testing.T) {
 	limit := event.Limit{Key: "k", Max: 1}
 	for name, wait := range map[string]func(*stage){
 		"for a child of another agent": func(s *stage) { s.call("caller", "2", event.Dispatch{Agent: "other", Limit: limit}) },
-		"for its own place":            func(s *stage) { s.setSlot("caller", event.PlaceWanted) },
+		"for its own place":            func(s *stage) { s.setSlot("caller", event.SlotWanted) },
 	} {
 		s := newStage()
 		s.offer("caller", &event.Dispatch{Limit: limit})
 		s.take(s.enter("alive", "", 1))
-		s.setSlot("caller", event.PlaceYielded)
+		s.setSlot("caller", event.SlotYielded)
 		s.offer("unwanted", &event.Dispatch{Limit: event.Limit{Key: "another", Max: 1}})
 		s.offer("keeper", &event.Dispatch{Limit: limit})
 		for _, id := range s.take(s.enter("dead", "", 2)) {

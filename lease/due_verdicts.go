@@ -13,8 +13,8 @@ import (
 // l.deadlines is a heap of these items. An item's key is the time of its next verdict on l.now, the Lessor's own clock of
 // "counted" time. l.undecided counts the verdicts without a result, so that [Lessor.Idle] is false until they have one.
 
-// Due returns at most limit verdicts that are due now, earliest first: [event.LapseLease], [event.ExpireRun],
-// [event.EnforceCancel] and [event.LapseLock], and then [event.FailGivenBack]. The caller must set the field MaxBytes in those
+// Due returns at most limit verdicts that are due now, earliest first: [event.ExpireLease], [event.ExpireRun],
+// [event.EnforceCancel] and [event.ExpireLock], and then [event.FailGivenBack]. The caller must set the field MaxBytes in those
 // that have it. A verdict is not returned again before Answered is called for it.
 func (l *Lessor) Due(limit int) []event.Command { return l.due(limit, l.now) }
 
@@ -40,7 +40,7 @@ func (l *Lessor) due(limit int, now time.Duration) []event.Command {
 			// A held run with a takeover window of 0 normally ends as soon as its lease expires. But if its window would be
 			// paused, for example because a host for it is alive, only the lease expires, and the run can be taken over.
 			if verdict == event.KindExpireRun && it.state == event.LeaseStateHeld && l.wouldPause(it) {
-				verdict = event.KindLapseLease
+				verdict = event.KindExpireLease
 			}
 			heap.Pop(&l.deadlines)
 			it.pending = true
@@ -58,7 +58,7 @@ func (l *Lessor) putOff(it *leaseItem, verdict event.Kind) bool {
 	switch verdict {
 	case event.KindExpireRun: // the takeover window can be paused
 		return l.postpone(it)
-	case event.KindLapseLease: // runs that are more likely to have crashed the same host go first
+	case event.KindExpireLease: // runs that are more likely to have crashed the same host go first
 		return l.readyRuns.holders.deferExpiry(it)
 	}
 	return false

@@ -49,7 +49,7 @@ type step struct {
 }
 
 var (
-	lapse   = event.LapseLease{Run: "r", Epoch: 1, Tail: 4}
+	lapse   = event.ExpireLease{Run: "r", Epoch: 1, Tail: 4}
 	expire  = event.ExpireRun{Run: "r", Epoch: 1, Tail: 4}
 	enforce = event.EnforceCancel{Run: "r", Epoch: 1, Tail: 4}
 )
@@ -94,11 +94,11 @@ func TestVerdicts(t *testing.T) {
 		"a cancel seen again is not a new one":   {sees(with(r, cancelled)), pass(2 * second), sees(with(r, cancelled)), pass(second, enforce)},
 		"cancelled and lapsed":                   {sees(with(r, func(v *event.LeaseView) { cancelled(v); v.CancelWithinMs = 60_000 })), pass(10*second, enforce)},
 		"cancelled and nobody holds the lease":   {sees(with(with(r, windowOf(window(9000))), lapsed)), sees(with(with(with(r, windowOf(window(9000))), lapsed), cancelled), enforce)},
-		"a lapsed holder revives by an append":   {sees(with(with(r, windowOf(window(5000))), lapsed)), pass(4 * second), sees(with(with(r, windowOf(window(5000))), appended)), pass(10*second, event.LapseLease{Run: "r", Epoch: 1, Tail: 5})},
+		"a lapsed holder revives by an append":   {sees(with(with(r, windowOf(window(5000))), lapsed)), pass(4 * second), sees(with(with(r, windowOf(window(5000))), appended)), pass(10*second, event.ExpireLease{Run: "r", Epoch: 1, Tail: 5})},
 		"a lapsed holder's renewal holds an end": {sees(with(with(r, windowOf(window(5000))), lapsed)), pass(4 * second), {renew: 10_000}, pass(10*second - 1), pass(1, expire)},
-		"a lock lapses":                          {sees(lock), pass(5*second - 1), pass(1, event.LapseLock{Name: "r", Epoch: 1})},
+		"a lock lapses":                          {sees(lock), pass(5*second - 1), pass(1, event.ExpireLock{Name: "r", Epoch: 1})},
 		"a free lock is forgotten":               {sees(lock), sees(event.LeaseView{Run: "r", Lock: true, Ended: true}), pass(time.Hour)},
-		"a lock and a run of one name":           {sees(lock), sees(r), pass(5*second, event.LapseLock{Name: "r", Epoch: 1}), pass(5*second, expire)},
+		"a lock and a run of one name":           {sees(lock), sees(r), pass(5*second, event.ExpireLock{Name: "r", Epoch: 1}), pass(5*second, expire)},
 		"a stale verdict, after an append": {
 			sees(r), pass(10*second, expire), {changed: views(with(r, appended)), finished: expire}, pass(10*second - 1),
 			pass(1, event.ExpireRun{Run: "r", Epoch: 1, Tail: 5}),

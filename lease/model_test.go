@@ -68,7 +68,7 @@ func (m *model) due() []event.Command {
 				due = append(due, event.EnforceCancel{Run: id, Epoch: v.Epoch, Tail: v.Tail})
 			}
 		case isHeld && r.leaseLeft <= 0 && (window == nil || *window > 0):
-			due = append(due, event.LapseLease{Run: id, Epoch: v.Epoch, Tail: v.Tail})
+			due = append(due, event.ExpireLease{Run: id, Epoch: v.Epoch, Tail: v.Tail})
 		case isHeld && r.leaseLeft <= 0, !isHeld && window != nil && r.windowLeft <= 0:
 			due = append(due, event.ExpireRun{Run: id, Epoch: v.Epoch, Tail: v.Tail})
 		}
@@ -139,7 +139,7 @@ func (m *model) applyVerdict(t *rapid.T) {
 	verdict, lost := r.pending, rapid.Bool().Draw(t, "lost")
 	valid := false
 	switch c := verdict.(type) {
-	case event.LapseLease:
+	case event.ExpireLease:
 		if valid = !lost && c.Epoch == r.view.Epoch && c.Tail == r.view.Tail && r.view.State == event.LeaseStateHeld; valid {
 			r.view.State = event.LeaseStateLapsed
 			m.apply(r, true, false)
@@ -149,7 +149,7 @@ func (m *model) applyVerdict(t *rapid.T) {
 	case event.EnforceCancel:
 		valid = !lost && c.Epoch == r.view.Epoch && c.Tail == r.view.Tail && r.view.CancelRequested
 	}
-	if _, lapse := verdict.(event.LapseLease); valid && !lapse {
+	if _, lapse := verdict.(event.ExpireLease); valid && !lapse {
 		r.view.Ended = true
 		m.l.Changed([]event.LeaseView{r.view})
 		delete(m.runs, r.view.Run)

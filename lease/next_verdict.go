@@ -22,7 +22,7 @@ func (it *leaseItem) nextVerdict() (verdict event.Kind, at time.Duration, ok boo
 	case it.sleeps():
 		return event.KindStartRun, ms(int64(it.offer.dispatch.Await.Until)), it.offer.dispatch.Await.Until != 0
 	case it.lock:
-		return event.KindLapseLock, it.leaseEnd, held
+		return event.KindExpireLock, it.leaseEnd, held
 	case it.cancelRequested && held:
 		return event.KindEnforceCancel, min(it.leaseEnd, it.cancelEnd), true
 	case it.cancelRequested: // no holder can end the run, so the verdict is due at once (time 0)
@@ -31,7 +31,7 @@ func (it *leaseItem) nextVerdict() (verdict event.Kind, at time.Duration, ok boo
 	case held && it.windowMs != nil && *it.windowMs == 0:
 		return event.KindExpireRun, it.leaseEnd, true
 	case held:
-		return event.KindLapseLease, it.leaseEnd, true
+		return event.KindExpireLease, it.leaseEnd, true
 	// Without a window, the run waits for a host for ever.
 	case it.windowMs == nil:
 		return 0, 0, false
@@ -43,10 +43,10 @@ func (it *leaseItem) nextVerdict() (verdict event.Kind, at time.Duration, ok boo
 // [Lessor.dueGivenBack]: it fails a run that hosts have given back, when no other host is left.
 func (it *leaseItem) command(verdict event.Kind) event.Command {
 	switch verdict {
-	case event.KindLapseLock:
-		return event.LapseLock{Name: event.LockName(it.id), Epoch: it.epoch}
-	case event.KindLapseLease:
-		return event.LapseLease{Run: it.id, Epoch: it.epoch, Tail: it.tail}
+	case event.KindExpireLock:
+		return event.ExpireLock{Name: event.LockName(it.id), Epoch: it.epoch}
+	case event.KindExpireLease:
+		return event.ExpireLease{Run: it.id, Epoch: it.epoch, Tail: it.tail}
 	case event.KindEnforceCancel:
 		return event.EnforceCancel{Run: it.id, Epoch: it.epoch, Tail: it.tail}
 	case event.KindExpireRun:
@@ -62,9 +62,9 @@ func (it *leaseItem) command(verdict event.Kind) event.Command {
 // nameOf returns the run or lock of a verdict.
 func nameOf(verdict event.Command) name {
 	switch c := verdict.(type) {
-	case event.LapseLock:
+	case event.ExpireLock:
 		return name{id: event.RunID(c.Name), lock: true}
-	case event.LapseLease:
+	case event.ExpireLease:
 		return name{id: c.Run}
 	case event.EnforceCancel:
 		return name{id: c.Run}

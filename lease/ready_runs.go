@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/runlog/runlog/event"
-	"github.com/runlog/runlog/event/places"
+	"github.com/runlog/runlog/event/slots"
 )
 
 // A run is ready if a claim, which is a host's request for runs, can get it. This file enters each [offer] into the leader's
@@ -60,7 +60,7 @@ func (rr *readyRuns) add(o *offer) {
 	}
 	if o.item.state == event.LeaseStateHeld {
 		rr.holders.add(o.host(), o, o.suspicionOnHost())
-		rr.recount(o, places.OnHost)
+		rr.recount(o, slots.OnHost)
 	}
 	if o.claimable() {
 		rr.enqueue(o)
@@ -69,7 +69,7 @@ func (rr *readyRuns) add(o *offer) {
 
 // remove undoes add. Call it before the item changes.
 func (rr *readyRuns) remove(o *offer) {
-	rr.dequeue(o, places.Absent)
+	rr.dequeue(o, slots.Absent)
 	if o.item.state == event.LeaseStateHeld {
 		rr.leaveHolder(o.host(), o)
 	}
@@ -105,7 +105,7 @@ func (rr *readyRuns) enqueue(o *offer) {
 	o.enqueued = true
 	rr.turns.of(o.agent()).count(event.Tenant(o.name), +1)
 	rr.suspects.add(o)
-	rr.recount(o, places.Ready)
+	rr.recount(o, slots.Ready)
 	if o.needsSlot() { // it waits together with the other runs that need a slot in its limit
 		rr.joinCohort(o)
 		return
@@ -117,7 +117,7 @@ func (rr *readyRuns) enqueue(o *offer) {
 }
 
 // dequeue takes a run out of its tree. From now on, the run counts with that state in the slots of its agent.
-func (rr *readyRuns) dequeue(o *offer, state places.State) {
+func (rr *readyRuns) dequeue(o *offer, state slots.State) {
 	rr.recount(o, state)
 	if !o.enqueued {
 		return

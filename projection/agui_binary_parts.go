@@ -19,16 +19,16 @@ type binaryPartUpgrader struct {
 // parts, and for a part with neither data nor a URL, isBinary is false.
 func (a *binaryPartUpgrader) upgrade(part []byte) (upgraded []byte, isBinary bool) {
 	// scan.Member returns a field's raw JSON, and keyBytes the decoded text of a JSON string.
-	if string(keyBytes(scan.Member(part, "type"))) != "binary" {
+	if string(keyBytes(scan.Field(part, "type"))) != "binary" {
 		return nil, false
 	}
-	mime := scan.Member(part, "mimeType")
-	sourceType, value := "data", scan.Member(part, "data")
+	mime := scan.Field(part, "mimeType")
+	sourceType, value := "data", scan.Field(part, "data")
 	if !scan.IsString(mime) {
 		return nil, false
 	}
 	if !isNonEmptyString(value) {
-		sourceType, value = "url", scan.Member(part, "url")
+		sourceType, value = "url", scan.Field(part, "url")
 	}
 	if !isNonEmptyString(value) {
 		return nil, false
@@ -38,7 +38,7 @@ func (a *binaryPartUpgrader) upgrade(part []byte) (upgraded []byte, isBinary boo
 	case "image", "audio", "video":
 		kind = string(family)
 	}
-	file := scan.Member(part, "filename")
+	file := scan.Field(part, "filename")
 	if !isNonEmptyString(file) {
 		file = nil
 	}
@@ -62,12 +62,12 @@ func (a *binaryPartUpgrader) has(key string) bool {
 		a.current = make(map[string]bool)
 		it := scan.Elements(a.list)
 		for v, ok := it.Next(); ok; v, ok = it.Next() {
-			source := scan.Member(v, "source")
-			kind, sourceType := string(keyBytes(scan.Member(v, "type"))), string(keyBytes(scan.Member(source, "type")))
-			value, mime := scan.Member(source, "value"), scan.Member(source, "mimeType")
+			source := scan.Field(v, "source")
+			kind, sourceType := string(keyBytes(scan.Field(v, "type"))), string(keyBytes(scan.Field(source, "type")))
+			value, mime := scan.Field(source, "value"), scan.Field(source, "mimeType")
 			// An old part without a file name matches any name. So each attachment gets a key without its name, and one with it.
 			a.current[attachmentKey(kind, sourceType, value, mime, nil)] = true
-			if file := scan.Member(scan.Member(v, "metadata"), "filename"); file != nil {
+			if file := scan.Field(scan.Field(v, "metadata"), "filename"); file != nil {
 				a.current[attachmentKey(kind, sourceType, value, mime, file)] = true
 			}
 		}

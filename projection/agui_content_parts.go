@@ -87,7 +87,7 @@ func appendTypedObject(dst, raw []byte, kinds map[string]map[string]fieldRule) (
 	if !scan.IsObject(raw) {
 		return dst, partMalformed
 	}
-	typ := scan.Member(raw, "type")
+	typ := scan.Field(raw, "type")
 	if !scan.IsString(typ) {
 		return dst, partUnknown
 	}
@@ -97,7 +97,7 @@ func appendTypedObject(dst, raw []byte, kinds map[string]map[string]fieldRule) (
 		return dst, partUnknown
 	}
 	for name, rule := range allowed { // the order does not matter, only which fields are there
-		if (rule == requiredString || rule == requiredSource) && scan.Member(raw, name) == nil {
+		if (rule == requiredString || rule == requiredSource) && scan.Field(raw, name) == nil {
 			return dst, partMalformed
 		}
 	}
@@ -107,7 +107,7 @@ func appendTypedObject(dst, raw []byte, kinds map[string]map[string]fieldRule) (
 // appendAllowedFields appends an object with only the allowed fields, and checks their values.
 func appendAllowedFields(dst, raw []byte, allowed map[string]fieldRule) ([]byte, partCheck) {
 	dst = append(dst, '{')
-	it := scan.Members(raw)
+	it := scan.Fields(raw)
 	for {
 		name, v, ok := it.Next()
 		if !ok {
@@ -159,4 +159,4 @@ func (m *message) withParts(parts []json.RawMessage) *message {
 // textPart returns a content part with a text. text must be a JSON string.
 func textPart(text string) json.RawMessage { return []byte(`{"type":"text","text":` + text + `}`) }
 
-func isAttachment(part json.RawMessage) bool { return scan.Member(part, "source") != nil }
+func isAttachment(part json.RawMessage) bool { return scan.Field(part, "source") != nil }

@@ -105,7 +105,7 @@ func (f *eventFields) parse(raw []byte) bool {
 // scan finds the fields of an object. It returns false if raw is not a complete object.
 func (f *eventFields) scan(raw []byte) bool {
 	*f = eventFields{raw: raw}
-	m := scan.Members(raw)
+	m := scan.Fields(raw)
 	for {
 		name, value, ok := m.Next()
 		if !ok {

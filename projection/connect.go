@@ -85,7 +85,7 @@ func (c *conversation) hasActivity() bool {
 // same result as the last run.
 func ConnectEnd(run event.RunID, thread event.ThreadID, terminal []byte, pending []json.RawMessage) []byte {
 	_, outcome, _, _ := Terminal(terminal)
-	isInterrupted := string(keyBytes(scan.Member(outcome, "type"))) == "interrupt"
+	isInterrupted := string(keyBytes(scan.Field(outcome, "type"))) == "interrupt"
 	if len(pending) == 0 && !isInterrupted {
 		return terminal
 	}

@@ -224,14 +224,14 @@ type defaultField struct{ name, value string }
 func addMissingFields(raw, object []byte, wanted []defaultField) []edit {
 	var added []byte
 	for _, m := range wanted {
-		if v := scan.Member(object, m.name); v == nil || scan.IsNull(v) {
+		if v := scan.Field(object, m.name); v == nil || scan.IsNull(v) {
 			added = appendField(added, m.name, m.value)
 		}
 	}
 	if added == nil {
 		return nil
 	}
-	it := scan.Members(object)
+	it := scan.Fields(object)
 	if _, _, hasFields := it.Next(); hasFields {
 		added = append([]byte{','}, added...)
 	}
@@ -286,12 +286,12 @@ func (f *eventFields) parseIfValid(raw []byte) bool {
 // can lack its reason, and then gets an empty one.
 func interruptOutcome(outcome []byte) string {
 	var b []byte
-	it := scan.Elements(scan.Member(outcome, "interrupts"))
+	it := scan.Elements(scan.Field(outcome, "interrupts"))
 	for v, ok := it.Next(); ok; v, ok = it.Next() {
 		if len(b) > 0 {
 			b = append(b, ',')
 		}
-		if !scan.IsString(scan.Member(v, "reason")) {
+		if !scan.IsString(scan.Field(v, "reason")) {
 			v = withoutFields(v, "reason")
 			v = append(appendField(v[:len(v)-1], "reason", `""`), '}')
 		}

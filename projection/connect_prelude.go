@@ -62,7 +62,7 @@ func prelude(run event.RunID, thread event.ThreadID, t *transcriptFold, state Fo
 		}
 		if args := t.argumentsSoFar(k.id); k.kind == spanCall && args != "" {
 			b := appendField([]byte(`{"type":"TOOL_CALL_ARGS"`), "toolCallId", quote(k.id))
-			b = appendField(appendField(b, "subagentRunId", string(scan.Member([]byte(sp.start), "subagentRunId"))), "delta", args)
+			b = appendField(appendField(b, "subagentRunId", string(scan.Field([]byte(sp.start), "subagentRunId"))), "delta", args)
 			out = append(out, append(b, '}'))
 		}
 	}
@@ -109,7 +109,7 @@ func (t *transcriptFold) wasRemoved(k spanKey) bool {
 // assistant message. That message gets an id that is not used elsewhere, so that the snapshot removes it.
 func (t *transcriptFold) startOfRemoved(k spanKey) []byte {
 	b := []byte{'{'}
-	it := scan.Members([]byte(t.spans.open[k].start))
+	it := scan.Fields([]byte(t.spans.open[k].start))
 	for name, value, ok := it.Next(); ok; name, value, ok = it.Next() {
 		if string(name) != "parentMessageId" {
 			b = appendField(b, string(name), string(value))

@@ -131,17 +131,17 @@ func (v *clientState) recordListOwners(list []byte, replace bool) {
 	it := scan.Elements(list)
 	for m, ok := it.Next(); ok; m, ok = it.Next() {
 		kind := ownsMessage
-		switch string(keyBytes(scan.Member(m, "role"))) {
+		switch string(keyBytes(scan.Field(m, "role"))) {
 		case "reasoning":
 			kind = ownsReasoning
 		case "activity":
 			kind = ownsActivity
 		}
-		owner := v.agentHash(scan.Member(m, "subagentRunId"))
-		set(kind.key(keyBytes(scan.Member(m, "id"))), owner)
-		calls := scan.Elements(scan.Member(m, "toolCalls"))
+		owner := v.agentHash(scan.Field(m, "subagentRunId"))
+		set(kind.key(keyBytes(scan.Field(m, "id"))), owner)
+		calls := scan.Elements(scan.Field(m, "toolCalls"))
 		for c, ok := calls.Next(); ok; c, ok = calls.Next() {
-			set(ownsCall.key(keyBytes(scan.Member(c, "id"))), owner)
+			set(ownsCall.key(keyBytes(scan.Field(c, "id"))), owner)
 		}
 	}
 }

@@ -31,7 +31,7 @@ func (v *clientState) reset() {
 func (v *clientState) apply(f *eventFields) []byte {
 	switch f.typ {
 	case event.TypeRunStarted:
-		v.recordListOwners(scan.Member(f.get(fInput), "messages"), false)
+		v.recordListOwners(scan.Field(f.get(fInput), "messages"), false)
 	case event.TypeMessagesSnapshot:
 		v.recordListOwners(f.get(fMessages), true)
 	default:
@@ -150,8 +150,8 @@ var endTypes = [...]struct{ typ, idField string }{
 func endEvent(key spanKey, sp *span) []byte {
 	end, start := endTypes[key.kind], []byte(sp.start)
 	b := append([]byte(`{"type":"`), end.typ...)
-	b = appendField(append(b, '"'), end.idField, string(scan.Member(start, end.idField)))
-	return append(appendField(b, "subagentRunId", string(scan.Member(start, "subagentRunId"))), '}')
+	b = appendField(append(b, '"'), end.idField, string(scan.Field(start, end.idField)))
+	return append(appendField(b, "subagentRunId", string(scan.Field(start, "subagentRunId"))), '}')
 }
 
 // restartEvent returns an event that opens a message again, so that it can get more text.

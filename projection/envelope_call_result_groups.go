@@ -209,10 +209,10 @@ func (m *message) plainText() string {
 	var parts []string
 	it := scan.Elements(m.text)
 	for v, ok := it.Next(); ok; v, ok = it.Next() {
-		if text := scan.Member(v, "text"); scan.IsString(text) {
+		if text := scan.Field(v, "text"); scan.IsString(text) {
 			parts = append(parts, goString(text))
 		} else {
-			parts = append(parts, "["+goString(scan.Member(v, "type"))+" left out]")
+			parts = append(parts, "["+goString(scan.Field(v, "type"))+" left out]")
 		}
 	}
 	return strings.Join(parts, "\n")

@@ -99,7 +99,7 @@ func (m *message) isBlank() bool {
 	// A list of parts is blank if each part has a text that is blank. keyBytes decodes a JSON string.
 	it := scan.Elements(m.text)
 	for v, ok := it.Next(); ok; v, ok = it.Next() {
-		text := scan.Member(v, "text")
+		text := scan.Field(v, "text")
 		if !scan.IsString(text) || len(bytes.TrimSpace(keyBytes(text))) > 0 {
 			return false
 		}

@@ -57,7 +57,7 @@ func (n *jsonNode) parse() {
 	switch {
 	case scan.IsObject(n.raw):
 		o := &objectNode{index: make(map[string]int)}
-		it := scan.Members(n.raw)
+		it := scan.Fields(n.raw)
 		for {
 			name, value, ok := it.Next()
 			if !ok {

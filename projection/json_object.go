@@ -29,7 +29,7 @@ func appendFieldName(dst []byte, name string) []byte {
 // withoutFields returns an object without some fields.
 func withoutFields(object []byte, names ...string) []byte {
 	b := []byte{'{'}
-	it := scan.Members(object)
+	it := scan.Fields(object)
 	for name, value, ok := it.Next(); ok; name, value, ok = it.Next() {
 		if !slices.Contains(names, string(name)) {
 			b = appendField(b, string(name), string(value))

@@ -62,7 +62,7 @@ func parsePatch(raw []byte) ([]patchOp, bool) {
 // parseOp parses one operation. known is false for an unknown kind of operation, and ok is false for a malformed one.
 func parseOp(raw []byte) (op patchOp, known, ok bool) {
 	var path, from []byte
-	it := scan.Members(raw)
+	it := scan.Fields(raw)
 	for {
 		name, v, more := it.Next()
 		if !more {

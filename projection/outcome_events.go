@@ -35,9 +35,9 @@ func kindOfResult(content, metadata []byte, hasError bool) resultKind {
 		}
 	}
 	switch {
-	case string(scan.Member(metadata, "interrupted")) == "true":
+	case string(scan.Field(metadata, "interrupted")) == "true":
 		return resultInterrupted
-	case string(scan.Member(metadata, "denied")) == "true", textOf(scan.Member(metadata, "tanstack"), "toolResultOutcome") == "denied":
+	case string(scan.Field(metadata, "denied")) == "true", textOf(scan.Field(metadata, "tanstack"), "toolResultOutcome") == "denied":
 		return resultDenial
 	case hasError || event.MarksFailure(metadata):
 		return resultFailed
@@ -62,7 +62,7 @@ func (m *message) resultKind() resultKind {
 
 // textOf returns the text of a field, or "" if it is no string.
 func textOf(object []byte, name string) string {
-	if value := scan.Member(object, name); scan.IsString(value) {
+	if value := scan.Field(object, name); scan.IsString(value) {
 		return string(keyBytes(value))
 	}
 	return ""
@@ -72,9 +72,9 @@ func interruptKeyOf(id string) interruptKey { return interruptKey(xxhash.Sum64St
 
 // decisions returns those of a RUN_STARTED.
 func (f *eventFields) decisions() (all []decision) {
-	entries := scan.Elements(scan.Member(f.get(fInput), "resume"))
+	entries := scan.Elements(scan.Field(f.get(fInput), "resume"))
 	for entry, ok := entries.Next(); ok && len(all) < event.MaxInterrupts; entry, ok = entries.Next() {
-		d, payload := decision{interrupt: interruptKeyOf(textOf(entry, "interruptId"))}, scan.Member(entry, "payload")
+		d, payload := decision{interrupt: interruptKeyOf(textOf(entry, "interruptId"))}, scan.Field(entry, "payload")
 		switch event.InterruptStatus(textOf(entry, "status")) {
 		case event.InterruptResolved:
 			d.verdict, d.reviewed = verdictOf(payload), reviewVerdicts(payload)
@@ -92,7 +92,7 @@ func (f *eventFields) decisions() (all []decision) {
 var denials = []string{`false`, `null`, `0`, `""`, `"false"`}
 
 func verdictOf(payload []byte) verdict {
-	switch approved := string(scan.Member(payload, "approved")); {
+	switch approved := string(scan.Field(payload, "approved")); {
 	case string(payload) == "true", approved == "true":
 		return verdictApproves
 	case string(payload) == "false", slices.Contains(denials, approved):
@@ -108,11 +108,11 @@ func (f *eventFields) runEnd(openCalls func() []Call) runEnd[string] {
 	case f.typ == event.TypeRunError, kind == "cancelled":
 		return runEnd[string]{kind: endCutOff}
 	case kind == "interrupt":
-		return runEnd[string]{kind: endInterrupt, raised: raisedInterrupts(scan.Member(outcome, "interrupts"), openCalls)}
+		return runEnd[string]{kind: endInterrupt, raised: raisedInterrupts(scan.Field(outcome, "interrupts"), openCalls)}
 	case kind != "success":
 		return runEnd[string]{kind: endSuccess}
 	}
-	end, named := runEnd[string]{kind: endSuccess}, scan.Elements(scan.Member(outcome, "pendingToolCallIds"))
+	end, named := runEnd[string]{kind: endSuccess}, scan.Elements(scan.Field(outcome, "pendingToolCallIds"))
 	for id, ok := named.Next(); ok; id, ok = named.Next() {
 		if scan.IsString(id) {
 			end.pending = append(end.pending, string(keyBytes(id)))

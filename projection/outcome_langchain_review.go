@@ -21,15 +21,15 @@ func reviewedCalls(message string) (calls []Call) {
 	if !strings.HasPrefix(message, "{") || !json.Valid([]byte(message)) {
 		return nil
 	}
-	callOf := func(v []byte) Call { return Call{Name: textOf(v, "name"), Arguments: string(scan.Member(v, "args"))} }
+	callOf := func(v []byte) Call { return Call{Name: textOf(v, "name"), Arguments: string(scan.Field(v, "args"))} }
 	request := []byte(message)
-	if textOf(request, "type") == "tool_approval" && scan.Member(request, "tool_call_id") != nil {
+	if textOf(request, "type") == "tool_approval" && scan.Field(request, "tool_call_id") != nil {
 		return []Call{callOf(request)}
 	}
-	if scan.Member(request, "review_configs") == nil {
+	if scan.Field(request, "review_configs") == nil {
 		return nil
 	}
-	list := scan.Elements(scan.Member(request, "action_requests"))
+	list := scan.Elements(scan.Field(request, "action_requests"))
 	for v, ok := list.Next(); ok; v, ok = list.Next() {
 		calls = append(calls, callOf(v))
 	}
@@ -69,7 +69,7 @@ func matchReviewedCalls(reviewed []Call, named string, open []Call) (subjects []
 
 // reviewVerdicts returns the verdicts of a payload that has one for each reviewed call.
 func reviewVerdicts(payload []byte) (verdicts []verdict) {
-	list := scan.Elements(scan.Member(payload, "decisions"))
+	list := scan.Elements(scan.Field(payload, "decisions"))
 	for v, ok := list.Next(); ok; v, ok = list.Next() {
 		verdicts = append(verdicts, reviewVerdict(v))
 	}
@@ -83,15 +83,15 @@ func editedTools(input []byte) (names map[string]bool) {
 		return nil
 	}
 	add := func(decision []byte) {
-		if name := textOf(scan.Member(decision, "edited_action"), "name"); name != "" && textOf(decision, "type") == "edit" {
+		if name := textOf(scan.Field(decision, "edited_action"), "name"); name != "" && textOf(decision, "type") == "edit" {
 			put(&names, name, true)
 		}
 	}
-	entries := scan.Elements(scan.Member(input, "resume"))
+	entries := scan.Elements(scan.Field(input, "resume"))
 	for entry, ok := entries.Next(); ok; entry, ok = entries.Next() {
-		payload := scan.Member(entry, "payload")
+		payload := scan.Field(entry, "payload")
 		add(payload)
-		list := scan.Elements(scan.Member(payload, "decisions"))
+		list := scan.Elements(scan.Field(payload, "decisions"))
 		for decision, ok := list.Next(); ok; decision, ok = list.Next() {
 			add(decision)
 		}

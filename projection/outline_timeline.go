@@ -97,7 +97,7 @@ func (e *epochStart) recordWait(f *eventFields, now moment) {
 	if string(f.key(fName)) != event.WaitingEventName || !scan.IsObject(f.get(fValue)) {
 		return
 	}
-	if reason := scan.Member(f.get(fValue), "for"); scan.IsString(reason) && len(reason) <= maxReasonBytes {
+	if reason := scan.Field(f.get(fValue), "for"); scan.IsString(reason) && len(reason) <= maxReasonBytes {
 		e.waitsFor, e.wait = string(reason), now
 	}
 }
@@ -158,8 +158,8 @@ func (o *outlineFold) applyMessageEvent(f *eventFields, chunk expansion, now mom
 func (o *outlineFold) recordInboxMessages(messages []byte, now moment) {
 	list := scan.Elements(messages)
 	for m, ok := list.Next(); ok; m, ok = list.Next() {
-		if scan.IsObject(m) && scan.IsString(scan.Member(m, "id")) && string(scan.Member(m, "role")) == `"user"` {
-			o.recordWrite(string(scan.Member(m, "id")), roleUser, true, now)
+		if scan.IsObject(m) && scan.IsString(scan.Field(m, "id")) && string(scan.Field(m, "role")) == `"user"` {
+			o.recordWrite(string(scan.Field(m, "id")), roleUser, true, now)
 		}
 	}
 }

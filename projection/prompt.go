@@ -79,7 +79,7 @@ func activityGroup(m *message) []messageGroup {
 		return nil
 	}
 	copied := &message{id: m.id, role: roleActivity}
-	if url := scan.Member(m.appendContent(nil), "url"); kind == "file" && bytes.HasPrefix(url, []byte(`"data:image`)) {
+	if url := scan.Field(m.appendContent(nil), "url"); kind == "file" && bytes.HasPrefix(url, []byte(`"data:image`)) {
 		copied.kind = contentJSON
 		copied.text = slices.Concat([]byte(`[{"type":"image","source":{"type":"url","value":`), url, []byte(`}}]`))
 	}

@@ -50,7 +50,7 @@ func (s promptSizer) charsWith(g messageGroup, textChars func(messageGroup) int,
 func (g messageGroup) reasoningChars() (n int) {
 	for _, m := range g.reasoning {
 		n += len(`,"reasoning_content":""`) + utf8.RuneCount(m.text) + len(m.encrypted)
-		n += len(scan.Member(m.meta.get("ai-sdk"), "providerMetadata"))
+		n += len(scan.Field(m.meta.get("ai-sdk"), "providerMetadata"))
 	}
 	return n
 }

@@ -291,7 +291,7 @@ func (m *message) appendContentTexts(texts [][]byte) [][]byte {
 	case contentJSON:
 		parts := scan.Elements(m.text)
 		for part, ok := parts.Next(); ok; part, ok = parts.Next() {
-			if text := scan.Member(part, "text"); scan.IsString(text) {
+			if text := scan.Field(part, "text"); scan.IsString(text) {
 				texts = append(texts, keyBytes(text))
 			}
 		}

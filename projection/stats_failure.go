@@ -30,11 +30,11 @@ func (f *TalliedFailure) addException(raw []byte) {
 	if cause == nil {
 		return
 	}
-	steps := scan.Elements(scan.Member(scan.Member(raw, "event"), "by"))
+	steps := scan.Elements(scan.Field(scan.Field(raw, "event"), "by"))
 	step, _ := steps.Next()
 	// In JavaScript, the name of many classes is just "Error".
-	f.Exception = cmp.Or(failureText(scan.Member(cause, "className")), failureText(scan.Member(cause, "name")))
-	f.ExceptionMessage, f.Step = failureText(scan.Member(cause, "message")), failureText(step)
+	f.Exception = cmp.Or(failureText(scan.Field(cause, "className")), failureText(scan.Field(cause, "name")))
+	f.ExceptionMessage, f.Step = failureText(scan.Field(cause, "message")), failureText(step)
 }
 
 func (f *TalliedFailure) addError(runError *eventFields) {

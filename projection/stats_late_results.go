@@ -20,7 +20,7 @@ type lateResults struct {
 func (l *lateResults) apply(f *eventFields, own *toolsFold) {
 	switch f.typ {
 	case event.TypeRunStarted:
-		l.inputs = withListed(l.inputs, scan.Member(f.get(fInput), "messages"), own)
+		l.inputs = withListed(l.inputs, scan.Field(f.get(fInput), "messages"), own)
 	case event.TypeCustom:
 		l.inputs = withListed(l.inputs, f.takenMessages(), own)
 	case event.TypeMessagesSnapshot:
@@ -31,7 +31,7 @@ func (l *lateResults) apply(f *eventFields, own *toolsFold) {
 			meta := f.get(fMetadata)
 			l.streamed = append(l.streamed, LateResult{
 				Call: callKey(id), Streamed: true, kind: f.resultKind(),
-				Failed: event.MarksFailure(meta), Interrupted: string(scan.Member(meta, "interrupted")) == "true",
+				Failed: event.MarksFailure(meta), Interrupted: string(scan.Field(meta, "interrupted")) == "true",
 			})
 		}
 	}

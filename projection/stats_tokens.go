@@ -24,13 +24,13 @@ type modelKey struct{ provider, model string }
 // the records with that content, which ordinary reads hide.
 func (s *Spending) Apply(r event.Record) {
 	if event.IsStepRecord(r.Raw) {
-		s.add(scan.Member(r.Raw, "event"))
+		s.add(scan.Field(r.Raw, "event"))
 	}
 }
 
 // add takes the content of a step record.
 func (s *Spending) add(record []byte) {
-	usage := usageOf(scan.Member(record, "usage"))
+	usage := usageOf(scan.Field(record, "usage"))
 	s.addUnmetered(record, usage)
 	for _, u := range usage {
 		key := modelKey{u.Provider, u.Model}
@@ -75,7 +75,7 @@ func (s *Spending) addUnmetered(record []byte, usage []event.ModelUsage) {
 const maxUnmetered = 100
 
 func hasSucceeded(record []byte) bool {
-	return scan.Member(record, "step") != nil && scan.Member(record, "error") == nil && scan.Member(record, "interrupted") == nil
+	return scan.Field(record, "step") != nil && scan.Field(record, "error") == nil && scan.Field(record, "interrupted") == nil
 }
 
 // maxTokens is the largest number that JSON readers can represent exactly.
@@ -107,14 +107,14 @@ func usageOf(raw []byte) (usage []event.ModelUsage) {
 
 func modelUsage(raw []byte) event.ModelUsage {
 	tokens := func(name string) uint64 {
-		n, err := strconv.ParseFloat(string(scan.Member(raw, name)), 64) // JSON also allows 1e3 and 12.0
+		n, err := strconv.ParseFloat(string(scan.Field(raw, name)), 64) // JSON also allows 1e3 and 12.0
 		if err != nil || n < 0 {
 			return 0
 		}
 		return uint64(math.Min(n, maxTokens))
 	}
 	return event.ModelUsage{
-		Provider: goString(scan.Member(raw, "provider")), Model: goString(scan.Member(raw, "model")),
+		Provider: goString(scan.Field(raw, "provider")), Model: goString(scan.Field(raw, "model")),
 		InputTokens: tokens("inputTokens"), OutputTokens: tokens("outputTokens"), CachedInputTokens: tokens("cachedInputTokens"),
 		CacheWriteInputTokens: tokens("cacheWriteInputTokens"),
 	}

@@ -36,7 +36,7 @@ func SummaryID(raw []byte) (id string, ok bool) {
 
 func (f *eventFields) isSummary() bool {
 	hasText := func(name string) bool {
-		value := scan.Member(f.get(fContent), name)
+		value := scan.Field(f.get(fContent), name)
 		return scan.IsString(value) && len(value) > len(`""`)
 	}
 	return f.typ == event.TypeActivitySnapshot && string(f.key(fActivityType)) == summaryType && hasText("text") && hasText("before")
@@ -47,14 +47,14 @@ func (s *newestSummary) apply(f *eventFields, conv *conversation) {
 	switch {
 	case f.isSummary():
 		content := f.get(fContent)
-		s.id, s.text, s.before = string(f.get(fMessageID)), string(scan.Member(content, "text")), string(scan.Member(content, "before"))
+		s.id, s.text, s.before = string(f.get(fMessageID)), string(scan.Field(content, "text")), string(scan.Field(content, "before"))
 		s.uncovered = conv.openCalls()
 	// Record which call each interrupt is about, for the case RUN_STARTED below.
 	case f.typ == event.TypeRunFinished:
-		interrupts := scan.Elements(scan.Member(f.get(fOutcome), "interrupts"))
+		interrupts := scan.Elements(scan.Field(f.get(fOutcome), "interrupts"))
 		for v, ok := interrupts.Next(); ok; v, ok = interrupts.Next() {
-			if call := scan.Member(v, "toolCallId"); scan.IsString(call) {
-				put(&s.interruptCalls, goString(scan.Member(v, "id")), string(keyBytes(call)))
+			if call := scan.Field(v, "toolCallId"); scan.IsString(call) {
+				put(&s.interruptCalls, goString(scan.Field(v, "id")), string(keyBytes(call)))
 			}
 		}
 	case s.id == "": // without a summary, no call is uncovered
@@ -63,9 +63,9 @@ func (s *newestSummary) apply(f *eventFields, conv *conversation) {
 	// A decision on an interrupt is newer than the summary, too. Its call may have a result already, and so not be uncovered yet:
 	// after a tool has failed, its interrupt opens again.
 	case f.typ == event.TypeRunStarted:
-		decisions := scan.Elements(scan.Member(f.get(fInput), "resume"))
+		decisions := scan.Elements(scan.Field(f.get(fInput), "resume"))
 		for v, ok := decisions.Next(); ok; v, ok = decisions.Next() {
-			if call, found := s.interruptCalls[goString(scan.Member(v, "interruptId"))]; found {
+			if call, found := s.interruptCalls[goString(scan.Field(v, "interruptId"))]; found {
 				put(&s.uncovered, call, true)
 			}
 		}

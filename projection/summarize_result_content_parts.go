@@ -43,14 +43,14 @@ func withResultParts(m *message) *message {
 // hasPartsMark reports whether an adapter has marked a result as a JSON text with content parts.
 func hasPartsMark(meta *metadata) bool {
 	agents := meta.get("openai-agents")
-	return meta.isTrue("runlog.parts") || scan.Member(agents, "parts") != nil || scan.Member(agents, "json") != nil
+	return meta.isTrue("runlog.parts") || scan.Field(agents, "parts") != nil || scan.Field(agents, "json") != nil
 }
 
 // resultPart converts one content part of OpenAI Agents or TanStack AI to an AG-UI content part. It returns nil for any other value.
 func resultPart(part []byte) json.RawMessage {
 	// field returns a string field as JSON, with its quotes, or "" if the part has no such string.
 	field := func(name string) string {
-		if value := scan.Member(part, name); scan.IsString(value) {
+		if value := scan.Field(part, name); scan.IsString(value) {
 			return string(value)
 		}
 		return ""
@@ -69,7 +69,7 @@ func resultPart(part []byte) json.RawMessage {
 	case kind == "file" && field("file_data") != "":
 		return file("document", "data", field("file_data"))
 	// The part already has the form of AG-UI: a type that AG-UI defines, and a source.
-	case partFields[kind] != nil && scan.IsObject(scan.Member(part, "source")):
+	case partFields[kind] != nil && scan.IsObject(scan.Field(part, "source")):
 		return part
 	}
 	return nil

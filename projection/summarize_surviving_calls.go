@@ -93,5 +93,5 @@ func (m *message) modelStep() string {
 	if len(m.calls) > 0 {
 		meta = &m.calls[0].meta
 	}
-	return string(scan.Member(meta.get("ai-sdk"), "step"))
+	return string(scan.Field(meta.get("ai-sdk"), "step"))
 }

@@ -115,7 +115,7 @@ func (t *toolsFold) apply(f *eventFields, now moment) {
 		t.ids.withdrawLeftoverCalls(f, t.withdraw)
 		t.applyDecisions(f.decisions())
 		// The results of tools that the frontend has executed come in the messages of the input.
-		t.inputResults(scan.Member(f.get(fInput), "messages"), now)
+		t.inputResults(scan.Field(f.get(fInput), "messages"), now)
 	// A CUSTOM event can bring messages from the run's inbox. They count like those of an input.
 	case event.TypeCustom:
 		t.inputResults(f.takenMessages(), now)
@@ -246,7 +246,7 @@ func (t *toolsFold) applyResult(f *eventFields, now moment) {
 		content = nil
 	}
 	t.setResult(c, message, content, kind, now)
-	c.interrupted = string(scan.Member(f.get(fMetadata), "interrupted")) == "true"
+	c.interrupted = string(scan.Field(f.get(fMetadata), "interrupted")) == "true"
 	c.failed, c.endStamp = event.MarksFailure(f.get(fMetadata)), f.stamp()
 	if c.interrupted && c.ended == nil {
 		c.ended = &now
@@ -273,15 +273,15 @@ func (t *toolsFold) leaveRun() {
 // calls that the outcome names. If it names none, they are the run's calls without a result. After an interrupt, they
 // are the calls that the interrupts name. After a cancel there are none.
 func (t *toolsFold) finish(outcome []byte) {
-	switch kind := scan.Member(outcome, "type"); string(keyBytes(kind)) {
+	switch kind := scan.Field(outcome, "type"); string(keyBytes(kind)) {
 	case "cancelled":
 	case "interrupt":
-		it := scan.Elements(scan.Member(outcome, "interrupts"))
+		it := scan.Elements(scan.Field(outcome, "interrupts"))
 		for v, ok := it.Next(); ok; v, ok = it.Next() {
-			t.markPending(scan.Member(v, "toolCallId"))
+			t.markPending(scan.Field(v, "toolCallId"))
 		}
 	default:
-		named := scan.Elements(scan.Member(outcome, "pendingToolCallIds"))
+		named := scan.Elements(scan.Field(outcome, "pendingToolCallIds"))
 		v, more := named.Next()
 		// No calls are named, or the outcome is missing or has an unknown type.
 		if !more || string(keyBytes(kind)) != "success" {

@@ -67,7 +67,7 @@ func (t *toolsFold) listedResults(messages []byte, wanted func(*toolCall) bool) 
 		list := scan.Elements(messages)
 		// t.list has the calls of the history. Without calls, no message needs to be read.
 		for v, ok := list.Next(); ok && len(t.list) > 0; v, ok = list.Next() {
-			id := scan.Member(v, "toolCallId")
+			id := scan.Field(v, "toolCallId")
 			if !scan.IsString(id) {
 				continue
 			}

@@ -24,8 +24,8 @@ func toolStepDuration(raw []byte) (callID string, ms int64, ok bool) {
 	if !event.IsStepRecord(raw) {
 		return "", 0, false
 	}
-	record := scan.Member(raw, "event")
-	name := goString(scan.Member(record, "step")) // such as "outer#1/tool:CALL#1"
+	record := scan.Field(raw, "event")
+	name := goString(scan.Field(record, "step")) // such as "outer#1/tool:CALL#1"
 	label, _, _ := strings.Cut(name[strings.LastIndexByte(name, '/')+1:], "#")
 	kind, escaped, _ := strings.Cut(label, ":")
 	callID, err := url.PathUnescape(escaped)
@@ -33,7 +33,7 @@ func toolStepDuration(raw []byte) (callID string, ms int64, ok bool) {
 		return "", 0, false
 	}
 	// Below 2^53, a float64 has each whole number, and the conversion cannot overflow.
-	took, err := strconv.ParseFloat(string(scan.Member(record, "tookMs")), 64)
+	took, err := strconv.ParseFloat(string(scan.Field(record, "tookMs")), 64)
 	if err != nil || !(took >= 0 && took < 1<<53) {
 		return "", 0, false
 	}

@@ -13,7 +13,7 @@ import (
 func knownToClients(t testing.TB, raw []byte) []byte {
 	t.Helper()
 	if scan.IsObject(raw) {
-		return append(append(append([]byte(`{"messages":`), knownToClients(t, scan.Member(raw, "messages"))...), `,"state":`...), append(scan.Member(raw, "state"), '}')...)
+		return append(append(append([]byte(`{"messages":`), knownToClients(t, scan.Field(raw, "messages"))...), `,"state":`...), append(scan.Field(raw, "state"), '}')...)
 	}
 	out := []byte{'['}
 	for _, m := range elementsOf(raw) {
@@ -24,11 +24,11 @@ func knownToClients(t testing.TB, raw []byte) []byte {
 		if !slices.Contains(roleNames[:], head.Role) {
 			continue
 		}
-		if content := scan.Member(m, "content"); scan.IsArray(content) {
+		if content := scan.Field(m, "content"); scan.IsArray(content) {
 			known := []byte{'['}
 			for _, part := range elementsOf(content) {
-				source := scan.Member(part, "source")
-				if partFields[goString(scan.Member(part, "type"))] != nil && (source == nil || sourceFields[goString(scan.Member(source, "type"))] != nil) {
+				source := scan.Field(part, "source")
+				if partFields[goString(scan.Field(part, "type"))] != nil && (source == nil || sourceFields[goString(scan.Field(source, "type"))] != nil) {
 					known = appendElement(known, part)
 				}
 			}
@@ -57,7 +57,7 @@ func appendElement(dst, v []byte) []byte {
 
 func replaceField(object []byte, name string, value []byte) []byte {
 	out := []byte{'{'}
-	it := scan.Members(object)
+	it := scan.Fields(object)
 	for n, v, ok := it.Next(); ok; n, v, ok = it.Next() {
 		if string(n) == name {
 			v = value

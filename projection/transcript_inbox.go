@@ -21,7 +21,7 @@ func (f *eventFields) takenMessages() []byte {
 	if string(f.key(fName)) != event.TakenEventName || !scan.IsObject(f.get(fValue)) {
 		return nil
 	}
-	if list := scan.Member(f.get(fValue), "messages"); scan.IsArray(list) {
+	if list := scan.Field(f.get(fValue), "messages"); scan.IsArray(list) {
 		return list
 	}
 	return nil
@@ -36,7 +36,7 @@ func Take(transcript Fold, run event.RunID, input []byte) (events [][]byte) {
 	t := transcript.(*transcriptFold)
 	// Apply the input to the transcript, which skips the messages that it has already. The new ones are those after its old tail.
 	last := t.conv.tail
-	if list := scan.Member(input, "messages"); scan.IsArray(list) {
+	if list := scan.Field(input, "messages"); scan.IsArray(list) {
 		t.Apply(event.Record{Raw: takenEvent(run, list)})
 	}
 	first := t.conv.head
@@ -67,7 +67,7 @@ func takenAsText(messages []*message) (events [][]byte) {
 		}
 		start := appendField([]byte(`{"type":"TEXT_MESSAGE_START"`), "messageId", m.id)
 		start = appendField(appendField(start, "role", `"user"`), "name", m.name)
-		start = appendField(start, "metadata", string(scan.Member(m.appendJSON(nil), "metadata")))
+		start = appendField(start, "metadata", string(scan.Field(m.appendJSON(nil), "metadata")))
 		content := appendField(appendField([]byte(`{"type":"TEXT_MESSAGE_CONTENT"`), "messageId", m.id), "delta", withQuotes(m.text))
 		end := appendField([]byte(`{"type":"TEXT_MESSAGE_END"`), "messageId", m.id)
 		events = append(events, append(start, '}'), append(content, '}'), append(end, '}'))

@@ -21,14 +21,14 @@ func parseMessages(raw []byte) ([]*message, bool) {
 func parseMessage(raw []byte) *message {
 	// For a role that AG-UI does not define, the field activityType stores the role's name.
 	m := &message{role: roleOther, activityType: `"unknown"`}
-	if r := scan.Member(raw, "role"); scan.IsString(r) {
+	if r := scan.Field(raw, "role"); scan.IsString(r) {
 		if known := roleOf(r[1 : len(r)-1]); known != roleNone {
 			m.role, m.activityType = known, ""
 		} else {
 			m.activityType = string(r)
 		}
 	}
-	it := scan.Members(raw)
+	it := scan.Fields(raw)
 	for name, v, ok := it.Next(); ok; name, v, ok = it.Next() {
 		m.set(string(scan.Text(name)), v)
 	}
@@ -128,7 +128,7 @@ func parseCalls(raw []byte) []*call {
 
 func parseCall(raw []byte) *call {
 	c := new(call)
-	it := scan.Members(raw)
+	it := scan.Fields(raw)
 	for name, v, ok := it.Next(); ok; name, v, ok = it.Next() {
 		switch string(scan.Text(name)) {
 		case "id":
@@ -150,10 +150,10 @@ func parseCall(raw []byte) *call {
 }
 
 func (c *call) setFunction(raw []byte) {
-	if name := scan.Member(raw, "name"); scan.IsString(name) {
+	if name := scan.Field(raw, "name"); scan.IsString(name) {
 		c.name = string(name)
 	}
-	switch args := scan.Member(raw, "arguments"); {
+	switch args := scan.Field(raw, "arguments"); {
 	case scan.IsString(args):
 		c.args = append([]byte(nil), args[1:len(args)-1]...)
 	case args != nil && !scan.IsNull(args):

@@ -41,7 +41,7 @@ func (m *message) textPart() messagePart {
 	if m.kind != contentText {
 		parts := scan.Elements(m.text)
 		for part, ok := parts.Next(); ok; part, ok = parts.Next() {
-			if !scan.IsString(scan.Member(part, "text")) {
+			if !scan.IsString(scan.Field(part, "text")) {
 				_, _ = hash.Write(part)
 			}
 		}

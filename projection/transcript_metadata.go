@@ -29,7 +29,7 @@ func (m *metadata) merge(raw []byte) int {
 	}
 	m.set = true
 	added := 0
-	it := scan.Members(raw)
+	it := scan.Fields(raw)
 	for {
 		name, value, ok := it.Next()
 		if !ok {

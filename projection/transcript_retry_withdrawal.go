@@ -15,7 +15,7 @@ import (
 // leftover returns the ids in one list of a RUN_STARTED's [event.Leftover].
 func (f *eventFields) leftover(list string) iter.Seq[string] {
 	return func(yield func(string) bool) {
-		ids := scan.Elements(scan.Member(scan.Member(f.get(fMetadata), event.RetryKey), list))
+		ids := scan.Elements(scan.Field(scan.Field(f.get(fMetadata), event.RetryKey), list))
 		for id, ok := ids.Next(); ok; id, ok = ids.Next() {
 			if scan.IsString(id) && !yield(string(keyBytes(id))) {
 				return
@@ -28,7 +28,7 @@ func (f *eventFields) leftover(list string) iter.Seq[string] {
 func (n *uniqueIDs) withdrawLeftoverCalls(f *eventFields, remove func(key string)) {
 	resolve := n.call
 	// "from" names the step from which the run is retried. The list then also has the finished calls after that step.
-	if scan.Member(scan.Member(f.get(fMetadata), event.RetryKey), "from") != nil {
+	if scan.Field(scan.Field(f.get(fMetadata), event.RetryKey), "from") != nil {
 		resolve = n.lastRemainingCall
 	}
 	for id := range f.leftover("calls") {

@@ -83,14 +83,14 @@ func (o *omissions) keeps(m *message) bool {
 // activityAuthority reads metadata["@ag-ui/client"].authoritativeActivityTypes. With null the snapshot owns all types,
 // with an array the types in it, and with any other value none. The client package defines this convention.
 func activityAuthority(meta []byte) (owned map[string]bool, all, declared bool) {
-	clientMeta := scan.Member(meta, "@ag-ui/client")
+	clientMeta := scan.Field(meta, "@ag-ui/client")
 	if clientMeta == nil {
 		return nil, false, false
 	}
 	if !scan.IsObject(clientMeta) {
 		return nil, false, true
 	}
-	types := scan.Member(clientMeta, "authoritativeActivityTypes")
+	types := scan.Field(clientMeta, "authoritativeActivityTypes")
 	if types == nil {
 		return nil, false, false
 	}
@@ -115,7 +115,7 @@ func activityAuthority(meta []byte) (owned map[string]bool, all, declared bool) 
 func (t *transcriptFold) runStarted(f *eventFields) {
 	clear(t.streaming) // the calls of an earlier run get no more arguments
 	if scan.IsObject(f.get(fInput)) {
-		t.appendInput(scan.Member(f.get(fInput), "messages"))
+		t.appendInput(scan.Field(f.get(fInput), "messages"))
 	}
 }
 

@@ -21,7 +21,7 @@ import (
 func (f *eventFields) withdraws() bool {
 	switch f.typ {
 	case event.TypeTextMessageEnd, event.TypeReasoningMessageEnd, event.TypeToolCallEnd:
-		return f.has(fMetadata) && string(scan.Member(f.get(fMetadata), event.WithdrawnKey)) == "true"
+		return f.has(fMetadata) && string(scan.Field(f.get(fMetadata), event.WithdrawnKey)) == "true"
 	}
 	return false
 }
@@ -132,5 +132,5 @@ func (n *uniqueIDs) interruptsCompletedCall(f *eventFields) bool {
 		return false
 	}
 	hasRealResult := n.turn.completed[hashID(callIDs, string(f.key(fToolCallID)))]
-	return hasRealResult && string(scan.Member(f.get(fMetadata), "interrupted")) == "true"
+	return hasRealResult && string(scan.Field(f.get(fMetadata), "interrupted")) == "true"
 }

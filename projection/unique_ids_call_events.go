@@ -124,13 +124,13 @@ func (r *idRewriter) outcome(f *eventFields) {
 	if len(r.reused) == 0 || !scan.IsObject(outcome) {
 		return
 	}
-	pending := scan.Elements(scan.Member(outcome, "pendingToolCallIds"))
+	pending := scan.Elements(scan.Field(outcome, "pendingToolCallIds"))
 	for v, ok := pending.Next(); ok; v, ok = pending.Next() {
 		if scan.IsString(v) {
 			r.set(v, r.uniqueIDs.call(string(keyBytes(v))))
 		}
 	}
-	interrupts := scan.Elements(scan.Member(outcome, "interrupts"))
+	interrupts := scan.Elements(scan.Field(outcome, "interrupts"))
 	for v, ok := interrupts.Next(); ok; v, ok = interrupts.Next() {
 		r.interrupt(v)
 	}
@@ -139,7 +139,7 @@ func (r *idRewriter) outcome(f *eventFields) {
 // interrupt replaces the id of the call that an interrupt is about. A client that joins later must get the same id, so it is also
 // recorded under the interrupt's id.
 func (r *idRewriter) interrupt(raw []byte) {
-	callID, id := scan.Member(raw, "toolCallId"), scan.Member(raw, "id")
+	callID, id := scan.Field(raw, "toolCallId"), scan.Field(raw, "id")
 	if !scan.IsString(callID) {
 		return
 	}

@@ -64,7 +64,7 @@ func (n *uniqueIDs) edits(f *eventFields) []edit {
 			n.beginRun(n.run + 1)
 		}
 		if scan.IsObject(f.get(fInput)) {
-			r.list(scan.Member(f.get(fInput), "messages"), inInput)
+			r.list(scan.Field(f.get(fInput), "messages"), inInput)
 			n.turn.editedTools = editedTools(f.get(fInput))
 		}
 	case event.TypeCustom:

@@ -47,7 +47,7 @@ func NameInterrupts(transcript Fold, interrupts []event.Interrupt) {
 	names := &transcript.(*transcriptFold).ids
 	for i := range interrupts {
 		uniqueID, renamed := names.interruptCalls[interrupts[i].InterruptID]
-		callID := scan.Member(interrupts[i].Interrupt, "toolCallId")
+		callID := scan.Field(interrupts[i].Interrupt, "toolCallId")
 		if !renamed || !scan.IsString(callID) {
 			continue
 		}

@@ -115,7 +115,7 @@ func (n *uniqueIDs) readList(raw []byte) (list []listedMessage, l listIDs) {
 func readListed(v []byte) listedMessage {
 	m := listedMessage{raw: v}
 	var calls, resultOf []byte
-	it := scan.Members(v)
+	it := scan.Fields(v)
 	for name, value, ok := it.Next(); ok; name, value, ok = it.Next() {
 		switch string(scan.Text(name)) {
 		case "id":
@@ -130,7 +130,7 @@ func readListed(v []byte) listedMessage {
 		case "toolCallId":
 			resultOf = value
 		case "metadata":
-			if scan.Member(value, envelopeMark) != nil {
+			if scan.Field(value, envelopeMark) != nil {
 				return listedMessage{}
 			}
 		}
@@ -144,7 +144,7 @@ func readListed(v []byte) listedMessage {
 	if m.role == roleAssistant {
 		each := scan.Elements(calls)
 		for c, ok := each.Next(); ok; c, ok = each.Next() {
-			if id := scan.Member(c, "id"); scan.IsString(id) {
+			if id := scan.Field(c, "id"); scan.IsString(id) {
 				m.calls, m.rawCalls = append(m.calls, id), append(m.rawCalls, c)
 			}
 		}
@@ -264,7 +264,7 @@ func (r *idRewriter) listCalls(m listedMessage, l listIDs, listedCalls map[strin
 		}
 		if !found {
 			added := r.addListedCall(id, snapshot)
-			added.owner, added.name = m.uniqueID, goString(scan.Member(scan.Member(m.rawCalls[i], "function"), "name"))
+			added.owner, added.name = m.uniqueID, goString(scan.Field(scan.Field(m.rawCalls[i], "function"), "name"))
 			call = added.uniqueID
 		}
 		if snapshot {

@@ -41,7 +41,7 @@ func (t *turnIDs) beginAt(m listedMessage) {
 
 // contentHash returns a hash of the message's content. A JSON string is decoded first, so that its escapes make no difference.
 func (m listedMessage) contentHash() uint64 {
-	content := scan.Member(m.raw, "content")
+	content := scan.Field(m.raw, "content")
 	if scan.IsString(content) {
 		content = keyBytes(content)
 	}

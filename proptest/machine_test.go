@@ -236,7 +236,7 @@ func TestMachineAgreesWithModel(t *testing.T) {
 				if rapid.IntRange(0, 2).Draw(t, "expire?") == 0 {
 					l.apply(t, event.ExpireRun{Run: id, Epoch: epoch, Tail: tail, MaxBytes: 1 << 20}, l.model.judge(id, epoch, tail, true))
 				} else {
-					l.apply(t, event.LapseLease{Run: id, Epoch: epoch, Tail: tail}, l.model.judge(id, epoch, tail, false))
+					l.apply(t, event.ExpireLease{Run: id, Epoch: epoch, Tail: tail}, l.model.judge(id, epoch, tail, false))
 				}
 			},
 			"flush": func(t *rapid.T) {

@@ -160,8 +160,8 @@ func (l *threadLaw) beginTwo(t *rapid.T) {
 		b := []event.Command{a, b}[n].(*event.Append)
 		var answers []string
 		for _, d := range []*event.Dialogue{b.Events[0].Header.Dialogue} {
-			for i := 0; d != nil && i < len(d.Answers); i++ {
-				answers = append(answers, d.Answers[i].InterruptID)
+			for i := 0; d != nil && i < len(d.Decisions); i++ {
+				answers = append(answers, d.Decisions[i].InterruptID)
 			}
 		}
 		if want := l.model.begin(b.Run, answers); want != (r.Refusal == nil) {

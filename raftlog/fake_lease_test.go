@@ -14,7 +14,7 @@ func (s *fakeState) AfterLease(func(uint64, []event.LeaseView)) {}
 func (s *fakeState) RunHead(context.Context, event.RunID) (event.Run, error) {
 	return event.Run{}, event.ErrRunNotFound
 }
-func (s *fakeState) OverdueWakes() []event.LapseWake             { return nil }
+func (s *fakeState) OverdueWakes() []event.ExpireWake            { return nil }
 func (s *fakeState) DueSchedules(int) ([]event.Command, []error) { return nil, nil }
 func (s *fakeState) Overdue(int) ([]event.Command, []error)      { return nil, nil }
 func (s *fakeState) ClosingBytes(context.Context, event.RunID, event.Status) (uint64, error) {

@@ -25,7 +25,7 @@ type expiry struct {
 	splitBrain *splitBrain
 	state      interface {
 		Overdue(limit int) (due []event.Command, unreadable []error)
-		OverdueWakes() []event.LapseWake
+		OverdueWakes() []event.ExpireWake
 		DueSchedules(limit int) (due []event.Command, unusable []error)
 	}
 	queue   *queue

@@ -61,8 +61,8 @@ func (c *leaseChanges) isUrgent(v leaseView) bool {
 		return true
 	case v.Ended: // under a concurrency limit of the run or of its agent, the free slot lets another run start
 		return dispatch.Limited() || c.agents.Load().Of(dispatch.OrZero().Agent).Concurrency > 0
-	case v.State == event.LeaseStateHeld: // a run frees its slot ("place") while it waits for its children
-		return dispatch != nil && dispatch.Place == event.PlaceYielded
+	case v.State == event.LeaseStateHeld: // a run frees its slot while it waits for its children
+		return dispatch != nil && dispatch.Slot == event.SlotYielded
 	}
 	// The run has no live lease. So a cancel can end it at once, or a host can get it.
 	isClaimable := v.Offer.Order != 0

@@ -136,7 +136,7 @@ func (l *lessor) finishVerdicts(lt *leaderTerm, again time.Duration, verdicts ..
 // verdictRun returns the run or lock of a verdict, for the log.
 func verdictRun(verdict event.Command) event.RunID {
 	switch c := verdict.(type) {
-	case event.LapseLease:
+	case event.ExpireLease:
 		return c.Run
 	case event.ExpireRun:
 		return c.Run
@@ -146,7 +146,7 @@ func verdictRun(verdict event.Command) event.RunID {
 		return c.Run
 	case event.StartRun:
 		return c.Run
-	case event.LapseLock:
+	case event.ExpireLock:
 		return event.RunID(c.Name)
 	}
 	return ""

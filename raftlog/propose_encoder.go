@@ -102,7 +102,7 @@ func appendSize(a *event.Append) int {
 	}
 	for i := range a.Events {
 		h := &a.Events[i].Header
-		size += 16 + len(a.Events[i].Raw) + len(h.ID) + len(h.MessageID) + len(h.Lane)
+		size += 16 + len(a.Events[i].Raw) + len(h.ID) + len(h.MessageID) + len(h.SubagentRunID)
 	}
 	return size
 }

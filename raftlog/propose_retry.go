@@ -63,7 +63,7 @@ func (p *proposal) resolveRetry(ctx context.Context, r event.Result) (event.Resu
 		if r.Refusal != nil { // perhaps because of the first attempt
 			return event.Result{}, p.giveUp(r.Refusal)
 		}
-	case event.CancelRun, event.CancelWithQuestions:
+	case event.CancelRun, event.CancelWithInterrupts:
 		if errors.Is(r.Refusal, event.ErrRunEnded) {
 			return event.Result{}, p.giveUp(r.Refusal) // perhaps because of this same cancel
 		}

@@ -62,7 +62,7 @@ type State interface {
 	// time, at most limit of each. Runs that cannot be read are returned as errors and do not affect the others.
 	Overdue(limit int) (due []event.Command, unreadable []error)
 	// OverdueWakes returns a command for each woken consumer of a subscription whose lease has expired.
-	OverdueWakes() []event.LapseWake
+	OverdueWakes() []event.ExpireWake
 	// DueSchedules returns the commands for at most limit schedules whose time has come. Schedules whose times cannot be
 	// computed are returned as errors and do not affect the others.
 	DueSchedules(limit int) (due []event.Command, unusable []error)

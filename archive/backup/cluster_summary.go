@@ -140,7 +140,7 @@ func isWrite(c event.Command) bool {
 		return isWrite(c.Command)
 	case event.DeleteRun:
 		return c != event.DeleteRun{} // nodes write the empty command when they erase their files
-	case *event.Append, *event.CompressedAppend, event.CreateRun, event.PatchRun, event.CancelRun, event.CancelWithQuestions, event.PatchThread, event.DeleteThread,
+	case *event.Append, *event.CompressedAppend, event.CreateRun, event.PatchRun, event.CancelRun, event.CancelWithInterrupts, event.PatchThread, event.DeleteThread,
 		*event.CreateStream, *event.AppendStream, event.DeleteStream, *event.OpenRunStream, *event.AppendRunStream:
 		return true
 	}

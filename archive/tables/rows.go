@@ -168,7 +168,7 @@ func timeOf(value []byte) *int64 {
 
 // field returns the value of an object's last field with this name, or nil.
 func field(object []byte, name string) (value []byte) {
-	fields := scan.Members(object)
+	fields := scan.Fields(object)
 	for n, v, ok := fields.Next(); ok; n, v, ok = fields.Next() {
 		if string(scan.Text(n)) == name {
 			value = v

@@ -22,7 +22,7 @@ type jsonField struct {
 // other values the result is empty.
 func fieldsOf(raw []byte) []jsonField {
 	var list []jsonField
-	fields := scan.Members(raw)
+	fields := scan.Fields(raw)
 	for {
 		name, value, ok := fields.Next()
 		if !ok {

@@ -8,8 +8,8 @@ type Object struct {
 	i int
 }
 
-// Members starts an iteration over the fields of raw. If raw is not an object, there are no fields.
-func Members(raw []byte) Object {
+// Fields starts an iteration over the fields of raw. If raw is not an object, there are no fields.
+func Fields(raw []byte) Object {
 	i := SkipSpace(raw, 0)
 	if i >= len(raw) || raw[i] != '{' {
 		return Object{Broken: true}
@@ -87,9 +87,9 @@ func (a *Array) Next() (value []byte, ok bool) {
 	return a.b[i:end], true
 }
 
-// Member returns the value of an object's field, or nil. If the name appears more than once, it is the last value.
-func Member(object []byte, name string) (value []byte) {
-	fields := Members(object)
+// Field returns the value of an object's field, or nil. If the name appears more than once, it is the last value.
+func Field(object []byte, name string) (value []byte) {
+	fields := Fields(object)
 	for n, v, ok := fields.Next(); ok; n, v, ok = fields.Next() {
 		if string(Text(n)) == name {
 			value = v

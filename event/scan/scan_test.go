@@ -62,7 +62,7 @@ func sameText(a, b string) bool {
 
 // parts returns the fields or the elements of b, after a check that each is where [scan.Offset] says.
 func parts(b []byte) (names, values [][]byte, whole bool) {
-	object, array := scan.Members(b), scan.Elements(b)
+	object, array := scan.Fields(b), scan.Elements(b)
 	for name, value, ok := object.Next(); ok; name, value, ok = object.Next() {
 		names, values = append(names, name), append(values, value)
 	}

@@ -4,49 +4,49 @@ import (
 	"slices"
 
 	"github.com/runlog/runlog/event"
-	"github.com/runlog/runlog/event/places"
+	"github.com/runlog/runlog/event/slots"
 )
 
 // An agent can have a concurrency: the most runs that it may have on hosts. Package places counts these slots. This file
 // keeps that count current for the open runs, and shows readers which runs wait for a slot. In names, a "place" is a slot. A
-// [places.Gate] decides from the count and the agents' settings whether a ready run may get a host.
+// [slots.Gate] decides from the count and the agents' settings whether a ready run may get a host.
 
 // slotState returns how an open run counts in the concurrency of its agent.
-func (h *Head) slotState() places.State {
+func (h *Head) slotState() slots.State {
 	switch {
 	// Only runs that were created for a host to claim (Offered) count. A run that its host has created itself takes no slot.
 	case !h.Offered():
-		return places.Absent
+		return slots.Absent
 	case h.Lease == event.LeaseStateHeld:
-		return places.OnHost
+		return slots.OnHost
 	// A run without a host needs no slot if it is cancelled, or still waits for something else (Deferred), such as a time or
 	// its turn in the thread.
 	case h.CancelRequested || h.Dispatch.Deferred():
-		return places.Absent
+		return slots.Absent
 	}
-	return places.Ready
+	return slots.Ready
 }
 
-func (e *OpenRun) slotRun() places.Run { return places.RunOf(e.thread.ID, e.dispatch, e.lease) }
+func (e *OpenRun) slotRun() slots.Run { return slots.RunOf(e.thread.ID, e.dispatch, e.lease) }
 
 // count changes how a run counts in the concurrency of its agent.
-func (o *OpenRuns) count(e *OpenRun, state places.State) {
+func (o *OpenRuns) count(e *OpenRun, state slots.State) {
 	if state != e.counted {
-		o.places.Move(e.slotRun(), e.counted, state)
+		o.slots.Move(e.slotRun(), e.counted, state)
 		e.counted = state
 	}
 }
 
 // SetLevel sets the level of the cluster, on which [OpenRuns.Admits] depends.
-func (o *OpenRuns) SetLevel(level event.Level) { o.places.Level = level }
+func (o *OpenRuns) SetLevel(level event.Level) { o.slots.Level = level }
 
 // Admits reports whether the concurrency of its agent allows a host for an open run.
 func (o *OpenRuns) Admits(r *Run, agents *event.Agents) bool {
-	return o.BySID[r.SID].admitted(o.places.Gate(agents))
+	return o.BySID[r.SID].admitted(o.slots.Gate(agents))
 }
 
-func (e *OpenRun) admitted(gate *places.Gate) bool {
-	return e.counted != places.Ready || gate.Admits(e.slotRun())
+func (e *OpenRun) admitted(gate *slots.Gate) bool {
+	return e.counted != slots.Ready || gate.Admits(e.slotRun())
 }
 
 // ShowConcurrency corrects v, the view of a run that readers get. If v says that the run waits for a host, but its agent has no
@@ -55,7 +55,7 @@ func (o *OpenRuns) ShowConcurrency(v *event.Run, agents *event.Agents) {
 	if !MayLackAPlace(v, agents) {
 		return
 	}
-	gate := o.places.Gate(agents)
+	gate := o.slots.Gate(agents)
 	if gate.Free(v.Agent) > 0 {
 		return
 	}
@@ -76,7 +76,7 @@ func MayLackAPlace(v *event.Run, agents *event.Agents) bool {
 
 // Waits returns a function that says what an open run waits for, or "" if it does not. The function is valid until a run changes.
 func (o *OpenRuns) Waits(agents *event.Agents) func(*OpenRun) event.WaitReason {
-	gate := o.places.Gate(agents)
+	gate := o.slots.Gate(agents)
 	return func(e *OpenRun) event.WaitReason {
 		if !e.waits {
 			return "" // the run has a host, or was not created for a claim

@@ -11,23 +11,23 @@ import (
 // This file counts the used slots of each key, and orders the runs that wait for one. Each run brings its own maximum, Max, so
 // runs with the same key can have different ones.
 //
-// In exported names, a "place" is a slot. A run with a host has its slot (PlaceTaken), has yielded it while it waits for its children
-// (PlaceYielded), or waits to get it back (PlaceWanted). PlacedWith reports whether a run with that lease is in one of these states.
+// A run with a host has its slot (SlotTaken), has yielded it while it waits for its children
+// (SlotYielded), or waits to get it back (SlotWanted). HasSlotWith reports whether a run with that lease is in one of these states.
 
 // limits has the open runs with a limit, by its key. It is derived from their heads, and is only in memory.
 type limits map[event.LimitKey]*limitGroup
 
 // limitGroup has the runs with one key. Runs that still wait for something else are not in it.
 type limitGroup struct {
-	hosted  [event.PlaceWanted + 1]int // the runs whose lease is held or has expired, by the state of their slot
-	waiting map[int][]*OpenRun         // the others by their Max, in order of creation
+	hosted  [event.SlotWanted + 1]int // the runs whose lease is held or has expired, by the state of their slot
+	waiting map[int][]*OpenRun        // the others by their Max, in order of creation
 	// filling lets LastFitting avoid a search through all values of Max. filling[n] has each Max whose waiting runs are enough to
 	// fill the free slots while n slots are used. For example, with two waiting runs of Max 5, filling[3] and filling[4] contain 5.
 	filling map[int][]int
 }
 
 // usedSlots returns how many slots no waiting run can get.
-func (g *limitGroup) usedSlots() int { return g.hosted[event.PlaceTaken] + g.hosted[event.PlaceWanted] }
+func (g *limitGroup) usedSlots() int { return g.hosted[event.SlotTaken] + g.hosted[event.SlotWanted] }
 
 func bySID(a, b *OpenRun) int { return cmp.Compare(a.SID.Order(), b.SID.Order()) }
 
@@ -43,8 +43,8 @@ func (l limits) add(e *OpenRun) {
 		g = &limitGroup{waiting: make(map[int][]*OpenRun), filling: make(map[int][]int)}
 		l[limit.In(e.thread.ID)] = g
 	}
-	if e.dispatch.PlacedWith(e.lease) {
-		g.hosted[e.dispatch.PlaceWith(e.lease)]++
+	if e.dispatch.HasSlotWith(e.lease) {
+		g.hosted[e.dispatch.SlotWith(e.lease)]++
 		return
 	}
 	at, _ := slices.BinarySearchFunc(g.waiting[limit.Max], e, bySID)
@@ -61,12 +61,12 @@ func (l limits) remove(e *OpenRun) {
 	}
 	limit := e.dispatch.Limit
 	g := l[limit.In(e.thread.ID)]
-	if e.dispatch.PlacedWith(e.lease) {
-		g.hosted[e.dispatch.PlaceWith(e.lease)]--
+	if e.dispatch.HasSlotWith(e.lease) {
+		g.hosted[e.dispatch.SlotWith(e.lease)]--
 	} else {
 		g.removeWaiting(e, limit.Max)
 	}
-	if g.usedSlots() == 0 && g.hosted[event.PlaceYielded] == 0 && len(g.waiting) == 0 {
+	if g.usedSlots() == 0 && g.hosted[event.SlotYielded] == 0 && len(g.waiting) == 0 {
 		delete(l, limit.In(e.thread.ID))
 	}
 }
@@ -98,13 +98,13 @@ func (o *OpenRuns) Reached(thread event.ThreadID, limit event.Limit) bool {
 }
 
 // PlaceAfterYield decides whether a run that has given up its slot gets it back now, or must wait for it.
-func (o *OpenRuns) PlaceAfterYield(r *Run) event.Place {
+func (o *OpenRuns) PlaceAfterYield(r *Run) event.SlotState {
 	limit := r.Dispatch.Limit
 	// The run has a slot already, or one is free. Unlike in usedSlots, the runs that want theirs back do not count here.
-	if r.Dispatch.PlaceWith(r.Lease) == event.PlaceTaken || o.limits[limit.In(r.Thread)].hosted[event.PlaceTaken] < limit.Max {
-		return event.PlaceTaken
+	if r.Dispatch.SlotWith(r.Lease) == event.SlotTaken || o.limits[limit.In(r.Thread)].hosted[event.SlotTaken] < limit.Max {
+		return event.SlotTaken
 	}
-	return event.PlaceWanted
+	return event.SlotWanted
 }
 
 // ShowLimit corrects the view of a run that seems ready, if its limit is reached. v can be nil.
@@ -122,8 +122,8 @@ func MayBeLimited(v *event.Run) bool {
 // keepsSlot reports whether a run has a slot for its next host. An expired lease keeps its slot, unless the run had given it up.
 // The view does not show that, so the open run is checked.
 func (o *OpenRuns) keepsSlot(v *event.Run) bool {
-	return v.Lease != nil && v.Lease.State.Placed() && !slices.ContainsFunc(o.InThread(v.ThreadID), func(e *OpenRun) bool {
-		return e.ID == v.RunID && !e.dispatch.PlacedWith(e.lease)
+	return v.Lease != nil && v.Lease.State.HasSlot() && !slices.ContainsFunc(o.InThread(v.ThreadID), func(e *OpenRun) bool {
+		return e.ID == v.RunID && !e.dispatch.HasSlotWith(e.lease)
 	})
 }
 

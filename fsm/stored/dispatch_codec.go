@@ -37,7 +37,7 @@ func encodeDispatch(e *Encoder, d *event.Dispatch) {
 	e.Varint(int64(d.Await.Until))
 	e.Byte(awaitedCode(d.Await))
 	e.Flag(d.Await.Calls)
-	e.Byte(byte(d.Place))
+	e.Byte(byte(d.Slot))
 	e.Text(string(d.TakenBy))
 	e.Text(string(d.Caller))
 	e.Uvarint(d.NewestChild)
@@ -57,10 +57,10 @@ func decodeDispatch(d *Decoder) *event.Dispatch {
 	v := &event.Dispatch{
 		Agent: event.AgentName(d.Text()), Limit: event.Limit{Key: d.Text(), Max: int(d.Uvarint())},
 		StartAt: event.Time(d.Varint()), Await: decodeAwait(d),
-		Place: event.Place(d.Byte()), TakenBy: event.RunID(d.Text()), Caller: event.RunID(d.Text()), NewestChild: d.Uvarint(),
+		Slot: event.SlotState(d.Byte()), TakenBy: event.RunID(d.Text()), Caller: event.RunID(d.Text()), NewestChild: d.Uvarint(),
 		Turn: event.Turn(d.Byte()),
 	}
-	if v.Place > event.PlaceLeft {
+	if v.Slot > event.SlotLeft {
 		d.Fail()
 	}
 	switch v.Turn {

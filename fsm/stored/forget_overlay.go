@@ -25,9 +25,9 @@ func ForgetName(o *Overlay, id event.RunID, n NameEntry) {
 	o.ForgottenRuns = append(o.ForgottenRuns, n.SID)
 }
 
-// ForgetPlaces removes the first positions of a thread, and with the last one its head. Each run has one position in its thread.
+// ForgetPositions removes the first positions of a thread, and with the last one its head. Each run has one position in its thread.
 // Those from head.First up to before head.Next are left.
-func ForgetPlaces(o *Overlay, thread Fingerprint, head ThreadHead, positions int) {
+func ForgetPositions(o *Overlay, thread Fingerprint, head ThreadHead, positions int) {
 	for range positions {
 		o.remove(positionKey(Place{thread, head.First}))
 		head.First++

@@ -9,7 +9,7 @@ import (
 	"slices"
 
 	"github.com/runlog/runlog/event"
-	"github.com/runlog/runlog/event/places"
+	"github.com/runlog/runlog/event/slots"
 )
 
 // OpenRuns lists the runs that have not ended, in order of creation, with the fields that lists filter by. It is kept in
@@ -33,7 +33,7 @@ type OpenRuns struct {
 	Timeouts Timeouts
 
 	limits    limits                                // the slots of the runs' own concurrency limits
-	places    places.Count                          // the slots of the agents
+	slots     slots.Count                           // the slots of the agents
 	cancelled map[*OpenRun]struct{}                 // the runs with a requested cancel
 	called    map[event.RunID]map[*OpenRun]struct{} // the runs with a caller, by this caller
 }
@@ -58,12 +58,12 @@ type OpenRun struct {
 	Ordinal   event.Ordinal
 	holder    event.HolderID
 	lease     event.LeaseState
-	Retry     bool         // it continues a failed run
-	Gone      bool         // it has ended, and is still in [OpenRuns].Order
-	waits     bool         // it waits for a host, or for something else before that: see [Head.Waits]
-	counted   places.State // how it counts in the concurrency of its agent
-	bytes     uint64       // of its records
-	fitsInbox bool         // while it is queued, an open run of its thread can take its messages
+	Retry     bool        // it continues a failed run
+	Gone      bool        // it has ended, and is still in [OpenRuns].Order
+	waits     bool        // it waits for a host, or for something else before that: see [Head.Waits]
+	counted   slots.State // how it counts in the concurrency of its agent
+	bytes     uint64      // of its records
+	fitsInbox bool        // while it is queued, an open run of its thread can take its messages
 	thread    *OpenThread
 	dispatch  *event.Dispatch
 }
@@ -161,7 +161,7 @@ func (o *OpenRuns) update(e *OpenRun, r *Run) {
 	if e.lease != r.Lease || e.dispatch != r.Dispatch {
 		o.limits.remove(e)
 		// count moves the run to a state in the slots of its agent. With Absent, it does not count there.
-		o.count(e, places.Absent)
+		o.count(e, slots.Absent)
 		wasChild := e.Caller() != ""
 		e.lease, e.dispatch = r.Lease, r.Dispatch
 		o.limits.add(e)
@@ -200,7 +200,7 @@ func (o *OpenRuns) Remove(r *Run) {
 		}
 	}
 	o.limits.remove(e)
-	o.count(e, places.Absent)
+	o.count(e, slots.Absent)
 	t := e.thread
 	i := slices.Index(t.Runs, e)
 	// Limiting the capacity makes append copy, because callers of InThread can still be iterating over the old list.
@@ -302,14 +302,14 @@ func (o *OpenRuns) Resumed(was, now *event.Agents, limit int) (runs []*OpenRun) 
 //
 //  1. It waits for its thread, a time, a message or a call (Deferred).
 //  2. Its agent is paused.
-//  3. Its own concurrency limit is reached, and it has not kept a slot there (PlacedWith).
+//  3. Its own concurrency limit is reached, and it has not kept a slot there (HasSlotWith).
 //  4. It waits for a host.
 func (o *OpenRuns) waitOf(e *OpenRun, agents *event.Agents) event.WaitReason {
 	d := e.dispatch
 	if !d.Deferred() && agents.Of(d.OrZero().Agent).Paused {
 		return event.WaitPause
 	}
-	if d.Limited() && !d.Deferred() && !d.PlacedWith(e.lease) && o.Reached(e.thread.ID, d.Limit) {
+	if d.Limited() && !d.Deferred() && !d.HasSlotWith(e.lease) && o.Reached(e.thread.ID, d.Limit) {
 		return event.WaitLimit
 	}
 	return d.Wait().For

@@ -6,7 +6,7 @@ import "github.com/runlog/runlog/event"
 // ("places") of their runs, and their interrupts. This file records these changes, and writes them in a flush.
 type threadOverlay struct {
 	Threads map[event.ThreadID]*ThreadChange
-	// Heads has the heads of Threads. It also has those that only [ForgetPlaces] has changed, whose threads' ids may be unknown.
+	// Heads has the heads of Threads. It also has those that only [ForgetPositions] has changed, whose threads' ids may be unknown.
 	// The zero head means that the thread is forgotten.
 	Heads      map[Fingerprint]*ThreadHead
 	Places     map[Place]Placed
@@ -22,8 +22,8 @@ func newThreadOverlay() threadOverlay {
 	}
 }
 
-// SetPlace records what is at a run's position in its thread: the run, or its tombstone.
-func (o *Overlay) SetPlace(r *Run, p Placed) {
+// SetSlot records what is at a run's position in its thread: the run, or its tombstone.
+func (o *Overlay) SetSlot(r *Run, p Placed) {
 	o.Grow(48) // an estimate of the bytes that this adds to the flush
 	if p.Gone() {
 		p.DeletedAt = o.Meta.tombstoneTime()
@@ -42,7 +42,7 @@ func (o *Overlay) SetInterrupt(k InterruptKey, i *Interrupt) {
 		o.Interrupts[k.Thread] = of
 	}
 	if _, ok := of[k.ID]; !ok {
-		o.Grow(1024) // an estimate, as in SetPlace
+		o.Grow(1024) // an estimate, as in SetSlot
 	}
 	of[k.ID] = i
 	delete(o.removed, string(k.bytes()))

@@ -417,7 +417,7 @@ func encodeSpan(s *event.Span) []byte {
 	e.Byte(byte(s.Kind))
 	e.Flag(s.Chunked)
 	e.Flag(s.Ended)
-	e.Flag(s.Answered)
+	e.Flag(s.HasResult)
 	e.Uvarint(s.Seq)
 	e.Text(s.ID)
 	e.Text(s.Lane)
@@ -426,7 +426,7 @@ func encodeSpan(s *event.Span) []byte {
 
 func decodeSpan(b []byte) (event.Span, error) {
 	d := Decoder{encoding.Read(b)}
-	s := event.Span{Kind: event.SpanKind(d.Byte()), Chunked: d.Flag(), Ended: d.Flag(), Answered: d.Flag(), Seq: d.Uvarint(), ID: d.Text(), Lane: d.Text()}
+	s := event.Span{Kind: event.SpanKind(d.Byte()), Chunked: d.Flag(), Ended: d.Flag(), HasResult: d.Flag(), Seq: d.Uvarint(), ID: d.Text(), Lane: d.Text()}
 	return s, d.done("span")
 }
 

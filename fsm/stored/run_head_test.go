@@ -13,7 +13,7 @@ func TestHeadRoundTrip(t *testing.T) {
 	roundTrip(t, func(t *rapid.T) *Head {
 		h := draw[Head](t, "head")
 		if d := h.Dispatch; d != nil {
-			d.Place, d.Stop, d.Await.Message = d.Place%(event.PlaceLeft+1), d.Stop%(event.StopExpiry+1), d.Await.Message && !d.Await.Retry
+			d.Slot, d.Stop, d.Await.Message = d.Slot%(event.SlotLeft+1), d.Stop%(event.StopExpiry+1), d.Await.Message && !d.Await.Retry
 			if d.TakenOver = d.TakenOver || d.Streak != (event.Streak{}); d.Streak == (event.Streak{}) { // these come with a takeover
 				d.LateDeaths, d.Owed = 0, 0
 			}

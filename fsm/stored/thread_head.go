@@ -131,7 +131,7 @@ type Place struct {
 	Ordinal event.Ordinal
 }
 
-// Placed is what a position in a thread has: a run, or the tombstone of a deleted one.
+// HasSlot is what a position in a thread has: a run, or the tombstone of a deleted one.
 type Placed struct {
 	SID StreamID // zero: the run was deleted
 	// Purged says that retention has deleted the run. Tail is the number of its events. A reader of the thread who has not

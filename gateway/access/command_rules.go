@@ -39,7 +39,7 @@ func (c *Caller) Command(ctx context.Context, cmd event.Command) (event.Command,
 		return cmd, c.Thread(event.MayCreate, cmd.Thread)
 	case event.DeleteThread:
 		return cmd, c.Thread(event.MayDelete, cmd.Thread)
-	case event.CancelWithQuestions:
+	case event.CancelWithInterrupts:
 		return cmd, c.Run(ctx, event.MayCreate, cmd.Run) // a cancel needs only create, so that a frontend can stop the runs that it has started
 	case event.CancelRun:
 		return cmd, c.Run(ctx, event.MayCreate, cmd.Run)
@@ -61,7 +61,7 @@ func (c *Caller) Command(ctx context.Context, cmd event.Command) (event.Command,
 	case event.GiveBack:
 		err := checkWriteAtEpoch(ctx, c, cmd.Run, &cmd.Epoch)
 		return cmd, err
-	case event.SetPlace:
+	case event.SetSlot:
 		err := checkWriteAtEpoch(ctx, c, cmd.Run, &cmd.Epoch)
 		return cmd, err
 

@@ -16,7 +16,7 @@ import (
 type jsonField struct{ name, value []byte }
 
 func fieldsOf(object []byte) (list []jsonField) {
-	fields := scan.Members(bytes.TrimSpace(object))
+	fields := scan.Fields(bytes.TrimSpace(object))
 	for name, value, ok := fields.Next(); ok; name, value, ok = fields.Next() {
 		list = append(list, jsonField{name, value})
 	}

@@ -52,7 +52,7 @@ func FixRun(c *gin.Context, cmd *event.CreateRun, onBusy string, findInterrupted
 	resumes := cmd.Started != nil && hasDecisions([]event.Event{*cmd.Started})
 	if resumes {
 		var err error
-		if interrupted, err = findInterrupted(ctx, cmd.Thread, cmd.Started.Header.Dialogue.Answers[0].InterruptID); err != nil {
+		if interrupted, err = findInterrupted(ctx, cmd.Thread, cmd.Started.Header.Dialogue.Decisions[0].InterruptID); err != nil {
 			return err
 		}
 		clearInherited(cmd, interrupted)

@@ -52,13 +52,13 @@ func isSummary(e event.Event) bool {
 // raisesInterrupt reports whether events raise an interrupt (Asked). Only writers may do that, because a new interrupt replaces
 // one with the same id. Others could replace an interrupt that needs write with their own, and then decide on it.
 func raisesInterrupt(events []event.Event) bool {
-	return slices.ContainsFunc(events, func(e event.Event) bool { return e.Header.Dialogue != nil && len(e.Header.Dialogue.Asked) > 0 })
+	return slices.ContainsFunc(events, func(e event.Event) bool { return e.Header.Dialogue != nil && len(e.Header.Dialogue.Raised) > 0 })
 }
 
 // hasDecisions reports whether events decide on an interrupt.
 func hasDecisions(events []event.Event) bool {
 	for i := range events {
-		if d := events[i].Header.Dialogue; d != nil && len(d.Answers) > 0 {
+		if d := events[i].Header.Dialogue; d != nil && len(d.Decisions) > 0 {
 			return true
 		}
 	}
@@ -68,5 +68,5 @@ func hasDecisions(events []event.Event) bool {
 // hidesDecisions reports whether a host could find a decision in the events that the cluster has not checked. For example, if a
 // field appears twice, JSON parsers differ in which one they keep.
 func hidesDecisions(events []event.Event) bool {
-	return slices.ContainsFunc(events, func(e event.Event) bool { return !event.HasPlainAnswers(&e) })
+	return slices.ContainsFunc(events, func(e event.Event) bool { return !event.HasPlainDecisions(&e) })
 }

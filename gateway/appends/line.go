@@ -67,7 +67,7 @@ func cutEvents(text []byte) (rest, events []byte) {
 	if len(text) < longLineBytes {
 		return nil, nil
 	}
-	if events = scan.Member(text, "events"); !scan.IsArray(events) {
+	if events = scan.Field(text, "events"); !scan.IsArray(events) {
 		return nil, nil
 	}
 	at := scan.Offset(text, events)

@@ -50,7 +50,7 @@ func (api *cancelAPI) cancelRun(c *gin.Context) error {
 	var write event.Command = cmd
 	// With questions: true, the cancel also cancels the run's pending interrupts.
 	if o.Flag("questions", false) {
-		write = event.CancelWithQuestions(cmd)
+		write = event.CancelWithInterrupts(cmd)
 	}
 	if o.Err != nil {
 		return o.Err

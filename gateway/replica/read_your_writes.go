@@ -80,7 +80,7 @@ func runOf(cmd event.Command) event.RunID {
 		return c.Run
 	case *event.ReleaseToWait:
 		return c.Run
-	case event.SetPlace:
+	case event.SetSlot:
 		return c.Run
 	case *event.OpenRunStream:
 		return c.Run

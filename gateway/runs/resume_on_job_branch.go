@@ -19,11 +19,11 @@ func (api *API) returnToJob(ctx context.Context, cmd *event.CreateRun, started *
 	dialogue := started.Header.Dialogue
 	// Nothing is to do if the request names a parent, or has no decisions (Answers). A caller that may not create runs in the
 	// thread is rejected later.
-	if cmd.Parent != "" || dialogue == nil || len(dialogue.Answers) == 0 || access.Of(ctx).Thread(event.MayCreate, cmd.Thread) != nil {
+	if cmd.Parent != "" || dialogue == nil || len(dialogue.Decisions) == 0 || access.Of(ctx).Thread(event.MayCreate, cmd.Thread) != nil {
 		return false, nil
 	}
 	decisions := event.DecisionsOf(started.Raw)
-	approval := slices.IndexFunc(dialogue.Answers, func(a event.Answer) bool { return decisions[a.InterruptID].Permits })
+	approval := slices.IndexFunc(dialogue.Decisions, func(a event.DecisionRef) bool { return decisions[a.InterruptID].Permits })
 	// An approval must find its interrupt, so this node first catches up with the leader. That can fail. A request without an
 	// approval runs no approved tool, and goes on with what this node knows.
 	if approval >= 0 {
@@ -32,7 +32,7 @@ func (api *API) returnToJob(ctx context.Context, cmd *event.CreateRun, started *
 		}
 	}
 	// Asker returns the run that has raised the interrupt. approval is -1 if there is none, which selects the first decision.
-	interrupted, err := api.Reader.Asker(ctx, cmd.Thread, dialogue.Answers[max(approval, 0)].InterruptID)
+	interrupted, err := api.Reader.Asker(ctx, cmd.Thread, dialogue.Decisions[max(approval, 0)].InterruptID)
 	if interrupted == nil || err != nil {
 		return false, err
 	}

@@ -41,7 +41,7 @@ func plainBegin(content []byte) (name []byte) {
 	if content[0] != '{' {
 		return nil
 	}
-	fields := scan.Members(content)
+	fields := scan.Fields(content)
 	for field, value, ok := fields.Next(); ok; field, value, ok = fields.Next() {
 		switch field := string(scan.Text(field)); {
 		case field == "begin" && value[0] == '"':
@@ -61,7 +61,7 @@ func fieldOf(object []byte, name string) []byte {
 	if !bytes.HasPrefix(bytes.TrimSpace(object), []byte("{")) {
 		return found
 	}
-	fields := scan.Members(object)
+	fields := scan.Fields(object)
 	for field, value, ok := fields.Next(); ok; field, value, ok = fields.Next() {
 		if string(scan.Text(field)) == name {
 			found = value

@@ -21,7 +21,7 @@ type interruptCalls struct {
 // of returns the tool call that an interrupt names, or nil. Call it before the interrupt's toolCallId is changed to the id
 // in the thread's transcript. Usually the interrupted run has made the call itself. So that run is searched first, and its
 // whole branch only after that.
-func (calls *interruptCalls) of(ctx context.Context, interrupt *event.Interrupt) (*event.AskedCall, error) {
+func (calls *interruptCalls) of(ctx context.Context, interrupt *event.Interrupt) (*event.InterruptCall, error) {
 	id := gjson.GetBytes(interrupt.Interrupt, "toolCallId").Str
 	if id == "" {
 		return nil, nil
@@ -41,7 +41,7 @@ func (calls *interruptCalls) of(ctx context.Context, interrupt *event.Interrupt)
 			calls.transcripts[scope] = transcript
 		}
 		if call := projection.CallOfEvent(calls.transcripts[scope], id); call.Known {
-			return &event.AskedCall{Name: call.Name, Arguments: call.Arguments}, nil
+			return &event.InterruptCall{Name: call.Name, Arguments: call.Arguments}, nil
 		}
 	}
 	return nil, nil

@@ -109,7 +109,7 @@ func (api *API) addOutcome(ctx context.Context, c *event.Call) error {
 	case run.StoppedBy == event.StopTimeout:
 		timedOut(c, "the child has timed out", event.CodeStepTimeout)
 	case run.StoppedBy == event.StopExpiry:
-		timedOut(c, "a question of the child has expired", event.CodeQuestionExpired)
+		timedOut(c, "a question of the child has expired", event.CodeInterruptExpired)
 	case run.Error != nil:
 		c.Error, c.Code, c.Cause = "the child has failed: "+run.Error.Message, run.Error.Code, event.CauseOfFailure(record)
 	case run.Status != event.StatusCompleted:

@@ -113,7 +113,7 @@ func (api *API) setSlot(c *gin.Context) error {
 	if err != nil {
 		return err
 	}
-	res, err := api.Log.Write(c, event.SetPlace{Run: h.run, Epoch: h.epoch, Yield: c.Request.Method == http.MethodDelete})
+	res, err := api.Log.Write(c, event.SetSlot{Run: h.run, Epoch: h.epoch, Yield: c.Request.Method == http.MethodDelete})
 	if err != nil {
 		return err
 	}

@@ -79,12 +79,12 @@ func (x *excerpt) renderStep(s mergedStep) event.EarlierStep {
 
 // content returns the content of a step record that was read.
 func (x *excerpt) content(e entry) []byte {
-	return scan.Member(x.events[eventRef{e.part.run, e.offset}], "event")
+	return scan.Field(x.events[eventRef{e.part.run, e.offset}], "event")
 }
 
 // renamed returns the content of a record with another name, and keeps all other bytes.
 func renamed(content []byte, field, name string) []byte {
-	old := scan.Member(content, field)
+	old := scan.Field(content, field)
 	at := scan.Offset(content, old)
 	return slices.Concat(content[:at], quote(name), content[at+len(old):])
 }

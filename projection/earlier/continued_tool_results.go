@@ -68,9 +68,9 @@ func (x *excerpt) resultOf(callID string, outcome entry) json.RawMessage {
 	case outcome.kind == interruption:
 		return interruptedResult(callID, outcome.part.run)
 	case outcome.kind == failure:
-		return resultEvent(callID, scan.Member(x.content(outcome), "error"), `,"metadata":{"failed":true}`)
+		return resultEvent(callID, scan.Field(x.content(outcome), "error"), `,"metadata":{"failed":true}`)
 	}
-	value := scan.Member(x.content(outcome), "value")
+	value := scan.Field(x.content(outcome), "value")
 	switch { // the content of a result is always a string
 	case value == nil:
 		value = quote("null")

@@ -28,7 +28,7 @@ func (history *chainHistory) read(log Log, r *Run, isFirst bool) error {
 	reader := failedRunReader{history: history, run: r, times: hostTimes{}}
 	return log.Read(r, 0, func(e event.Record) bool {
 		if isFirst && history.input == nil && textOf(e.Raw, "type") == "RUN_STARTED" {
-			history.input = slices.Clone(scan.Member(e.Raw, "input"))
+			history.input = slices.Clone(scan.Field(e.Raw, "input"))
 		}
 		if e.Offset >= end {
 			return false
@@ -44,13 +44,13 @@ func (history *chainHistory) read(log Log, r *Run, isFirst bool) error {
 }
 
 func (r failedRunReader) addStepRecord(e event.Record) {
-	history, content := r.history, scan.Member(e.Raw, "event")
+	history, content := r.history, scan.Field(e.Raw, "event")
 	// {"failure":{…}}: the agent has thrown.
 	if thrown, ok := parseException(content); ok {
 		history.thrown = &thrown
 	}
 	// {"takes":…}: the agent has taken a queued user message from its inbox.
-	if scan.Member(content, "takes") != nil {
+	if scan.Field(content, "takes") != nil {
 		history.timeline.addInboxTake()
 	}
 	// {"lost":A,"to":B}: the step A was still open when the outcome of the step B ended their race.
@@ -98,7 +98,7 @@ func (r failedRunReader) addEvent(e event.Record) {
 		history.usedTools = true
 		// A timeout gives a running tool a result that is marked as interrupted. That counts only if the outcome of the tool's
 		// step follows: see addRecord.
-		if r.run.TimedOut && scan.Member(scan.Member(e.Raw, "metadata"), "interrupted") != nil {
+		if r.run.TimedOut && scan.Field(scan.Field(e.Raw, "metadata"), "interrupted") != nil {
 			history.interruptedCall = call
 		} else {
 			history.addResult(call)

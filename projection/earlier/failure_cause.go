@@ -31,7 +31,7 @@ var codeFaults = []string{
 
 // parseException reads the record of an agent's failure. ok is false for other records.
 func parseException(content []byte) (e exception, ok bool) {
-	failure := scan.Member(content, "failure")
+	failure := scan.Field(content, "failure")
 	if !scan.IsObject(failure) {
 		return e, false
 	}
@@ -43,7 +43,7 @@ const maxCauses = 100
 
 // causeNamesOf returns the steps that the field "by" of a record names.
 func causeNamesOf(content []byte) (names []string) {
-	by := scan.Elements(scan.Member(content, "by"))
+	by := scan.Elements(scan.Field(content, "by"))
 	for name, ok := by.Next(); ok && len(names) < maxCauses; name, ok = by.Next() {
 		names = append(names, text(name))
 	}

@@ -23,10 +23,10 @@ func IsIdle(log Log, r *Run) (idle bool, err error) {
 // showsWork reports whether an event is part of a step, a tool call or a reply.
 func showsWork(r *Run, e event.Record) bool {
 	if event.IsStepRecord(e.Raw) {
-		content := scan.Member(e.Raw, "event")
+		content := scan.Field(e.Raw, "event")
 		rec := parseRetryRecord(r, content, e.Offset)
 		// A record with "takes" says that the run has taken a message from its inbox.
-		return rec != nil && !isPreparation(rec.name) || scan.Member(content, "takes") != nil
+		return rec != nil && !isPreparation(rec.name) || scan.Field(content, "takes") != nil
 	}
 	switch textOf(e.Raw, "type") {
 	case "RUN_STARTED", "RUN_FINISHED", "RUN_ERROR", "CUSTOM", "RAW", "STATE_SNAPSHOT", "STATE_DELTA":

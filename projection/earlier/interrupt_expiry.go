@@ -37,7 +37,7 @@ func withRenewedExpiry(content []byte, writtenAt, retriedAt event.Time) []byte {
 		}
 		out, notes := []byte("["), scan.Elements(value)
 		for note, ok := notes.Next(); ok; note, ok = notes.Next() {
-			if scan.IsObject(scan.Member(note, "interrupt")) {
+			if scan.IsObject(scan.Field(note, "interrupt")) {
 				note = rewritten(note, renew)
 			}
 			out = append(appendComma(out), note...)

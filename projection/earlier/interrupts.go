@@ -118,7 +118,7 @@ func (in *interrupt) close() {
 // run. A new interrupt repeats an open one with its id from such a run, and replaces any other one with its id.
 func readInterrupts(log Log, r *Run, byID map[string]*interrupt, recent map[*Run]bool) error {
 	return log.Read(r, r.Tail-1, func(last event.Record) bool {
-		interrupts := scan.Elements(scan.Member(scan.Member(last.Raw, "outcome"), "interrupts"))
+		interrupts := scan.Elements(scan.Field(scan.Field(last.Raw, "outcome"), "interrupts"))
 		for v, ok := interrupts.Next(); ok; v, ok = interrupts.Next() {
 			id, in := textOf(v, "id"), &interrupt{raisedBy: r, callID: textOf(v, "toolCallId")}
 			if old := byID[id]; old != nil && !old.closed && recent[old.raisedBy] {
@@ -141,10 +141,10 @@ func readDecisions(log Log, r *Run, byID map[string]*interrupt) (decisions []dec
 		if textOf(e.Raw, "type") != "RUN_STARTED" { // a lenient run can begin with other events
 			return true
 		}
-		resume := scan.Elements(scan.Member(scan.Member(e.Raw, "input"), "resume"))
+		resume := scan.Elements(scan.Field(scan.Field(e.Raw, "input"), "resume"))
 		for v, ok := resume.Next(); ok; v, ok = resume.Next() {
 			if id := textOf(v, "interruptId"); byID[id] != nil {
-				decisions = append(decisions, decision{byID[id].seenBy(r), id, textOf(v, "status"), slices.Clone(scan.Member(v, "payload"))})
+				decisions = append(decisions, decision{byID[id].seenBy(r), id, textOf(v, "status"), slices.Clone(scan.Field(v, "payload"))})
 			}
 		}
 		return false

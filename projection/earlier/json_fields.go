@@ -10,10 +10,10 @@ import (
 // This file reads and replaces the fields of raw JSON objects. All other values keep their bytes.
 
 // textOf returns the text of a field. It is empty if the field is not a string.
-func textOf(object []byte, name string) string { return text(scan.Member(object, name)) }
+func textOf(object []byte, name string) string { return text(scan.Field(object, name)) }
 
 // isTrue reports whether a field has the value true.
-func isTrue(object []byte, name string) bool { return string(scan.Member(object, name)) == "true" }
+func isTrue(object []byte, name string) bool { return string(scan.Field(object, name)) == "true" }
 
 func text(value []byte) string {
 	if !scan.IsString(value) {
@@ -29,7 +29,7 @@ func quote(s string) []byte {
 
 // rewritten returns an object with the values that change returns. nil removes the field.
 func rewritten(object []byte, change func(name string, value []byte) []byte) []byte {
-	out, fields := []byte("{"), scan.Members(object)
+	out, fields := []byte("{"), scan.Fields(object)
 	for name, value, ok := fields.Next(); ok; name, value, ok = fields.Next() {
 		if value = change(string(scan.Text(name)), value); value != nil {
 			out = append(appendComma(out), '"')

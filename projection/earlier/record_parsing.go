@@ -73,7 +73,7 @@ func parseRecord(content []byte, at event.Offset) *record {
 		case k != success: // only the field "step" stands for several kinds
 		case isTrue(content, "interrupted"):
 			r.kind = interruption
-		case scan.IsString(scan.Member(content, "error")):
+		case scan.IsString(scan.Field(content, "error")):
 			r.kind = failure
 			// With the field "by" or "runId", the code was only passed on from an inner step or from a child run.
 			r.isFinal = textOf(content, "code") == event.CodeResultNotStored && len(causeNamesOf(content)) == 0 && textOf(content, "runId") == ""
@@ -82,7 +82,7 @@ func parseRecord(content []byte, at event.Offset) *record {
 			r.referredEvents = min(1, at)
 		// Any other success. "emitted" counts the events directly before the record that belong to the step.
 		default:
-			emitted, _ := strconv.ParseUint(string(scan.Member(content, "emitted")), 10, 64) // 0 if the field is missing
+			emitted, _ := strconv.ParseUint(string(scan.Field(content, "emitted")), 10, 64) // 0 if the field is missing
 			r.referredEvents = min(event.Offset(emitted), at)
 		}
 		return r

@@ -53,7 +53,7 @@ func (p hostTimes) setElapsedMs(rec *retryRecord, e event.Record) {
 
 // withElapsedMs sets the field "ms" in the content of a record, unless ms is very short or the record already has a higher value.
 func withElapsedMs(content []byte, ms int64) []byte {
-	stored, _ := strconv.ParseInt(string(scan.Member(content, "ms")), 10, 64) // 0 if the record has no such field
+	stored, _ := strconv.ParseInt(string(scan.Field(content, "ms")), 10, 64) // 0 if the record has no such field
 	if ms < minElapsedMs || ms <= stored {
 		return content
 	}

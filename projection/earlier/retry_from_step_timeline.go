@@ -53,7 +53,7 @@ func (t *timeline) addEvent(typ, message, call string, raw []byte) {
 			t.calls[call] = append(t.calls[call], &callUse{madeAt: t.now()})
 		}
 	case "TOOL_CALL_END":
-		if isTrue(scan.Member(raw, "metadata"), event.WithdrawnKey) {
+		if isTrue(scan.Field(raw, "metadata"), event.WithdrawnKey) {
 			t.withdraw(call)
 		} else if last := t.lastUse(call); last != nil {
 			last.madeAt = t.now()

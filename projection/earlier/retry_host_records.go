@@ -24,7 +24,7 @@ func Retried(log Log, chain []*Run, retry *Run) (out event.RetriedSteps, err err
 	}
 	out = event.RetriedSteps{Records: []event.RetriedRecord{}, Calls: sortedIDs(history.calls), Results: sortedIDs(history.results)}
 	for i, rec := range history.records {
-		content := scan.Member(contents.events[eventRef{rec.run, rec.offset}], "event")
+		content := scan.Field(contents.events[eventRef{rec.run, rec.offset}], "event")
 		out.Records = append(out.Records, event.RetriedRecord{
 			Event:    history.contentForRetry(retry, i, content),
 			Events:   contents.eventsOf(rec.run, &rec.record),
@@ -74,7 +74,7 @@ func withoutUsage(content []byte) json.RawMessage {
 		case "notes":
 			kept, notes := []byte("["), scan.Elements(value)
 			for note, ok := notes.Next(); ok; note, ok = notes.Next() {
-				if scan.Member(note, "usage") == nil {
+				if scan.Field(note, "usage") == nil {
 					kept = append(appendComma(kept), note...)
 				}
 			}

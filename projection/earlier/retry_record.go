@@ -63,21 +63,21 @@ func parseRetryRecord(run *Run, content []byte, at event.Offset) *retryRecord {
 		return nil
 	}
 	rec := &retryRecord{record: *r, run: run, seen: -1}
-	if seen, err := strconv.Atoi(string(scan.Member(content, "seen"))); err == nil && seen >= 0 {
+	if seen, err := strconv.Atoi(string(scan.Field(content, "seen"))); err == nil && seen >= 0 {
 		rec.seen = seen
 	}
 	switch rec.kind {
 	case begin:
 		rec.afterThrow = isTrue(content, "late")
-		rec.isWait = scan.Member(content, "until") != nil
+		rec.isWait = scan.Field(content, "until") != nil
 		rec.mustNotRepeat = isTrue(content, "once")
 	case success:
-		value := scan.Member(content, "value")
+		value := scan.Field(content, "value")
 		rec.hasNullValue = string(value) == "null"
 		rec.hasEmptyValue = rec.hasNullValue || string(value) == "[]"
 	case failure:
 		rec.thrown = exception{text: textOf(content, "error"), by: causeNamesOf(content)}
-		after := scan.Member(content, "cancelledAfter")
+		after := scan.Field(content, "cancelledAfter")
 		rec.cancelled, rec.cancelledAfter = scan.IsString(after), text(after)
 	}
 	return rec

@@ -47,7 +47,7 @@ type journalReader struct {
 }
 
 func (jr *journalReader) addStepRecord(e event.Record) {
-	content := scan.Member(e.Raw, "event")
+	content := scan.Field(e.Raw, "event")
 	if name := textOf(content, "retry"); name != "" {
 		jr.lastRetry[name] = e.Offset
 		return

@@ -44,7 +44,7 @@ func withDeltas(b json.RawMessage, deltas []json.RawMessage) json.RawMessage {
 			appended[name] = append(appended[name], stringBody(d, name)...)
 			continue
 		}
-		fields := scan.Members(d)
+		fields := scan.Fields(d)
 		for name, v, ok := fields.Next(); ok; name, v, ok = fields.Next() {
 			if string(name) == "citation" {
 				citations = append(citations, v)

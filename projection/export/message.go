@@ -33,7 +33,7 @@ func decode(messages []json.RawMessage) []message {
 	all := make([]message, len(messages))
 	for i, raw := range messages {
 		m := &all[i]
-		fields := scan.Members(raw)
+		fields := scan.Fields(raw)
 		for name, v, ok := fields.Next(); ok; name, v, ok = fields.Next() {
 			m.set(string(name), v)
 		}
@@ -87,7 +87,7 @@ func (m *message) failed() bool { return event.MarksFailure(m.metadata) || m.err
 // field returns the value at a path of field names, or nil. If a name appears twice, the last one counts.
 func field(value []byte, path ...string) []byte {
 	for _, want := range path {
-		fields := scan.Members(value)
+		fields := scan.Fields(value)
 		value = nil
 		for name, v, ok := fields.Next(); ok; name, v, ok = fields.Next() {
 			if string(scan.Text(name)) == want {

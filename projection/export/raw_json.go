@@ -58,7 +58,7 @@ func array(values ...json.RawMessage) json.RawMessage { return AppendArray(nil, 
 // as an empty one.
 func edited(object []byte, change func(name string, value []byte) []byte) json.RawMessage {
 	out := append(make([]byte, 0, len(object)), '{')
-	fields := scan.Members(object)
+	fields := scan.Fields(object)
 	for name, v, ok := fields.Next(); ok; name, v, ok = fields.Next() {
 		if v = change(string(scan.Text(name)), v); v != nil {
 			out = append(append(append(append(out, quoted(name)...), ':'), v...), ',')

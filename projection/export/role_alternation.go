@@ -45,7 +45,7 @@ func withMissingTurns(messages []json.RawMessage, note func(role, text string) j
 // roleOf returns the role of a message in any provider's format. An item of the Responses API can lack a role: a tool's output counts as
 // "tool", and all else as "assistant". roleOf reads no further than it must, because texts can be long.
 func roleOf(m json.RawMessage) string {
-	fields := scan.Members(m)
+	fields := scan.Fields(m)
 	for name, v, ok := fields.Next(); ok; name, v, ok = fields.Next() {
 		if string(name) == "role" {
 			return text(v)
@@ -77,7 +77,7 @@ func withJoinedReplies(messages []json.RawMessage) []json.RawMessage {
 
 // isOnlyText reports whether a message has nothing but a role and a string as its content. Fields that are null do not count.
 func isOnlyText(m json.RawMessage) bool {
-	fields := scan.Members(m)
+	fields := scan.Fields(m)
 	for name, v, ok := fields.Next(); ok; name, v, ok = fields.Next() {
 		if isText := string(name) == "content" && scan.IsString(v); !isText && string(name) != "role" && !scan.IsNull(v) {
 			return false

@@ -59,7 +59,7 @@ func containsSignature(value []byte, depth int) bool {
 	case "openai", "azure", "google", "xai":
 		return false
 	}
-	fields := scan.Members(value)
+	fields := scan.Fields(value)
 	for name, v, ok := fields.Next(); ok; name, v, ok = fields.Next() {
 		var found bool
 		switch string(name) {

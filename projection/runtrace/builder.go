@@ -59,13 +59,13 @@ func (b *Builder) Add(r event.Record) {
 	case "RUN_STARTED":
 		// Epoch 0 means that no host had the run when it was created.
 		b.hosts.queued = r.Epoch == 0
-		if resume := elements(scan.Member(scan.Member(r.Raw, "input"), "resume")); len(resume) > 0 {
+		if resume := elements(scan.Field(scan.Field(r.Raw, "input"), "resume")); len(resume) > 0 {
 			b.resumedInterrupt = textIn(resume[0], "interruptId")
 		}
 	case "RAW":
 		if event.IsStepRecord(r.Raw) {
 			b.spent.Apply(r)
-			b.addStepRecord(r, scan.Member(r.Raw, "event"))
+			b.addStepRecord(r, scan.Field(r.Raw, "event"))
 		}
 	case "CUSTOM":
 		// With this event, a host releases the run to let it wait.

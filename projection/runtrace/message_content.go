@@ -59,7 +59,7 @@ func (t *spanTexts) join(to *joinedDeltas, raw []byte) {
 	if t == nil || len(*to) > 2*maxTextBytes || t.keptBytes > 2*maxTextsBytes {
 		return
 	}
-	if delta := scan.Member(raw, "delta"); scan.IsString(delta) {
+	if delta := scan.Field(raw, "delta"); scan.IsString(delta) {
 		*to, t.keptBytes = append(*to, delta[1:len(delta)-1]...), t.keptBytes+len(delta)
 	}
 }
@@ -71,7 +71,7 @@ func (t *spanTexts) add(raw []byte, kind string) {
 	}
 	switch id := textIn(raw, "messageId"); kind {
 	case "RUN_STARTED":
-		t.readInput(scan.Member(raw, "input"))
+		t.readInput(scan.Field(raw, "input"))
 	case "TEXT_MESSAGE_START":
 		if role := textIn(raw, "role"); role == "" || role == "assistant" {
 			t.open[id] = new(joinedDeltas)
@@ -98,12 +98,12 @@ func (t *spanTexts) add(raw []byte, kind string) {
 // readInput keeps the messages after the assistant's last one. The others belong to earlier runs. The input of a job has no messages,
 // and its whole JSON counts as one user message.
 func (t *spanTexts) readInput(input []byte) {
-	messages := elements(scan.Member(input, "messages"))
+	messages := elements(scan.Field(input, "messages"))
 	if len(messages) == 0 && len(input) > len("{}") {
 		t.input = []message{{Role: "user", Parts: []part{textPart(string(input))}}}
 	}
 	for _, m := range messages {
-		role, content := textIn(m, "role"), scan.Member(m, "content")
+		role, content := textIn(m, "role"), scan.Field(m, "content")
 		var parts []part
 		if scan.IsString(content) {
 			parts = append(parts, textPart(textOf(content)))

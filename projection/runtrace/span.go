@@ -77,7 +77,7 @@ func (s *Span) setUsage(usage []byte) (model string) {
 	for _, names := range tokenAttributes {
 		sum, known := int64(0), false
 		for _, one := range all {
-			if value := scan.Member(one, names.field); value != nil && !scan.IsNull(value) {
+			if value := scan.Field(one, names.field); value != nil && !scan.IsNull(value) {
 				sum, known = min(sum+numberOf(value), maxNumber), true
 			}
 		}
@@ -135,7 +135,7 @@ func textOf(value []byte) string {
 	return string(scan.Text(value[1 : len(value)-1]))
 }
 
-func textIn(object []byte, name string) string { return textOf(scan.Member(object, name)) }
+func textIn(object []byte, name string) string { return textOf(scan.Field(object, name)) }
 
 func elements(array []byte) (all [][]byte) {
 	list := scan.Elements(array)

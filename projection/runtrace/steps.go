@@ -45,7 +45,7 @@ type attempt struct {
 // addStepRecord reads a step record. content is its field "event".
 func (b *Builder) addStepRecord(r event.Record, content []byte) {
 	var begun, ended string
-	fields := scan.Members(content)
+	fields := scan.Fields(content)
 	for name, value, ok := fields.Next(); ok; name, value, ok = fields.Next() {
 		switch string(name) {
 		case "begin":
@@ -74,10 +74,10 @@ func (b *Builder) addStepRecord(r event.Record, content []byte) {
 	case begun != "":
 		// For a top-level step, "ms" says how long the host has been running the agent. So the host began that much earlier.
 		if t := b.hosts.current(); !strings.Contains(begun, "/") {
-			t.began = max(min(t.began, r.Time-event.Time(numberOf(scan.Member(content, "ms")))), b.run.StartedAt)
+			t.began = max(min(t.began, r.Time-event.Time(numberOf(scan.Field(content, "ms")))), b.run.StartedAt)
 		}
 		if a := b.beginAttempt(r, begun); a != nil {
-			a.isTimedWait = scan.Member(content, "until") != nil
+			a.isTimedWait = scan.Field(content, "until") != nil
 		}
 	}
 }
@@ -152,7 +152,7 @@ func (b *Builder) endAttempt(r event.Record, name string, content []byte) {
 	// popOutput returns the messages and calls since the last end of a step. They count as this attempt's output.
 	a.outcome, a.end, a.output = content, r.Time, b.texts.popOutput()
 	// The start record of a quick step is stored together with its result.
-	a.start = min(a.start, r.Time-event.Time(numberOf(scan.Member(content, "tookMs"))))
+	a.start = min(a.start, r.Time-event.Time(numberOf(scan.Field(content, "tookMs"))))
 }
 
 // appendSteps appends the spans of all steps.
@@ -182,14 +182,14 @@ func (b *Builder) appendSteps(spans []Span) []Span {
 func (b *Builder) attemptSpan(st *step, n int) Span {
 	a := st.attempts[n]
 	s := Span{ID: a.id, Parent: a.parent, Name: cut(st.label, maxNameBytes), Start: a.start, End: a.end}
-	usage := scan.Member(a.outcome, "usage")
+	usage := scan.Field(a.outcome, "usage")
 	model, kind := s.setUsage(usage), "step"
 	switch {
 	case st.callID != "":
 		kind = "tool"
 		b.describeCall(&s, b.calls.byID(st.callID), n == len(st.attempts)-1)
 	// Only a step that runs a function stores "tookMs". So an outcome without it is that of a wait, unless it was interrupted.
-	case a.isTimedWait || a.outcome != nil && scan.Member(a.outcome, "tookMs") == nil && !isInterruption(a.outcome):
+	case a.isTimedWait || a.outcome != nil && scan.Field(a.outcome, "tookMs") == nil && !isInterruption(a.outcome):
 		kind = "wait" // for a time, a message or a child
 	case len(usage) > len("[]") || st.label == "model" || strings.HasPrefix(st.label, "model:"):
 		kind, s.Remote = "model", true
@@ -199,7 +199,7 @@ func (b *Builder) attemptSpan(st *step, n int) Span {
 	}
 	// Tools and models with an output have their texts already. Any other step shows its value.
 	if st.callID == "" && len(a.output) == 0 {
-		b.texts.set(&s, "runlog.result", string(scan.Member(a.outcome, "value")))
+		b.texts.set(&s, "runlog.result", string(scan.Field(a.outcome, "value")))
 	}
 	s.set("runlog.kind", kind)
 	s.set("runlog.step", st.name)
@@ -211,14 +211,14 @@ func (b *Builder) attemptSpan(st *step, n int) Span {
 }
 
 func isInterruption(outcome []byte) bool {
-	return string(scan.Member(outcome, "interrupted")) == "true"
+	return string(scan.Field(outcome, "interrupted")) == "true"
 }
 
 // setOutcome gives the span of an attempt its end and its error, and returns its status.
 func (b *Builder) setOutcome(s *Span, st *step, n int) string {
 	a := st.attempts[n]
-	code, cause := textIn(a.outcome, "code"), scan.Member(a.outcome, "cause")
-	switch failure := scan.Member(a.outcome, "error"); {
+	code, cause := textIn(a.outcome, "code"), scan.Field(a.outcome, "cause")
+	switch failure := scan.Field(a.outcome, "error"); {
 	case a.outcome == nil:
 		return b.setOpenOutcome(s, st, n)
 	case isInterruption(a.outcome):
@@ -229,7 +229,7 @@ func (b *Builder) setOutcome(s *Span, st *step, n int) string {
 		s.fail(cmp.Or(code, textIn(cause, "code"), textIn(cause, "name"), "_OTHER"))
 		b.texts.setErrorMessage(s, textOf(failure))
 		return "failed"
-	case scan.Member(a.outcome, "cancelled") != nil:
+	case scan.Field(a.outcome, "cancelled") != nil:
 		return "cancelled"
 	}
 	return "finished"
@@ -266,7 +266,7 @@ type CallSpans struct {
 
 // Add reads the next step record of a run.
 func (c *CallSpans) Add(run event.Run, r event.Record) {
-	name := textIn(scan.Member(r.Raw, "event"), "begin")
+	name := textIn(scan.Field(r.Raw, "event"), "begin")
 	if labelOf(name) == "" || len(c.spans) == maxSpans {
 		return
 	}

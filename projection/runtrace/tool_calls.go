@@ -66,11 +66,11 @@ func (b *Builder) addCallEvent(r event.Record, kind string) {
 		}
 		return
 	}
-	metadata := scan.Member(r.Raw, "metadata")
+	metadata := scan.Field(r.Raw, "metadata")
 	// The metadata of a result has the flag "failed" or "interrupted" if the tool did not succeed.
-	c.end, c.failed = r.Time, string(scan.Member(metadata, "failed")) == "true" || isInterruption(metadata)
+	c.end, c.failed = r.Time, string(scan.Field(metadata, "failed")) == "true" || isInterruption(metadata)
 	if b.texts != nil {
-		c.result = scan.Member(r.Raw, "content")
+		c.result = scan.Field(r.Raw, "content")
 	}
 }
 
@@ -135,5 +135,5 @@ func (b *Builder) describeCall(s *Span, c *call, withResult bool) {
 
 // isWithdrawal reports whether an END event removes its call from the transcript, instead of completing it.
 func isWithdrawal(raw []byte) bool {
-	return string(scan.Member(scan.Member(raw, "metadata"), event.WithdrawnKey)) == "true"
+	return string(scan.Field(scan.Field(raw, "metadata"), event.WithdrawnKey)) == "true"
 }

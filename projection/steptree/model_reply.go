@@ -11,7 +11,7 @@ import (
 
 // replyOf reads a model's reply from the value of its step. Each provider and framework has its own form. The result is nil for
 // any other step, and for a reply with neither text nor calls.
-func replyOf(label string, value []byte) *event.ModelAnswer {
+func replyOf(label string, value []byte) *event.ModelReply {
 	if label != "model" && !strings.HasPrefix(label, "model:") && !strings.HasSuffix(label, ":model") {
 		return nil
 	}
@@ -41,7 +41,7 @@ func replyOf(label string, value []byte) *event.ModelAnswer {
 		return nil
 	}
 	// shortened and cut both limit the length of a text. Only shortened marks the missing part with "…".
-	result := &event.ModelAnswer{Text: shortened(string(r.text), maxTextBytes)}
+	result := &event.ModelReply{Text: shortened(string(r.text), maxTextBytes)}
 	for _, c := range r.calls[:min(len(r.calls), maxCalls)] {
 		result.Calls = append(result.Calls, event.ModelCall{Name: cut(c.Name, event.MaxIDBytes), Arguments: shortened(c.Arguments, maxTextBytes)})
 	}
@@ -166,7 +166,7 @@ func field(raw []byte, name string) []byte {
 	if !scan.IsObject(raw) {
 		return nil
 	}
-	return scan.Member(raw, name)
+	return scan.Field(raw, name)
 }
 
 // textAt joins the strings at some paths. It decodes them together, because a character can be split between two.

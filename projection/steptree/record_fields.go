@@ -12,7 +12,7 @@ type fields map[string][]byte
 // fieldsOf splits the content of a step record, which must be an object.
 func fieldsOf(content []byte) fields {
 	f := fields{}
-	it := scan.Members(content)
+	it := scan.Fields(content)
 	for name, value, ok := it.Next(); ok; name, value, ok = it.Next() {
 		f[string(scan.Text(name))] = value
 	}

@@ -81,10 +81,10 @@ func (s *step) setResult(whole string) {
 
 // setToolResult takes the step's result from a TOOL_CALL_RESULT.
 func (s *step) setToolResult(raw []byte) {
-	if textOf(scan.Member(raw, "type")) != "TOOL_CALL_RESULT" {
+	if textOf(scan.Field(raw, "type")) != "TOOL_CALL_RESULT" {
 		return
 	}
-	if content := scan.Member(raw, "content"); scan.IsString(content) {
+	if content := scan.Field(raw, "content"); scan.IsString(content) {
 		s.setResult(textOf(content))
 	} else if content != nil {
 		s.setResult(string(content))

@@ -30,7 +30,7 @@ func (s *step) addTokens(f fields) {
 	hasUsageNote := false
 	notes := scan.Elements(f["notes"])
 	for note, ok := notes.Next(); ok; note, ok = notes.Next() {
-		if usage := scan.Member(note, "usage"); scan.IsObject(usage) {
+		if usage := scan.Field(note, "usage"); scan.IsObject(usage) {
 			hasUsageNote = true
 			if f["usage"] == nil && !s.innerHasUsageNotes {
 				s.tokens.add(usage)
@@ -50,7 +50,7 @@ func (s *step) addTokens(f fields) {
 
 // add adds one usage object to the sum of its model. To limit the size, it shortens names, and ignores models beyond maxModels.
 func (t *tokens) add(usage []byte) {
-	text := func(name string) string { return cut(textOf(scan.Member(usage, name)), 256) }
+	text := func(name string) string { return cut(textOf(scan.Field(usage, name)), 256) }
 	provider, model := text("provider"), text("model")
 	at := slices.IndexFunc(*t, func(m modelTokens) bool { return m.provider == provider && m.model == model })
 	if at < 0 && len(*t) == maxModels {
@@ -60,7 +60,7 @@ func (t *tokens) add(usage []byte) {
 		at, *t = len(*t), append(*t, modelTokens{provider, model, map[string]int64{}})
 	}
 	for _, name := range usageFields {
-		if value := scan.Member(usage, name); value != nil && !scan.IsNull(value) {
+		if value := scan.Field(usage, name); value != nil && !scan.IsNull(value) {
 			(*t)[at].counts[name] += fields{name: value}.number(name) // parsed like a number in a step record
 		}
 	}

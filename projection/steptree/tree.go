@@ -35,7 +35,7 @@ func New(run event.Run) *Builder {
 
 // Add reads the next step record. It keeps no part of r.Raw.
 func (b *Builder) Add(r event.Record) {
-	content := scan.Member(r.Raw, "event")
+	content := scan.Field(r.Raw, "event")
 	if !scan.IsObject(content) {
 		return
 	}
@@ -51,7 +51,7 @@ func (b *Builder) Add(r event.Record) {
 // addAgentOutcome stores the exception or the result of the agent, if a record has one.
 func (b *Builder) addAgentOutcome(f fields) {
 	if failure := f["failure"]; scan.IsObject(failure) {
-		text := func(name string) string { return cut(textOf(scan.Member(failure, name)), maxStackBytes) }
+		text := func(name string) string { return cut(textOf(scan.Field(failure, name)), maxStackBytes) }
 		b.failure = &event.AgentFailure{Name: text("name"), Message: text("message"), Stack: text("stack")}
 	}
 	if returned := f["returned"]; returned != nil {

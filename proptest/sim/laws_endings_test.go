@@ -98,7 +98,7 @@ func (h *history) failsItsCall(child *run, o *outcome) bool {
 			}
 			return strings.Contains(o.failure.Cause.Message, t.Error())
 		}) || h.retention && o.stay.RetryOf != ""
-	case o.failure.Code == event.CodeQuestionExpired:
+	case o.failure.Code == event.CodeInterruptExpired:
 		return o.Child.Question() != nil && o.Child.Question().ExpiresMs > 0
 	case h.retention && o.stay.RetryOf != "": // nothing keeps the children of a failed run
 		return true

@@ -37,7 +37,7 @@ func noWaitEndsEarly(c court) {
 		}
 	}
 	for _, o := range c.outcomes {
-		if o.Op == program.OpCall && o.failure != nil && o.failure.Code == event.CodeQuestionExpired && !c.mayHaveExpired(o.Child, o.at) {
+		if o.Op == program.OpCall && o.failure != nil && o.failure.Code == event.CodeInterruptExpired && !c.mayHaveExpired(o.Child, o.at) {
 			c.objects(o.stay.ThreadID, "%v before the question has expired", o)
 		}
 	}

@@ -70,7 +70,7 @@ func situations() []situation {
 		{"an inbox hears a message", inOutcome(func(o *outcome) bool { return o.Op == program.OpInbox && o.value != "" })},
 		{"a nap wins a race", inOutcome(func(o *outcome) bool { return o.Op == program.OpNap && o.Outer != nil && o.Outer.Op == program.OpRace })},
 		{"a call times out", failure(program.OpCall, event.CodeStepTimeout)},
-		{"the question of a child expires", failure(program.OpCall, event.CodeQuestionExpired)},
+		{"the question of a child expires", failure(program.OpCall, event.CodeInterruptExpired)},
 		{"a grandchild works", inAttempt(func(a *attempt) bool { return strings.Count(string(a.stay.ThreadID), "/") == 2 })},
 		{"a run sleeps without a host", inRun(func(_ *history, r *run) bool { return r.count(event.ChangeSleeping) > 0 })},
 		{"a run times out", inRun(func(_ *history, r *run) bool { return r.code() == event.CodeRunTimeout && !r.isChild() })},

@@ -52,7 +52,7 @@ func (s sampler) belowCaller(ctx context.Context, runs heads, id event.RunID) (t
 func withParent(metadata []byte, p traceparent.Parent) []byte {
 	// Copy each field as "name":value, except an earlier parent. Then add the new parent as the last field.
 	with := []byte{'{'}
-	fields := scan.Members(metadata)
+	fields := scan.Fields(metadata)
 	for name, value, ok := fields.Next(); ok; name, value, ok = fields.Next() {
 		if string(scan.Text(name)) != traceparent.Key {
 			with = append(append(append(append(append(with, '"'), name...), `":`...), value...), ',')
@@ -121,10 +121,10 @@ func (l parentSettingLog) parentFor(ctx context.Context, c *event.CreateRun) tra
 // interruptedRun returns the run that a new run resumes. After an error it is nil, because a trace must not fail a request.
 func (l parentSettingLog) interruptedRun(ctx context.Context, c *event.CreateRun) *event.Run {
 	// Dialogue.Answers are the interrupts that the run's RUN_STARTED resumes, and Asker returns the run that has raised one.
-	if c.Started == nil || c.Started.Header.Dialogue == nil || len(c.Started.Header.Dialogue.Answers) == 0 {
+	if c.Started == nil || c.Started.Header.Dialogue == nil || len(c.Started.Header.Dialogue.Decisions) == 0 {
 		return nil
 	}
-	interruptID := c.Started.Header.Dialogue.Answers[0].InterruptID
+	interruptID := c.Started.Header.Dialogue.Decisions[0].InterruptID
 	interruptedRun, _ := l.runs.Asker(ctx, c.Thread, interruptID)
 	if interruptedRun == nil && l.ReadIndex(ctx) == nil { // this node may not have applied the interrupt yet
 		interruptedRun, _ = l.runs.Asker(ctx, c.Thread, interruptID)

@@ -105,7 +105,7 @@ func overtakenApprovals(ctx context.Context, s *state.State, thread event.Thread
 		return 0, nil, err
 	}
 	decisions, approved := event.DecisionsOf(started.Raw), make(approvals)
-	for _, resume := range started.Header.Dialogue.Answers {
+	for _, resume := range started.Header.Dialogue.Decisions {
 		// Of a stored interrupt, Asked is the id of the run that has raised it, and AskedBy is the stream id of that run.
 		switch i := interrupts[stored.FingerprintOf(resume.InterruptID)]; {
 		// The thread has no such interrupt. Apply deals with that.
@@ -129,7 +129,7 @@ func (rd *ProjectionReader) reviewCalls(ctx context.Context, history, later []*s
 	// no review.
 	var calls map[string]string
 	err := interrupted.Each(ctx, interrupted.Run.Terminal, func(r event.Record) bool {
-		calls = event.AskedCalls(r.Raw)
+		calls = event.CallsOfInterrupts(r.Raw)
 		return false
 	})
 	interrupts = slices.DeleteFunc(interrupts, func(id string) bool { return calls[id] == "" })

@@ -15,7 +15,7 @@ import (
 // missing. The caller owns the fold.
 func (rd *ProjectionReader) NewestBranch(ctx context.Context, thread event.ThreadID, end event.ThreadCursor) (projection.Fold, error) {
 	// The ordinal of a cursor also contains an era. Place leaves only the position in the thread.
-	end.Ordinal = end.Ordinal.Place()
+	end.Ordinal = end.Ordinal.Position()
 	for tries := 0; ; tries++ {
 		fold, err := rd.newestBranchOnce(ctx, thread, end)
 		if !errors.Is(err, state.ErrThreadChanged) || tries == state.MaxThreadTries {

@@ -70,13 +70,13 @@ func (d *Deadlines) overdueTimeouts(limit int) (due []event.Command, unreadable 
 
 // OverdueWakes returns the commands that end overdue wakes. A wake tells the consumer of a subscription that there are new
 // messages, and the consumer holds it with a lease. The wake is overdue if that lease was not renewed in time.
-func (d *Deadlines) OverdueWakes() (due []event.LapseWake) {
+func (d *Deadlines) OverdueWakes() (due []event.ExpireWake) {
 	d.state.Mu.RLock()
 	defer d.state.Mu.RUnlock()
 	now := d.state.ClocksNow().Uptime
 	for _, s := range d.state.Subs.List {
 		if s.Deadline > 0 && s.Deadline <= now {
-			due = append(due, event.LapseWake{ID: s.ID, Generation: s.Generation})
+			due = append(due, event.ExpireWake{ID: s.ID, Generation: s.Generation})
 		}
 	}
 	return due

@@ -149,8 +149,8 @@ func (p *forgetStep) isFree(id event.RunID) (free bool, err error) {
 // threads checks the positions of deleted runs in threads, from a key on, and adds verdicts to p.due. It returns the key at which
 // the next step continues. "Place" in the names below means such a position.
 func (p *forgetStep) threads(from []byte) (next []byte, err error) {
-	// Apply checks MaxForgottenPlaces positions for one verdict, and usually keeps the last of them: see [stored.Meta.DuePlaces].
-	const perVerdict = event.MaxForgottenPlaces - 1
+	// Apply checks MaxForgottenPositions positions for one verdict, and usually keeps the last of them: see [stored.Meta.DuePlaces].
+	const perVerdict = event.MaxForgottenPositions - 1
 	seen, verdictsLeft := 0, p.limit
 	return p.tombstones.EachThread(from, func(thread stored.Fingerprint, head *stored.ThreadHead) (bool, error) {
 		if seen++; seen > maxChecked || verdictsLeft == 0 {
@@ -165,7 +165,7 @@ func (p *forgetStep) threads(from []byte) (next []byte, err error) {
 			return p.tombstones.Place(stored.Place{Thread: thread, Ordinal: n})
 		})
 		for p.wake = min(p.wake, at); due > 0 && err == nil; due, verdictsLeft = due-perVerdict, verdictsLeft-1 {
-			p.propose(event.ForgetPlaces{Thread: thread})
+			p.propose(event.ForgetPositions{Thread: thread})
 		}
 		// at is not in the future if more positions are due than this step may cover. The step then stops, and the next one
 		// continues with this thread.

@@ -72,7 +72,7 @@ func (rd *ThreadReader) ThreadStepRecords(ctx context.Context, id event.ThreadID
 	for page.Next = after; err == nil; err = cmp.Or(err, ctx.Err()) {
 		at := page.Next
 		// Each round handles one position of the thread. The ordinal of a cursor also contains an era, which Place removes.
-		s, deleted, readErr := rd.state.ReadPosition(id, at.Ordinal.Place())
+		s, deleted, readErr := rd.state.ReadPosition(id, at.Ordinal.Position())
 		switch {
 		case readErr != nil:
 			err = readErr

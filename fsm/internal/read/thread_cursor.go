@@ -30,7 +30,7 @@ func futureOrdinal(s *state.State, position event.Ordinal) event.Ordinal {
 // thread's end, or in a part that a restore has lost. end is the result of [ThreadReader.ThreadEnd].
 func (rd *ThreadReader) ThreadHas(ctx context.Context, id event.ThreadID, at, end event.ThreadCursor) (bool, error) {
 	eras, era := rd.state.Roster.Load().Eras, at.Ordinal.Era()
-	at.Ordinal, end.Ordinal = at.Ordinal.Place(), end.Ordinal.Place()
+	at.Ordinal, end.Ordinal = at.Ordinal.Position(), end.Ordinal.Position()
 	// The cursor must not be beyond the thread's end, and its era must be one that this cluster has had. Era 0 is the first one.
 	has := CompareCursors(at, end) <= 0 && (era == 0 || slices.ContainsFunc(eras, func(e event.Era) bool { return e.Number == era }))
 	// No restore can have lost anything before a cursor of the current era, or before the thread's beginning.

@@ -48,7 +48,7 @@ func (rd *ThreadReader) threadRecords(ctx context.Context, id event.ThreadID, af
 	room := pageRoom{records: maxRecords, bytes: maxBytes}
 	for room.isLeft() {
 		// Both results are nil if the thread has no run at this position yet.
-		run, deleted, err := rd.state.ReadPosition(id, at.Ordinal.Place())
+		run, deleted, err := rd.state.ReadPosition(id, at.Ordinal.Position())
 		if err != nil || run == nil && deleted == nil {
 			return page, rd.state.StopIfDamaged(err)
 		}
@@ -149,14 +149,14 @@ func (rd *ThreadReader) nextRun(ctx context.Context, id event.ThreadID, from eve
 	err := rd.state.Lookup(func() error {
 		t, err := rd.state.FindThread(id)
 		// t.Next is the position of the thread's next run, and futureOrdinal adds the current era.
-		next = futureOrdinal(rd.state, max(from.Place(), t.Next))
+		next = futureOrdinal(rd.state, max(from.Position(), t.Next))
 		return err
 	})
 	if err != nil {
 		return next, err
 	}
 	err = EachRun(ctx, rd.state, event.RunQuery{ThreadID: id, Ascending: true}, func(r *stored.Run) bool {
-		if r.Thread != id || r.Ordinal < from.Place() {
+		if r.Thread != id || r.Ordinal < from.Position() {
 			return true
 		}
 		next = ordinalOf(rd.state, r)

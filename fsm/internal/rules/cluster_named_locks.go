@@ -39,7 +39,7 @@ func releaseLock(tx *transaction, c *event.ReleaseLock) event.Result {
 }
 
 // lapseLock frees a lock whose holder did not renew it in time.
-func lapseLock(tx *transaction, c *event.LapseLock) event.Result {
+func lapseLock(tx *transaction, c *event.ExpireLock) event.Result {
 	if l := tx.state.Locks[c.Name]; l == nil || l.Epoch != c.Epoch {
 		return refuse(event.ErrStaleVerdict)
 	}

@@ -41,13 +41,13 @@ func applyCommand(tx *transaction, position int, c event.Command) (event.Result,
 		return reviveLease(tx, &c)
 	case event.ReleaseLease:
 		return releaseLease(tx, &c)
-	case event.LapseLease:
+	case event.ExpireLease:
 		return lapseLease(tx, &c)
 	case event.ExpireRun:
 		return expireRun(tx, &c)
 	case event.CancelRun:
 		return cancelRun(tx, &c)
-	case event.CancelWithQuestions:
+	case event.CancelWithInterrupts:
 		return cancelWithQuestions(tx, &c)
 	case event.EnforceCancel:
 		return enforceCancel(tx, &c)
@@ -67,7 +67,7 @@ func applyCommand(tx *transaction, position int, c event.Command) (event.Result,
 		return giveBack(tx, &c)
 	case event.FailGivenBack:
 		return failGivenBack(tx, &c)
-	case event.SetPlace:
+	case event.SetSlot:
 		return setPlace(tx, &c)
 	case event.SetAgent:
 		return setAgent(tx, &c)
@@ -85,7 +85,7 @@ func applyCommand(tx *transaction, position int, c event.Command) (event.Result,
 		return acquireLock(tx, &c), nil
 	case event.ReleaseLock:
 		return releaseLock(tx, &c), nil
-	case event.LapseLock:
+	case event.ExpireLock:
 		return lapseLock(tx, &c), nil
 
 	case *event.CreateStream:
@@ -111,7 +111,7 @@ func applyCommand(tx *transaction, position int, c event.Command) (event.Result,
 		return claimWake(tx, &c)
 	case *event.AckWake:
 		return ackWake(tx, c)
-	case event.LapseWake:
+	case event.ExpireWake:
 		return lapseWake(tx, &c)
 	case event.NoteWebhook:
 		return recordWebhookStatus(tx, &c), nil
@@ -131,7 +131,7 @@ func applyCommand(tx *transaction, position int, c event.Command) (event.Result,
 		return purgeRun(tx, &c)
 	case event.ForgetRun:
 		return forgetRun(tx, c.Run)
-	case event.ForgetPlaces:
+	case event.ForgetPositions:
 		return forgetPlaces(tx, c.Thread)
 
 	case event.SetArchive:

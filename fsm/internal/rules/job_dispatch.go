@@ -39,11 +39,11 @@ func planRun(tx *transaction, r *stored.Run, c *event.CreateRun, events []event.
 
 // inheritDispatch lets a run that resumes an interrupt inherit from the interrupted run. refs.Answers are its decisions.
 func inheritDispatch(tx *transaction, d *event.Dispatch, thread event.ThreadID, refs *event.Dialogue) error {
-	if refs == nil || len(refs.Answers) == 0 {
+	if refs == nil || len(refs.Decisions) == 0 {
 		return nil
 	}
 	pending, err := pendingInterrupts(tx, thread)
-	interrupt := pending[stored.FingerprintOf(refs.Answers[0].InterruptID)]
+	interrupt := pending[stored.FingerprintOf(refs.Decisions[0].InterruptID)]
 	// The interrupt is not pending if a retry repeats a decision: see [repeatsDecision]. A retry inherits from the failed run.
 	if interrupt == nil || err != nil {
 		return err

@@ -28,7 +28,7 @@ func newestInterruptedRun(tx *transaction, thread event.ThreadID, started *event
 
 // resumes reports whether an event resumes an interrupt.
 func resumes(e *event.Event, interrupt string) bool {
-	return e.Header.Dialogue != nil && slices.ContainsFunc(e.Header.Dialogue.Answers, func(a event.Answer) bool { return a.InterruptID == interrupt })
+	return e.Header.Dialogue != nil && slices.ContainsFunc(e.Header.Dialogue.Decisions, func(a event.DecisionRef) bool { return a.InterruptID == interrupt })
 }
 
 // dismissInterrupts is called when the queued run r gets its turn. It cancels the interrupts that were raised, or have opened again,

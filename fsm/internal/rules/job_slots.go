@@ -6,12 +6,12 @@ import (
 )
 
 // A run needs a concurrency slot of its agent to get a host. If it has a limit, which it shares with the runs that have the same key,
-// it also needs a slot there. A host can yield that second slot for a time, and keep the lease. Its states have the older name "place":
+// it also needs a slot there. A host can yield that second slot for a time, and keep the lease. Its states are:
 //
-//	PlaceTaken    the run has its slot
-//	PlaceYielded  another run may use it
-//	PlaceWanted   the host waits to get it back. The next free slot is reserved for it
-//	PlaceLeft     the lease has expired while the run had no slot
+//	SlotTaken    the run has its slot
+//	SlotYielded  another run may use it
+//	SlotWanted   the host waits to get it back. The next free slot is reserved for it
+//	SlotLeft     the lease has expired while the run had no slot
 
 // checkConcurrency refuses to give a host to an open run if its agent has no slot for it. The leader has checked this, but the
 // command of a claim can arrive after an election, and a host can acquire a run without a claim.
@@ -26,14 +26,14 @@ func checkConcurrency(tx *transaction, r *stored.Run) event.Refusal {
 // yielded its slot under the previous host.
 func hasFreeSlot(tx *transaction, r *stored.Run) bool {
 	d, open := r.Dispatch, &tx.state.OpenRuns
-	// The run has no lease, or its lease has expired with PlaceLeft.
-	if countsInLimit := d.PlacedWith(r.Lease); !countsInLimit {
+	// The run has no lease, or its lease has expired with SlotLeft.
+	if countsInLimit := d.HasSlotWith(r.Lease); !countsInLimit {
 		return !open.Reached(r.Thread, d.Limit)
 	}
 	// A host steals the run from a holder without the slot. It gets the run only if the run could take its slot back at once.
-	// PlaceWith is the run's state from the table above, except that an expired lease that still counts is always PlaceTaken.
-	if hasYielded := d.PlaceWith(r.Lease) != event.PlaceTaken; hasYielded && tx.level >= event.LevelEndings {
-		return open.PlaceAfterYield(r) == event.PlaceTaken
+	// SlotWith is the run's state from the table above, except that an expired lease that still counts is always SlotTaken.
+	if hasYielded := d.SlotWith(r.Lease) != event.SlotTaken; hasYielded && tx.level >= event.LevelEndings {
+		return open.PlaceAfterYield(r) == event.SlotTaken
 	}
 	// The new host gets the slot of the previous one.
 	return true
@@ -42,13 +42,13 @@ func hasFreeSlot(tx *transaction, r *stored.Run) bool {
 // leaveSlot is called when a lease has expired. If the run had given up its concurrency slot, it does not get one back
 // because its host died. r must come from [writableRun].
 func leaveSlot(tx *transaction, r *stored.Run) error {
-	was := r.Dispatch.OrZero().Place
-	if was == event.PlaceTaken || tx.level < event.LevelEndings {
+	was := r.Dispatch.OrZero().Slot
+	if was == event.SlotTaken || tx.level < event.LevelEndings {
 		return nil
 	}
-	r.ChangeDispatch(func(d *event.Dispatch) { d.Place = event.PlaceLeft })
+	r.ChangeDispatch(func(d *event.Dispatch) { d.Slot = event.SlotLeft })
 	tx.state.OpenRuns.Change(r) // updates the counts of used slots
-	if hadReservation := was == event.PlaceWanted; hadReservation {
+	if hadReservation := was == event.SlotWanted; hadReservation {
 		return passSlotOn(tx, r)
 	}
 	return nil

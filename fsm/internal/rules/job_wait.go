@@ -120,31 +120,31 @@ func wakeInThread(tx *transaction, thread event.ThreadID, left func(*stored.Open
 
 // setPlace lets a run give up its slot in a concurrency limit while its host keeps the run, and take the slot back later.
 // Otherwise a run that waits for a child with the same limit could wait for ever.
-func setPlace(tx *transaction, c *event.SetPlace) (event.Result, error) {
+func setPlace(tx *transaction, c *event.SetSlot) (event.Result, error) {
 	r, refusal, err := heldRun(tx, c.Run, c.Epoch)
 	if refusal != nil || err != nil {
 		return event.Result{Refusal: refusal}, err
 	}
 	// Nothing changes if the run has no limit, its lease is neither held nor expired (!Placed), or it takes back a slot that it
 	// already has.
-	if !r.Dispatch.Limited() || !r.Lease.Placed() || !c.Yield && r.Dispatch.Place == event.PlaceTaken {
+	if !r.Dispatch.Limited() || !r.Lease.HasSlot() || !c.Yield && r.Dispatch.Slot == event.SlotTaken {
 		return event.Result{Run: r.View()}, nil
 	}
-	slot := event.PlaceYielded
+	slot := event.SlotYielded
 	if !c.Yield {
 		slot = tx.state.OpenRuns.PlaceAfterYield(r)
 	}
 	r = writableRun(tx, r)
-	r.ChangeDispatch(func(d *event.Dispatch) { d.Place = slot })
+	r.ChangeDispatch(func(d *event.Dispatch) { d.Slot = slot })
 	// The command shows that the host is alive, so an expired lease is live again.
 	reviveRun(tx, r)
 	leaseChanged(tx, r, true) // true: the lease counts as renewed
 	v := r.View()
 	switch slot {
-	case event.PlaceYielded:
+	case event.SlotYielded:
 		err = passSlotOn(tx, r)
 	// The limit is full. The run gets the next free slot, and the result tells its host to wait.
-	case event.PlaceWanted:
+	case event.SlotWanted:
 		v.Wait = &event.Wait{For: event.WaitLimit}
 	}
 	return event.Result{Run: v}, err

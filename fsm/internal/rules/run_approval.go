@@ -28,7 +28,7 @@ type threadInterrupts = map[stored.Fingerprint]*stored.Interrupt
 // has a call or an approval.
 func checkApprovals(tx *transaction, r *stored.Run, events []event.Event) (event.Refusal, error) {
 	for n := range events {
-		if d := events[n].Header.Dialogue; d != nil && len(d.Answers) > 0 { // the event resumes interrupts
+		if d := events[n].Header.Dialogue; d != nil && len(d.Decisions) > 0 { // the event resumes interrupts
 			if refusal, err := checkReview(tx, r, n, &events[n]); refusal != nil || err != nil {
 				return refusal, err
 			}
@@ -60,7 +60,7 @@ func checkReview(tx *transaction, r *stored.Run, index int, started *event.Event
 		return nil, err
 	}
 	decisions := event.DecisionsOf(started.Raw)
-	for _, resume := range dialogue.Answers {
+	for _, resume := range dialogue.Decisions {
 		i := all[stored.FingerprintOf(resume.InterruptID)]
 		// A cancellation or a plain no lets no tool run.
 		if !decisions[i.ID].Permits {

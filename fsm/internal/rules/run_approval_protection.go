@@ -89,7 +89,7 @@ func displaces(tx *transaction, r *stored.Run, e *event.Event, i *stored.Interru
 		return createdBefore(r.SID, i.ApprovedBy) && slices.Contains(event.SpellingsOfCall(i.Call), e.Header.ID), nil
 	}
 	// Dialogue.Asked has the ids of the interrupts that the event raises.
-	if d := e.Header.Dialogue; d == nil || !slices.Contains(d.Asked, i.ID) {
+	if d := e.Header.Dialogue; d == nil || !slices.Contains(d.Raised, i.ID) {
 		return false, nil
 	}
 	// From here on, r raises an interrupt with i's id. Without a tool call, that matters only if the approval names the interrupted
@@ -98,7 +98,7 @@ func displaces(tx *transaction, r *stored.Run, e *event.Event, i *stored.Interru
 		return i.Pinned && !mayRepeatInterrupts(r), nil
 	}
 	// The same interrupt id for another call.
-	if event.AskedCalls(e.Raw)[i.ID] != i.Call {
+	if event.CallsOfInterrupts(e.Raw)[i.ID] != i.Call {
 		return true, nil
 	}
 	return meansOlderCall(tx, r, i)

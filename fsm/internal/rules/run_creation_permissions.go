@@ -46,8 +46,8 @@ func checkCreator(tx *transaction, c *event.CreateRun, retried *stored.Run) (eve
 		return nil, nil
 	}
 	// The run's first event has decisions (Answers), with which it resumes interrupts.
-	if d := c.Started.Header.Dialogue; d != nil && len(d.Answers) > 0 {
-		return checkDecisionSender(tx, c, d.Answers)
+	if d := c.Started.Header.Dialogue; d != nil && len(d.Decisions) > 0 {
+		return checkDecisionSender(tx, c, d.Decisions)
 	}
 	return checkMessageToChild(tx, c, c.Agent)
 }
@@ -64,7 +64,7 @@ func checkNewThread(tx *transaction, thread event.ThreadID) (event.Refusal, erro
 // checkDecisionSender checks a new run that resumes interrupts, for a credential without write. The data of a decision may reach
 // only the agent that has raised the interrupt. The whole run goes to one agent: that of its first decision. So if it also names
 // an interrupt of another agent, it may only cancel that one, without a payload.
-func checkDecisionSender(tx *transaction, c *event.CreateRun, decisions []event.Answer) (event.Refusal, error) {
+func checkDecisionSender(tx *transaction, c *event.CreateRun, decisions []event.DecisionRef) (event.Refusal, error) {
 	pending, err := pendingInterrupts(tx, c.Thread)
 	if err != nil {
 		return nil, err
@@ -86,7 +86,7 @@ func checkDecisionSender(tx *transaction, c *event.CreateRun, decisions []event.
 			agent, continuesCall = interrupted.Agent(), interrupted.Caller() != ""
 		}
 		// The decision only cancels the interrupt, and sends no data to any agent.
-		dismissed := resume.Cancelled && !event.AnswerHasPayload(c.Started.Raw, interrupt.ID)
+		dismissed := resume.Cancelled && !event.DecisionHasPayload(c.Started.Raw, interrupt.ID)
 		switch {
 		// The request chooses another agent than that of the first interrupt, or sends data that is meant for another agent.
 		case c.Agent != "" && c.Agent != agent, interrupted.Agent() != agent && !dismissed:
@@ -139,5 +139,5 @@ func checkMessageToChild(tx *transaction, c *event.CreateRun, agent event.AgentN
 // needsWriter returns the refusal for a field of the request that only a credential with write may set. The refusal is named
 // after decisions, but serves for other requests, too. interruptID is then empty.
 func needsWriter(c *event.CreateRun, interruptID, field string) event.Refusal {
-	return &event.AnswerForbidden{InterruptID: interruptID, Member: field, Needs: event.Grant{May: []event.Verb{event.MayWrite}, Thread: c.Thread}}
+	return &event.DecisionForbidden{InterruptID: interruptID, Member: field, Needs: event.Grant{May: []event.Verb{event.MayWrite}, Thread: c.Thread}}
 }

@@ -35,13 +35,13 @@ func forgetPlaces(tx *transaction, thread stored.Fingerprint) (event.Result, err
 		return event.Result{}, err
 	}
 	// due is the number of positions at the beginning whose time is over. It is 0 if the leader's verdict is outdated.
-	due, _, err := tx.changes.Meta.DuePlaces(&head, event.MaxForgottenPlaces, func(n event.Ordinal) (stored.Placed, error) {
+	due, _, err := tx.changes.Meta.DuePlaces(&head, event.MaxForgottenPositions, func(n event.Ordinal) (stored.Placed, error) {
 		return tx.state.FindPosition(stored.Place{Thread: thread, Ordinal: n})
 	})
 	if due == 0 || err != nil {
 		return refuse(event.ErrStaleVerdict), err
 	}
-	stored.ForgetPlaces(tx.changes, thread, head, due)
+	stored.ForgetPositions(tx.changes, thread, head, due)
 	tx.effects.Write(thread[:])
 	tx.effect(uint64(due), tx.changes.Meta.Forgetting.Cycle)
 	// The interrupts of deleted runs have left empty keys, which are removed now, too.

@@ -46,7 +46,7 @@ func recordDecisions(tx *transaction, r *stored.Run, e *event.Event, at event.Of
 	if tx.level >= event.LevelConversations {
 		decisions = event.DecisionsOf(e.Raw)
 	}
-	for _, resume := range e.Header.Dialogue.Answers {
+	for _, resume := range e.Header.Dialogue.Decisions {
 		i := *all[stored.FingerprintOf(resume.InterruptID)]
 		r.Answers++
 		if i.Answered != (stored.StreamID{}) {
@@ -72,15 +72,15 @@ func recordDecisions(tx *transaction, r *stored.Run, e *event.Event, at event.Of
 // recordRaisedInterrupts adds the interrupts that e raises. Each replaces an older one with the same id. The parameters are those
 // of recordDecisions.
 func recordRaisedInterrupts(tx *transaction, r *stored.Run, e *event.Event, at event.Offset, t *stored.ThreadChange, all map[stored.Fingerprint]*stored.Interrupt) error {
-	raised := e.Header.Dialogue.Asked
+	raised := e.Header.Dialogue.Raised
 	var toolCalls map[string]string
 	if tx.level >= event.LevelConversations {
-		toolCalls = event.AskedCalls(e.Raw)
+		toolCalls = event.CallsOfInterrupts(e.Raw)
 	}
 	// The terms of an interrupt say until when, by whom and how it can be resumed.
 	var terms map[string]event.Terms
 	if len(raised) > 0 && tx.level >= event.LevelRetries {
-		terms = event.AskedTerms(e.Raw)
+		terms = event.TermsOfInterrupts(e.Raw)
 	}
 	for index, id := range raised {
 		replaced := all[stored.FingerprintOf(id)]

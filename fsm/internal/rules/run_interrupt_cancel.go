@@ -12,7 +12,7 @@ import (
 //   - It is open, and has resumed interrupts. Normally these open again if the run does not succeed. Now they stay closed.
 
 // cancelWithQuestions applies that command. It starts no run, so no agent can mistake the cancel for a decision.
-func cancelWithQuestions(tx *transaction, c *event.CancelWithQuestions) (event.Result, error) {
+func cancelWithQuestions(tx *transaction, c *event.CancelWithInterrupts) (event.Result, error) {
 	r, refusal, err := existingRun(tx, c.Run)
 	if refusal != nil || err != nil {
 		return event.Result{Refusal: refusal}, err

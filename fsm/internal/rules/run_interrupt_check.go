@@ -20,7 +20,7 @@ func checkDecisions(tx *transaction, r *stored.Run, events []event.Event, sender
 	seen := make(map[string]bool)
 	for n := range events {
 		d := events[n].Header.Dialogue
-		if d == nil || len(d.Answers) == 0 {
+		if d == nil || len(d.Decisions) == 0 {
 			continue
 		}
 		if all == nil {
@@ -32,7 +32,7 @@ func checkDecisions(tx *transaction, r *stored.Run, events []event.Event, sender
 				return nil, err
 			}
 		}
-		for at, resume := range d.Answers {
+		for at, resume := range d.Decisions {
 			i := all[stored.FingerprintOf(resume.InterruptID)]
 			if i == nil {
 				return &event.InterruptNotPending{InterruptID: resume.InterruptID}, nil
@@ -43,7 +43,7 @@ func checkDecisions(tx *transaction, r *stored.Run, events []event.Event, sender
 			switch {
 			case seen[i.ID]:
 				return &event.InvalidEvent{Index: n, Reason: "input.resume answers one interrupt twice"}, nil
-			case i.Terms.ExpectsApproval && !resume.Cancelled && !event.AnswerDecides(&events[n], i.ID):
+			case i.Terms.ExpectsApproval && !resume.Cancelled && !event.DecisionIsClear(&events[n], i.ID):
 				return &event.InvalidEvent{Index: n, Reason: "input.resume[" + strconv.Itoa(at) + "] " + needsDecision}, nil
 			}
 			seen[i.ID] = true
@@ -55,7 +55,7 @@ func checkDecisions(tx *transaction, r *stored.Run, events []event.Event, sender
 const needsDecision = `answers a question that expects an approval, so its payload must be {"approved":true} or {"approved":false}`
 
 // checkResumable checks one decision, resume, on the interrupt i. started is the event that has it.
-func checkResumable(tx *transaction, r *stored.Run, started []byte, i *stored.Interrupt, resume event.Answer, sender *event.Sender) (event.Refusal, error) {
+func checkResumable(tx *transaction, r *stored.Run, started []byte, i *stored.Interrupt, resume event.DecisionRef, sender *event.Sender) (event.Refusal, error) {
 	mayRepeat, err := repeatsDecision(tx, r, started, i)
 	if err != nil {
 		return nil, err
@@ -67,8 +67,8 @@ func checkResumable(tx *transaction, r *stored.Run, started []byte, i *stored.In
 	case i.Status != event.InterruptPending && !mayRepeat:
 		return &event.InterruptNotPending{InterruptID: i.ID, Status: i.Status, ByRunID: i.Answerer}, nil
 	// The interrupt needs a credential with write. Any other credential may only cancel it, without a payload.
-	case i.Terms.NeedsWrite && sender != nil && !sender.Writes && (!resume.Cancelled || event.AnswerHasPayload(started, i.ID)):
-		return &event.AnswerForbidden{InterruptID: i.ID, Needs: event.Grant{May: []event.Verb{event.MayWrite}, Thread: r.Thread}}, nil
+	case i.Terms.NeedsWrite && sender != nil && !sender.Writes && (!resume.Cancelled || event.DecisionHasPayload(started, i.ID)):
+		return &event.DecisionForbidden{InterruptID: i.ID, Needs: event.Grant{May: []event.Verb{event.MayWrite}, Thread: r.Thread}}, nil
 	case late:
 		return &event.InterruptNotPending{InterruptID: i.ID, Status: event.InterruptExpired}, nil
 	}
@@ -96,7 +96,7 @@ func repeatsDecision(tx *transaction, r *stored.Run, started []byte, i *stored.I
 }
 
 // comesLate reports whether a decision must be refused because its interrupt has expired.
-func comesLate(tx *transaction, r *stored.Run, i *stored.Interrupt, resume event.Answer) (bool, error) {
+func comesLate(tx *transaction, r *stored.Run, i *stored.Interrupt, resume event.DecisionRef) (bool, error) {
 	switch {
 	case !i.Terms.Expired(tx.clock().TimeOfDay()):
 		return false, nil

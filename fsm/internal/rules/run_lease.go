@@ -76,9 +76,9 @@ func holdRun(tx *transaction, r *stored.Run, holder event.HolderID, leaseMs int6
 		r.Acquired = append(append([]stored.Acquisition(nil), keep...), stored.Acquisition{Key: key, Epoch: r.Epoch})
 	}
 	r.WindowMs = nil // a takeover window from a release counts only until the next host
-	// The new host takes the run's concurrency slot ("place").
-	if r.Dispatch != nil && r.Dispatch.Place != event.PlaceTaken {
-		r.ChangeDispatch(func(d *event.Dispatch) { d.Place = event.PlaceTaken })
+	// The new host takes the run's concurrency slot.
+	if r.Dispatch != nil && r.Dispatch.Slot != event.SlotTaken {
+		r.ChangeDispatch(func(d *event.Dispatch) { d.Slot = event.SlotTaken })
 	}
 	r.UpdatedAt = tx.now
 	// Without a takeover window, the cluster would never end the run. A run with a lease gets at least the window 0.

@@ -10,7 +10,7 @@ import (
 // which Apply checks again.
 
 // lapseLease lets other hosts acquire a run, because its holder did not renew the lease in time.
-func lapseLease(tx *transaction, c *event.LapseLease) (event.Result, error) {
+func lapseLease(tx *transaction, c *event.ExpireLease) (event.Result, error) {
 	r, stale, err := findRunOfVerdict(tx, c.Run, c.Epoch, c.Tail)
 	if stale || err != nil || r.Lease != event.LeaseStateHeld {
 		return refuse(event.ErrStaleVerdict), err
@@ -56,7 +56,7 @@ func expireRun(tx *transaction, c *event.ExpireRun) (event.Result, error) {
 	// Since the lessor decided, the run's agent has been paused, or has got the setting keepWaiting, with which its runs wait for a
 	// host without a limit. So only the lease expires, and the run stays open.
 	if keepsWaiting(tx, r) {
-		return lapseLease(tx, &event.LapseLease{Run: c.Run, Epoch: c.Epoch, Tail: c.Tail})
+		return lapseLease(tx, &event.ExpireLease{Run: c.Run, Epoch: c.Epoch, Tail: c.Tail})
 	}
 	return endByCluster(tx, r, event.StatusLost, c.MaxBytes)
 }

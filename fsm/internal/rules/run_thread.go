@@ -25,7 +25,7 @@ func joinThread(tx *transaction, r *stored.Run) error {
 	t.Next++
 	t.Live++
 	t.Activity = tx.now
-	tx.changes.SetPlace(r, stored.Placed{SID: r.SID})
+	tx.changes.SetSlot(r, stored.Placed{SID: r.SID})
 	return nil
 }
 
@@ -46,7 +46,7 @@ func leaveThread(tx *transaction, r *stored.Run, purged bool) error {
 	if purged {
 		left = stored.Placed{Purged: true, Tail: r.Tail}
 	}
-	tx.changes.SetPlace(r, left)
+	tx.changes.SetSlot(r, left)
 	return forgetInterrupts(tx, t, r)
 }
 

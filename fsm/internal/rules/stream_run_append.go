@@ -108,7 +108,7 @@ func writeMessages(tx *transaction, r *stored.Run, c *event.AppendRunStream, pro
 	}
 	// A writer that closes without a terminal event leaves the run open, and releases it for another host. Any other request
 	// renews the lease.
-	isHeldOrExpired := r.Lease.Placed()
+	isHeldOrExpired := r.Lease.HasSlot()
 	if c.Close && !r.Ended() && isHeldOrExpired {
 		if err := releaseRun(tx, r, nil); err != nil {
 			return event.Result{}, err

@@ -304,7 +304,7 @@ func endWake(tx *transaction, s *stored.Subscription) (next bool, err error) {
 }
 
 // lapseWake ends a wake whose consumer did not renew its lease in time.
-func lapseWake(tx *transaction, c *event.LapseWake) (event.Result, error) {
+func lapseWake(tx *transaction, c *event.ExpireWake) (event.Result, error) {
 	s := tx.state.Subs.Find(c.ID)
 	if s == nil || s.Generation != c.Generation || s.Deadline == 0 || tx.clocks().Uptime < s.Deadline {
 		return refuse(event.ErrStaleVerdict), nil

@@ -55,7 +55,7 @@ func (l *leasing) add(id, holder string) {
 func (l *leasing) expireLease() {
 	l.t.Helper()
 	run := l.run("r")
-	l.commit(event.LapseLease{Run: "r", Epoch: run.Epoch, Tail: run.Tail})
+	l.commit(event.ExpireLease{Run: "r", Epoch: run.Epoch, Tail: run.Tail})
 }
 
 // runError ends a run, whatever it has left open.

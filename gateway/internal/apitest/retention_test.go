@@ -159,6 +159,6 @@ func TestReaderOfAForgottenThread(t *testing.T) {
 		}
 		last = at.Ordinal
 		h.node.commit(event.DeleteThread{Thread: "t"})
-		h.node.commit(event.ForgetPlaces{Thread: [16]byte(thread[:])})
+		h.node.commit(event.ForgetPositions{Thread: [16]byte(thread[:])})
 	}
 }

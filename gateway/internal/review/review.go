@@ -142,7 +142,7 @@ func firstToReview(events []event.Event) *event.Event {
 // decisions, such as a plain no, fit any call.
 func needsReview(e *event.Event) bool {
 	// Answers are the decisions that the event brings.
-	if d := e.Header.Dialogue; d == nil || len(d.Answers) == 0 {
+	if d := e.Header.Dialogue; d == nil || len(d.Decisions) == 0 {
 		return false
 	}
 	for _, decision := range event.DecisionsOf(e.Raw) {

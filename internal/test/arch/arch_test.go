@@ -49,7 +49,7 @@ var parts = map[string][]string{
 
 	"event/alignment": {"event", "event/scan"},
 	"event/encoding":  {},
-	"event/places":    {"event"},
+	"event/slots":     {"event"},
 	"event/scan":      {},
 
 	"projection/export":  {"event", "event/scan"},
@@ -61,7 +61,7 @@ var parts = map[string][]string{
 	"fsm/badgerdb": {},
 	"fsm/index":    {"event", "event/encoding", "projection/words", "internal/durable"},
 	"fsm/upkeep":   {"event", "fsm/badgerdb", "fsm/stored"},
-	"fsm/stored":   {"event", "event/encoding", "event/places", "projection", "fsm/badgerdb", "internal/durable", "internal/memory"},
+	"fsm/stored":   {"event", "event/encoding", "event/slots", "projection", "fsm/badgerdb", "internal/durable", "internal/memory"},
 
 	"fsm/internal/state":       {"event", "fsm/badgerdb", "fsm/stored", "internal/memory"},
 	"fsm/internal/rules":       {"event", "projection", "fsm/badgerdb", "fsm/stored", "fsm/internal/state"},

@@ -77,7 +77,7 @@ const Lock = "l"
 func lock(w *Workload) {
 	l, _ := w.state.Lock(Lock)
 	c := event.AcquireLock{Name: Lock, Holder: w.holder(), LeaseMs: 1000, Key: w.key()}
-	w.sendOne(c, c, event.ReleaseLock{Name: Lock, Epoch: l.Epoch}, event.LapseLock{Name: Lock, Epoch: l.Epoch})
+	w.sendOne(c, c, event.ReleaseLock{Name: Lock, Epoch: l.Epoch}, event.ExpireLock{Name: Lock, Epoch: l.Epoch})
 }
 
 func callID(w *Workload) event.CallID { return event.CallOf(fmt.Sprint(w.rnd.IntN(4))) }
@@ -152,7 +152,7 @@ func takeMessage(w *Workload) {
 
 func setPlace(w *Workload) {
 	if r, ok := w.run(func(r event.Run) bool { return open(r) && r.Epoch > 0 && r.Limit != nil }); ok {
-		w.send(event.SetPlace{Run: r.RunID, Epoch: r.Epoch, Yield: w.oneIn(2)})
+		w.send(event.SetSlot{Run: r.RunID, Epoch: r.Epoch, Yield: w.oneIn(2)})
 	}
 }
 

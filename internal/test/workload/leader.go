@@ -12,7 +12,7 @@ import (
 
 func lapse(w *Workload) {
 	if r, ok := w.run(held); ok {
-		w.send(event.LapseLease{Run: r.RunID, Epoch: r.Epoch, Tail: r.Tail})
+		w.send(event.ExpireLease{Run: r.RunID, Epoch: r.Epoch, Tail: r.Tail})
 	}
 }
 
@@ -87,7 +87,7 @@ func forget(w *Workload) {
 		break
 	}
 	hash := sha256.Sum256([]byte(thread))
-	w.send(event.ForgetPlaces{Thread: [16]byte(hash[:])})
+	w.send(event.ForgetPositions{Thread: [16]byte(hash[:])})
 }
 
 func fire(w *Workload) {

@@ -121,5 +121,5 @@ func consume(w *Workload) {
 		ack.Acks = append(ack.Acks, event.Ack{Stream: linked.Name, Offset: of(w, linked.Tail, linked.Tail, linked.Acked) + sometimes[event.Offset](w, 12, 1)})
 	}
 	claim := event.ClaimWake{ID: id, Worker: string(w.holder())}
-	w.sendOne(ack, ack, claim, claim, event.LapseWake{ID: id, Generation: s.Generation}, event.NoteWebhook{ID: id, Failing: w.oneIn(2)})
+	w.sendOne(ack, ack, claim, claim, event.ExpireWake{ID: id, Generation: s.Generation}, event.NoteWebhook{ID: id, Failing: w.oneIn(2)})
 }

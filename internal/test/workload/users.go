@@ -123,7 +123,7 @@ func retry(w *Workload) {
 func cancel(w *Workload) {
 	if w.has(event.LevelChanges) && w.oneIn(3) {
 		if r, ok := w.run(exists); ok {
-			w.send(event.CancelWithQuestions{Run: r.RunID, WithinMs: 700})
+			w.send(event.CancelWithInterrupts{Run: r.RunID, WithinMs: 700})
 		}
 		return
 	}

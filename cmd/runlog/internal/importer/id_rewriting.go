@@ -47,7 +47,7 @@ func usableID(prefix, recorded string) string {
 
 // field returns the JSON value of an object's field, or nil.
 func field(object []byte, want string) (value []byte) {
-	fields := scan.Members(object)
+	fields := scan.Fields(object)
 	for name, v, ok := fields.Next(); ok; name, v, ok = fields.Next() {
 		if string(scan.Text(name)) == want {
 			value = v
@@ -80,7 +80,7 @@ type ids struct {
 func (newIDs ids) writeInto(object []byte) []byte {
 	var out []byte
 	from := 0
-	fields := scan.Members(object)
+	fields := scan.Fields(object)
 	for name, v, ok := fields.Next(); ok; name, v, ok = fields.Next() {
 		var id string
 		value := v
@@ -119,7 +119,7 @@ func (r *recording) eventsAs(newIDs ids) []event.Event {
 // withoutDecisions returns an event in which input.resume has the name input.recordedResume. The cluster then does not
 // take it for decisions on interrupts.
 func withoutDecisions(raw []byte) []byte {
-	fields := scan.Members(field(raw, "input"))
+	fields := scan.Fields(field(raw, "input"))
 	for name, _, ok := fields.Next(); ok; name, _, ok = fields.Next() {
 		if string(scan.Text(name)) == "resume" {
 			at := scan.Offset(raw, name)

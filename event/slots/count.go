@@ -1,4 +1,4 @@
-package places
+package slots
 
 import (
 	"iter"
@@ -6,7 +6,7 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// This file counts the concurrency slots ("places") in use. A run can need two kinds: a slot of its agent, and a slot in its own
+// This file counts the concurrency slots in use. A run can need two kinds: a slot of its agent, and a slot in its own
 // [event.Limit], which it shares with the runs that have the same key. limit_deadlock_counts.go counts what concerns the second kind.
 //
 // A run can call a child run, whose thread is then "below" the caller's thread. A caller that waits for a child keeps its host,
@@ -39,10 +39,10 @@ func RunOf(thread event.ThreadID, d *event.Dispatch, lease event.LeaseState) Run
 	r := Run{Agent: d.Agent, Thread: thread, Child: d.Caller != "" && d.DeferOn == 0}
 	if d.Limited() {
 		r.Limit = d.Limit
-		// PlacedWith says whether the run has a slot in its limit. A lapsed lease is one that has expired.
-		r.KeepsLimit = lease == event.LeaseStateLapsed && d.PlacedWith(lease)
-		r.NeedsLimit = !d.PlacedWith(lease)
-		r.Stalled = d.PlaceWith(lease) == event.PlaceWanted
+		// HasSlotWith says whether the run has a slot in its limit. A lapsed lease is one that has expired.
+		r.KeepsLimit = lease == event.LeaseStateLapsed && d.HasSlotWith(lease)
+		r.NeedsLimit = !d.HasSlotWith(lease)
+		r.Stalled = d.SlotWith(lease) == event.SlotWanted
 	}
 	return r
 }

@@ -1,4 +1,4 @@
-// Package places counts the concurrency slots ("places") that each agent uses, and decides whether one more run may get a host.
+// Package slots counts the concurrency slots that each agent uses, and decides whether one more run may get a host.
 //
 // A caller can keep its host while it waits for a child, and hosts do not say when it does. So the count follows from the
 // calls: one descendant at a time can use the slot of a run of the same agent. The threads show who descends from whom. Unlike
@@ -6,4 +6,4 @@
 //
 // The leader uses a [Gate] to choose runs, and the state machine to check that choice. No result depends on the order of
 // changes, or on that of a map.
-package places
+package slots

@@ -1,4 +1,4 @@
-package places
+package slots
 
 import "github.com/runlog/runlog/event"
 
