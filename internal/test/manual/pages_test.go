@@ -73,8 +73,8 @@ func TestNoCommitHashes(t *testing.T) {
 				hashes = append(hashes, word)
 			}
 		}
-		if (len(hashes) > 0) != (path == "reference/compatibility.md") {
-			t.Errorf("%s names the commits %q. Commits belong in reference/compatibility.md, and only there", path, hashes)
+		if (len(hashes) > 0) != (path == "reference/compatibility.md" || path == "../CHANGELOG.md") {
+			t.Errorf("%s names the commits %q. Commits belong only in reference/compatibility.md and the changelog", path, hashes)
 		}
 	}
 }
