@@ -1,7 +1,7 @@
 // The agents with their hosts and queues, and the schedules. An operator pauses and resumes agents here.
 import { html, nothing } from "./libraries/lit-html/lit-html.js";
 import { copyCurl, curl } from "./copy-button.js";
-import { hasJobs, jobsLevel, mayAnywhere, needsUpgrade } from "./api/permissions.js";
+import { mayAnywhere } from "./api/permissions.js";
 import { get, isTemporary, post, Problem } from "./api/request.js";
 import { Schedules } from "./schedules.js";
 import { agentTable } from "./agent-table.js";
@@ -12,8 +12,6 @@ const pollMs = 2000;
 
 /** @param {Frame} frame */
 export async function open(frame) {
-  // hasJobs: all nodes are new enough to have settings of agents, and schedules.
-  if (!hasJobs()) return frame.show("Agents", upgradeNote);
   const view = new AgentsView(frame);
   await view.load();
   frame.show("Agents", () => view.draw());
@@ -23,9 +21,6 @@ export async function open(frame) {
     if (!document.hidden) await view.load().catch((e) => (isTemporary(e) ? frame.live(false) : frame.fail(e)));
   }
 }
-
-const upgradeNote = () => html`<div class="bar"><h1>Agents</h1></div><p class="note"
-          role="alert">${needsUpgrade("This page", jobsLevel)}</p>`;
 
 /** A credential may see only one of the two lists. The other one is then a Problem. */
 class AgentsView {

@@ -1,6 +1,5 @@
 // Shows the metadata of a run or a thread as chips that link to a filtered list.
 import { html, nothing } from "./libraries/lit-html/lit-html.js";
-import { isUpgraded } from "./api/permissions.js";
 import { stripControls } from "./text/safe-html.js";
 
 /** @import { Metadata } from "./types.d.ts" */
@@ -25,8 +24,7 @@ export function metadataChips(metadata, list, except) {
   if (fields.length === 0) return nothing;
   const chips = fields.slice(0, maxChips).map(({ name, text }) => {
     const filter = new URLSearchParams([[`metadata.${name}`, text]]);
-    // An older cluster cannot filter by metadata, so there the chip is no link.
-    return html`<li><a href=${isUpgraded() ? `${list}?${filter}` : nothing}>${name} <b>${text}</b></a></li>`;
+    return html`<li><a href="${list}?${filter}">${name} <b>${text}</b></a></li>`;
   });
   return html`<ul class="metadata" aria-label="Metadata">${chips}
     ${fields.length > maxChips ? html`<li class="dim">and ${fields.length - maxChips} more</li>` : nothing}</ul>`;

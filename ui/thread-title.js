@@ -1,7 +1,7 @@
 // The heading of a thread, and the form that changes its title. The title is a field of the thread's metadata.
 import { html } from "./libraries/lit-html/lit-html.js";
 import { titleIn } from "./metadata-chips.js";
-import { isUpgraded, may } from "./api/permissions.js";
+import { may } from "./api/permissions.js";
 import { post, threadPath } from "./api/request.js";
 
 /** @import { Frame, Thread } from "./types.d.ts" */
@@ -26,8 +26,8 @@ export class ThreadTitle {
     const heading = title
       ? html`<h1 class="worded" dir="auto">${title}</h1><span class="thread">${threadId}</span>`
       : html`<h1>${threadId}</h1>`;
-    // Renaming needs a cluster that stores the metadata of threads, the permission `create`, and a thread with a run.
-    if (!isUpgraded() || !may("create", { threadId }) || runs.length === 0) return heading;
+    // Renaming needs the permission `create`, and a thread with a run.
+    if (!may("create", { threadId }) || runs.length === 0) return heading;
     const renameControl = !this.#editing
       ? html`<button class="quiet" @click=${() => this.#edit(true)}>Rename</button>`
       : html`<form class="rename" @submit=${(/** @type {SubmitEvent} */ e) => this.#save(e)}><input name="title"

@@ -87,13 +87,12 @@ export interface Creator {
   sub?: string;
 }
 
-/** The credential of the web UI, and the level of the cluster. */
+/** The credential of the web UI. */
 export interface Caller {
   open: boolean;
   key?: string;
   name?: string;
   sub?: string;
-  level?: number;
   grants?: { may: string[]; prefix?: string; thread?: string; run?: string }[];
 }
 

@@ -1,7 +1,6 @@
 // Shows the status of a run, why it waits if it has no host, and the queue of a thread.
 import { html, nothing } from "./libraries/lit-html/lit-html.js";
 import { repeat } from "./libraries/lit-html/directives/repeat.js";
-import { hasJobs } from "./api/permissions.js";
 import { contentText } from "./text/message-content.js";
 import { plain } from "./text/safe-html.js";
 import { ago, count, counting, dateAndTime, pill } from "./text/format.js";
@@ -106,8 +105,8 @@ export function whyItWaits({ wait, limit, agent, epoch }) {
       return "Waits until its agent is resumed.";
     case "limit": {
       if (!limit) return "Waits for a slot, because its agent has as many runs on hosts as its concurrency allows.";
-      const otherCause = hasJobs() ? " The concurrency of its agent can hold it back, too." : "";
-      return `Waits for a slot in the limit ${limit.key}, which allows ${count(limit.max, "run")} at once.${otherCause}`;
+      const otherCause = "The concurrency of its agent can hold it back, too.";
+      return `Waits for a slot in the limit ${limit.key}, which allows ${count(limit.max, "run")} at once. ${otherCause}`;
     }
     case "host":
       return agent ? `Is ready, and waits for a host of the agent ${agent}.` : "Is ready, and waits for a host.";

@@ -28,7 +28,6 @@ async function api(method, path, body) {
   assert.ok(answer.ok, `${path}: ${JSON.stringify(json)}`);
   return json;
 }
-await until("the level of jobs", async () => (await api("GET", "/v1/access")).level >= 11);
 
 /** @param {string} path */
 const visit = (path, credential = node.root) =>

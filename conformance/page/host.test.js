@@ -537,22 +537,3 @@ test("a list that loads does not say that it is empty", async () => {
     assert.doesNotMatch(await page.locator("main").innerText(), /yet/);
   }
 });
-
-test("below level 9, the web UI offers nothing that the cluster would refuse or ignore", async () => {
-  const id = await ended(await ask("old", charging().agent, { metadata: { plan: "old" } }));
-  const { page, errors, requests } = await visit("/ui/runs?metadata.plan=pro&threadId=old", node.root, async (page) => {
-    await page.route("**/v1/access", (route) => route.fulfill({ json: { open: true, level: 8 } }));
-    await page.route("**/v1/runs/*/steps", (route) => route.fulfill({ status: 404, json: {} }));
-  });
-  await page.getByRole("alert").getByText("The filter metadata.plan is not applied.").waitFor();
-  await page.getByRole("link", { name: id, exact: true }).click();
-  await page.locator(".timeline .call").waitFor();
-  assert.equal(await page.getByRole("button", { name: "Retry" }).count(), 0);
-  await page.getByRole("link", { name: "Interrupts" }).click();
-  await page.getByText("This list needs a cluster of level 9.").waitFor();
-  assert.deepEqual(
-    requests.filter((address) => /\/v1\/(interrupts|.*metadata\.)/.test(address)),
-    [],
-  );
-  assert.deepEqual(errors, []);
-});

@@ -425,13 +425,3 @@ test("every page is accessible, in light and dark, wide and narrow", async () =>
     }
   }
 });
-
-test("the list of nodes shows which of them hold the level", async (t) => {
-  const held = await startCluster({ single: true, flags: ["--hold-level"] });
-  t.after(() => held.stop());
-  const { page } = await open("/ui/cluster");
-  await page.getByRole("cell", { name: /^leader/ }).waitFor();
-  assert.equal(await page.getByText("holds the level").count(), 0);
-  await page.goto(`${held.urls[0]}/ui/cluster`);
-  await page.getByRole("cell", { name: /^leader, holds the level/ }).waitFor();
-});

@@ -15,8 +15,6 @@ from typing import Any
 import httpx
 
 REPOSITORY = Path(__file__).resolve().parents[2]
-# Hosts of earlier releases import this file, too. So it takes no private name from the package.
-MIN_LEVEL = 10
 
 
 class Cluster:
@@ -43,7 +41,6 @@ class Cluster:
             for node in range(len(self.urls)):
                 self.start(node)
             self.wait_until_ready()
-            self._wait_for_level()
         except BaseException:
             self.__exit__()
             raise
@@ -63,13 +60,15 @@ class Cluster:
         assert done.returncode == 0, done.stderr
         return done.stdout.strip()
 
-    def start(self, node: int) -> None:
+    def start(self, node: int, *extra_flags: str) -> None:
         members = ",".join(f"n{i}={self._raft[i]}@{self._http[i]}" for i in range(len(self.urls)))
         flags = [f"--id=n{node}", f"--data={self.folder}/n{node}", f"--bootstrap={members}", "--warn-ignored"]
         flags += [f"--http={self._http[node]}", f"--raft={self._raft[node]}", "--webhook-allow=127.0.0.1/32"]
         flags += [f"--secure={self.folder}/pki/n{node}"] if self.secure else []
         with open(self.folder / f"n{node}.log", "ab") as output:
-            self.processes[node] = subprocess.Popen([self.binary, "serve", *flags], stdout=output, stderr=output)
+            self.processes[node] = subprocess.Popen(
+                [self.binary, "serve", *flags, *extra_flags], stdout=output, stderr=output
+            )
 
     def kill(self, node: int) -> None:
         self.processes[node].send_signal(signal.SIGKILL)
@@ -83,13 +82,13 @@ class Cluster:
                 assert time.monotonic() < deadline, f"{url} is not ready"
                 time.sleep(0.05)
 
-    def _wait_for_level(self) -> None:
-        """A new cluster needs a moment to learn the versions of its nodes. Until then it lacks the newer features."""
-        deadline = time.monotonic() + 300
-        for url in self.urls:
-            while self.http.get(f"{url}/v1/access").json().get("level", 0) < MIN_LEVEL:
-                assert time.monotonic() < deadline, f"{url} does not reach the level {MIN_LEVEL}"
-                time.sleep(0.05)
+    def upgrade(self, binary: str, *extra_flags: str) -> None:
+        """Restarts one node after the other with another program."""
+        self.binary = binary
+        for node in range(len(self.urls)):
+            self.kill(node)
+            self.start(node, *extra_flags)
+            self.wait_until_ready()
 
     def _is_ready(self, url: str) -> bool:
         try:

@@ -11,7 +11,7 @@ import pytest
 import neighbours
 import runlog
 from cluster import REPOSITORY, Cluster
-from earlier_release import OldHosts
+from last_release import LastRelease
 from stage import Stage
 
 neighbours.start("before")
@@ -78,8 +78,17 @@ def stage(cluster: Cluster, log: runlog.Client) -> Iterator[Stage]:
 
 
 @pytest.fixture
-def level_17(stage: Stage, tmp_path: Path) -> OldHosts:
-    return OldHosts(stage, 17, tmp_path / "level 17")
+def last_release(stage: Stage, tmp_path: Path) -> LastRelease:
+    return LastRelease(stage, tmp_path / "last release")
+
+
+@pytest.fixture
+async def own_stage(binary: str, tmp_path: Path) -> AsyncIterator[Stage]:
+    """A stage with a node of its own, for a test whose runs have fixed ids."""
+    with Cluster(binary, tmp_path, size=1) as cluster:
+        async with runlog.Client(cluster.urls, takeover=600) as client:
+            yield (stage := Stage(cluster, client))
+            stage.close()
 
 
 @pytest.fixture

@@ -1,26 +1,11 @@
-// What the user's credential and the cluster's level allow. The web UI uses it only to leave out what cannot work. The
-// node decides each request.
+// What the user's credential allows. The web UI uses it only to leave out what cannot work. The node decides each
+// request.
 //
 // A credential is an access key, or a short-lived ticket that a key has signed. Its "grants" say what it may do, and to
-// which threads or runs. A cluster's "level" is the version of the rules that all its nodes use. It rises with
-// upgrades.
+// which threads or runs.
 import { get } from "./request.js";
 
 /** @import { Caller, Creator } from "../types.d.ts" */
-
-/**
- * The first level of a cluster with retries, the list of interrupts, the metadata of threads, and the filters for
- * these.
- */
-const upgradedLevel = 9;
-/** The first level with the settings of agents, and with schedules. */
-export const jobsLevel = 11;
-/** The first level with the filter threadPrefix, and with cancels of interrupts. */
-export const changesLevel = 12;
-/** The first level with retries from a step, and with the filters children and minDurationMs. */
-export const lifetimesLevel = 13;
-/** The first level with the option retryKept. */
-export const retryKeptLevel = 16;
 
 /** @type {Caller} the response of GET /v1/access. `open` means that the node has no access control */
 let caller = { open: true };
@@ -31,7 +16,7 @@ let caller = { open: true };
  */
 let keyNames = new Map();
 
-/** Loads the user's permissions and the cluster's level. Call it before the other functions. */
+/** Loads the user's permissions. Call it before the other functions. */
 export async function loadPermissions() {
   caller = await get("/v1/access");
   if (caller.open) return;
@@ -42,28 +27,6 @@ export async function loadPermissions() {
   keyNames = new Map(keys.map(({ id, name }) => [id, name]));
   keyNames.set(caller.key, caller.name);
 }
-
-/** Reports whether all nodes have at least `upgradedLevel`. */
-export const isUpgraded = () => (caller.level ?? 0) >= upgradedLevel;
-
-/** Reports whether all nodes have the settings of agents, and schedules. */
-export const hasJobs = () => (caller.level ?? 0) >= jobsLevel;
-
-/** Reports whether all nodes can cancel the interrupts of a run. */
-export const canCancelInterrupts = () => (caller.level ?? 0) >= changesLevel;
-
-/**
- * Reports whether all nodes have a level.
- * @param {number} level
- */
-export const hasLevel = (level) => (caller.level ?? 0) >= level;
-
-/**
- * Says that a part of the web UI needs newer nodes.
- * @param {string} what
- */
-export const needsUpgrade = (what, level = upgradedLevel) =>
-  `${what} needs a cluster of level ${level}. Upgrade all nodes, and run them without --hold-level.`;
 
 /**
  * Reports whether a grant of the credential covers a thread, or a run in it.

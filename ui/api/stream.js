@@ -1,5 +1,6 @@
 // Streams of the API. They continue where they stopped after a lost connection, after the death of a node, and after a
 // time in which the tab was hidden.
+import { createParser } from "../libraries/eventsource-parser/eventsource-parser.js";
 import { isTemporary, send } from "./request.js";
 
 /**
@@ -68,32 +69,14 @@ export const visible = () =>
 async function* eventBatches(body, stop) {
   const reader = body.getReader();
   const decoder = new TextDecoder();
-  /** @type {string[]} */
-  let pending = []; // the beginning of an event. A large event arrives in many pieces, which are joined only once
+  /** @type {{id: string, data: any}[]} */
+  const events = [];
+  const parser = createParser({ onEvent: ({ id = "", data }) => events.push({ id, data: JSON.parse(data) }) });
   for (;;) {
     const silent = setTimeout(() => stop.abort(), idleTimeoutMs);
     const { done, value } = await reader.read().finally(() => clearTimeout(silent));
     if (done) return;
-    const text = decoder.decode(value, { stream: true });
-    pending.push(text);
-    if (!text.includes("\n")) continue;
-    const frames = pending.join("").split("\n\n");
-    pending = [frames.pop() ?? ""];
-    const events = frames.flatMap(parseEvent);
-    if (events.length > 0) yield events;
+    parser.feed(decoder.decode(value, { stream: true }));
+    if (events.length > 0) yield events.splice(0);
   }
-}
-
-/**
- * Reads one event. Comments have no data.
- * @param {string} frame
- */
-function parseEvent(frame) {
-  let id = "";
-  let data = "";
-  for (const line of frame.split("\n")) {
-    if (line.startsWith("id: ")) id = line.slice(4);
-    else if (line.startsWith("data: ")) data += line.slice(6);
-  }
-  return data ? [{ id, data: JSON.parse(data) }] : [];
 }

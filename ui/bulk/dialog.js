@@ -1,7 +1,7 @@
 // The dialog that cancels or retries all runs of a filter. It counts the runs, lets the user confirm, and shows the
 // progress. A `Batch` does the work, in the phases "counting", "asking" (for the confirmation), "working" and "over".
 import { html, nothing } from "../libraries/lit-html/lit-html.js";
-import { canCancelInterrupts, isUpgraded, mayAnywhere } from "../api/permissions.js";
+import { mayAnywhere } from "../api/permissions.js";
 import { count, number } from "../text/format.js";
 import { actions, statusesOf } from "./actions.js";
 import { Batch } from "./batch.js";
@@ -25,12 +25,12 @@ export class BulkActions {
   }
 
   /**
-   * The buttons for the actions that can apply to the runs of a filter. There are none if the nodes are too old, or if
-   * the user lacks the permission.
+   * The buttons for the actions that can apply to the runs of a filter. There are none if the user lacks the
+   * permission.
    * @param {() => URLSearchParams} filter returns the query of the list
    */
   buttons(filter) {
-    if (!isUpgraded() || !mayAnywhere("create")) return nothing;
+    if (!mayAnywhere("create")) return nothing;
     return actions
       .filter((action) => statusesOf(action, filter()).length > 0)
       .map(
@@ -121,10 +121,7 @@ function confirmation(batch) {
 function interruptsChoice(batch) {
   const include = (/** @type {Event} */ e) =>
     batch.includeInterrupts(/** @type {HTMLInputElement} */ (e.target).checked);
-  const checkbox = canCancelInterrupts()
-    ? html`<p><label><input type="checkbox" @change=${include}> Cancel open interrupts, too</label></p>`
-    : nothing;
-  return html`${checkbox}
+  return html`<p><label><input type="checkbox" @change=${include}> Cancel open interrupts, too</label></p>
     ${batch.withInterrupts ? nothing : openInterruptsWarning(batch.openInterrupts)}`;
 }
 

@@ -1,6 +1,5 @@
 // Loads what has become of the calls of interrupts. For that, the node computes the tool history of each thread. So the
 // web UI asks only for entries that it shows, and asks again only when their thread has changed.
-import { isUpgraded } from "../api/permissions.js";
 import { get } from "../api/request.js";
 import { keyOf } from "./entry.js";
 import { showsOutcome } from "./call-outcome-note.js";
@@ -17,7 +16,6 @@ const pageSize = 500;
  * @returns {Promise<InterruptEntry[]>}
  */
 export async function withOutcomes(entries, current) {
-  if (!isUpgraded()) return entries; // an older cluster has no list of all interrupts
   const known = new Map(current.map((entry) => [keyOf(entry), entry]));
   const lacking = entries.filter((entry) => showsOutcome(entry) && !known.has(keyOf(entry)));
   const listOf = (/** @type {InterruptEntry} */ { status, threadId }) => `${status} ${threadId}`;

@@ -1,7 +1,6 @@
 // The view that lists the interrupts of all threads. The URL's query has the filters of GET /v1/interrupts.
 import { html, nothing } from "../libraries/lit-html/lit-html.js";
 import { copyCurl, curl } from "../copy-button.js";
-import { isUpgraded, needsUpgrade } from "../api/permissions.js";
 import { followChanges, throttled } from "../api/change-feed.js";
 import { decidedList, isDecided } from "./resolved-list.js";
 import { InterruptCards } from "./cards.js";
@@ -23,8 +22,6 @@ const pollMs = 5000;
 
 /** @param {Frame} frame */
 export async function open(frame) {
-  // isUpgraded: all nodes are new enough to list interrupts.
-  if (!isUpgraded()) return frame.show("Interrupts", upgradeNote);
   const view = new InterruptListView(frame);
   frame.show("Interrupts", () => view.draw());
 
@@ -42,10 +39,6 @@ export async function open(frame) {
     else frame.draw();
   }, pollMs);
 }
-
-const upgradeNote = () => html`<div class="bar"><h1>Interrupts</h1></div>
-      <p class="note">${needsUpgrade("This list")} Until then, the <a
-        href="/ui/runs?status=waiting">waiting runs</a> show their interrupts.</p>`;
 
 class InterruptListView {
   /** @type {LoadedInterrupts | undefined} */

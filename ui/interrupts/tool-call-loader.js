@@ -1,6 +1,5 @@
 // Loads the tool call of each interrupt of a thread, as it was when the interrupt was raised. The transcript is not
 // enough, because a later call with the same id can replace the call there.
-import { isUpgraded } from "../api/permissions.js";
 import { get } from "../api/request.js";
 import { isDecided } from "./resolved-list.js";
 import { keyOf } from "./entry.js";
@@ -22,7 +21,6 @@ export class ToolCallLoader {
    * @param {Thread} thread
    */
   async addTo({ interrupts }) {
-    if (!isUpgraded()) return interrupts; // an older cluster has no list of all interrupts
     const sharesCall = (/** @type {Interrupt} */ entry) =>
       interrupts.some((other) => other !== entry && other.interrupt.toolCallId === entry.interrupt.toolCallId);
     // An undecided interrupt always needs its call. A decided one needs it only if another has the same call id.

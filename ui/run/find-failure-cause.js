@@ -9,7 +9,7 @@
  *   - The agent did not catch the error of a step. The cause is that error. If the step and the agent have different
  *     stacks, `outer` is that of the agent.
  *   - The agent threw its own exception. The cause is that exception, with the step whose error it quotes, if any.
- *   - The host used an older version of runlog, which stores no exception. The cause is the error of the last step.
+ *   - The run has no record with an exception, as in old data. The cause is the error of the last step.
  * @param {StepsResponse} response
  * @returns {Cause | undefined}
  */

@@ -32,8 +32,8 @@ export class OnDemandData {
     // The key says whether the run has its first event, which holds the input. The request can fail for a retry, whose
     // first run may have been deleted.
     this.input = new LatestRequest((/** @type {boolean} */ _) => inputOf(run), frame.draw, logOnly);
-    // The tokens and the cost of the run, also with its children. `paced` puts pauses between the requests. They fail
-    // on an older node, which does not have the route.
+    // The tokens and the cost of the run, also with its children. `paced` puts pauses between the requests. If they
+    // fail, the view does without these numbers.
     /** @type {LatestRequest<string, RunUsage>} */
     this.usage = new LatestRequest(
       paced(() => get(`${path}/usage`)),

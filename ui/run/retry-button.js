@@ -1,6 +1,6 @@
 // The buttons that continue a failed or lost run, or the link to the run that does so.
 import { html, nothing } from "../libraries/lit-html/lit-html.js";
-import { hasLevel, isUpgraded, lifetimesLevel, may, retryKeptLevel } from "../api/permissions.js";
+import { may } from "../api/permissions.js";
 import { LatestRequest } from "../api/latest-request.js";
 import { get, post, Problem, runPath } from "../api/request.js";
 import { keptFailuresPanel, keptFailuresWarning, loadKeptFailures } from "./kept-failures.js";
@@ -52,7 +52,7 @@ export class RetryButton {
 
   /** @param {Run} run as it is now */
   draw(run) {
-    if ((run.status !== "failed" && run.status !== "lost") || !isUpgraded()) return nothing;
+    if (run.status !== "failed" && run.status !== "lost") return nothing;
     // `want` returns the loaded value, and starts the load at its first call. Its key is not needed here.
     const next = this.next.want("");
     if (next)
@@ -73,7 +73,7 @@ export class RetryButton {
     const kept = run.retryOf && run.status === "failed" && this.kept.want(run.runId);
     if (!kept) return nothing;
     const thread = { threadId: run.threadId };
-    if (!hasLevel(retryKeptLevel) || !may("create", thread) || !may("write", thread)) return keptFailuresPanel(kept);
+    if (!may("create", thread) || !may("write", thread)) return keptFailuresPanel(kept);
     return keptFailuresPanel(
       kept,
       html`<button class="danger" ?disabled=${this.#sending}
@@ -92,7 +92,7 @@ export class RetryButton {
     // begin with %23, %25 or %2F, which are the escapes of "#", "%" and "/".
     const isInternal = /^%(?!2[35F])/.test(name);
     const hasFailed = run.status === "failed" || run.status === "lost";
-    if (parent || isInternal || !hasFailed || !hasLevel(lifetimesLevel)) return nothing;
+    if (parent || isInternal || !hasFailed) return nothing;
     const thread = { threadId: run.threadId };
     if (!may("create", thread) || !may("write", thread)) return nothing;
     return html`<button class="from" ?disabled=${this.#sending}

@@ -1,7 +1,7 @@
 // Loads the steps of a run, rewinds them to an earlier moment, and arranges them as a tree. Only a credential with the
 // permission `write` may read steps. For all others, a run appears to have none.
 import { may } from "../api/permissions.js";
-import { getExact, isTemporary, Problem, runPath } from "../api/request.js";
+import { getExact, isTemporary, runPath } from "../api/request.js";
 import { isWait } from "./step-attempts.js";
 
 /** @import { Run, Step, StepsResponse } from "../types.d.ts" */
@@ -12,7 +12,7 @@ import { isWait } from "./step-attempts.js";
 export const noSteps = { steps: [] };
 
 /**
- * Reads the steps of a run, if the credential and the node allow it.
+ * Reads the steps of a run, if the credential allows it.
  * @param {Run} run
  * @returns {Promise<StepsResponse>}
  */
@@ -24,8 +24,8 @@ export async function stepsOf(run) {
     return { ...response, steps: joinFailedCalls(response.steps) };
   } catch (e) {
     // The request can fail although `may` has agreed: a ticket (a short-lived credential) can claim a permission that
-    // its key lacks, and an older node does not know the route. Then the view does without steps.
-    if (!isTemporary(e) || (e instanceof Problem && e.code === "upgrade_pending")) return noSteps;
+    // its key lacks. Then the view does without steps.
+    if (!isTemporary(e)) return noSteps;
     throw e;
   }
 }

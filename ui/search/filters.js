@@ -1,11 +1,7 @@
 // The filters that the lists, a search and the statistics share. They live in the address, and have the names that the
 // API uses. Only `last` is the web UI's own: `?agent=billing&last=7d` becomes the request `?agent=billing&since=…`,
 // with the time seven days ago.
-//
-// An older node would ignore a filter that it lacks, and return too much. So such a filter is not sent, and the view
-// shows a warning. The cluster's "level" tells which filters all its nodes have. `isUpgraded` tests for one such level.
 import { html, nothing } from "../libraries/lit-html/lit-html.js";
-import { changesLevel, hasLevel, isUpgraded, lifetimesLevel, needsUpgrade } from "../api/permissions.js";
 import { dateAndTime, duration } from "../text/format.js";
 import { filterForm } from "./filter-form.js";
 
@@ -22,14 +18,8 @@ const periods = {
 
 const metadataPrefix = "metadata.";
 
-/** From the level of `isUpgraded` on, every route has these filters, and those for metadata. */
+/** Every route has these filters, and those for metadata. */
 const commonLabels = { agent: "agent", since: "since", until: "until" };
-
-/**
- * The filters that need a still higher level.
- * @type {{[name: string]: number | undefined}}
- */
-const levels = { threadPrefix: changesLevel, minDurationMs: lifetimesLevel };
 
 /** The list of runs hides child runs by default, unless the query has one of these filters. */
 const filtersThatShowChildren = ["callerRunId", "threadId", "agent", "wait", "holder"];
@@ -76,7 +66,7 @@ export class Filters {
    * @param {() => void} changed
    */
   constructor(query, { chipLabels, filtersWithControls = [], hidesChildren = false, defaultPeriod }, changed) {
-    this.hidesChildren = hidesChildren && hasLevel(lifetimesLevel);
+    this.hidesChildren = hidesChildren;
     this.query = query;
     this.chipLabels = chipLabels;
     this.filtersWithControls = filtersWithControls;
@@ -106,13 +96,6 @@ export class Filters {
     return new Map(Object.entries({ ...commonLabels, ...this.chipLabels })).get(name);
   }
 
-  /** @param {string} name of a filter */
-  #isSupported(name) {
-    if (levels[name]) return hasLevel(levels[name]);
-    const routeAlwaysHadIt = Object.hasOwn(this.chipLabels, name) || this.filtersWithControls.includes(name);
-    return routeAlwaysHadIt || isUpgraded();
-  }
-
   /** The filters that are set in the query, as [name, value]. An empty value counts only for metadata. */
   #filtersInQuery() {
     return [...this.query].filter(([name, value]) => {
@@ -124,8 +107,8 @@ export class Filters {
   /** The query for a request that is sent now. */
   forRequest() {
     const period = this.#unusualPeriod;
-    const query = new URLSearchParams(this.#filtersInQuery().filter(([name]) => this.#isSupported(name)));
-    if (period && this.#isSupported("since")) query.set("since", String(Math.max(0, Date.now() - periods[period].ms)));
+    const query = new URLSearchParams(this.#filtersInQuery());
+    if (period) query.set("since", String(Math.max(0, Date.now() - periods[period].ms)));
     // With children=failed, the API lists a child only if it has failed or is lost.
     if (this.hidesChildren && !this.#showsChildren) query.set("children", "failed");
     return query;
@@ -195,7 +178,6 @@ export class Filters {
 
   /** The same choice in less space. */
   periodMenu() {
-    if (!this.#isSupported("since")) return nothing;
     const onChange = (/** @type {Event} */ e) => this.#choosePeriod(/** @type {HTMLSelectElement} */ (e.target).value);
     const options = Object.entries(periods).map(
       ([last, { name }]) =>
@@ -212,7 +194,6 @@ export class Filters {
    * @param {() => void} draw
    */
   toggle(draw) {
-    if (!isUpgraded()) return nothing;
     const toggleForm = () => {
       this.#isFormOpen = !this.#isFormOpen;
       draw();
@@ -220,30 +201,22 @@ export class Filters {
     return html`<button aria-expanded=${String(this.#isFormOpen)} @click=${toggleForm}>More filters</button>`;
   }
 
-  /** Draws the filters without a control of their own: their chips, their form, and warnings for unsupported ones. */
+  /** Draws the filters without a control of their own: their chips and their form. */
   others() {
     const filters = this.#filtersInQuery().filter(([name]) => !this.filtersWithControls.includes(name));
-    const working = filters.filter(([name]) => this.#isSupported(name));
-    const ignored = filters.map(([name]) => name).filter((name) => !this.#isSupported(name));
-    if (this.#unusualPeriod && !this.#isSupported("since")) ignored.push("last");
-    const chips = working.map(
+    const chips = filters.map(
       ([name, value]) => html`<span class="chip">${this.#label(name)}
         <b>${formatValue(name, value)}</b>
         <button class="quiet" aria-label="Remove the filter: ${this.#label(name)}"
           @click=${() => this.set({ [name]: "" })}>×</button></span>`,
     );
-    const warnings = ignored.map(
-      (name) =>
-        html`<p class="note" role="alert">${needsUpgrade(`The filter ${name} is not applied. It`, levels[name])}</p>`,
-    );
     return html`${this.#isFormOpen ? this.#form() : nothing}
-      ${warnings}
-      ${working.length === 0 ? nothing : html`<p class="filter">Only ${chips}</p>`}`;
+      ${chips.length === 0 ? nothing : html`<p class="filter">Only ${chips}</p>`}`;
   }
 
   #form() {
     return filterForm(
-      (name) => Boolean(this.chipLabels[name]) && this.#isSupported(name),
+      (name) => Boolean(this.chipLabels[name]),
       ({ metadata, minDurationMs, others }) => {
         // `set` would remove a metadata filter with an empty value.
         if (metadata) this.query.set(metadataPrefix + metadata.name, metadata.value);

@@ -13,7 +13,7 @@ export const maxGroups = 10_000;
  * @returns {Stats}
  */
 export function addPage(newer, older, by) {
-  // An older node ignores `interval` and `by`. A list that one page lacks would be only a part, so it is left out.
+  // The pages have these two lists only if the request has `interval` or `by`.
   const intervals =
     newer.intervals && older.intervals && merge(newer.intervals, older.intervals, (i) => i.start, addSubtotals);
   const groups = newer.groups && older.groups && addGroups(newer.groups, older.groups, by);

@@ -25,9 +25,6 @@ const day = 86_400_000;
 /** The charts of a longer period have a bar for each day. */
 const maxHourlyMs = 3 * day;
 
-const olderNodeNote = html`<p class="note">A node of an older version has responded. It knows no intervals, causes
-  and groups.</p>`;
-
 /** @param {Frame} frame */
 export function open(frame) {
   const view = new StatsView(frame);
@@ -101,12 +98,12 @@ class StatsView {
   #content(stats) {
     if (runCount(stats) === 0) return html`<p class="empty">There is no run to count.</p>`;
     const by = groupingIn(this.frame.query);
-    const groupTable = (/** @type {Stats} */ { groups }) => (groups ? this.groupTable.draw(groups, by) : olderNodeNote);
-    this.#charts ??=
-      stats.intervals && new IntervalCharts(this.frame, this.filters, stats.intervals, this.overview.query);
+    const { intervals = [], groups: causes = [] } = stats;
+    const groupTable = (/** @type {Stats} */ { groups = [] }) => this.groupTable.draw(groups, by);
+    this.#charts ??= new IntervalCharts(this.frame, this.filters, intervals, this.overview.query);
     return html`${totals(stats)}
-      ${this.#charts?.draw() ?? olderNodeNote}
-      ${stats.groups ? this.causeTable.draw(stats.groups) : nothing}
+      ${this.#charts.draw()}
+      ${this.causeTable.draw(causes)}
       <div class="caption"><h2>Who ${stats.cost ? "costs" : "uses"} most</h2>
         ${groupingChoice(by, (chosen) => this.#chooseGrouping(chosen))}</div>
       ${whenCounted(this.grouped, groupTable)}

@@ -25,8 +25,7 @@ async def send(run: Any, exchange: Json, requests: list[str]) -> Any:
         return httpx.Response(exchange["status"], headers=headers, content=exchange["body"].encode(errors="replace"))
 
     async def ask(owner: Any) -> Json:
-        make = getattr(models, "transport_for", lambda _, *given, **named: models.DurableTransport(*given, **named))
-        transport = make(owner, httpx.MockTransport(provider), retry={"attempts": 2, "delay": 0.001})
+        transport = models.transport_for(owner, httpx.MockTransport(provider), retry={"attempts": 2, "delay": 0.001})
         method, body = ("POST", json.dumps(exchange["request"])) if "request" in exchange else ("GET", None)
         request = httpx.Request(method, f"http://provider.invalid{exchange['path']}", content=body)
         response = await transport.handle_async_request(request)

@@ -1,8 +1,8 @@
 """The shapes of the HTTP API's JSON that the package reads and writes. `_answers` has those that users see.
 
 docs/openapi.yaml describes the API in full. Each type here lists only the fields that the package uses. They are plain
-dicts at run time, and nothing validates them. A field of a type with `total=False` can be missing, for example in the
-response of an older node. Times are milliseconds.
+dicts at run time, and nothing validates them. A field of a type with `total=False` can be missing. Times are
+milliseconds.
 """
 
 from typing import Any, TypedDict
@@ -54,6 +54,7 @@ class EventsPage(_EventsPage, total=False):
     """GET /v1/runs/{id}/events."""
 
     next: int
+    """Only with `records=false`."""
 
 
 StepRecordRow = tuple[int, int, int, JsonObject]
@@ -61,8 +62,7 @@ StepRecordRow = tuple[int, int, int, JsonObject]
 
 
 class _RecordsPage(TypedDict):
-    records: list[list[object] | EventEnvelope]
-    """Rows, or envelopes from an older node."""
+    records: list[StepRecordRow]
     next: int
     tail: int
 
@@ -86,14 +86,10 @@ class ThreadRecord(EventEnvelope):
     runId: str
 
 
-class _ChangesPage(TypedDict):
-    changes: list[JsonObject]
-    tail: int
-
-
-class ChangesPage(_ChangesPage, total=False):
+class ChangesPage(TypedDict):
     """GET /v1/changes."""
 
+    changes: list[JsonObject]
     next: int
 
 

@@ -1,7 +1,4 @@
-"""The requests of `Client.ask` and `Client.retry`, which create runs that wait for a host, and their options.
-
-Some options need a minimum *level*, which is the version of the rules that all nodes of the cluster use.
-"""
+"""The requests of `Client.ask` and `Client.retry`, which create runs that wait for a host, and their options."""
 
 import uuid
 from datetime import datetime
@@ -11,15 +8,6 @@ from ._api_types import JsonObject
 from ._attachment_size_check import naming_attachments
 from ._clock import wall_time
 from ._cluster._api_paths import milliseconds, run_path
-from ._cluster._levels import (
-    LEVEL_8_CLAIMS,
-    LEVEL_9_RETRIES,
-    LEVEL_10_ENDINGS,
-    LEVEL_11_JOBS,
-    LEVEL_13_LIFETIMES,
-    LEVEL_16_CANCEL_CAUSES,
-    Levels,
-)
 from ._cluster._nodes import Nodes
 from ._cluster._run_filter import time_of_date
 from ._errors import RunlogError
@@ -40,14 +28,13 @@ class Limit(TypedDict):
 class RunCreator:
     """The requests that create a run without a lease."""
 
-    def __init__(self, nodes: Nodes, levels: Levels) -> None:
-        self._nodes, self._levels = nodes, levels
+    def __init__(self, nodes: Nodes) -> None:
+        self._nodes = nodes
         self._is_open: bool | None = None
 
     async def ask(self, fields: JsonObject, key: str | None) -> str:
         """Creates a run with the fields that are not None, and returns its id."""
         body = without_none(fields)
-        await self._require_levels_for(body)
         headers: JsonObject = {"Idempotency-Key": uuid.uuid4() if key in (None, "") else key}
         if "startAt" in body:  # the node converts the time to its own clock
             headers["Runlog-Now"] = lambda: round(wall_time())
@@ -62,13 +49,6 @@ class RunCreator:
 
     async def retry(self, run_id: str, *, force: bool, from_step: str | None, retry_kept: bool) -> JsonObject:
         """Creates the retry of a run, unless it exists. Returns the response."""
-        await self._levels.require(LEVEL_9_RETRIES, "a retry")
-        if force:
-            await self._levels.require(LEVEL_10_ENDINGS, "force")
-        if from_step is not None:
-            await self._levels.require(LEVEL_13_LIFETIMES, "a retry from a step")
-        if retry_kept:
-            await self._levels.require(LEVEL_16_CANCEL_CAUSES, "retry_kept")
         body = {"force": force, "from": from_step, "retryKept": retry_kept or None}
         return await self._nodes.send("POST", run_path(run_id, "/retry"), body)
 
@@ -80,19 +60,6 @@ class RunCreator:
         if self._is_open is None:
             self._is_open = bool((await self._nodes.send("GET", "/v1/access")).get("open"))
         return self._is_open
-
-    async def _require_levels_for(self, body: JsonObject) -> None:
-        """Checks that the cluster is new enough for the options of a new run. The error names the options."""
-        queue_options: list[str] = [name for name in ("agent", "startAt", "limit") if name in body]
-        if body.get("onBusy") in ("enqueue", "interrupt"):
-            queue_options.append(f"onBusy: {body['onBusy']}")
-        job_options = [name for name in ("keepWaiting", "priority") if name in body]
-        if job_options:
-            await self._levels.require(LEVEL_11_JOBS, ", ".join(job_options))
-        if queue_options:
-            await self._levels.require(LEVEL_8_CLAIMS, ", ".join(queue_options))
-        if "timeoutMs" in body:
-            await self._levels.require(LEVEL_10_ENDINGS, "the timeout of a run")
 
     async def _create(self, body: JsonObject, headers: JsonObject) -> str:
         # `naming_attachments` adds the name of the largest file to a `too_large` error. `final_codes` are not retried.

@@ -40,7 +40,7 @@ def naming_attachments(input: Any) -> Iterator[None]:
     try:
         yield
     except RunlogError as error:
-        if error.code == "too_large" and files and "the attachment " not in error.detail:  # newer nodes name it
+        if error.code == "too_large" and files and "the attachment " not in error.detail:  # a node can name it
             raise RunlogError(error.code, f"{error.detail} ({_describe_files(files)})", error.problem) from error
         raise
 

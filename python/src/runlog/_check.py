@@ -109,5 +109,5 @@ def _result_of(results: list[ReplayResult | None], left_out: int, tenant: Tenant
 
 
 def _has_prefix(run: JsonObject, prefix: str) -> bool:
-    """Matches the id of the run or of its thread, as `serve` does. The list of an older node cannot filter so."""
+    """Matches the id of the run or of its thread, as `serve` does."""
     return any(run[id].startswith(prefix) for id in ("runId", "threadId"))

@@ -1,7 +1,6 @@
 """`Client`, the entry point of the package.
 
-It checks the arguments of each call, and leaves the work to other modules. A *level* is the version of the features
-that all nodes of a cluster have, so a newer call first requires its level.
+It checks the arguments of each call, and leaves the work to other modules.
 
 A client can belong to a *tenant*, whose name begins each id in the cluster. `in_cluster` and `sent` add that prefix to
 the ids in a request. `in_program` and `received` remove it from those in a response.
@@ -38,22 +37,12 @@ from ._cluster._access import read_access
 from ._cluster._api_paths import milliseconds, run_path, schedule_path, thread_path
 from ._cluster._change_feed import EDITS, follow_changes, sync_runs
 from ._cluster._history import read_history, read_state
-from ._cluster._levels import (
-    LEVEL_9_RETRIES,
-    LEVEL_10_ENDINGS,
-    LEVEL_11_JOBS,
-    LEVEL_12_CHANGES,
-    LEVEL_13_LIFETIMES,
-    LEVEL_18_OUTCOMES,
-    Levels,
-)
 from ._cluster._nodes import Nodes, logger
 from ._cluster._paginated_lists import read_rows
-from ._cluster._run_filter import Metadata, RunFilter, period_of, query_of
+from ._cluster._run_filter import Metadata, RunFilter, query_of
 from ._cluster._run_reads import find_run, read_completed, read_events, read_unset_of_result
 from ._cluster._tenant import Tenant
 from ._cluster._thread_tail import follow_thread
-from ._deprecated import deprecated
 from ._durations import seconds_of
 from ._errors import RunlogError
 from ._events import to_bytes
@@ -132,6 +121,9 @@ class Client:
     Threads with their own event loops can share it, but `record`, `serve` and `drain` must all use the same loop.
 
     Requests move to another node after a failure. Reads see all acknowledged writes. Times are in seconds.
+
+    Upgrade the nodes before this package. Until then, calls raise RunlogError with the code `upgrade_pending`, and
+    `serve` waits.
 
     - `urls` are the addresses of the nodes. They can be empty if `access` is a file that names the nodes.
     - `access` is a key, a ticket, or the path of an access file.
@@ -213,27 +205,11 @@ class Client:
         parent_run_id: str | None = None,
         on_busy: Literal["reject", "allow"] = "reject",
     ) -> Outcome: ...
-    @overload
-    @deprecated("Use record(fn), with the function as the first argument.")
     async def record(
         self,
-        fn: Agent | None = None,
+        fn: Agent,
         *,
-        agent: str | Agent | None = None,
-        input: dict[str, Any] | None = None,
-        result: bool = False,
-        run_id: str | None = None,
-        thread_id: str | None = None,
-        wait: float = 0.0,
-        metadata: dict[str, Any] | None = None,
-        parent_run_id: str | None = None,
-        on_busy: Literal["reject", "allow"] = "reject",
-    ) -> Outcome: ...
-    async def record(
-        self,
-        fn: Agent | None = None,
-        *,
-        agent: AnyAgent | Agent | None = None,
+        agent: AnyAgent | None = None,
         run_id: str | None = None,
         thread_id: str | None = None,
         input: dict[str, Any] | None = None,
@@ -283,22 +259,11 @@ class Client:
         result: bool = False,
         **options: "Unpack[_HostOptions]",
     ) -> None: ...
-    @overload
-    @deprecated("Use serve(fn), with the function as the first argument.")
     async def serve(
         self,
-        fn: Agent | None = None,
+        fn: Agent,
         *,
-        agent: str | Agent | None = None,
-        idle: float | None = None,
-        result: bool = False,
-        **options: "Unpack[_HostOptions]",
-    ) -> None: ...
-    async def serve(
-        self,
-        fn: Agent | None = None,
-        *,
-        agent: AnyAgent | Agent | None = None,
+        agent: AnyAgent | None = None,
         prefix: str = "",
         concurrency: int = 1000,
         idle: float | None = None,
@@ -315,8 +280,7 @@ class Client:
         - `on_end` is called with the outcome of each run that this host is done with. It must not block.
         - `result` puts what `fn` returns into RUN_FINISHED, where all readers see it as JSON. For a TypedAgent,
           that is the default.
-        - `summarize` keeps a long conversation within the context of the model. Below level 13, this raises
-          RunlogError with the code `upgrade_pending`.
+        - `summarize` keeps a long conversation within the context of the model.
 
         It also returns after `drain`. When its task is cancelled, it releases its runs. When the client is closed, it
         raises RunlogError with the code `closed`. Exceptions of `fn` go to the logger `runlog`.
@@ -370,7 +334,7 @@ class Client:
         - It returns early after `idle` without a run. The other arguments are those of `serve`.
 
         It returns 401 to a wrong or old signature, 409 to a repeated request, and 400 to a subscription for other
-        runs. It returns 503 after `drain`, and if the cluster cannot be used or has an older node. A run fails with
+        runs. It returns 503 after `drain`, and if the cluster cannot be used or needs an upgrade. A run fails with
         `too_many_takeovers` if more than `max_takeovers` invocations in a row cut its step off.
         """
         fn, name = function_and_name(fn, agent)
@@ -420,8 +384,6 @@ class Client:
         if max is not None and (type(max) is not int or max < 1):
             raise ValueError(f"max must be a whole number from 1, not {max!r}")
         fn = summarizing(fn, summarize)
-        if summarize:
-            await self._session.levels.require(LEVEL_13_LIFETIMES, "summarize")
         return await check(self._host(False), fn, name, self._tenant.in_cluster(prefix), max)
 
     async def drain(self, *, within: float = 25.0) -> None:
@@ -488,8 +450,6 @@ class Client:
         - `metadata` is for filters, and the agent can read it.
         - The run follows `parent_run_id`, by default the newest run of its thread. With `new_branch`, it follows none.
         - `takeover` is how long the run may be ready while no host is alive. The default is that of the client.
-
-        If a node is too old for one of these, it raises RunlogError with the code `upgrade_pending`.
         """
         if key == "":
             warn_once("the key of ask is empty, so a repeated call creates another run")
@@ -603,21 +563,17 @@ class Client:
         fields |= {"cron": cron, "zone": zone, "paused": paused}
         if retain is not None:
             fields["retainMs"] = retain_ms(retain)
-            await self._levels.require(LEVEL_12_CHANGES, "retain of a schedule")
-        await self._levels.require(LEVEL_11_JOBS, "schedules")
         return self._received(
             await self._nodes.send("PUT", schedule_path(self._tenant.in_cluster(schedule_id)), fields)
         )
 
     async def schedules(self, *, prefix: str | None = None) -> AsyncIterator[dict[str, Any]]:
         """Yields the schedules whose id begins with `prefix`, in order of their ids."""
-        await self._levels.require(LEVEL_11_JOBS, "schedules")
         async for schedule in self._list("schedules", RunFilter(), self._tenant.selection(prefix)):
             yield schedule
 
     async def unschedule(self, schedule_id: str) -> None:
         """Removes a schedule, if it exists. Its runs stay."""
-        await self._levels.require(LEVEL_11_JOBS, "schedules")
         await self._nodes.send("DELETE", schedule_path(self._tenant.in_cluster(schedule_id)))
 
     @overload
@@ -709,8 +665,6 @@ class Client:
         With `turns`, it has only so many of the newest user messages, with their replies. If there are older ones, pass
         `nextCursor` as `before` to get them.
         """
-        if turns is not None or before is not None:
-            await self._levels.require(LEVEL_13_LIFETIMES, "a page of a history")
         history = await read_history(self._nodes, self._tenant.in_cluster(thread_id), turns, before)
         return cast(History, self._received(history))
 
@@ -732,7 +686,7 @@ class Client:
         """Yields threads, the one with the newest activity first. `summary` adds what each is about.
 
         `since` and `until` apply to the last activity, and `agent` to the newest run. All of `metadata` must match.
-        `children=False` leaves out the threads of child runs. It needs level 15.
+        `children=False` leaves out the threads of child runs.
         """
         query = self._tenant.selection(prefix) | {"summary": summary or None}
         filter = RunFilter(metadata, since, until, name_of_agent(agent), children=flag_of(children, "children"))
@@ -754,12 +708,12 @@ class Client:
     ) -> AsyncIterator[RunInfo | Any]:
         """Yields runs, the newest first. The arguments select runs as in `stats`. `summary` adds what each is about.
 
-        `min_duration` selects the runs whose last event came at least so long after their creation. It needs level 13.
+        `min_duration` selects the runs whose last event came at least so long after their creation.
         """
         min_ms = None if min_duration is None else milliseconds(seconds_of(min_duration, "min_duration"))
         query = self._tenant.selection(prefix, thread_id, thread_prefix)
         query |= {"status": status, "summary": summary or None}
-        return self._list("runs", RunFilter(metadata, since, until, name_of_agent(agent), thread_prefix, min_ms), query)
+        return self._list("runs", RunFilter(metadata, since, until, name_of_agent(agent), min_ms), query)
 
     async def interrupts(
         self,
@@ -775,11 +729,8 @@ class Client:
         `thread_id` selects those of one thread, and `agent` those that the runs of an agent have raised.
 
         `outcomes` adds what has become of each tool call on the newest branch: `callOutcome`, and the `resultRunId` of
-        the run that gave the result. They are absent if they are unknown or may not be read, and on an older node.
+        the run that gave the result. They are absent if they are unknown or may not be read.
         """
-        await self._levels.require(LEVEL_9_RETRIES, "a request for the list of interrupts")
-        if thread_id is not None or agent is not None:
-            await self._levels.require(LEVEL_10_ENDINGS, "the thread or the agent in a request for interrupts")
         query = self._tenant.selection(prefix, thread_id) | {"status": status, "agent": name_of_agent(agent)}
         query["outcomes"] = flag_of(outcomes, "outcomes") or None
         async for interrupt in self._list("interrupts", RunFilter(), query):
@@ -798,8 +749,6 @@ class Client:
         `edits` adds `deleted`, `purged`, `updated` and `threadUpdated`, which have no `status`.
         """
         selection = self._tenant.selection(prefix, None, thread_prefix) if prefix or thread_prefix else {}
-        if selection or edits:
-            await self._levels.require(LEVEL_12_CHANGES, "the prefixes and edits of changes")
         async for change in follow_changes(self._nodes, selection, after):
             if change["threadId"].startswith(self._tenant.prefix) and (edits or change["change"] not in EDITS):
                 yield self._received(change)
@@ -817,7 +766,6 @@ class Client:
 
         If an item has `next`, save it in one transaction with your rows, and pass it as `offset` after a restart.
         """
-        await self._levels.require(LEVEL_12_CHANGES, "deletions and patches in the changes", math.inf)
         selection = self._tenant.selection(prefix, None, thread_prefix)
         async for item in sync_runs(self._nodes, selection, None if offset is None else int(offset)):
             yield self._received(item)
@@ -841,7 +789,6 @@ class Client:
 
     async def patch_thread(self, thread_id: str, *, metadata: dict[str, Any]) -> dict[str, Any]:
         """Merges fields into the metadata of a thread, and returns `threadId` and `metadata`. None removes one."""
-        await self._levels.require(LEVEL_9_RETRIES, "the metadata of a thread")
         return self._received(await self._nodes.send("PATCH", self._thread_path(thread_id), {"metadata": metadata}))
 
     async def delete_thread(self, thread_id: str, *, cancel: bool = False, children: bool = False) -> None:
@@ -854,7 +801,6 @@ class Client:
         options = {"cancel": cancel, "children": children}
         chosen = [name for name, value in options.items() if flag_of(value, name)]
         if chosen:
-            await self._levels.require(LEVEL_13_LIFETIMES, f"the option {chosen[0]} of delete_thread")
             path += "?" + "&".join(f"{name}=true" for name in chosen)
         await self._nodes.send("DELETE", path)
 
@@ -880,10 +826,7 @@ class Client:
         `cursor` although it has no hits. Repeat the call with that cursor until there is none.
         """
         runs = self._tenant.selection(prefix, thread_id, thread_prefix)
-        runs |= {"status": status, "tool": tool} | period_of(since, until)
-        runs |= await query_of(
-            RunFilter(metadata, agent=name_of_agent(agent), thread_prefix=thread_prefix), self._levels
-        )
+        runs |= {"status": status, "tool": tool} | query_of(RunFilter(metadata, since, until, name_of_agent(agent)))
         return self._received(await self._nodes.read("/v1/search", runs, q=words, limit=limit, cursor=cursor))
 
     async def stats(
@@ -914,13 +857,8 @@ class Client:
         "tenant", "agent", "cause" or "metadata.NAME".
         """
         runs = self._tenant.selection(prefix, thread_id, thread_prefix)
-        runs |= {"status": status, "tool": tool} | period_of(since, until)
-        runs |= await query_of(
-            RunFilter(metadata, agent=name_of_agent(agent), thread_prefix=thread_prefix), self._levels
-        )
+        runs |= {"status": status, "tool": tool} | query_of(RunFilter(metadata, since, until, name_of_agent(agent)))
         runs["inheritMetadata"] = flag_of(inherit_metadata, "inherit_metadata") or None
-        if interval or by or inherit_metadata:
-            await self._levels.require(LEVEL_18_OUTCOMES, "intervals, groups and inherited metadata")
         return self._received(await self._nodes.read("/v1/stats", runs, interval=interval, timeZone=time_zone, by=by))
 
     async def cancel(self, run_id: str, *, reason: str | None = None, within: float | timedelta | None = None) -> None:
@@ -977,7 +915,7 @@ class Client:
         return str(uuid.uuid5(uuid.NAMESPACE_OID, f"{thread_id or ''} {key}") if key else uuid.uuid4())
 
     async def _list(self, name: str, filter: RunFilter, query: Query) -> AsyncIterator[Any]:
-        async for row in read_rows(self._nodes, name, query | await query_of(filter, self._levels)):
+        async for row in read_rows(self._nodes, name, query | query_of(filter)):
             yield self._received(row)
 
     async def _events(self, events: Any) -> AsyncIterator[tuple[Any, dict[str, Any]]]:
@@ -1015,7 +953,7 @@ class Client:
             claim_fields = leases.lease_fields() | selection | {"takeoverMs": milliseconds(leases.takeover)}
             above_chars = summarize.above_chars if summarize else None
             # Each call of a `handler` has its own `session`. Only `self._session` knows all runs of this process.
-            claims = Claims(session.nodes, session.levels, claim_fields, self._session.works_on, above_chars)
+            claims = Claims(session.nodes, claim_fields, self._session.works_on, above_chars)
             host = dataclasses.replace(self._host(publishes_result, session), summarizes=summarize is not None)
             execute = functools.partial(self._execute, host, fn, on_end)
             return Serving(claims, leases, execute, concurrency, math.inf if idle is None else idle).run()
@@ -1028,7 +966,6 @@ class Client:
             nodes=session.nodes,
             appends=session.appends,
             leases=session.leases,
-            levels=session.levels,
             test_clock=session.test_clock,
             max_takeovers=self._max_takeovers,
             publishes_result=publishes_result,
@@ -1044,10 +981,6 @@ class Client:
     @property
     def _nodes(self) -> Nodes:
         return self._session.nodes
-
-    @property
-    def _levels(self) -> Levels:
-        return self._session.levels
 
 
 def _as_tuple(urls: str | Sequence[str]) -> tuple[str, ...]:

@@ -83,10 +83,8 @@ def checked_grant(grant: Grant) -> dict[str, Any]:
     return dict(grant)
 
 
-def function_and_name(fn: Agent | None, agent: AnyAgent | Agent | None) -> tuple[Agent, str | None]:
-    """Returns the agent's function and its name. In the deprecated form of a call, `agent` is the function."""
-    if fn is None and not isinstance(agent, str | TypedAgent):
-        fn, agent = agent, None
+def function_and_name(fn: Agent, agent: AnyAgent | None) -> tuple[Agent, str | None]:
+    """Returns the agent's function and its name."""
     if not callable(fn):
         raise TypeError(f"the agent must be an async function that takes the run, not {type(fn).__name__}")
     return with_typed_input(fn, agent if isinstance(agent, TypedAgent) else None), name_of_agent(agent)

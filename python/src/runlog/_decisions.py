@@ -100,8 +100,9 @@ async def read_interrupts(execution: Execution) -> list[JsonObject]:
 
 
 async def reviewed_call(execution: Execution, decision: Decision) -> JsonObject | None:
-    """Returns the `name` and the `arguments` that the approver has seen. Only an older node needs a request."""
+    """Returns the `name` and the `arguments` that the approver has seen."""
     call = decision.entry.get("toolCall")
+    # A thread has the call only while the run with the decision is open. That run can end during a `check`.
     if decision.call_id and not call:
         interrupted_run_id, retry_timeout = decision.entry["runId"], execution.held_run.retry_timeout
         call = await read_interrupted_call(execution.nodes, interrupted_run_id, decision.call_id, retry_timeout)

@@ -12,7 +12,6 @@ from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass
 from typing import NamedTuple
 
-from ._cluster._levels import LEVEL_11_JOBS
 from ._cluster._nodes import logger
 from ._errors import RunlogError
 from ._lease._drain_deadline import avoid_silent_nodes
@@ -99,5 +98,4 @@ class WakeHandler:
         """Raises unless the wake is correctly signed, is about this handler's runs, and is not a repeated request."""
         await session.wakes.check(wake, invocation.nodes)
         wake.check_runs(self._agent, self._prefix)
-        await invocation.levels.require(LEVEL_11_JOBS, "that a handler needs long for its response")
         session.wakes.accept(wake)

@@ -9,7 +9,6 @@ from dataclasses import dataclass, field
 from ._around_option import Around
 from ._cluster._append_batching import AppendBatcher
 from ._cluster._conversation_cache import ConversationCache
-from ._cluster._levels import Levels
 from ._cluster._nodes import Nodes
 from ._cluster._tenant import Tenant
 from ._lease._held_run import HeldRun
@@ -27,7 +26,6 @@ class Host:
     nodes: Nodes
     appends: AppendBatcher
     leases: Leases
-    levels: Levels
     test_clock: TestClockFollower
     max_takeovers: int
     publishes_result: bool

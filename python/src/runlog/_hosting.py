@@ -22,6 +22,7 @@ from ._run_ending import build_completion, finish_steps, store_failure
 from ._run_startup import start_up
 from ._runtime._around_hook import hooked_in_task
 from ._runtime._deferred_cancels import uninterrupted
+from ._runtime._open_steps import bound_to
 from ._runtime._task_factory import current_run, watch_tasks, working_runs
 from ._runtime._thread_origins import watch_threads
 from ._runtime._user_functions import contain_exits
@@ -117,6 +118,7 @@ class Hosting:
         execution = await start_up(self._hosted)
         run: Run[Any] = Run(execution, self._host.tenant)
         run_of_agent.set(run)
+        bound_to.set(None)  # a function that is bound to another run can have started this one
         self._held_run.around_hook = hook_for(self._host.around, run) if self._host.around else None
         # The run is in `working_runs`, the runs whose agents work in this process, until it stops.
         working_runs.add(self._held_run)
@@ -146,7 +148,7 @@ class Hosting:
         return failure
 
     async def _complete(self, result: Any) -> Outcome:
-        completion = await build_completion(self._hosted, result)
+        completion = build_completion(self._hosted, result)
         # This end can start a deferred child, such as one that cleans up. If so, first wait for the functions of steps
         # that still run after a timeout.
         await delay_end(self._hosted, completion.status)

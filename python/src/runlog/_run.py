@@ -361,8 +361,7 @@ class Run(Generic[RunInput]):
     async def usage(self, name: str) -> UsageSoFar:
         """Returns the tokens of this run, with those of its children that have ended. So an agent can keep a budget.
 
-        This is a step, so each host takes the same decision. The failed run before a retry does not count. It needs a
-        cluster with level 11.
+        This is a step, so each host takes the same decision. The failed run before a retry does not count.
         """
         if not isinstance(name, str):
             raise TypeError("run.usage takes the name of a step. To count tokens, call step.usage inside a step")
@@ -395,8 +394,7 @@ class Run(Generic[RunInput]):
         `tool_call_id` names the call that the person is asked to approve. With `needs`, only a credential that may
         write to the thread can decide. After `expires_at`, the interrupt can only be cancelled.
 
-        With `expects`, the cluster rejects a resolved decision unless `approved` in its payload is a boolean. Below
-        level 13, the run then fails with `upgrade_pending`.
+        With `expects`, the cluster rejects a resolved decision unless `approved` in its payload is a boolean.
         """
         if not isinstance(expires_at, datetime | None):
             raise TypeError(f"expires_at must be a datetime with a time zone, not {expires_at!r}")

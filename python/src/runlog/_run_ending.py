@@ -10,9 +10,8 @@ from contextlib import suppress
 from typing import Any, NamedTuple
 
 from ._api_types import JsonObject
-from ._cluster._levels import LEVEL_9_RETRIES, LEVEL_13_LIFETIMES
 from ._errors import RunlogError
-from ._events import EXPECTS, NEEDS, UNSET, step_record, with_metadata
+from ._events import UNSET, step_record, with_metadata
 from ._hosted_run_state import HostedRun
 from ._lease._append_sender import REJECTIONS
 from ._records._failures import run_failure_record
@@ -53,14 +52,12 @@ async def finish_steps(execution: Execution, *, agent_has_returned: bool) -> Non
     await publish_results_at_end(execution)
 
 
-async def build_completion(hosted: HostedRun, result: Any) -> Completion:
+def build_completion(hosted: HostedRun, result: Any) -> Completion:
     """Returns the last events for an agent that has returned `result`."""
     execution, held_run = hosted.execution, hosted.held_run
     assert execution is not None
     finished = finished_event(held_run.run_id, held_run.thread_id, execution.notes) | _usage(hosted)
-    interrupts = finished["outcome"]["interrupts"] if "outcome" in finished else []
-    await _require_levels_for(hosted, interrupts)
-    if interrupts:
+    if "outcome" in finished:  # it has the interrupts
         return Completion("waiting", [finished])
     if not execution.result_is_stored:  # it is stored only for a child run, or if the host publishes results
         return Completion("completed", [finished])
@@ -71,7 +68,7 @@ async def store_failure(hosted: HostedRun, failure: Exception) -> None:
     """Stores RUN_ERROR, after a record with the details of the failure if the log accepts that."""
     if hosted.execution:
         hosted.execution.provisional_texts.withdraw()  # the live text of unfinished work leaves the transcript
-    if hosted.journal:  # the run's step records were read, so all nodes are new enough to hide them from readers
+    if hosted.journal:  # it has the usage
         try:
             record = step_record(run_failure_record(failure, hosted.held_run.run_id))
             return await hosted.writer.end(record, error_event(failure) | _usage(hosted))
@@ -96,15 +93,6 @@ def _with_result(finished: JsonObject, execution: Execution, result: Any, *, is_
     else:
         for_caller["returned"] = result_json
     return [step_record(for_caller), finished] if for_caller else [finished]
-
-
-async def _require_levels_for(hosted: HostedRun, interrupts: list[JsonObject]) -> None:
-    """Checks that the cluster is new enough for the options of these interrupts."""
-    levels, retry_timeout = hosted.host.levels, hosted.held_run.retry_timeout
-    if any(EXPECTS in interrupt.get("metadata", ()) for interrupt in interrupts):
-        await levels.require(LEVEL_13_LIFETIMES, "what an interrupt expects", retry_timeout=retry_timeout)
-    if any(NEEDS in interrupt.get("metadata", ()) for interrupt in interrupts):
-        await levels.require(LEVEL_9_RETRIES, "who may resume an interrupt", retry_timeout=retry_timeout)
 
 
 def _usage(hosted: HostedRun) -> JsonObject:

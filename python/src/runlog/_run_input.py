@@ -19,7 +19,7 @@ from ._steps._execution import Execution
 from ._typed import read_input
 from ._unset_input_fields import restore_input
 
-_WHY_UNKNOWN = "the run that began this work is deleted, this credential may not read it, or the node is too old"
+_WHY_UNKNOWN = "the run that began this work is deleted, or this credential may not read it"
 
 
 def build_input(execution: Execution, own_input_json: JsonObject, run_id: str) -> Any:

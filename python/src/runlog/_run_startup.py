@@ -30,7 +30,7 @@ async def start_up(hosted: HostedRun) -> Execution:
     await _read_missing_fields(host.nodes, held_run, journal)
     branch = await _read_conversation(host, held_run)
 
-    execution = Execution(host.nodes, host.levels, held_run, hosted.writer, journal, branch)
+    execution = Execution(host.nodes, held_run, hosted.writer, journal, branch)
     execution.result_is_stored |= host.publishes_result  # otherwise only a child run stores its return value
     execution.fatal.on_divergence = functools.partial(_stop_diverged, held_run)
     await publish_results_at_start(execution)

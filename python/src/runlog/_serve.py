@@ -84,6 +84,7 @@ class Serving:
 
     async def _claim_until_idle(self) -> None:
         """Claims and starts runs. When the idle time is over, it returns only after a claim has found no work."""
+        await self._claims.wait_for_upgrade()
         while not self._leases.stopping.done():
             await self._wait_for_free_slot()
             began, was_idle = time.monotonic(), not self._tasks

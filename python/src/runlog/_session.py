@@ -16,13 +16,13 @@ import threading
 import uuid
 from collections.abc import AsyncIterator, Callable, Coroutine, Mapping
 from contextlib import asynccontextmanager
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 
 from ._ask import RunCreator
 from ._cluster._access import Access
 from ._cluster._append_batching import AppendBatcher
 from ._cluster._keyed_lock import KeyedLock
-from ._cluster._levels import Levels
+from ._cluster._level_check import LevelCheck
 from ._cluster._nodes import Nodes
 from ._errors import RunlogError
 from ._lease._leases import Leases
@@ -43,6 +43,7 @@ class Settings:
     lease: float
     takeover: float
     holder: str | None
+    level_check: LevelCheck = field(default_factory=LevelCheck)
 
     def for_copy(self) -> "Settings":
         """Returns the settings for another process. `holder`, the host's name in its leases, gets a random ending."""
@@ -58,9 +59,8 @@ class Session:
 
     def __init__(self, settings: Settings) -> None:
         self.settings = settings
-        self.nodes = Nodes(settings.urls, settings.access, settings.headers)
-        self.levels = Levels(self.nodes)
-        self.run_creator = RunCreator(self.nodes, self.levels)
+        self.nodes = Nodes(settings.urls, settings.access, settings.headers, settings.level_check)
+        self.run_creator = RunCreator(self.nodes)
         self.leases = Leases(self.nodes, settings.lease, settings.takeover, settings.holder)
         self.test_clock = TestClockFollower(self.nodes)
         self.wakes = WakeVerifier()

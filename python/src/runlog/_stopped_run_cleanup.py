@@ -20,7 +20,6 @@ from typing import Any, NamedTuple
 from ._api_types import JsonObject
 from ._cancelled_run_closing import close_cancelled_run
 from ._cluster._api_paths import run_path
-from ._cluster._levels import LEVEL_11_JOBS
 from ._errors import RUN_TIMEOUT, RunlogError
 from ._events import step_record
 from ._hosted_run_state import HostedRun
@@ -88,13 +87,11 @@ async def _offer_to_other_code(hosted: HostedRun, reason: RunlogError) -> bool:
     # A crash test lets the run fail instead.
     if reason.code != "steps_diverged" or not hosted.held_run.claim or hosted.held_run.probe.is_crash_test:
         return False
-    # A cluster below this level cannot take a run back.
-    if not await hosted.host.levels.has(LEVEL_11_JOBS):
-        return False
     # With this record, the next host does not count this one as a death.
     hosted.writer.add_after_stop(step_record({"released": True}))
     await hosted.writer.drain()
-    return await hosted.host.leases.give_back(hosted.held_run, reason.detail)
+    await hosted.host.leases.give_back(hosted.held_run, reason.detail)
+    return True
 
 
 async def _report_stop(hosted: HostedRun, reason: RunlogError) -> Stop:

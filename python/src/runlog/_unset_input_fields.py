@@ -18,7 +18,7 @@ from ._values._unset_fields import describe_unset, restore_unset
 from ._warnings import warn_once
 
 _MAX_METADATA_BYTES = 64 << 10
-ALL_SET_WARNING = "all fields of the input of %s arrive as set, because %s"
+_ALL_SET_WARNING = "all fields of the input of %s arrive as set, because the run's metadata has no room for the others"
 
 
 def input_fields(input: Any, agent: AnyAgent | None, metadata: JsonObject | None) -> JsonObject:
@@ -32,7 +32,7 @@ def input_fields(input: Any, agent: AnyAgent | None, metadata: JsonObject | None
             if len(to_bytes(with_unset)) <= _MAX_METADATA_BYTES:
                 metadata = with_unset
             else:
-                warn_once(ALL_SET_WARNING, agent.name, "the run's metadata has no room for the others")
+                warn_once(_ALL_SET_WARNING, agent.name)
     return {"input": data, "agent": name_of_agent(agent), "metadata": metadata}
 
 

@@ -69,21 +69,16 @@ async def with_plain_dicts(log: runlog.Client, run: runlog.Run, pays: bool) -> N
     print(await (run.step if pays else run.tool)("a", now))
 
 
-async def old_forms(log: runlog.Client, run: runlog.Run) -> httpx.AsyncBaseTransport:
-    """Each has a mark, and its replacement has none."""
-    await log.serve(agent=plain)  # type: ignore[deprecated]
-    await log.serve(plain)
-    await log.record(agent=plain)  # type: ignore[deprecated]
-    await log.record(plain)
-    bind_to_run(now)  # type: ignore[deprecated]
+def model_forms(run: runlog.Run) -> httpx.AsyncBaseTransport:
     bind_to_run(now, run)
-    runlog.models.DurableTransport()  # type: ignore[deprecated]
     return transport_for(run)
 
 
 async def mistakes(log: runlog.Client, run: runlog.Run[Topic]) -> None:
     await log.ask({"title": "tides"}, agent=research)  # type: ignore
     await log.ask({}, idempotency_key="k")  # type: ignore
+    await log.serve(agent=plain)  # type: ignore
+    bind_to_run(now)  # type: ignore
     await log.serve(talker, agent=research)  # type: ignore
     await log.serve(plain, agent=research)  # type: ignore
     await log.schedule("daily", Report(1), cron="@daily", agent=research)  # type: ignore

@@ -10,6 +10,7 @@ import travel
 import ledger
 import runlog
 from cluster import Cluster
+from runlog._cluster._access import read_access
 from stage import Stage, user_input
 
 
@@ -57,9 +58,19 @@ async def test_errors_name_their_cause(secure_cluster: Cluster, monkeypatch: pyt
         runlog.Client(secure_cluster.urls, access="missing.json")
 
 
-@pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16"])
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
 async def test_access_files_as_editors_write_them(secure_cluster: Cluster, tmp_path: Path, encoding: str) -> None:
     fields = {**json.loads(secure_cluster.operator.read_text()), "ticket": None}
     (tmp_path / "access").write_text(json.dumps(fields, indent=1), encoding, newline="\r\n")
     async with runlog.Client([], access=str(tmp_path / "access")) as log:
         assert await log.run("unknown") is None
+
+
+async def test_files_with_only_a_key_as_editors_write_them(secure_cluster: Cluster, tmp_path: Path) -> None:
+    key, file = json.loads(secure_cluster.operator.read_text())["key"], tmp_path / "key"
+    for encoding in ("utf-8", "utf-8-sig"):
+        file.write_text(f"{key}\n", encoding, newline="\r\n")
+        assert read_access(file).credential == key
+    file.write_text(f"{key}\n", "utf-16", newline="\r\n")
+    with pytest.raises(ValueError, match="is not UTF-8"):
+        runlog.Client(secure_cluster.urls, access=file)

@@ -60,7 +60,7 @@ class Proxy:
             self.most_open = max(self.most_open, len(self._open) + 1)
         fault = self.fault if route == SHARED else None
         if route == "POST /v1/cancels":
-            target = "/v1/unknown"  # as on an older node. Only appends and renewals report a cancel
+            target = "/v1/unknown"  # so only appends and renewals report a cancel
         else:
             self.requests.append((route, body))
         if b"stuck" in body:

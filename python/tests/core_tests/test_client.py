@@ -14,7 +14,6 @@ import pytest
 import travel
 from proxy import proxy, refusal
 
-import ledger
 import runlog
 from cluster import REPOSITORY, Cluster, free_ports
 from seeds import seeds
@@ -150,19 +149,6 @@ async def test_each_event_is_stored_once_if_responses_get_lost(stage: Stage, see
             outcome = await log.record(travel.agent, thread_id=stage.thread_id, input=user_input("Hello"), wait=60)
     assert await stage.contents("assistant") == [outcome.result[0], outcome.result[3]]
     assert len(stage.cluster.step_records(outcome.run_id)) == 8
-
-
-async def test_a_host_waits_for_nodes_that_know_steps(stage: Stage) -> None:
-    old = [refusal(404, "not_found")] * 2
-
-    def fault(_: str, path: str) -> tuple[int, bytes] | None:
-        assert not (old and ledger.entries())
-        return old.pop() if old and "/records" in path else None
-
-    with proxy(stage.cluster.urls[0], fault) as url:
-        async with runlog.Client(url) as log:
-            assert (await log.record(travel.agent, run_id=await stage.ask())).status == "completed"
-    assert not old
 
 
 async def test_nodes_die_and_hang_during_a_run(binary: str, tmp_path: Path) -> None:

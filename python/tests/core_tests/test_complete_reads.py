@@ -1,6 +1,5 @@
 """A read that does not follow gives everything or raises, also if its node stops or its run is deleted."""
 
-import subprocess
 from collections.abc import Iterator
 from urllib.parse import parse_qs, urlsplit
 
@@ -8,21 +7,15 @@ import pytest
 from proxy import proxy
 
 import runlog
-from cluster import REPOSITORY, Cluster
+from cluster import Cluster
 from runlog._cluster._step_record_reads import read_thread_step_records
 
-OLDER_RELEASE = 15  # the last one whose nodes pass over the rest of a deleted run
 COUNT = 8
 """The events of a long run, which need several pages."""
 
 
-@pytest.fixture(scope="module", params=["present nodes", "older nodes"])
-def nodes(request: pytest.FixtureRequest, binary: str, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
-    if request.param == "older nodes":
-        tested = subprocess.check_output([REPOSITORY / "scripts/releases.sh", "tested"], text=True).split()
-        if str(OLDER_RELEASE) not in tested:
-            pytest.skip(f"the release of level {OLDER_RELEASE} is in .ci/run all")
-        binary = subprocess.check_output([REPOSITORY / "scripts/old-binary.sh", str(OLDER_RELEASE)], text=True).strip()
+@pytest.fixture(scope="module")
+def nodes(binary: str, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
     with Cluster(binary, tmp_path_factory.mktemp("reads")) as started:
         yield started
 

@@ -21,8 +21,8 @@ import pytest
 from proxy import proxy
 
 import runlog
+from callers_scope import CallersTransport
 from cluster import REPOSITORY
-from runlog.models import DurableTransport
 from stage import Stage, until
 
 Wake = tuple[str, dict[str, str]]
@@ -122,8 +122,8 @@ async def test_only_a_new_wake_for_its_runs_starts_the_work(secure_stage: Stage,
 
 async def test_a_cluster_with_an_older_node(stage: Stage, monkeypatch: pytest.MonkeyPatch) -> None:
     wake = await wake_for(stage, "old")
-    monkeypatch.setattr("runlog._cluster._levels._UPGRADE_TIME", 0)
-    old = (200, b'{"open":true,"level":10}')
+    monkeypatch.setattr("runlog._cluster._level_check._GRACE_TIME", 0)
+    old = (200, b'{"open":true,"level":18}')
     with proxy(stage.cluster.urls[0], lambda _, path: old if "/access" in path else None) as url:
         response = await runlog.Client(url).handler(nothing, agent="old", work=600)(*wake)
     assert response == (503, '{"error": "the host cannot work: upgrade_pending"}')
@@ -180,7 +180,7 @@ def model_url() -> Iterator[str]:
 
 async def test_the_examples_of_the_guide(stage: Stage, model_url: str, monkeypatch: pytest.MonkeyPatch) -> None:
     """Each invocation of Lambda has a new event loop, but the clients of the module stay."""
-    model, log = httpx.AsyncClient(transport=DurableTransport()), runlog.Client(stage.cluster.urls)
+    model, log = httpx.AsyncClient(transport=CallersTransport()), runlog.Client(stage.cluster.urls)
     replies = []
 
     async def agent(run: runlog.Run) -> None:

@@ -1,4 +1,4 @@
-"""Programs read the events with requests, httpx-sse, httpx2, or the package of an earlier release."""
+"""Programs read the events with requests, httpx-sse, httpx2, or the package of the last release."""
 
 import json
 import os
@@ -133,11 +133,11 @@ asyncio.run(main(*sys.argv[1:]))
 """
 
 
-def read_with_a_release(cluster: Cluster, level: str, folder: Path) -> None:
-    subprocess.check_call([REPOSITORY / "scripts/old-source.sh", level, folder / level, "python/src"])
+def read_with_the_last_release(cluster: Cluster, folder: Path) -> None:
+    subprocess.check_call([REPOSITORY / "scripts/old-source.sh", "last", folder, "python/src"])
     run_id, _ = start_run(cluster, "Å")
     command = [sys.executable, "-c", READER_OF_A_PACKAGE, run_id, cluster.urls[0]]
-    env = os.environ | {"PYTHONPATH": str(folder / level / "python/src")}
+    env = os.environ | {"PYTHONPATH": str(folder / "python/src")}
     with subprocess.Popen(command, env=env, stdout=subprocess.PIPE) as reader:
         assert reader.stdout
         assert reader.stdout.readline() == b"reading\n"
@@ -153,7 +153,7 @@ def test_readers_get_the_event_after_a_heartbeat(cluster: Cluster, tmp_path: Pat
         reads = [
             *(threads.submit(read_with_httpx_sse, cluster, route) for route in ROUTES),
             *(threads.submit(read_as_the_guide_does, cluster, agent) for agent in ("python-httpx/0.28", "my-app")),
-            *(threads.submit(read_with_a_release, cluster, level, tmp_path) for level in ("15", "16")),
+            threads.submit(read_with_the_last_release, cluster, tmp_path),
         ]
     for read in reads:
         read.result()

@@ -7,7 +7,6 @@ from datetime import datetime, timedelta, timezone
 from typing import Any
 
 import pytest
-from proxy import proxy
 
 import runlog
 from stage import Stage, resume_input, user_input
@@ -161,32 +160,6 @@ async def test_an_interrupt_expires(stage: Stage) -> None:
     await stage.turn(agent, status="waiting")
     [asked] = await values_of(stage.log.interrupts(prefix=stage.thread_id, status="expired"), "interrupt")
     assert asked["expiresAt"] == "2020-01-01T00:00:00.000Z"
-
-
-async def test_an_old_cluster_gets_nothing_that_it_would_ignore(stage: Stage, monkeypatch: pytest.MonkeyPatch) -> None:
-    async def agent(run: runlog.Run) -> None:
-        run.interrupt("refund", needs="write")
-
-    async def expecting(run: runlog.Run) -> None:
-        run.interrupt("refund", expects="approval")
-
-    monkeypatch.setattr("runlog._cluster._levels._UPGRADE_TIME", 0)
-    with proxy(
-        stage.cluster.urls[0], lambda _, path: (200, b'{"open":true,"level":8}') if "/access" in path else None
-    ) as url:
-        async with runlog.Client(url) as log:
-            outcome = await log.record(agent, thread_id=stage.thread_id, wait=300)
-            assert (outcome.status, outcome.error.code, await stage.interrupts()) == ("failed", "upgrade_pending", [])
-            outcome = await log.record(expecting, thread_id=stage.thread_id, wait=300)
-            assert (outcome.status, outcome.error.code, await stage.interrupts()) == ("failed", "upgrade_pending", [])
-            assert await values_of(log.threads(prefix=stage.thread_id), "threadId") == [stage.thread_id]
-            for call in (anext(log.runs(metadata={"a": 1})), log.stats(agent="a"), log.retry(outcome.run_id)):
-                with pytest.raises(runlog.RunlogError, match="upgrade_pending"):
-                    await call
-            with pytest.raises(runlog.RunlogError, match="upgrade_pending"):
-                await log.delete_thread(stage.thread_id, children=True)
-            with pytest.raises(runlog.RunlogError, match="upgrade_pending"):
-                await anext(log.threads(children=False))
 
 
 async def test_a_thread_is_deleted_with_its_open_children(stage: Stage) -> None:

@@ -15,6 +15,7 @@ from runlog._cluster import _api_paths, _nodes, _proxy_rejection_detection, _ret
 from runlog._cluster._access import Access
 from runlog._cluster._connections import Connections
 from runlog._cluster._http import ProxyTransport, Request, Response, Silence
+from runlog._cluster._level_check import LevelCheck
 from runlog._cluster._nodes import Nodes
 from runlog._cluster._thread_tail import follow_thread
 from stage import until
@@ -67,7 +68,9 @@ async def mock(respond: Callable[[str], str]) -> AsyncIterator[str]:
 
 @asynccontextmanager
 async def nodes_at(*urls: str) -> AsyncIterator[Nodes]:
-    nodes = Nodes(urls, Access())
+    level_check = LevelCheck()
+    level_check.has_passed = True
+    nodes = Nodes(urls, Access(), None, level_check)
     try:
         yield nodes
     finally:

@@ -12,7 +12,7 @@ from proxy import proxy, refusal
 
 import ledger
 import runlog
-from stage import Stage, until, user_input
+from stage import Stage, until
 
 
 async def echo(run: runlog.Run) -> None:
@@ -51,10 +51,10 @@ async def test_interrupt_stops_a_silent_step(stage: Stage) -> None:
 
 async def test_a_name_selects_the_host(stage: Stage) -> None:
     named, other = await stage.ask("one", agent="billing"), await stage.ask("two", on_busy="allow")
-    await stage.log.serve(agent=echo, prefix=stage.thread_id, idle=0)
+    await stage.log.serve(echo, prefix=stage.thread_id, idle=0)
     assert (ledger.entries(), await stage.status(other)) == (["two"], "completed")
     with pytest.raises(runlog.RunlogError, match="not_ready"):
-        await stage.log.record(agent=echo, run_id=named, wait=600)
+        await stage.log.record(echo, run_id=named, wait=600)
     assert (await stage.log.record(echo, agent="billing", run_id=named)).status == "completed"
     named = await stage.ask("three", agent="billing")
     await stage.log.serve(echo, agent="billing", prefix=stage.thread_id, idle=0)
@@ -165,24 +165,6 @@ async def test_a_run_whose_appends_are_rejected_is_not_claimed_again_at_once(
     assert (run["epoch"], run["lease"]["state"]) == (1, "held")
 
 
-async def test_an_old_cluster(stage: Stage, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("runlog._cluster._levels._UPGRADE_TIME", 0.1)
-    old, paths = {"/v1/access": (200, b'{"open":true}')}, []
-    old |= dict.fromkeys(["/v1/claims", "/v1/cancels"], refusal(404, "not_found"))
-    with proxy(stage.cluster.urls[0], lambda _, path: paths.append(path) or old.get(path.partition("?")[0])) as url:
-        async with stage.serving(echo, urls=url) as server:
-            of_queues = {"agent": "a"}, {"on_busy": "enqueue"}, {"start_at": 0}, {"limit": {"key": "k", "max": 1}}
-            for options in (*of_queues, {"keep_waiting": True}, {"priority": "high"}):
-                with pytest.raises(runlog.RunlogError, match="upgrade_pending"):
-                    await server.log.ask({}, thread_id=stage.thread_id, **options)
-            assert "/v1/runs" not in paths
-            run_id = await server.log.ask(user_input("one"), thread_id=stage.thread_id)
-            await until(lambda: paths.count("/v1/claims") > 1)
-            old.clear()
-            assert await stage.status(run_id) == "completed"
-    assert caplog.text.count("serve waits") == 1
-
-
 async def test_a_full_queue_is_an_error_at_once(stage: Stage) -> None:
     posts = []
 
@@ -200,7 +182,7 @@ async def test_wrong_options_name_their_cause(stage: Stage) -> None:
     log: Any = stage.log
     for call, error, text in [
         (log.serve(agent="billing"), TypeError, "async function"),
-        (log.serve(echo, agent=echo), TypeError, "name of an agent"),
+        (log.serve(echo, echo), TypeError, "name of an agent"),
         (log.serve(echo, concurrency=0), ValueError, "concurrency"),
         (log.serve(echo, idle=-1), ValueError, "idle"),
         (log.serve(echo, agent="a\nb"), runlog.RunlogError, "agent"),

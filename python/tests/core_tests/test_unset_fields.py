@@ -1,21 +1,16 @@
 """The pydantic models in the input and the result of a typed agent keep which of their fields were set."""
 
 import asyncio
-import os
-import subprocess
-import sys
 import uuid
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from dataclasses import dataclass
-from pathlib import Path
 from typing import Any
 
 import pydantic
 import pytest
 
 import runlog
-from cluster import REPOSITORY
 from runlog._values._annotations import from_json
 from runlog._values._typed_json_encoding import to_json
 from runlog._values._unset_fields import describe_unset, restore_unset
@@ -191,16 +186,6 @@ async def test_a_deferred_child_its_copy_and_its_retry(stage: Stage, typed: Any)
         assert [given(run.input) for run in (first, copied, await seen.get())] == [GIVEN] * 3
 
 
-async def test_an_older_cluster_gets_a_deferred_child_without_them(
-    stage: Stage, typed: Any, warned: Any, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr("runlog._steps._child_step.LEVEL_16_UNSET_FIELDS", 1000)
-    await stage.turn(lambda run: run.defer("edit", UPDATE, agent=typed))
-    [child] = [run async for run in stage.log.runs(agent=typed)]
-    assert (await stage.events(child["runId"]))[0].keys() == {"type", "threadId", "runId", "input"}
-    assert "arrive as set" in warned.text
-
-
 async def test_a_schedule(stage: Stage, typed: Any) -> None:
     seen: asyncio.Queue[Any] = asyncio.Queue()
 
@@ -257,36 +242,3 @@ async def test_a_crash_test(kit: None, typed: Any) -> None:
         return await run.step("read", lambda _: run.input)
 
     await crash_test(lambda _: agent, agent=typed, input=UPDATE, status="completed")
-
-
-OLD_HOST = """
-import asyncio, sys, pydantic, runlog
-
-class Update(pydantic.BaseModel, extra="forbid"):
-    phone: str | None = "another default"
-    note: str | None = None
-    addresses: list[dict] = []
-
-async def echo(run):
-    return run.input
-
-async def main(name, run_id, *urls):
-    async with runlog.Client(urls) as log:
-        typed = runlog.TypedAgent(name, Update, Update)
-        print((await log.result(sys.stdin.read(), agent=typed)).model_dump())
-        await log.record(echo, agent=typed, run_id=run_id, wait=60)
-
-asyncio.run(main(*sys.argv[1:]))
-"""
-
-
-async def test_the_package_of_an_earlier_release_gets_the_defaults(stage: Stage, typed: Any, tmp_path: Path) -> None:
-    await asyncio.to_thread(subprocess.check_call, [REPOSITORY / "scripts/old-source.sh", "15", tmp_path, "python/src"])
-    await stage.log.record(echo, agent=typed, run_id=(first := await stage.ask(UPDATE, agent=typed)))
-    command = [sys.executable, "-c", OLD_HOST, typed.name, second := await stage.ask(UPDATE, agent=typed)]
-    env = os.environ | {"PYTHONPATH": str(tmp_path / "python/src")}
-    read = await asyncio.to_thread(
-        subprocess.check_output, command + stage.cluster.urls, env=env, input=first, text=True
-    )
-    assert read.strip() == str(WHOLE)
-    assert (await stage.log.result(second)).model_dump(exclude_unset=True, by_alias=True) == WHOLE

@@ -22,7 +22,7 @@ import ledger
 import runlog
 from runlog._lease._append_sender import AppendSender
 from runlog.langgraph import invoke
-from runlog.langgraph._state import _commit_batch  # old hosts import this file, too, and their class has another name
+from runlog.langgraph._state._commit_batch import CommitBatch
 from runlog.langgraph._state._state_store import StateStore
 from stage import Stage
 
@@ -262,7 +262,7 @@ class Deaths:
 
         monkeypatch.setattr(AppendSender, "_send", send_or_die)
         # There is a point between each two commits.
-        monkeypatch.setattr(_commit_batch.CommitBatch, "join", lambda *_: False)
+        monkeypatch.setattr(CommitBatch, "join", lambda *_: False)
 
 
 async def compare(stage: Stage, case: Case, monkeypatch: pytest.MonkeyPatch) -> None:

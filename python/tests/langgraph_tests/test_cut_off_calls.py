@@ -10,7 +10,7 @@ from langchain_core.tools import tool
 
 import ledger
 import runlog
-from earlier_release import OldHosts
+from old_chat import load_old_chat
 from runlog.langgraph import invoke
 from stage import CANCELLED, Stage
 
@@ -81,14 +81,8 @@ async def test_the_files_in_the_result_of_another_agent_stay_files(stage: Stage)
     assert heard() == [[{"type": "image", "base64": "iVBORw0K", "mime_type": "image/png"}]]
 
 
-async def test_hosts_of_level_17_and_new_ones_take_turns(stage: Stage, level_17: OldHosts) -> None:
-    await stage.stop_at(agent, await stage.ask("!pay"), "pay")
-    assert await level_17.take(agent, await stage.ask("Is it paid?")) == "completed"
-    await stage.stop_at(agent, await stage.ask("!scan !pay"), "pay", shown="The scan")
-    with ledger.holding(["model 2"]):
-        await stage.release_at(agent, run_id := await stage.ask("!weather"), "model 2")
+async def test_a_chat_of_level_17_goes_on(own_stage: Stage) -> None:
+    await load_old_chat(own_stage, "17-turn-after-a-stop")
+    await own_stage.stop_at(agent, await own_stage.ask("!scan !pay"), "pay", shown="The scan")
+    await own_stage.turn(agent, "!weather")
     assert heard() == [CANCELLED, BLOCKS, CANCELLED, "sunny"]
-    shown = await stage.messages("tool")
-    assert await level_17.take(agent, run_id) == "completed"
-    assert heard() == [CANCELLED, BLOCKS, CANCELLED, "sunny"]
-    assert (await stage.messages("tool"), ledger.entries("weather")) == (shown, ["weather"])

@@ -10,19 +10,24 @@ from langgraph.graph import MessagesState, StateGraph
 import runlog
 from runlog._cluster._nodes import Nodes
 from runlog.langgraph import invoke
-from runlog.models import DurableTransport, transport_for
+from runlog.models import transport_for
 from stage import Stage
 
 
 async def test_a_reply_is_published_and_counted_once(stage: Stage) -> None:
     usage = {"prompt_tokens": 3, "completion_tokens": 1, "total_tokens": 4}
     answer = {"choices": [{"message": {"role": "assistant", "content": "Hi"}}], "usage": usage}
-    transport = DurableTransport(httpx.MockTransport(lambda _: httpx.Response(200, json=answer)))
-    client = httpx.AsyncClient(transport=transport)
-    model = ChatOpenAI(base_url="http://127.0.0.1", api_key="none", http_async_client=client, disable_streaming=True)
+    provider = httpx.MockTransport(lambda _: httpx.Response(200, json=answer))
 
-    async def node(state: MessagesState) -> Any:
-        return {"messages": [await model.ainvoke(state["messages"])]}
+    async def ask(step: runlog.Step) -> Any:
+        client = httpx.AsyncClient(transport=transport_for(step, provider))
+        model = ChatOpenAI(
+            base_url="http://127.0.0.1", api_key="none", http_async_client=client, disable_streaming=True
+        )
+        return await model.ainvoke("Hello")
+
+    async def node(_: MessagesState) -> Any:
+        return {"messages": [await runlog.current_run().step("ask", ask)]}
 
     graph = StateGraph(MessagesState).add_node(node).set_entry_point("node").compile()
     outcome = await stage.turn(lambda run: invoke(run, graph))

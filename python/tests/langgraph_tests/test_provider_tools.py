@@ -16,7 +16,8 @@ from langgraph.types import Send, interrupt
 
 import ledger
 import runlog
-from earlier_release import OldHosts
+from last_release import LastRelease
+from old_chat import load_old_chat
 from runlog.langgraph import durable_tools, invoke
 from stage import Stage, resume_input, until
 
@@ -202,13 +203,13 @@ async def overloaded_agent(run: runlog.Run) -> Any:
 
 
 @pytest.mark.parametrize("is_old_host", [False, True])
-async def test_a_takeover(stage: Stage, level_17: OldHosts, *, is_old_host: bool) -> None:
+async def test_a_takeover(stage: Stage, last_release: LastRelease, *, is_old_host: bool) -> None:
     await stage.turn(overloaded_agent, "Search and pay", "failed")
     shown = await stage.messages()
     with ledger.holding(["model"]):
         await stage.release_at(overloaded_agent, run_id := await stage.ask("Hello?"), "model")
     if is_old_host:
-        assert await level_17.take(overloaded_agent, run_id) == "completed"
+        assert await last_release.take(overloaded_agent, run_id) == "completed"
     else:
         await stage.take(overloaded_agent, run_id)
     assert (ledger.entries("prompt")[-1], ledger.entries("pay")) == ("prompt tool_use tool_result", ["pay"])
@@ -216,9 +217,7 @@ async def test_a_takeover(stage: Stage, level_17: OldHosts, *, is_old_host: bool
 
 
 @pytest.mark.parametrize("is_retry", [False, True])
-async def test_a_chat_that_is_stuck_since_level_17(stage: Stage, level_17: OldHosts, *, is_retry: bool) -> None:
-    await stage.turn(overloaded_agent, "Search and pay", "failed")
-    run_id = await stage.ask("Hello?")
-    assert await level_17.take(overloaded_agent, run_id) == "failed"
-    await stage.take(overloaded_agent, await (stage.log.retry(run_id) if is_retry else stage.ask("Well?")))
+async def test_a_chat_that_is_stuck_since_level_17(own_stage: Stage, *, is_retry: bool) -> None:
+    run_id = await load_old_chat(own_stage, "17-stuck-chat")
+    await own_stage.take(overloaded_agent, await (own_stage.log.retry(run_id) if is_retry else own_stage.ask("Well?")))
     assert ledger.entries("prompt")[-1] == "prompt tool_use tool_result"

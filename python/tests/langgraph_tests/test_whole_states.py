@@ -1,13 +1,9 @@
 """A turn reads only the records since the newest whole state, and everything works across that point."""
 
 import asyncio
-import json
 import random
-import subprocess
-import sys
 from collections import deque
 from contextlib import suppress
-from pathlib import Path
 from types import SimpleNamespace
 from typing import Annotated, Any, TypedDict
 from unittest import mock
@@ -27,13 +23,11 @@ from whole_states import write_whole_states
 
 import ledger
 import runlog
-from cluster import REPOSITORY, Cluster
+from old_chat import load_old_chat
 from runlog._cluster import _nodes
 from runlog._steps._execution import Execution
 from runlog.langgraph import checkpointer, invoke
-from stage import TESTS, Stage, resume_input
-
-LAST_RELEASE = "c5762c39"
+from stage import Stage, resume_input
 
 
 @pytest.fixture
@@ -279,40 +273,12 @@ class TestAcrossWholeStates:
 
 
 async def echoes(run: runlog.Run) -> None:
-    """The host of an old release runs this, too."""
     await invoke(run, graphs.sequence(lambda _: ledger.note("node"), echo))
 
 
-async def test_hosts_of_the_last_release(stage: Stage, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    subprocess.run([REPOSITORY / "scripts/old-source.sh", LAST_RELEASE, tmp_path, "python/src"], check=True)
-    paths = [tmp_path / "python/src", TESTS, Path(__file__).parent]
-    monkeypatch.setattr("stage.sys", SimpleNamespace(executable=sys.executable, path=[*map(str, paths)]))
-    write_whole_states(monkeypatch, every=2)
-
-    async def old_turn(text: str) -> dict[str, Any]:
-        run_id = await stage.ask(text)
-        await asyncio.to_thread(stage.spawn(echoes, run_id).communicate)
-        return await stage.log.run(run_id)
-
-    for text in "ab":
-        assert (await old_turn(text))["status"] == "completed"
-    assert has_whole_state(stage, (await stage.turn(echoes, "c")).run_id)
-    failed = await old_turn("d")
-    assert failed["status"] == "failed"
-    assert "a newer version of this package" in json.dumps(stage.cluster.step_records(failed["runId"]))
-    assert len(ledger.entries("node")) == 3
-    await stage.turn(echoes, "e")
-    assert await stage.contents("assistant") == ["a", "a+b", "a+b+c", "a+b+c+d+e"]
-
-
 @pytest.mark.usefixtures("often")
-async def test_a_node_of_the_last_release(tmp_path: Path) -> None:
-    binary = subprocess.check_output([REPOSITORY / "scripts/old-binary.sh", LAST_RELEASE], text=True).strip()
-    with Cluster(binary, tmp_path, size=1) as cluster:
-        async with runlog.Client(cluster.urls) as log:
-            stage = Stage(cluster, log)
-            run_ids = await turns(stage, ECHO, "abcdef")
-            assert has_whole_state(stage, run_ids[4])
-            assert (await stage.contents("assistant"))[-1] == "a+b+c+d+e+f"
-        for path in tmp_path.glob("n?.log"):  # it has warned that it ignores the new parameter
-            path.write_text("".join(line for line in path.read_text().splitlines(True) if "fromRun" not in line))
+async def test_a_chat_of_level_16_gets_a_whole_state(own_stage: Stage) -> None:
+    await load_old_chat(own_stage, "16-two-turns")
+    assert has_whole_state(own_stage, (await own_stage.turn(echoes, "c")).run_id)
+    await own_stage.turn(echoes, "d")
+    assert await own_stage.contents("assistant") == ["a", "a+b", "a+b+c", "a+b+c+d"]

@@ -14,7 +14,8 @@ import openai
 from google import genai
 
 import runlog
-from runlog.models import DurableTransport, history_for, transport_for
+from callers_scope import CallersTransport, callers_scope
+from runlog.models import bind_to_run, history_for, transport_for
 
 KEY = "sk-test-0123456789/abcdef"
 FORMATS = ("openai", "responses", "anthropic", "gemini")
@@ -79,7 +80,8 @@ class Model:
         loop = {"openai": self._chat, "responses": self._responses, "anthropic": self._claude, "gemini": self._google}
 
         async def agent(run: runlog.Run) -> str:
-            return await loop[format](await history_for(run, format), tools, stream, system)
+            bound = [bind_to_run(tool, callers_scope()) for tool in tools]
+            return await loop[format](await history_for(run, format), bound, stream, system)
 
         return agent
 
@@ -147,7 +149,7 @@ class Providers:
         def transport(cls: type) -> Any:
             package = httpx2 if cls in (httpx2.Client, httpx2.AsyncClient) else httpx
             plain = (package.HTTPTransport if cls is package.Client else package.AsyncHTTPTransport)(verify=_NO_TRUST)
-            return DurableTransport(plain, **{"retry": QUICK} | options) if durable else plain
+            return CallersTransport(plain, **{"retry": QUICK} | options) if durable else plain
 
         return self.behind(transport, f"{self._url}/{name}")
 

@@ -2,7 +2,6 @@
 
 import asyncio
 import json
-import os
 from collections.abc import AsyncIterator
 from typing import Any
 
@@ -12,7 +11,6 @@ from libraries import Providers, call
 
 import ledger
 import runlog
-from earlier_release import OldHosts
 from runlog.models import durable_tool, history_for, transport_for
 from stage import Stage, until
 
@@ -126,24 +124,3 @@ async def test_no_prompt_has_an_open_call_before_a_message(stage: Stage, provide
     prompt = await next_prompt(stage, "anthropic")
     assert "I look" in prompt
     assert "server_tool_use" not in prompt
-
-
-async def chats(run: runlog.Run) -> None:
-    async with httpx.AsyncClient(transport=transport_for(run)) as http:
-        request = {"model": "m", **await history_for(run, "anthropic", model="m")}
-        await http.post(f"{os.environ['MODEL']}/v1/messages", json=request)
-        await pay()
-        await ledger.reach("after")
-
-
-async def test_a_host_of_level_17_continues(
-    stage: Stage, providers: Providers, level_17: OldHosts, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    await stage.stop_at(lambda run: stream(run, "anthropic"), await stage.ask(), "streaming")
-    model = providers.model({"before": [SEARCH], "calls": [call("pay")]})
-    monkeypatch.setenv("MODEL", model.url)
-    with ledger.holding(["after"]):
-        await stage.release_at(chats, run_id := await stage.ask("Pay"), "after")
-    shown = await stage.messages()
-    assert await level_17.take(chats, run_id) == "completed"
-    assert (await stage.messages(), len(model.requests()), ledger.entries("pay")) == (shown, 1, ["pay"])

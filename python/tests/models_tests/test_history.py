@@ -10,9 +10,10 @@ import httpx
 import pytest
 from meeting import Meeting
 
+from callers_scope import CallersTransport
 from runlog import RunlogError
 from runlog._cluster._nodes import Nodes
-from runlog.models import DurableTransport, history_for
+from runlog.models import history_for
 from stage import Stage, user_input
 
 HELLO = {"choices": [{"message": {"role": "assistant", "content": "Hello.", "reasoning": "own"}}]}
@@ -48,7 +49,7 @@ class Chat:
 
     async def agent(self, run: Any) -> None:
         body = {"model": "m", **await history_for(run, "openai", model="m")}
-        async with httpx.AsyncClient(transport=DurableTransport(httpx.MockTransport(self.answer))) as http:
+        async with httpx.AsyncClient(transport=CallersTransport(httpx.MockTransport(self.answer))) as http:
             await http.post("http://127.0.0.1/v1/chat/completions", json=body)
 
     async def turn(self, content: Any, *together: str, **options: Any) -> list[str]:
@@ -103,18 +104,14 @@ async def test_a_picture_reaches_another_model_until_that_rejects_it(stage: Stag
             assert (url in chat.prompt) == has_picture
 
 
-@pytest.mark.parametrize(("code", "times"), [("not_found", 2), ("not_found", 99), ("forbidden", 99)])
-async def test_a_node_that_rejects(stage: Stage, monkeypatch: pytest.MonkeyPatch, code: str, times: int) -> None:
-    refusals, fetch = [RunlogError(code, "refused")] * times, Nodes._fetch
+async def test_a_host_that_may_not_read_steps(stage: Stage, monkeypatch: pytest.MonkeyPatch) -> None:
+    fetch = Nodes._fetch
 
     async def refusing(nodes: Nodes, request: Any) -> Any:
-        if "model=" in request.path and refusals:
-            raise refusals.pop()
+        if "model=" in request.path:
+            raise RunlogError("forbidden", "refused")
         return await fetch(nodes, request)
 
     monkeypatch.setattr(Nodes, "_fetch", refusing)
-    fails = (code, times) == ("not_found", 99)
-    ended = await stage.turn(
-        lambda run: history_for(run, "openai", model="m"), "Hi", "failed" if fails else "completed"
-    )
-    assert ended.error.code == "upgrade_pending" if fails else len(ended.result["messages"]) == 1
+    ended = await stage.turn(lambda run: history_for(run, "openai", model="m"), "Hi")
+    assert len(ended.result["messages"]) == 1

@@ -14,7 +14,8 @@ import pytest
 from libraries import Providers, call
 
 import runlog
-from runlog.models import DurableTransport, bind_to_run, durable_tool, transport_for
+from callers_scope import CallersTransport
+from runlog.models import bind_to_run, durable_tool, transport_for
 from stage import DAY, Stage, until
 
 RUNS = 1000
@@ -38,7 +39,7 @@ def look() -> str:
     return "found"
 
 
-def endings(stage: Stage, url: str, pool: ThreadPoolExecutor, unbound: httpx.Client) -> list[tuple[str, Any]]:
+def endings(stage: Stage, url: str, pool: ThreadPoolExecutor, shared: httpx.Client) -> list[tuple[str, Any]]:
     """Returns agents, each with the status of its outcome."""
     threads = []
 
@@ -61,15 +62,15 @@ def endings(stage: Stage, url: str, pool: ThreadPoolExecutor, unbound: httpx.Cli
         (await httpx.AsyncClient(transport=transport_for(run)).post(url, json=BODY)).raise_for_status()
         await asyncio.to_thread(bind_to_run(look, run))
 
-    async def keeps_its_thread(_: runlog.Run) -> None:
-        threads.append(threading.Thread(target=look))
+    async def keeps_its_thread(run: runlog.Run) -> None:
+        threads.append(threading.Thread(target=bind_to_run(look, run)))
         threads[-1].start()
         await asyncio.to_thread(threads[-1].join)
 
     return [
         ("completed", lambda run: run.step("plain", lambda _: 1, timeout=DAY)),
         ("completed", lambda run: run.race(run.inbox("stop", wait=DAY), hangs(), run.sleep("pause", 0.01))),
-        ("completed", lambda _: asyncio.to_thread(unbound.post, url, json=BODY)),
+        ("completed", lambda _: asyncio.to_thread(shared.post, url, json=BODY)),
         ("completed", uses_a_model),
         ("completed", keeps_its_thread),
         ("failed", lambda run: run.step("plain", fails, retry={"attempts": 2, "delay": 0})),
@@ -77,7 +78,7 @@ def endings(stage: Stage, url: str, pool: ThreadPoolExecutor, unbound: httpx.Cli
         ("failed", lambda run: run.step("pool", lambda _: pool.submit(fails).result())),
         ("failed", lambda run: run.step("timeout", hangs, timeout=0.01)),
         ("failed", lambda run: run.step("exit", exits)),
-        ("failed", lambda _: asyncio.to_thread(durable_tool(fails))),
+        ("failed", lambda run: asyncio.to_thread(bind_to_run(durable_tool(fails), run))),
         ("waiting", asks),
         ("cancelled", is_cancelled),
         ("released", lambda run: run.sleep("long", DAY)),
@@ -101,8 +102,8 @@ async def test_a_host_holds_no_run_that_has_ended(
         gc.collect()
         return not alive
 
-    with ThreadPoolExecutor(2) as pool, httpx.Client(transport=DurableTransport()) as unbound:
-        kinds = endings(stage, url, pool, unbound)
+    with ThreadPoolExecutor(2) as pool, httpx.Client(transport=CallersTransport()) as shared:
+        kinds = endings(stage, url, pool, shared)
         async with stage.serving(agent, concurrency=20, on_end=lambda outcome: statuses.update([outcome.status])):
             for number in range(RUNS):
                 await stage.ask({"kind": number % len(kinds)}, thread_id=f"{stage.thread_id}:{number}")

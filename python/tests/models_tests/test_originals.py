@@ -10,7 +10,8 @@ import pytest
 from libraries import FORMATS, Model, Providers, call
 
 import runlog
-from runlog.models import durable_tool, history_for
+from callers_scope import callers_tool
+from runlog.models import history_for
 from stage import Stage, user_input
 
 CASES = json.loads((Path(__file__).parents[3] / "conformance/models/originals.json").read_text())
@@ -18,7 +19,7 @@ MEMBERS = {"openai": "messages", "responses": "input", "anthropic": "messages", 
 CALLS = [call("charge", euros=5) | {"id": "functions.charge:{n}"}, call("charge", euros=7) | {"id": "é" * 600 + "{n}"}]
 
 
-@durable_tool
+@callers_tool
 async def charge(euros: int) -> dict[str, int]:
     return {"paid": euros}
 

@@ -13,7 +13,8 @@ import pytest
 from libraries import FORMATS, KEY, QUICK, REFUSALS, Providers
 
 import runlog
-from runlog.models import DurableTransport, ModelError, transport_for
+from callers_scope import CallersTransport
+from runlog.models import ModelError, transport_for
 from stage import DAY, TESTS, Stage, expire_timeouts, until
 
 LONG = {"text": "Answer {n}, which is long enough"}
@@ -195,5 +196,5 @@ async def test_a_connection_may_break_after_the_last_event(stage: Stage, provide
 
 
 async def test_a_fault_of_the_inner_transport_is_named(stage: Stage, providers: Providers) -> None:
-    model = providers.behind(lambda _: DurableTransport(httpx.MockTransport(lambda _: 1 / 0)))
+    model = providers.behind(lambda _: CallersTransport(httpx.MockTransport(lambda _: 1 / 0)))
     assert "ZeroDivisionError" in (await stage.turn(catching(model.agent("openai")))).result[1]

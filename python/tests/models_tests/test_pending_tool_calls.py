@@ -13,11 +13,12 @@ from test_originals import ask, user_message_for
 
 import ledger
 import runlog
-from runlog.models import durable_tool, history_for, tool_key
+from callers_scope import callers_tool
+from runlog.models import history_for, tool_key
 from stage import ANSWERS, TWO_INTERRUPTS, Stage, decisions, resume_input
 
 
-@durable_tool
+@callers_tool
 async def charge(euros: int, tip: int = 0, tool_call_id: str | None = None) -> str:
     ledger.note(paid := f"paid {euros + tip}")
     return paid
@@ -132,7 +133,7 @@ async def test_the_newest_decision_counts_after_a_denial_or_a_failure(stage: Sta
     await stage.turn(asking(providers, {"a": 5}, "a"), status="waiting")
     seen, keys = [], []
 
-    @durable_tool(name="charge")
+    @callers_tool(name="charge")
     async def flaky(euros: int) -> str:
         keys.append(tool_key())
         assert len(keys) > 1, "bank"
@@ -251,7 +252,7 @@ async def test_a_tool_keeps_the_key_of_commit_55acc7f4(stage: Stage, providers: 
         raise RuntimeError(f"the bank refuses {euros} euros")
 
     await stage.turn(lambda run: run.step(name, lambda _: noting(5)), answers({"a": True}), "failed")
-    await stage.turn(lambda _: durable_tool(name="charge")(noting)(5), answers({"a": True}), "failed")
+    await stage.turn(lambda _: callers_tool(name="charge")(noting)(5), answers({"a": True}), "failed")
     assert keys == keys[:1] * 2
 
 

@@ -10,8 +10,9 @@ import pytest
 from libraries import Providers, call, openai_httpx
 from workers import Workers
 
+import ledger
 import runlog
-from runlog.models import DurableTransport, bind_to_run, durable_tool
+from runlog.models import bind_to_run, durable_tool, transport_for
 from stage import Stage, until
 
 ECHO = {"text": "For {question}"}
@@ -27,13 +28,13 @@ async def ann_and_bob(stage: Stage, answer: Any, *, ann_has_ended: bool = False)
     """Returns the outcome of Bob's run, which has the stage's thread. Ann has got her reply before."""
     answered, may_end = asyncio.Event(), asyncio.Event()
 
-    async def ann(_: runlog.Run) -> None:
-        await answer("Ann")
+    async def ann(run: runlog.Run) -> None:
+        await answer(run, "Ann")
         answered.set()
         await may_end.wait()
 
-    async def bob(_: runlog.Run) -> Any:
-        return await answer("Bob")
+    async def bob(run: runlog.Run) -> Any:
+        return await answer(run, "Bob")
 
     first = asyncio.create_task(stage.take(ann, await stage.ask("Ann", thread_id=f"{stage.thread_id}:ann")))
     await answered.wait()
@@ -53,16 +54,16 @@ async def test_a_job_stays_in_its_run(
 ) -> None:
     model = providers.model(ECHO)
 
-    async def answer(user: str) -> None:
+    async def answer(run: runlog.Run, user: str) -> None:
         prompt = f"dear {user}"
         request = {"model": "m", "messages": [{"role": "user", "content": prompt}]}
         blocking = functools.partial(model.blocking_openai.chat.completions.create, **request)
         own = providers.behind(lambda _: transport, model.url)
-        transport = bind_to_run(DurableTransport(openai_httpx.AsyncHTTPTransport(verify=False)))
+        transport = transport_for(run, openai_httpx.AsyncHTTPTransport(verify=False))
         await {
-            "coroutine": lambda: workers.in_task(bind_to_run(functools.partial(model.say, prompt))),
-            "lambda": lambda: workers.in_task(bind_to_run(lambda: model.say(prompt))),
-            "thread": lambda: workers.in_thread(bind_to_run(blocking)),
+            "coroutine": lambda: workers.in_task(bind_to_run(functools.partial(model.say, prompt), run)),
+            "lambda": lambda: workers.in_task(bind_to_run(lambda: model.say(prompt), run)),
+            "thread": lambda: workers.in_thread(bind_to_run(blocking, run)),
             "executor": lambda: asyncio.wrap_future(pool.submit(blocking)),
             "transport": lambda: workers.in_task(lambda: own.say(prompt)),
         }[way]()
@@ -81,14 +82,12 @@ async def test_a_bound_tool_gives_its_result_to_the_call_of_its_run(
     async def greet(user: str) -> str:
         return user
 
-    async def answer(user: str) -> None:
+    async def answer(run: runlog.Run, user: str) -> None:
         await model.say(user)
-        await workers.in_task(functools.partial(bind_to_run(greet), user))
+        await workers.in_task(functools.partial(bind_to_run(greet, run), user))
 
     await ann_and_bob(stage, answer)
     assert await stage.contents("tool") == ["Bob"]
-    with pytest.raises(TypeError, match="inside the agent"):
-        bind_to_run(greet)
 
 
 @pytest.mark.parametrize("fault", [{"hang": 2}, {"status": 429, "headers": {"retry-after": "3600"}}])
@@ -98,8 +97,8 @@ async def test_a_worker_outlives_the_run_of_a_job(
 ) -> None:
     model, branches = providers.model(ECHO, faults=[fault], timeout=1), []
 
-    async def answer(_: runlog.Run) -> Any:
-        return await workers.in_task(bind_to_run(model.say))
+    async def answer(run: runlog.Run) -> Any:
+        return await workers.in_task(bind_to_run(model.say, run))
 
     async def ends(run: runlog.Run) -> None:
         branches.append(asyncio.create_task(answer(run)))
@@ -113,11 +112,28 @@ async def test_a_worker_outlives_the_run_of_a_job(
     assert (await asyncio.wait_for(stage.turn(answer, "Bob"), 20)).result == "For Hello"
 
 
-async def test_an_unbound_job_in_an_ended_run_is_rejected(stage: Stage, providers: Providers, workers: Workers) -> None:
-    model = providers.model(ECHO)
-    outcome = await ann_and_bob(stage, lambda user: workers.in_task(lambda: model.say(user)), ann_has_ended=True)
-    assert "bind_to_run" in outcome.result
-    assert len(model.requests()) == 1
+@pytest.mark.parametrize("ann_has_ended", [False, True])
+async def test_an_unbound_tool_never_runs_for_the_run_of_the_worker(
+    stage: Stage, workers: Workers, ann_has_ended: bool
+) -> None:
+    @durable_tool
+    async def greet(user: str) -> None:
+        ledger.note(user)
+
+    async def ann(run: runlog.Run) -> None:
+        await workers.in_task(functools.partial(bind_to_run(greet, run), "Ann"))
+        await may_end.wait()
+
+    may_end = asyncio.Event()
+    first = asyncio.create_task(stage.log.record(ann))
+    await until(ledger.entries)
+    if ann_has_ended:
+        may_end.set()
+        await first
+    bob = await stage.turn(lambda _: workers.in_task(lambda: greet("Bob")))
+    may_end.set()
+    await first
+    assert ("bind_to_run(greet, run)" in bob.result, ledger.entries()) == (True, ["Ann"])
 
 
 async def test_a_prompt_may_equal_the_user_message_of_another_run(stage: Stage, providers: Providers) -> None:
@@ -159,35 +175,17 @@ async def test_a_run_may_go_on_with_such_a_prompt(stage: Stage, providers: Provi
     assert len(model.requests()) == 4
 
 
-@pytest.mark.parametrize(("is_named", "warnings"), [(False, 1), (True, 0)])
-async def test_a_worker_outside_all_runs_warns_beside_an_agent_that_has_not_named_its_run(
-    stage: Stage,
-    providers: Providers,
-    workers: Workers,
-    warned: pytest.LogCaptureFixture,
-    is_named: bool,
-    warnings: int,
+async def test_a_tool_in_a_worker_outside_all_runs_warns_beside_an_agent(
+    stage: Stage, workers: Workers, warned: pytest.LogCaptureFixture
 ) -> None:
-    model = providers.model()
-    await workers.in_task(model.say)
+    @durable_tool
+    async def look() -> None: ...
+
+    await workers.in_task(look)
+    await stage.turn(lambda run: workers.in_task(bind_to_run(look, run)))
     assert warned.text == ""
-
-    async def agent(run: runlog.Run) -> None:
-        if is_named:
-            bind_to_run(model.say, run)
-        for _ in range(2):
-            await workers.in_task(model.say)
-
-    await stage.turn(agent)
-    assert (warned.text.count("outside all runs"), await stage.roles()) == (warnings, ["user"])
-
-
-async def test_a_worker_that_shows_only_the_first_run_warns(
-    stage: Stage, providers: Providers, workers: Workers, warned: pytest.LogCaptureFixture
-) -> None:
-    model = providers.model(ECHO)
-    await ann_and_bob(stage, lambda user: workers.in_task(lambda: model.say(user)))
-    assert warned.text.count("shared queue") == 1
+    await stage.turn(lambda _: workers.in_task(look))
+    assert warned.text.count("the tool look outside all runs") == 1
 
 
 async def test_many_jobs_of_an_ended_run_leave_the_queue(stage: Stage, workers: Workers) -> None:
@@ -196,8 +194,8 @@ async def test_many_jobs_of_an_ended_run_leave_the_queue(stage: Stage, workers: 
     @durable_tool
     async def look() -> None: ...
 
-    async def agent(_: runlog.Run) -> None:
-        jobs.extend(bind_to_run(look) for _ in range(60))
+    async def agent(run: runlog.Run) -> None:
+        jobs.extend(bind_to_run(look, run) for _ in range(60))
 
     await stage.turn(agent)
     assert all(await asyncio.wait_for(asyncio.gather(*map(workers.in_task, jobs)), 20))

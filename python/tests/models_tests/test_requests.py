@@ -16,7 +16,8 @@ import pytest
 from libraries import FORMATS, Providers, openai_httpx
 
 import runlog
-from runlog.models import DurableTransport, durable_tool
+from callers_scope import CallersTransport
+from runlog.models import durable_tool, transport_for
 from stage import Stage, until, user_input
 
 ECHO = {"text": "{system} {n}"}
@@ -59,7 +60,7 @@ async def test_the_default_transport_follows_the_proxy(
             with monkeypatch.context() as patch:
                 patch.setenv("http_proxy", f"http://127.0.0.1:{server.sockets[0].getsockname()[1]}")
                 patch.setenv("no_proxy", "")
-                async with httpx.AsyncClient(transport=DurableTransport()) as client:
+                async with httpx.AsyncClient(transport=CallersTransport()) as client:
                     return (await client.post(f"{url}/responses", json={"input": "Hi"})).status_code
 
         assert (await stage.turn(agent)).result == 403
@@ -77,7 +78,7 @@ async def test_compression_a_redirect_and_a_repeated_transport(stage: Stage) -> 
 
     async def agent(_: runlog.Run) -> Any:
         async with httpx.AsyncClient(
-            transport=DurableTransport(DurableTransport(httpx.MockTransport(provider)))
+            transport=CallersTransport(CallersTransport(httpx.MockTransport(provider)))
         ) as http:
             body = {"content": gzip.compress(b'{"messages":[]}'), "headers": {"content-encoding": "gzip"}}
             return (await http.post("http://127.0.0.1/old/chat/completions", **body)).json()
@@ -259,7 +260,7 @@ async def test_a_new_host_sends_thinking_only_with_its_system_prompt(
 async def test_a_signature_that_fits_into_an_append_only_once(stage: Stage, providers: Providers) -> None:
     content = [{"type": "thinking", "thinking": "Hm", "signature": "S" * 1_200_000}, {"type": "text", "text": "Done"}]
     provider = httpx.MockTransport(lambda _: httpx.Response(200, json={"type": "message", "content": content}))
-    http = providers.behind(lambda _: DurableTransport(provider)).http(httpx.AsyncClient)
+    http = providers.behind(lambda _: CallersTransport(provider)).http(httpx.AsyncClient)
 
     async def agent(_: runlog.Run) -> bool:
         answer = await http.post("http://127.0.0.1/messages", json={"model": "m", "messages": []})
@@ -420,7 +421,7 @@ async def test_a_cancel_ends_a_thread_and_its_request(stage: Stage, providers: P
         __iter__, close = staticmethod(endless), staticmethod(is_closed.set)
 
     provider = openai_httpx.MockTransport(lambda _: openai_httpx.Response(200, stream=Stream()))
-    client = providers.behind(lambda _: DurableTransport(provider)).blocking_openai
+    client = providers.behind(lambda _: CallersTransport(provider)).blocking_openai
 
     def ask() -> None:
         try:
@@ -434,16 +435,16 @@ async def test_a_cancel_ends_a_thread_and_its_request(stage: Stage, providers: P
     await stage.log.cancel(run_id)
     assert (await recording).status == "cancelled"
     await until(lambda: raised and is_closed.is_set())
-    assert raised == [asyncio.CancelledError]
+    assert raised == [openai.BadRequestError]  # a cancel would end the worker of a shared queue
 
 
 def test_wrong_options() -> None:
     with pytest.raises(TypeError, match="Use retry"):
-        DurableTransport(max_retries=3)
+        transport_for(None, max_retries=3)
     with pytest.raises(TypeError, match="takes a transport"):
-        DurableTransport(httpx.Limits())
+        transport_for(None, httpx.Limits())
     with pytest.raises(ValueError, match="attempts"):
-        DurableTransport(retry={"attempts": 0})
+        transport_for(None, retry={"attempts": 0})
 
 
 async def test_instructions_are_stored_once_for_all_hosts(stage: Stage, providers: Providers) -> None:

@@ -10,7 +10,7 @@ from libraries import FORMATS, Model, Providers, call
 
 import ledger
 import runlog
-from runlog.models import DurableTransport, durable_tool
+from callers_scope import CallersTransport, callers_tool
 from stage import Stage
 
 CASES = json.loads((Path(__file__).parents[3] / "conformance/models/pairing.json").read_text())
@@ -30,7 +30,7 @@ async def tell(model: Model, **results: str) -> None:
     await model.openai.chat.completions.create(model="m", messages=[{"role": "user", "content": "Go"}, *messages])
 
 
-@durable_tool
+@callers_tool
 async def refund(id: str = "", order: str = "", euros: int = 0) -> str:
     ledger.note("refund")
     return f"use {ledger.entries().count('refund') - 1}"
@@ -65,7 +65,7 @@ async def test_the_next_request_pairs_the_results(stage: Stage, providers: Provi
         async def aclose(self) -> None: ...
         def close(self) -> None: ...
 
-    @durable_tool(name="refund")
+    @callers_tool(name="refund")
     async def pay(id: str) -> str:
         ledger.note(id)
         return "half" if id == "B" else "all"
@@ -85,7 +85,7 @@ async def test_the_next_request_pairs_the_results(stage: Stage, providers: Provi
         await model.agent(format, refund, stream=False)(run)
         await ledger.reach("answer")
 
-    model, done = providers.behind(lambda cls: DurableTransport(Late(cls)), script.url), set[str]()
+    model, done = providers.behind(lambda cls: CallersTransport(Late(cls)), script.url), set[str]()
     run_id = await stage.ask()
     with ledger.holding([point]):
         await stage.release_at(agent, run_id, point)
@@ -158,7 +158,7 @@ async def test_a_call_without_an_id_follows_an_equal_declined_one(stage: Stage, 
     turn, decisions = {"calls": [call("ask", order="A")]}, [False, True]
 
     async def ask(order: str) -> str:
-        return await durable_tool(name="ask")(refund.__wrapped__)(order=order) if decisions.pop(0) else "declined"
+        return await callers_tool(name="ask")(refund.__wrapped__)(order=order) if decisions.pop(0) else "declined"
 
     await stage.turn(providers.model(turn, turn, {"text": "Done"}).agent("gemini", ask, stream=False))
     results, calls = await results_of(stage), [one["toolCalls"][0] for one in (await stage.messages("assistant"))[:2]]

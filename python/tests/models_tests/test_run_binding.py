@@ -13,10 +13,10 @@ from typing import Any
 import httpx
 import pytest
 from loops import play
-from meeting import Meeting
 
+import ledger
 import runlog
-from runlog.models import DurableTransport, bind_to_run, durable_tool, transport_for
+from runlog.models import bind_to_run, durable_tool, transport_for
 from runlog.testing import CrashTestFailed, crash_test
 from stage import DAY, Stage, until
 
@@ -75,7 +75,7 @@ async def test_binding_to_none_inside_a_run_raises_type_error(stage: Stage) -> N
 
 async def test_the_transport_of_a_tool_outside_runs_is_plain(stage: Stage) -> None:
     @durable_tool
-    def connect() -> DurableTransport:
+    def connect() -> Any:
         return transport_for(runlog.current_step(), PROVIDER)
 
     transport = connect()
@@ -111,20 +111,38 @@ async def test_a_bound_function_has_the_variables_of_its_scope(stage: Stage) -> 
     assert (await stage.turn(agent)).result() == "Ann"
 
 
-@pytest.mark.parametrize(("is_bound", "together", "warnings"), [(True, 3, 0), (False, 1, 0), (False, 3, 1)])
-async def test_only_open_runs_that_share_the_unbound_form_warn(
-    stage: Stage, warned: pytest.LogCaptureFixture, is_bound: bool, together: int, warnings: int
-) -> None:
-    meeting = Meeting(together)
+@durable_tool
+async def pay() -> None:
+    ledger.note("pay")
 
+
+@pytest.mark.short
+@pytest.mark.parametrize("way", ["agent", "step", "thread"])
+async def test_an_unbound_tool_fails_its_run_before_it_begins(stage: Stage, way: str) -> None:
     async def agent(run: runlog.Run) -> None:
-        await ask(transport_for(run, PROVIDER) if is_bound else DurableTransport(PROVIDER))
-        await (bind_to_run(look, run) if is_bound else look)()
-        await meeting.wait()
+        await bind_to_run(look, run)()  # this binds no other call
+        with pytest.raises(runlog.RunlogError):  # as a library does that tells the model
+            await {
+                "agent": pay,
+                "step": lambda: run.step("outer", lambda _: pay()),
+                "thread": lambda: asyncio.to_thread(durable_tool(name="pay")(ledger.note), "pay"),
+            }[way]()
 
-    for _ in range(2):
-        await asyncio.gather(*(stage.log.record(agent) for _ in range(together)))
-    assert warned.text.count("transport_for") == warnings
+    error = (await stage.turn(agent, status="failed")).error
+    assert (error.code, "bind_to_run(pay, run)" in error.detail, ledger.entries()) == ("tool_not_bound", True, [])
+
+
+async def test_a_bound_function_binds_the_tools_that_it_calls(stage: Stage) -> None:
+    async def callback() -> None:
+        await pay()
+
+    await stage.twice(lambda run: bind_to_run(callback, run)())
+    assert ledger.entries() == ["pay"]
+
+
+async def test_a_run_that_a_bound_function_begins_is_not_bound(stage: Stage) -> None:
+    outer = await stage.turn(lambda run: bind_to_run(stage.log.record, run)(lambda _: pay()))
+    assert (outer.result.error.code, ledger.entries()) == ("tool_not_bound", [])
 
 
 @pytest.mark.usefixtures("kit")
@@ -160,7 +178,7 @@ class Counting(BaseHTTPRequestHandler):
 def server(monkeypatch: pytest.MonkeyPatch) -> Iterator[Any]:
     monkeypatch.setenv("no_proxy", "127.0.0.1")
     monkeypatch.setattr("runlog.models._httpx_client_cache._LIMITS", {"keepalive_expiry": None})
-    monkeypatch.setattr("runlog.models._run_binding._shared_clients._clients", {})
+    monkeypatch.setattr("runlog.models._transport._shared_clients._clients", {})
     with ThreadingHTTPServer(("127.0.0.1", 0), Counting) as server:
         server.seen = []
         threading.Thread(target=server.serve_forever).start()

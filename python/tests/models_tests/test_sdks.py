@@ -11,7 +11,8 @@ from google import genai
 from libraries import CLAUDE_HAS_THREADS, FORMATS, KEY, Providers, call
 
 import runlog
-from runlog.models import DurableTransport, bind_to_run, durable_tool, history_for, tool_key
+from callers_scope import CallersTransport, callers_tool
+from runlog.models import bind_to_run, durable_tool, history_for, tool_key
 from runlog.testing import Effect, crash_test
 from stage import Stage, until, user_input
 
@@ -52,7 +53,7 @@ async def test_crashes_of_a_synchronous_agent_in_a_thread(providers: Providers) 
 
     def create(effect: Effect) -> Any:
         @anthropic.beta_tool
-        @durable_tool
+        @callers_tool
         def charge(euros: int) -> str:
             """Charges the card."""
             effect("charge", tool_key())
@@ -152,7 +153,7 @@ async def test_an_asynchronous_client_in_another_event_loop(stage: Stage, provid
     async def in_own_loop() -> list[str]:
         await model.openai.models.list()  # this connection belongs to the loop
         try:
-            return [await model.say(), await charge(5)]
+            return [await model.say(), await bind_to_run(charge, runlog.current_run())(5)]
         finally:
             await model.openai.close()
             model.clients.clear()
@@ -164,9 +165,9 @@ async def test_an_asynchronous_client_in_another_event_loop(stage: Stage, provid
 async def test_other_ways_to_give_an_sdk_the_transport(stage: Stage, providers: Providers) -> None:
     url = providers.model().url
     claude = anthropic.AsyncAnthropic(
-        base_url=url, api_key=KEY, http_client=anthropic.DefaultAsyncHttpxClient(transport=DurableTransport())
+        base_url=url, api_key=KEY, http_client=anthropic.DefaultAsyncHttpxClient(transport=CallersTransport())
     )
-    arguments = {"transport": DurableTransport()}
+    arguments = {"transport": CallersTransport()}
     options = {"base_url": url, "client_args": arguments, "async_client_args": arguments}
     gemini = genai.Client(api_key=KEY, http_options=options)
     request = {"model": "m", "contents": "Hi", "config": {"http_options": {"timeout": 300_000}}}

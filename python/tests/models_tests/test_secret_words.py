@@ -17,8 +17,9 @@ from meeting import Meeting
 from workers import Workers
 
 import runlog
+from callers_scope import CallersTransport
 from cluster import Cluster
-from runlog.models import DurableTransport, bind_to_run, durable_tool, transport_for
+from runlog.models import bind_to_run, durable_tool, transport_for
 from stage import DAY, Stage
 
 URL = "http://127.0.0.1/v1/chat/completions"
@@ -63,16 +64,16 @@ class Process:
     def __init__(self) -> None:
         self.asked: list[str] = []
         self.provider = httpx.MockTransport(self._echo)
-        self.unbound = httpx.Client(transport=DurableTransport(self.provider))
+        self.shared = httpx.Client(transport=CallersTransport(self.provider))
         self.workers, self.pool, self.connection = Workers(), ThreadPoolExecutor(1), Connection()
         self.app = fastapi.FastAPI()
         self.app.get("/say")(self.say)
 
     def say(self, text: str) -> str:
-        return text_of(self.unbound.post(URL, json=body_of(text)))
+        return text_of(self.shared.post(URL, json=body_of(text)))
 
     async def use_pools(self, word: str) -> None:
-        """Pools need no binding."""
+        """A job in a pool finds the run or the step of its caller."""
         assert await asyncio.wrap_future(self.pool.submit(self.say, f"{word} pool")) == f"{word} pool"
         assert await asyncio.to_thread(self.say, f"{word} asyncio") == f"{word} asyncio"
         assert await run_in_threadpool(self.say, f"{word} anyio") == f"{word} anyio"

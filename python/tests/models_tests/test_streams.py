@@ -15,8 +15,9 @@ import streams
 from libraries import FORMATS, Model, Providers
 from streams import Content, Frame, on_the_wire
 
+from callers_scope import CallersTransport
 from runlog._events import to_bytes
-from runlog.models import DurableTransport, ModelError, history_for
+from runlog.models import ModelError, history_for
 from runlog.models._live_events import LiveEvents
 from runlog.models._reply_reading import ResponseReader
 from runlog.models._reply_rebuilding import response_of
@@ -222,7 +223,7 @@ async def test_thinking_comes_back_only_at_its_position(
     stored = {"frames": [*entries, {"type": "message_stop"}]} if stream else {"body": message}
     _, headers, body = response_of(request_in("anthropic"), {"headers": {}, **stored})
     provider = httpx2.MockTransport(lambda _: httpx2.Response(200, headers=headers, content=body))
-    await stage.turn(providers.behind(lambda _: DurableTransport(provider)).agent("anthropic", stream=stream))
+    await stage.turn(providers.behind(lambda _: CallersTransport(provider)).agent("anthropic", stream=stream))
     history = (await stage.turn(lambda run: history_for(run, "anthropic"))).result
     said = [block for one in history["messages"] if one["role"] == "assistant" for block in one["content"]]
     assert said == ([texts[0], content[2] | {"type": "tool_use"}, texts[1]] if has_search else content)

@@ -13,7 +13,8 @@ from libraries import Providers, call, openai_httpx
 
 import ledger
 import runlog
-from runlog.models import DurableTransport, durable_tool, tool_key
+from callers_scope import CallersTransport, callers_tool
+from runlog.models import durable_tool, tool_key
 from stage import INTERRUPTED, Stage, until
 
 
@@ -64,11 +65,11 @@ async def test_each_use_finds_its_call(stage: Stage, providers: Providers) -> No
     model = providers.model({"calls": [*calls, call("look", at=1), call("look", at=2)]})
 
     class Shop:
-        @durable_tool(name="order")
+        @callers_tool(name="order")
         def place(self, order: Order, express: bool = False) -> Any:
             return order.item, order.day
 
-    @durable_tool
+    @callers_tool
     async def look(context: Any) -> str:
         return context.tool_call_id
 
@@ -88,12 +89,12 @@ async def test_each_use_finds_its_call(stage: Stage, providers: Providers) -> No
 async def test_a_call_has_one_use(stage: Stage, providers: Providers) -> None:
     model = providers.model({"calls": [call("outer"), call("charge", euros=5)]})
 
-    @durable_tool
+    @callers_tool
     async def charge(euros: int) -> str:
         ledger.note(tool_key())
         return f"charge {len(ledger.entries())}"
 
-    @durable_tool
+    @callers_tool
     async def outer() -> str:
         return await charge(5)
 
@@ -108,7 +109,7 @@ async def test_a_call_has_one_use(stage: Stage, providers: Providers) -> None:
 
 async def test_threads_do_not_guess_among_calls(stage: Stage, providers: Providers) -> None:
     model = providers.model({"calls": [call("charge", euros=5), call("charge", euros=7)]})
-    charge = durable_tool(name="charge")(lambda cents: f"paid {cents}")
+    charge = callers_tool(name="charge")(lambda cents: f"paid {cents}")
 
     async def agent(run: runlog.Run) -> dict[int, str]:
         await model.say()
@@ -127,11 +128,11 @@ async def test_a_provider_may_use_an_id_again(stage: Stage, providers: Providers
         message = {"role": "assistant", "tool_calls": [{"id": "0", "function": one} for one in functions]}
         return openai_httpx.Response(200, json={"choices": [{"message": message}]})
 
-    @durable_tool
+    @callers_tool
     async def double(n: int) -> str:
         return str(2 * n)
 
-    model = providers.behind(lambda _: DurableTransport(openai_httpx.MockTransport(provider)))
+    model = providers.behind(lambda _: CallersTransport(openai_httpx.MockTransport(provider)))
     await stage.twice(model.agent("openai", double, stream=False))
     assert await results_by_arguments(stage) == {f'{{"n":{n}}}': str(2 * n) for n in range(4)}
 
@@ -144,7 +145,7 @@ async def test_parallel_agents_get_their_own_calls_among_equal_ones(
 
     async def agent(run: runlog.Run) -> dict[str, str]:
         async def one(name: str) -> tuple[str, str]:
-            charge = durable_tool(name="charge")(lambda euros: name)
+            charge = callers_tool(name="charge")(lambda euros: name)
             messages = [{"role": "user", "content": name}]
             answer = await model.openai.chat.completions.create(model="m", messages=messages)
             await until(lambda: sum("value" in record for record in stage.cluster.step_records(run.run_id)) == 2)
@@ -163,7 +164,7 @@ async def test_a_tool_does_not_guess_among_replies(
     monkeypatch.setattr("runlog.models._tools._expected_tool_calls.HEAD_START", 0)
     model = providers.model({"calls": [call("charge", euros=5)]})
 
-    @durable_tool
+    @callers_tool
     async def charge(euros: int) -> None:
         ledger.note("charge")
 
@@ -183,7 +184,7 @@ async def test_parallel_replies_may_have_one_id(stage: Stage, providers: Provide
             200, json={"choices": [{"message": {"tool_calls": [{"id": "0", "function": function}]}}]}
         )
 
-    @durable_tool
+    @callers_tool
     async def double(n: int, tool_call_id: str) -> str:
         return str(2 * n)
 
@@ -192,7 +193,7 @@ async def test_parallel_replies_may_have_one_id(stage: Stage, providers: Provide
             await model.say(arguments)
         return [await double(2, "0"), await double(1, "0")]
 
-    model = providers.behind(lambda _: DurableTransport(openai_httpx.MockTransport(provider)))
+    model = providers.behind(lambda _: CallersTransport(openai_httpx.MockTransport(provider)))
     await stage.twice(agent)
     assert await results_by_arguments(stage) == {'{"n":1}': "2", '{"n":2}': "4"}
 
@@ -200,7 +201,7 @@ async def test_parallel_replies_may_have_one_id(stage: Stage, providers: Provide
 async def test_each_host_gets_the_exception(stage: Stage, providers: Providers) -> None:
     model = providers.model({"calls": [call("charge")]}, {"text": "Sorry: {results}"})
 
-    @durable_tool
+    @callers_tool
     async def charge() -> str:
         """Charges the card."""
         ledger.note("charge")
@@ -219,7 +220,7 @@ async def test_each_host_gets_the_exception(stage: Stage, providers: Providers) 
 async def test_a_tool_that_must_not_repeat(stage: Stage, providers: Providers) -> None:
     model = providers.model({"calls": [call("send")]}, {"text": "{results}"})
 
-    @durable_tool(repeat=False)
+    @callers_tool(repeat=False)
     async def send() -> str:
         await ledger.reach("send")
         return "sent"
@@ -234,7 +235,7 @@ async def test_a_tool_that_must_not_repeat(stage: Stage, providers: Providers) -
 async def test_a_synchronous_tool_in_the_event_loop_fails_the_run(stage: Stage) -> None:
     async def agent(_: runlog.Run) -> None:
         with pytest.raises(runlog.RunlogError):  # as a library does that tells the model
-            durable_tool(ledger.note)("effect")
+            callers_tool(ledger.note)("effect")
 
     assert "The synchronous tool note" in (await stage.turn(agent, status="failed")).error.detail
     assert ledger.entries() == []
@@ -246,7 +247,7 @@ async def test_nothing_runs_after_a_failure(stage: Stage, providers: Providers) 
     async def branch(run_id: str) -> list[Any]:
         await stage.status(run_id)
         return await asyncio.gather(
-            model.say(), asyncio.to_thread(durable_tool(ledger.note), "x"), return_exceptions=True
+            model.say(), asyncio.to_thread(callers_tool(ledger.note), "x"), return_exceptions=True
         )
 
     async def agent(run: runlog.Run) -> None:

@@ -24,7 +24,6 @@ from provider import Provider
 
 import ledger
 import runlog
-from earlier_release import OldHosts
 from runlog._events import WITHHELD
 from runlog.openai_agents import invoke
 from stage import Stage, resume_input
@@ -315,23 +314,3 @@ async def test_a_masked_final_output(stage: Stage) -> None:
         return (await invoke(run, desk)).final_output.iban
 
     assert (await stage.twice(agent)).result != IBAN
-
-
-async def test_a_host_of_level_17_fails_at_a_changed_output(stage: Stage, level_17: OldHosts) -> None:
-    run_id = await stage.ask("!account")
-    with ledger.holding(["judge"]):
-        await stage.release_at(banker, run_id, "judge")
-    assert await level_17.take(banker, run_id) == "failed"
-    assert IBAN not in json.dumps([requests(), await stage.events(run_id)])
-    await stage.take(banker, await stage.log.retry(run_id))
-    assert heard(requests()[-1]) == [str({"iban": ledger.entries("mask")[0]})]
-    assert ledger.entries("account") == ["account"]
-
-
-async def test_a_host_of_level_17_replays_a_withheld_output(stage: Stage, level_17: OldHosts) -> None:
-    run_id = await stage.ask("!account")
-    for point in ("first", "model 2"):
-        with ledger.holding([point]):
-            await stage.release_at(table_banker, run_id, point)
-    assert await level_17.take(table_banker, run_id) == "completed"
-    await check_withheld(stage, table_banker)

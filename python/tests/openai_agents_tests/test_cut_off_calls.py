@@ -12,7 +12,8 @@ from provider import call
 
 import ledger
 import runlog
-from earlier_release import OldHosts
+from last_release import LastRelease
+from old_chat import load_old_chat
 from runlog.openai_agents import invoke
 from stage import CANCELLED, INTERRUPTED, NOT_ANSWERED, WARNING, Stage, resume_input, until
 
@@ -140,28 +141,30 @@ async def test_a_tool_that_is_approved_for_always(stage: Stage) -> None:
     assert await next_prompt(stage) == ["refunded", CANCELLED + WARNING]
 
 
-async def test_a_call_that_level_17_has_closed_keeps_its_text(stage: Stage, level_17: OldHosts) -> None:
-    await level_17.kill_at(agent, run_id := await stage.ask("!pay"), "pay")
-    await stage.lose(run_id)
-    assert await next_prompt(stage) == [INTERRUPTED]
+async def test_a_call_that_level_17_has_closed_keeps_its_text(own_stage: Stage) -> None:
+    await own_stage.lose(await load_old_chat(own_stage, "17-cut-off-call"))
+    assert await next_prompt(own_stage) == [INTERRUPTED]
 
 
-async def test_calls_of_level_17_that_a_new_host_closes(stage: Stage, level_17: OldHosts) -> None:
-    await level_17.kill_at(agent, run_id := await stage.ask("!pay"), "pay")
-    await stage.take(agent, run_id)
-    assert heard() == [INTERRUPTED + WARNING]
-    assert await level_17.take(agent, await stage.ask("!refund")) == "waiting"
-    await stage.stop_at(agent, await approval(stage), "refund")
-    assert await next_prompt(stage) == [INTERRUPTED + WARNING, CANCELLED + WARNING]
+async def test_a_call_of_level_17_that_a_new_host_closes(own_stage: Stage) -> None:
+    await own_stage.take(agent, await load_old_chat(own_stage, "17-cut-off-call"))
+    assert (heard(), ledger.entries("pay")) == ([INTERRUPTED + WARNING], [])
+    assert await next_prompt(own_stage) == [INTERRUPTED + WARNING]
 
 
-async def test_a_host_of_level_17_continues(stage: Stage, level_17: OldHosts) -> None:
+async def test_an_approval_of_level_17_that_a_new_host_stops(own_stage: Stage) -> None:
+    await load_old_chat(own_stage, "17-approval")
+    await own_stage.stop_at(agent, await approval(own_stage), "refund")
+    assert await next_prompt(own_stage) == [CANCELLED + WARNING]
+
+
+async def test_a_host_of_the_last_release_continues(stage: Stage, last_release: LastRelease) -> None:
     await stage.stop_at(agent, await stage.ask("!pay"), "pay")
     await stage.turn(agent, "!refund", "waiting")
     run_id = await approval(stage)
     with ledger.holding(["model 2"]):
         await stage.release_at(agent, run_id, "model 2")
     earlier = requests()[-1]["input"]
-    assert await level_17.take(agent, run_id) == "completed"
-    assert str(requests()[-1]["input"]) == str(earlier).replace(repr(WARNING)[1:-1], "")
+    assert await last_release.take(agent, run_id) == "completed"
+    assert requests()[-1]["input"] == earlier
     assert (ledger.entries("pay"), ledger.entries("refund")) == (["pay"], ["refund"])

@@ -12,7 +12,6 @@ from assistant import requests, sse
 
 import ledger
 import runlog
-from earlier_release import OldHosts
 from runlog.openai_agents import invoke
 from stage import Stage, until
 
@@ -83,9 +82,3 @@ async def test_a_takeover_withdraws_the_call(stage: Stage) -> None:
         await stage.release_at(agent, run_id := await stage.ask("Help"), "ticket")
     await stage.take(agent, run_id)
     assert "ticket 7" not in await stopped_reply_in_next_prompt(stage)
-
-
-async def test_a_host_of_level_17_gets_the_text(stage: Stage, level_17: OldHosts) -> None:
-    await stage.stop_at(agent, await stage.ask("Help"), "ticket")
-    assert await level_17.take(agent, await stage.ask("Go on")) == "completed"
-    assert [item["content"] for item in requests()[-1]["input"]] == ["Help", "One moment. I have", "Go on"]

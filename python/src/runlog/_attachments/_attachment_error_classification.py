@@ -45,7 +45,7 @@ class ModelCall(NamedTuple):
     """How a model call has ended."""
 
     attachment_names: list[str] | None
-    """The attachments that the prompt mark names. It is None in the records of earlier versions."""
+    """The attachments that the prompt mark names. It is None if an old record has no names."""
     models: list[str]
     """The model that was called, and then the other models for which its prompt was built. It can be empty.
 

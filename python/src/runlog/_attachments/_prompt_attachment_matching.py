@@ -33,7 +33,7 @@ class NameMatcher:
     def was_in(self, call: ModelCall, attachment: Attachment) -> bool:
         """Returns whether the prompt of a call had the attachment."""
         if call.attachment_names is None:
-            # The record is from an earlier version, and has no names. Assume that the prompt had all attachments.
+            # The prompt mark of an old record has no names. Assume that the prompt had all attachments.
             # The exception is a successful call in a run whose other calls do have names. It was made before a user
             # message in the middle of the run added the first attachment, so it had none.
             return not (call.has_succeeded and self._recorded_names)

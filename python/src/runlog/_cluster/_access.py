@@ -43,13 +43,17 @@ def read_access(access: str | os.PathLike[str] | None) -> Access:
 def _read_file(path: Path) -> Access:
     """Reads an access file, which is JSON, or a file that has only a credential."""
     data = path.read_bytes()
-    text = data.decode(json.detect_encoding(data)).strip()  # some editors and shells write UTF-16
-    if not text.startswith("{"):
-        return Access(_checked_credential(text, str(path)))
+    if b"{" not in data:  # no credential has a brace
+        try:
+            return Access(_checked_credential(data.decode("utf-8-sig"), str(path)))
+        except UnicodeDecodeError:
+            raise ValueError(f"{path} is not UTF-8. Save it in that encoding") from None
     try:
-        fields = json.loads(text)
+        fields = json.loads(data)
     except ValueError as error:
         raise ValueError(f"{path} is not an access file: {error}") from None
+    if not isinstance(fields, dict):
+        raise ValueError(f"{path} is not an access file: it has no JSON object")
     if fields.get("key") and fields.get("ticket"):
         raise ValueError(f"{path} has both a key and a ticket")
     credential = _checked_credential(fields.get("key") or fields.get("ticket") or "", str(path))

@@ -59,9 +59,6 @@ async def _poll(nodes: Nodes, selection: Query, offset: int) -> tuple[list[JsonO
         "/v1/changes", selection, from_=offset, partial=True, retry_timeout=math.inf, wait=POLL_TIME
     )
     page = cast(ChangesPage, response)
-    changes = page["changes"]
-    if "next" not in page:  # an older node
-        page["next"] = changes[-1]["offset"] + 1 if changes else max(offset, page["tail"])
     if page["next"] == offset:
         await asyncio.sleep(0.05)  # a node that shuts down responds at once
-    return changes, page["next"]
+    return page["changes"], page["next"]

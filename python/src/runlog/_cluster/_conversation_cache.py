@@ -54,7 +54,6 @@ class ConversationCache(BoundedCache):
         for name in ("messages", "runIds"):
             if unchanged := branch.pop(f"{name}Kept", 0):
                 branch[name][:0] = cached[name][:unchanged]
-        if "known" in branch:  # an older node always sends everything
-            copy = marshal.dumps(branch)  # this is smaller than its JSON, so the limit below is lower
-            self.put(thread_id, copy if len(copy) >= MIN_CONVERSATION_BYTES // 4 else b"")
+        copy = marshal.dumps(branch)  # this is smaller than its JSON, so the limit below is lower
+        self.put(thread_id, copy if len(copy) >= MIN_CONVERSATION_BYTES // 4 else b"")
         return branch

@@ -41,11 +41,11 @@ async def read_branch(nodes: Nodes, run_id: str, **query: Any) -> JsonObject:
     return await nodes.read(run_path(run_id, "/transcript"), {"at": 1, "scope": "branch"}, **query)
 
 
-async def read_call_outcomes(nodes: Nodes, run_id: str, retry_timeout: float) -> dict[str, str | None]:
-    """Returns the outcome of each tool call in `read_branch`, by its id. It is None with an older node."""
+async def read_call_outcomes(nodes: Nodes, run_id: str, retry_timeout: float) -> dict[str, str]:
+    """Returns the outcome of each tool call in `read_branch`, by its id."""
     query: Query = {"at": 1, "scope": "branch", "brief": True}
     tools = await nodes.read(run_path(run_id, "/tools"), query, retry_timeout=retry_timeout)
-    return {call["toolCallId"]: call.get("outcome") for call in tools["toolCalls"]}
+    return {call["toolCallId"]: call["outcome"] for call in tools["toolCalls"]}
 
 
 async def read_interrupted_call(nodes: Nodes, run_id: str, call_id: str, retry_timeout: float) -> JsonObject | None:

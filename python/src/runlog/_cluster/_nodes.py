@@ -9,9 +9,10 @@ that the proxy rejects the request for good, as for its size. All times are in s
 
 import asyncio
 import logging
-from collections.abc import AsyncIterator, Awaitable, Callable, Collection, Mapping, Sequence
+import math
+import time
+from collections.abc import AsyncIterator, Callable, Collection, Mapping, Sequence
 from contextlib import asynccontextmanager, suppress
-from typing import TypeVar
 from urllib.parse import urlencode, urlsplit
 
 import httpx
@@ -23,15 +24,15 @@ from ._access import Access
 from ._api_paths import milliseconds
 from ._connections import Connections
 from ._http import InvalidRequest, NoAnswer, ProxyTransport, Request, Response, Transport, needs_proxy
+from ._level_check import LevelCheck
 from ._proxy_rejection_detection import RejectionDetector
 from ._proxy_responses import json_of
 from ._rejections import LookUp, resolve_rejection
-from ._request_failures import OLD_CLUSTER_CODES, TRANSIENT_STATUSES, unreachable_error
+from ._request_failures import TRANSIENT_STATUSES, unreachable_error
 from ._request_headers import ClientHeaders, encode_headers
 from ._request_slots import RequestSlotPools
 from ._retry_policy import RetryPolicy, pause_time, read_timeout_without_retry
-
-T = TypeVar("T")
+from ._shared_attempts import SharedAttempts
 
 logger = logging.getLogger("runlog")
 
@@ -39,6 +40,7 @@ POLL_TIME = 5.0
 """How long a long poll waits at a node. It is short, so that a client soon leaves a node that hangs."""
 _EVENTS_READ_TIMEOUT = 20.0  # in a stream of events, a node sends something every 15 s
 _PROBES_OF_ONE_ADDRESS = 3  # a single address can be a proxy, which spreads the probes over three nodes
+_ACCESS_PATH = "/v1/access"
 
 
 class Nodes:
@@ -47,7 +49,9 @@ class Nodes:
     A request can reach the cluster several times. So callers send only requests that are safe to repeat.
     """
 
-    def __init__(self, urls: Sequence[str], access: Access, user_headers: Mapping[str, str] | None = None) -> None:
+    def __init__(
+        self, urls: Sequence[str], access: Access, user_headers: Mapping[str, str] | None, level_check: LevelCheck
+    ) -> None:
         self._urls = [_base_url_of(url) for url in urls]
         if not self._urls:
             raise ValueError("give the address of at least one node, for example http://127.0.0.1:4437")
@@ -60,6 +64,8 @@ class Nodes:
         transport_class = ProxyTransport if self._has_proxy else Connections
         self._transport: Transport = transport_class(self._tls_context)
         self._slot_pools = RequestSlotPools()
+        self._level_check = level_check
+        self._access_reads = SharedAttempts(self._fetch)
         self._closed = False
         self.rejection_detector = RejectionDetector(self.count)
 
@@ -80,7 +86,7 @@ class Nodes:
 
     def copy(self) -> "Nodes":
         """Returns a client with the same settings and its own connections, for another event loop."""
-        copied = Nodes(self._urls, self._access, self._headers.of_user)
+        copied = Nodes(self._urls, self._access, self._headers.of_user, self._level_check)
         copied.use_node_of(self)
         return copied
 
@@ -147,6 +153,11 @@ class Nodes:
         - The value of a header can be a function, which each attempt calls.
         """
         content = _encoded_body(body)
+        if path != _ACCESS_PATH and not self._level_check.has_passed:
+            began = time.monotonic()
+            await self.require_level(retry_timeout, extra_time)
+            retry_timeout -= time.monotonic() - began
+        fetch = self._access_reads.fetch if path == _ACCESS_PATH else self._fetch
         headers = {"Accept": "application/json", **(headers or {})}
         is_poll = wait > 0
         needs_no_slot = urgent or is_poll
@@ -163,7 +174,7 @@ class Nodes:
             try:
                 with slots.attempt():
                     request = Request(method, url, path, encode_headers(headers), content, timeout, is_movable=is_poll)
-                    response, data = await self._fetch(request)
+                    response, data = await fetch(request)
                     slots.record_status(response.status)
             except InvalidRequest:
                 raise RunlogError("bad_request", "a key or a producer contains control characters") from None
@@ -201,21 +212,27 @@ class Nodes:
         if decision == "pause":
             await self._pause(retry_policy.earlier_pauses, failure)
 
-    async def when_upgraded(self, request: Callable[[], Awaitable[T]], warning: str) -> T:
-        """Repeats a request until a node is new enough for it. It logs the warning once."""
-        has_warned = False
-        while True:
-            url = self.current
+    async def require_level(self, retry_timeout: float, extra_time: Callable[[], float] = lambda: 0.0) -> None:
+        """Raises RunlogError unless the cluster has the level of this package. Each request calls this first."""
+        deadline = time.monotonic() + retry_timeout
+        asked: str | None = None
+
+        async def read_level() -> int | None:
+            nonlocal asked
+            if asked:  # the next node may know the new level already
+                self.switch_from(asked)
+            asked, time_left = self.current, deadline - time.monotonic()
             try:
-                return await request()
+                access = await self.send(
+                    "GET", _ACCESS_PATH, retry_timeout=time_left, extra_time=extra_time, urgent=True
+                )
             except RunlogError as error:
-                if error.code not in OLD_CLUSTER_CODES:
+                if error.code != "not_found":  # the node is too old for this route
                     raise
-                if not has_warned:
-                    logger.warning("%s: %s", warning, error)
-            has_warned = True
-            self.switch_from(url)
-            await asyncio.sleep(0.5)
+                return None
+            return access.get("level")
+
+        await self._level_check.require(read_level)
 
     async def probe(self, seconds: float) -> bool:
         """Checks with a cheap request that the current node responds within `seconds`.
@@ -227,7 +244,7 @@ class Nodes:
 
         async def is_silent() -> bool:
             try:
-                await self._fetch(Request("GET", url, "/v1/access", [], b"", seconds))
+                await self._fetch(Request("GET", url, _ACCESS_PATH, [], b"", seconds))
             except (RunlogError, NoAnswer) as error:  # a RunlogError means that the client was closed
                 return isinstance(error, NoAnswer)
             return False
@@ -242,6 +259,7 @@ class Nodes:
     @asynccontextmanager
     async def send_once(self, method: str, path: str, body: bytes) -> AsyncIterator[Response]:
         """Sends a request once, and yields the response while it arrives. It raises RunlogError if the node fails."""
+        await self.require_level(0.0)
         url, headers = self.current, [(b"Accept", b"application/json")]
         read_timeout = read_timeout_without_retry(path, self.count, len(body))
         request = Request(method, url, path, headers, body, read_timeout, is_movable=True)
@@ -263,6 +281,7 @@ class Nodes:
 
         A broken connection ends the block without an error. The next request then goes to another node.
         """
+        await self.require_level(math.inf)
         url, response = self.current, None
         with suppress(NoAnswer):
             response = await self._open(

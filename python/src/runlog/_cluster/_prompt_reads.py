@@ -25,7 +25,6 @@ MAY_NOT_READ_STEPS = (
     "rejected attachments. Give it write for the whole thread"
 )
 
-_MAX_OLD_NODES = 8  # after so many responses of nodes without the route, the search for a newer node ends
 _ATTACHMENT_CHARS = 4096  # nodes replace no shorter text with a mark
 _BASE64 = re.compile("[A-Za-z0-9+/=]+")
 _DIGEST_CHARS = 32
@@ -46,7 +45,7 @@ async def read_prompt(
     else:
         mark, known, cached_messages = secrets.token_hex(10), None, []
     # Without `allFiles`, a node can leave out the kinds of files that only some APIs accept.
-    prompt = await _read_from_new_node(
+    prompt = await _read(
         nodes, path, query | {"attachmentMark": mark, "known": known, "allFiles": "true"}, retry_timeout
     )
     messages = cached_messages[: prompt["messagesKept"]] + prompt["messages"]
@@ -55,24 +54,18 @@ async def read_prompt(
     # prompt is then read again, with all attachments.
     with suppress(KeyError):
         return prompt | {"messages": _AttachmentFiller(mark, conversation).fill(messages)}
-    return await _read_from_new_node(nodes, path, query, retry_timeout)
+    return await _read(nodes, path, query, retry_timeout)
 
 
-async def _read_from_new_node(nodes: Nodes, path: str, query: Query, retry_timeout: float) -> JsonObject:
-    """Tries further nodes while they are too old for the route."""
-    for _ in range(_MAX_OLD_NODES):
-        url = nodes.current
-        try:
-            return await nodes.read(path, query, retry_timeout=retry_timeout)
-        except RunlogError as error:
-            # With `model`, the node also reads step records, which needs more permissions. So try again without it.
-            if error.code == "forbidden" and query.get("model"):
-                warn_once(MAY_NOT_READ_STEPS)
-                return await _read_from_new_node(nodes, path, query | {"model": None}, retry_timeout)
-            if error.code != "not_found":
-                raise
-            nodes.switch_from(url)
-    raise RunlogError("upgrade_pending", "history_for needs a newer version of runlog on the nodes")
+async def _read(nodes: Nodes, path: str, query: Query, retry_timeout: float) -> JsonObject:
+    """With `model`, the node also reads step records, which needs more permissions. So this can try without it."""
+    try:
+        return await nodes.read(path, query, retry_timeout=retry_timeout)
+    except RunlogError as error:
+        if error.code != "forbidden" or not query.get("model"):
+            raise
+    warn_once(MAY_NOT_READ_STEPS)
+    return await nodes.read(path, query | {"model": None}, retry_timeout=retry_timeout)
 
 
 class _AttachmentFiller:

@@ -43,7 +43,7 @@ _EXPECTED_FIELDS = {
     "threads/*/prompt": ["threadId"],
     "tickets": ["ticket"],
 }
-"""By route: the JSON of a success has one of these fields, in every version of runlog.
+"""By route: the JSON of a success has one of these fields.
 
 A route with an empty list has no JSON on success. Routes that are not listed may return any object.
 """

@@ -9,8 +9,6 @@ from .._errors import RunlogError
 from ._http import NoAnswer
 
 TRANSIENT_STATUSES = {408, 429, 500, 502, 503, 504}
-OLD_CLUSTER_CODES = ("not_found", "upgrade_pending")
-"""The codes of a node that does not know a request."""
 
 
 def is_transient(status: int) -> bool:

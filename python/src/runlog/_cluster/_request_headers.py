@@ -5,9 +5,7 @@ from collections.abc import Mapping
 from .._tracing import traceparent_for
 from ._access import Access
 from ._http import Headers, Request
-
-# The level of the nodes that this package was released with. A level numbers the features that a cluster has.
-PACKAGE_LEVEL = 19
+from ._level_check import PACKAGE_LEVEL
 
 
 class ClientHeaders:

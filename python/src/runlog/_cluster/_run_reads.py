@@ -18,7 +18,7 @@ from .._events import UNSET, object_in
 from ._api_paths import run_path
 from ._nodes import POLL_TIME, Nodes
 
-_MIN_POLL_TIME = 0.2  # an old node does not wait for the end of a run
+_MIN_POLL_TIME = 0.2  # a node that shuts down responds at once
 LARGEST_PAGE = 10_000
 
 
@@ -56,7 +56,7 @@ async def read_event(nodes: Nodes, run_id: str, offset: int) -> JsonObject:
 
 
 async def read_events_without_records(nodes: Nodes, run_id: str) -> tuple[list[EventEnvelope], int]:
-    """Returns a run's events and its tail. It asks the node to omit step records, but an older node includes them."""
+    """Returns a run's events that are no step records, and its tail."""
     found: list[EventEnvelope] = []
     offset = 0
     while True:
@@ -65,8 +65,7 @@ async def read_events_without_records(nodes: Nodes, run_id: str) -> tuple[list[E
             await nodes.read(run_path(run_id, "/events"), from_=offset, limit=LARGEST_PAGE, records="false"),
         )
         found += page["events"]
-        # A response without `next` comes from an older node. Then continue after the last event.
-        offset = page.get("next", found[-1]["offset"] + 1 if found else 0)
+        offset = page["next"]
         if offset >= page["tail"]:
             return found, offset
 
@@ -107,7 +106,7 @@ async def read_first_input(nodes: Nodes, run_id: str) -> tuple[JsonObject | None
     try:
         first = await nodes.send("GET", run_path(run_id, "/first-input"))
     except RunlogError as error:
-        if error.code in ("not_found", "forbidden"):
+        if error.code == "forbidden":
             return None, None
         raise
     return first.get("input"), first.get("unset")

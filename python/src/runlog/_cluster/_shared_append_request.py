@@ -69,7 +69,7 @@ async def send_batch(nodes: Nodes, batch: Batch, pause_batching: Callable[[float
     """Gives each append its result as soon as that arrives. After a failure, it calls `pause_batching` with a time."""
     try:
         async with nodes.send_once("POST", "/v1/append", batch.body) as response:
-            if not response.is_success:  # for example from an old node
+            if not response.is_success:  # for example from a proxy
                 pause_batching(_PAUSE_AFTER_FAILURE if is_transient(response.status) else _PAUSE_AFTER_REJECTION)
                 return
             async for line in response.lines():

@@ -65,7 +65,7 @@ class _LenientDecoder(Decoder):
 
 
 def _skip_if_in_row(decoder: Decoder, path: list[Any], encoded: list[Any]) -> bool:
-    """Reports whether a change is inside a row, and passes over its value if so. Older versions have stored those."""
+    """Reports whether a change is inside a row, and passes over its value if so. Old records have such changes."""
     if not any(is_row(type(decoder.at(path[:length]))) for length in range(len(path))):
         return False
     with suppress(AttributeError, LookupError, Unstorable):

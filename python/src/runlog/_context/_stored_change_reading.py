@@ -62,9 +62,7 @@ async def _runs_to_read(execution: Execution) -> list[str]:
 async def _read_records(execution: Execution, run_id: str) -> list[JsonObject]:
     nodes, held_run = execution.nodes, execution.held_run
     try:
-        read = await read_step_records(
-            nodes, run_id, held_run.thread_id, resumes_interrupts=False, retry_timeout=held_run.retry_timeout
-        )
+        read = await read_step_records(nodes, run_id, retry_timeout=held_run.retry_timeout)
     except RunlogError as error:
         if error.code in ("run_not_found", "run_deleted"):
             return []

@@ -27,7 +27,7 @@ class _Cancellable(Protocol):
 
 
 class CancelWatch:
-    """Keeps one request open while the client has runs. On an old cluster, only appends and renewals report cancels."""
+    """Keeps one request open while the client has runs."""
 
     def __init__(self, nodes: Nodes, holder: str, held_runs: Mapping[str, _Cancellable]) -> None:
         self._nodes, self._holder, self._held_runs = nodes, holder, held_runs
@@ -65,9 +65,7 @@ class CancelWatch:
             id: at for id, at in self._reported_at.items() if id in self._held_runs or began - at < POLL_TIME
         }
         body = {"holder": self._holder, "known": [*self._reported_at], "waitMs": milliseconds(POLL_TIME)}
-        response = await self._nodes.send(
-            "POST", "/v1/cancels", body, retry_timeout=math.inf, wait=POLL_TIME, final_codes=["upgrade_pending"]
-        )
+        response = await self._nodes.send("POST", "/v1/cancels", body, retry_timeout=math.inf, wait=POLL_TIME)
         new = {run["runId"] for run in response["runs"]} - self._reported_at.keys()
         for run_id in new:
             self._reported_at[run_id] = time.monotonic()

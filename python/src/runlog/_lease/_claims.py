@@ -18,10 +18,9 @@ from typing import cast
 from .._api_types import ClaimResponse, JsonObject, LeasedRun, LeaseRef
 from .._cluster._api_paths import milliseconds, run_path
 from .._cluster._conversation_cache import MIN_CONVERSATION_BYTES
-from .._cluster._levels import LEVEL_13_LIFETIMES, Levels
 from .._cluster._nodes import POLL_TIME, Nodes
-from .._cluster._request_failures import OLD_CLUSTER_CODES
 from .._errors import RunlogError
+from .._warnings import warn_once
 from ._concurrency_slots import ConcurrencySlots
 
 MAX_TAKEOVERS = 1_000_000
@@ -43,7 +42,6 @@ class Claims:
     def __init__(
         self,
         nodes: Nodes,
-        levels: Levels,
         fields: JsonObject,
         works_on: Callable[[str, int], bool],
         above_chars: int | None,
@@ -54,7 +52,7 @@ class Claims:
         a conversation with more characters gets a summary before the agent starts.
         """
         self._works_on = works_on
-        self._nodes, self._levels, self._fields = nodes, levels, fields
+        self._nodes, self._fields = nodes, fields
         self._summary_query = f"&summarized=true&aboveChars={above_chars}" if above_chars else ""
         # The idempotency key of the claims, until one has got runs. A proxy can deliver an abandoned attempt after its
         # retry has responded. That attempt then gets the next run, and only a claim with its key hears of it.
@@ -63,19 +61,26 @@ class Claims:
         # Identifies this `serve`. If it gives a run back, the cluster does not give it that run again.
         self._instance = uuid.uuid4().hex
 
+    async def wait_for_upgrade(self) -> None:
+        """Returns when the cluster is new enough for this package. Until then, it logs why the host gets no runs."""
+        while True:
+            try:
+                return await self._nodes.require_level(math.inf)
+            except RunlogError as error:
+                if error.code != "upgrade_pending":
+                    raise
+                warn_once("serve waits, because %s", error.detail)
+
     async def claim(self, slots: ConcurrencySlots, wait: float) -> list[LeasedRun]:
         """Returns runs for the free slots, each with a lease.
 
         If the call is cancelled, `end_pending` returns its runs.
         """
-        if self._summary_query:
-            await self._levels.require(LEVEL_13_LIFETIMES, "summarize", math.inf)
         key = self._pending_key = self._pending_key or uuid.uuid4()
         count = min(slots.free, self._next_count, _MAX_RUNS)
         ending = asyncio.create_task(self._end_early(key, slots, count))
         try:
-            warning = "serve waits until all nodes have a version with claims"
-            runs = await self._nodes.when_upgraded(lambda: self._send(key, count, wait, math.inf), warning)
+            runs = await self._send(key, count, wait, math.inf)
         finally:
             ending.cancel()
         if runs:
@@ -103,7 +108,7 @@ class Claims:
         """Tells the cluster that this host is gone. If a webhook starts hosts, the next ready run calls it at once."""
         path = f"/v1/claims?instance={self._instance}&leaves=true"
         with contextlib.suppress(RunlogError):  # then that call comes a lease later
-            await self._nodes.send("POST", path, {**self._fields, "max": 0}, final_codes=OLD_CLUSTER_CODES)
+            await self._nodes.send("POST", path, {**self._fields, "max": 0})
 
     async def _end_early(self, key: uuid.UUID, slots: ConcurrencySlots, count: int) -> None:
         """Ends a waiting claim when the host has fewer free slots than the claim has asked for.
@@ -139,10 +144,7 @@ class Claims:
         path = f"/v1/claims?instance={self._instance}&confirmed={confirmed}"
         # The node leaves out a conversation of more than `messageBytes`. The host then reads it with its own request.
         path += f"&messageBytes={MIN_CONVERSATION_BYTES}{self._summary_query}"
-        response = await self._nodes.send(
-            "POST", path, body, headers=headers, retry_timeout=retry_timeout, wait=wait, final_codes=OLD_CLUSTER_CODES
-        )
-
+        response = await self._nodes.send("POST", path, body, headers=headers, retry_timeout=retry_timeout, wait=wait)
         return cast(ClaimResponse, response)
 
     async def _renew(self, leases: list[LeaseRef]) -> bool:

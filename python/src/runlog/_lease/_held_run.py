@@ -42,11 +42,6 @@ class HeldRun:
     """
     has_global_hooks = True
     """Whether the package finds the tasks and threads that the agent starts."""
-    is_bound = False
-    """Whether the program has named this run in all calls of models and tools so far, with `bind_to_run`.
-
-    Such a run needs no warning that a shared queue can mix up the calls of several runs.
-    """
     stay_time = 0.0
     """How many seconds the host may keep the run while it only waits for children."""
     is_read_only = False

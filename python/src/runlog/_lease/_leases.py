@@ -17,7 +17,6 @@ from collections.abc import Iterator
 from .._api_types import JsonObject, LeasedRun
 from .._cluster._api_paths import milliseconds, run_path
 from .._cluster._nodes import Nodes
-from .._cluster._request_failures import OLD_CLUSTER_CODES
 from .._errors import RunlogError
 from ._acquisition import LeaseRequests, WantedRun, retry_while_busy
 from ._cancel_watch import CancelWatch
@@ -135,20 +134,12 @@ class Leases:
         path = run_path(held_run.run_id, "/lease?takeoverMs=0" if end else "/lease")
         await self._nodes.send("DELETE", path, headers={"Run-Epoch": held_run.epoch})
 
-    async def give_back(self, held_run: HeldRun, why: str) -> bool:
-        """Leaves a claimed run to other hosts. It returns False if the node is too old for that."""
+    async def give_back(self, held_run: HeldRun, why: str) -> None:
+        """Leaves a claimed run to other hosts."""
         assert held_run.claim is not None
         path = run_path(held_run.run_id, "/give-back")
         body = {"instance": held_run.claim["instance"], "message": why}
-        try:
-            await self._nodes.send(
-                "POST", path, body, headers={"Run-Epoch": held_run.epoch}, final_codes=OLD_CLUSTER_CODES
-            )
-        except RunlogError as error:
-            if error.code in OLD_CLUSTER_CODES:
-                return False
-            raise
-        return True
+        await self._nodes.send("POST", path, body, headers={"Run-Epoch": held_run.epoch})
 
     def drop(self, held_run: HeldRun) -> None:
         """Stops renewing a lease."""

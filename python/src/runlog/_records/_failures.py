@@ -175,7 +175,7 @@ def _cause_of_step_in(error: BaseException) -> JsonObject | None:
 
 
 def _stored_cause(record: JsonObject) -> JsonObject:
-    """Returns the `cause` of a record. For a record of an earlier version, it parses `error`: "ValueError: text"."""
+    """Returns the `cause` of a record. An old record has none, so this parses its `error`: "ValueError: text"."""
     cause = record.get("cause")
     if isinstance(cause, dict) and isinstance(cause.get("name"), str) and isinstance(cause.get("message"), str):
         return cause

@@ -23,7 +23,7 @@ async def read_journal(nodes: Nodes, held_run: HeldRun) -> Journal:
     """Reads a run that this host has acquired."""
     journal = Journal()
     events = await read_run_events(nodes, held_run, journal)
-    records = await _read_records(nodes, held_run, resumes_interrupts=journal.resumes_interrupts)
+    records = await _read_records(nodes, held_run)
     # The duration of the replay is measured from the arrival of the first records.
     journal.first_read_at = records.first_read_at
     _index_records_of_other_runs(journal, held_run, records)
@@ -34,13 +34,13 @@ async def read_journal(nodes: Nodes, held_run: HeldRun) -> Journal:
     return journal
 
 
-async def _read_records(nodes: Nodes, held_run: HeldRun, *, resumes_interrupts: bool) -> StepRecords:
-    """Reads the step records. Only a run that resumes interrupts can have earlier runs."""
+async def _read_records(nodes: Nodes, held_run: HeldRun) -> StepRecords:
+    """Reads the step records, unless the claim shows that there are none."""
     claim = held_run.claim or {}
     has_no_records = claim.get("records") == [] and claim.get("earlier") == [] and not held_run.is_retry
     if has_no_records:
         return StepRecords()
-    return await read_step_records(nodes, held_run.run_id, held_run.thread_id, resumes_interrupts=resumes_interrupts)
+    return await read_step_records(nodes, held_run.run_id)
 
 
 def _index_records_of_other_runs(journal: Journal, held_run: HeldRun, read: StepRecords) -> None:
@@ -122,12 +122,12 @@ def _is_progress(record: JsonObject) -> bool:
 def _tokens_in(record: JsonObject) -> list[JsonObject]:
     """Returns the token counts in a record's `usage`.
 
-    Older versions wrote two other forms. Of a pair [invocation, tokens], only the tokens count. The `usage` of an
+    Old records have two other forms. Of a pair [invocation, tokens], only the tokens count. The `usage` of an
     old tool record has the tokens of the tool's agents, and is ignored.
     """
     usage = record.get("usage")
     is_tool_outcome = name_of(record).rpartition("/")[2].startswith("tool:") and "step" in record
-    # Newer versions write `tookMs` into an outcome. The record of a graph's tool has `graph`, and its usage counts.
+    # Only an old outcome lacks `tookMs`. The record of a graph's tool has `graph`, and its usage counts.
     is_old = "tookMs" not in record and "graph" not in record
     if not isinstance(usage, list) or (is_tool_outcome and is_old):
         return []

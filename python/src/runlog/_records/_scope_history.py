@@ -115,7 +115,7 @@ def _endings_of(records: Sequence[TimedRecord], names: Sequence[str]) -> dict[st
     for (record, _, _), name in zip(records, names, strict=True):
         cancelled = name in endings and "cancelled" in endings[name]
         if "begin" in record:
-            if cancelled:  # a host with an older package, which ignores cancel records, has run the step again
+            if cancelled:  # an old run can have a `begin` after the cancel record: the step has run again
                 del endings[name]
         elif not cancelled and "retry" not in record:
             endings[name] = record

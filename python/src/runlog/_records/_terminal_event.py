@@ -33,7 +33,7 @@ def finished_event(run_id: str, thread_id: str, notes: list[JsonObject]) -> Json
 def usage_field(calls: list[JsonObject], notes: list[JsonObject]) -> JsonObject:
     """Returns the field `usage` of the terminal event, from the token counts of the model calls.
 
-    It also counts notes with `usage`, because earlier versions have stored token counts as notes.
+    It also counts notes with `usage`, because old records have their token counts in notes.
     """
     sums = _sum_by_model([*calls, *(note["usage"] for note in notes if "usage" in note)])
     # Omit a model that has no token counts.

@@ -15,7 +15,7 @@ from .._api_types import JsonObject
 from .._events import step_record, to_bytes
 
 _REFERENCE = "runlog.textAt"
-# Wraps a value that contains references. It makes earlier versions fail, instead of returning references as data.
+# In a record, this field wraps a value that contains references.
 _WRAPPER = "runlog.shared"
 _LONG_TEXT = 16_000  # only a string with more characters is replaced
 _ROOM = 1 << 20  # the bytes for all events of an append except the largest
@@ -24,7 +24,7 @@ _ROOM = 1 << 20  # the bytes for all events of an append except the largest
 def with_text_references(record: JsonObject, events: list[JsonObject]) -> JsonObject:
     """Returns the fields to overwrite in a record, so that it fits into one append with the events.
 
-    The result is empty if the record fits as it is, because earlier versions of this package cannot read references.
+    The result is empty if the record fits as it is.
     """
     paths = dict(_long_texts(events, []))
     if not paths:

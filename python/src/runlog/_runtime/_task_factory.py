@@ -31,7 +31,7 @@ current_run: ContextVar[HeldRun | None] = ContextVar("runlog_run", default=None)
 working_runs: set[HeldRun] = set()
 """The runs whose agents work in this process. `_hosting.py` maintains it.
 
-`models/_calling_run.py` reads it, to warn if a model call may belong to another run.
+`models/_calling_run.py` reads it, to warn if a tool outside all runs may belong to one of them.
 """
 
 

@@ -8,15 +8,11 @@ list of their *unset* fields, and the receiver gets a model with the same `model
 """
 
 import json
-import math
 from typing import Any, NamedTuple
 
 from .._api_types import JsonObject
-from .._cluster._levels import LEVEL_10_ENDINGS, LEVEL_11_JOBS, LEVEL_16_UNSET_FIELDS
-from .._events import UNSET, to_text, without_none
+from .._events import to_text, without_none
 from .._step import key_of
-from .._unset_input_fields import ALL_SET_WARNING
-from .._warnings import warn_once
 from ._execution import Execution
 from ._wait import Wait
 from ._wait_step_call import WaitStepCall
@@ -31,7 +27,7 @@ class ChildResult(NamedTuple):
 
 
 class ChildStep(WaitStepCall):
-    """One call or deferred child. Some fields of its request need a minimum level (feature version) of the cluster."""
+    """One call or deferred child."""
 
     def __init__(self, execution: Execution, escaped_name: str, fields: JsonObject) -> None:
         self._fields = json.loads(to_text(fields))  # a copy, because the caller may change the input later
@@ -40,34 +36,18 @@ class ChildStep(WaitStepCall):
     async def _wait(self) -> JsonObject:
         # The key comes from the run and the name with which this step first began, so a retry of the run keeps it.
         request = {"key": key_of(self.execution.origin_of(self.name)), **self._fields}
-        await self._drop_unset_fields_for_old_cluster(request)
         if "defer" in request:
             state = await self._create_deferred(request)
         else:
             state = await self._create_and_wait(request)
         return await self._store_outcome(state)
 
-    async def _drop_unset_fields_for_old_cluster(self, request: JsonObject) -> None:
-        """If the metadata only describes unset pydantic fields, an older cluster gets the request without it."""
-        needed = LEVEL_16_UNSET_FIELDS if "defer" in request else LEVEL_11_JOBS
-        has_only_unset = list(request.get("metadata", ())) == [UNSET]
-        if has_only_unset and not await self.execution.levels.has(needed, math.inf):
-            warn_once(ALL_SET_WARNING, request.get("agent"), f"the cluster is below level {needed}")
-            del request["metadata"]
-
     async def _create_deferred(self, request: JsonObject) -> JsonObject:
-        wait_requests = self.execution.wait_requests
-        await wait_requests.require(LEVEL_10_ENDINGS, "a deferred child")
-        [state] = await wait_requests.create_children([request])
+        [state] = await self.execution.wait_requests.create_children([request])
         return state | {"value": None}
 
     async def _create_and_wait(self, request: JsonObject) -> JsonObject:
         """Returns the final state of the child. The wait creates it, in one request with other new children."""
-        wait_requests = self.execution.wait_requests
-        if "metadata" in request:
-            await wait_requests.require(LEVEL_11_JOBS, "the metadata of a call")
-        if "timeoutMs" in request:
-            await wait_requests.require(LEVEL_10_ENDINGS, "the timeout of a call")
         wait = Wait(self.name, self._surroundings, child_request=request)
         await self.execution.wait_scheduler.wait(wait)
         return wait.child_state

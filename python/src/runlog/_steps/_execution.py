@@ -14,7 +14,6 @@ from typing import Any, TypeVar
 
 from .._api_types import JsonObject
 from .._cluster._history import read_branch
-from .._cluster._levels import Levels
 from .._cluster._nodes import Nodes
 from .._deferred_branch import DeferredBranch, record_use_of_messages
 from .._errors import RunlogError
@@ -46,9 +45,9 @@ class Execution:
     """Begins attempts and stores their records."""
 
     def __init__(
-        self, nodes: Nodes, levels: Levels, held_run: HeldRun, writer: RunWriter, journal: Journal, branch: JsonObject
+        self, nodes: Nodes, held_run: HeldRun, writer: RunWriter, journal: Journal, branch: JsonObject
     ) -> None:
-        self.nodes, self.levels, self.held_run, self.writer = nodes, levels, held_run, writer
+        self.nodes, self.held_run, self.writer = nodes, held_run, writer
         self.journal = journal
         """What earlier hosts have stored."""
 
@@ -105,7 +104,7 @@ class Execution:
         self._has_named_host = False
 
         # The waits and the races.
-        self.wait_requests = WaitRequests(nodes, levels, held_run)
+        self.wait_requests = WaitRequests(nodes, held_run)
         self.wait_scheduler = WaitScheduler(
             self.wait_requests, held_run, self.drain_gate, replayed_steps=len(journal.attempt_counts)
         )

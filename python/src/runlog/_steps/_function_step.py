@@ -88,7 +88,7 @@ class _FunctionStep(StepCall):
 
     async def _outcome_before_pause(self) -> JsonObject | None:
         outcome = await self._before_pause.take_outcome(self.name, self._call_id) if self._before_pause else None
-        # If a host of this run has begun the step again, as older versions do, later records can build on that.
+        # An old run can have its own `begin` record for the step, and later records can build on that.
         return None if self.execution.journal.attempt_counts[self.name] else outcome
 
     async def _produce_outcome(self, begin: JsonObject) -> Any:

@@ -4,7 +4,6 @@ import math
 
 from .._answers import UsageSoFar
 from .._cluster._api_paths import run_path
-from .._cluster._levels import LEVEL_11_JOBS
 from .._records._terminal_event import usage_field
 from ._execution import Execution
 
@@ -14,7 +13,6 @@ async def spent_so_far(execution: Execution) -> UsageSoFar:
 
     The cluster's counts for the run itself can be behind, because a LangGraph graph stores its tokens later.
     """
-    await execution.levels.require(LEVEL_11_JOBS, "run.usage", retry_timeout=execution.held_run.retry_timeout)
     cluster_counts = await execution.nodes.read(run_path(execution.held_run.run_id, "/usage"), retry_timeout=math.inf)
     own_counts = usage_field(execution.journal.usage, execution.notes).get("usage", [])  # one entry for each model
     counts = [*own_counts, cluster_counts["endedChildren"]]

@@ -14,7 +14,6 @@ from functools import partial
 
 from .._api_types import JsonObject
 from .._cluster._api_paths import milliseconds, run_path
-from .._cluster._levels import Levels
 from .._cluster._nodes import Nodes
 from .._cluster._rejections import CallInDoubt, LookUp, look_up_calls
 from .._errors import RunlogError
@@ -32,20 +31,9 @@ _WRONG_CALL = ("bad_request", "invalid_event", "too_large")  # the error codes f
 class WaitRequests:
     """Repeats each request until it has a response. If the cluster rejects the host, the work on the run stops."""
 
-    def __init__(self, nodes: Nodes, levels: Levels, held_run: HeldRun) -> None:
-        self.nodes, self._levels, self._held_run = nodes, levels, held_run
+    def __init__(self, nodes: Nodes, held_run: HeldRun) -> None:
+        self.nodes, self._held_run = nodes, held_run
         self._headers = {"Run-Epoch": held_run.epoch}
-
-    async def require(self, level: int, what: str) -> None:
-        """Raises RunlogError (`upgrade_pending`) if the cluster is below the level that the feature `what` needs."""
-        while not self._held_run.has_stopped:
-            try:
-                return await self._levels.require(level, what)
-            except RunlogError as error:
-                if error.code == "upgrade_pending":
-                    raise
-            await asyncio.sleep(0.5)
-        raise asyncio.CancelledError
 
     async def create_children(self, calls: Sequence[JsonObject]) -> list[JsonObject]:
         """Creates the child of each call, unless it exists.
@@ -119,17 +107,12 @@ class WaitRequests:
         look_up: LookUp | None = None,
     ) -> JsonObject:
         """Sends a request about the run. An error whose code is in `raises` is raised. Any other stops the run."""
-        nodes, run_id = self.nodes, self._held_run.run_id
-
-        async def send() -> JsonObject:
-            self._held_run.raise_if_stopped()
-            path, headers = run_path(run_id, rest), self._headers
-            return await nodes.send(
-                method, path, body, headers=headers, retry_timeout=math.inf, wait=wait, look_up=look_up
-            )
-
+        path = run_path(self._held_run.run_id, rest)
         try:
-            return await nodes.when_upgraded(send, f"run {run_id} waits until the nodes have a newer version")
+            self._held_run.raise_if_stopped()
+            return await self.nodes.send(
+                method, path, body, headers=self._headers, retry_timeout=math.inf, wait=wait, look_up=look_up
+            )
         except RunlogError as error:
             # CallInDoubt says that an earlier attempt can still create a child. So the step must not just fail.
             if error.code in raises and not isinstance(error, CallInDoubt):

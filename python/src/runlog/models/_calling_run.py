@@ -1,20 +1,21 @@
 """Finds the run for which a library calls a model or a tool, and reaches its event loop from any thread.
 
 The run comes from the caller's context variables. A call is "bound" if `transport_for` or `bind_to_run` has set them
-explicitly. An unbound call only inherits them, and so can get the wrong run if several agents share a worker.
+explicitly. An unbound call only inherits them, and so can get the wrong run: the worker of a shared queue has the
+variables of the run that has started it, whichever run a job comes from.
 """
 
 from collections.abc import Coroutine
 from typing import Any, TypeVar
 
 from .._errors import RunlogError
-from .._lease._held_run import HeldRun
 from .._run import Run, run_of_agent
 from .._runtime._open_steps import bound_to
 from .._runtime._task_factory import working_runs
 from .._runtime._thread_origins import context_of_caller
 from .._runtime._threads import running_loop, wait_in
 from .._step import current_attempt
+from .._steps._execution import Execution
 from .._steps._framework import current_framework
 from .._warnings import warn_once
 from ._unused_transport_warning import TransportUse
@@ -27,17 +28,28 @@ ADVICE = "Name the run or the step with transport_for and bind_to_run"
 def run_of_caller() -> Run[Any] | None:
     """Returns the caller's run, or None outside agents. It raises `run_ended` if the caller's step has ended."""
     context = context_of_caller()
-    run = context.get(run_of_agent)
     attempt = context.get(current_attempt)
-    bound_scope = context.get(bound_to)
-    if attempt and attempt.returned and bound_scope is attempt.step:
+    if attempt and attempt.returned and context.get(bound_to) is attempt.step:
         raise RunlogError("run_ended", f"this call is bound to the step {attempt.name}, which has ended")
-    # `current_framework` is set inside the adapter of a framework, such as LangGraph. An adapter, like the step of a
-    # model call, has set the context variables itself. So they name the right run, and need no warning.
-    is_in_adapter = current_framework in context or (attempt and attempt.is_model_call)
-    if not bound_scope and not is_in_adapter:
-        _warn_of_other_agents(run._execution.held_run if run else None)
+    return context.get(run_of_agent)
+
+
+def run_for_tool(name: str) -> Run[Any] | None:
+    """Returns the run in which the caller's tool becomes a step, or None if the tool is only called."""
+    run = run_of_caller()
+    # A program may call its tools outside runs, too. So this cannot be an error.
+    if not run and working_runs:
+        warn_once("the tool %s outside all runs is no step, although an agent works in this process. %s", name, ADVICE)
     return run
+
+
+def require_bound_tool(execution: Execution, name: str) -> None:
+    """Fails the run unless the caller is bound to it. Call this in the host's event loop."""
+    if not bound_to.get():
+        cause = f"The tool {name} is not bound to a run, so a shared queue could give its result to another user"
+        remedy = f"Call bind_to_run({name}, run), or inside a step bind_to_run({name}, step)"
+        # Libraries catch exceptions, and give those of tools to the model. This one must reach the programmer.
+        raise execution.fail(RunlogError("tool_not_bound", f"{cause}. {remedy}"))
 
 
 def run_for_model_request() -> Run[Any] | None:
@@ -52,23 +64,6 @@ def run_for_model_request() -> Run[Any] | None:
     if current_framework in context or any(attempt.is_model_call for attempt in enclosing_attempts):
         return None  # an adapter or another transport stores the reply, and counts its tokens
     return run
-
-
-def _warn_of_other_agents(callers_run: HeldRun | None) -> None:
-    """Records that the caller's run has made an unbound call, and warns if that call may be another agent's.
-
-    The worker of a shared queue has the context of the run that has started it, whichever run a job comes from.
-    """
-    if callers_run:
-        # `is_bound` says that the program has bound all its calls in a run so far. That no longer holds for this run.
-        callers_run.is_bound = False
-    # An unbound call cannot come from a run whose calls are all bound. So only the other runs are a risk.
-    if all(other is callers_run or other.is_bound for other in working_runs.copy()):
-        return
-    if callers_run:
-        warn_once("a model or a tool is unbound beside other runs. A shared queue can mix up their replies. %s", ADVICE)
-    else:
-        warn_once("a model or a tool outside all runs is no step, although an agent works in this process. %s", ADVICE)
 
 
 def wait_for(run: Run[Any], work: Coroutine[Any, Any, T], what: str, advice: str) -> T:

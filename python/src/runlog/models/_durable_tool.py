@@ -20,7 +20,7 @@ from .._step import Step, current_step
 from .._steps._execution import Execution
 from .._steps._function_step import StepOptions, run_step
 from .._values._signatures import signature_of
-from ._calling_run import run_of_caller, wait_for
+from ._calling_run import require_bound_tool, run_for_tool, wait_for
 from ._providers._provider_json import without
 from ._tools._earlier_tool_calls import EarlierCalls
 from ._tools._expected_tool_calls import durable_tool_names
@@ -57,6 +57,9 @@ def durable_tool(
 
     The function keeps its signature. Put this decorator below that of your library. `name` is the name that the model
     knows, by default that of the function. The other options are those of `Run.tool`.
+
+    In an agent, call the tool through `bind_to_run(charge, run)`, or from a function that is bound so. Otherwise the
+    run fails with the code `tool_not_bound`, before the tool begins.
 
     runlog must find the model's call that the function serves. So pass the id of the call, as in
     `charge(5, tool_call_id=call.id)`, unless your library does. The function need not declare that parameter, except
@@ -101,7 +104,7 @@ def _decorated(fn: Any, name: str | None, options: StepOptions) -> Any:
 
     @functools.wraps(fn)
     async def asynchronous(*arguments: Any, **named: Any) -> Any:
-        run = run_of_caller()
+        run = run_for_tool(name)
         if not run:
             return await tool.call(arguments, named)
         # The function runs in the caller's event loop, because its connections can belong to that loop.
@@ -113,7 +116,7 @@ def _decorated(fn: Any, name: str | None, options: StepOptions) -> Any:
 
     @functools.wraps(fn)
     def blocking(*arguments: Any, **named: Any) -> Any:
-        run = run_of_caller()
+        run = run_for_tool(name)
         if not run:
             return tool.call(arguments, named)
         invocation = tool.invocation_with(arguments, named)
@@ -157,6 +160,7 @@ class _Tool:
         async def function(step: Step) -> Any:
             return await work(step)
 
+        require_bound_tool(execution, self._name)
         step_name, call_id = await choose_tool_step(execution, invocation)
         # If this run's decision denies a call whose tool an earlier run has begun, the tool must not run again.
         repeat = self._options.repeat and call_id not in execution.singleton(EarlierCalls).interrupts.denied_call_ids

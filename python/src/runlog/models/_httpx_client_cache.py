@@ -74,13 +74,6 @@ class HttpxClientCache:
             return await work
         return await outside_runs().run(asyncio.create_task, work)
 
-    def remove(self, class_name: str) -> list[Any]:
-        """Returns the clients that the caller can close, and forgets them."""
-        with self._lock:
-            loop = self._loop_for(class_name)
-            keys = [key for key in self._clients if key.loop == loop and key.class_name == class_name]
-            return [self._clients.pop(key) for key in keys]
-
     def _new_client(self, package: Any, class_name: str) -> Any:
         # Runs share a client. With cookies, a redirect would get those of other users.
         no_cookies = CookieJar(DefaultCookiePolicy(allowed_domains=[]))

@@ -4,15 +4,13 @@ The current run is normally found in context variables. But if run A starts the 
 has the context of A, even while it does a job of run B. So B binds its job, which then runs in the context of B.
 """
 
-import copy
 import functools
 import inspect
 from collections.abc import Callable
 from contextvars import Context
 from datetime import timedelta
-from typing import Any, NoReturn, TypeVar, cast, overload
+from typing import Any, NoReturn, TypeVar, cast
 
-from .._deprecated import deprecated
 from .._errors import RunlogError
 from .._option_names import with_checked_options
 from .._retry import Retry
@@ -23,17 +21,13 @@ from .._step import Attempt, Step, current_attempt
 from .._steps._framework import current_framework
 from ._context_switching import in_context
 from ._failed_last_call_warning import LastModelCall
-from ._httpx_client_cache import HttpxClientCache
-from ._transport import DurableTransport, error_response  # type: ignore[deprecated]
+from ._transport import DurableTransport, error_response
 from ._unused_transport_warning import TransportUse
 from ._wrong_owner_warning import warn_if_sent_from_inner_step
 
-T = TypeVar("T", bound=Callable[..., Any] | DurableTransport)
+T = TypeVar("T", bound=Callable[..., Any])
 
-# The default of `place` in the deprecated `bind_to_run(job)`. None is taken: `current_step()` can return it.
-_CALLERS_SCOPE: Any = object()
 _STOPPED = "the run or the step of this job has stopped on this host"
-_shared_clients = HttpxClientCache()
 
 
 @with_checked_options
@@ -75,18 +69,18 @@ def transport_for(
     durable = DurableTransport(
         transport, retry=retry, timeout=timeout, silent=silent, store_instructions=store_instructions
     )
-    durable._owns_clients = False
-    if transport is None:
-        durable._clients = _shared_clients
-    return bind_to_run(durable, place)
+    context = _bound_context(place)
+    if run := context.get(run_of_agent):
+        # Creating these registers the warnings at the end of the run.
+        run._execution.singleton(TransportUse)
+        run._execution.singleton(LastModelCall)
+    check = functools.partial(warn_if_sent_from_inner_step, context)
+    for name in ("handle_request", "handle_async_request"):
+        setattr(durable, name, in_context(getattr(durable, name), context, on_stop=_reject_request, on_call=check))
+    return durable
 
 
-@overload
-def bind_to_run(job: T, place: Run[Any] | Step | None, /) -> T: ...
-@overload
-@deprecated("Use bind_to_run(job, run). Behind a shared queue, the caller's context can be that of another user.")
-def bind_to_run(job: T, /) -> T: ...
-def bind_to_run(job: T, place: Run[Any] | Step | None = _CALLERS_SCOPE, /) -> T:
+def bind_to_run(job: T, place: Run[Any] | Step | None, /) -> T:
     """Returns a function that works in a run or a step, whichever task or thread calls it.
 
         tools = [bind_to_run(charge, run)]
@@ -94,23 +88,15 @@ def bind_to_run(job: T, place: Run[Any] | Step | None = _CALLERS_SCOPE, /) -> T:
     Inside a step, pass that step. If the run stops, the function raises a RunlogError with the code `run_ended`,
     so the worker of a queue is not cancelled.
     """
-    context = context_of_caller() if place is _CALLERS_SCOPE else _context_of(place)
-    if run := context.get(run_of_agent):
-        # `is_bound` keeps calls in other runs from warning that they may belong to this one. `bound_to` tells the job
-        # to which run or step it belongs.
-        run._execution.held_run.is_bound = True
-        context.run(bound_to.set, run if place is _CALLERS_SCOPE else place)
-    elif place is _CALLERS_SCOPE:
-        raise TypeError("give bind_to_run the run, or call it inside the agent")
-    if isinstance(job, DurableTransport):
-        if run:
-            # Creating these registers the warnings at the end of the run.
-            run._execution.singleton(TransportUse)
-            run._execution.singleton(LastModelCall)
-        return cast(T, _bound_transport(job, context))
     if not callable(job) or inspect.isgeneratorfunction(job) or inspect.isasyncgenfunction(job):
-        raise TypeError("bind_to_run takes a DurableTransport, or a function that is no generator")
-    return cast(T, in_context(job, context, on_stop=_reject_job))
+        raise TypeError("bind_to_run takes a function that is no generator")
+    return cast(T, in_context(job, _bound_context(place), on_stop=_reject_job))
+
+
+def _bound_context(scope: Run[Any] | Step | None) -> Context:
+    context = _context_of(scope)
+    context.run(bound_to.set, scope)
+    return context
 
 
 def _context_of(scope: Run[Any] | Step | None) -> Context:
@@ -136,15 +122,6 @@ def _context_of_attempt(attempt: Attempt) -> Context:
     context = (step_context if is_in_own_run else agent_context).copy()
     context.run(current_attempt.set, attempt)
     return context
-
-
-def _bound_transport(transport: Any, context: Context) -> Any:
-    """Binds a copy, so that the given transport can still be bound to other runs."""
-    bound_copy = copy.copy(transport)
-    check = functools.partial(warn_if_sent_from_inner_step, context)
-    for name in ("handle_request", "handle_async_request"):
-        setattr(bound_copy, name, in_context(getattr(transport, name), context, on_stop=_reject_request, on_call=check))
-    return bound_copy
 
 
 def _reject_job(*_: object) -> NoReturn:

@@ -11,10 +11,9 @@ from collections.abc import Awaitable
 from datetime import timedelta
 from typing import Any
 
-from .._deprecated import deprecated
 from .._durations import timeout_of
 from .._errors import RunlogError, StepFailed
-from .._option_names import flag_of, with_checked_methods
+from .._option_names import flag_of
 from .._retry import Backoff, Retry
 from .._runtime._threads import in_loop, in_thread
 from ._calling_run import run_for_model_request, wait_for
@@ -29,12 +28,11 @@ from ._request_recognition import may_call_model
 from ._request_sending import send_async, send_blocking
 
 _DEFAULT_RETRY: Retry = {"attempts": 5, "delay": 0.5}
+_shared_clients = HttpxClientCache()
 
 _AnyTransport: Any = object  # with a base of the type Any, type checkers accept the class as any kind of transport
 
 
-@deprecated("Use transport_for(run). Behind a shared queue, DurableTransport can give one user the reply of another.")
-@with_checked_methods
 class DurableTransport(_AnyTransport):  # type: ignore[misc]
     """Makes each request to a model a step. Create it with `transport_for`.
 
@@ -47,22 +45,21 @@ class DurableTransport(_AnyTransport):  # type: ignore[misc]
 
     def __init__(
         self,
-        transport: Any = None,
+        transport: Any,
         *,
-        retry: Retry | None = None,
-        timeout: float | timedelta | None = None,
-        silent: bool = False,
-        store_instructions: bool = False,
+        retry: Retry | None,
+        timeout: float | timedelta | None,
+        silent: bool,
+        store_instructions: bool,
     ) -> None:
-        """Creates a transport that takes the run from the caller's context. `transport_for` describes the options."""
+        """`transport_for` describes the options, and binds the result to a run."""
         can_send = hasattr(transport, "handle_request") or hasattr(transport, "handle_async_request")
         if transport is not None and not can_send:
-            raise TypeError(f"DurableTransport takes a transport of httpx or httpx2, not {type(transport).__name__}")
+            raise TypeError(f"transport_for takes a transport of httpx or httpx2, not {type(transport).__name__}")
         backoff = _backoff_of(retry)
         stores_instructions = flag_of(store_instructions, "store_instructions")
         self._settings = Settings(backoff, timeout_of(timeout), silent, stores_instructions)
-        self._clients = HttpxClientCache(transport)
-        self._owns_clients = True  # whether `close` closes the clients. `transport_for` turns this off
+        self._clients = _shared_clients if transport is None else HttpxClientCache(transport)
 
     async def handle_async_request(self, request: Any) -> Any:
         """An asynchronous client calls this."""
@@ -122,16 +119,10 @@ class DurableTransport(_AnyTransport):  # type: ignore[misc]
             return error_response(request, error)
 
     def close(self) -> None:
-        """Closes the connections of synchronous clients."""
-        if self._owns_clients:
-            for client in self._clients.remove("Client"):
-                client.close()
+        """Does nothing, because other transports share the connections."""
 
     async def aclose(self) -> None:
-        """Closes the connections of asynchronous clients."""
-        if self._owns_clients:
-            for client in self._clients.remove("AsyncClient"):
-                await client.aclose()
+        """Does nothing, as `close`."""
 
     def __deepcopy__(self, _: object) -> "DurableTransport":
         """A copy belongs to the same run, and shares the connections."""

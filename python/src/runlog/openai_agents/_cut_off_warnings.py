@@ -10,7 +10,7 @@ Two kinds of calls are exempt:
   field `asks` of a reply says for each of its calls whether it needs one. It has None if a function decides that.
   After a Stop, the host closes such a call with `notBegun` if its tool has not begun. A failed run can be retried, so
   its calls stay open, and get the warning. A missing `begin` record proves nothing, because a crash can lose it.
-- A call that an older host has made and closed, so that old chats keep their prompts. Its reply lacks `asks`. If this
+- A closed call whose reply lacks `asks`, as replies before level 18 do. So old chats keep their prompts. If this
   host closes such a call, it marks the result with `warns`.
 """
 
@@ -85,7 +85,7 @@ class CutOffWarnings:
                 self._exempt.add(call.in_prompt)
 
     def expect_old_call(self, call_id: str) -> None:
-        """Prepares for the step of a call that an older host has made."""
+        """Prepares for the step of a call whose stored reply lacks `asks`."""
         execution, id_in_log = self._execution, logged_id(call_id)
         if execution.scopes.upcoming_name(f"tool:{escape_step_name(id_in_log)}") in execution.journal.finished:
             self._exempt |= {(call_id, output) for output in CUT_OFF_RESULTS}
@@ -165,7 +165,7 @@ def _cut_off_calls_in(messages: list[JsonObject]) -> Iterator[_CutOffCall]:
 
 
 def _may_have_run(
-    call: _CutOffCall, outcomes: dict[str, str | None], interrupts: list[JsonObject], messages: list[JsonObject]
+    call: _CutOffCall, outcomes: dict[str, str], interrupts: list[JsonObject], messages: list[JsonObject]
 ) -> bool:
     """`interrupts` has those of the branch. One that has reopened lacks its decision, but `outcomes` still shows it."""
     may_be_approved_always = False
@@ -175,7 +175,7 @@ def _may_have_run(
             continue
         if outcome := outcomes.get(asked["id"]):
             was_approved = outcome not in ("waiting", "denied", "open")
-        else:  # the node is older
+        else:  # the tool history lacks a call that only an input or a snapshot has
             was_approved = has_approved_value(entry.get("response"), True)
         if asked is call.call:
             return was_approved

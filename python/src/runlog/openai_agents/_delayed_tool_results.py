@@ -66,7 +66,7 @@ class DelayedToolResults:
             return None
         format = own_metadata(result)
         output = json.loads(result["content"]) if format else result["content"]
-        if result["content"] != as_text(held["output"]):  # otherwise the guardrails keep their steps, as on older hosts
+        if result["content"] != as_text(held["output"]):  # otherwise the guardrails keep their steps, as in old runs
             self.change(call_id, {"output": output, "format": {METADATA: format} if format else {}})
             self.passed_earlier.add(call_id)
         return output

@@ -113,7 +113,7 @@ class _Check:
         return output_class(output_info, verdict_in(stored))
 
     async def _skip_step_if_unrecorded(self) -> bool:
-        """Returns True if this host replays a run in which an older version of this package gave the check no step."""
+        """Returns True if this host replays an old run, whose records have no step for the check."""
         scopes, name = self._invocation.execution.scopes, self._invocation.prefix + self._step_name
         if scopes.is_next(name):  # an earlier host has recorded the step, or the replay is over
             return False

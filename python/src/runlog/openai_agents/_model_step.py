@@ -110,11 +110,11 @@ class ModelStep:
                 attempt.count(stream.usage)
 
     def _count_tokens_of_old_record(self, record: JsonObject) -> None:
-        """Counts the tokens of a step from an older version of this package, which has them only in its value."""
-        # Newer versions write `tookMs`. `retried` marks a record of a failed run, whose tokens do not count here.
-        is_from_older_version = not record.keys() & {"tookMs", "retried"}
+        """Counts the tokens of an old step record, which has them only in its value."""
+        # Only old records lack `tookMs`. `retried` marks a record of a failed run, whose tokens do not count here.
+        is_old = not record.keys() & {"tookMs", "retried"}
         reply = record.get("value")
-        if is_from_older_version and reply and reply["usage"]:
+        if is_old and reply and reply["usage"]:
             self._execution.add_note({"usage": usage_of_model(reply["model"], reply["usage"])})
 
 

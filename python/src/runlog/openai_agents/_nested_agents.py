@@ -110,7 +110,7 @@ def _prepared(agent: Agent[Any], input: Any, options: dict[str, Any]) -> Iterato
 
 
 def _began_without_inner_agents(execution: Execution) -> bool:
-    """Returns whether the caller is replaying a step from an older version, which gave inner agents no steps."""
+    """Returns whether the caller is replaying an old step, whose records have no steps of inner agents."""
     order = execution.scopes.order()
     if not order.has_unreplayed_steps:
         return False

@@ -93,10 +93,7 @@ class PausedTurns:
     async def _values_of(self, run_id: str) -> list[JsonObject]:
         """Returns the values of a run's `APPROVALS_STEP` steps, including those from the runs that it retries."""
         nodes, held_run = self._execution.nodes, self._execution.held_run
-        # The steps of other runs that have resumed the same interrupts are not needed here.
-        records = await read_step_records(
-            nodes, run_id, held_run.thread_id, resumes_interrupts=False, retry_timeout=held_run.retry_timeout
-        )
+        records = await read_step_records(nodes, run_id, retry_timeout=held_run.retry_timeout)
         retried = [stored["event"] for stored in records.retried]
         own = [record for _offset, _epoch, _time, record in records.rows]
         return [record["value"] for record in (*retried, *own) if _is_approvals_step(record) and "value" in record]

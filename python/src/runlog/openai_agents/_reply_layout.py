@@ -109,7 +109,7 @@ def own_metadata(holder: JsonObject) -> JsonObject:
 
 
 def layout_in(message: JsonObject) -> JsonObject:
-    """Returns the layout of an assistant's message. Earlier versions of this package and other agents store none."""
+    """Returns the layout of an assistant's message. Old messages and those of other agents have none."""
     for holder in (message, *(message.get("toolCalls") or ())[:1]):
         if isinstance(layout := (holder.get("metadata") or {}).get(LAYOUT), dict):
             return layout

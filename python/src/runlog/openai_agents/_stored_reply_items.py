@@ -60,9 +60,7 @@ async def _items_of_run(execution: Execution, run_id: str, newest_reply: JsonObj
 async def _read_records(execution: Execution, run_id: str) -> list[JsonObject]:
     """Returns the step records of a run and of those that it retries. Texts that only the events have are filled in."""
     nodes, retry_timeout = execution.nodes, execution.held_run.retry_timeout
-    read = await read_step_records(
-        nodes, run_id, execution.held_run.thread_id, resumes_interrupts=False, retry_timeout=retry_timeout
-    )
+    read = await read_step_records(nodes, run_id, retry_timeout=retry_timeout)
     records = [*map(with_content, read.retried)]
     for offset, _, _, record in read.rows:
         # `emitted` is the number of the step's events, which come directly before its record in the log.

@@ -9,8 +9,8 @@ An `Outcome` has the tool's output, such as "rain", and details: what the call h
 | the agent runs inside a tool, unseen by readers | {"output": "rain", details}         | the value              |
 
 If a run that resumes an interrupt does not finish, the next run can publish the value of a tool's step as its result.
-`EarlierStep` recognizes HELD there, but older hosts and those in other languages do not. So that value must not contain
-an output that a guardrail could reject.
+`EarlierStep` recognizes HELD there, but hosts in other languages do not. So that value must not contain an output
+that a guardrail could reject.
 """
 
 from typing import Any

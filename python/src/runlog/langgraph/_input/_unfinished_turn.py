@@ -124,9 +124,9 @@ async def _events_after_last_step_record(execution: Execution, run_id: str) -> l
     without_step_records, end_offset = await read_events_without_records(execution.nodes, run_id)
     events: list[JsonObject] = []
     for stored in reversed(without_step_records):
-        # A step record shows as a gap in the offsets. An older server sends the record instead, as a RAW event.
+        # A step record shows as a gap in the offsets.
         expected_offset = end_offset - len(events) - 1
-        if stored["offset"] != expected_offset or stored["event"]["type"] == "RAW":
+        if stored["offset"] != expected_offset:
             break
         events.append(stored["event"])
     return events

@@ -90,7 +90,7 @@ class ReopenedInterrupts:
         store = self._store
         is_first_invocation = not store.state.invocations.get(self._execution.held_run.run_id)
         tools = self._execution.journal.earlier_steps.tools if is_first_invocation else []
-        # An older version has left failed runs out of the graph's state.
+        # The stored state of an old chat lacks its failed runs.
         legacy_effects = _effects_of(self._saver, [tool for tool in tools if tool.run_id not in store.run_ids])
         if self._decisions_differ():  # case 2
             await self._roll_back(legacy_effects)

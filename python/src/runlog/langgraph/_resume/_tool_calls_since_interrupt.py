@@ -149,7 +149,7 @@ def _channel_values(state: GraphState, saver: Saver) -> Iterator[Any]:
     for namespace, stored in state.paused_values(thread):
         values = {channel: saver.load(value) for channel, value in stored.items()}
         yield values
-        # A checkpoint lacks the list if an older package has stored a DeltaChannel, or if the channel has a format of
+        # An old checkpoint lacks the list of a DeltaChannel. Any checkpoint lacks it if the channel has a format of
         # its own. The writes to the channel have the messages, too.
         if not isinstance(values.get("messages"), list):
             yield from map(saver.load, state.written(thread, namespace, "messages"))

@@ -37,7 +37,7 @@ class StartedCall:
     call: str | None = None
     """The *call key* of the last attempt, which identifies a call across runs: `NAMESPACE CALL_ID CHECKSUM COUNT`.
 
-    Older versions have not stored it.
+    Old records lack it.
     """
     result: StoredValue | None = None
     """What the last attempt has given the graph. None if it has given nothing, for example because it was cut off."""

@@ -194,7 +194,7 @@ class InvocationCheckpointer(Saver):
         # Suppose that a node has got a decision, and then failed. The run gives it that decision again. So remove the
         # decision from the writes, or the node would use it for two interrupts.
         writes = [*self.stored.without_new_decisions(id, saved.pending_writes or [])]
-        # An older host can have stored this checkpoint, and then failed because of such a call.
+        # An old checkpoint can have an open call of the provider, at which its run has failed.
         self._open_calls.remove(namespace, saved.checkpoint["channel_values"])
         # Record the messages as known to readers, so that they get no events again.
         self._live_events.updates.record_checkpoint(namespace, saved.checkpoint["channel_values"])

@@ -30,7 +30,7 @@ from ._graph_state import GraphState
 from ._record_format import Operation, RecordFormat
 from ._state_lineage import GRAPH_STEP, Chain, RunLink, StateLineage, encoded_operations
 from ._state_rollback_history import StateHistory
-from ._whole_state import UNKNOWN_TO_OLD_HOSTS, is_due, next_due_at, whole_state_operation
+from ._whole_state import WHOLE_STATE_MARK, is_due, next_due_at, whole_state_operation
 
 # LangGraph stores a checkpoint right after the last writes of parallel nodes. These writes wait this many turns of the
 # event loop for it, to share its append. LangGraph needs fewer turns, but does not say when no checkpoint follows.
@@ -238,7 +238,7 @@ class StateStore:
         assert self.lineage is not None
         due_at = next_due_at(self.lineage.costs_since(self._whole_state_run), sum(map(len, [*parts, last])))
         self._whole_state_run = None
-        record = self._record_for(commit, UNKNOWN_TO_OLD_HOSTS) | {"state": last, "parts": len(parts), "dueAt": due_at}
+        record = self._record_for(commit, WHOLE_STATE_MARK) | {"state": last, "parts": len(parts), "dueAt": due_at}
         await self._append_record(commit, record)
         self._apply(record | {"partTexts": parts}, self.execution.held_run.run_id)
 

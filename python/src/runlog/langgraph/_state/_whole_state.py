@@ -4,7 +4,7 @@ A *whole state* shares a record with the input checkpoint of a new turn. The tur
 needs only the newest checkpoints, and the facts that outlast a turn. Its texts begin a new `RecordFormat`:
 
     {"statePart": TEXT}                                             only if it is too large for one record
-    {"step": "%graph#1", "value": UNKNOWN_TO_OLD_HOSTS, "state": TEXT, "parts": 1, "dueAt": 9000}
+    {"step": "%graph#1", "value": WHOLE_STATE_MARK, "state": TEXT, "parts": 1, "dueAt": 9000}
     ...
     {"step": "%graph#1", "value": TEXT, "stateIn": "r9"}            a later run, if `r9` has the whole state
 
@@ -22,8 +22,8 @@ from ._record_format import Operation, RecordFormat, SerializedValue, StoredValu
 MIN_RUNS = 8
 """At least so many runs lie between two whole states. A shorter chat gets none."""
 
-UNKNOWN_TO_OLD_HOSTS = RecordFormat().encode('[["whole_state"]]')
-"""All that an older package decodes of the record. It fails at this unknown operation, before it misreads any value."""
+WHOLE_STATE_MARK = RecordFormat().encode('[["whole_state"]]')
+"""What a record with a whole state has in the place of its operations. The state is in another field."""
 
 
 class Costs(NamedTuple):

@@ -81,7 +81,7 @@ class CallKeys:
         prefix = f"{namespace} {call_id}"
         key_without_count = f"{prefix} {checksum_of(tool_call)}"
         if edit:
-            # An edited call has the checksum of the edit. But older versions have stored it under the original
+            # An edited call has the checksum of the edit. But old records have it under the original
             # checksum, and such a call must keep its key.
             stored_keys = {*state.tools_in_progress, *state.tool_results, *state.tool_resume_values}
             if f"{key_without_count} 1" not in stored_keys:

@@ -77,7 +77,7 @@ def _call_in(message: JsonObject, call_id: str) -> JsonObject | None:
 
 
 def _has_text(result: Any, text: str) -> bool:
-    """`run.tool` and older versions have stored the blocks of a result as JSON text."""
+    """A result of `run.tool`, and any result in an old run, has its blocks as JSON text."""
     try:
         return text == as_text(result) or text == as_text(result_for_readers(json.loads(result)))
     except (TypeError, ValueError):

@@ -1,6 +1,5 @@
 """Parses a stream of server-sent events."""
 
-import codecs
 import re
 from collections.abc import Iterator
 from typing import NamedTuple
@@ -21,8 +20,8 @@ class EventParser:
     def __init__(self) -> None:
         self._line = bytearray()
         self._is_after_cr = False  # a CRLF can be split between two pieces
-        self._name = b""
-        self._data: list[bytes] = []
+        self._name = ""
+        self._data: list[str] = []
 
     def feed(self, piece: bytes) -> Iterator[ServerSentEvent]:
         """Yields the events that a piece completes."""
@@ -33,19 +32,19 @@ class EventParser:
         for end in ends:
             line = bytes(self._line) + end
             self._line.clear()
-            yield from self._read_line(line.removeprefix(codecs.BOM_UTF8))
+            yield from self._read_line(line.decode("utf-8-sig", "replace"))
         self._line += rest
 
-    def _read_line(self, line: bytes) -> Iterator[ServerSentEvent]:
-        field, _, value = line.partition(b":")
-        if field == b"data":
-            self._data.append(value.removeprefix(b" "))
-        elif field == b"event":
-            self._name = value.removeprefix(b" ")
-        elif field == b"error":  # older versions of llama.cpp
+    def _read_line(self, line: str) -> Iterator[ServerSentEvent]:
+        field, _, value = line.partition(":")
+        if field == "data":
+            self._data.append(value.removeprefix(" "))
+        elif field == "event":
+            self._name = value.removeprefix(" ")
+        elif field == "error":  # older versions of llama.cpp
             self._name, self._data = field, [value]
         elif not line:
-            name, data = self._name, b"\n".join(self._data)
-            self._name, self._data = b"", []
+            name, data = self._name, "\n".join(self._data)
+            self._name, self._data = "", []
             if data:
-                yield ServerSentEvent(name.decode(errors="replace"), data.decode(errors="replace"))
+                yield ServerSentEvent(name, data)

@@ -46,8 +46,8 @@ async def store_denials(execution: Execution) -> JsonObject | None:
 
 async def _store_denial(execution: Execution, call_id: str) -> None:
     denial_step = f"denial:{call_id}"
-    # An earlier host has got to the offset step without storing this denial. It had an older version, which did not
-    # treat the decision as a denial. The replay must do the same.
+    # An old run can have the offset step without this denial, because its decision did not count as one. The replay
+    # must do the same.
     if has_begun_in_any_scope(execution, _OFFSET_STEP) and not has_begun_in_any_scope(execution, denial_step):
         return
 

@@ -105,7 +105,7 @@ class EarlierCallMatcher:
     def _has_begun_as_standalone_step(self) -> bool:
         """Returns whether an earlier host or run has begun this invocation as a standalone step.
 
-        An older version of this package can have done that. The tool then keeps that step and its idempotency key.
+        Old runs can have such a step. The tool then keeps that step and its idempotency key.
         """
         journal = self._execution.journal
         full_name = self._scope_states.next_full_name(self._invocation.standalone_step.name)

@@ -68,8 +68,8 @@ class ToolCallInterrupts:
     def _was_misread_as_approval(self, call_id: str, payload: object) -> bool:
         """Returns whether an earlier host has begun the tool although the payload denies it.
 
-        Older versions of this package took only `False` and `{"approved": False}` as a denial. After `{"approved": 0}`,
-        they began the tool's step. This host must then call that step, too, or its replay would diverge.
+        In old runs, only `False` and `{"approved": False}` have a denial step. After `{"approved": 0}`, they have
+        the tool's step. This host must then call that step, too, or its replay would diverge.
         """
         if not has_begun_in_any_scope(self._execution, f"tool:{call_id}"):
             return False

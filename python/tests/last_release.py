@@ -1,4 +1,4 @@
-"""Hosts with the package of an earlier release, and today's libraries."""
+"""Hosts with the package of the last release, and today's libraries."""
 
 import asyncio
 import os
@@ -11,11 +11,11 @@ from cluster import REPOSITORY
 from stage import Stage
 
 
-class OldHosts:
-    """Starts host processes of one release. Their agents must use only names that this release has."""
+class LastRelease:
+    """Starts host processes. Their agents must use only names that this release has."""
 
-    def __init__(self, stage: Stage, level: int, folder: Path) -> None:
-        subprocess.run([REPOSITORY / "scripts/old-source.sh", str(level), folder, "python/src"], check=True)
+    def __init__(self, stage: Stage, folder: Path) -> None:
+        subprocess.run([REPOSITORY / "scripts/old-source.sh", "last", folder, "python/src"], check=True)
         self._stage, self._path = stage, os.pathsep.join([str(folder / "python/src"), *sys.path])
 
     async def take(self, agent: Any, run_id: str) -> str:
