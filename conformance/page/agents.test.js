@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { after, afterEach, test } from "node:test";
 import { startCluster } from "../../js/tests/stage.js";
-import { accessible, closePages, cluster, darkAndNarrow, open, stop, until } from "./stage.js";
+import { accessible, closePages, cluster, darkAndNarrow, open, stop } from "./stage.js";
 
 const node = await startCluster({ secure: true, single: true, binary: cluster.binary });
 const [url] = node.urls;

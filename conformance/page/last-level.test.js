@@ -32,11 +32,12 @@ test("the web UI reads, follows and writes while new nodes hold the level of the
   await request("/v1/runs", { runId: "job", agent: "billing", input: {}, metadata: { plan: "pro" } });
   await held.replace(1, cluster.binary, ["--hold-level"]);
 
-  const { page, errors } = await open("/ui/cluster");
-  await page.getByRole("cell", { name: /^leader/ }).waitFor();
-  assert.equal(await page.getByText("holds the level").count(), 0);
-  const visit = (/** @type {string} */ path) => page.goto(`${held.urls[0]}/ui/${path}`);
-  await visit("cluster");
+  const { page: other } = await open("/ui/cluster");
+  await other.getByRole("cell", { name: /^leader/ }).waitFor();
+  assert.equal(await other.getByText("holds the level").count(), 0);
+
+  const { page, url, errors } = await open("/ui/cluster", { url: held.urls[0] });
+  const visit = (/** @type {string} */ path) => page.goto(`${url}/ui/${path}`);
   await page.getByRole("cell", { name: /^leader, holds the level/ }).waitFor();
   await visit("interrupts");
   await page.getByText("Are you sure?").waitFor();
