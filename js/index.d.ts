@@ -228,8 +228,8 @@ export interface Options {
   /** Called with each error that the client repeats the request for. */
   onRetry?: (error: RunlogError) => void;
   /**
-   * With `false`, this client wraps neither `process.emit` nor p-queue. An unhandled error of an agent then ends the
-   * process. Default: true.
+   * With `false`, this client does not wrap `process.emit`. An unhandled error of an agent then ends the process.
+   * Default: true.
    */
   globalHooks?: boolean;
 }
@@ -292,24 +292,18 @@ export type LoopOptions = {
   storeInstructions?: boolean;
   /** Gives the model the `system` and `developer` messages that a ticket without `write` has sent, too. */
   allowUntrustedInstructions?: boolean;
-  /**
-   * Only a credential with `write` on the thread can approve a call, and only with `resume`. It needs a cluster with
-   * level 9.
-   */
+  /** Only a credential with `write` on the thread can approve a call, and only with `resume`. */
   approvalsNeed?: "write";
 };
 
 export interface CallOptions<Name = string> {
   /** Only a `serve` with this `agent` gets the child. By default, the child has no name. */
   agent?: Name;
-  /** Of the child. It needs a cluster with level 11. */
+  /** Of the child. */
   metadata?: Record<string, any>;
   /** As in `ask`. */
   limit?: AskOptions["limit"];
-  /**
-   * The child times out this long after the call, and the call fails with the code `step_timeout`. It needs a cluster
-   * with level 10.
-   */
+  /** The child times out this long after the call, and the call fails with the code `step_timeout`. */
   timeoutMs?: number;
 }
 
@@ -365,10 +359,14 @@ export interface StepRunner {
   /**
    * Returns the inputs of the runs that are queued behind this one, oldest first. Their messages become part of this
    * run, and those runs end. With `waitMs`, which may be `Infinity`, it waits for the first one as `sleep` does, and
-   * returns `[]` after that time. In a race or beside other work, give it a `signal`. It then listens until the agent
-   * aborts that, and rejects with the reason. A new host must repeat the abort, so it must not come from a timer or an
-   * inner step. If it returns inputs all the same, it has taken them. The default of `waitMs` is `Infinity` with a
-   * signal, and otherwise 0.
+   * returns `[]` after that time. The default of `waitMs` is `Infinity` with a `signal`, and otherwise 0.
+   *
+   * An inbox that waits beside another open step needs a `signal`, or the run fails with a TypeError. It then listens
+   * until the agent aborts that, and rejects with the reason. A new host must repeat the abort, so it must not come
+   * from a timer or an inner step. If it returns inputs all the same, it has taken them.
+   *
+   * A wait of at most 5 s needs no signal beside children that were called before it. Once one of them has ended, it
+   * leaves the messages to the next inbox, and returns `[]`.
    */
   inbox(name: string, options?: { waitMs?: number; signal?: AbortSignal }): Promise<Array<Record<string, any>>>;
   /**
@@ -384,7 +382,7 @@ export interface StepRunner {
   call<T = any>(name: string, input?: Record<string, any>, options?: CallOptions): Promise<T>;
   /**
    * Creates a child run, once, that waits until this run has ended. Use it to clean up, also after a cancel. Call it
-   * before the step that creates the thing. It needs a cluster with level 10.
+   * before the step that creates the thing.
    */
   defer<Input extends object>(
     name: string,
@@ -449,7 +447,7 @@ export interface Usage {
 export interface RunFilter<Name = string> {
   /** The beginning of the run id. */
   prefix?: string;
-  /** The beginning of the id of the run's thread. It needs a cluster with level 12. */
+  /** The beginning of the id of the run's thread. */
   threadPrefix?: string;
   threadId?: string;
   status?: RunStatus;
@@ -465,7 +463,7 @@ export interface RunFilter<Name = string> {
 }
 
 export interface RunListOptions<Name = string> extends Omit<RunFilter<Name>, "tool"> {
-  /** Only runs whose last event came at least so long after their creation. It needs a cluster with level 13. */
+  /** Only runs whose last event came at least so long after their creation. */
   minDurationMs?: number;
   /** Adds a `summary` to each row. */
   summary?: boolean;
@@ -477,10 +475,7 @@ export type ThreadListOptions<Name = string> = Omit<
   RunListOptions<Name>,
   "threadPrefix" | "threadId" | "status" | "minDurationMs"
 > & {
-  /**
-   * `false` leaves out the threads of child runs, such as sub-agents and deferred work. It needs a cluster with level
-   * 15.
-   */
+  /** `false` leaves out the threads of child runs, such as sub-agents and deferred work. */
   children?: boolean;
 };
 
@@ -552,13 +547,11 @@ export interface InterruptOptions {
   toolCallId?: string;
   /** After this time, the interrupt can only be cancelled. */
   expiresAt?: Date | string;
-  /**
-   * Only a credential with `write` on the thread can decide on it. The run fails if the cluster does not have level 9.
-   */
+  /** Only a credential with `write` on the thread can decide on it. */
   needs?: "write";
   /**
    * The cluster rejects a resolved decision with 422, unless `payload.approved` is a boolean. The interrupt then stays
-   * open. The run fails with `upgrade_pending` if the cluster does not have level 13.
+   * open.
    */
   expects?: "approval";
 }
@@ -692,7 +685,7 @@ export interface StatsGroup extends Subtotal {
 
 export interface Stats {
   runs: Record<RunInfo["status"], number>;
-  /** Most calls first. The times are absent if no duration is known. An older node sends no `denied`. */
+  /** Most calls first. The times are absent if no duration is known. */
   tools: {
     name: string;
     calls: number;
@@ -732,16 +725,7 @@ export interface Stats {
 export interface History {
   messages: LooseMessage[];
   /** The interrupts that the runs of the branch have raised, with their decisions. */
-  interrupts: Array<
-    ThreadInfo["interrupts"][number] & {
-      /**
-       * Tells an agent that an earlier run got a decision, began its steps and did not finish.
-       *
-       * @deprecated Use `run.tool`, which knows what that run has done.
-       */
-      cutOff?: boolean;
-    }
-  >;
+  interrupts: ThreadInfo["interrupts"];
   /** The calls that wait for a result from the frontend, if there are any. Only `log.history` sets it. */
   pendingToolCallIds?: string[];
 }
@@ -751,7 +735,7 @@ export interface RecordContext extends StepRunner {
   /**
    * A step that returns the tokens of this run, with those of its children that have ended. So an agent can keep a
    * budget, and each host takes the same decision. Steps that still run do not count, and neither does the failed run
-   * before a retry. It needs level 11.
+   * before a retry.
    */
   usage(name: string): Promise<UsageSoFar>;
   /** Aborts when the agent must stop: the run was cancelled, taken over, ended or given up, or has timed out. */
@@ -820,10 +804,7 @@ export interface AskOptions<Name = string> {
   startAt?: Date | number;
   /** The run waits while `max` runs with this key have a host. The key belongs to the tenant of the thread. */
   limit?: { key: string; max: number };
-  /**
-   * The run fails with `run_timeout` this long after its first host has got it. Sleeps count. At most 400 days. It
-   * needs a cluster with level 10.
-   */
+  /** The run fails with `run_timeout` this long after its first host has got it. Sleeps count. At most 400 days. */
   timeoutMs?: number;
   /**
    * How long the run is kept after its end. `Infinity` or -1 is for ever. By default, the retention of the cluster
@@ -838,13 +819,10 @@ export interface AskOptions<Name = string> {
   takeoverMs?: number;
   /**
    * The run never ends as `lost`, however long no host is alive. Use it for jobs. It overrides `takeoverMs`. Children,
-   * resuming runs and retries inherit it. It needs a cluster with level 11.
+   * resuming runs and retries inherit it.
    */
   keepWaiting?: boolean;
-  /**
-   * Children, resuming runs and retries inherit it. It needs the same permission as `limit`, and a cluster with level
-   * 11. Default: `normal`.
-   */
+  /** Children, resuming runs and retries inherit it. It needs the same permission as `limit`. Default: `normal`. */
   priority?: Priority;
   signal?: AbortSignal;
 }
@@ -933,9 +911,7 @@ export interface ServeOptions<Name = string> {
    * default is `true`.
    */
   result?: boolean;
-  /**
-   * Keeps a long conversation within the context of the model. Below level 13, `serve` rejects with `upgrade_pending`.
-   */
+  /** Keeps a long conversation within the context of the model. */
   summarize?: Summarize;
   /** Called with the outcome of each run that this process has executed. */
   onEnd?: (run: Outcome & { runId: string; threadId: string }) => void;
@@ -1143,10 +1119,7 @@ export interface ThreadInfo {
   /** A run of the conversation that was deleted. The messages begin after it. */
   missingRunId?: string;
   activeRun: RunInfo | null;
-  /**
-   * The runs that wait for the thread, oldest first. Their messages are not yet in `messages`. An older node does not
-   * send it.
-   */
+  /** The runs that wait for the thread, oldest first. Their messages are not yet in `messages`. */
   queued?: Array<RunInfo & { messages: LooseMessage[] }>;
   interrupts: Interrupt[];
   metadata?: Record<string, any>;
@@ -1187,8 +1160,6 @@ export declare class Runlog {
   /**
    * Creates a run without a host, for example from a frontend. A process that calls `serve` executes it. `input` is an
    * AG-UI RunAgentInput: `{ messages }` is what the user said, and `{ resume }` resumes interrupts of the agent.
-   * `agent`, `startAt`, `limit`, `keepWaiting`, `priority`, `enqueue` and `interrupt` reject with `upgrade_pending`
-   * while the cluster has an older node.
    */
   ask<Input extends object, Result>(
     input: NoInfer<Input & ChatInput>,
@@ -1243,7 +1214,7 @@ export declare class Runlog {
    * while it works.
    *
    * It responds 401 to a wrong or old signature, 409 to a repeated request, and 400 to a subscription for other runs.
-   * It responds 503 after `drain`, and if the cluster cannot be used or has an older node. A run fails with
+   * It responds 503 after `drain`, and if the cluster cannot be used or needs an upgrade. A run fails with
    * `too_many_takeovers` if more than `maxTakeovers` invocations in a row cut its step off.
    */
   handler<Input extends object, Result>(
@@ -1339,18 +1310,18 @@ export declare class Runlog {
   runs(options?: RunListOptions<string | Agent>): AsyncGenerator<RunDetails & RunInfo, void, void>;
   /**
    * Yields the interrupts of all threads whose id begins with `prefix`, the newest first. The default status is
-   * `pending`. `threadId` and `agent` need level 10.
+   * `pending`.
    */
   interrupts(options?: {
     prefix?: string;
     threadId?: string;
     agent?: string | Agent;
     status?: Interrupt["status"];
-    /** Adds `callOutcome` and `resultRunId`, for which the node reads each listed thread. An older node adds none. */
+    /** Adds `callOutcome` and `resultRunId`, for which the node reads each listed thread. */
     outcomes?: boolean;
     signal?: AbortSignal;
   }): AsyncGenerator<ListedInterrupt, void, void>;
-  /** With `edits`, it also yields deletions, purges and patches. They and the prefixes need a cluster with level 12. */
+  /** With `edits`, it also yields deletions, purges and patches. */
   changes(options: ChangesOptions & { edits: boolean }): AsyncGenerator<Change | Edit, void, void>;
   /**
    * Yields the changes of all runs from an offset on. It does not end by itself. The default is the oldest change that
@@ -1360,13 +1331,12 @@ export declare class Runlog {
   /**
    * Keeps your own copy of the runs up to date. It lists the runs, and then follows all their changes. If the cluster
    * lacks the offset, as after a day or a restore, it lists again. Save `next` in one transaction with your rows. It
-   * waits for the cluster without limit, and needs level 12.
+   * waits for the cluster without limit.
    */
   sync(options?: SyncOptions): AsyncGenerator<SyncItem, void, void>;
   /**
    * Creates or replaces a schedule, so a program can call it at each start. At each time, the cluster creates a run
-   * with this input and `keepWaiting`, unless the last one is open. It needs a key with `write` on a prefix of the id,
-   * and a cluster with level 11.
+   * with this input and `keepWaiting`, unless the last one is open. It needs a key with `write` on a prefix of the id.
    */
   schedule<Input extends object>(
     id: string,

@@ -106,7 +106,7 @@ export class Runlog extends PageClient {
     this.#isInvocation = urls instanceof Runlog;
     this.#root = urls instanceof Runlog ? urls : this;
     this._leases = new Leases(this._nodes, { holder, leaseMs, takeoverMs });
-    this.#wakes = new WakeVerifier(this._nodes, this._level);
+    this.#wakes = new WakeVerifier(this._nodes);
   }
 
   get holder() {
@@ -164,15 +164,11 @@ export class Runlog extends PageClient {
       maxCutOffs,
       globalHooks: this.#settings.globalHooks,
       draining: this.#draining.signal,
-      level: this._level,
       tenant: this._tenant,
     });
-    const history = (/** @type {unknown} */ caller) =>
+    const history = () =>
       execution.keep(async () => {
-        const { messages, interrupts } = await readRunHistory(this._nodes, heldRun, {
-          input: options.input,
-          forAdapter: caller === execution.approved,
-        });
+        const { messages, interrupts } = await readRunHistory(this._nodes, heldRun, options.input);
         return this._tenant.received({ messages: await execution.completed(messages), interrupts });
       });
     const context = {
@@ -283,7 +279,6 @@ export class Runlog extends PageClient {
     if (this.#drained) return pause(10); // a loop around `serve` must not block the steps that still run
     const claims = new Claims(
       this._nodes,
-      this._level,
       {
         holder: this.holder,
         agent: options.agent,
@@ -397,7 +392,7 @@ export class Runlog extends PageClient {
     }
     const closed = wasClosed() ? this.#closed : this.#close();
     if (await endsInTime(closed, end - performance.now(), () => this._leases.kept.length)) return;
-    for (const heldRun of this._leases.kept) heldRun.abandon?.(); // it can be from an older copy of this package
+    for (const heldRun of this._leases.kept) heldRun.abandon();
     for (const serveLoop of this.#serveLoops.keys()) serveLoop.abandon();
   }
 

@@ -22,13 +22,6 @@ export type Fetch = (input: string | URL | Request, init?: RequestInit) => Promi
  */
 export declare function fetchFor(owner: RecordContext | ToolStep, options?: DurableFetchOptions): Fetch;
 
-/**
- * A `fetch` that takes its run from the async context.
- *
- * @deprecated Use `fetchFor(run)`. Behind a shared queue, `durableFetch` can give one user the reply of another.
- */
-export declare function durableFetch(input: string | URL | Request, init?: RequestInit): Promise<Response>;
-
 export interface DurableFetchOptions {
   /** Sends the requests. The default is the global `fetch`. */
   fetch?: (input: any, init?: any) => Promise<Response>;
@@ -49,14 +42,6 @@ export interface DurableFetchOptions {
 }
 
 /**
- * Returns a `durableFetch` with other settings.
- *
- * @deprecated Use `fetchFor(run, options)`. Behind a shared queue, `createDurableFetch` can give one user the reply of
- *   another.
- */
-export declare function createDurableFetch(options?: DurableFetchOptions): Fetch;
-
-/**
  * Returns a function that works in this run or step, wherever it is called. Use it for durable tools, and for the jobs
  * of a queue that call steps. If the owner ends while a step of the job waits, that step throws `run_ended`.
  *
@@ -64,12 +49,6 @@ export declare function createDurableFetch(options?: DurableFetchOptions): Fetch
  * await bindToRun(charge, run)(args, { toolCallId });
  */
 export declare function bindToRun<Job extends (...args: any[]) => any>(job: Job, owner: RecordContext | ToolStep): Job;
-/**
- * The same for the run and the step of the present async context.
- *
- * @deprecated Use `bindToRun(job, run)`. Behind a shared queue, the context can be that of another user.
- */
-export declare function bindToRun<Job extends (...args: any[]) => any>(job: Job): Job;
 
 /** What the function of a durable tool gets. Outside a run, it has only a random `key`, `attempt` and `signal`. */
 export type ToolStep = Pick<Step, "key" | "attempt" | "signal"> & Partial<Step>;
@@ -77,7 +56,7 @@ export type ToolStep = Pick<Step, "key" | "attempt" | "signal"> & Partial<Step>;
 /**
  * Makes each call of a function a step, whose result is also that of the model's call. `name` is the name that the
  * model knows. `fn` gets the library's further arguments after the step. The result passes through JSON, and an error
- * becomes a `StepFailed`.
+ * becomes a `StepFailed`. In a run, call it through `bindToRun`, or it throws a TypeError.
  *
  * Pass the id of the call, as in `charge(args, { toolCallId })`, unless your library does. Otherwise the arguments must
  * identify the call. If different calls fit equally well, the tool is a step of its own. Its calls then get the results

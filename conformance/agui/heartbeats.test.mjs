@@ -2,13 +2,11 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { createServer } from "node:http";
-import { join } from "node:path";
 import { after, describe, it } from "node:test";
-import { pathToFileURL } from "node:url";
 import { HttpAgent } from "@ag-ui/client";
 import { EventSource } from "eventsource";
 import { runlog } from "../../js/index.js";
-import { unpackRelease } from "../../js/tests/releases.js";
+import { releasedPackage } from "../../js/tests/releases.js";
 import { startCluster } from "../../js/tests/stage.js";
 
 /** @typedef {{ method?: string, body?: string, headers: Record<string, string> }} Init */
@@ -138,12 +136,10 @@ const reads = {
 };
 
 /** @type {Record<string, typeof runlog>} */
-const packages = { "the present package": runlog };
-for (const level of [15, 16]) {
-  const dir = join(cluster.dir, `release-${level}`);
-  unpackRelease(level, dir, "js");
-  packages[`the package of level ${level}`] = (await import(pathToFileURL(join(dir, "js/index.js")).href)).runlog;
-}
+const packages = {
+  "the present package": runlog,
+  "the last release": (await releasedPackage(cluster.dir)("index")).runlog,
+};
 
 let runs = 0;
 const newId = () => `silent-${runs++}.run`;

@@ -2,27 +2,22 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
-import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
-import { pathToFileURL } from "node:url";
 import { runlog } from "@runlog/client";
 import * as aiSdk from "@runlog/client/ai-sdk";
 import * as tanstack from "@runlog/client/tanstack";
-import { unpackRelease } from "../../js/tests/releases.js";
+import { oldThreads, restoreThread } from "../../js/tests/old-runs.js";
 import { startCluster, until } from "../../js/tests/stage.js";
 import { frameworks, withWarning } from "./frameworks.js";
 import { overloaded, unique } from "./scripted-model.js";
 
-/**
- * @typedef {import("./frameworks.js").Agent} Agent
- * @typedef {import("./frameworks.js").Adapters & { log: import("@runlog/client").Runlog }} Version
- */
+/** @typedef {import("./frameworks.js").Agent} Agent */
 
 /** @type {Array<{ payload: any, means: string }>} */
 const answers = JSON.parse(readFileSync(new URL("../answers.json", import.meta.url), "utf8"));
 /** @type {Array<{ ids: string, runs: Array<{ approves: number[], denies?: number[], cancels?: number[] }> }>} */
 const twoInterrupts = JSON.parse(readFileSync(new URL("../two-interrupts.json", import.meta.url), "utf8"));
-const oldRelease = 7;
+const old = oldThreads("adapters");
 const interrupted = '{"status":"interrupted","reason":"host_lost"}';
 const withheld = '{"status":"withheld","detail":"The tool has finished, but its result is withheld."}';
 
@@ -30,23 +25,10 @@ const withheld = '{"status":"withheld","detail":"The tool has finished, but its 
 let cluster;
 /** @type {import("@runlog/client").Runlog} */
 let log;
-/** @type {Version} */
-let present;
-/** @type {Version} */
-let old;
 const alive = setInterval(() => {}, 1000);
 before(async () => {
   cluster = await startCluster({ secure: true });
-  const options = { access: cluster.root, fetch: cluster.fetch };
-  log = runlog(cluster.urls, options);
-  present = { log, aiSdk, tanstack };
-  unpackRelease(oldRelease, cluster.dir, "js");
-  const load = (/** @type {string} */ file) => import(pathToFileURL(join(cluster.dir, "js", file)).href);
-  old = {
-    log: (await load("index.js")).runlog(cluster.urls, options),
-    aiSdk: await load("ai-sdk.js"),
-    tanstack: await load("tanstack.js"),
-  };
+  log = runlog(cluster.urls, { access: cluster.root, fetch: cluster.fetch });
 });
 after(async () => {
   clearInterval(alive);
@@ -77,11 +59,20 @@ class Thread {
    * Creates a run, and returns the outcome of its first host.
    * @param {Agent} agent
    * @param {Record<string, unknown>} input
-   * @param {{ version?: Version, asker?: import("@runlog/client").Runlog, parentRunId?: string }} [options]
+   * @param {{ asker?: import("@runlog/client").Runlog, parentRunId?: string }} [options]
    */
-  async turn(agent, input, { version, asker = log, parentRunId } = {}) {
+  async turn(agent, input, { asker = log, parentRunId } = {}) {
     ({ runId: this.runId } = await asker.ask(input, { threadId: this.id, parentRunId }));
-    return this.host(agent, version);
+    return this.host(agent);
+  }
+
+  /**
+   * Becomes a thread that the hosts of an old release have written.
+   * @param {import("../../js/tests/old-runs.js").OldThread} thread
+   */
+  async restore(thread) {
+    this.id = /** @type {typeof this.id} */ (thread.threadId);
+    this.runId = await restoreThread(cluster, thread);
   }
 
   /**
@@ -89,7 +80,7 @@ class Thread {
    * @param {Agent} agent
    * @returns {Promise<any>}
    */
-  async host(agent, version = present) {
+  async host(agent) {
     this.#release = new AbortController();
     const onModel = (/** @type {import("./frameworks.js").Seen} */ seen) =>
       agent.onModel?.((this.seen = seen)) ?? (this.seen = seen);
@@ -98,8 +89,9 @@ class Thread {
         event: { input },
       },
     } = /** @type {any} */ (await log.tail(this.runId, { live: false }).next());
-    const run = (/** @type {any} */ context) => this.#framework(version, { ...context, input }, { ...agent, onModel });
-    return (await version.log.record(run, { runId: this.runId, input, signal: this.#release.signal })).done;
+    const run = (/** @type {any} */ context) =>
+      this.#framework({ aiSdk, tanstack }, { ...context, input }, { ...agent, onModel });
+    return (await log.record(run, { runId: this.runId, input, signal: this.#release.signal })).done;
   }
 
   /**
@@ -164,9 +156,9 @@ for (const [name, framework] of Object.entries(frameworks)) {
     /**
      * Returns a thread whose approved payment was made, in a run that was then lost in the tool or has failed after it.
      * @param {"cut off" | "finished"} how
-     * @param {{ version?: Version, noRepeat?: string[] }} [options]
+     * @param {{ oldThread?: string, noRepeat?: string[] }} [options] `oldThread` names one in which that has happened
      */
-    async function approved(how, { version, noRepeat } = {}) {
+    async function approved(how, { oldThread, noRepeat } = {}) {
       const thread = new Thread(framework);
       /** @type {string[]} */
       const keys = [];
@@ -180,12 +172,17 @@ for (const [name, framework] of Object.entries(frameworks)) {
             keys.push(step.key) === 1 && how === "cut off" ? thread.leave(step.signal) : `paid ${keys.length}`,
         },
       };
-      assert.equal((await thread.turn(agent, question(), { version })).status, "waiting");
+      if (oldThread) {
+        const stored = old[`${name}: ${oldThread}`];
+        await thread.restore(stored);
+        keys.push(...stored.seen.keys);
+        return { thread, agent, keys, asking: stored.runs[0].runId };
+      }
+      assert.equal((await thread.turn(agent, question())).status, "waiting");
       const asking = thread.runId;
       const { status } = await thread.turn(
         { ...agent, onModel: () => Promise.reject(new Error("overloaded")) },
         await thread.answer(true),
-        { version },
       );
       assert.equal(status, how === "cut off" ? "released" : "failed");
       if (how === "cut off") await thread.lose();
@@ -194,7 +191,10 @@ for (const [name, framework] of Object.entries(frameworks)) {
 
     for (const began of ["present", "old"]) {
       it(`a second yes runs a tool that was cut off with its old key (${began} package)`, async () => {
-        const { thread, agent, keys } = await approved("cut off", { version: began === "old" ? old : present });
+        const { thread, agent, keys } = await approved(
+          "cut off",
+          began === "old" ? { oldThread: "a payment is cut off" } : {},
+        );
         const { status, error } = await thread.turn(agent, await thread.answer(true));
         assert.deepEqual(
           [status, error, keys, thread.seen.results, await thread.results()],
@@ -319,8 +319,7 @@ for (const [name, framework] of Object.entries(frameworks)) {
     });
 
     it("a run in which the old package has closed the call is continued", async () => {
-      const { thread, agent, keys } = await approved("cut off", { version: old });
-      await thread.turn({ ...agent, onModel: () => thread.leave() }, await thread.answer(true), { version: old });
+      const { thread, agent, keys } = await approved("cut off", { oldThread: "a cut-off payment is closed" });
       const { status, error } = await thread.host(agent);
       assert.deepEqual(
         [status, error, keys.length, thread.seen.results, await thread.results()],
@@ -536,11 +535,12 @@ for (const [name, framework] of Object.entries(frameworks)) {
         let [payments, answers] = [0, 0];
         /** @type {Agent} */
         const agent = { plan: [["pay"]], tools: { pay: () => `paid ${++payments}` }, onModel: () => void answers++ };
-        assert.equal(
-          (await thread.turn(overloadedAfterTools(agent), question(), { version: began === "old" ? old : present }))
-            .status,
-          "failed",
-        );
+        if (began === "old") {
+          await thread.restore(old[`${name}: an outage after a payment`]);
+          payments++;
+        } else {
+          assert.equal((await thread.turn(overloadedAfterTools(agent), question())).status, "failed");
+        }
         assert.equal((await thread.retry(overloadedAfterTools(agent))).status, "failed");
         const { status, error } = await thread.retry(agent);
         assert.deepEqual(

@@ -1,16 +1,13 @@
 // A run executes each approved call as the interrupted run has stored it, or it fails. The tests check what the tool
 // has got. APPROVAL_SEEDS=500 plays more random chats.
 import assert from "node:assert/strict";
-import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { runlog } from "@runlog/client";
 import * as aiSdk from "@runlog/client/ai-sdk";
 import * as tanstack from "@runlog/client/tanstack";
 import { tool, zodSchema } from "ai";
 import { z } from "zod";
-import { unpackRelease } from "../../js/tests/releases.js";
+import { releasedPackage } from "../../js/tests/releases.js";
 import { random, startCluster, until } from "../../js/tests/stage.js";
 import { Chat as Page, gate, lastCall, shows } from "./chats.js";
 import { frameworks, tanstackWithOnChunk } from "./frameworks.js";
@@ -24,21 +21,15 @@ let cluster;
 /** @type {Runlog} */
 let log;
 /**
- * The exports of the package, by its level.
- * @type {Record<number, any>}
+ * The exports of each version of the package.
+ * @type {Record<string, any>}
  */
-const released = { 16: { runlog, ...aiSdk } };
-const releases = mkdtempSync(join(tmpdir(), "runlog-releases-"));
-after(() => rmSync(releases, { recursive: true }));
+const versions = { "this release": { runlog, ...aiSdk } };
 before(async () => {
-  for (const level of [14, 15]) {
-    const dir = join(releases, String(level));
-    mkdirSync(dir);
-    unpackRelease(level, dir, "js");
-    released[level] = { ...(await import(join(dir, "js/index.js"))), ...(await import(join(dir, "js/ai-sdk.js"))) };
-  }
   cluster = await startCluster({ single: true });
   log = runlog(cluster.urls);
+  const load = releasedPackage(cluster.dir);
+  versions["the last release"] = { ...(await load("index")), ...(await load("ai-sdk")) };
 });
 after(() => cluster.stop());
 
@@ -85,11 +76,11 @@ const twinOf = (/** @type {ListedInterrupt} */ { interrupt }) => ({
 const breakOff = () => assert.fail("the run breaks off");
 
 /**
- * An older node sends no calls with a thread.
+ * Removes the calls from the interrupts of a thread, so that a host must look them up in the transcript.
  * @param {any} url
  * @param {RequestInit} [init]
  */
-async function asOlderNode(url, init) {
+async function withoutCalls(url, init) {
   const response = await fetch(url, init);
   if (!String(url).includes("/v1/threads/")) return response;
   return Response.json(
@@ -212,7 +203,7 @@ class Chat {
 async function playChat(host, seed) {
   const next = random(seed);
   const pick = /** @type {<T>(...some: T[]) => T} */ ((...some) => some[Math.floor(next() * some.length)]);
-  const chat = new Chat(host, pick(log, runlog(cluster.urls, { fetch: asOlderNode })));
+  const chat = new Chat(host, pick(log, runlog(cluster.urls, { fetch: withoutCalls })));
   const callId = pick(undefined, "call");
   const story = /** @type {unknown[]} */ ([]);
   const finished = new Set();
@@ -716,12 +707,12 @@ describe("an edit with the AI SDK", { concurrency: 4 }, () => {
     const backend = runlog(urls, options);
     const ticket = await backend.ticket([{ may: ["read", "create"], prefix: "" }]);
     const browser = runlog(urls, { access: ticket, fetch: secure.fetch });
+    const released = versions["the last release"].runlog(urls, options);
     /** @type {Record<string, (input: any, threadId: string) => Promise<{ runId: string }>>} */
     const senders = {
       "a ticket": (input, threadId) => browser.ask(input, { threadId }),
       submit: (input, threadId) => backend.submit(input, { threadId }),
-      "submit of 5ad7ccf2": (input, threadId) => released[14].runlog(urls, options).submit(input, { threadId }),
-      "submit of a141172b": (input, threadId) => released[15].runlog(urls, options).submit(input, { threadId }),
+      "submit of the last release": (input, threadId) => released.submit(input, { threadId }),
       async "a forged mark"(input, threadId) {
         const runId = crypto.randomUUID();
         const metadata = { "runlog.trustedEdits": true };
@@ -734,7 +725,7 @@ describe("an edit with the AI SDK", { concurrency: 4 }, () => {
         return { runId };
       },
       ask: (input, threadId) => backend.ask(input, { threadId }),
-      "ask of 5ad7ccf2": (input, threadId) => released[14].runlog(urls, options).ask(input, { threadId }),
+      "ask of the last release": (input, threadId) => released.ask(input, { threadId }),
     };
     for (const [name, send] of Object.entries(senders)) {
       for (const allowUntrustedEdits of [false, true]) {
@@ -849,10 +840,10 @@ describe("the loops of the guides", { concurrency: 4 }, () => {
     );
 
   for (const [name, loop] of Object.entries(loops)) {
-    for (const level of [14, 15, 16].filter((level) => level > 14 || name.startsWith("5ad7ccf2"))) {
-      it(`${name} pays jobs that are approved at once, with the package of level ${level}`, async () => {
+    for (const [version, entry] of Object.entries(versions)) {
+      it(`${name} pays jobs that are approved at once, with ${version}`, async () => {
         const threadId = crypto.randomUUID();
-        const host = released[level].runlog(cluster.urls);
+        const host = entry.runlog(cluster.urls);
         const jobs = [];
         for (const order of ["A", "B", "C"])
           jobs.push(await ask(await host.ask({ messages: [user(order)] }, { threadId, newBranch: true })));
@@ -875,19 +866,19 @@ describe("the loops of the guides", { concurrency: 4 }, () => {
     },
   };
   for (const [name, edit] of Object.entries(editors)) {
-    for (const level of [14, 15, 16]) {
-      it(`no loop pays a job that asks while ${name} of level ${level} replaces it`, async () => {
+    for (const [version, entry] of Object.entries(versions)) {
+      it(`no loop pays a job that asks while ${name} of ${version} replaces it`, async () => {
         const threadId = crypto.randomUUID();
         const job = await log.ask({ messages: [user("A")] }, { threadId, newBranch: true });
         /** @type {Promise<string> | undefined} */
         let asked;
-        const page = released[level].runlog(cluster.urls, {
+        const page = entry.runlog(cluster.urls, {
           async fetch(/** @type {any} */ url, /** @type {RequestInit} */ init) {
             if (init?.method === "POST") await (asked ??= ask(job));
             return fetch(url, init);
           },
         });
-        await edit(released[level], page, threadId, job.runId);
+        await edit(entry, page, threadId, job.runId);
         const replacement = await ask((await log.thread(threadId)).runs[0]);
         for (const loop of Object.values(loops))
           assert.equal(await outcomeOf(await approve(threadId, job.runId), loop), "interrupt_outdated");

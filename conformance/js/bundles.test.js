@@ -140,9 +140,9 @@ it("a second copy of the package works with the runs of the first one", async ()
   );
 });
 
-it("an unbound tool of a second copy is a step, so a retry does not run it again", async (t) => {
+it("a tool of a second copy is a step, so a retry does not run it again", async (t) => {
   const { exports: copy } = await bundle(
-    'export { currentRun } from "@runlog/client"; export { durableTool } from "@runlog/client/models";',
+    'export { currentRun } from "@runlog/client"; export { bindToRun, durableTool } from "@runlog/client/models";',
   );
   let charges = 0;
   const charge = copy.durableTool("charge", () => ++charges);
@@ -152,7 +152,7 @@ it("an unbound tool of a second copy is a step, so a retry does not run it again
   t.mock.method(console, "error", () => {});
   void log.serve(
     async (run) => {
-      await charge({ euros: 20 });
+      await copy.bindToRun(charge, run)({ euros: 20 });
       await run.step("ship", () => assert.ok(run.retryOf));
       return { charges, findsRun: copy.currentRun() === run };
     },
@@ -167,14 +167,15 @@ it("an unbound tool of a second copy is a step, so a retry does not run it again
 
 it("a second copy gives a library the failures of its steps as the first copy does", async (t) => {
   t.mock.method(console, "warn", () => {});
-  const { exports: copy } = await bundle('export { createDurableFetch, durableTool } from "@runlog/client/models";');
+  const { exports: copy } = await bundle('export * from "@runlog/client/models";');
   const fetch = async () => Response.json({ error: { message: "The prompt is too long." } }, { status: 400 });
-  const failuresWith = async (/** @type {typeof models} */ { createDurableFetch, durableTool }) => {
+  /** @type {(run: import("@runlog/client").RecordContext, entry: typeof models) => Promise<object>} */
+  const failuresWith = async (run, { bindToRun, durableTool, fetchFor }) => {
     const hang = durableTool("hang", () => new Promise(() => {}), { repeat: false, timeoutMs: 1 });
-    const { status } = await createDurableFetch({ fetch })(...modelRequest);
-    return { status, result: await hang({}) };
+    const { status } = await fetchFor(run, { fetch })(...modelRequest);
+    return { status, result: await bindToRun(hang, run)({}) };
   };
-  const { runId } = await log.record(async () => [await failuresWith(models), await failuresWith(copy)], {
+  const { runId } = await log.record(async (run) => [await failuresWith(run, models), await failuresWith(run, copy)], {
     result: true,
   });
   const [first, second] = await log.result(runId);
@@ -183,10 +184,10 @@ it("a second copy gives a library the failures of its steps as the first copy do
 });
 
 it("a request that passes the durable fetches of two copies is one step", async () => {
-  const { exports: copy } = await bundle('export { createDurableFetch } from "@runlog/client/models";');
-  const inner = models.createDurableFetch({ fetch: async () => Response.json(modelReply) });
-  const { runId, done } = await log.record(async () => {
-    await copy.createDurableFetch({ fetch: inner })(...modelRequest);
+  const { exports: copy } = await bundle('export { fetchFor } from "@runlog/client/models";');
+  const { runId, done } = await log.record(async (run) => {
+    const inner = models.fetchFor(run, { fetch: async () => Response.json(modelReply) });
+    await copy.fetchFor(run, { fetch: inner })(...modelRequest);
   });
   assert.equal((await done).error, undefined);
   const { steps } = await (await fetch(`${cluster.urls[0]}/v1/runs/${runId}/steps`)).json();

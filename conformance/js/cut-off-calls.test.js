@@ -1,7 +1,6 @@
-// What the model reads about a call that was cut off, and what hosts of the last release make of a new host's work.
+// What the model reads about a call that was cut off, also in old runs and with hosts of the last release.
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { setImmediate } from "node:timers/promises";
 import { stepCountIs } from "ai";
@@ -9,7 +8,8 @@ import { runlog } from "@runlog/client";
 import * as aiSdk from "@runlog/client/ai-sdk";
 import * as tanstack from "@runlog/client/tanstack";
 import { eventsOf } from "../../js/tests/hosts.js";
-import { unpackRelease } from "../../js/tests/releases.js";
+import { oldThreads, restoreThread } from "../../js/tests/old-runs.js";
+import { releasedPackage } from "../../js/tests/releases.js";
 import { startCluster } from "../../js/tests/stage.js";
 import { frameworks, withWarning } from "./frameworks.js";
 import { unique } from "./scripted-model.js";
@@ -19,6 +19,8 @@ import { unique } from "./scripted-model.js";
 
 const cancelled = '{"status":"interrupted","reason":"cancelled"}';
 const lost = '{"status":"interrupted","reason":"host_lost"}';
+/** Their calls are from before level 18, and lack the mark for the warning. */
+const old = oldThreads("cut-off-calls");
 
 /** @type {import("../../js/tests/stage.js").Cluster} */
 let cluster;
@@ -29,10 +31,9 @@ let last;
 before(async () => {
   cluster = await startCluster({ single: true });
   present = { log: runlog(cluster.urls), aiSdk, tanstack };
-  unpackRelease(17, cluster.dir, "js");
-  const load = (/** @type {string} */ file) => import(join(cluster.dir, "js", file));
-  const log = (await load("index.js")).runlog(cluster.urls);
-  last = { log, aiSdk: await load("ai-sdk.js"), tanstack: await load("tanstack.js") };
+  const load = releasedPackage(cluster.dir);
+  const log = (await load("index")).runlog(cluster.urls);
+  last = { log, aiSdk: await load("ai-sdk"), tanstack: await load("tanstack") };
 });
 after(() => cluster.stop());
 
@@ -57,6 +58,15 @@ class Thread {
   constructor(framework, takeoverMs) {
     this.#framework = framework;
     this.#takeoverMs = takeoverMs;
+  }
+
+  /**
+   * Becomes a thread that the hosts of an old release have written.
+   * @param {string} name
+   */
+  async restore(name) {
+    this.id = /** @type {typeof this.id} */ (old[name].threadId);
+    this.runId = await restoreThread(cluster, old[name]);
   }
 
   /**
@@ -127,29 +137,29 @@ for (const [name, framework] of Object.entries(frameworks)) {
       assert.deepEqual([thread.seen, await thread.read()], [[withWarning(lost)], [withWarning(lost)]]);
     });
 
-    it("keeps the prompts of a chat in which the last release has stopped a tool", async () => {
+    it("keeps the prompts of a chat in which an old release has stopped a tool", async () => {
       const thread = new Thread(framework);
-      await thread.turn({ plan: [["book"]], tools: { book: thread.stop } }, last);
+      await thread.restore(`${name}: a stopped tool`);
       assert.deepEqual(await thread.read(), [cancelled]);
     });
 
-    for (const closer of ["this", "the last"]) {
-      it(`takes over a call of the last release that ${closer} release has closed`, async () => {
+    for (const closer of ["this", "that"]) {
+      it(`takes over a call of an old release that ${closer} release has closed`, async () => {
         const thread = new Thread(framework);
         const agent = { plan: [["book"]], tools: { book: thread.leave }, options: { noRepeat: ["book"] } };
-        await thread.turn(agent, last);
-        await thread.host({ ...agent, onModel: () => thread.leave() }, closer === "this" ? present : last);
+        await thread.restore(`${name}: ${closer === "this" ? "a cut-off call" : "a closed call"}`);
+        if (closer === "this") await thread.host({ ...agent, onModel: () => thread.leave() });
+        const seen = closer === "this" ? thread.seen : old[`${name}: a closed call`].seen.results;
         const wanted = [closer === "this" ? withWarning(lost) : lost];
-        const { seen } = thread;
         assert.equal(await thread.host(agent), "completed");
         assert.deepEqual([seen, thread.seen, await thread.read()], [wanted, wanted, wanted]);
       });
     }
 
-    it("warns about a stopped tool whose approval the last release has requested", async () => {
+    it("warns about a stopped tool whose approval an old release has requested", async () => {
       const thread = new Thread(framework);
       const agent = { plan: [["pay"]], approve: ["pay"], tools: { pay: thread.stop } };
-      await thread.turn(agent, last);
+      await thread.restore(`${name}: an approval request`);
       const approval = await thread.approval();
       assert.equal(await thread.turn(agent, present, approval), "cancelled");
       const resume = [{ interruptId: approval.resume[0].interruptId, status: "cancelled" }];
@@ -160,7 +170,7 @@ for (const [name, framework] of Object.entries(frameworks)) {
     it("lets the last release continue a chat with a stopped tool", async () => {
       const thread = new Thread(framework);
       await thread.turn({ plan: [["book"]], tools: { book: thread.stop } });
-      assert.deepEqual(await thread.read(last), [cancelled]);
+      assert.deepEqual(await thread.read(last), [withWarning(cancelled)]);
     });
 
     it("lets the last release take a run over, and execute an approval", async () => {
@@ -273,18 +283,18 @@ describe("a hook that changes a result in place", { concurrency: 4 }, () => {
     });
   }
 
-  it("a new host continues a tool that the last release has run beside onToolPhaseComplete", async () => {
+  it("a new host continues a tool that an old release has run beside onToolPhaseComplete", async () => {
     const [thread, agent] = [new Thread(frameworks["TanStack AI"]), agentWith("onToolPhaseComplete")];
-    await thread.turn(leavingAfterTool(thread, agent), last);
-    assert.deepEqual([await thread.host(agent), agent.executions, thread.seen], ["completed", 1, [masked]]);
+    await thread.restore("a tool beside onToolPhaseComplete");
+    assert.deepEqual([await thread.host(agent), agent.executions, thread.seen], ["completed", 0, [masked]]);
   });
 
-  it("the last release fails at a new host's tool beside onToolPhaseComplete, before it acts", async () => {
+  it("the last release continues a new host's tool beside onToolPhaseComplete", async () => {
     const [thread, agent] = [new Thread(frameworks["TanStack AI"]), agentWith("onToolPhaseComplete")];
     await thread.turn(leavingAfterTool(thread, agent));
     assert.deepEqual(
       [await thread.host(agent, last), agent.executions, await thread.results()],
-      ["failed", 1, [masked]],
+      ["completed", 1, [masked]],
     );
   });
 

@@ -1,14 +1,12 @@
 // A frontend downloads each attachment at most once, and the error for a file above the limit names it.
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
-import { join } from "node:path";
 import { after, before, it } from "node:test";
-import { pathToFileURL } from "node:url";
 import { AbstractChat } from "ai";
 import { runlog } from "@runlog/client";
 import { chatTransport } from "@runlog/client/ai-sdk";
 import { tailChunks } from "@runlog/client/tanstack";
-import { unpackRelease } from "../../js/tests/releases.js";
+import { releasedPackage } from "../../js/tests/releases.js";
 import { refusal, startCluster, until } from "../../js/tests/stage.js";
 
 /** @type {Awaited<ReturnType<typeof startCluster>>} */
@@ -112,16 +110,18 @@ const gistOf = (/** @type {Chat} */ { messages, status }) =>
     messages.map(({ parts }) => parts.map((/** @type {any} */ { text, url, output }) => text ?? url ?? output)),
   ]);
 
-it("useChat reads an attachment once, in spite of edits, new replies, broken connections, and older nodes", async (t) => {
+it("useChat reads an attachment once, in spite of edits, new replies and broken connections", async (t) => {
   const files = [newFile(), newFile()];
   const [first, second] = [tab(t, "tabs"), tab(t, "tabs")];
-  const old = tab(
-    t,
-    "tabs",
-    ({ searchParams }) => void ["known", "attachmentMark"].forEach((name) => searchParams.delete(name)),
-  );
+  const uncached = tab(t, "tabs", ({ searchParams }) => {
+    searchParams.delete("attachmentMark");
+    if (searchParams.has("known")) searchParams.set("known", "");
+  });
   const agree = () =>
-    until("all tabs show the same", () => new Set([first, second, old].map(({ chat }) => gistOf(chat))).size === 1);
+    until(
+      "all tabs show the same",
+      () => new Set([first, second, uncached].map(({ chat }) => gistOf(chat))).size === 1,
+    );
   for (const file of files) await first.chat.sendMessage({ text: "Read", files: [filePart(file)] }).then(agree);
   await second.chat.regenerate().then(agree);
   for (const { disconnect } of [first, second]) disconnect();
@@ -139,10 +139,9 @@ it("useChat reads an attachment once, in spite of edits, new replies, broken con
   );
 });
 
-it("a frontend with the package of level 9 shares a chat with a new one", async (t) => {
-  unpackRelease(9, cluster.dir, "js");
-  const load = (/** @type {string} */ file) => import(pathToFileURL(join(cluster.dir, "js", file)).href);
-  const old = tab(t, "versions", undefined, { ...(await load("index.js")), ...(await load("ai-sdk.js")) }).chat;
+it("a frontend with the package of the last release shares a chat with a new one", async (t) => {
+  const load = releasedPackage(cluster.dir);
+  const old = tab(t, "versions", undefined, { ...(await load("index")), ...(await load("ai-sdk")) }).chat;
   const present = tab(t, "versions").chat;
   const agree = () => until("both tabs show the same", () => gistOf(old) === gistOf(present));
   const files = [filePart(newFile()), filePart(newFile())];

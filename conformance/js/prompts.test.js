@@ -211,7 +211,7 @@ describe("the AI SDK", { concurrency: 4 }, () => {
     });
   }
 
-  it("gives earlier versions a whole value if it fits, and otherwise none that they could misread", async () => {
+  it("stores a whole value if it fits, and otherwise one with references", async () => {
     for (const [length, members] of /** @type {const} */ ([
       [1_040_000, ["parts", "calls", "textOnly"]],
       [1_050_000, ["runlog.shared"]],

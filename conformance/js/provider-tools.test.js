@@ -3,7 +3,6 @@
 import assert from "node:assert/strict";
 import { Buffer } from "node:buffer";
 import { once } from "node:events";
-import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { createAnthropic } from "@ai-sdk/anthropic";
 import { chat } from "@tanstack/ai";
@@ -13,7 +12,8 @@ import * as aiSdk from "@runlog/client/ai-sdk";
 import * as models from "@runlog/client/models";
 import * as tanstack from "@runlog/client/tanstack";
 import { eventsOf } from "../../js/tests/hosts.js";
-import { unpackRelease } from "../../js/tests/releases.js";
+import { oldThreads, restoreThread } from "../../js/tests/old-runs.js";
+import { releasedPackage } from "../../js/tests/releases.js";
 import { random, startCluster, until } from "../../js/tests/stage.js";
 import { Claude } from "./claude.js";
 import { call, inTurn, text, unique } from "./scripted-model.js";
@@ -30,9 +30,8 @@ let lastRelease;
 before(async () => {
   cluster = await startCluster({ single: true });
   log = runlog(cluster.urls);
-  unpackRelease(17, cluster.dir, "js");
   const [index, oldAiSdk, oldModels] = await Promise.all(
-    ["index.js", "ai-sdk.js", "models.js"].map((file) => import(join(cluster.dir, "js", file))),
+    ["index", "ai-sdk", "models"].map(releasedPackage(cluster.dir)),
   );
   lastRelease = { log: index.runlog(cluster.urls), aiSdk: oldAiSdk, models: oldModels };
 });
@@ -302,13 +301,10 @@ for (const [host, agent, names] of /** @type {const} */ ([
   });
 }
 
-it("the AI SDK continues a chat that is stuck with the last release", async () => {
-  const chat = new ChatWithClaude(withAiSdk);
-  const present = chat.version;
-  chat.version = lastRelease;
-  await scenes["an outage before the result"](chat, "search");
-  assert.deepEqual([await chat.turn(), chat.claude.rejections.splice(0).length], ["failed", 1]);
-  chat.version = present;
+it("the AI SDK continues a chat in which the provider has rejected the prompt of an old release", async () => {
+  const stuck = oldThreads("provider-tools")["a stuck chat"];
+  await restoreThread(cluster, stuck);
+  const chat = Object.assign(new ChatWithClaude(withAiSdk), { id: stuck.threadId });
   await chat.expect("completed");
 });
 

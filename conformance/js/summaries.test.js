@@ -139,7 +139,7 @@ it("a crash test includes the summary", async () => {
   assert.equal((await crashTest(() => agent, { input, summarize, status: "completed" })).points, 4);
 });
 
-it("mistakes and old nodes have their errors", async (t) => {
+it("mistakes have their errors", async (t) => {
   /** @type {unknown} */
   let thrown;
   const { log, agent } = serve(t, async function* () {}, { summarize, onEnd: ({ error }) => (thrown = error) });
@@ -152,12 +152,4 @@ it("mistakes and old nodes have their errors", async (t) => {
       new RegExp(`TypeError: .*summarize.${name}`),
     );
   }
-  const old = runlog(cluster.urls, {
-    fetch: async (...given) =>
-      Response.json({ .../** @type {object} */ (await (await fetch(...given)).json()), level: 12 }),
-  });
-  await assert.rejects(
-    old.serve(() => {}, { summarize }),
-    { code: "upgrade_pending" },
-  );
 });

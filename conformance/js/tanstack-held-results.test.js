@@ -3,20 +3,18 @@
 import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
 import { once } from "node:events";
-import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { chat } from "@tanstack/ai";
 import { runlog } from "@runlog/client";
 import { invoke } from "@runlog/client/tanstack";
-import { unpackRelease } from "../../js/tests/releases.js";
+import { oldThreads, restoreThread } from "../../js/tests/old-runs.js";
 import { random, startCluster, until } from "../../js/tests/stage.js";
 import { scripted, toolOf } from "./tanstack-agent.js";
 
 /**
- * @typedef {{ log: import("@runlog/client").Runlog, invoke: typeof invoke }} Version
  * @typedef {Object} Turn the model calls each tool of `finishing`, and then `report`, which hangs until the `trouble`
  * @property {string[]} finishing
- * @property {"stop" | "failure" | "abort" | "takeover" | "upgrade" | "takeover and stop"} trouble
+ * @property {"stop" | "failure" | "abort" | "takeover" | "takeover and stop"} trouble
  * @property {"approval" | "denial" | "message" | "retry"} next what the user does after a run that has not completed
  * @property {boolean} [needsApproval]
  * @property {"parallel" | "sequential"} [toolExecution]
@@ -29,14 +27,9 @@ const cancelled = '{"status":"interrupted","reason":"cancelled"}';
 let cluster;
 /** @type {import("@runlog/client").Runlog} */
 let log;
-/** @type {Version} */
-let old;
 before(async () => {
   cluster = await startCluster({ single: true });
   log = runlog(cluster.urls);
-  unpackRelease(16, cluster.dir, "js");
-  const load = (/** @type {string} */ file) => import(join(cluster.dir, "js", file));
-  old = { log: (await load("index.js")).runlog(cluster.urls), invoke: (await load("tanstack.js")).invoke };
 });
 after(() => cluster.stop());
 
@@ -98,9 +91,9 @@ class Chat {
   /**
    * Runs a host of the newest run. With `onReport`, the tool `report` calls that, and hangs until it is aborted.
    * @param {Partial<Turn>} turn
-   * @param {{ version?: Version, onReport?: (host: AbortController) => unknown, last?: object }} [how]
+   * @param {{ client?: typeof log, onReport?: (host: AbortController) => unknown, last?: object }} [how]
    */
-  async host({ needsApproval, toolExecution }, { version = { log, invoke }, onReport, last = {} } = {}) {
+  async host({ needsApproval, toolExecution }, { client = log, onReport, last = {} } = {}) {
     const release = new AbortController();
     const finishing = ["pay", "book", "broken"].map((name) =>
       toolOf(
@@ -128,7 +121,7 @@ class Chat {
       toolExecution,
       debug: false,
     };
-    const { done } = await version.log.record((run) => version.invoke(run, chat, options), {
+    const { done } = await client.record((run) => invoke(run, chat, options), {
       runId: this.runIds.at(-1),
       signal: release.signal,
     });
@@ -138,6 +131,18 @@ class Chat {
   /** @param {Record<string, unknown>} input */
   async ask(input) {
     this.runIds.push((await log.ask(input, { threadId: this.threadId })).runId);
+  }
+
+  /**
+   * Becomes a chat whose host has released its run. That host was from before level 17, and held all results back.
+   * @param {string} name
+   */
+  async restore(name) {
+    const old = oldThreads("tanstack-held-results")[name];
+    this.threadId = /** @type {typeof this.threadId} */ (old.threadId);
+    this.runIds = [await restoreThread(cluster, old)];
+    this.outputs = new Map(Object.entries(old.seen.outputs));
+    this.effects = [...this.outputs.keys()];
   }
 
   /** @param {object} decision */
@@ -168,8 +173,7 @@ class Chat {
    */
   async meetTrouble(turn) {
     const { trouble, finishing } = turn;
-    const isEarly = !this.check.isLate && trouble !== "upgrade";
-    const othersEnded = () => this.stored(isEarly ? "result" : "execute", finishing.length);
+    const othersEnded = () => this.stored(this.check.isLate ? "execute" : "result", finishing.length);
     const stop = () => log.cancel(this.runIds.at(-1) ?? "");
     if (trouble === "stop") return this.host(turn, { onReport: () => othersEnded().then(stop) });
     if (trouble === "failure" || trouble === "abort") {
@@ -180,8 +184,7 @@ class Chat {
       };
       return this.host(turn, { onReport: () => othersEnded().then(() => "return"), last: { onAfterToolCall } });
     }
-    const version = trouble === "upgrade" ? old : undefined;
-    const first = await this.host(turn, { version, onReport: (host) => othersEnded().then(() => host.abort()) });
+    const first = await this.host(turn, { onReport: (host) => othersEnded().then(() => host.abort()) });
     assert.equal(first.status, "released");
     return this.host(turn, { onReport: trouble === "takeover and stop" ? stop : undefined });
   }
@@ -199,7 +202,7 @@ class Chat {
     const statuses = { stop: "cancelled", "takeover and stop": "cancelled", failure: "failed" };
     assert.equal(status, /** @type {any} */ (statuses)[trouble] ?? "completed");
     const ids = this.effects.slice(-finishing.length);
-    const isWithheld = this.check.isLate && trouble !== "takeover" && trouble !== "upgrade";
+    const isWithheld = this.check.isLate && trouble !== "takeover";
     let wanted = ids.map((id) => (isWithheld ? withheld : this.outputs.get(id)));
     assert.deepEqual(resultsOf(ids, await this.messages()), wanted);
     if (status === "cancelled") {
@@ -252,9 +255,23 @@ for (const [name, check] of Object.entries(checks)) {
       { trouble: "failure", next: "retry", finishing: ["pay"] },
       { trouble: "abort", next: "message" },
       { trouble: "takeover and stop", next: "message", toolExecution: "sequential" },
-      { trouble: "upgrade", next: "message", toolExecution: "sequential" },
     ]))
       it(JSON.stringify(turn), () => new Chat(check).play({ finishing: ["pay", "broken"], ...turn }));
+
+    for (const toolExecution of /** @type {const} */ (["sequential", "parallel"]))
+      it(`an old run with ${toolExecution} tools`, async () => {
+        const chat = new Chat(check);
+        await chat.restore(`${name}, ${toolExecution}`);
+        const [ids, wanted] = [[...chat.effects], [...chat.outputs.values()]];
+        assert.equal((await chat.host({ toolExecution })).status, "completed");
+        await chat.ask(question("Is it paid?"));
+        assert.equal((await chat.host({ toolExecution })).status, "completed");
+        assert.deepEqual(
+          [chat.effects, resultsOf(ids, await chat.messages()), resultsOf(ids, chat.prompts.at(-1))],
+          [ids, wanted, wanted],
+        );
+        await chat.checkEvents();
+      });
 
     for (let seed = 1; seed <= Number(process.env.HELD_SEEDS ?? 2); seed++) {
       it(`random chat ${seed}`, async () => {
@@ -264,7 +281,7 @@ for (const [name, check] of Object.entries(checks)) {
         for (let number = 1; number <= 4; number++) {
           const turn = {
             finishing: Array.from({ length: pick(1, 2, 3) }, () => pick("pay", "book", "broken")),
-            trouble: pick("stop", "stop", "failure", "abort", "takeover", "upgrade", "takeover and stop"),
+            trouble: pick("stop", "stop", "failure", "abort", "takeover", "takeover and stop"),
             next: pick("approval", "denial", "message", "retry"),
             needsApproval: pick(true, false),
             toolExecution: pick("parallel", "sequential"),
@@ -300,7 +317,7 @@ describe("a held result", { concurrency: 3, timeout: 600_000 }, () => {
       if (String(init?.body).includes("****")) await log.cancel(chat.runIds[0]);
       return fetch(url, init);
     };
-    await chat.host({}, { version: { log: runlog(cluster.urls, { fetch: stopsAtResult }), invoke } });
+    await chat.host({}, { client: runlog(cluster.urls, { fetch: stopsAtResult }) });
     const [first, second] = resultsOf(chat.effects, await chat.messages());
     assert.ok([chat.outputs.get(chat.effects[0]), withheld].includes(first), first);
     assert.equal(second, withheld);
@@ -318,16 +335,10 @@ describe("a held result", { concurrency: 3, timeout: 600_000 }, () => {
     assert.deepEqual([calls, resultsOf(chat.effects, messages)], [['{"sum":1}', '{"sum":5}'], [withheld]]);
   });
 
-  it("gets no second result if the old package has published it after all tools", async () => {
+  it("gets no second result if an old release has published it after all tools", async () => {
     const chat = new Chat(checks.onAfterToolCall);
-    const turn = /** @type {const} */ ({ toolExecution: "sequential" });
-    await chat.ask(question("#pay #book #report"));
-    /** @type {AbortController | undefined} */
-    let firstHost;
-    const onReport = (/** @type {AbortController} */ host) => ((firstHost = host), "return");
-    const onConfig = () => firstHost?.abort(); // before the second model call
-    assert.equal((await chat.host(turn, { version: old, onReport, last: { onConfig } })).status, "released");
-    const { status } = await chat.host(turn);
+    await chat.restore("published after all tools");
+    const { status } = await chat.host({ toolExecution: "sequential" });
     assert.deepEqual(
       [status, resultsOf(chat.effects, await chat.messages())],
       ["completed", [...chat.outputs.values()]],

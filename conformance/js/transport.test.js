@@ -678,7 +678,7 @@ describe("a message during an answer", () => {
   it("gets its reply in a chat that is not watched", async () => {
     const { chat, model, proceed } = await answering("unwatched", [text("b")], { watched: false });
     const sent = chat.sendMessage({ text: "Two" });
-    await until("the queue", async () => (await log.thread("unwatched")).queued?.length);
+    await until("the queue", async () => (await log.thread("unwatched")).queued.length);
     proceed();
     await sent;
     assert.deepEqual([shown(chat), chat.status, heard(model)], ["One|a|Two|b", "ready", "One,a,Two"]);
@@ -786,26 +786,6 @@ describe("a message during an answer", () => {
     for (const i of [0, 1, 2]) assert.match(page, new RegExp(`\\|A${i}.*\\|B${i}`));
     for (const chat of tabs) await shows(chat, page);
   });
-
-  it("stays on the frontend if the cluster is too old for queues", async () => {
-    const refused = gate();
-    const client = runlog(cluster.urls, {
-      async fetch(url, init) {
-        const answer = String(url).endsWith("/v1/access") ? Response.json({ open: true }) : await fetch(url, init);
-        if (answer.status === 409) refused.open();
-        return answer;
-      },
-    });
-    const { chat, proceed } = await answering("old", [text("b")], { client });
-    const sent = chat.sendMessage({ text: "Two" });
-    await refused();
-    proceed();
-    await sent;
-    await shows(chat, "One|a|Two", "error");
-    assert.equal(/** @type {any} */ (chat.error).code, "thread_busy");
-    await chat.regenerate();
-    await shows(chat, "One|a|Two|b");
-  });
 });
 
 describe("a message that the agent takes", () => {
@@ -814,7 +794,7 @@ describe("a message that the agent takes", () => {
    * @param {number} length
    */
   const queued = (id, length) =>
-    until(`${length} queued messages`, async () => (await log.thread(id)).queued?.length === length);
+    until(`${length} queued messages`, async () => (await log.thread(id)).queued.length === length);
 
   /**
    * @param {string} id
@@ -1018,7 +998,7 @@ describe("a message that the agent takes", () => {
     void host.serve(
       async (run) => {
         await run.step("before", (step) => step.text("a"));
-        await Promise.race([run.sleep("week", 7 * 86_400_000), run.inbox("reply", { waitMs: Infinity })]);
+        await Promise.race([run.sleep("week", 7 * 86_400_000), run.inbox("reply", { signal: run.signal })]);
         await run.step("after", (step) => step.text("b"));
       },
       { prefix: "asleep" },

@@ -4,7 +4,8 @@ import { hash } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { it } from "node:test";
 import { cluster, mock, play } from "./stage.js";
-import { durableFetch, durableTool, fetchFor, historyFor } from "@runlog/client/models";
+import { fetchFor, historyFor } from "@runlog/client/models";
+import { boundTool } from "./bound-tool.js";
 import { crashTest } from "@runlog/client/testing";
 import { libraries } from "./libraries.js";
 import { apis, model } from "./loops.js";
@@ -38,7 +39,7 @@ async function asking(amounts, { api = "openai", about = Object.keys(amounts), t
     await apis[api].ask({ url, fetch: fetchFor(run) }, true, [apis[api].question("Pay.")]);
     for (const id of about) run.interrupt(id.slice(0, 3), { toolCallId: id in amounts ? id : undefined });
   });
-  return { next, effects, charge: durableTool("charge", ({ euros }) => (effects.push(euros), `paid ${euros}`)) };
+  return { next, effects, charge: boundTool("charge", ({ euros }) => (effects.push(euros), `paid ${euros}`)) };
 }
 
 for (const api of Object.keys(apis)) {
@@ -47,7 +48,7 @@ for (const api of Object.keys(apis)) {
     const seen = [];
     const agent = async (run, stop) => {
       seen.push(await resultsIn(run, api));
-      await run.step("pay", (step) => (step.text("I pay."), charge({ euros: 5 })));
+      await run.step("pay", (step) => (step.text("I pay."), charge.in(step)({ euros: 5 })));
       await assert.rejects(charge({ euros: 5 }), { code: "not_approved" });
       seen.push(await resultsIn(run, api));
       assert.doesNotMatch(JSON.stringify(await historyFor(run, api)), /I pay/);
@@ -235,7 +236,7 @@ it("a late approval ends the history with a note, and no later run repeats the c
 it("a tool keeps the step and the key that commit 55acc7f4 has given it", async () => {
   const { next } = await asking({ a: 5 });
   const keys = [];
-  const charge = durableTool("charge", (_, { key }) => keys.push(key));
+  const charge = boundTool("charge", (_, { key }) => keys.push(key));
   const name = `call:charge:${hash("sha256", '{"euros":5}').slice(0, 8)}`;
   const { runId } = await next(
     (run, stop) => run.step(name, ({ key }) => (keys.push(key), stop())),
@@ -258,7 +259,7 @@ it("the newest decision counts after a denial or a failure", async () => {
   const { next } = await asking({ a: 5 }, { api: "anthropic" });
   const seen = [];
   const keys = [];
-  const charge = durableTool("charge", (_, { key }) => (keys.push(key) === 1 ? assert.fail("bank") : "paid 5"));
+  const charge = boundTool("charge", (_, { key }) => (keys.push(key) === 1 ? assert.fail("bank") : "paid 5"));
   for (const approved of [false, false, true, true, false]) {
     await next(
       async (run) => {
@@ -316,25 +317,25 @@ it("a limit keeps an earlier result short, and must have room for a message", as
 
 it("the next history says that an approved tool was cut off", async () => {
   const { next } = await asking({ a: 5 });
-  const { runId } = await next((_, stop) => durableTool("charge", stop)({ euros: 5 }), answers({ a: true }));
+  const { runId } = await next((_, stop) => boundTool("charge", stop)({ euros: 5 }), answers({ a: true }));
   await cluster.log.cancel(runId);
   assert.deepEqual((await next((run) => resultsIn(run))).result, ["was interrupted"]);
 });
 
 it("an approval survives each crash, and a framework goes on after it", async () => {
-  const where = {
-    ...mock.script({ turns: [{ calls: [{ name: "charge", args: { euros: 5 } }] }, { text: "It is {results}" }] }),
-    fetch: durableFetch,
-  };
+  const { url } = mock.script({
+    turns: [{ calls: [{ name: "charge", args: { euros: 5 } }] }, { text: "It is {results}" }],
+  });
   const texts = new Set();
   await crashTest(
     async (effect) => {
-      const charge = durableTool("charge", ({ euros }, { key }) => (effect("charge", key), `paid ${euros}`));
-      const answer = await libraries["OpenAI Agents"]({ ...where, charge });
+      const charge = boundTool("charge", ({ euros }, { key }) => (effect("charge", key), `paid ${euros}`));
       return async (run) => {
+        const where = { url, fetch: fetchFor(run) };
         if (!run.input.resume)
           return run.interrupt("ok", { toolCallId: (await apis.responses.ask(where, true, "Pay."))[0].call_id });
         await charge({ euros: 5 });
+        const answer = await libraries["OpenAI Agents"]({ ...where, charge: charge.in(run) });
         texts.add(await answer("You sell pizza.", (await historyFor(run, "openai-agents", { model })).input));
       };
     },
@@ -347,7 +348,7 @@ for (const { ids, runs } of JSON.parse(readFileSync(new URL("../two-interrupts.j
   it(`with ${ids} ids in two turns, the runs ${JSON.stringify(runs)} each pay what they approve`, async () => {
     const threadId = crypto.randomUUID();
     const paid = [];
-    const charge = durableTool("charge", ({ euros }) => (paid.push(euros), "paid"));
+    const charge = boundTool("charge", ({ euros }) => (paid.push(euros), "paid"));
     for (const euros of [10, 900]) {
       const { url } = mock.script({
         turns: [{ calls: [{ id: ids === "repeated" ? "call-1" : `call-${euros}`, name: "charge", args: { euros } }] }],

@@ -166,19 +166,13 @@ it("thinking is sent only with its system prompt, also if the agent trims its me
 
 /** Returns the outcome of a run whose requests for a prompt get the responses of `refuse`, if it has one. */
 async function historyWith(refuse) {
-  const log = runlog(Array(8).fill(cluster.url), {
+  const log = runlog(cluster.url, {
     fetch: async (url, init) => (String(url).includes("/prompt?") && refuse(String(url))) || fetch(url, init),
   });
   return (await log.record((run) => historyFor(run, "openai", { model }), { input: question("Hi.") })).done.finally(
     () => log.close(),
   );
 }
-
-it("a node that is too old is passed over, or the error says so", async () => {
-  let old = 2;
-  assert.equal((await historyWith(() => old-- > 0 && problem(404, "not_found"))).result.messages.length, 1);
-  assert.equal((await historyWith(() => problem(404, "not_found"))).error.code, "upgrade_pending");
-});
 
 it("a host that may not read the earlier replies gets the export and a warning", async (t) => {
   const warn = t.mock.method(console, "warn", () => {});

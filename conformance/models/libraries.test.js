@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { mock, play, said } from "./stage.js";
-import { bindToRun, durableFetch, durableTool, fetchFor, historyFor } from "@runlog/client/models";
+import { bindToRun, durableTool, fetchFor, historyFor } from "@runlog/client/models";
 import { crashTest } from "@runlog/client/testing";
 import { apiKey, clients, historyForms, libraries } from "./libraries.js";
 
@@ -100,20 +100,6 @@ for (const [name, create] of Object.entries(libraries)) {
         { timeoutMs: 150_000 },
       );
       assert.ok(points >= 14, `${points} points`);
-    });
-
-    it("keeps the run in the async context, which the deprecated fetch needs", async () => {
-      const { url, requests } = mock.script({ turns });
-      const charged = [];
-      const answer = await create({
-        url,
-        fetch: durableFetch,
-        stream: true,
-        charge: durableTool("charge", ({ euros }) => (charged.push(euros), `${euros} euros`)),
-      });
-      const { runId } = await play(async (_, stop) => (await answer(system, question), stop()));
-      const { result } = await play(() => answer(system, question), { runId });
-      assert.deepEqual([result, requests.length, charged.sort()], ["Paid: 5 euros, 7 euros", 2, [5, 7]]);
     });
   });
 }

@@ -1,9 +1,9 @@
 // The loop for tools that a program has with each API.
-import { durableTool } from "@runlog/client/models";
+import { boundTool } from "./bound-tool.js";
 import { clients } from "./libraries.js";
 
 export const model = "m";
-const charge = durableTool("charge", ({ euros }) => ({ paid: euros }));
+const charge = boundTool("charge", ({ euros }) => ({ paid: euros }));
 const asText = async (args) => JSON.stringify(await charge(args));
 
 /** `ask` returns the items that a program adds to its prompt for a reply, and `answer` those for the results. */

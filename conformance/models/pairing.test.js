@@ -4,7 +4,8 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { it } from "node:test";
 import { mock, play, said } from "./stage.js";
-import { durableTool, fetchFor } from "@runlog/client/models";
+import { fetchFor } from "@runlog/client/models";
+import { boundTool } from "./bound-tool.js";
 import { crashTest } from "@runlog/client/testing";
 import { apis } from "./loops.js";
 
@@ -31,7 +32,7 @@ for (const [name, { calls, uses, id, results }] of Object.entries(cases)) {
   it(name, async () => {
     let count = 0;
     const where = refunds(calls);
-    const refund = durableTool("refund", () => `use ${count++}`);
+    const refund = boundTool("refund", () => `use ${count++}`);
     const run = await onTwoHosts(async (run) => {
       await ask(run, where);
       for (const [at, args] of uses.entries()) assert.equal(await refund(args, { toolCallId: id }), `use ${at}`);
@@ -60,7 +61,7 @@ for (const [name, api] of Object.entries(apis)) {
     it(`the next request to ${name} pairs the results, with a takeover after the ${point}`, async () => {
       const { url } = scripted([..."ABCD"].map((order) => ({ name: "refund", args: { order } })));
       const effects = [];
-      const refund = durableTool("refund", (order) => (effects.push(order), order === "B" ? "half" : "all"));
+      const refund = boundTool("refund", (order) => (effects.push(order), order === "B" ? "half" : "all"));
       const agent = async (run, stop) => {
         const reach = (here) => here === point && !run.takenOver && stop();
         const prompt = [api.question("Go.")];
@@ -94,7 +95,7 @@ it("the pairing survives each crash", async () => {
   const where = refunds();
   await crashTest(
     async (effect) => {
-      const refund = durableTool("refund", (order, { key }) => (effect("refund", key), order));
+      const refund = boundTool("refund", (order, { key }) => (effect("refund", key), order));
       return async (run) =>
         void (await ask(
           run,
@@ -110,7 +111,7 @@ it("the pairing survives each crash", async () => {
 
 it("a tool keeps the step that commit e089cd4c has chosen in a tie", async () => {
   const where = refunds();
-  const refund = durableTool("refund", (order) => `new ${order}`);
+  const refund = boundTool("refund", (order) => `new ${order}`);
   const run = await onTwoHosts(
     async (run) => (await ask(run, where), run.tool("c0", () => "old A")),
     async (run) => {
@@ -129,14 +130,14 @@ it("a tool keeps the step that commit e089cd4c has chosen in a tie", async () =>
 it("the only call keeps its step although the arguments differ on each host", async () => {
   let count = 0;
   const where = refunds([{ when: "today" }]);
-  const refund = durableTool("refund", () => `use ${count++}`);
+  const refund = boundTool("refund", () => `use ${count++}`);
   const run = await onTwoHosts(async (run) => (await ask(run, where), refund({ day: run.epoch })));
   assert.deepEqual([resultsOf(run), count], [{ c0: "use 0" }, 1]);
 });
 
 it("an id that two replies share pairs nothing", async () => {
   const [first, second] = [refunds(), refunds([{ order: "C" }, { order: "D" }])];
-  const refund = durableTool("refund", (order) => order);
+  const refund = boundTool("refund", (order) => order);
   const run = await onTwoHosts(async (run) => {
     await ask(run, first);
     await ask(run, second);
@@ -147,7 +148,7 @@ it("an id that two replies share pairs nothing", async () => {
 
 it("a tie does not let a tool run for a call with an interrupt", async () => {
   const where = refunds();
-  const refund = durableTool("refund", (order) => order);
+  const refund = boundTool("refund", (order) => order);
   const run = await play(async (run) => {
     await ask(run, where);
     run.interrupt("ok", { toolCallId: "c1" });
@@ -162,7 +163,7 @@ it("different calls of an earlier run can tie, too", async () => {
   const next = (agent) =>
     play(agent, { threadId, input: { messages: [{ id: crypto.randomUUID(), role: "user", content: "Go." }] } });
   await next((run) => ask(run, refunds([{ order: "A" }, { euros: 5 }])));
-  const { result, events } = await next(() => durableTool("refund", () => "done")({ order: "A", euros: 5 }));
+  const { result, events } = await next(() => boundTool("refund", () => "done")({ order: "A", euros: 5 }));
   assert.deepEqual([result, events.filter(({ type }) => type === "TOOL_CALL_RESULT")], ["done", []]);
 });
 
@@ -172,7 +173,7 @@ it("a call without an id gets its result after an equal one was declined", async
   const run = await onTwoHosts(async (run) => {
     const prompt = [apis.gemini.question("Go.")];
     const where = { url, fetch: fetchFor(run) };
-    for (const tool of [() => "declined", durableTool("refund", () => "paid")])
+    for (const tool of [() => "declined", boundTool("refund", () => "paid")])
       prompt.push(
         ...(await apis.gemini.ask(where, false, prompt)),
         ...answers.gemini([], [await tool({ order: "A" })]),

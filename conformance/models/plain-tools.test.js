@@ -7,10 +7,12 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { it } from "node:test";
-import { unpackRelease } from "../../js/tests/releases.js";
+import { oldThreads, restoreThread } from "../../js/tests/old-runs.js";
+import { releasedPackage } from "../../js/tests/releases.js";
 import { cluster, mock, play } from "./stage.js";
 import { runlog } from "@runlog/client";
-import { durableTool, fetchFor, historyFor } from "@runlog/client/models";
+import { fetchFor, historyFor } from "@runlog/client/models";
+import { boundTool } from "./bound-tool.js";
 
 const { conversations, forms } = JSON.parse(readFileSync(new URL("plain-tools.json", import.meta.url), "utf8"));
 const paths = {
@@ -195,7 +197,7 @@ it("the first result stays if a tool runs again, beside a durable one", async (t
 it("a plain tool gets the id of a call that a durable tool has handled", async (t) => {
   warningsOf(t);
   const sender = new Requests();
-  const ship = durableTool(sender.tool, () => "a");
+  const ship = boundTool(sender.tool, () => "a");
   const run = await toEnd(async (run, stop) => {
     await sender.send(run, { prompt: ["user One"], calls: ["c0 A"] });
     await ship({ order: "A" }, { toolCallId: "c0" });
@@ -209,8 +211,8 @@ it("a plain tool gets the id of a call that a durable tool has handled", async (
 it("this host and that of the last release continue each other's runs", async (t) => {
   const dir = mkdtempSync(join(tmpdir(), "runlog-released-"));
   t.after(() => rmSync(dir, { recursive: true }));
-  unpackRelease(15, dir, "js");
-  const released = { ...(await import(join(dir, "js/index.js"))), ...(await import(join(dir, "js/models.js"))) };
+  const load = releasedPackage(dir);
+  const released = { ...(await load("index")), ...(await load("models")) };
   const present = { runlog, fetchFor };
   const sender = new Requests();
   const warnings = warningsOf(t);
@@ -233,7 +235,24 @@ it("this host and that of the last release continue each other's runs", async (t
     await log.close();
   }
   const { messages } = await (await fetch(`${cluster.url}/v1/runs/${runId}/transcript`)).json();
-  assert.deepEqual([messages.map(({ content }) => content), warnings()], [["Reply 1", "a", "Reply 1"], 1]);
+  assert.deepEqual([messages.map(({ content }) => content), warnings()], [["Reply 1", "a", "Reply 1"], 2]); // one for each package
+});
+
+it("a run from before level 16 gets the result that only its requests have had", async (t) => {
+  const warnings = warningsOf(t);
+  const old = oldThreads("plain-tools")["a result that only a request has"];
+  // The names of the old steps depend on the address and the tool.
+  const sender = new Requests("openai", (run) => {
+    const send = fetchFor(run, { fetch: assert.fail });
+    return (_, init) => send("http://provider.invalid/chat/completions", init);
+  });
+  sender.tool = "deliver";
+  const agent = async (run) => {
+    await sender.send(run, { prompt: ["user Go"] });
+    await sender.send(run, { prompt: answered });
+  };
+  const run = await play(agent, { runId: await restoreThread({ urls: [cluster.url] }, old) });
+  assert.deepEqual([run.status, resultsOf(run), warnings()], ["completed", ["a"], 1]);
 });
 
 it("the requests inside a tool give no results, and a tool that still works keeps its call", async (t) => {
@@ -259,7 +278,7 @@ it("the requests inside a tool give no results, and a tool that still works keep
 it("a declined call needs no warning, and the program can still change its mind", async (t) => {
   const sender = new Requests();
   const warnings = warningsOf(t);
-  const ship = durableTool(sender.tool, () => "shipped");
+  const ship = boundTool(sender.tool, () => "shipped");
   const run = await toEnd(async (run, stop) => {
     await sender.send(run, { prompt: ["user Go"], calls: ["c0 A"] });
     await sender.send(run, { prompt: ["user Go", "call c0 A", "result c0 declined"] });
@@ -314,31 +333,21 @@ it("a tool can still run after a request has given its call a placeholder", asyn
   assert.deepEqual([paid, resultsOf(run), run.events.at(-1).type], ["paid", ["begun"], "RUN_FINISHED"]);
 });
 
-it("neither this host nor one of level 17 stores the placeholder of a waiting call", async (t) => {
-  const dir = mkdtempSync(join(tmpdir(), "runlog-released-"));
-  t.after(() => rmSync(dir, { recursive: true }));
-  unpackRelease(17, dir, "js");
-  const released = { ...(await import(join(dir, "js/index.js"))), ...(await import(join(dir, "js/models.js"))) };
-  for (const host of [{ runlog, fetchFor, historyFor }, released]) {
-    for (const expiresAt of [undefined, new Date(0)]) {
-      const sender = new Requests("openai", host.fetchFor);
-      const log = host.runlog(cluster.url);
-      const threadId = crypto.randomUUID();
-      const turn = async (content, agent) =>
-        (await log.record(agent, { threadId, input: { messages: [{ id: content, role: "user", content }] } })).done;
-      await turn("Go", async (run) => {
-        await sender.send(run, { prompt: ["user Go"], calls: ["c0 A"] });
-        run.interrupt("ok", { toolCallId: "c0", expects: "approval", expiresAt });
-      });
-      const { result } = await turn("Well?", async (run) => {
-        const { messages } = await host.historyFor(run, "openai");
-        await sender.sendAsItIs(run, messages);
-        return messages.find(({ role }) => role === "tool").content;
-      });
-      assert.match(result, /waits for a person's decision/);
-      assert.deepEqual(resultsOf(await log.history(threadId)), [null]);
-      await log.close();
-    }
+it("the placeholder of a waiting call is not stored", async () => {
+  for (const expiresAt of [undefined, new Date(0)]) {
+    const sender = new Requests();
+    const next = newThread();
+    await next(async (run) => {
+      await sender.send(run, { prompt: ["user Go"], calls: ["c0 A"] });
+      run.interrupt("ok", { toolCallId: "c0", expects: "approval", expiresAt });
+    });
+    const run = await next(async (run) => {
+      const { messages } = await historyFor(run, "openai");
+      await sender.sendAsItIs(run, messages);
+      return messages.find(({ role }) => role === "tool").content;
+    });
+    assert.match(run.result, /waits for a person's decision/);
+    assert.deepEqual(resultsOf(run), [null]);
   }
 });
 

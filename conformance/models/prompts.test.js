@@ -2,7 +2,8 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { cluster, mock, play, recordsOf, said } from "./stage.js";
-import { durableTool, fetchFor } from "@runlog/client/models";
+import { fetchFor } from "@runlog/client/models";
+import { boundTool } from "./bound-tool.js";
 import { OpenAI } from "openai";
 import { until } from "../../js/tests/stage.js";
 import { apiKey } from "./libraries.js";
@@ -99,10 +100,10 @@ describe("a changed prompt", { concurrency: true }, () => {
 
   it("gives its tool call another id than the old reply has", async () => {
     const ask = asker(mock.script({ turns: [{ calls: [{ name: "charge", args: {}, id: "call_0" }] }] }));
-    const charge = durableTool("charge", () => "paid");
+    const charge = boundTool("charge", () => "paid");
     const { messages } = await hosts(
       (step) => ask(step, "old"),
-      (step) => ask(step, "new").then(() => charge({}, { toolCallId: "call_0" })),
+      (step) => ask(step, "new").then(() => charge.in(step)({}, { toolCallId: "call_0" })),
     );
     const ids = messages.flatMap(({ toolCalls = [] }) => toolCalls.map(({ id }) => id));
     assert.deepEqual([new Set(ids).size, messages.at(-1).toolCallId], [2, ids[1]]);
@@ -110,7 +111,7 @@ describe("a changed prompt", { concurrency: true }, () => {
 
   for (const [what, act] of Object.entries({
     step: (step) => step.step("send", () => 1),
-    tool: () => durableTool("mail", () => 1)({}),
+    tool: (step) => boundTool("mail", () => 1).in(step)({}),
     child: (step) => step.defer("clean", {}, { agent: "nobody" }),
   })) {
     it(`diverges after a ${what}`, async () => {

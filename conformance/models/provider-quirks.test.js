@@ -1,21 +1,20 @@
-// The quirks of real providers, in both languages, and with the hosts of level 11.
+// The quirks of real providers, in both languages, also with the hosts of the last release and the runs of an old one.
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { describe, it } from "node:test";
 import { resumeResponse, toModelMessages, toUIMessages } from "@runlog/client/ai-sdk";
+import { oldThreads, restoreThread } from "../../js/tests/old-runs.js";
 import { cluster, recordsOf } from "./stage.js";
 import { differences, framesIn } from "./traffic/content.js";
 import { chunk, habits, streamed } from "./traffic/habits.js";
 import { play, startPlayers } from "./traffic/players.js";
 
-const old = startPlayers(11);
+const released = startPlayers({ isReleased: true });
+const old = oldThreads("provider-quirks");
 
 for (const [language, player] of Object.entries(startPlayers())) {
   describe(language, () => {
-    for (const [
-      name,
-      { exchanges, lines, tokens = {}, next = [], frames, crashes, isNew, hasNewSteps },
-    ] of Object.entries(habits)) {
+    for (const [name, { exchanges, lines, tokens = {}, next = [], frames, crashes }] of Object.entries(habits)) {
       it(name, async () => {
         const { first, second, usage, history, runId, ...played } = await play(exchanges, player);
         assert.deepEqual(
@@ -48,21 +47,25 @@ for (const [language, player] of Object.entries(startPlayers())) {
       if (crashes)
         it(`${name}, with each crash`, async () => assert.ok((await player({ task: "crash", exchanges })).points >= 3));
 
-      it(`${name}, in an upgrade`, async () => {
-        if (!isNew) {
-          const { first, second } = await play(exchanges, old[language], player);
-          assert.deepEqual(second.replies, first.replies);
+      const oldThread = old[`${language}: ${name}`];
+      if (oldThread)
+        it(`${name}, in an old run`, async () => {
+          const runId = await restoreThread({ urls: [cluster.url] }, oldThread);
+          const { replies, requests } = await player({ task: "finish", exchanges, runId });
+          assert.deepEqual(replies, oldThread.seen.replies);
           assert.deepEqual(
-            second.requests,
+            requests,
             exchanges.filter(({ request }) => !request).map(({ path }) => path),
           );
-        }
-        if (!hasNewSteps) {
-          const played = await play(exchanges, player, old[language]);
-          assert.deepEqual(
-            [played.second.requests, played.second.replies.map(({ status }) => status), played.lines],
-            [[], exchanges.map(() => 200), lines],
-          );
+        });
+
+      it(`${name}, in an upgrade and on the way back`, async () => {
+        for (const hosts of [
+          [released[language], player],
+          [player, released[language]],
+        ]) {
+          const { first, second, ...played } = await play(exchanges, ...hosts);
+          assert.deepEqual([second, played.lines], [{ ...first, requests: [] }, lines]);
         }
       });
     }

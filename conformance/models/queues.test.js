@@ -1,30 +1,23 @@
 // Queues that runs share.
 import assert from "node:assert/strict";
-import { execFile } from "node:child_process";
-import { createRequire } from "node:module";
-import process from "node:process";
 import { it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { promisify } from "node:util";
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { cluster, mock, play, recordsOf, said } from "./stage.js";
-import { ChatOpenAI } from "@langchain/openai";
-import { bindToRun, durableFetch, durableTool, fetchFor } from "@runlog/client/models";
+import { bindToRun, durableTool, fetchFor } from "@runlog/client/models";
 import { crashTest } from "@runlog/client/testing";
 import { until } from "../../js/tests/stage.js";
-import { apiKey, clients } from "./libraries.js";
+import { clients } from "./libraries.js";
 
 const echo = { turns: [{ text: "For {question}" }] };
 const users = ["Ann", "Bob", "Cem"];
-const say = async ({ url }, content, fetch = durableFetch) =>
+const say = async ({ url }, content, fetch) =>
   (
     await (
       await clients.openai({ url, fetch })
     ).chat.completions.create({ model: "m", messages: [{ role: "user", content }] })
   ).choices[0].message.content;
-const chatWith = ({ url }, maxConcurrency) =>
-  new ChatOpenAI({ model: "m", apiKey, maxConcurrency, configuration: { baseURL: url, fetch: durableFetch } });
 
 /** Begins each job in the context of the first one. */
 function newQueue() {
@@ -68,75 +61,85 @@ function together(names, answer) {
 
 const ownAnswers = users.map((user) => [`For dear ${user}`, `assistant: For dear ${user}`]);
 
-for (const maxConcurrency of [undefined, 1, 2]) {
-  it(`a model of LangChain with maxConcurrency ${maxConcurrency} replies in the run that has called it`, async () => {
-    const chat = chatWith(mock.script(echo), maxConcurrency);
-    assert.deepEqual(await together(users, async (user) => (await chat.invoke(`dear ${user}`)).text), ownAnswers);
-  });
-}
-
-it("LangChain's queue keeps the step of a request, and keeps others out of the run", async (t) => {
-  const warn = t.mock.method(console, "warn", () => {});
-  const chat = chatWith(mock.script(echo), 1);
-  const begun = Promise.withResolvers();
-  const outside = begun.promise.then(() => chat.invoke("nobody"));
-  const run = await play((run) =>
-    Promise.all([
-      outside,
-      ...["a", "b"].map((name) => run.step(name, async () => (begun.resolve(), (await chat.invoke(name)).text))),
-    ]),
+it("a request stays in its run", async () => {
+  const model = mock.script(echo);
+  const add = newQueue();
+  assert.deepEqual(
+    await together(users, (user, run) => add(() => say(model, `dear ${user}`, fetchFor(run)))),
+    ownAnswers,
   );
-  assert.deepEqual(said(run).sort(), ["assistant: For a", "assistant: For b"]);
-  assert.deepEqual(run.records.flatMap(({ step }) => step?.match(/^.*model/) ?? []).sort(), ["a#1/model", "b#1/model"]);
-  assert.match(warn.mock.calls.map((call) => call.arguments).join(), /outside all runs.*bindToRun/);
 });
 
 it("a run that fails during the delay of a request frees its slot in the queue", { timeout: 30_000 }, async () => {
-  const chat = chatWith(mock.script({ ...echo, faults: [{ status: 429, headers: { "retry-after": "3600" } }] }), 1);
-  await play(async ({ runId }) => {
-    chat.invoke("Ann").catch(() => {});
-    while (!(await recordsOf(runId)).some(({ retry }) => retry)) await sleep(25);
+  const model = mock.script({ ...echo, faults: [{ status: 429, headers: { "retry-after": "3600" } }] });
+  const add = newQueue();
+  await play(async (run) => {
+    add(() => say(model, "Ann", fetchFor(run))).catch(() => {});
+    while (!(await recordsOf(run.runId)).some(({ retry }) => retry)) await sleep(25);
     throw new Error("another branch has failed");
   });
-  assert.deepEqual(said(await play(() => chat.invoke("Bob"))), ["assistant: For Bob"]);
+  assert.deepEqual(said(await play((run) => add(() => say(model, "Bob", fetchFor(run))))), ["assistant: For Bob"]);
 });
 
 it("a cancelled run with many jobs frees its slot in the queue", { timeout: 30_000 }, async () => {
   const model = mock.script({ ...echo, faults: [{ hang: 2 }] });
-  const chat = chatWith(model, 1);
-  const { status } = await play(async ({ runId }) => {
-    const answers = Promise.allSettled(Array.from({ length: 30 }, (_, n) => chat.invoke(`page ${n}`)));
+  const add = newQueue();
+  const ask = (run, content) => add(() => say(model, content, fetchFor(run)));
+  const { status } = await play(async (run) => {
+    const answers = Promise.allSettled(Array.from({ length: 30 }, (_, n) => ask(run, `page ${n}`)));
     while (model.requests.length === 0) await sleep(25);
-    await cluster.log.cancel(runId);
+    await cluster.log.cancel(run.runId);
     await answers;
   });
   assert.deepEqual(
-    [status, said(await play(() => chat.invoke("Bob"))), model.requests.length],
+    [status, said(await play((run) => ask(run, "Bob"))), model.requests.length],
     ["cancelled", ["assistant: For Bob"], 2],
   );
 });
 
-it("a bound job, fetch or tool stays in its run", async () => {
-  const model = mock.script(echo);
-  const add = newQueue();
-  assert.deepEqual(await together(users, (user) => add(bindToRun(() => say(model, `dear ${user}`)))), ownAnswers);
+it("a bound job keeps its steps and tools in its run", async () => {
   const caller = mock.script({ turns: [{ calls: [{ name: "greet", args: {} }] }] });
-  const results = await together(users, (user) => {
-    const [fetch, greet] = [durableFetch, durableTool("greet", () => user)].map(bindToRun);
-    return add(async () => (await say(caller, "Go.", fetch), greet({})));
+  const add = newQueue();
+  const results = await together(users, (user, run) => {
+    const greet = durableTool("greet", () => user);
+    return add(bindToRun(async () => (await say(caller, "Go.", fetchFor(run)), greet({})), run));
   });
   assert.deepEqual(
     results,
     users.map((user) => [user, "call: greet{}", `tool: ${user}`]),
   );
-  assert.throws(() => bindToRun(durableFetch), /inside the agent/);
   assert.throws(() => bindToRun(Promise.resolve()), /a function/);
+});
+
+it("an unbound tool throws before it runs: in a queue, an agent, a step, a tool, and after the run", async () => {
+  const pay = durableTool("pay", assert.fail);
+  const unbound = /TypeError: .*the durable tool pay .*bindToRun\(tool, run\).*bindToRun\(tool, step\)/;
+  const add = newQueue();
+  for (const lines of await together(users, () => add(() => pay({}).catch(String)))) {
+    assert.equal(lines.length, 1);
+    assert.match(lines[0], unbound);
+  }
+
+  const over = Promise.withResolvers();
+  let late;
+  const { result, records } = await play(async (run) => {
+    late = over.promise.then(() => pay({}).catch(String));
+    const outer = durableTool("outer", () => pay({}).catch(String));
+    return [
+      await pay({}).catch(String),
+      await run.step("step", () => pay({}).catch(String)),
+      await bindToRun(outer, run)({}),
+    ];
+  });
+  over.resolve();
+  for (const error of [...result, await late]) assert.match(error, unbound);
+  assert.ok(!records.some(({ begin }) => begin?.includes("pay")));
 });
 
 it("a prompt may have the user message of another run", async () => {
   const model = mock.script(echo);
-  const [[result]] = await together(["Ann", "Continue"], async (user) =>
-    user === "Ann" ? say(model, user).then(() => say(model, "Continue")) : "idle",
+  const [[result]] = await together(["Ann", "Continue"], async (user, run) =>
+    user === "Ann" ? say(model, user, fetchFor(run)).then(() => say(model, "Continue", fetchFor(run))) : "idle",
   );
   assert.equal(result, "For Continue");
 });
@@ -167,7 +170,9 @@ it("fetchFor and bindToRun name their run also inside the job of another run", a
 
 it("a step names its run, also if the async context has come through another run", async () => {
   const model = mock.script(echo);
-  const ann = await play((outer) => play(() => outer.step("own", () => say(model, "Ann"))).then(said));
+  const ann = await play((outer) =>
+    play(() => outer.step("own", (step) => say(model, "Ann", fetchFor(step)))).then(said),
+  );
   assert.deepEqual([said(ann), ann.result], [["assistant: For Ann"], []]);
 });
 
@@ -198,14 +203,15 @@ it("a request or a tool is rejected after its run has left the memory", async ()
   assert.equal(model.requests.length, 0);
 });
 
-it("each request in the context of an ended run is refused, with the reason", { timeout: 30_000 }, async () => {
+it("each request with the fetch of an ended run is refused, with the reason", { timeout: 30_000 }, async () => {
   const model = mock.script(echo);
   const over = Promise.withResolvers();
   let worker;
-  await play(async () => {
-    await say(model, "Ann");
+  await play(async (run) => {
+    const fetch = fetchFor(run);
+    await say(model, "Ann", fetch);
     worker = over.promise.then(async () => {
-      for (let n = 0; n < 25; n++) await assert.rejects(say(model, "Bob"), /400 runlog: .*has ended.*bindToRun/);
+      for (let n = 0; n < 25; n++) await assert.rejects(say(model, "Bob", fetch), /400 runlog: .*has ended.*bindToRun/);
     });
   });
   over.resolve();
@@ -218,43 +224,10 @@ it("a run that fails during the delay of a bound tool frees its slot in the queu
     retry: { attempts: 2, delayMs: 3_600_000 },
   });
   let job;
-  await play(async ({ runId }) => {
-    job = newQueue()(bindToRun(() => flaky({}))).catch(({ code }) => code);
-    while (!(await recordsOf(runId)).some(({ retry }) => retry)) await sleep(25);
+  await play(async (run) => {
+    job = newQueue()(() => bindToRun(flaky, run)({})).catch(({ code }) => code);
+    while (!(await recordsOf(run.runId)).some(({ retry }) => retry)) await sleep(25);
     throw new Error("another branch has failed");
   });
   assert.equal(await job, "run_ended");
-});
-
-it("a queue that an agent imports causes a warning, and is followed after the first request", async (t) => {
-  const warn = t.mock.method(console, "warn", () => {});
-  const model = mock.script(echo);
-  const require = createRequire(import.meta.resolve("@langchain/core/messages"));
-  delete require.cache[require.resolve("p-queue")];
-  const asked = barrier(users.length);
-  let queue;
-  const results = await together(users, async (user) => {
-    queue ??= new (require("p-queue").default)({ concurrency: 1 });
-    await say(model, user).then(asked);
-    return queue.add(() => say(model, `dear ${user}`));
-  });
-  assert.deepEqual(
-    results.map((lines) => lines.toSpliced(1, 1)),
-    ownAnswers,
-  );
-  assert.match(warn.mock.calls.map((call) => call.arguments).join(), /p-queue was imported/);
-});
-
-it("LangChain's queue keeps its first jobs in their runs if an agent imports LangChain", async () => {
-  const { stdout, stderr } = await promisify(execFile)(process.execPath, [
-    `${import.meta.dirname}/late-import.js`,
-    cluster.url,
-    mock.script(echo).url,
-    ...users,
-  ]);
-  assert.deepEqual(
-    JSON.parse(stdout),
-    users.map((user) => [`For dear ${user}`]),
-  );
-  assert.match(stderr, /^runlog: several runs are open.*\n$/);
 });

@@ -5,7 +5,7 @@ import process from "node:process";
 import { createInterface } from "node:readline";
 import { Worker } from "node:worker_threads";
 import { runlog } from "@runlog/client";
-import { bindToRun, durableFetch, durableTool, fetchFor } from "@runlog/client/models";
+import { bindToRun, durableTool, fetchFor } from "@runlog/client/models";
 import { OpenAI } from "openai";
 import PQueue from "p-queue-9";
 
@@ -71,7 +71,7 @@ async function share(round, word, job) {
 }
 
 function work(owner, round, word) {
-  const openai = shared.withOptions({ fetch: isBound ? fetchFor(owner) : durableFetch });
+  const openai = shared.withOptions({ fetch: fetchFor(owner) });
   const tool = isBound ? bindToRun(note, owner) : note;
   return share(round, word, async (text) => [await ask(openai, text), await tool({ word: text })]);
 }
@@ -92,7 +92,6 @@ void runlog(server).serve(
     const failure =
       word === words[0] ? await run.step("open", openConnection).catch(({ cause }) => cause.code) : undefined;
     const results = [await work(run, "first", word), await run.step("inner", (step) => work(step, "inner", word))];
-    if (!isBound) return run.step("stay", () => new Promise(() => {}));
     await run.sleep("night", 3_600_000);
     results.push(await work(run, "woken", word));
     return { failure, epoch: run.epoch, results: results.flat(2) };

@@ -80,11 +80,13 @@ for (const [form, program] of Object.entries({ plain: source, bundled: bundle })
   });
 }
 
-it("the same host mixes the words up if it does not name its runs, and warns once", async (t) => {
-  const { runIds, requests, output } = await start(t, source, false);
-  await until(
-    "the first tenant has the word of the second",
-    async () => requests.length >= 9 && (await wordsIn(runIds[0])).includes("bramble"),
-  );
-  assert.equal(output.stderr.match(/several runs are open.*fetchFor\(run\)/g).length, 1);
+it("the runs of the same host fail if it does not bind its tool", async (t) => {
+  const { runIds } = await start(t, source, false);
+  for (const [n, runId] of runIds.entries()) {
+    await assert.rejects(log.result(runId), { code: "not_completed" });
+    const records = await recordsOf(runId);
+    assert.match(JSON.stringify(records), /the durable tool note .* bindToRun\(tool, run\)/);
+    assert.doesNotMatch(JSON.stringify(records), /Noted/);
+    assert.deepEqual(await wordsIn(runId), [words[n]]);
+  }
 });

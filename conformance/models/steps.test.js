@@ -6,7 +6,8 @@ import process from "node:process";
 import { describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { cluster, mock, play, recordsOf, said } from "./stage.js";
-import { createDurableFetch, durableFetch, durableTool, fetchFor, historyFor } from "@runlog/client/models";
+import { durableTool, fetchFor, historyFor } from "@runlog/client/models";
+import { boundTool } from "./bound-tool.js";
 import { firstBlock } from "../../js/tests/manual.js";
 import { apiKey, clients, libraries } from "./libraries.js";
 
@@ -190,13 +191,13 @@ describe("a new host finds each reply", { concurrency: true }, () => {
   it("in the next attempt of a step around it", async () => {
     const model = mock.script(calling({ euros: 5 }));
     const keys = [];
-    const charge = durableTool("charge", (_, { key }) => keys.push(key));
+    const charge = boundTool("charge", (_, { key }) => keys.push(key));
     const run = await play((run) =>
       run.step(
         "order",
         async (step) => {
           await ask(step, model, `Attempt ${step.attempt}`);
-          await charge({ euros: 5 });
+          await charge.in(step)({ euros: 5 });
           if (step.attempt === 1) throw new Error("once more");
         },
         { retry: { attempts: 2, delayMs: 0 } },
@@ -276,14 +277,13 @@ describe("a failure", { concurrency: true }, () => {
     const model = mock.script({ ...calling({ euros: 5 }), faults: [null, { status: 503 }] });
     const { log } = cluster;
     let charged = 0;
-    const answer = await libraries.openai({
-      url: model.url,
-      stream: true,
-      fetch: createDurableFetch({ retry: { attempts: 1 } }),
-      charge: durableTool("charge", () => `paid ${++charged}`),
-    });
+    const charge = boundTool("charge", () => `paid ${++charged}`);
     void log.serve(
-      async (run) => answer(`It is ${Date.now()}.`, (await historyFor(run, "openai")).messages[0].content),
+      async (run) => {
+        const fetch = fetchFor(run, { retry: { attempts: 1 } });
+        const answer = await libraries.openai({ url: model.url, stream: true, fetch, charge: charge.in(run) });
+        return answer(`It is ${Date.now()}.`, (await historyFor(run, "openai")).messages[0].content);
+      },
       { agent: "outage", result: true },
     );
     const { runId } = await log.ask({ messages: [{ id: "q", role: "user", content: "Go." }] }, { agent: "outage" });
@@ -364,14 +364,13 @@ describe("a stream that has not ended", { concurrency: true }, () => {
       const codeOf = (promise) => promise.catch(({ code }) => code);
       ended.resolve([
         await codeOf(response.text()),
-        await codeOf(ask(null, model, "", durableFetch)),
-        await codeOf(durableTool("charge", () => "ran")({})),
+        await codeOf(boundTool("charge", () => "ran")({})),
         await statusOfBound(),
       ]);
     });
     assert.deepEqual(
       [run.status, await ended.promise, model.requests.length],
-      ["cancelled", ["cancelled", "cancelled", "cancelled", 400], 1],
+      ["cancelled", ["cancelled", "cancelled", 400], 1],
     );
   });
 });
@@ -426,15 +425,16 @@ describe("a request", () => {
 
   it("passes through if it is for no model, or outside steps", async () => {
     const model = mock.script();
-    assert.equal(await ask(null, model, "", durableFetch), "Answer 1");
+    assert.equal(await durableTool("ask", (_, step) => ask(step, model, ""))({}), "Answer 1");
     assert.match(await durableTool("charge", (_, { key }) => key)({}), /^[0-9a-f-]{36}$/);
     const other = await play(
       async (run) =>
         (await (await fetchFor(run)(`${model.url}/v1/embeddings`, post({ model: "m", input: "x" }))).json()).n,
     );
     assert.deepEqual([other.result, other.records.filter(({ step }) => step)], [2, []]);
-    const events = await play(({ runId, threadId }) => {
-      const late = sleep(0).then(() => ask(null, model, "", durableFetch));
+    const events = await play((run) => {
+      const { runId, threadId } = run;
+      const late = sleep(0).then(() => ask(run, model, ""));
       return (async function* () {
         yield* [
           { type: "RUN_STARTED", runId, threadId },
@@ -445,10 +445,13 @@ describe("a request", () => {
     assert.deepEqual([events.events.at(-1).result, events.records], ["Answer 3", []]);
   });
 
-  it("is one step if durableFetch is the global fetch", async (t) => {
-    t.mock.method(globalThis, "fetch", async (input, init) => durableFetch(input, { ...init }));
+  it("is one step if the durable fetch is the global one", async (t) => {
     const model = mock.script();
-    const run = await play(() => ask(null, model, "", fetch));
+    const run = await play((run) => {
+      const durable = fetchFor(run);
+      const global = t.mock.method(globalThis, "fetch", async (input, init) => durable(input, { ...init }));
+      return ask(null, model, "", fetch).finally(() => global.mock.restore());
+    });
     assert.deepEqual([said(run), run.records.filter(({ step }) => step).length], [["assistant: Answer 1"], 1]);
   });
 
@@ -458,9 +461,9 @@ describe("a request", () => {
     const run = await deploy(async (run) => {
       await ask(run, mock.script(), "Write a title.", fetchFor(run, { silent: true }));
       await ask(run, model, "");
-      await durableTool(
+      await boundTool(
         "charge",
-        async (_, step) => (await ask(step, inner, ""), durableTool("charge", () => "inner")({ euros: 1 })),
+        async (_, step) => (await ask(step, inner, ""), boundTool("charge", () => "inner").in(step)({ euros: 1 })),
       )({});
     });
     assert.deepEqual([said(run), run.events.at(-1).usage[0].inputTokens], [["call: charge{}", "tool: inner"], 300]);
@@ -478,7 +481,7 @@ it("the tools of parallel agents get their own calls among equal ones", async (t
   // So the first tool is not late on a slow machine.
   t.mock.method(performance, "now", () => began + (now() - began) / 100);
   const model = mock.script(calling({ euros: 5 }));
-  const charge = durableTool("charge", (_, step, { agent }) => agent);
+  const charge = boundTool("charge", (_, step, { agent }) => agent);
   const run = await deploy((run) =>
     Promise.all(
       ["a", "b"].map(async (agent) => {
@@ -499,7 +502,7 @@ it("the tools of parallel agents get their own calls among equal ones", async (t
 describe("a tool", { concurrency: true }, () => {
   it("finds its call although a schema has changed the arguments", async () => {
     const model = mock.script(calling({ euros: 5, day: "1" }, { euros: 7, day: "2" }, { euros: 7, day: "2" }));
-    const charge = durableTool("charge", ({ note }) => note);
+    const charge = boundTool("charge", ({ note }) => note);
     const run = await deploy(async (run) => {
       await ask(run, model, "");
       await Promise.all([
@@ -515,7 +518,7 @@ describe("a tool", { concurrency: true }, () => {
   it("gives no call its result if it cannot tell the calls of two replies apart", async () => {
     let charged = 0;
     const models = ["a", "b"].map((note) => mock.script(calling({ euros: 5, note })));
-    const charge = durableTool("charge", () => ++charged);
+    const charge = boundTool("charge", () => ++charged);
     const run = await deploy(async (run) => {
       for (const model of models) await ask(run, model, model.url);
       return `${await charge({ euros: 5 })} ${await charge({ euros: 5 })}`;
@@ -533,7 +536,7 @@ describe("a tool", { concurrency: true }, () => {
       fetchFor(run, { fetch: async (_, { body }) => Response.json(answerTo(JSON.parse(body).messages[0].content)) });
     const run = await deploy(async (run) => {
       for (const euros of ["5", "7"]) await ask(run, mock, euros, fetchIn(run));
-      for (const euros of [5, 7]) await durableTool("charge", () => `paid ${euros}`)({ euros }, { toolCallId: "0" });
+      for (const euros of [5, 7]) await boundTool("charge", () => `paid ${euros}`)({ euros }, { toolCallId: "0" });
     });
     assert.deepEqual(said(run), ['call: charge{"euros":5}', "tool: paid 5", 'call: charge{"euros":7}', "tool: paid 7"]);
   });
@@ -542,19 +545,18 @@ describe("a tool", { concurrency: true }, () => {
     const model = mock.script(calling({}));
     const run = await deploy(async (run) => {
       await run.step("ask", (step) => ask(step, model, ""));
-      await durableTool("charge", (_, step, { toolCallId }) => toolCallId)({}, { toolCallId: "call_1_0" });
+      await boundTool("charge", (_, step, { toolCallId }) => toolCallId)({}, { toolCallId: "call_1_0" });
     });
     assert.deepEqual([run.status, resultsOf(run)], ["completed", { call_1_0: "call_1_0" }]);
   });
 
   it("gives the model the same error on each host", async () => {
     const model = mock.script(calling({ euros: 5 }));
-    const answer = await libraries["@anthropic-ai/sdk"]({
-      url: model.url,
-      fetch: durableFetch,
-      charge: durableTool("charge", () => assert.fail("no money")),
+    const charge = boundTool("charge", () => assert.fail("no money"));
+    const run = await deploy(async (run) => {
+      const where = { url: model.url, fetch: fetchFor(run), charge: charge.in(run) };
+      return (await libraries["@anthropic-ai/sdk"](where))("", "Go.");
     });
-    const run = await deploy(() => answer("", "Go."));
     assert.match(run.result, /no money/);
     assert.equal(model.requests.length, 2);
   });
@@ -563,7 +565,7 @@ describe("a tool", { concurrency: true }, () => {
     const model = mock.script(calling({}));
     const agent = async (run, stop) => (
       await ask(run, model, ""),
-      durableTool("charge", () => (run.takenOver ? "again" : stop()), { repeat: false })({})
+      boundTool("charge", () => (run.takenOver ? "again" : stop()), { repeat: false })({})
     );
     assert.equal(
       (await play(agent, { runId: (await play(agent)).runId })).result,
@@ -574,12 +576,12 @@ describe("a tool", { concurrency: true }, () => {
   it("does not run after its agent has failed", async () => {
     const over = Promise.withResolvers();
     let late;
-    await play(async () => {
-      late = over.promise.then(() => durableTool("charge", () => "ran")({}));
+    await play(async (run) => {
+      late = over.promise.then(() => boundTool("charge", () => "ran").in(run)({}));
       throw new Error("early");
     });
     over.resolve();
-    await assert.rejects(late, TypeError);
+    await assert.rejects(late, /TypeError: the run has ended/);
   });
 });
 
@@ -693,7 +695,7 @@ describe("the history has a note for an attachment that the provider has rejecte
 it("names mistakes", async () => {
   assert.throws(() => durableTool(() => {}), /give a name and a function/);
   assert.throws(() => durableTool("charge", () => {}, { retries: 3 }), /Use retry/);
-  assert.throws(() => createDurableFetch({ maxRetries: 3 }), /Use retry/);
+  assert.match((await play(async (run) => fetchFor(run, { maxRetries: 3 }))).error.message, /Use retry/);
   await assert.rejects(historyFor({}, "openai"), /the context/);
   assert.match((await play((run) => historyFor(run, "claude"))).error.message, /"anthropic"/);
 });

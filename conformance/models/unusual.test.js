@@ -4,7 +4,8 @@ import { hash } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { it } from "node:test";
 import { play } from "./stage.js";
-import { durableTool, fetchFor } from "@runlog/client/models";
+import { fetchFor } from "@runlog/client/models";
+import { boundTool } from "./bound-tool.js";
 
 const cases = JSON.parse(readFileSync(new URL("unusual.json", import.meta.url), "utf8"));
 
@@ -36,7 +37,7 @@ it("a tool keeps its step if an older host has misread the name of its call", as
     await run.step(`call:pay:${hash("sha256", "{}").slice(0, 8)}`, () => "paid");
     await stop();
   });
-  const { result } = await play(async (run) => (await ask(run, unusual), durableTool("pay", () => "paid again")({})), {
+  const { result } = await play(async (run) => (await ask(run, unusual), boundTool("pay", () => "paid again")({})), {
     runId,
   });
   assert.equal(result, "paid");

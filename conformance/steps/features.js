@@ -190,8 +190,6 @@ export const features = [
   ],
 
   ["fetchFor", "transport_for", asksInSteps, { fetch: { python: "transport" } }],
-  ["durableFetch", "DurableTransport", asksInSteps],
-  ["createDurableFetch", "DurableTransport.__init__", asksInSteps, { fetch: { python: "transport" } }],
   ["durableTool", "durable_tool", "steps.Tool"],
   ["bindToRun", "bind_to_run", instead("", "a job gets its context as an argument")],
   [

@@ -1,24 +1,19 @@
-// The commands that start the hosts: one for each language, with the present packages and with old ones.
+// The commands that start the hosts: one for each language, with the present packages and with those of the last
+// release, which are called "old".
 import { execFileSync } from "node:child_process";
 import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync } from "node:fs";
 import { homedir } from "node:os";
 import { join, resolve } from "node:path";
-import { pathToFileURL } from "node:url";
-import { unpackRelease } from "../../js/tests/releases.js";
+import { releasedCommit, unpackRelease } from "../../js/tests/releases.js";
 
 /**
  * @typedef {"Go" | "JavaScript" | "Python"} Language
- * @typedef {Language | `old ${Language}` | `level ${number} ${Language}` | "newest Python"} Host
+ * @typedef {Language | `old ${Language}` | "newest Python"} Host
  * @typedef {{ program: string, args: string[], env?: Record<string, string> }} Command
  */
 
 /** @type {Language[]} */
 export const allLanguages = ["Go", "JavaScript", "Python"];
-
-/** The last release whose packages did not repeat the order of steps. Their runs must go on. */
-const oldPackages = 7;
-/** The last release whose hosts work with those packages. */
-const oldHosts = 9;
 
 const repository = resolve(import.meta.dirname, "../..");
 const hosts = "conformance/steps/hosts";
@@ -31,48 +26,19 @@ const cache = join(process.env.XDG_CACHE_HOME ?? join(homedir(), ".cache"), "run
  * @returns {Record<string, Command>}
  */
 export function buildHosts(dir, languages) {
-  const old = unpackOld();
+  const old = releaseFolder();
   if (languages.includes("Go")) buildGo(repository, `./${hosts}/go`, join(dir, "host"));
   return {
     Go: { program: join(dir, "host"), args: [] },
     "old Go": { program: join(old, "host"), args: [] },
-    JavaScript: inJavaScript(repository, "host.js"),
-    "old JavaScript": inJavaScript(old, "host.js", pathToFileURL(join(old, "js/index.js")).href),
+    JavaScript: inJavaScript(repository),
+    "old JavaScript": inJavaScript(old),
     ...(languages.includes("Python") && {
       Python: inPython(repository, "host.py"),
       "old Python": inPython(old, "host.py"),
     }),
     ...(languages.includes("Python") && { "newest Python": inPython(repository, "host.py", "newest") }),
   };
-}
-
-/**
- * Returns the commands of the hosts of a release.
- * @param {number} release
- * @param {string} dir gets its files
- * @param {Language[]} languages
- * @returns {Record<string, Command>}
- */
-export function releasedHosts(release, dir, languages) {
-  const files = ["go.mod", "go.sum", "client", "event", "internal", "js", "python/src", hosts];
-  unpackRelease(release, dir, ...files);
-  if (languages.includes("Go")) buildGo(dir, `./${hosts}/go`, join(dir, "host"));
-  return {
-    Go: { program: join(dir, "host"), args: [] },
-    JavaScript: inJavaScript(dir, "host.js"),
-    ...(languages.includes("Python") && { Python: inPython(dir, "host.py") }),
-  };
-}
-
-/**
- * Returns the command of a host that only serves, with the old package.
- * @param {"JavaScript" | "Python"} language
- */
-export function oldAnswerer(language) {
-  const old = unpackOld();
-  return language === "Python"
-    ? inPython(old, "answer.py")
-    : inJavaScript(old, "answer.js", pathToFileURL(join(old, "js/index.js")).href);
 }
 
 /**
@@ -91,20 +57,14 @@ function buildGo(root, main, binary) {
   execFileSync("go", ["build", "-buildvcs=false", "-o", binary, main], { cwd: root, stdio: "inherit" });
 }
 
-/** Returns the folder with the old packages and hosts. They never change, so it is made once. */
-function unpackOld() {
-  const old = join(cache, `${oldPackages}-${oldHosts}`);
+/** Returns the folder with the packages and hosts of the last release. They never change, so it is made once. */
+export function releaseFolder() {
+  const old = join(cache, releasedCommit());
   if (existsSync(old)) return old;
   mkdirSync(cache, { recursive: true });
   const draft = mkdtempSync(`${old}-`);
   try {
-    unpackRelease(oldPackages, draft, "go.mod", "go.sum", "client", "event", "internal", "js", "python/src");
-    unpackRelease(
-      oldHosts,
-      draft,
-      hosts,
-      ...["changed", "reports", "serve", "waits"].map((name) => `:!${hosts}/go/${name}.go`),
-    );
+    unpackRelease(draft, "go.mod", "go.sum", "client", "event", "internal", "js", "python/src", hosts);
     buildGo(draft, `./${hosts}/go`, join(draft, "host"));
     renameSync(draft, old);
   } catch (error) {
@@ -125,10 +85,10 @@ const quickStart = {
   PYTHONPYCACHEPREFIX: join(cache, "python"),
 };
 
-/** @type {(root: string, file: string, ...args: string[]) => Command} */
-const inJavaScript = (root, file, ...args) => ({
+/** @type {(root: string) => Command} */
+const inJavaScript = (root) => ({
   program: process.execPath,
-  args: [join(root, hosts, file), ...args],
+  args: [join(root, hosts, "host.js")],
   env: quickStart,
 });
 

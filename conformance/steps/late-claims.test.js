@@ -4,9 +4,7 @@ import { once } from "node:events";
 import { createServer, request } from "node:http";
 import { buffer } from "node:stream/consumers";
 import { after, describe, it } from "node:test";
-import { claimsLevel } from "../../js/src/cluster/levels.js";
-import { releasedBinary, testedReleases } from "../../js/tests/releases.js";
-import { provideBinary, startCluster, until } from "../../js/tests/stage.js";
+import { startCluster, until } from "../../js/tests/stage.js";
 import { allLanguages, buildHosts } from "./hosts.js";
 import { Office, stop } from "./office.js";
 import { play } from "./play.js";
@@ -53,7 +51,7 @@ class LateProxy {
    * @param {ServerResponse} answer
    */
   async #forward(asked, answer) {
-    // Hosts then send each append alone, as they do to an old node.
+    // Hosts then send each append alone.
     if (asked.url === "/v1/append") return void answer.writeHead(404, { Connection: "close" }).end();
     let body = await buffer(asked);
     const claim = asked.url?.startsWith("/v1/claims") ? ++this.claims : 0;
@@ -82,31 +80,26 @@ class LateProxy {
   }
 }
 
-const oldest = /** @type {number} */ (testedReleases().find((level) => level >= claimsLevel));
-const nodes = { "a present node": provideBinary(), [`a node of level ${oldest}`]: releasedBinary(oldest) };
-
-for (const [name, binary] of Object.entries(nodes)) {
-  describe(name, { concurrency: true }, async () => {
-    const cluster = await startCluster({ single: true, binary });
-    after(cluster.stop);
-    const commands = buildHosts(cluster.dir, languages);
-    for (const language of languages) {
-      it(`a host in ${language} gets the run of its late claim, without a takeover`, async (t) => {
-        const proxy = new LateProxy(cluster.urls[0]);
-        const processes = new Processes(commands, [await proxy.listen()]);
-        t.after(() => processes.stop().then(() => proxy.close()));
-        await play({ urls: cluster.urls, processes }, async (thread) => {
-          const office = new Office(thread, language);
-          const host = office.serve();
-          await until("the claim after the retry", () => proxy.claims > 2);
-          const { run, job } = await office.ask([step("answer")]);
-          job.openAll();
-          assert.deepEqual(await proxy.deliver(), [run.id]);
-          await run.ended("completed");
-          assert.equal((await run.read()).epoch, 1);
-          await stop(host);
-        });
+describe("a late claim", { concurrency: true }, async () => {
+  const cluster = await startCluster({ single: true });
+  after(cluster.stop);
+  const commands = buildHosts(cluster.dir, languages);
+  for (const language of languages) {
+    it(`a host in ${language} gets the run of its late claim, without a takeover`, async (t) => {
+      const proxy = new LateProxy(cluster.urls[0]);
+      const processes = new Processes(commands, [await proxy.listen()]);
+      t.after(() => processes.stop().then(() => proxy.close()));
+      await play({ urls: cluster.urls, processes }, async (thread) => {
+        const office = new Office(thread, language);
+        const host = office.serve();
+        await until("the claim after the retry", () => proxy.claims > 2);
+        const { run, job } = await office.ask([step("answer")]);
+        job.openAll();
+        assert.deepEqual(await proxy.deliver(), [run.id]);
+        await run.ended("completed");
+        assert.equal((await run.read()).epoch, 1);
+        await stop(host);
       });
-    }
-  });
-}
+    });
+  }
+});

@@ -142,7 +142,7 @@ export const group = (...branches) => ({ ...eager(...branches), cancels: true })
 export const race = (label, ...branches) => ({ op: "race", label, branches, cancels: false });
 
 /**
- * A race that cancels its losers, as `asyncio.wait_for` does. JavaScript cannot cancel, and Go cancels only waits.
+ * A race that cancels its losers, as `asyncio.wait_for` does. JavaScript cancels only inboxes, and Go only waits.
  * @type {typeof race}
  */
 export const timeout = (label, ...branches) => ({ ...race(label, ...branches), cancels: true });

@@ -3,9 +3,8 @@ import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { join } from "node:path";
 import { it } from "node:test";
-import { needsRelease } from "../../js/tests/releases.js";
 import { startCluster, until } from "../../js/tests/stage.js";
-import { allLanguages, buildHosts, releasedHosts } from "./hosts.js";
+import { allLanguages, buildHosts } from "./hosts.js";
 import { problemOf, Thread } from "./play.js";
 import { Processes } from "./processes.js";
 import { model } from "./program.js";
@@ -16,7 +15,7 @@ import { model } from "./program.js";
  */
 
 const languages = allLanguages.filter((language) => process.env.STEPS_LANGUAGES?.includes(language) ?? true);
-const withOld = languages.flatMap((language) => /** @type {Host[]} */ ([language, `old ${language}`]));
+const hosts = languages.flatMap((language) => /** @type {Host[]} */ ([language, `old ${language}`]));
 const program = [model("quote"), model("think"), model("pay")];
 
 /** The gates at which hosts have died before the backup. */
@@ -34,19 +33,9 @@ async function reachPayment(run, host, fate) {
   return job;
 }
 
-it("a restore fences present and old hosts", (t) => survive(t, withOld, (dir) => buildHosts(dir, languages)));
-it("a restore fences the hosts of level 12", needsRelease(12), (t) =>
-  survive(t, languages, (dir) => releasedHosts(12, dir, languages)),
-);
-
-/**
- * @param {import("node:test").TestContext} t
- * @param {Host[]} hosts
- * @param {(dir: string) => Record<string, import("./hosts.js").Command>} build
- */
-async function survive(t, hosts, build) {
+it("a restore fences present and old hosts", async (t) => {
   const cluster = await startCluster({ single: true });
-  const stage = { urls: cluster.urls, processes: new Processes(build(cluster.dir), cluster.urls) };
+  const stage = { urls: cluster.urls, processes: new Processes(buildHosts(cluster.dir, languages), cluster.urls) };
   t.after(() => stage.processes.stop().then(cluster.stop));
   const restore = async () => {
     await cluster.restore("backup");
@@ -61,8 +50,6 @@ async function survive(t, hosts, build) {
   const cases = [];
   for (const host of hosts) {
     for (const [past, gates] of Object.entries(pasts)) {
-      // It counts the skip, and the node cannot prevent that.
-      if (host === "old JavaScript" && gates.length === 0) continue;
       const run = await new Thread(stage).ask();
       cases.push({ name: `${host}, ${past}`, host, run, gates });
     }
@@ -105,4 +92,4 @@ async function survive(t, hosts, build) {
     await append(await acquire());
     for (const lease of lostLeases) assert.equal((await problemOf(append(lease))).code, "fenced");
   });
-}
+});

@@ -1,14 +1,14 @@
-// Hosts of this version and of recent releases get the input of a run as it was sent. They often read it from
+// Hosts of this version and of the last release get the input of a run as it was sent. They often read it from
 // RUN_STARTED, so the node must add nothing there: see docs/adr/0008-json-bytes.md.
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
-import { join, resolve } from "node:path";
+import { resolve } from "node:path";
 import { after, describe, it } from "node:test";
-import { pathToFileURL } from "node:url";
 import { runlog } from "../../js/index.js";
-import { releasedBinary, testedReleases } from "../../js/tests/releases.js";
+import { packageLevel } from "../../js/src/cluster/level-check.js";
+import { releasedBinary, releasedLevel, releasedPackage } from "../../js/tests/releases.js";
 import { kill, provideBinary, startCluster, until } from "../../js/tests/stage.js";
-import { allLanguages, buildHosts, releasedHosts, strictHost } from "./hosts.js";
+import { allLanguages, buildHosts, releaseFolder, strictHost } from "./hosts.js";
 import { Office, approval, cutOff, stop } from "./office.js";
 import { Run, Thread, play } from "./play.js";
 import { Processes } from "./processes.js";
@@ -19,18 +19,8 @@ import { call, defer, inbox, inputs, step, uncaught } from "./program.js";
 
 const languages = allLanguages.filter((language) => process.env.STEPS_LANGUAGES?.includes(language) ?? true);
 const cluster = await startCluster({ single: true });
-const releases = testedReleases().slice(-2);
-const filesOf = (/** @type {number} */ level) => join(cluster.dir, `release-${level}`);
 const commands = buildHosts(cluster.dir, languages);
-/** @type {Host[]} */
-const hosts = [...languages];
-for (const level of releases) {
-  const released = releasedHosts(level, filesOf(level), languages);
-  for (const language of languages) {
-    commands[`level ${level} ${language}`] = released[language];
-    hosts.push(`level ${level} ${language}`);
-  }
-}
+const hosts = languages.flatMap((language) => /** @type {Host[]} */ ([language, `old ${language}`]));
 const stage = { urls: cluster.urls, processes: new Processes(commands, cluster.urls) };
 after(() => stage.processes.stop().then(cluster.stop));
 
@@ -139,8 +129,10 @@ describe("the input as it was sent", { concurrency: true }, () => {
       it(`${host}: ${name}`, () => play(stage, (thread) => test(new Office(thread, host))));
   }
 
-  const roots = releases.map((level) => [`level-${level}`, filesOf(level)]);
-  for (const [agent, root] of [["present", resolve(import.meta.dirname, "../..")], ...roots]) {
+  for (const [agent, root] of Object.entries({
+    present: resolve(import.meta.dirname, "../.."),
+    old: releaseFolder(),
+  })) {
     it(
       `${agent} Python: a typed agent that forbids extra fields, also after a takeover`,
       { skip: !languages.includes("Python") },
@@ -168,20 +160,15 @@ describe("the input as it was sent", { concurrency: true }, () => {
     );
   }
 
-  for (const release of releases)
-    it(`a repeated ask finds its run, on nodes of level ${release} and new ones, with both packages`, (t) =>
-      repeatAsks(t, release));
+  it("a repeated ask finds its run during an upgrade, also with the new package", repeatAsks);
 });
 
-/**
- * @param {import("node:test").TestContext} t
- * @param {number} release
- */
-async function repeatAsks(t, release) {
-  const mixed = await startCluster({ binary: releasedBinary(release) });
+/** @param {import("node:test").TestContext} t */
+async function repeatAsks(t) {
+  const mixed = await startCluster({ binary: releasedBinary() });
   t.after(mixed.stop);
   /** @type {(typeof runlog)[]} */
-  const packages = [runlog, (await import(pathToFileURL(join(filesOf(release), "js/index.js")).href)).runlog];
+  const packages = [(await releasedPackage(mixed.dir)("index")).runlog];
   /** @type {Map<string, string>} */
   const runs = new Map();
 
@@ -203,11 +190,16 @@ async function repeatAsks(t, release) {
   }
 
   const operator = new Thread({ ...stage, urls: mixed.urls });
-  await until("the level of the release", async () => (await operator.send("GET", "/v1/cluster")).level === release);
+  /** @type {(level: number) => Promise<unknown>} */
+  const reached = (level) =>
+    until(`level ${level}`, async () => (await operator.send("GET", "/v1/cluster")).level === level);
+  await reached(releasedLevel());
   await askEverywhere("old");
   await mixed.replace(1, provideBinary(), []);
   await askEverywhere("mixed");
   for (const node of [2, 3]) await mixed.replace(node, provideBinary(), []);
+  await reached(packageLevel);
+  packages.push(runlog);
   await askEverywhere("new");
   assert.equal((await operator.send("GET", "/v1/runs?consistency=linearizable")).runs.length, runs.size);
   for (const runId of runs.values())

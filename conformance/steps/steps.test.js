@@ -7,7 +7,6 @@
 //   RUNLOG_BREADTH=narrow      only each language with itself, and one ring of mixed pairs
 //   STEPS_PAIRS=all            all scenarios for all pairs of languages
 //   STEPS_WAITS=all            a kill after each write of the programs that wait, and 1,000 calls at once
-//   STEPS_LATER=old            the old packages continue the runs. This must fail
 import { after, before, describe, it } from "node:test";
 import { seedOffset, startCluster } from "../../js/tests/stage.js";
 import { approvals, playApproval } from "./approvals.js";
@@ -51,14 +50,15 @@ import { sleeps } from "./waits/sleeps.js";
  * @typedef {[name: string, test: (stage: Stage) => Promise<void>]} Case
  */
 
-const { STEPS_LANGUAGES, STEPS_SEEDS = "20", STEPS_ONLY = "", STEPS_PAIRS, STEPS_WAITS, STEPS_LATER } = process.env;
+const { STEPS_LANGUAGES, STEPS_SEEDS = "20", STEPS_ONLY = "", STEPS_PAIRS, STEPS_WAITS } = process.env;
 const languages = allLanguages.filter((language) => STEPS_LANGUAGES?.includes(language) ?? true);
 const narrow = process.env.RUNLOG_BREADTH === "narrow";
 
-/** @type {(language: Language) => Host} */
+/**
+ * Returns the host of the last release.
+ * @type {(language: Language) => Host}
+ */
 const old = (language) => `old ${language}`;
-/** @type {(language: Language) => Host} */
-const later = STEPS_LATER === "old" ? old : (language) => language;
 
 /**
  * The first and the later host of a run.
@@ -67,21 +67,25 @@ const later = STEPS_LATER === "old" ? old : (language) => language;
 const pairs = languages.flatMap((first, n) => {
   const all = STEPS_PAIRS === "all";
   const next = all ? languages : [...new Set([first, languages[(n + 1) % languages.length]])];
-  const afterOld = all ? languages : [first];
+  const withOld = all ? languages : [first];
   return /** @type {[Host, Host][]} */ ([
-    ...next.map((it) => [first, later(it)]),
-    ...(narrow ? [] : afterOld).map((it) => [old(first), later(it)]),
+    ...next.map((it) => [first, it]),
+    ...(narrow ? [] : withOld).flatMap((it) => [
+      [old(first), it],
+      [first, old(it)],
+    ]),
   ]);
 });
 
 /** The other pairs of languages get only the few scenarios that depend on both. */
 const otherPairs = languages
-  .flatMap((first) => languages.map((next) => /** @type {[Host, Host]} */ ([first, later(next)])))
+  .flatMap((first) => languages.map((next) => /** @type {[Host, Host]} */ ([first, next])))
   .filter((pair) => !pairs.some((it) => String(it) === String(pair)));
 
 /** A release also makes a host continue its own language, so a cut usually changes the language. */
 const cutPairs = pairs.filter(
-  ([first, next]) => !first.startsWith("old") && (first !== next || STEPS_PAIRS === "all" || languages.length === 1),
+  ([first, next]) =>
+    !`${first} ${next}`.includes("old") && (first !== next || STEPS_PAIRS === "all" || languages.length === 1),
 );
 
 /** @type {import("../../js/tests/stage.js").Cluster} */
@@ -156,7 +160,7 @@ const waits = ({ missing, slow }) => missing !== undefined || slow;
  * @param {Host} first
  * @param {Host} next
  */
-const inFull = (first, next) => first === next.replace("old ", "") || STEPS_PAIRS === "all";
+const inFull = (first, next) => first === next || STEPS_PAIRS === "all";
 
 /**
  * @param {Host} first
@@ -176,9 +180,8 @@ function* slowDeploys(first, next) {
  * @returns {Generator<Case>}
  */
 function* kills(first, next) {
-  const isOld = first.startsWith("old");
   for (const [name, test] of Object.entries(stops)) {
-    if (!isOld && (inFull(first, next) || name.includes("takeover")))
+    if (inFull(first, next) || name.includes("takeover"))
       yield [name, (stage) => play(stage, (thread) => test(thread, first, next))];
   }
   yield* takeoversOf(first, next, false);
@@ -189,7 +192,7 @@ function* kills(first, next) {
     if (inFull(first, next))
       yield [`${name}, on another branch`, (stage) => playApproval(stage, scenario, first, next, true)];
   }
-  for (const [name, chain] of Object.entries(chains).slice(0, isOld ? 2 : Infinity))
+  for (const [name, chain] of Object.entries(chains))
     yield [`the retry of a run: ${name}`, (stage) => playChain(stage, chain, first, next)];
 }
 
@@ -231,10 +234,7 @@ function* orders() {
   ]).entries()) {
     if (!hosts.every((language) => languages.includes(language))) continue;
     for (let seed = (n + 1) * 1e6; seed < (n + 1) * 1e6 + Number(STEPS_SEEDS); seed++)
-      yield [
-        `random orders in ${hosts.join(" and ")}: seed ${seed}`,
-        (stage) => playOrders(stage, seed, hosts.map(later)),
-      ];
+      yield [`random orders in ${hosts.join(" and ")}: seed ${seed}`, (stage) => playOrders(stage, seed, hosts)];
   }
 }
 

@@ -18,7 +18,6 @@ import { checkPromises } from "./promises.js";
 
 /** Go does not promise the winners of races, nor the counts of names that goroutines share. */
 const ordered = { first: /JavaScript|Python/, later: /JavaScript|Python/ };
-const present = /^(?!old)/;
 
 /** @type {Record<string, Takeover>} */
 export const takeovers = {
@@ -143,7 +142,6 @@ export const takeovers = {
     order: ["quick", "use", "last"],
   },
   "a race of waits keeps its winner, also if only the later host cancels the loser": {
-    first: present,
     everyPair: true,
     program: [
       timeout("limit", [nap("night", 600_000), step("late")], [nap("moment", 10), step("soon")]),
@@ -152,7 +150,6 @@ export const takeovers = {
     order: ["soon", "last"],
   },
   "changed is true in a new run": {
-    first: present,
     program: [
       step("a"),
       changed("v2", [step("new")], [step("old")]),

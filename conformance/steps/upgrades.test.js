@@ -1,13 +1,10 @@
-// An application of a recent release chats without a pause, while first its nodes and then its hosts are upgraded.
+// An application of the last release chats without a pause, while first its nodes and then its hosts are upgraded.
 import assert from "node:assert/strict";
-import { mkdirSync } from "node:fs";
-import { join } from "node:path";
 import { it } from "node:test";
-import { pathToFileURL } from "node:url";
-import { packageLevel } from "../../js/src/cluster/levels.js";
-import { releasedBinary, testedReleases } from "../../js/tests/releases.js";
+import { packageLevel } from "../../js/src/cluster/level-check.js";
+import { releasedBinary, releasedLevel, releasedPackage } from "../../js/tests/releases.js";
 import { provideBinary, startCluster, until } from "../../js/tests/stage.js";
-import { allLanguages, buildHosts, releasedHosts } from "./hosts.js";
+import { allLanguages, buildHosts } from "./hosts.js";
 import { attemptsOf, stop } from "./office.js";
 import { Thread } from "./play.js";
 import { Processes } from "./processes.js";
@@ -63,21 +60,16 @@ class Chat {
 
 /**
  * @param {import("node:test").TestContext} t
- * @param {number} release
  * @param {boolean} holdLevel
  */
-async function upgrade(t, release, holdLevel) {
+async function upgrade(t, holdLevel) {
+  const level = releasedLevel();
   const present = provideBinary();
-  const old = releasedBinary(release);
+  const old = releasedBinary();
   const cluster = await startCluster({ binary: old });
-  const oldFiles = join(cluster.dir, "release");
-  mkdirSync(oldFiles);
-  const commands = buildHosts(cluster.dir, languages);
-  for (const [language, command] of Object.entries(releasedHosts(release, oldFiles, languages)))
-    commands[`old ${language}`] = command;
-  const stage = { urls: cluster.urls, processes: new Processes(commands, cluster.urls) };
+  const stage = { urls: cluster.urls, processes: new Processes(buildHosts(cluster.dir, languages), cluster.urls) };
   /** @type {Log} */
-  const log = (await import(pathToFileURL(join(oldFiles, "js/index.js")).href)).runlog(cluster.urls);
+  const log = (await releasedPackage(cluster.dir)("index")).runlog(cluster.urls);
   t.after(() => Promise.all([log.close(), stage.processes.stop()]).then(cluster.stop));
 
   const operator = new Thread(stage);
@@ -89,7 +81,7 @@ async function upgrade(t, release, holdLevel) {
       }),
     );
   const newChats = () => languages.map((agent) => new Chat(log, new Thread(stage), agent));
-  await until("the level of the release", async () => (await status()).level === release);
+  await until("the level of the release", async () => (await status()).level === level);
   const oldHosts = serve("old ");
   const chats = Array.from({ length: chatsOfAHost }, newChats).flat();
 
@@ -98,8 +90,6 @@ async function upgrade(t, release, holdLevel) {
     await until("a whole turn of each chat", () => chats.every(({ turns }, i) => turns > before[i] + 1));
   }
 
-  // Up to level 17, a follower can lose a claim when another node of such a release becomes its leader. No later version
-  // can prevent that. So both directions change the leader only while at most one running node is old.
   async function leaderLast() {
     const leader = await cluster.leader();
     return [...[1, 2, 3].filter((node) => node !== leader), leader];
@@ -133,7 +123,7 @@ async function upgrade(t, release, holdLevel) {
       await rollBack();
     }
     await rollForward();
-    if (release < packageLevel) await until("a higher level", async () => (await status()).level > release);
+    await until("the level of the new packages", async () => (await status()).level === packageLevel);
     await nextTurns();
   }
 
@@ -156,9 +146,5 @@ async function upgrade(t, release, holdLevel) {
   t.diagnostic(`${chats.reduce((sum, { turns }) => sum + turns, 0)} turns`);
 }
 
-// The last release can have the present level, so the one before it is needed for an upgrade in which the level rises.
-for (const release of testedReleases().slice(-2)) {
-  it(`no reply is lost and no step runs twice in an upgrade from level ${release}`, (t) => upgrade(t, release, false));
-  it(`the same from level ${release} after a trial with --hold-level, and the way back`, (t) =>
-    upgrade(t, release, true));
-}
+it("no reply is lost and no step runs twice in an upgrade", (t) => upgrade(t, false));
+it("the same after a trial with --hold-level, and the way back", (t) => upgrade(t, true));

@@ -10,7 +10,6 @@ import type {
   StepOptions,
   StepRunner,
 } from "../index.js";
-import type { Level } from "./cluster/levels.js";
 import type { Nodes } from "./cluster/nodes.js";
 import type { Tenant } from "./cluster/tenant.js";
 import type { HeldRun } from "./lease/held-run.js";
@@ -18,7 +17,7 @@ import type { Leases } from "./lease/leases.js";
 import type { Execution } from "./steps/execution.js";
 
 export type * from "../index.js";
-export type { HeldRun, Level, Nodes, Execution, Tenant };
+export type { HeldRun, Nodes, Execution, Tenant };
 export type { Branch, Position, Thread } from "./cluster/thread-and-branch-reads.js";
 export type { Init } from "./cluster/nodes.js";
 export type { Kind, Metadata } from "./events.js";
@@ -51,7 +50,6 @@ export interface PlainRunner extends Omit<StepRunner, "step" | "tool" | "call" |
 export interface Client extends Runlog {
   readonly _nodes: Nodes;
   readonly _tenant: Tenant;
-  readonly _level: Level;
   /**
    * Calls an agent for a run whose lease this process holds. `moreContext` returns further properties of its context.
    */

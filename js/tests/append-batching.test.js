@@ -151,8 +151,9 @@ it("400 runs need few connections and requests", async (t) => {
   assert.ok(requests.length - earlier < 2400 / 5);
   assert.ok(connections < 400 / 5);
   assert.ok(
-    requests.length - count(shared) - count(single) - count("PUT /v1/leases") - count("POST /v1/cancels") <= 2 * 400,
-    "each run is created and read once",
+    requests.length - count(shared) - count(single) - count("PUT /v1/leases") - count("POST /v1/cancels") <=
+      2 * 400 + 1,
+    "each run is created and read once, and the level is read once",
   );
 });
 

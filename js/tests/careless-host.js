@@ -13,7 +13,8 @@ const throwSoon = () =>
 /** @type {Record<string, (run: import("../index.js").ServeContext) => unknown>} */
 const agents = {
   async "awaits waits late"(run) {
-    const order = () => run.inbox("go", { waitMs: Infinity }).catch(() => Promise.reject(new Error("no order")));
+    const order = () =>
+      run.inbox("go", { waitMs: Infinity, signal: run.signal }).catch(() => Promise.reject(new Error("no order")));
     const first = order();
     const second = order();
     await first;

@@ -259,7 +259,7 @@ describe("serve", () => {
     });
   }
 
-  it("stops its old work on a run that an older node gives it again", async () => {
+  it("stops its old work on a run that a claim gives it again", async () => {
     const { runId } = await log.ask(question("?"), { agent: "paused" });
     let silent = true;
     const host = runlog(cluster.urls, {

@@ -2,7 +2,7 @@
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { runlog } from "../index.js";
-import { bindToRun, createDurableFetch, durableTool, fetchFor, historyFor } from "../models.js";
+import { bindToRun, durableTool, fetchFor, historyFor } from "../models.js";
 import { executionSymbol } from "../src/steps/scope.js";
 import { until } from "./stage.js";
 
@@ -20,8 +20,7 @@ const message = {
 };
 const model = { fetch: async () => Response.json({ choices: [{ index: 0, message, finish_reason: "tool_calls" }] }) };
 const look = durableTool("look", () => "seen");
-const unbound = createDurableFetch(model);
-/** @type {(run: Run, fetch: typeof unbound) => Promise<unknown>} */
+/** @type {(run: Run, fetch: import("../models.js").Fetch) => Promise<unknown>} */
 const ask = async (run, fetch) =>
   fetch("http://model.test/v1/chat/completions", {
     method: "POST",
@@ -53,13 +52,13 @@ const agents = {
     "completed",
     (run) => ask(run, fetchFor(run, model)).then(() => bindToRun(look, run)({}, { toolCallId: "c" })),
   ],
-  "asks without its run": ["completed", (run) => ask(run, unbound).then(() => look({}))],
+  "calls an unbound tool": ["failed", () => look({})],
   "leaves an inbox open": [
     "completed",
     (run) => Promise.race([run.inbox("stop", { signal: lifelong }), run.sleep("nap", 1)]),
   ],
-  "leaves a lost inbox": [
-    "completed",
+  "races an inbox without a signal": [
+    "failed",
     (run) => Promise.race([run.inbox("stop", { waitMs: 3_600_000 }), run.sleep("nap", 1)]),
   ],
   "throws at once": ["failed", fail],

@@ -6,6 +6,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { runlog } from "../index.js";
+import { packageLevel } from "../src/cluster/level-check.js";
 import { wholeRecordsOf } from "./hosts.js";
 import { blocksOf } from "./manual.js";
 import { kill, startCluster, until } from "./stage.js";
@@ -122,11 +123,11 @@ describe("a handler", { concurrency: true }, () => {
     assert.equal(calls, 1);
   });
 
-  it("refuses to work for a cluster with an older node", async (t) => {
+  it("refuses to work for a cluster whose level is too low", async (t) => {
     const wake = await wakeFor(t, "old");
     const old = runlog(cluster.urls, {
       fetch: async (url, init) =>
-        String(url).endsWith("/v1/access") ? Response.json({ open: true, level: 10 }) : fetch(url, init),
+        String(url).endsWith("/v1/access") ? Response.json({ open: true, level: packageLevel - 1 }) : fetch(url, init),
     });
     const answer = await old.handler(() => {}, { agent: "old", workMs: 600_000 })(wake());
     assert.deepEqual([answer.status, await answer.json()], [503, { error: "the host cannot work: upgrade_pending" }]);

@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { createServer } from "node:http";
 import { it } from "node:test";
 import { gzipSync } from "node:zlib";
-import { runlog } from "../index.js";
+import { checkedClient } from "./level-checked.js";
 import { until } from "./stage.js";
 
 /**
@@ -28,7 +28,7 @@ async function mock(
 
 it("Node.js uses node:http, with the path, the headers and the credential", async (t) => {
   const { url, requests, byFetch } = await mock(t);
-  await runlog(`${url}/below/`, { headers: async () => ({ "X-Team": "a" }), access: "secret\n" }).run("ü/1");
+  await checkedClient(`${url}/below/`, { headers: async () => ({ "X-Team": "a" }), access: "secret\n" }).run("ü/1");
   const [{ url: path, headers }] = requests;
   assert.deepEqual(
     [byFetch(), path, headers["x-team"], headers.authorization],
@@ -38,25 +38,25 @@ it("Node.js uses node:http, with the path, the headers and the credential", asyn
 
 it("the option fetch, a replaced fetch and `connect` use fetch", async (t) => {
   const { url, byFetch } = await mock(t);
-  await runlog(url, { fetch }).run("r");
-  assert.ok((await runlog(url).connect({ threadId: "t" })) instanceof Response);
+  await checkedClient(url, { fetch }).run("r");
+  assert.ok((await checkedClient(url).connect({ threadId: "t" })) instanceof Response);
   const original = fetch;
   for (const replaced of [
     (/** @type {Parameters<typeof fetch>} */ ...request) => original(...request),
     new Proxy(original, {}),
   ]) {
     Object.assign(globalThis, { fetch: replaced });
-    const log = runlog(url);
+    const log = checkedClient(url);
     Object.assign(globalThis, { fetch: original });
     await log.run("r");
   }
-  await runlog(url).run("r"); // the dispatcher that `fetch` has made by now does not count
+  await checkedClient(url).run("r"); // the dispatcher that `fetch` has made by now does not count
   assert.deepEqual(byFetch(), [true, true, true, true, false]);
 });
 
 it("a global dispatcher gets the requests, also if it is set later", async (t) => {
   const { url, byFetch } = await mock(t);
-  const log = runlog(url);
+  const log = checkedClient(url);
   await (await fetch(url)).text();
   const global = /** @type {any} */ (globalThis);
   const keys = [1, 2].map((version) => Symbol.for(`undici.globalDispatcher.${version}`));
@@ -85,13 +85,13 @@ it("a large response is read whole, also if it is compressed, and one that break
       if (requests.length > 1) response.end(body);
       else response.write(body.subarray(0, body.length / 2), () => socket.destroy());
     });
-    assert.deepEqual([await runlog(url).run("r"), requests.length], [run, 2]);
+    assert.deepEqual([await checkedClient(url).run("r"), requests.length], [run, 2]);
   }
 });
 
 it("a caller cannot ask for an encoding that the package does not read", async (t) => {
   const { url, requests } = await mock(t);
-  await runlog(url, { headers: { "accept-encoding": "br" } }).run("r");
+  await checkedClient(url, { headers: { "accept-encoding": "br" } }).run("r");
   assert.deepEqual(
     requests.map(({ headers }) => headers["accept-encoding"]),
     ["gzip"],
@@ -101,9 +101,9 @@ it("a caller cannot ask for an encoding that the package does not read", async (
 it("changes continue behind those that the node has left out", async (t) => {
   const { url, requests } = await mock(t, (_, response) => {
     const changes = requests.length > 1 ? [{ offset: 90, runId: "r", threadId: "t" }] : [];
-    response.end(JSON.stringify({ changes, first: 0, tail: 90 + changes.length }));
+    response.end(JSON.stringify({ changes, first: 0, tail: 90 + changes.length, next: 90 + changes.length }));
   });
-  for await (const { offset } of runlog(url).changes({ from: 7 })) if (offset === 90) break;
+  for await (const { offset } of checkedClient(url).changes({ from: 7 })) if (offset === 90) break;
   assert.deepEqual(
     requests.map((request) => new URL(String(request.url), url).searchParams.get("from")),
     ["7", "90"],
@@ -116,7 +116,7 @@ it("a tail that has ended leaves its connection for the next request, and one th
     if (path?.includes("open")) response.write('id: 0\ndata: {"type":"RUN_STARTED"}\n\n');
     else response.end('id: 0\ndata: {"type":"RUN_FINISHED"}\n\n');
   });
-  const log = runlog(url);
+  const log = checkedClient(url);
   for (let i = 0; i < 10; i++) for await (const { offset } of log.tail("ended")) assert.equal(offset, 0);
   assert.ok(new Set(requests.map(({ socket }) => socket)).size < 10);
   const stop = new AbortController();
@@ -127,29 +127,4 @@ it("a tail that has ended leaves its connection for the next request, and one th
   stop.abort(new Error("enough"));
   await assert.rejects(next, /enough/);
   await until("both connections are closed", () => requests.slice(-2).every(({ socket }) => socket.destroyed));
-});
-
-it("what an older node would ignore is not sent to it", async (t) => {
-  const { url, requests } = await mock(t, (_, response) => response.end('{"level":8,"open":true}'));
-  const log = runlog(url);
-  const refused = [
-    log.retry("r"),
-    log.threads({ since: 1 }).next(),
-    log.runs({ metadata: { a: 1 } }).next(),
-    log.interrupts().next(),
-    log.search("word", { agent: "a" }),
-    log.stats({ metadata: { a: true } }),
-    log.patchThread("t", { metadata: {} }),
-  ];
-  const slow = assert.rejects(log.runs({ minDurationMs: 1 }).next(), { code: "upgrade_pending", message: /level 13/ });
-  const chats = assert.rejects(log.threads({ children: false }).next(), {
-    code: "upgrade_pending",
-    message: /level 15/,
-  });
-  await Promise.all([
-    slow,
-    chats,
-    ...refused.map((request) => assert.rejects(request, { code: "upgrade_pending", message: /level 9/ })),
-  ]);
-  assert.deepEqual(new Set(requests.map(({ url: path }) => path)), new Set(["/v1/access"]));
 });

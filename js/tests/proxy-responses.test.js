@@ -5,9 +5,11 @@ import { createServer } from "node:http";
 import { describe, it } from "node:test";
 import { runlog } from "../index.js";
 import { AppendBatcher } from "../src/cluster/append-batching.js";
-import { Nodes } from "../src/cluster/nodes.js";
+import { packageLevel } from "../src/cluster/level-check.js";
+import { checkedClient, checkedNodes } from "./level-checked.js";
 import { until } from "./stage.js";
 
+/** @import { Nodes } from "../src/cluster/nodes.js" */
 /** @typedef {import("node:http").RequestListener} Listener */
 
 /**
@@ -29,7 +31,7 @@ async function mock(t, answer) {
 const node = ({ headers }, response) =>
   headers.accept === "text/event-stream"
     ? response.setHeader("Content-Type", "text/event-stream").end('id: 0\ndata: {"type":"RUN_FINISHED"}\n\n')
-    : response.end('{"runId":"r","tail":5,"open":true,"level":11,"runs":[]}');
+    : response.end(JSON.stringify({ runId: "r", tail: 5, open: true, level: packageLevel, runs: [] }));
 
 /** @type {(status: number, body?: string, headers?: Record<string, string>) => Listener} */
 const page =
@@ -111,11 +113,11 @@ describe("the response of a proxy", { concurrency: true }, () => {
 it("a large request fails at once if each address has a lower limit", async (t) => {
   const limited = await mock(t, page(413));
   const large = JSON.stringify(["x".repeat(20_000)]);
-  await assert.rejects(new Nodes(limited).json("/v1/runs", { method: "POST", body: large }), {
+  await assert.rejects(checkedNodes(limited).json("/v1/runs", { method: "POST", body: large }), {
     code: "too_large",
     message: /a proxy/,
   });
-  assert.equal((await append(new Nodes([limited, await mock(t, node)]), large)).tail, 5);
+  assert.equal((await append(checkedNodes([limited, await mock(t, node)]), large)).tail, 5);
 });
 
 it("a redirect is followed only if it leaves the request as it is", async (t) => {
@@ -125,7 +127,7 @@ it("a redirect is followed only if it leaves the request as it is", async (t) =>
         /** @type {unknown[]} */
         const arrived = [];
         const to = await mock(t, (request, response) => (arrived.push(request.method), node(request, response)));
-        const sent = new Nodes(await mock(t, page(status, "", { Location: to })), options).json("/v1/runs", {
+        const sent = checkedNodes(await mock(t, page(status, "", { Location: to })), options).json("/v1/runs", {
           method,
           once: true,
         });
@@ -158,7 +160,7 @@ it("a browser, which hides the status of a redirect, follows the same ones with 
       const from = await mock(t, (request, response) =>
         page(status, "", { Location: to + request.url })(request, response),
       );
-      const sent = new Nodes(from, { fetch: browser, access }).json("/v1/runs", { method: "POST", once: true });
+      const sent = checkedNodes(from, { fetch: browser, access }).json("/v1/runs", { method: "POST", once: true });
       const follows = !access && status >= 307;
       await (follows ? sent : assert.rejects(sent, { code: "unreachable", message: /a redirect/ }));
       assert.deepEqual(arrived, follows ? ["POST"] : []);
@@ -167,7 +169,7 @@ it("a browser, which hides the status of a redirect, follows the same ones with 
 });
 
 it("other JSON is neither a conversation nor the keys of the cluster", async (t) => {
-  const nodes = new Nodes(await mock(t, pages["other JSON"]));
+  const nodes = checkedNodes(await mock(t, pages["other JSON"]));
   for (const path of [
     "/v1/runs/r/transcript",
     "/v1/threads/t/envelope",
@@ -181,7 +183,7 @@ it("other JSON is neither a conversation nor the keys of the cluster", async (t)
 
 it("requests leave a node that does not respond to a probe", async (t) => {
   let asked = false;
-  const nodes = new Nodes([await mock(t, () => (asked = true)), await mock(t, node)]);
+  const nodes = checkedNodes([await mock(t, () => (asked = true)), await mock(t, node)]);
   const open = nodes.json("/v1/runs", { attemptMs: 600_000 });
   await until("the request", () => asked);
   await nodes.probe(10);
@@ -190,7 +192,7 @@ it("requests leave a node that does not respond to a probe", async (t) => {
 
 it("a poll moves when the proxy in front of it reports a silent node", async (t) => {
   const answers = [() => {}, page(504)];
-  const nodes = new Nodes(await mock(t, (request, response) => (answers.shift() ?? node)(request, response)));
+  const nodes = checkedNodes(await mock(t, (request, response) => (answers.shift() ?? node)(request, response)));
   const poll = nodes.json("/v1/cancels", { attemptMs: 600_000, polls: true });
   await until("the poll", () => answers.length === 1);
   await Promise.all([nodes.json("/v1/runs"), poll]);
@@ -200,7 +202,7 @@ it("a request that a firewall blocks for a minute is rejected, but only if other
   let now = 0;
   t.mock.method(Date, "now", () => now);
   /** @type {Nodes} */
-  const nodes = new Nodes("http://proxy.invalid", {
+  const nodes = checkedNodes("http://proxy.invalid", {
     fetch: async (_, init) => {
       if (!init?.body) return new Response('{"runs":[]}');
       now += 20_000;
@@ -231,6 +233,7 @@ it("requests soon leave a silent node behind one address, and a slow node still 
           ended: true,
           status: "completed",
           changes: [{ offset: 0, threadId: "t" }],
+          next: 1,
         });
       let seconds = 0;
       for (; !init?.signal?.aborted; seconds++) t.mock.timers.tick(1000);
@@ -238,7 +241,10 @@ it("requests soon leave a silent node behind one address, and a slow node still 
       throw init.signal.reason;
     };
     await use(
-      runlog("http://127.0.0.1", { fetch: silent, onRetry: () => queueMicrotask(() => t.mock.timers.tick(2000)) }),
+      checkedClient("http://127.0.0.1", {
+        fetch: silent,
+        onRetry: () => queueMicrotask(() => t.mock.timers.tick(2000)),
+      }),
     );
     return waits;
   };
@@ -249,7 +255,9 @@ it("requests soon leave a silent node behind one address, and a slow node still 
 
 it("a probe finds a silent node behind one address", async (t) => {
   let requests = 0;
-  const nodes = new Nodes(await mock(t, (request, response) => [1, 4].includes(++requests) || node(request, response)));
+  const nodes = checkedNodes(
+    await mock(t, (request, response) => [1, 4].includes(++requests) || node(request, response)),
+  );
   const reading = nodes.json("/v1/runs/r", {
     attemptMs: 60_000,
     patienceMs: Infinity,
@@ -284,7 +292,7 @@ it("a response may take any time, unless it is silent or its caller gives up", a
           { highWaterMark: 0 },
         ),
       );
-    return new Nodes("http://127.0.0.1", { fetch }).json("/v1/runs/r", { once: true, signal });
+    return checkedNodes("http://127.0.0.1", { fetch }).json("/v1/runs/r", { once: true, signal });
   }
   assert.deepEqual(await read(19_000), { runId: "Zoë 😀" });
   await assert.rejects(read(21_000), /stalled/);

@@ -39,7 +39,7 @@ function generate(seed) {
           .step(name, () => Promise.reject(new Error(name)), { retry: { attempts: 2, delayMs: 60_000 } })
           .catch((error) => (error instanceof StepFailed ? error.message : Promise.reject(error))),
       (run) => run.sleep(name, ms),
-      (run) => run.inbox(name, { waitMs: ms }),
+      (run) => run.inbox(name, { waitMs: ms, signal: run.signal }),
     ];
     if (depth === 0 || next() < 0.3) return simple[Math.floor(next() * simple.length)];
     const [a, b] = [partOf(depth - 1), partOf(depth - 1)];

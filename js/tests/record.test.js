@@ -3,6 +3,7 @@ import { after, before, describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { RunlogError, runlog } from "../index.js";
 import { turns } from "./agent.js";
+import { checkedClient } from "./level-checked.js";
 import { refusal, startCluster, until } from "./stage.js";
 
 /** @type {Awaited<ReturnType<typeof startCluster>>} */
@@ -372,7 +373,7 @@ describe("runlog", () => {
     const proxy = runlog("http://proxy.test/base/", {
       headers: async () => ({ Authorization: "Bearer t" }),
       fetch: async (url, init) => {
-        assert.equal(String(url), "http://proxy.test/base/v1/runs/r?consistency=linearizable");
+        assert.equal(String(url), "http://proxy.test/base/v1/access");
         assert.equal(/** @type {any} */ (init).headers.Authorization, "Bearer t");
         return new Response("<h1>Not here</h1>", { status: 404 });
       },
@@ -397,7 +398,7 @@ describe("access", () => {
       return refusal(401, "unauthenticated", "expired");
     };
     let asked = 0;
-    const renewing = runlog("http://node", { fetch: node, access: async () => String(++asked) });
+    const renewing = checkedClient("http://node", { fetch: node, access: async () => String(++asked) });
     assert.deepEqual(await Promise.all([renewing.run("r"), renewing.run("r")]), [{ runId: "r" }, { runId: "r" }]);
     assert.deepEqual([sent, asked], [["Bearer 1", "Bearer 1", "Bearer 2", "Bearer 2"], 2]);
     await assert.rejects(runlog("http://node", { fetch: node, access: "key" }).run("r"), { code: "unauthenticated" });

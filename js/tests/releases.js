@@ -1,37 +1,38 @@
-// The earlier releases. A release is named by its level, and scripts/releases.sh has the table.
+// The last release, which scripts/releases.sh names. old-runs.js has what the hosts of earlier ones have stored.
 import { execFileSync } from "node:child_process";
 import { join } from "node:path";
+import { pathToFileURL } from "node:url";
 
 /**
  * @param {string} name
- * @param {(string | number)[]} args
+ * @param {string[]} args
  */
 const script = (name, ...args) =>
-  execFileSync(join(import.meta.dirname, "../../scripts", name), args.map(String), { encoding: "utf8" }).trim();
+  execFileSync(join(import.meta.dirname, "../../scripts", name), args, { encoding: "utf8" }).trim();
 
-/** Returns the levels of the releases that this run builds, the oldest first. A narrow run has only the last one. */
-export const testedReleases = () => script("releases.sh", "tested").split("\n").map(Number);
+export const releasedCommit = () => script("releases.sh", "last");
 
-/**
- * Returns the options of a test that builds a release. They skip it if this run leaves the release out.
- * @param {number} level
- */
-export const needsRelease = (level) => ({
-  skip: !testedReleases().includes(level) && `the release of level ${level} is in .ci/run all`,
-});
+/** Returns the highest level that the release supports. */
+export const releasedLevel = () => Number(script("releases.sh").split("\n").at(-1));
+
+/** Returns the path of the release's binary. It is built once for each machine. */
+export const releasedBinary = () => script("old-binary.sh", "last");
 
 /**
- * Returns the path of a release's binary. It is built once for each machine.
- * @param {number} level
- */
-export const releasedBinary = (level) => script("old-binary.sh", level);
-
-/**
- * Puts some paths of a release into a folder.
- * @param {number} level
+ * Puts some paths of the release into a folder.
  * @param {string} dir
  * @param {string[]} paths
  */
-export function unpackRelease(level, dir, ...paths) {
-  script("old-source.sh", level, dir, ...paths);
+export function unpackRelease(dir, ...paths) {
+  script("old-source.sh", "last", dir, ...paths);
+}
+
+/**
+ * Puts the release's package into a folder, and returns a function that imports an entry of it, such as "ai-sdk".
+ * @param {string} dir
+ * @returns {(entry: string) => Promise<any>}
+ */
+export function releasedPackage(dir) {
+  unpackRelease(dir, "js");
+  return (entry) => import(pathToFileURL(join(dir, "js", `${entry}.js`)).href);
 }

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { it } from "node:test";
 import { promisify } from "node:util";
-import { Nodes } from "../src/cluster/nodes.js";
+import { checkedNodes } from "./level-checked.js";
 import { startCluster, until } from "./stage.js";
 
 it("thousands of calls at once need fewer than 1,024 files", async (t) => {
@@ -28,7 +28,7 @@ it("thousands of calls at once need fewer than 1,024 files", async (t) => {
 function heldNodes() {
   /** @type {{ headers: Headers, answer: (response: Response) => void }[]} */
   const sent = [];
-  const nodes = new Nodes(["http://127.0.0.1:1"], {
+  const nodes = checkedNodes(["http://127.0.0.1:1"], {
     fetch: (_, init) => new Promise((answer) => sent.push({ headers: new Headers(init?.headers), answer })),
   });
   /**

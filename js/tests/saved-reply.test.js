@@ -52,14 +52,15 @@ async function savedAfter(runs) {
   });
   const saved = await answerOf(log, runId);
 
-  const onOlderNode = runlog(cluster.urls, {
+  // Without the origins of the messages, `answerOf` reads the older branches, and must get the same.
+  const withoutOrigins = runlog(cluster.urls, {
     async fetch(url, init) {
       const response = await fetch(url, init);
       if (!String(url).includes("/transcript")) return response;
-      return Response.json({ .../** @type {object} */ (await response.json()), removals: undefined });
+      return Response.json({ .../** @type {object} */ (await response.json()), messageRunIds: [] });
     },
   });
-  assert.deepEqual(await answerOf(onOlderNode, runId), saved);
+  assert.deepEqual(await answerOf(withoutOrigins, runId), saved);
   const versions = [...(saved?.earlier ?? []), saved].map((row) => `${row?.message.id} ${row?.version}`);
   return { versions, reads };
 }

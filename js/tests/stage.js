@@ -165,7 +165,8 @@ export async function startCluster({
     ]);
   const startNodes = () => members.map((member) => startNode(member));
   let nodes = startNodes();
-  const expectedIgnored = [{ route: "GET /v1/access", names: "consistency" }]; // of earlier Python hosts
+  /** @type {Array<{ route: string, names: string }>} */
+  const expectedIgnored = [];
   const cluster = {
     urls,
     binary,
@@ -289,7 +290,7 @@ class Node {
    */
   constructor(binary, log, command) {
     this.log = log;
-    const env = { ...process.env, RUNLOG_WARN_IGNORED: "true" }; // earlier versions would reject the flag
+    const env = { ...process.env, RUNLOG_WARN_IGNORED: "true" };
     const start = () => {
       const output = openSync(log, "a");
       const child = spawn(binary, command, { stdio: ["ignore", output, output], env });

@@ -205,7 +205,7 @@ describe("steps that wait", { concurrency: true }, () => {
       async (run) => {
         if (run.messages.length > 1) return run.step("turn", () => "its own turn");
         await Promise.race([
-          run.inbox("loser", { waitMs: hourMs }),
+          run.inbox("loser", { signal: run.signal }),
           run.step("work", () => until("a message in the inbox", () => found)),
         ]);
         returned = true;
@@ -257,7 +257,7 @@ describe("steps that wait", { concurrency: true }, () => {
     const { say, end, asleep } = await serving(t, async (run) => {
       const left = run.epoch === 1 ? hourMs : -1;
       const inputs = await Promise.race([
-        run.inbox("answer", { waitMs: left }),
+        run.inbox("answer", { waitMs: left, signal: run.signal }),
         run.sleep("deadline", left).then(() => []),
       ]);
       await run.sleep("late", -1);
@@ -304,23 +304,6 @@ describe("steps that wait", { concurrency: true }, () => {
   it("give a tenant its own ids", async (t) => {
     const { end, runId } = await serving(t, (run) => run.callerRunId ?? run.call("child"), { tenant: "acme" });
     assert.equal((await end()).result, runId);
-  });
-
-  it("ask for no approval that an old cluster would not check", async () => {
-    const old = runlog(cluster.urls, {
-      fetch: async (url, init) =>
-        String(url).endsWith("/access") ? Response.json({ open: true, level: 12 }) : fetch(url, init),
-    });
-    const { status, error } = await recorded(async (run) => run.interrupt("ok", { expects: "approval" }), old);
-    assert.deepEqual([status, /** @type {any} */ (error).code], ["failed", "upgrade_pending"]);
-  });
-
-  it("name the cause if the cluster is too old", async () => {
-    const old = runlog(cluster.urls, {
-      fetch: (url, init) => fetch(String(url).replace(/\/inbox$/, "/unknown"), init),
-    });
-    const { status, error } = await recorded((run) => run.inbox("inbox"), old);
-    assert.deepEqual([status, /** @type {any} */ (error).code], ["failed", "upgrade_pending"]);
   });
 });
 

@@ -96,7 +96,6 @@ export const habits = {
     ],
     lines: ["assistant: Ebb."],
     tokens: { m: [1, 2, 3] },
-    isNew: true,
   },
   "unknown members of deltas": {
     exchanges: [
@@ -221,12 +220,10 @@ export const habits = {
     tokens: { m: [3, 4, 7] },
     next: ["A report."],
     crashes: true,
-    hasNewSteps: true,
   },
   "a failure in the background": {
     exchanges: [queued, retrieved(response([], { status: "failed", error: { code: "server_error" } }))],
     lines: [],
-    hasNewSteps: true,
   },
   "a search between two texts": {
     exchanges: [

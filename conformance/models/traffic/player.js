@@ -19,7 +19,7 @@ async function send(run, { path, request, status, contentType, body, inStep }, r
       ),
       retry: { attempts: 2, delayMs: 1 },
     };
-    const fetch = models.fetchFor?.(owner, options) ?? models.createDurableFetch(options);
+    const fetch = models.fetchFor(owner, options);
     const response = await fetch(
       `http://provider.invalid${path}`,
       request && { method: "POST", body: JSON.stringify(request) },

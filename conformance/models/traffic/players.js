@@ -16,11 +16,11 @@ const python = execFileSync(join(repository, "python/check"), ["newest", "sh", "
   encoding: "utf8",
 }).trim();
 
-/** Returns a function for each language, which gives a job to its player. With a release, they have its packages. */
-export function startPlayers(release) {
-  const root = release ? mkdtempSync(join(tmpdir(), "runlog-")) : repository;
-  if (release) {
-    unpackRelease(release, root, "js", "python/src");
+/** Returns a function for each language, which gives a job to its player. They can have the last release. */
+export function startPlayers({ isReleased = false } = {}) {
+  const root = isReleased ? mkdtempSync(join(tmpdir(), "runlog-")) : repository;
+  if (isReleased) {
+    unpackRelease(root, "js", "python/src");
     after(() => rmSync(root, { recursive: true }));
   }
   return { JavaScript: start(process.execPath, "player.js", root), Python: start(python, "player.py", root) };

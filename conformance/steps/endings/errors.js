@@ -148,17 +148,12 @@ export const errors = {
  */
 export const playCauses = (stage, first, later) =>
   play(stage, async (thread) => {
-    const isOld = first.startsWith("old");
     const program = [
       step("plain", { fails: true }),
       step("outer", { inner: [uncaught(declined)] }),
-      ...(isOld
-        ? []
-        : [
-            step("panic", { fails: true, panics: true }),
-            step("slow", { timeoutMs: 50 }),
-            step("mail", { timeoutMs: 50, once: true }),
-          ]),
+      step("panic", { fails: true, panics: true }),
+      step("slow", { timeoutMs: 50 }),
+      step("mail", { timeoutMs: 50, once: true }),
       pause("end"),
     ];
     const run = await thread.ask();
@@ -175,7 +170,6 @@ export const playCauses = (stage, first, later) =>
         .all("got")
         .filter(({ label }) => label !== "charge")
         .map((got) => ({ ...got, refusal: first === later && got.refusal }));
-    if (isOld) return assert.match(next.all("got", "plain")[0].cause?.message ?? "", /plain 1$/);
     checkDeclined(released.all("got", "outer")[0]);
     assert.deepEqual(outcomesOf(next), outcomesOf(released));
   });

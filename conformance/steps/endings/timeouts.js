@@ -288,7 +288,7 @@ export const timeouts = {
           await run.ended("failed", "run_timeout");
           if (job.all("gate").length === 0) return false;
           const [{ status }] = await Promise.all([job.message("done"), job.message("stopped", "work")]);
-          if (host === office.host) assert.equal(status, "failed");
+          assert.equal(status, "failed");
           return true;
         }),
       ),

@@ -66,6 +66,8 @@ export class Interpreter {
    * @type {unknown}
    */
   result;
+  /** Whether other steps of this scope can be open. An inbox that waits then needs a signal. */
+  #hasBranches = false;
 
   /**
    * @param {number} job
@@ -83,8 +85,11 @@ export class Interpreter {
     for (const it of program) await this.#do(it);
   }
 
-  /** @param {Instruction} it */
-  async #do(it) {
+  /**
+   * @param {Instruction} it
+   * @param {AbortSignal} [listens] ends an inbox
+   */
+  async #do(it, listens = this.run.signal) {
     const { job, run } = this;
     switch (it.op) {
       case "step":
@@ -105,8 +110,10 @@ export class Interpreter {
       case "nap":
         await run.sleep(it.name, it.ms ?? new Date(Number(it.until)));
         return tell(job, "got", { label: it.label, value: null, at: Date.now() });
-      case "inbox":
-        return tell(job, "got", { label: it.label, value: await run.inbox(it.name, { waitMs: it.waitMs }) });
+      case "inbox": {
+        const signal = this.#hasBranches && it.waitMs ? listens : undefined;
+        return tell(job, "got", { label: it.label, value: await run.inbox(it.name, { waitMs: it.waitMs, signal }) });
+      }
       case "call":
         return this.#report(
           it,
@@ -203,6 +210,7 @@ export class Interpreter {
 
   /** @param {Parallel} it */
   async #parallel({ branches, eager }) {
+    this.#hasBranches = true;
     const performed = branches.map((branch) => this.perform(branch));
     if (!eager) await Promise.allSettled(performed);
     await Promise.all(performed);
@@ -210,11 +218,10 @@ export class Interpreter {
 
   /** @param {Race} it */
   async #race(it) {
-    await this.#follow(
-      it,
-      await Promise.race(it.branches.map(([first], branch) => this.#do(first).then(() => branch))),
-      1,
-    );
+    this.#hasBranches = true;
+    const over = new AbortController();
+    const firsts = it.branches.map(([first], branch) => this.#do(first, over.signal).then(() => branch));
+    await this.#follow(it, await Promise.race(firsts).finally(() => over.abort()), 1);
   }
 
   /**

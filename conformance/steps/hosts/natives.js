@@ -46,6 +46,12 @@ const never = () => new Promise(() => {});
 const message = (run) => run.inbox("message", { waitMs: hourMs });
 
 /**
+ * Waits for a message beside other steps.
+ * @param {RecordContext} run
+ */
+const listen = (run, signal = run.signal) => run.inbox("message", { waitMs: hourMs, signal });
+
+/**
  * Waits for a message, and has the last effect.
  * @param {StepRunner} run
  * @param {Probe} probe
@@ -189,20 +195,15 @@ export const natives = {
   },
 
   async "an inbox loses a race"(run, probe) {
-    probe.heard((await Promise.race([message(run), run.sleep("deadline", 50)])) ?? []);
+    const over = new AbortController();
+    const waits = [listen(run, over.signal), run.sleep("deadline", 50)];
+    probe.heard((await Promise.race(waits).finally(() => over.abort())) ?? []);
     await run.step("work", probe.effect("work"));
     await run.step("last", probe.effect("last"));
   },
 
-  async "an inbox loses a race, and is awaited again"(run, probe) {
-    const inputs = message(run);
-    await Promise.race([inputs, run.sleep("deadline", 50)]);
-    await run.step("work", probe.effect("work"));
-    probe.heard(await inputs);
-  },
-
   async "an inbox listens beside steps"(run, probe) {
-    const listener = message(run).then((inputs) => probe.heard(inputs));
+    const listener = listen(run).then((inputs) => probe.heard(inputs));
     for (const name of ["other", "work"]) await run.step(name, probe.effect(name));
     await listener;
   },

@@ -132,7 +132,7 @@ export const inboxes = {
     }),
 
   async "an inbox that has lost a race takes a message when it is awaited again"(office) {
-    if (office.host === "Go") return; // a race ends the context of its loser
+    if (office.host !== "Python") return; // Go and JavaScript end the loser of a race
     await atWork(office, "an inbox loses a race, and is awaited again", async ({ run, job }, message) => {
       job.openAll();
       await Promise.all([run.ended("completed"), job.message("note", "No, stop")]);

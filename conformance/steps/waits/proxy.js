@@ -18,7 +18,7 @@ const lines = new Map();
  */
 async function forward(asked, answer) {
   const { method, url = "", headers } = asked;
-  // Hosts then send each append alone, as they do to an old node.
+  // Hosts then send each append alone.
   if (url === "/v1/append")
     return void answer
       .writeHead(404, { "Content-Type": "application/problem+json", Connection: "close" })

@@ -1,7 +1,6 @@
 // Implements `ask`, which creates a run that waits until a host claims it. The request has an idempotency key, so a
 // retry creates no second run.
 import { conversationCacheOf } from "../cluster/conversation-cache.js";
-import { claimsLevel, endingsLevel, jobsLevel } from "../cluster/levels.js";
 import { isTransient } from "../cluster/request-failures.js";
 import { hasCode } from "../errors.js";
 import {
@@ -23,8 +22,6 @@ import { attachmentsOf, checkAttachments, withLargestAttachment } from "./attach
 
 /** @typedef {import("../../index.js").AskOptions<AgentOrName>} AskOptions */
 
-/** The values of `onBusy` that put a run into the queue of its thread. */
-const queueing = ["enqueue", "interrupt"];
 /** A smaller `startAt` is a delay or a time in seconds by mistake. As milliseconds, this is in 1973. */
 const earliestStartMs = 1e11;
 
@@ -35,7 +32,7 @@ const earliestStartMs = 1e11;
  * @param {AskOptions} options
  */
 export async function ask(log, input, { key: given, signal, ...options }) {
-  const { _nodes: nodes, _tenant: tenant, _level: level } = log;
+  const { _nodes: nodes, _tenant: tenant } = log;
 
   // Check the arguments.
   const chosenKey = keyOf(given);
@@ -48,13 +45,6 @@ export async function ask(log, input, { key: given, signal, ...options }) {
   const retainMs = retentionOf(options.retainMs);
   const keepWaiting = flagOf("keepWaiting", options.keepWaiting);
   const priority = priorityOf(options.priority);
-
-  // Newer options need a cluster that knows them. `level.need` throws if the cluster's version is too old.
-  if (keepWaiting || priority)
-    await level.need(jobsLevel, `the option ${keepWaiting ? "keepWaiting" : "priority"}`, signal);
-  if (timeoutMs !== undefined) await level.need(endingsLevel, "the option timeoutMs", signal);
-  const queueOption = firstQueueOptionOf(waitOptions, options.onBusy);
-  if (queueOption) await level.need(claimsLevel, `the option ${queueOption}`, signal);
 
   const fields = tenant.sent({ ...options, ...waitOptions, timeoutMs, retainMs, keepWaiting, priority });
   const key = chosenKey ?? (hasSecureRandom() ? randomUUID() : await weakKey(fields.threadId ?? input));
@@ -120,19 +110,9 @@ const weakKey = (subject) => digest(JSON.stringify([randomUUID(), subject]));
  * @param {AskOptions} options
  */
 function waitOptionsOf({ agent, startAt, limit, onBusy }) {
-  if (onBusy && !["allow", "reject", ...queueing].includes(onBusy))
+  if (onBusy && !["allow", "reject", "enqueue", "interrupt"].includes(onBusy))
     throw optionError("onBusy", '"allow", "reject", "enqueue" or "interrupt"', onBusy);
   return { agent: agentOf(agent), startAt: timeOf(startAt ?? undefined), limit: limitOf(limit ?? undefined) };
-}
-
-/**
- * Names the first given option that makes a run wait in a queue, for an error message.
- * @param {Record<string, unknown>} waitOptions
- * @param {string | undefined} onBusy
- */
-function firstQueueOptionOf(waitOptions, onBusy) {
-  for (const [name, value] of Object.entries(waitOptions)) if (value !== undefined) return name;
-  return queueing.includes(onBusy ?? "") ? `onBusy: "${onBusy}"` : undefined;
 }
 
 /** @param {AskOptions["startAt"]} startAt */

@@ -59,7 +59,7 @@ export function checkAttachments(attachments) {
  * @param {Attachment[]} attachments
  */
 export function withLargestAttachment(error, attachments) {
-  if (attachments.length === 0 || error.message.includes("the attachment ")) return error; // newer nodes name it
+  if (attachments.length === 0 || error.message.includes("the attachment ")) return error; // the node has named it
   return new RunlogError(error.code, `${error.message} (${describeSizes(attachments)})`, {
     problem: error.problem,
     cause: error,

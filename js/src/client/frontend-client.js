@@ -1,7 +1,6 @@
-// The client for frontends, which the client for hosts (index.js) extends. Most methods have the same four parts:
+// The client for frontends, which the client for hosts (index.js) extends. Most methods have the same three parts:
 //
 //   checkName("the run", runId ?? null)     Check the arguments. undefined would pass, so `?? null` requires a name.
-//   await this._level.need(level, "retry")  Reject if the cluster is too old: its level is the version of its features.
 //   this._tenant.inCluster(runId)           Add the tenant's prefix to an id, and send the request.
 //   this._tenant.received(response)         Remove the prefix from the ids of the response (`inProgram`: from one id).
 import { checkFixed } from "../cluster/credential-checks.js";
@@ -11,17 +10,6 @@ import { conversationCacheOf } from "../cluster/conversation-cache.js";
 import { filterQuery } from "../cluster/run-filter.js";
 import { withPendingCalls } from "../cluster/pending-call-reads.js";
 import { readBranch, readThread } from "../cluster/thread-and-branch-reads.js";
-import {
-  Level,
-  cancelCausesLevel,
-  changesLevel,
-  endingsLevel,
-  idleRunsLevel,
-  jobsLevel,
-  lifetimesLevel,
-  outcomesLevel,
-  retriesLevel,
-} from "../cluster/levels.js";
 import { list } from "../cluster/paginated-lists.js";
 import { Nodes } from "../cluster/nodes.js";
 import { readRun, runPath, threadPath } from "../cluster/api-paths.js";
@@ -62,10 +50,9 @@ export class PageClient {
     const { takeoverMs = 60_000, keepWaiting, tenant, ...connection } = checkOptions("runlog", options);
     const parent = urls instanceof PageClient ? urls.#client : undefined;
     this.#keepWaiting = flagOf("keepWaiting", keepWaiting);
-    /** The other modules of this package use the properties that begin with `_`. So do other copies of the package. */
+    /** The other modules of this package use the properties that begin with `_`. */
     this._nodes = parent?._nodes ?? new Nodes(/** @type {string} */ (urls), connection);
     this._tenant = new Tenant(this._nodes, tenant);
-    this._level = parent?._level ?? new Level(this._nodes);
     this._takeoverMs = takeoverMs;
   }
 
@@ -89,10 +76,6 @@ export class PageClient {
     checkName("from", from);
     const force = flagOf("force", rawForce);
     const retryKept = flagOf("retryKept", rawRetryKept) || undefined;
-    if (retryKept) await this._level.need(cancelCausesLevel, "the option retryKept", signal);
-    if (from) await this._level.need(lifetimesLevel, "a retry from a step", signal);
-    if (force) await this._level.need(endingsLevel, "the option force", signal);
-    else await this._level.need(retriesLevel, "retry", signal);
     const path = runPath(this._tenant.inCluster(failedRunId), "/retry");
     const request = { method: "POST", json: { force, from, retryKept }, signal };
     const { runId, threadId, passedRunIds, keptFailures } = await this._nodes.json(path, request);
@@ -124,8 +107,6 @@ export class PageClient {
       timeoutMs: timeoutOf("timeoutMs", fields.timeoutMs),
       retainMs: retentionOf(fields.retainMs),
     };
-    await this._level.need(jobsLevel, "schedule", signal);
-    if (fields.retainMs !== undefined) await this._level.need(changesLevel, "retainMs of a schedule", signal);
     return this._tenant.received(await this._nodes.json(path, { method: "PUT", json, signal }));
   }
 
@@ -133,7 +114,6 @@ export class PageClient {
   async *schedules(options = {}) {
     if (typeof options !== "object") throw optionError("the argument of schedules", "an object with prefix", options);
     checkOptions("schedules", options);
-    await this._level.need(jobsLevel, "schedules", options.signal);
     yield* list(this.#client, "schedules", options);
   }
 
@@ -141,7 +121,6 @@ export class PageClient {
   async unschedule(id, options) {
     const { signal } = checkOptions("unschedule", options);
     const path = this.#schedulePath(id);
-    await this._level.need(jobsLevel, "unschedule", signal);
     await this._nodes.json(path, { method: "DELETE", signal });
   }
 
@@ -224,7 +203,6 @@ export class PageClient {
     const { signal, turns, before } = checkOptions("history", options);
     const page =
       turns === undefined && before === undefined ? undefined : { turns: /** @type {number} */ (turns), before };
-    if (page) await this._level.need(lifetimesLevel, "a page of a history", signal);
     const thread = await readThread(this._nodes, this._tenant.inCluster(threadId), { signal });
     const branch = await readBranch(this._nodes, thread, { signal, page });
     const { messages, interrupts, nextCursor, pendingToolCallIds } = await withPendingCalls(this._nodes, branch, {
@@ -241,7 +219,7 @@ export class PageClient {
   /** @type {Client["search"]} */
   async search(words, options) {
     const { limit, cursor, ...filter } = checkOptions("search", options);
-    const query = await filterQuery(this.#client, filter, { q: words, limit, cursor });
+    const query = filterQuery(this.#client, filter, { q: words, limit, cursor });
     const page = await this._nodes.json(`/v1/search?${query}`, { signal: filter.signal });
     return { ...page, hits: page.hits.map((/** @type {Hit} */ hit) => this._tenant.received(hit)) };
   }
@@ -250,8 +228,7 @@ export class PageClient {
   async stats(options = {}) {
     const { interval, timeZone, by, inheritMetadata: inherits, ...filter } = checkOptions("stats", options);
     const inheritMetadata = flagOf("inheritMetadata", inherits) || undefined;
-    if (interval || by || inheritMetadata) await this._level.need(outcomesLevel, "this option of stats", filter.signal);
-    const query = await filterQuery(this.#client, filter, { interval, timeZone, by, inheritMetadata });
+    const query = filterQuery(this.#client, filter, { interval, timeZone, by, inheritMetadata });
     return this._tenant.received(await this._nodes.json(`/v1/stats?${query}`, { signal: filter.signal }));
   }
 
@@ -259,7 +236,6 @@ export class PageClient {
   async *threads(options) {
     const { children, ...filter } = checkOptions("threads", options);
     const includesChildren = flagOf("children", children ?? true);
-    if (!includesChildren) await this._level.need(idleRunsLevel, "a list without children", filter.signal);
     yield* list(this.#client, "threads", filter, includesChildren ? {} : { children: "none" });
   }
 
@@ -271,9 +247,6 @@ export class PageClient {
   /** @type {Client["interrupts"]} */
   async *interrupts(options = {}) {
     checkOptions("interrupts", options);
-    const isFiltered = (options.threadId ?? options.agent ?? undefined) !== undefined;
-    if (isFiltered) await this._level.need(endingsLevel, "interrupts with threadId or agent", options.signal);
-    else await this._level.need(retriesLevel, "interrupts", options.signal);
     yield* list(this.#client, "interrupts", options, flagOf("outcomes", options.outcomes) ? { outcomes: "true" } : {});
   }
 
@@ -301,7 +274,6 @@ export class PageClient {
     const { metadata, signal } = checkOptions("patchThread", patch);
     checkName("the thread of patchThread", threadId ?? null);
     if (typeof metadata !== "object") throw optionError("metadata", "an object", metadata);
-    await this._level.need(retriesLevel, "patchThread", signal);
     const path = threadPath(this._tenant.inCluster(threadId));
     return this._tenant.received(await this._nodes.json(path, { method: "PATCH", json: { metadata }, signal }));
   }
@@ -313,8 +285,6 @@ export class PageClient {
     const setFlags = Object.entries({ cancel, children })
       .filter(([name, value]) => flagOf(name, value))
       .map(([name]) => name);
-    if (setFlags.length > 0)
-      await this._level.need(lifetimesLevel, `the option ${setFlags[0]} of deleteThread`, signal);
     const query = setFlags.map((name) => `${name}=true`).join("&");
     const path = threadPath(this._tenant.inCluster(threadId), query && `?${query}`);
     await this._nodes.json(path, { method: "DELETE", signal });

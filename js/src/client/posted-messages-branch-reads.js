@@ -75,7 +75,7 @@ export async function readVersions(
  */
 async function readShownBranch(nodes, thread, newest, runId) {
   if (runId === thread.runs[0]?.runId) return newest;
-  const run = thread.queued?.find((run) => run.runId === runId) ?? (await readRun(nodes, runId));
+  const run = thread.queued.find((run) => run.runId === runId) ?? (await readRun(nodes, runId));
   if (run.threadId !== thread.threadId) return undefined;
   // Such a run has no branch. If it names a parent, it is an edit that has not taken effect. The newest branch then
   // counts as shown, so that this list removes the same turns from it.

@@ -1,7 +1,6 @@
 // If a user edits a message, the runs that came after it are obsolete, and so are their open interrupts. This file
 // cancels them, for `submit` and for the adapter of the AI SDK.
 import { readThread } from "../cluster/thread-and-branch-reads.js";
-import { changesLevel } from "../cluster/levels.js";
 import { runPath } from "../cluster/api-paths.js";
 import { fallback } from "../errors.js";
 /** @import { Queued } from "../conversation/posted-messages-plan.js" */
@@ -18,7 +17,7 @@ import { fallback } from "../errors.js";
  * @param {Queued[]} replaced
  * @param {{ ask: (options: AskOptions) => Promise<string>, cancel: (runId: string) => Promise<unknown> }} requests
  */
-export async function cancelReplacedInQueue({ runs, queued = [] }, replaced, { ask, cancel }) {
+export async function cancelReplacedInQueue({ runs, queued }, replaced, { ask, cancel }) {
   // The trial succeeds if the queue has run empty meanwhile. The edit must then take the position of the first replaced
   // run, so it gets the same parent: the one that this run names, or else the run ahead of it in the queue. Ahead of
   // the whole queue is the thread's newest run, `runs[0]`.
@@ -47,14 +46,12 @@ export async function cancelReplacedInQueue({ runs, queued = [] }, replaced, { a
  * @param {AbortSignal} [signal]
  */
 export async function cancelRunsBeforeEdit(log, { runId, threadId }, signal) {
-  const { activeRun, queued = [] } = await readThread(log._nodes, log._tenant.inCluster(threadId), { signal });
+  const { activeRun, queued } = await readThread(log._nodes, log._tenant.inCluster(threadId), { signal });
   const edit = queued.find((run) => run.runId === log._tenant.inCluster(runId));
   if (!edit?.parentRunId) return;
   // With `questions: true`, a cancel also keeps the run's interrupts closed. That is wrong for a child run (one with a
-  // `callerRunId`): its interrupt must open again, or its call cannot continue in the edit. And an older cluster lacks
-  // the option.
-  const closesInterrupts = !activeRun?.callerRunId && (await log._level.has(changesLevel, signal));
-  const json = closesInterrupts ? { questions: true } : {};
+  // `callerRunId`): its interrupt must open again, or its call cannot continue in the edit.
+  const json = activeRun?.callerRunId ? {} : { questions: true };
   for (const run of [activeRun, ...queued.slice(0, queued.indexOf(edit))].reverse()) {
     if (!run || run.runId === edit.parentRunId) return;
     await log._nodes

@@ -6,7 +6,7 @@ import { pause } from "../platform/timers.js";
 
 /** How long one request waits. Proxies often end a request after 30 s. */
 const waitMs = 5000;
-/** The least time between two requests. An older node responds at once. */
+/** The least time between two requests. A node that is stopping responds at once. */
 const minIntervalMs = 200;
 
 /**

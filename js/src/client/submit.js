@@ -81,7 +81,7 @@ async function append(request, thread, { parent, before, results, added }) {
   // A frontend can send the result of its tool too early, while the run that has made the call (in the reply `caller`)
   // is still open. The plan has then dropped the result. Report that, instead of queueing a run without messages.
   const isInLastTurn = (/** @type {{ caller: Json }} */ { caller }) => lastTurnOf(parent.logged).includes(caller);
-  const hasQueue = Boolean(thread.queued?.length);
+  const hasQueue = thread.queued.length > 0;
   if (messages.length === 0 && thread.activeRun && !hasQueue && list.resultsFor(parent).some(isInLastTurn)) {
     throw new RunlogError("thread_busy", "Send the result of a tool after the run that has called it has ended.");
   }

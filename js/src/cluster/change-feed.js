@@ -3,7 +3,6 @@ import { fallback } from "../errors.js";
 import { optionError } from "../options/value-checks.js";
 import { pause } from "../platform/timers.js";
 import { filterQuery } from "./run-filter.js";
-import { changesLevel } from "./levels.js";
 import { rowsOf } from "./paginated-lists.js";
 /** @import { Client, Nodes } from "../types.js" */
 /** @import { ChangesOptions, SyncItem, SyncOptions } from "../../index.js" */
@@ -34,8 +33,6 @@ async function poll(nodes, filter, from, signal) {
   if (filter) query += `&${filter}`;
   if (from !== undefined) query += `&from=${encodeURIComponent(from)}`;
   const page = await nodes.json(`/v1/changes?${query}`, { signal, patienceMs: Infinity, heldMs: waitMs, polls: true });
-  // An older node does not send `next`.
-  page.next ??= page.changes.length > 0 ? page.changes.at(-1).offset + 1 : Math.max(from ?? 0, page.tail);
   if (page.next === from) await pause(50, signal); // a node that is stopping responds at once
   return page;
 }
@@ -47,10 +44,7 @@ async function poll(nodes, filter, from, signal) {
  */
 export async function* changes(log, { from, prefix, threadPrefix, edits, signal }) {
   const { _nodes: nodes, _tenant: tenant } = log;
-  // These options need a cluster whose nodes are all new enough. `_level.need` throws otherwise.
-  if (prefix || threadPrefix || edits)
-    await log._level.need(changesLevel, "changes with a prefix or with edits", signal, Infinity);
-  const filter = prefix || threadPrefix ? String(await filterQuery(log, { prefix, threadPrefix })) : "";
+  const filter = prefix || threadPrefix ? String(filterQuery(log, { prefix, threadPrefix })) : "";
   let next = from === "tail" ? await tailOf(nodes, signal) : from;
   for (;;) {
     const page = await poll(nodes, filter, next, signal);
@@ -71,8 +65,7 @@ export async function* changes(log, { from, prefix, threadPrefix, edits, signal 
 export async function* sync(log, { from, prefix, threadPrefix, signal }) {
   const { _nodes: nodes, _tenant: tenant } = log;
   let next = offsetOf(from);
-  await log._level.need(changesLevel, "sync", signal, Infinity);
-  const filter = String(await filterQuery(log, { prefix, threadPrefix }));
+  const filter = String(filterQuery(log, { prefix, threadPrefix }));
   for (;;) {
     // There is no saved offset, or the cluster no longer has it. Tell the caller to reset, and list all runs.
     if (next === undefined) {

@@ -1,5 +1,5 @@
 // Reads and checks the client's credential and grants, so that mistakes with access control get clear errors.
-import { RunlogError, fallback, hasCode } from "../errors.js";
+import { RunlogError, hasCode } from "../errors.js";
 import { warnOnce } from "../warnings.js";
 /** @import { Grant, Init, Nodes } from "../types.js" */
 
@@ -10,8 +10,7 @@ import { warnOnce } from "../warnings.js";
  * @returns {Promise<Grant[] | undefined>}
  */
 export async function grantsOf(nodes, init) {
-  // A node from before access control lacks this route.
-  const { open, grants = [] } = await nodes.json("/v1/access", init).catch(fallback({ open: true }, "not_found"));
+  const { open, grants = [] } = await nodes.json("/v1/access", init);
   return open ? undefined : grants;
 }
 

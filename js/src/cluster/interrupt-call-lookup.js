@@ -59,8 +59,8 @@ export function withInterruptCalls(nodes, interrupts, run, init) {
 }
 
 /**
- * Reads the call of an interrupt from the transcript. That is needed with an older node, and for a decision that is not
- * in the log yet. It searches in the same order as a node does for the list of interrupts.
+ * Reads the call of an interrupt from the transcript. That is needed for a decision that is not in the log yet. It
+ * searches in the same order as a node does for the list of interrupts.
  * @param {Nodes} nodes
  * @param {InterruptEntry} entry
  * @param {Init} init

@@ -1,5 +1,5 @@
 // The transport of the package. All requests go through `Nodes.send`, which adds the credential, fails over between the
-// nodes, and retries with backoff.
+// nodes, and retries with backoff. The first requests of a client also wait there for the check of the cluster's level.
 //
 // For example, a client has the addresses A, B and C, and A dies. The first *attempt* of a request fails at A. The
 // request is retried at B, and later requests begin there. A long poll at A would notice the failure only late, so it
@@ -9,6 +9,7 @@
 // throws a ProxyResponseError.
 import { RunlogError } from "../errors.js";
 import { pause } from "../platform/timers.js";
+import { LevelCheck } from "./level-check.js";
 import { ProxyResponseError, jsonOf, problemOf } from "./proxy-responses.js";
 import { NodejsHttp, hasCustomDispatcher, isUnwrappedNodeFetch } from "./nodejs-http.js";
 import { followRedirects, redirectKeepsRequests } from "./redirects.js";
@@ -44,6 +45,8 @@ import { buildRequest, addPathHeader, addClientLevel } from "./request-headers.j
  *   request gets no response from this one
  * @property {(failure: RunlogError) => boolean} [repeat] which errors of runlog are retried. The default is
  *   `isTransient`
+ * @property {(failure: RunlogError) => void} [onRetry] is called before each retry
+ * @property {boolean} [readsLevel] this is the request of the `LevelCheck`, for which all others wait
  */
 
 /** Aborts an attempt at a silent address, so that its request moves to another node. */
@@ -73,6 +76,7 @@ export class Nodes {
   #attempts = new Set();
   #requestSlots = new RequestSlots();
   #proxyRejections = new ProxyRejectionDetector();
+  levelCheck = new LevelCheck(this);
 
   /**
    * @param {string | readonly string[]} urls
@@ -126,6 +130,7 @@ export class Nodes {
     // Short requests need a slot, which limits how many of them a client sends at once.
     const slots = this.#requestSlots.slotsFor(path, init);
     const retries = new RetryPolicy(path, init, this.#urls.length);
+    if (!this.levelCheck.hasPassed && !init.readsLevel) await this.levelCheck.wait(retries.deadline, signal);
     // This function returns an error if a proxy will never pass the request on, for example because it is too large.
     const findProxyRejection = this.#proxyRejections.watch(init, this.#urls.length);
     let { isUnknown = false } = init;
@@ -188,6 +193,7 @@ export class Nodes {
       this.next(nodeIndex);
       const pauseMs = retries.next(failure, attempt.late, retryAfterMs);
       this.#onRetry?.(failure);
+      init.onRetry?.(failure);
       if (once) throw failure;
       await pause(pauseMs, signal);
     }

@@ -29,8 +29,7 @@ export async function* rowsOf(nodes, kind, query, signal, patienceMs) {
  */
 export async function* list(log, kind, { summary, minDurationMs, ...filter } = {}, more = {}) {
   const { _nodes: nodes, _tenant: tenant } = log;
-  // Older nodes would ignore the parameters in the last argument, so `filterQuery` checks the cluster's level for them.
-  const query = await filterQuery(log, filter, { summary, minDurationMs, ...more }, ["agent", "since", "until"]);
+  const query = filterQuery(log, filter, { summary, minDurationMs, ...more });
   for await (const row of rowsOf(nodes, kind, query, filter.signal)) {
     yield {
       ...tenant.received(row),

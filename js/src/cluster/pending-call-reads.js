@@ -11,14 +11,9 @@ import { runPath } from "./api-paths.js";
  * @param {Init} [init]
  * @returns {Promise<Json[]>}
  */
-export async function readToolCalls(nodes, { runIds, interrupts }, init) {
-  const read = async (/** @type {boolean} */ brief) => {
-    const path = runPath(runIds[runIds.length - 1], `/tools?scope=branch&brief=${brief}&consistency=linearizable`);
-    return (await nodes.json(path, init)).toolCalls;
-  };
-  const calls = await read(true);
-  // On an older node, the brief form lacks the run of each call, which is needed to match calls with interrupts.
-  return interrupts.length > 0 && calls.length > 0 && !calls[0].runId ? read(false) : calls;
+export async function readToolCalls(nodes, { runIds }, init) {
+  const path = runPath(runIds[runIds.length - 1], "/tools?scope=branch&brief=true&consistency=linearizable");
+  return (await nodes.json(path, init)).toolCalls;
 }
 
 /**

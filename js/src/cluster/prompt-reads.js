@@ -1,10 +1,9 @@
 // Reads the prompt of a run: the conversation up to its user message, which a node converts for the API of a provider.
-import { RunlogError, hasCode } from "../errors.js";
+import { hasCode } from "../errors.js";
 import { warnOnce } from "../warnings.js";
 import { addAttachmentsFrom } from "./attachment-cache-prefill.js";
 import { conversationCacheOf } from "./conversation-cache.js";
 import { firstRunOf } from "./agent-conversation-reads.js";
-import { isTransient } from "./request-failures.js";
 import { threadPath } from "./api-paths.js";
 /** @import { HeldRun, Json, Nodes } from "../types.js" */
 
@@ -27,12 +26,6 @@ import { threadPath } from "./api-paths.js";
  * @property {string[]} pictures the ids of AG-UI's activity messages whose images the prompt has in a user message
  */
 
-/**
- * An old node lacks the route, and responds with `not_found`. After this many such responses, the search for a newer
- * node ends.
- */
-const maxOldNodes = 8;
-
 export const mayNotReadStepsWarning =
   "this host may not read the steps of earlier runs, so prompts lack their signatures and keep rejected attachments. Give it write for the whole thread";
 
@@ -49,14 +42,10 @@ export async function readPrompt(nodes, heldRun, query, conversation) {
   try {
     const cache = conversationCacheOf(nodes).of(heldRun.threadId);
     const supplyAttachments = (/** @type {unknown} */ response) => addAttachmentsFrom(cache, conversation, response);
-    const init = { signal: heldRun.signal, patienceMs: Infinity, repeat: newRetryRule() };
+    const init = { signal: heldRun.signal, patienceMs: Infinity };
     // The cache completes the response with the messages of the last "prompt" that it has read, and with attachments.
     return await cache.read(path, init, "prompt", conversation && supplyAttachments);
   } catch (error) {
-    if (hasCode(error, "not_found"))
-      throw new RunlogError("upgrade_pending", "the nodes are too old for historyFor. Upgrade all nodes", {
-        cause: error,
-      });
     if (!hasCode(error, "forbidden") || !query.model) throw error;
     warnOnce(mayNotReadStepsWarning);
     return readPrompt(nodes, heldRun, { ...query, model: undefined }, conversation);
@@ -77,15 +66,4 @@ function promptPath(heldRun, query) {
     .map(([name, value]) => `${name}=${encodeURIComponent(value)}`)
     .join("&");
   return threadPath(heldRun.threadId, `/prompt?${queryString}`);
-}
-
-/** Returns a function that says which failures of one request are retried. Each retry goes to the next node. */
-function newRetryRule() {
-  let oldNodes = 0;
-  return (/** @type {RunlogError} */ failure) => {
-    if (isTransient(failure)) return true;
-    if (failure.code !== "not_found") return false;
-    oldNodes++;
-    return oldNodes < maxOldNodes;
-  };
 }

@@ -5,9 +5,8 @@ import { isObject, tryParseJson } from "../json.js";
 /** @import { HttpResponse } from "./nodejs-http.js" */
 
 /**
- * For each route, the fields of which a successful response has at least one, in every version of runlog. `*` stands
- * for an id. An empty list accepts no JSON, because that route responds only with 204. Other routes may return any
- * object.
+ * For each route, the fields of which a successful response has at least one. `*` stands for an id. An empty list
+ * accepts no JSON, because that route responds only with 204. Other routes may return any object.
  * @type {Record<string, string[] | undefined>}
  */
 const expectedFields = {

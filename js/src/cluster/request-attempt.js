@@ -1,7 +1,5 @@
 // `Nodes.send` (nodes.js) tries a request at one node after another, and each such try is an attempt. A
 // `RequestAttempt` has the timeouts of one try, and aborts it.
-//
-// A program can load several versions of this package, which share these objects. So their properties keep their names.
 import { onAbort } from "../platform/abort-signals.js";
 /** @import { HttpResponse } from "./nodejs-http.js" */
 

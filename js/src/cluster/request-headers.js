@@ -1,8 +1,8 @@
-// Puts together the headers of a request to a node: the credential, the trace context, the client's clock, and what
-// proxies and nodes of other versions need.
+// Puts together the headers of a request to a node: the credential, the trace context, the client's clock, the
+// package's level, and what proxies need.
 import { traceHeader } from "../platform/tracing.js";
 import { warnOfKeyInFrontend } from "./credential-checks.js";
-import { packageLevel } from "./levels.js";
+import { packageLevel } from "./level-check.js";
 /** @import { Init } from "./nodes.js" */
 
 /**
@@ -31,8 +31,8 @@ export function buildRequest(path, { method, body, upload, headers, sendsClock }
 
 /**
  * Repeats the path in a header, because some proxies decode the "/" inside an id. The header costs a browser a CORS
- * preflight, and older nodes may not allow it. So a browser sends it only if `base`, the address of the node, has a
- * path, as in https://example.com/runlog. That shows that a proxy is in between.
+ * preflight. So a browser sends it only if `base`, the address of the node, has a path, as in
+ * https://example.com/runlog. That shows that a proxy is in between.
  * @param {Record<string, string>} headers
  * @param {string} base
  * @param {string} path
@@ -44,8 +44,8 @@ export function addPathHeader(headers, base, path) {
 
 /**
  * Adds the package's level to a request, and returns the request's path. A level is a version of the cluster's rules.
- * A web page on another origin uses a query parameter, because a header costs it a CORS preflight, and older nodes and
- * proxies may not allow it.
+ * A web page on another origin uses a query parameter, because a header costs it a CORS preflight, and a proxy may
+ * not allow it.
  * @param {Record<string, string>} headers
  * @param {string} base
  * @param {string} path

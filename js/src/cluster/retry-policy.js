@@ -8,7 +8,8 @@ import { transferTimeoutMs } from "./request-attempt.js";
 /**
  * A silent node accepts a request, but never responds. If the client has only one address, that can be a proxy, which
  * may forward any request to such a node. So the first attempts on a route that is usually quick get only this short
- * timeout. So do the first attempts of each long poll. The timeout is more than nginx needs to notice a silent node.
+ * timeout. So do the first attempts of each long poll, and of the read of the level, for which all other requests
+ * wait. The timeout is more than nginx needs to notice a silent node.
  */
 const shortAttemptMs = 4000;
 
@@ -28,8 +29,9 @@ export class RetryPolicy {
    * @param {number} addressCount
    */
   constructor(path, init, addressCount) {
-    const { patienceMs = 60_000, attemptMs, heldMs = 0 } = init;
-    const startsShort = attemptMs === undefined && (heldMs > 0 || (addressCount === 1 && quickRoutes.test(path)));
+    const { patienceMs = 60_000, attemptMs, heldMs = 0, readsLevel } = init;
+    const startsShort =
+      attemptMs === undefined && (heldMs > 0 || readsLevel || (addressCount === 1 && quickRoutes.test(path)));
     this.#init = init;
     this.#addressCount = addressCount;
     this.#shortAttemptsLeft = startsShort ? shortAttempts : 0;

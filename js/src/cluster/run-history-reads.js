@@ -7,19 +7,16 @@ import { firstRunOf, initialBranches } from "./agent-conversation-reads.js";
 import { interruptsOf, interruptsOfPage } from "./branch-interrupts.js";
 import { checkBranch, resolutionOf, withInterruptCalls } from "./interrupt-call-lookup.js";
 import { deepCopy } from "./json-copy.js";
-import { withCutOff } from "./deprecated-cut-off.js";
 import { readThread, readBranch } from "./thread-and-branch-reads.js";
 /** @import { Branch, History, HeldRun, Json, Nodes, Thread } from "../types.js" */
 
 /**
  * @param {Nodes} nodes
  * @param {HeldRun} heldRun
- * @param {object} options
- * @param {Json} [options.input] of the run. Its RUN_STARTED need not be in the log yet
- * @param {boolean} options.forAdapter the caller is the adapter of a framework. It needs no deprecated field `cutOff`
+ * @param {Json} [input] of the run. Its RUN_STARTED need not be in the log yet
  * @returns {Promise<History>}
  */
-export async function readRunHistory(nodes, heldRun, { input = {}, forAdapter }) {
+export async function readRunHistory(nodes, heldRun, input = {}) {
   const { runId, threadId, tail, signal } = heldRun;
   const init = { signal, patienceMs: Infinity };
   const thread = await readThread(nodes, threadId, init);
@@ -29,7 +26,7 @@ export async function readRunHistory(nodes, heldRun, { input = {}, forAdapter })
   // Read the branch up to the run's input, or up to where the agent's summarized conversation ends.
   const { view } = heldRun;
   // The host may have read that branch already, for the agent's messages.
-  const initial = forAdapter && !view && initialBranches.get(heldRun);
+  const initial = !view && initialBranches.get(heldRun);
   // A retry has its input in the first failed run. `at: 1` reads only RUN_STARTED of that run.
   const branch = initial
     ? copyWithInterrupts(initial, thread)
@@ -38,8 +35,7 @@ export async function readRunHistory(nodes, heldRun, { input = {}, forAdapter })
   checkBranch(thread.interrupts, [...branch.runIds, runId], run); // throws if the run approves a call of another branch
 
   if (heldRun.view && hasSummary(messages)) branch.interrupts = withoutSummarizedInterrupts(branch, run);
-  const branchInterrupts = forAdapter ? branch.interrupts : await withCutOff(nodes, threadId, branch, init);
-  const interrupts = await withInterruptCalls(nodes, branchInterrupts, run, init);
+  const interrupts = await withInterruptCalls(nodes, branch.interrupts, run, init);
   return isInputLogged ? { messages, interrupts } : withInput({ messages, interrupts }, input, runId);
 }
 

@@ -24,7 +24,7 @@ const hiddenPollMs = 2000;
  * @param {() => string} path returns the path for the next connection, which begins after the last yielded event
  * @param {((isEmpty: boolean) => boolean | Promise<boolean>) | undefined} isComplete is undefined for a live read.
  *   Otherwise it says, after each response without an error, whether all events have come. The end of a response does
- *   not prove that: older nodes and some proxies also end one normally when it is cut off. `isEmpty` says that the
+ *   not prove that: some proxies also end one normally when it is cut off. `isEmpty` says that the
  *   response had neither events nor comments
  * @param {AbortSignal | undefined} signal
  */

@@ -35,7 +35,7 @@ export function postAppends(nodes, appends) {
 }
 
 /**
- * Reports whether a shared request has failed for a lasting reason, for example because an old node lacks the route.
+ * Reports whether a shared request has failed for a lasting reason, for example because a proxy blocks the route.
  * @param {unknown} error
  */
 export const isRejection = (error) =>

@@ -2,16 +2,15 @@
 //
 // For example, a thread has the runs r1, r2 and r3. r2 is still working on its reply, and r3 waits behind it.
 // `readThread` returns r2 as the newest run, and r3 in the queue. `readBranch` returns the messages of r1 and r2.
-import { hasCode } from "../errors.js";
 import { interruptsOf, interruptsOfPage } from "./branch-interrupts.js";
 import { conversationCacheOf } from "./conversation-cache.js";
-import { isTransient } from "./request-failures.js";
 import { runPath, threadPath } from "./api-paths.js";
 /** @import { History, Init, Nodes, RunInfo, ThreadInfo } from "../types.js" */
 
 /**
- * @typedef {ThreadInfo & { runs: RunInfo[], hasNewerRuns: boolean }} Thread `runs` has at most one run: the newest that
- *   is neither queued nor skipped. `hasNewerRuns` says that queued or skipped ones follow it
+ * @typedef {ThreadInfo & Required<Pick<ThreadInfo, "queued">> & { runs: RunInfo[], hasNewerRuns: boolean }} Thread
+ *   `runs` has at most one run: the newest that is neither queued nor skipped. `hasNewerRuns` says that queued or
+ *   skipped ones follow it
  * @typedef {History & { runIds: string[], nextCursor?: string, messagesOmitted?: number }} Branch `runIds` begins with
  *   the oldest run. If a page has older messages before it, `nextCursor` marks its start, and `messagesOmitted` counts
  *   them
@@ -64,11 +63,7 @@ export async function readBranch(nodes, thread, { runId = thread.runs[0]?.runId,
   const cache = conversationCacheOf(nodes).of(thread.threadId);
   // In each turn, one client can read a page, the summarized branch and the whole one. The cache keeps them apart.
   const unpagedEntry = summarized ? "short" : "branch";
-  const { messages, runIds, nextCursor, messagesOmitted } = await cache.read(
-    path,
-    { ...init, repeat: (failure) => isTransient(failure) || isFromOldNode(failure) },
-    page ? "page" : unpagedEntry,
-  );
+  const { messages, runIds, nextCursor, messagesOmitted } = await cache.read(path, init, page ? "page" : unpagedEntry);
   // With `at`, the history stops inside the last run. A run raises its interrupts at its end, so leave those out.
   const interrupts = interruptsOf(thread, at === undefined ? runIds : runIds.slice(0, -1));
   const isPartial = nextCursor || page?.before;
@@ -91,9 +86,3 @@ export function branchPath(runId, query) {
   );
   return runPath(runId, `/transcript?scope=branch&consistency=linearizable${parameters.join("")}`);
 }
-
-/**
- * During an upgrade, an old node can reject `scope=branch`. The retry then goes to the next node.
- * @param {unknown} error
- */
-const isFromOldNode = (error) => hasCode(error, "bad_request") && error.problem?.name === "scope";

@@ -1,7 +1,6 @@
 // The cache of one thread. With it, a node sends only the new messages. Instead of each attachment it sends a mark: a
 // random text that the client has chosen, followed by the attachment's digest. This file completes such a response, and
-// loads the attachments that it lacks. Older nodes ignore these parameters and send everything.
-import { fallback } from "../errors.js";
+// loads the attachments that it lacks.
 import { settlesWithin, unlessAborted } from "../platform/timers.js";
 import { threadPath } from "./api-paths.js";
 import { mapStrings, charsOf } from "./json-copy.js";
@@ -78,8 +77,8 @@ export class ThreadCache {
     const knownQuery = scope ? `&known=${cached?.known ?? ""}` : "";
     const query = `&attachmentMark=${this.#mark}${knownQuery}`;
     const { known, messagesKept, runIdsKept, ...response } = await this.#nodes.json(path + query, init);
-    // The node has left out the unchanged start of each list. An older node returns no `known`.
-    if (scope && known !== undefined) {
+    // The node has left out the unchanged start of each list.
+    if (scope) {
       response.messages = [...(cached?.messages.slice(0, messagesKept) ?? []), ...response.messages];
       if (response.runIds) response.runIds = [...(cached?.runIds?.slice(0, runIdsKept) ?? []), ...response.runIds];
       const chars = charsOf(response);
@@ -170,7 +169,7 @@ export class ThreadCache {
    */
   async #request(digests, init) {
     const path = threadPath(this.#threadId, `/attachments?consistency=linearizable&digests=${digests.join()}`);
-    const { attachments = {} } = await this.#nodes.json(path, init).catch(fallback({}, "not_found")); // an older node
+    const { attachments } = await this.#nodes.json(path, init);
     for (const digest of digests) if (attachments[digest]) this.addAttachment(digest, attachments[digest]);
   }
 }

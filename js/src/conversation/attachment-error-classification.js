@@ -5,8 +5,7 @@
 
 /**
  * @typedef {Object} Call how a model call has ended. Copies of the package share these objects through a cache
- * @property {string[] | undefined} names short hashes of its prompt's attachments. Records of earlier versions have
- *   none
+ * @property {string[] | undefined} names short hashes of its prompt's attachments. Old records have none
  * @property {string[]} models the models for which the outcome counts, first the called one. Empty means all models
  * @property {number} status of its error, if that has one
  * @property {string} blames what its error points to: "attachment", "size" (the prompt is too large), "setting"

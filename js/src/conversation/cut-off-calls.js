@@ -3,8 +3,8 @@
 // model's copy of that result. The stored result lacks the warning.
 //
 // A provider signs its reasoning together with the prompt, so a result that a model has read must not change. Hence
-// only a call with the mark `runlog.mayRun` gets the warning. Older versions of this package have not marked their
-// calls. If this version cuts such a call off, the result gets the mark instead.
+// only a call with the mark `runlog.mayRun` gets the warning. The calls of runs from before level 18 lack it. If a
+// host cuts such a call off, the result gets the mark instead.
 import { cancelledResult, interruptedResult, timeoutCode } from "../events.js";
 import { findCall } from "./tool-call-ids.js";
 /** @import { History, Json } from "../types.js" */

@@ -50,9 +50,6 @@ export function withExpects(interrupt, expects) {
   return expects ? { ...interrupt, metadata: { ...interrupt.metadata, [expectsKey]: expects } } : interrupt;
 }
 
-/** @param {any} interrupt */
-export const expectsApproval = (interrupt) => interrupt?.metadata?.[expectsKey] !== undefined;
-
 /**
  * Returns the metadata with which a decision counts only for the interrupt of one run.
  * @param {string} runId

@@ -9,7 +9,7 @@ import { isUser, hasMessage } from "./turns.js";
 export const followsKey = "runlog.follows";
 
 /** Returns the messages of all queued runs. */
-export const queuedIn = (/** @type {Thread} */ { queued = [] }) => queued.flatMap(({ messages }) => messages);
+export const queuedIn = (/** @type {Thread} */ { queued }) => queued.flatMap(({ messages }) => messages);
 
 /**
  * Finds the queued run that a list repeats, or those that it replaces. The list concerns the queue in two cases: its
@@ -20,7 +20,7 @@ export const queuedIn = (/** @type {Thread} */ { queued = [] }) => queued.flatMa
  *   already.
  */
 export function planQueue(list, state) {
-  const { queued = [] } = state.thread;
+  const { queued } = state.thread;
   const lastId = list.sending.at(-1)?.id;
   const queuedMessage = queuedIn(state.thread).find(({ id }) => id === lastId);
   const comparison = queuedMessage && list.compare(queuedMessage);
@@ -53,7 +53,7 @@ export function firstRemovedMessageId({ earlier, sending, shownRunId }, { thread
   const messages = [...newest.branch.messages, ...queuedIn(thread)];
   const posted = [...earlier, ...sending];
   let oldestRemovedId;
-  let soughtId = thread.queued?.find(({ runId }) => runId === shownRunId)?.messages.findLast(isUser)?.id;
+  let soughtId = thread.queued.find(({ runId }) => runId === shownRunId)?.messages.findLast(isUser)?.id;
   for (const { id, metadata } of messages.reverse()) {
     if (soughtId !== undefined && id === soughtId && !hasMessage(posted, id)) {
       oldestRemovedId = id;

@@ -22,8 +22,7 @@ export function matcherOf(calls, files) {
     if (!names) {
       // Without a list, a failed call counts for every file.
       if (!hasReply) return true;
-      // If other records have lists, this call came before the first attachment. Earlier versions wrote no lists at
-      // all.
+      // If other records have lists, this call came before the first attachment. Old runs have no lists at all.
       return runListsNothing;
     }
     const sentName = sentNames.get(file);

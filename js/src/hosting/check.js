@@ -3,7 +3,6 @@
 //
 // Say 10 runs are open. 3 belong to another agent, so they are *left out*. 1 has no step records yet, so it is
 // *skipped*. The other 6 are *checked*, and the report lists those in which the new code diverges.
-import { lifetimesLevel } from "../cluster/levels.js";
 import { rowsOf } from "../cluster/paginated-lists.js";
 import { filterQuery } from "../cluster/run-filter.js";
 import { checkCount, optionError } from "../options/value-checks.js";
@@ -44,7 +43,6 @@ export async function check(log, agent, options) {
   const max = options.max ?? Infinity;
   if (max !== Infinity) checkCount("max", max);
   checkSummarize(summarize);
-  if (summarize) await log._level.need(lifetimesLevel, "summarize", signal);
   signal?.throwIfAborted();
   const stop = sharedController();
   const stopListening = abortWith(signal, stop);
@@ -73,7 +71,7 @@ export async function check(log, agent, options) {
  * @returns {AsyncGenerator<RunInfo>}
  */
 async function* selectRuns(log, { agent, prefix, max, signal }, leftOut) {
-  const query = await filterQuery(log, { status: "running", signal }, { order: "asc" });
+  const query = filterQuery(log, { status: "running" }, { order: "asc" });
   const prefixWithTenant = log._tenant.inCluster(prefix ?? "");
   const isOfAgent = (/** @type {RunInfo} */ run) => (run.agent || undefined) === (agent ?? undefined);
   // The API cannot do this filtering, because its `prefix` matches only the ids of runs.

@@ -20,9 +20,9 @@ export class ReadOnlyRun extends HeldRun {
   constructor(nodes, run) {
     const slot = new ConcurrencySlots(1, { onFree() {}, onLack() {} }).assign();
     const claim = {
-      seat: slot,
+      slot,
       limited: false, // no concurrency limit of the cluster applies
-      blank: false, // the run has step records, which the host must read
+      hasNoStepRecords: false,
       callerRunId: run.callerRunId,
       clock: new Clock(),
     };

@@ -40,8 +40,7 @@ export async function endRunWithSteps(heldRun, execution, agentResult, publishes
     // If this host's code does not fit the run's records, `giveBack` leaves the run to a host whose code may fit.
     if (await execution.giveBack()) return { status: "released", tail: heldRun.tail, error };
     if (execution.hasFunctions) await awaitFunctions(heldRun, execution, "failed");
-    // The exception goes into a step record only if the cluster hides such records from readers.
-    return failRun(heldRun, error, errorEvent(error, execution.usage), execution.hidesRecords);
+    return failRun(heldRun, error, errorEvent(error, execution.usage), true);
   }
 }
 
@@ -73,12 +72,12 @@ function lastEventsOf(finishedEvent, result, publishesResult) {
  * Delays the end of a run while the function of a step still runs, as it can after a timeout. The run waits only if an
  * end with this status would start a deferred child, and only for a limited time. This rejects if the work on the run
  * stops meanwhile.
- * @param {HeldRun} heldRun one from an older copy of this package can lack `awaitFunctionsBefore`
+ * @param {HeldRun} heldRun
  * @param {Execution} execution
  * @param {Outcome["status"]} status
  */
 async function awaitFunctions(heldRun, execution, status) {
-  await heldRun.awaitFunctionsBefore?.(status, execution.functionsReturned());
+  await heldRun.awaitFunctionsBefore(status, execution.functionsReturned());
   heldRun.signal.throwIfAborted();
 }
 

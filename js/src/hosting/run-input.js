@@ -4,7 +4,7 @@ import { runPath } from "../cluster/api-paths.js";
 import { RunlogError, fallback } from "../errors.js";
 /** @import { HeldRun, Json, Nodes } from "../types.js" */
 
-const whyUnknown = "the run that began this work is deleted, this credential may not read it, or the node is too old";
+const whyUnknown = "the run that began this work is deleted, or this credential may not read it";
 
 /**
  * Returns both properties. If the first input is not known, only an agent that reads it fails.
@@ -19,7 +19,7 @@ export async function inputsOf(nodes, { runId, signal }, input, declared) {
   if (!(input.resume?.length > 0)) return { input, firstInput: input };
   const { input: firstInput } = await nodes
     .json(runPath(runId, "/first-input"), { signal, patienceMs: Infinity })
-    .catch(fallback({}, "not_found", "forbidden"));
+    .catch(fallback({}, "forbidden"));
   if (firstInput) return { input: declared ? withFirstInput(input, firstInput) : input, firstInput };
   if (declared) console.warn(`runlog: the input of run ${runId} has only the fields of the decision: ${whyUnknown}.`);
   // The getter is not enumerable, so that the context can be copied.

@@ -78,8 +78,8 @@ export class ServeLoop {
       for (const heldRun of this.#runs.keys()) heldRun.stop(givenUpError(cause));
     });
     try {
-      // An old cluster has no claims. The wait for its upgrade does not count as idle time.
-      await this.#claims.waitUntilSupported(this.#stop.signal);
+      // The wait for an upgrade of the cluster does not count as idle time.
+      await this.#claims.waitForUpgrade(this.#stop.signal);
       this.#lastWorkAt = performance.now();
       while (!this.#stop.signal.aborted) {
         if (this.#slots.free > 0) await this.#claim();

@@ -21,7 +21,7 @@ const endPollMs = 20;
 /**
  * Leaves a run whose work has stopped, and returns the outcome.
  * @param {Nodes} nodes
- * @param {HeldRun} heldRun one from an older copy of this package can lack the methods that are called with `?.`
+ * @param {HeldRun} heldRun
  * @param {unknown} error why the work has stopped
  * @param {Promise<unknown>} codeEnded settles when the code of the run can have no further effect
  * @returns {Promise<Outcome>}
@@ -43,7 +43,7 @@ export function leaveRun(nodes, heldRun, error, codeEnded) {
  */
 async function leaveCancelledRun(nodes, heldRun, error, codeEnded) {
   // If the run's end would start other work, such as the next run under a concurrency limit, let the code end first.
-  await heldRun.awaitFunctions?.(codeEnded);
+  await heldRun.awaitFunctions(codeEnded);
   await heldRun.release(0).catch(() => {}); // with 0 ms for a takeover, the cluster ends the run at once
   const run = await waitForEnd(nodes, heldRun);
   const { ended, status, tail } = run;
@@ -79,7 +79,7 @@ async function giveUpRun(nodes, heldRun, error, codeEnded) {
   // A request for a child run was rejected, but an earlier attempt of it can still create the child. Only the end of
   // the run prevents that, so try to fail it. That also keeps another host from repeating the steps in progress.
   if (error instanceof CallInDoubt) {
-    await heldRun.awaitFunctionsBefore?.("failed", codeEnded);
+    await heldRun.awaitFunctionsBefore("failed", codeEnded);
     const end = serializeEvent({ type: "RUN_ERROR", message: error.message, code: error.code });
     const isStored = await heldRun.appendLast([end]).then(
       () => true,

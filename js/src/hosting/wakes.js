@@ -1,10 +1,9 @@
 // A wake is the signed webhook with which the cluster starts a serverless host when runs are ready. This module
 // verifies wakes for `handler`, and builds their responses. A subscription tells the cluster where to send wakes, and
 // its field `ready` says for which agent and which prefix.
-import { jobsLevel } from "../cluster/levels.js";
 import { RunlogError } from "../errors.js";
 import { fromBase64 } from "../value-codec.js";
-/** @import { Level, Nodes } from "../types.js" */
+/** @import { Nodes } from "../types.js" */
 
 /** A signature is valid for this time. The clocks of a node and a host may differ by as much. */
 const toleranceMs = 300_000;
@@ -48,7 +47,6 @@ export async function respond(work) {
 /** Verifies wakes: their signature, their age, their runs, and that they are not replayed. */
 export class WakeVerifier {
   #nodes;
-  #level;
   /**
    * The public keys of the cluster.
    * @type {Array<{ kid: string, x: string }>}
@@ -61,13 +59,9 @@ export class WakeVerifier {
    */
   #accepted = new Map();
 
-  /**
-   * @param {Nodes} nodes
-   * @param {Level} level
-   */
-  constructor(nodes, level) {
+  /** @param {Nodes} nodes */
+  constructor(nodes) {
     this.#nodes = nodes;
-    this.#level = level;
   }
 
   /**
@@ -90,9 +84,6 @@ export class WakeVerifier {
       throw new WakeError(401, "the signature does not fit the body. Give the handler the body as it has arrived");
     }
     checkRuns(JSON.parse(body).ready, served);
-    // `need` rejects if the cluster is too old for this feature. An older leader ends its webhook request after 10 s,
-    // which is too short for the work of a host.
-    await this.#level.need(jobsLevel, "handler", signal);
     for (const [other, until] of this.#accepted) if (until < Date.now()) this.#accepted.delete(other);
     if (this.#accepted.has(signed)) throw new WakeError(409, "this process has taken the same request before");
     this.#accepted.set(signed, signedAt + toleranceMs);

@@ -1,6 +1,6 @@
 // A host learns of a cancel from the responses to its appends and renewals. An agent that writes nothing would get it
 // late. So the host also keeps one long poll open for the cancels of all its runs.
-import { cancelledError, isRetryable } from "./held-run-errors.js";
+import { cancelledError } from "./held-run-errors.js";
 /** @import { HeldRun, Nodes, Timer } from "../types.js" */
 
 /** The poll begins when a run has lasted this long. So a shorter run costs no request. */
@@ -12,10 +12,7 @@ const waitMs = 5000;
  * process.
  */
 const reportedTtlMs = 20_000;
-/**
- * The pause after a node has rejected the poll, as an old node does. Meanwhile, only renewals and appends report
- * cancels.
- */
+/** The pause after the poll was rejected. Meanwhile, only renewals and appends report cancels. */
 const afterRejectionMs = 60_000;
 
 /** Polls for cancels while a client works on runs, and stops the cancelled runs. */
@@ -107,7 +104,6 @@ export class CancelWatch {
         // These two options mark a long poll, so that the node's silence is no timeout.
         heldMs: waitMs,
         polls: true,
-        repeat: isRetryable,
       });
       for (const { runId, epoch } of runs)
         this.#reported.set(runId, { epoch, until: performance.now() + reportedTtlMs });

@@ -1,12 +1,11 @@
 // A host gets its runs with claims: long polls that return ready runs with their leases. Each claim has an idempotency
 // key. A retry with that key ends the claim's wait and returns the same runs, so none is lost with a response.
 import { explainClaimError } from "../cluster/credential-checks.js";
-import { claimsLevel, lifetimesLevel } from "../cluster/levels.js";
 import { runPath } from "../cluster/api-paths.js";
 import { hasCode } from "../errors.js";
 import { pause } from "../platform/timers.js";
 import { Clock } from "./clock.js";
-/** @import { Init, Json, Level, Nodes, RunDetails } from "../types.js" */
+/** @import { Init, Json, Nodes, RunDetails } from "../types.js" */
 
 /**
  * @typedef {Pick<RunDetails, "runId" | "threadId" | "epoch" | "tail" | "takeoverMs"> & Partial<RunDetails> & Granted}
@@ -21,7 +20,7 @@ import { Clock } from "./clock.js";
  * @property {unknown[]} [earlier] is empty if the run continues no steps of earlier runs
  * @property {Json} [input] is absent if the response would have been too large or too slow
  * @property {Json[]} [messages] is absent in the same cases, and if the conversation is long
- * @property {Json} [metadata] is absent in the same cases. An older node never sends it
+ * @property {Json} [metadata] is absent in the same cases
  * @property {string[]} [runIds] of the branch of `messages`, if the node names them
  *
  * @typedef {{ holder: string, agent?: string, prefix: string, leaseMs: number, takeoverMs: number, maxTakeovers: number
@@ -50,7 +49,6 @@ const nothingConfirmed = "none";
 /** Sends the claims of one call of `serve`. */
 export class Claims {
   #nodes;
-  #level;
   #claimFields;
   #worksUnder;
   #summarizeAboveChars;
@@ -74,33 +72,29 @@ export class Claims {
 
   /**
    * @param {Nodes} nodes
-   * @param {Level} level
    * @param {Wanted} wanted
    * @param {(lease: Lease) => boolean} worksUnder whether this host still works under a lease
    * @param {number} [aboveChars] from the option `summarize`: the length above which a conversation is summarized
    */
-  constructor(nodes, level, wanted, worksUnder, aboveChars) {
+  constructor(nodes, wanted, worksUnder, aboveChars) {
     this.#worksUnder = worksUnder;
     this.#summarizeAboveChars = aboveChars;
     this.#nodes = nodes;
-    this.#level = level;
     this.#claimFields = wanted;
   }
 
   /**
-   * Resolves when the cluster supports claims, or the signal aborts. With `summarize`, it does not wait for an upgrade,
-   * but throws.
+   * Resolves when the cluster has the level of this package, or the signal aborts.
    * @param {AbortSignal} signal
    */
-  async waitUntilSupported(signal) {
+  async waitForUpgrade(signal) {
     let hasWarned = false;
     while (!signal.aborted) {
       try {
-        if (this.#summarizeAboveChars) await this.#level.need(lifetimesLevel, "summarize", signal, Infinity);
-        return await this.#level.need(claimsLevel, "serve", signal, Infinity);
+        return await this.#nodes.levelCheck.wait(Infinity, signal);
       } catch (error) {
         if (signal.aborted) return;
-        if (this.#summarizeAboveChars || !hasCode(error, "upgrade_pending")) throw error;
+        if (!hasCode(error, "upgrade_pending")) throw error;
         if (!hasWarned) console.warn(`runlog: ${error.message}. Until then, this process serves no runs.`);
         hasWarned = true;
       }

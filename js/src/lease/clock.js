@@ -7,7 +7,7 @@
 // The time of the log can also jump forward: it *leaps* after a time without a leader, and a test can *skip* time.
 
 /**
- * @typedef {Object} Reading what the response to a claim says about time. An older node sends only `now`
+ * @typedef {Object} Reading what the response to a claim says about time
  * @property {number} [now] the time of the log
  * @property {number} [clock] the time that a majority of the nodes has reached
  * @property {number} [leaps] how far `now` has moved while no leader measured it
@@ -41,7 +41,7 @@ export class Clock {
   #skippedAtReadingMs;
   #skippedSinceMs = 0;
   /**
-   * Undefined without a claim, or with an older node.
+   * Undefined without a claim.
    * @type {Stamp | undefined}
    */
   stamp;

@@ -41,9 +41,8 @@ export function heldRunOfClaim(host, run, slot) {
     createdBy,
     scheduledAt,
     claim: {
-      // `seat` and `blank` keep their older names, because other versions of this package read them.
-      seat: slot,
-      blank: hasNoStepRecords,
+      slot,
+      hasNoStepRecords,
       limited: Boolean(run.limit),
       callerRunId: run.callerRunId,
       clock: run.clock,

@@ -1,15 +1,7 @@
 // A held run is a run whose lease this process has. This file classifies the errors that its requests can get, and
 // creates the errors that stop its work.
-import { isTransient } from "../cluster/request-failures.js";
 import { CallInDoubt } from "../cluster/proxy-rejected-writes.js";
 import { RunlogError, hasCode } from "../errors.js";
-
-/**
- * Reports whether a host retries a request after this error. It does not wait for an upgrade of the cluster
- * (`upgrade_pending`).
- * @param {RunlogError} failure
- */
-export const isRetryable = (failure) => isTransient(failure) && failure.code !== "upgrade_pending";
 
 /**
  * Reports whether an event was rejected because of its content. The run itself can continue. A `CallInDoubt` does not

@@ -3,7 +3,6 @@
 // holds.
 import { sharedByCopies } from "../platform/process-state.js";
 /** @import { HeldRun } from "./held-run.js" */
-/** @import { Leases } from "./leases.js" */
 
 /**
  * All runs that this process holds.
@@ -32,7 +31,7 @@ export function findHeldRun(runId, holder) {
 export function dropHeldRun(heldRun) {
   heldRun.over = true;
   processHeldRuns.delete(heldRun);
-  keeperOf(heldRun)?.dropped?.(heldRun);
+  heldRun.keeper?.dropped(heldRun);
 }
 
 /**
@@ -41,13 +40,7 @@ export function dropHeldRun(heldRun) {
  * @param {HeldRun} heldRun
  */
 export function dropIfOrphan(heldRun) {
-  if (!keeperOf(heldRun)?.isOrphan?.(heldRun)) return false;
+  if (!heldRun.keeper?.isOrphan(heldRun)) return false;
   heldRun.over = true;
   return processHeldRuns.delete(heldRun); // its timers and requests are gone
 }
-
-/**
- * Returns the leases of the client that renews a run. They can be from an older copy of this package, and lack methods.
- * @param {HeldRun} heldRun
- */
-export const keeperOf = (heldRun) => /** @type {Partial<Leases> | undefined} */ (heldRun.keeper);

@@ -3,23 +3,21 @@
 //   1. Work. The agent's events go through `append`, and each response confirms the lease.
 //   2. Stop. Somebody cancels the run, say. `stop` aborts `signal`, and the agent's requests end.
 //   3. Last requests. The host can still store a few events, and releases the lease. Then the held run is `over`.
-//
-// Other copies of this package use these objects, so the public names must stay.
 import { readRun, runPath } from "../cluster/api-paths.js";
-import { RunlogError, fallback, hasCode } from "../errors.js";
+import { RunlogError, hasCode } from "../errors.js";
 import { pause, settlesWithin, unlessAborted } from "../platform/timers.js";
 import { sharedController } from "../platform/abort-signals.js";
 import { Clock } from "./clock.js";
-import { isRetryable, isRefusedEvent } from "./held-run-errors.js";
+import { isRefusedEvent } from "./held-run-errors.js";
 import { RunWriter } from "./run-writer.js";
 /** @import { Init, Nodes, RunInfo } from "../types.js" */
 
 /**
  * @typedef {Object} Claim what a host knows about a run that the cluster has assigned to its `serve`
- * @property {import("./concurrency-slots.js").Slot} seat the run's concurrency slot
+ * @property {import("./concurrency-slots.js").Slot} slot the run's concurrency slot
  * @property {boolean} limited whether the run has a `limit`
  * @property {string} [callerRunId]
- * @property {boolean} blank whether the run has no step records, and continues no steps of other runs
+ * @property {boolean} hasNoStepRecords whether the run has no step records, and continues no steps of other runs
  * @property {Clock} clock
  * @property {number} [stayMs] how long the host may keep the run while it only waits for children
  * @property {string} [instance] the name under which this host gives the run back
@@ -69,8 +67,8 @@ export class HeldRun {
    */
   use = "idle";
   /**
-   * The `Leases` of that client.
-   * @type {unknown}
+   * The leases of that client.
+   * @type {import("./leases.js").Leases | undefined}
    */
   keeper;
   /** Whether several clients of this process have used the run. */
@@ -219,16 +217,9 @@ export class HeldRun {
         headers,
         signal,
         patienceMs: Infinity,
-        repeat: isRetryable,
         ...init,
       });
     } catch (error) {
-      // A node of an older version does not have the route, and responds with `not_found`.
-      if (hasCode(error, "not_found", "upgrade_pending"))
-        throw new RunlogError(
-          "upgrade_pending",
-          "inbox and call need a cluster with level 8. Upgrade all nodes of runlog",
-        );
       // The caller can handle `not_ready` and a rejected event. Any other error of the cluster stops the run's work.
       if (error instanceof RunlogError && error.code !== "not_ready" && !isRefusedEvent(error)) this.stop(error);
       throw error;
@@ -246,19 +237,13 @@ export class HeldRun {
   }
 
   /**
-   * Releases the run for the other hosts, because this one cannot continue it. It reports false if the cluster is too
-   * old for that.
+   * Releases the run for the other hosts, because this one cannot continue it.
    * @param {string} message of the run's error, if no host can continue it
    */
   async giveBack(message) {
     // Stop the renewals first. One could find the lease lost, and abort this request.
     this.over = true;
-    const isGivenBack = await this.request("/give-back", { json: { instance: this.claim?.instance, message } }).then(
-      () => true,
-      fallback(false, "upgrade_pending"),
-    );
-    this.over = isGivenBack; // with a cluster that is too old, the host keeps the run
-    return isGivenBack;
+    await this.request("/give-back", { json: { instance: this.claim?.instance, message } });
   }
 
   // Phase 2: stop.

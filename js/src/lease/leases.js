@@ -9,7 +9,7 @@ import { settlesWithin } from "../platform/timers.js";
 import { isBoundToRequests } from "../platform/edge-runtime.js";
 import { acquireById } from "./acquisition.js";
 import { LeaseRenewer, needsLease } from "./renewal.js";
-import { processHeldRuns, findHeldRun, dropHeldRun, dropIfOrphan, keeperOf } from "./held-run-registry.js";
+import { processHeldRuns, findHeldRun, dropHeldRun, dropIfOrphan } from "./held-run-registry.js";
 import { heldRunOfClaim, requestLease } from "./held-run-creation.js";
 /** @import { HeldRun } from "./held-run.js" */
 /** @import { Nodes, RecordOptions } from "../types.js" */
@@ -119,7 +119,7 @@ export class Leases {
     const hadOtherKeeper = heldRun.keeper !== undefined && heldRun.keeper !== this;
     heldRun.shared ||= hadOtherKeeper;
     const keepsRenewer = heldRun.keeper === this && this.#renewers.get(heldRun) === renewer;
-    if (!keepsRenewer) keeperOf(heldRun)?.dropped?.(heldRun); // the old renewer stops watching the run
+    if (!keepsRenewer) heldRun.keeper?.dropped(heldRun); // the old renewer stops watching the run
     heldRun.keeper = this;
     processHeldRuns.add(heldRun);
     this.#renewers.set(heldRun, renewer);

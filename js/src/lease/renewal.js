@@ -52,7 +52,7 @@ export class LeaseRenewer {
   watch(heldRun) {
     const writesEvents = heldRun.use === "written"; // a process can also hold a run only as a lock
     if (writesEvents) this.#cancels.watch(heldRun);
-    if (heldRun.clock?.canSkip) this.#testClock.watch(heldRun); // an older copy of this package sets no `clock`
+    if (heldRun.clock.canSkip) this.#testClock.watch(heldRun);
     // This run's lease may be shorter than those for which the timer was set.
     if (!this.#timer || this.#renewalDueAt > Date.now() + heldRun.leaseMs / renewalsPerLease) this.#scheduleRenewal();
   }
@@ -137,7 +137,7 @@ export class LeaseRenewer {
    */
   #applyResult(heldRun, { runId, ok, code, cancelRequested }, sentAt) {
     // `confirm` notes when the lease was last known to be valid.
-    if (ok) heldRun.confirm?.(sentAt); // an older copy of this package lacks `confirm`
+    if (ok) heldRun.confirm(sentAt);
     if (cancelRequested) heldRun.stop(cancelledError(runId));
     // An append in progress may have ended the run. Its response will tell.
     if (code === "run_ended" && heldRun.writes) return;

@@ -1,26 +1,17 @@
-// Checks the options of `fetchFor` and `createDurableFetch`, and fills in their defaults.
+// Checks the options of `fetchFor`, and fills in their defaults.
 import { checkOptions } from "../options/option-checks.js";
 import { flagOf, optionError } from "../options/value-checks.js";
 import { stepOptionsOf } from "../steps/argument-checks.js";
 
 const defaultRetry = { attempts: 5, delayMs: 500 };
 
-/**
- * @param {"fetchFor" | "createDurableFetch"} functionName
- * @param {import("../../models.js").DurableFetchOptions} [options]
- */
-export function readOptions(functionName, options) {
-  const {
-    fetch: customFetch,
-    retry,
-    timeoutMs: limit,
-    silent,
-    storeInstructions,
-  } = checkOptions(functionName, options);
+/** @param {import("../../models.js").DurableFetchOptions} [options] */
+export function readOptions(options) {
+  const { fetch: customFetch, retry, timeoutMs: limit, silent, storeInstructions } = checkOptions("fetchFor", options);
   if (customFetch !== undefined && typeof customFetch !== "function")
     throw optionError("fetch", "a function", customFetch);
   if (/** @type {any} */ (retry)?.when !== undefined)
-    throw new TypeError(`runlog: the retry of ${functionName} takes only attempts and delayMs`);
+    throw new TypeError("runlog: the retry of fetchFor takes only attempts and delayMs");
   const checked = stepOptionsOf("step", { retry, timeoutMs: limit });
   const flags = {
     silent: flagOf("silent", silent) ?? false,

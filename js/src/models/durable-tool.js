@@ -11,12 +11,13 @@ import { RunlogError } from "../errors.js";
 import { interruptedResult } from "../events.js";
 import { canonicalJson } from "../json.js";
 import { digest } from "../platform/digest.js";
+import { isBound } from "../runtime/async-context.js";
 import { checkStepArguments, stepOptionsOf } from "../steps/argument-checks.js";
 import { StepInterrupted } from "../steps/errors.js";
 import { markSymbol } from "../steps/scope.js";
 import { matchEarlierByArguments, matchEarlierById } from "./tools/earlier-tool-call-matching.js";
 import { durableToolNames, expectedCallsOf } from "./tools/expected-tool-calls.js";
-import { callerOf, endedText, warnIfUnbound } from "./run-binding.js";
+import { callerOf, endedText } from "./run-binding.js";
 import { matchCallOfThisRun } from "./tools/tool-call-matching.js";
 import { pairingOf } from "./tools/tool-result-pairing.js";
 /** @import { Caller } from "./run-binding.js" */
@@ -30,10 +31,10 @@ export const durableTool = (/** @type {string} */ name, /** @type {Function} */ 
   return async (/** @type {any} */ args, /** @type {any[]} */ ...context) => {
     const caller = callerOf();
     const work = (/** @type {unknown} */ step) => fn(args, step, ...context);
-    if (caller === "ended") throw new RunlogError("run_ended", endedText);
-    // If the run comes only from the async context, and other agents are working, it can be the wrong run.
-    warnIfUnbound(caller);
     if (!caller) return work(stepOutsideRuns());
+    // Behind a queue that runs share, the async context can be that of another user's run.
+    if (!isBound()) throw unboundError(name);
+    if (caller === "ended") throw new RunlogError("run_ended", endedText);
 
     const runner = caller.scope.forUsers();
     const id = context.map(toolCallIdIn).find((found) => typeof found === "string");
@@ -56,6 +57,12 @@ export const durableTool = (/** @type {string} */ name, /** @type {Function} */ 
       .finally(() => pairingOf(caller.execution).callsWithoutResult.delete(callId));
   };
 };
+
+/** @param {string} name of the tool */
+const unboundError = (name) =>
+  new TypeError(
+    `runlog: the durable tool ${name} was called in a run, but is not bound to it. Call bindToRun(tool, run) instead, or bindToRun(tool, step) inside a step`,
+  );
 
 /** Returns a stand-in for the step, for a tool that is invoked outside all runs. Nothing is stored there. */
 const stepOutsideRuns = () => ({

@@ -15,8 +15,7 @@ import { abortedCode } from "./model-error.js";
 export const lastCallOf = perObject((/** @type {Execution} */ execution) => {
   /** @type {{ outcome?: Outcome }} */
   const lastCall = {};
-  // `lastChecks` is missing if the run is from an older copy of this package.
-  execution.lastChecks?.push((pauses) => {
+  execution.lastChecks.push((pauses) => {
     if (!pauses) warnIfFailed(execution.runId, lastCall.outcome ?? lastRecordedOutcome(execution));
   });
   return lastCall;

@@ -41,11 +41,10 @@ export async function deliverFailure(context, step, error) {
 
 /**
  * A program can send the model requests of all its runs through one queue, such as a rate limiter. This reports whether
- * a job of such a queue still waits for a response, although its run or step is over. It then blocks the other runs.
+ * a request still waits for a response, although its run or step is over. It can then block the other runs.
  * @param {CallContext} context
  */
-const blocksQueueAfterEnd = ({ isFromQueue, library, scope }) =>
-  isFromQueue && !library.hasStream && (scope.isStopped || scope.ended);
+const blocksQueueAfterEnd = ({ library, scope }) => !library.hasStream && (scope.isStopped || scope.ended);
 
 /**
  * Returns the stored ModelError. Any other cause means that the step itself has failed, which becomes a 500.

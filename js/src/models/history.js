@@ -95,9 +95,9 @@ const hasOnlyInstructionsLeft = ({ omitted, messages }) =>
   omitted > 0 && messages.every(({ role }) => role === "system" || role === "developer");
 
 /**
- * Returns the prompt in the form that earlier hosts of this run have sent. For the Responses API, an older version of
- * this package got placeholders instead of some files. The step names of model calls are digests of the prompt, so a
- * run that began with the older form must keep it to find its stored replies.
+ * Returns the prompt in the form that earlier hosts of this run have sent. Old runs have sent the Responses API
+ * placeholders instead of some files. The names of their model steps are digests of that prompt, so they must keep it to
+ * find their stored replies.
  * @param {Execution} execution
  * @param {PromptQuery} query
  * @param {Json[]} conversation

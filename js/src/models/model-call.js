@@ -7,7 +7,6 @@
 //   3. The library gets a response that is built from what is stored, so it is the same on every host.
 import { abortWith, sharedSignal } from "../platform/abort-signals.js";
 import { withTexts } from "../records/text-deduplication.js";
-import { isJob } from "../runtime/async-context.js";
 import { StepFailed } from "../steps/errors.js";
 import { anthropic } from "./providers/anthropic.js";
 import { expectedCallsOf } from "./tools/expected-tool-calls.js";
@@ -41,7 +40,6 @@ import { resultsDigestOf, resultsIn } from "./tools/tool-results-in-requests.js"
  * @property {Settings} settings
  * @property {LibraryResponse} library
  * @property {boolean} isSilent whether the call stays out of the conversation, as all calls of a tool's step do
- * @property {boolean} isFromQueue whether the request comes from a job of a queue, which can outlive its run
  *
  * @typedef {Object} PromptDigests
  * @property {string} [results] of the tool results. It tells this request from earlier ones of the same agent loop
@@ -73,7 +71,7 @@ export class ModelCall {
     // A poll for a reply that is produced in the background is silent if the first request was.
     const isSilent = request.polledResponse?.isSilent ?? (settings.silent || isInTool(scope));
     const library = new LibraryResponse();
-    this.#context = { execution, scope, request, settings, library, isSilent, isFromQueue: isJob() };
+    this.#context = { execution, scope, request, settings, library, isSilent };
     this.#fetcher = new ReplyFetcher(this.#context, send);
   }
 
@@ -171,7 +169,7 @@ export class ModelCall {
    * @returns {Promise<Reply>}
    */
   #runStep(name) {
-    const { scope, request, settings, library, isFromQueue } = this.#context;
+    const { scope, request, settings, library } = this.#context;
     const { attempts, delayMs } = settings;
     return new Promise((resolve, reject) => {
       const options = {
@@ -181,10 +179,8 @@ export class ModelCall {
         recall: withTexts,
         // If the library aborts, the pause before the next attempt ends at once.
         hurriesWith: library.abortController.signal,
-        // The step will never return. The request of a queue's job must then fail, or the job would wait for ever.
-        onAbandoned: () => {
-          if (isFromQueue) reject(new Error("runlog: the step or the agent around this request has ended"));
-        },
+        // The step will never return. The request must then fail, or a job of a shared queue would wait for ever.
+        onAbandoned: () => reject(new Error("runlog: the step or the agent around this request has ended")),
       };
       const work = (/** @type {import("../types.js").Attempt} */ attempt) => {
         this.#hasAttempted = true;

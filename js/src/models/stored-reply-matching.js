@@ -154,8 +154,8 @@ class ModelCallMatcher {
    */
   #requiredFit({ fullName, isFromFailedRun, isDroppable }) {
     // A host has dropped this call, and has sent another request instead. Its prompt can depend on another dropped
-    // reply, so only the times may differ. An older copy of this package lacks `replies`.
-    if (this.#scope.order.replies?.isDropped(fullName)) return fits.allButTimes;
+    // reply, so only the times may differ.
+    if (this.#scope.order.replies.isDropped(fullName)) return fits.allButTimes;
     // In the retry of a failed step, a prompt with other words is the fix, so it must not get the old reply.
     return isFromFailedRun && isDroppable ? fits.words : fits.userMessage;
   }

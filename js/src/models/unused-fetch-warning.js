@@ -13,8 +13,7 @@ const modelStep = /(^|\/)model(:[0-9a-f]{8})*#/;
  */
 export const fetchUseOf = perObject((/** @type {Execution} */ execution) => {
   const use = { hasRequest: false };
-  // `lastChecks` is missing if the run is from an older copy of this package.
-  execution.lastChecks?.push((pauses) => {
+  execution.lastChecks.push((pauses) => {
     if (use.hasRequest || pauses) return; // a run that only pauses can still call a model later
     // An earlier host can have made all the model calls, inside steps that this host has skipped. A record has the name
     // of its step in `begin` if it is the start, and in `step` if it is the outcome.

@@ -37,7 +37,6 @@ const ask = /** @type {const} */ ([
   "signal",
 ]);
 const step = /** @type {const} */ (["repeat", "retry", "timeoutMs"]);
-const modelCall = /** @type {const} */ (["fetch", "retry", "timeoutMs", "silent", "storeInstructions"]);
 const invoke = /** @type {const} */ ([
   "noRepeat",
   "toolTimeoutMs",
@@ -154,8 +153,7 @@ export const optionNames = /** @type {const} */ ({
   tailChunks: ["signal"],
   runlogPersistence: [...client, "prefix"],
   durability: ["attach", "offset"],
-  fetchFor: modelCall,
-  createDurableFetch: modelCall,
+  fetchFor: ["fetch", "retry", "timeoutMs", "silent", "storeInstructions"],
   historyFor: ["maxChars", "thinking", "model"],
 });
 

@@ -1,6 +1,5 @@
 /**
- * Returns a value that all copies of this package in the process share. A bundler can make several copies. They can
- * have different versions, so the name and the shape of a value must stay.
+ * Returns a value that all copies of this package in the process share. A bundler can make several copies.
  * @template T
  * @param {string} name
  * @param {T} initial counts only in the first copy

@@ -83,8 +83,8 @@ export function standInFor(cause, stack) {
 }
 
 /**
- * Parses a text such as "TypeError: x is null" into a cause. Records from older versions and from the cluster have only
- * such a text.
+ * Parses a text such as "TypeError: x is null" into a cause. Old failure records have no field `cause`, but only
+ * such a text. So do those that the cluster writes.
  * @param {string} text
  * @returns {Cause}
  */

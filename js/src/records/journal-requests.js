@@ -1,7 +1,6 @@
 // Before its first step, a host reads the journal of its run: the step records and events of the earlier hosts. This
 // file has the requests for that, and parses the rows of their responses. journal.js sorts what they return.
-import { runPath, threadPath } from "../cluster/api-paths.js";
-/** @import { HeldRun, Nodes, Thread } from "../types.js" */
+import { runPath } from "../cluster/api-paths.js";
 /** @import { Stored } from "./step-record.js" */
 
 /**
@@ -28,34 +27,14 @@ export const eventsPath = (runId, from, tail) =>
   runPath(runId, `/events?from=${from}&limit=10000&records=false&minOffset=${tail}`);
 
 /**
- * Parses one item of a page of records. It is `[offset, epoch, time, record]`. If the node has joined a start record
- * with its outcome, a fifth item has the time between the two, and `stored.time` becomes the time of the start. An
- * older node sends objects.
- * @param {any} item
+ * Parses one row of a page of records. It is `[offset, epoch, time, record]`. If the node has joined a start record
+ * with its outcome, a fifth item has the time between the two, and `stored.time` becomes the time of the start.
+ * @param {any[]} row
  * @returns {{ offset: number, stored: Stored }}
  */
-export function parseRow(item) {
-  const row = Array.isArray(item) ? item : [item.offset, item.epoch, item.time, item.event.event];
+export function parseRow(row) {
   // Each replay parses all rows. An array pattern would use an iterator, which is slower.
   const { 0: offset, 1: epoch, 2: time, 3: record, 4: sinceStartMs } = row;
   const joined = row.length > 4;
   return { offset, stored: { record: record ?? {}, epoch, time: joined ? time - sinceStartMs : time, joined } };
-}
-
-/**
- * Reports whether a run directly follows the run whose interrupts it resumes. Then no other run has resumed them
- * before.
- * @param {Nodes} nodes
- * @param {HeldRun} heldRun
- */
-export async function isFirstResume(nodes, { runId, threadId, signal }) {
-  /** @type {Thread} */
-  const { runs, interrupts } = await nodes.json(
-    threadPath(threadId, "?messages=false&limit=2&consistency=linearizable"),
-    { signal, patienceMs: Infinity },
-  );
-  const [newestRun, previousRun] = runs;
-  if (newestRun?.runId !== runId) return false;
-  // In an entry, `runId` is the run that has raised the interrupt, and `byRunId` the run that resumes it.
-  return interrupts.every((entry) => entry.byRunId !== runId || entry.runId === previousRun?.runId);
 }

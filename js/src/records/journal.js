@@ -7,25 +7,16 @@
 // The first page of records also has those of two kinds of other runs:
 // - *retried runs*: the failed runs that this run retries. Their records are treated as those of an earlier host.
 // - *earlier runs*: runs that resumed the same interrupt, and did not finish. Their effects must not be repeated.
-import { isTransient } from "../cluster/request-failures.js";
-import { hasCode } from "../errors.js";
-import { pause } from "../platform/timers.js";
 import { FailuresWithoutProgress } from "./failures-without-progress.js";
 import { EarlierRunSteps } from "./steps-of-earlier-resumes.js";
 import { usageByModel } from "./terminal-event.js";
-import { eventsPath, isFirstResume, parseRow, recordsPath } from "./journal-requests.js";
+import { eventsPath, parseRow, recordsPath } from "./journal-requests.js";
 import { RecordedToolCalls } from "./recorded-tool-calls.js";
 import { StepHistory } from "./step-history.js";
 import { attachEvents } from "./step-record.js";
 import { UnendedMessages } from "./unended-messages.js";
 import { retriedRecords } from "./retry-inherited-records.js";
 /** @import { Finished, HeldRun, Json, Nodes, Usage } from "../types.js" */
-
-/**
- * Reports whether a node rejects step records because it, or another node, has an older version.
- * @param {unknown} error
- */
-const needsUpgrade = (error) => hasCode(error, "upgrade_pending", "not_found");
 
 /** Reads what the earlier hosts of a run have left in the log. */
 export class Journal {
@@ -84,8 +75,8 @@ export class Journal {
     // A claimed run gets its input from the cluster, and a new run from its caller. After any other takeover, only the
     // RUN_STARTED in the log tells the input.
     this.#knowsInput = heldRun.served || !heldRun.takenOver;
-    // The claim is the node's response that gave this host the run. With `blank`, there were no records to read.
-    if (!isClaimOutdated && heldRun.claim?.blank) {
+    // The claim is the node's response that gave this host the run.
+    if (!isClaimOutdated && heldRun.claim?.hasNoStepRecords) {
       this.#hasOwnRecords = true;
       this.#hasAllRecords = true;
     }
@@ -96,40 +87,22 @@ export class Journal {
     return this.resumes || !this.#knowsInput;
   }
 
-  /** Whether the cluster's version is known to support step records. */
-  get clusterHasRecords() {
-    return this.#hasOwnRecords;
-  }
-
   /** @param {Usage[] | undefined} usage */
   addUsage(usage) {
     if (Array.isArray(usage)) this.usage = usageByModel([...this.usage, ...usage]);
   }
 
-  /** Reads only the step records. Unlike `read`, it does not wait if the cluster is too old to have any. */
+  /** Reads only the step records. */
   async peek() {
-    try {
-      if (!this.#hasAllRecords) await this.#readRecords((failure) => isTransient(failure) && !needsUpgrade(failure));
-    } catch (error) {
-      if (!needsUpgrade(error)) throw error;
-    }
+    if (!this.#hasAllRecords) await this.#readRecords();
   }
 
   /**
-   * Waits until the cluster supports step records, and reads the journal. It returns the events that the host must
-   * append first: withdrawals of the messages and tool calls that earlier hosts have left open, and the tool results of
-   * earlier runs that the conversation lacks.
+   * Reads the journal. It returns the events that the host must append first: withdrawals of the messages and tool calls
+   * that earlier hosts have left open, and the tool results of earlier runs that the conversation lacks.
    */
   async read() {
-    for (let tries = 1; !this.#hasAllRecords; tries++) {
-      await this.#readRecords((failure) => isTransient(failure) || needsUpgrade(failure));
-      // The first run that resumes an interrupt has no earlier runs, and so needs no list of them.
-      this.#hasAllRecords ||= await isFirstResume(this.#nodes, this.#heldRun);
-      if (this.#hasAllRecords) break;
-      // The list is needed, but a node with an older version does not send it. Try another node.
-      this.#nodes.next();
-      await pause(Math.min(50 * tries, 2000), this.#heldRun.signal);
-    }
+    if (!this.#hasAllRecords) await this.#readRecords();
 
     // The first event is RUN_STARTED, so a log with one event has nothing to withdraw.
     const needsEvents = this.#heldRun.tail > 1 || this.earlier.finishedTools.length > 0;
@@ -145,11 +118,8 @@ export class Journal {
     return journal.past;
   }
 
-  /**
-   * Fetches all pages of step records, and indexes them.
-   * @param {(failure: import("../errors.js").RunlogError) => boolean} repeat says which failed requests are retried
-   */
-  async #readRecords(repeat) {
+  /** Fetches all pages of step records, and indexes them. */
+  async #readRecords() {
     const { runId, signal, tail, test } = this.#heldRun;
     // A read-only check stops at `tail`, which can lie between a start record and its outcome. So it needs them apart.
     const mayJoinRecords = !test?.onlyReads;
@@ -157,11 +127,7 @@ export class Journal {
     /** @type {any} */
     let page;
     do {
-      page = await this.#nodes.json(recordsPath(runId, page?.next, mayJoinRecords), {
-        signal,
-        repeat,
-        patienceMs: Infinity,
-      });
+      page = await this.#nodes.json(recordsPath(runId, page?.next, mayJoinRecords), { signal, patienceMs: Infinity });
       pages.push(page);
       if (pages.length === 1) this.firstPageAt = performance.now();
     } while (page.next < page.tail);
@@ -169,12 +135,10 @@ export class Journal {
 
     if (!this.#hasOwnRecords) this.#addPages(pages);
     const [{ earlier: earlierRuns }] = pages;
-    this.earlier = new EarlierRunSteps(earlierRuns ?? []);
+    this.earlier = new EarlierRunSteps(earlierRuns);
     this.#hasOwnRecords = true;
     // The node finds the earlier runs by the decisions in RUN_STARTED, so its list means nothing for an empty log.
-    const hasStarted = tail > 0;
-    const lacksEarlierRuns = this.resumes && earlierRuns === undefined;
-    this.#hasAllRecords = hasStarted && !lacksEarlierRuns;
+    this.#hasAllRecords = tail > 0;
   }
 
   /**
@@ -227,8 +191,7 @@ export class Journal {
     const unended = new UnendedMessages();
     for (let from = 0; from < tail;) {
       const { events, next } = await this.#nodes.json(eventsPath(runId, from, tail), { signal, patienceMs: Infinity });
-      // An older node sends no `next`. It skips no events, so the next page begins after the last event.
-      from = next ?? (events.at(-1)?.offset ?? from - 1) + 1;
+      from = next;
       for (const { offset, event } of events) {
         this.#addEvent(offset, event);
         unended.add(event);

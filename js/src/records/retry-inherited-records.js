@@ -31,7 +31,7 @@ export function retriedRecords(retried) {
 }
 
 /**
- * Older versions stored the failure of the AI SDK's loop as the *result* of a model step, with the field `gaveUp`. The
+ * Old records have the failure of the AI SDK's loop as the *result* of a model step, with the field `gaveUp`. The
  * node takes that for a success and sends it, so the retry would only fail again. This removes that outcome, and the
  * failures directly before it. The start records among them become optional. For example:
  *

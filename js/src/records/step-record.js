@@ -27,7 +27,7 @@ import { typesKey } from "../value-codec.js";
  * @property {string} [code] a reason for the failure other than an exception of the function, such as a timeout
  * @property {string} [runId] of the child that has not completed
  * @property {string[]} [by] the inner steps whose failures have ended the function
- * @property {number} [tookMs] how long the function has run. Older versions do not store it
+ * @property {number} [tookMs] how long the function has run. Old records lack it
  * @property {Usage[]} [usage] the tokens of this attempt, without those of the steps inside it
  * @property {boolean} [interrupted]
  * @property {boolean} [warns] the model gets a warning about the interruption, although the tool call is not marked

@@ -6,7 +6,7 @@ import { publicErrorIn, tooLargeMessageIn } from "./failures.js";
  * @typedef {{ provider?: string, model?: string } & Record<string, string | number | undefined>} Usage
  * @typedef {Object} Note something that the agent or a step adds to the terminal event
  * @property {{ id: string } & Record<string, unknown>} [interrupt]
- * @property {Usage} [usage] only for the records of older versions, which have no field `usage` themselves
+ * @property {Usage} [usage] only in old records, which have no field `usage` themselves
  * @property {Record<string, unknown>} [metadata]
  */
 

@@ -7,10 +7,7 @@
 /** The only field of a reference. It has the path of the text in the list of the step's events. */
 const reference = "runlog.textAt";
 
-/**
- * The only field of a value with references. The wrapper makes earlier versions of this package fail, which is better
- * than mistaking a reference for the text.
- */
+/** The only field of a value with references. It keeps a reader from mistaking a reference for the text. */
 const wrapper = "runlog.shared";
 
 /** Only a text with more characters becomes a reference. */
@@ -23,8 +20,8 @@ const maxOtherBytes = 1 << 20;
 const recordBytes = 8000;
 
 /**
- * Reports whether the append of a step may be too large without references. They are used only then, because earlier
- * versions of this package cannot read them.
+ * Reports whether the append of a step may be too large without references. They are used only then, so that a record
+ * is usually complete by itself.
  * @param {unknown} value
  * @param {string[]} events
  */

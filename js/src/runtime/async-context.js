@@ -4,22 +4,19 @@
 // A connection or a timer keeps the async context in which it was made, often for the life of the process. If that
 // context referred to the scope, the whole run would stay in memory. So it has only a *mark*: a small object that
 // refers to the run weakly, and that is the key of the scope in the run's WeakMap `Execution.scopes`.
-//
-// The context also says whether the code is a job in a queue that several runs share. p-queue-patch.js sets that.
 import { sharedByCopies } from "../platform/process-state.js";
 /** @import { Execution } from "../types.js" */
 
 /**
  * @typedef {Object} RunHandle what an async context knows of a run, also after its end
  * @property {string} runId
- * @property {{ deref(): Execution | undefined }} steps other copies of this package read it by this name
+ * @property {{ deref(): Execution | undefined }} steps
  * @property {boolean} [returnsEvents] its agent has returned events, and has not thrown or been stopped
  * @property {boolean} [isContained] its unhandled errors do not end the process
  * @typedef {{ run: RunHandle }} Mark stands for a scope in `Execution.scopes`
  * @typedef {Object} Current the content of an async context
  * @property {Mark[]} marks one for each run, the innermost last. An agent can execute another run inside its own
- * @property {"queued" | "bound"} [job] set if the code may be a job in a queue that several runs share, such as a rate
- *   limiter. `bound`: the program has named the job's run, with `bindToRun` or `fetchFor`
+ * @property {boolean} [isBound] the program has named the run of this code, with `bindToRun` or `fetchFor`
  */
 
 const runtime = /** @type {any} */ (globalThis);
@@ -97,13 +94,10 @@ export const currentScope = (execution) => scopeAt(currentMarks().find(({ run })
 export const currentRun = () => currentMarks().at(-1)?.run.steps.deref()?.agentContext;
 
 /**
- * Whether the running code may be a job of a queue that runs share. If the job's run has stopped, its calls must reject
- * and not hang, or the job would block the other runs.
+ * Whether the program has said to which run the running code belongs. Such code may be a job of a queue that runs
+ * share. If its run has stopped, its calls must reject and not hang, or the job would block the other runs.
  */
-export const isJob = () => storage.getStore()?.job !== undefined;
-
-/** Whether the program has said to which run the running code belongs. */
-export const isBound = () => storage.getStore()?.job === "bound";
+export const isBound = () => storage.getStore()?.isBound === true;
 
 /**
  * Calls a function in the scope of a mark.
@@ -115,14 +109,14 @@ export const enter = (mark, work) => {
 };
 
 /**
- * Returns a function that always runs in the given async context, wherever it is called.
+ * Returns a function that always runs with these marks, whatever the async context of its caller is.
  * @template {(...args: any[]) => any} F
- * @param {Current} current
+ * @param {Mark[]} marks
  * @param {F} fn
  */
-export const withContext = (current, fn) =>
+export const boundTo = (marks, fn) =>
   /** @type {F} */ (
     /** @this {unknown} */ function (...args) {
-      return storage.run(current, () => fn.apply(this, args));
+      return storage.run({ marks, isBound: true }, () => fn.apply(this, args));
     }
   );

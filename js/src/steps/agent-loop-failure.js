@@ -37,7 +37,7 @@ export class AgentLoopFailure {
   storedError() {
     const record = this.#scope.past.recordOf(this.#scope.nextName("model"));
     const { error, cause, stack, value } = record ?? {};
-    // Older versions have stored the text as a value, and then as an error without a cause.
+    // Old records have the text in `value.gaveUp`, or in an error without a cause.
     const text = error?.startsWith(this.#errorPrefix)
       ? error.slice(this.#errorPrefix.length)
       : /** @type {any} */ (value)?.gaveUp;
@@ -76,7 +76,7 @@ export class AgentLoopFailure {
     scope.throwIfStopped();
     await Promise.all(runningSteps);
     if (this.#isReplayed) return this.#earlierError;
-    // An older version stored no such step. If the records continue without it, adding it would make the run diverge.
+    // Old runs have no such step. If the records continue without it, adding it would make the run diverge.
     if (scope.order.isBehind && !this.storedError()) return error;
     const name = scope.nextName("model");
     const failure = new StepFailed(this.#errorPrefix + textOf(error), { cause: error });

@@ -130,7 +130,7 @@ export class AgentLoopSteps {
 
   /**
    * Reports whether the next step with this name warns the model if it is interrupted, although its tool call is not
-   * marked. It does not if a host of an older version has stored the interruption.
+   * marked. It does not if the record of the interruption lacks `warns`, as old ones do.
    * @param {string} name
    */
   warnsWithoutMark(name) {

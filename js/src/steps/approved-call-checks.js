@@ -95,10 +95,10 @@ export class ApprovedCalls {
   /**
    * Calls `run.history()` for an adapter. If that throws for an outdated approval, this also fails the run, so that the
    * agent cannot catch the error and go on.
-   * @param {{ history(caller: ApprovedCalls): Promise<History> }} run
+   * @param {{ history(): Promise<History> }} run
    */
   historyOf(run) {
-    return run.history(this).catch((error) => {
+    return run.history().catch((error) => {
       if (hasCode(error, "interrupt_outdated")) this.#fail(error);
       return Promise.reject(error);
     });

@@ -6,6 +6,7 @@ import { isObject } from "../json.js";
 import { checkCount, checkDuration, timeoutOf, optionError } from "../options/value-checks.js";
 import { checkOptions, rejectUnknown, warnOfOptions } from "../options/option-checks.js";
 import { sharedSignal } from "../platform/abort-signals.js";
+import { longestPollMs } from "./inbox-race-check.js";
 /** @import { Clock, Json, StepOptions } from "../types.js" */
 /** @import { Awaited } from "./wait-steps.js" */
 
@@ -87,7 +88,7 @@ export function inboxOf(options, clock) {
   const signal = sharedSignal(given.signal || undefined);
   // By default, an inbox with a signal waits until that aborts, and one without a signal does not wait.
   const waitMs = given.waitMs ?? (signal ? Infinity : 0);
-  return { inbox: true, signal, until: deadlineOf(waitMs, clock) };
+  return { inbox: true, signal, until: deadlineOf(waitMs, clock), polls: waitMs <= longestPollMs };
 }
 
 /**

@@ -4,12 +4,11 @@
 //   await run.defer("clean up", input)   stores only whether the child was created. It runs after this run has ended
 //
 // Each host creates the child with the same idempotency key. So after a takeover, the cluster returns the same child.
-import { endingsLevel, jobsLevel } from "../cluster/levels.js";
 import { ChildCalls } from "./child-calls.js";
 import { longNameChars } from "./write-ahead-start.js";
 import { storeWaitOutcome } from "./wait-outcome.js";
 import { endOf } from "./wait-polling.js";
-/** @import { AppendQueue, HeldRun, Journal, Level, StepCall, Tenant } from "../types.js" */
+/** @import { AppendQueue, HeldRun, Journal, StepCall, Tenant } from "../types.js" */
 /** @import { WaitScheduler } from "./wait-scheduler.js" */
 /** @import { Child } from "./child-calls.js" */
 /** @import { ChildOptions } from "./wait-steps.js" */
@@ -19,7 +18,6 @@ export class ChildStep {
   #journal;
   #appendQueue;
   #waitScheduler;
-  #level;
   #tenant;
   #children;
 
@@ -29,15 +27,13 @@ export class ChildStep {
    * @param {Journal} dependencies.journal
    * @param {AppendQueue} dependencies.appendQueue
    * @param {WaitScheduler} dependencies.waitScheduler
-   * @param {Level} dependencies.level
    * @param {Tenant} dependencies.tenant
    */
-  constructor({ heldRun, journal, appendQueue, waitScheduler, level, tenant }) {
+  constructor({ heldRun, journal, appendQueue, waitScheduler, tenant }) {
     this.#heldRun = heldRun;
     this.#journal = journal;
     this.#appendQueue = appendQueue;
     this.#waitScheduler = waitScheduler;
-    this.#level = level;
     this.#tenant = tenant;
     this.#children = new ChildCalls(heldRun);
   }
@@ -71,7 +67,7 @@ export class ChildStep {
    */
   #create(stepCall, options, idempotencyKey, startRecordStored) {
     const startRecordIfNeeded = this.#needsStartRecordFirst(stepCall, options) ? startRecordStored : undefined;
-    return Promise.all([idempotencyKey, startRecordIfNeeded, this.#checkClusterLevel(options)]).then(([key]) => {
+    return Promise.all([idempotencyKey, startRecordIfNeeded]).then(([key]) => {
       stepCall.scope.throwIfStopped();
       return this.#children.start(key, options);
     });
@@ -89,19 +85,6 @@ export class ChildStep {
     if (this.#journal.mayResume) return true;
     // The log may reject a record with so long a name.
     return name.length > longNameChars;
-  }
-
-  /**
-   * Rejects if the cluster is too old for an option of a child.
-   * @param {ChildOptions} options
-   */
-  #checkClusterLevel({ defer, timeoutMs, metadata }) {
-    const maxWaitMs = Infinity; // an outage of the cluster must not fail the step
-    if (metadata) return this.#level.need(jobsLevel, "the metadata of a child", this.#heldRun.signal, maxWaitMs);
-    if (defer) return this.#level.need(endingsLevel, "defer", this.#heldRun.signal, maxWaitMs);
-    if (timeoutMs !== undefined)
-      return this.#level.need(endingsLevel, "timeoutMs of call", this.#heldRun.signal, maxWaitMs);
-    return undefined;
   }
 }
 

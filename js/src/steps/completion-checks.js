@@ -1,9 +1,7 @@
 // When the agent has returned and its steps have ended, the host checks the run's tool calls and interrupts. Only then
 // does it write RUN_FINISHED. A check that fails makes the run fail instead.
-import { lifetimesLevel, retriesLevel } from "../cluster/levels.js";
-import { expectsApproval, isRestricted } from "../conversation/interrupts-and-decisions.js";
 import { warnOfUnknownCalls } from "../runtime/determinism-warnings.js";
-/** @import { Execution, HeldRun, Journal, Level, Nodes, Scope } from "../types.js" */
+/** @import { Execution, HeldRun, Journal, Nodes, Scope } from "../types.js" */
 
 /**
  * Starts the checks one by one. The caller awaits each promise before it takes the next. This is a generator, because
@@ -13,28 +11,17 @@ import { warnOfUnknownCalls } from "../runtime/determinism-warnings.js";
  * @param {Nodes} dependencies.nodes
  * @param {HeldRun} dependencies.heldRun
  * @param {Journal} dependencies.journal
- * @param {Level} dependencies.level
  * @param {Scope} agentScope
  * @returns {Generator<unknown>}
  */
-export function* completionChecks({ execution, nodes, heldRun, journal, level }, agentScope) {
-  const { test, signal } = heldRun;
-  const isReplayCheck = test?.onlyReads;
+export function* completionChecks({ execution, nodes, heldRun, journal }, agentScope) {
+  const { test } = heldRun;
   if (!test) yield warnOfUnknownCalls(nodes, heldRun, agentScope.notes, journal.toolCalls.ids);
+  if (test?.onlyReads) return;
   // Fail the run if it has approved a tool call, and has then skipped it.
-  if (!isReplayCheck) yield execution.approved.check((callId) => isExecutedOrInterrupted(execution, callId));
-
-  const interrupts = agentScope.notes.map(({ interrupt }) => interrupt);
-  if (!isReplayCheck) {
-    const endsWithInterrupt = interrupts.some(Boolean);
-    for (const check of execution.lastChecks) check(endsWithInterrupt);
-  }
-
-  const maxWaitMs = Infinity; // an outage of the cluster must not fail the run
-  // An older node would ignore these options of an interrupt. For example, it would let everybody decide.
-  if (interrupts.some(expectsApproval))
-    yield level.need(lifetimesLevel, "an interrupt that expects an approval", signal, maxWaitMs);
-  if (interrupts.some(isRestricted)) yield level.need(retriesLevel, "an interrupt that needs write", signal, maxWaitMs);
+  yield execution.approved.check((callId) => isExecutedOrInterrupted(execution, callId));
+  const endsWithInterrupt = agentScope.notes.some(({ interrupt }) => interrupt);
+  for (const check of execution.lastChecks) check(endsWithInterrupt);
 }
 
 /**

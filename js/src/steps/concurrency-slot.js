@@ -24,7 +24,7 @@ export class ConcurrencySlot {
     if (this.#isGivenUp || !claim) return;
     this.#isGivenUp = true;
     this.#inOrder(async () => {
-      claim.seat.leave();
+      claim.slot.leave();
       if (claim.limited) await this.#heldRun.request("/place", { method: "DELETE" });
     });
   }
@@ -43,7 +43,7 @@ export class ConcurrencySlot {
         await pause(pollMs, signal);
         pollMs = Math.min(2 * pollMs, longestPollMs);
       }
-      await claim.seat.take(signal);
+      await claim.slot.take(signal);
     });
   }
 

@@ -5,24 +5,20 @@
 //   call(agent)  in which the first step awaits `ready`, and each step goes through `perform`
 //   finish()     which waits for all steps, and returns the RUN_FINISHED
 //
-// The rest serves the adapters of frameworks. Other copies of this package use it and the objects that it leads to,
-// so their public properties keep their names.
+// The rest serves the adapters of frameworks.
 import { readInput } from "../cluster/agent-conversation-reads.js";
 import { readRun } from "../cluster/api-paths.js";
-import { jobsLevel } from "../cluster/levels.js";
 import { readPrompt } from "../cluster/prompt-reads.js";
 import { EarlierTurnRecords } from "../conversation/earlier-turn-records.js";
 import { decisionsIn } from "../conversation/interrupts-and-decisions.js";
 import { readRejected } from "../conversation/rejected-attachments.js";
 import { serializeEvent } from "../lease/append-size-limits.js";
-import { Clock } from "../lease/clock.js";
 import { onAbort, sharedController } from "../platform/abort-signals.js";
 import { turn } from "../platform/timers.js";
 import { Spans } from "../platform/tracing.js";
 import { Journal } from "../records/journal.js";
 import { reportedUsage, finishedEvent } from "../records/terminal-event.js";
-import { currentScope, followAgent, isJob, runHandleOf } from "../runtime/async-context.js";
-import { beforeAgents, workingAgents } from "../runtime/running-agent-registry.js";
+import { currentScope, followAgent, isBound, runHandleOf } from "../runtime/async-context.js";
 import { containUnhandledErrors } from "../runtime/unhandled-errors.js";
 import { plainJson } from "../value-codec.js";
 import { AppendQueue } from "./append-queue.js";
@@ -53,14 +49,13 @@ import { summarize } from "./summary-steps.js";
 import { spentSoFar } from "./token-usage.js";
 import { WaitScheduler } from "./wait-scheduler.js";
 import { WaitSteps } from "./wait-steps.js";
-/** @import { HeldRun, History, Json, Level, Nodes, Position, StepCall, Summarize, Tenant } from "../types.js" */
+/** @import { HeldRun, History, Json, Nodes, Position, StepCall, Summarize, Tenant } from "../types.js" */
 /** @import { StartupOptions } from "./run-startup.js" */
 
 /**
  * @typedef {Object} HostOptions
  * @property {AbortSignal} draining aborts when a drain begins
  * @property {boolean} globalHooks
- * @property {Level} level
  * @property {Tenant} tenant
  */
 
@@ -104,6 +99,11 @@ export class Execution {
    * @type {unknown}
    */
   agentContext;
+  /**
+   * A copy of `run.messages`, if the agent has got any. It is a copy because the agent may trim its own list.
+   * @type {unknown[] | undefined}
+   */
+  initialMessages;
   /**
    * The scopes of the run, by their marks.
    * @type {WeakMap<import("../runtime/async-context.js").Mark, Scope>}
@@ -157,7 +157,6 @@ export class Execution {
     this.runId = heldRun.runId;
     /** The weak handle by which async contexts know the run. It remains after this object is garbage-collected. */
     this.remains = runHandleOf(this);
-    this.globalHooks = options.globalHooks;
     this.spans = new Spans(heldRun);
     this.earlierRecords = new EarlierTurnRecords(nodes, heldRun);
 
@@ -166,7 +165,7 @@ export class Execution {
     this.#agentScope.crash = (error) => halt.abort(error);
     /** Aborts when no step of the run may begin. */
     this.halted = halt.signal;
-    this.clock = heldRun.clock ??= new Clock(); // it can be from an older copy of this package
+    this.clock = heldRun.clock;
 
     const hasDecisions = options.input?.resume?.length > 0;
     const slot = new ConcurrencySlot(heldRun);
@@ -188,10 +187,7 @@ export class Execution {
     heldRun.waits = this.#waitScheduler;
     // A drain can be a reason to release a run that only waits.
     heldRun.onDrain = () => this.#openSteps.review();
-    onAbort(heldRun.signal, (reason) => {
-      workingAgents.delete(this); // an agent that was stopped need not end
-      halt.abort(reason);
-    });
+    onAbort(heldRun.signal, (reason) => halt.abort(reason));
   }
 
   /** @param {ConcurrencySlot} slot */
@@ -200,13 +196,14 @@ export class Execution {
     const journal = this.#journal;
     const appendQueue = this.#appendQueue;
     const waitScheduler = this.#waitScheduler;
-    const { draining, level, tenant } = this.#options;
+    const { draining, tenant } = this.#options;
     const drainGate = new DrainGate(heldRun, this.#openSteps, draining);
-    const childStep = new ChildStep({ heldRun, journal, appendQueue, waitScheduler, level, tenant });
+    const childStep = new ChildStep({ heldRun, journal, appendQueue, waitScheduler, tenant });
     const inboxStep = new InboxStep(new Inbox(heldRun, appendQueue), appendQueue, waitScheduler);
     return new StepDispatcher({
       execution: this,
       heldRun,
+      halt: this.#halt,
       startup: this.#startup,
       journal,
       openSteps: this.#openSteps,
@@ -250,18 +247,10 @@ export class Execution {
 
     const context = await contextOf();
     this.agentContext = context;
-    if (this.globalHooks) {
-      for (const installHook of beforeAgents) installHook();
-    }
     // Track the current scope in the async context. `forbid` turns that off again, because it slows all promises.
     this.#stopTrackingScopes = followAgent();
-    // Global hooks are not given a run. They find the running agents and their conversations in `workingAgents`.
-    if (!this.halted.aborted) workingAgents.set(this, /** @type {any} */ (context).messages?.slice());
-    try {
-      return await this.#agentScope.enter(() => agent(context));
-    } finally {
-      workingAgents.delete(this);
-    }
+    this.initialMessages = /** @type {any} */ (context).messages?.slice();
+    return await this.#agentScope.enter(() => agent(context));
   }
 
   /** Reads what earlier hosts have left in the log, at the first call. It resolves when the first step can begin. */
@@ -278,8 +267,8 @@ export class Execution {
   /** Installs the hooks that only an agent with steps needs. */
   #installHooks() {
     const heldRun = this.#heldRun;
-    if (this.globalHooks) containUnhandledErrors(this.remains);
-    heldRun.onRelease = () => eventsBeforeRelease(heldRun, this.#journal, this.#appendQueue, this.#functions);
+    if (this.#options.globalHooks) containUnhandledErrors(this.remains);
+    heldRun.onRelease = () => eventsBeforeRelease(heldRun, this.#appendQueue, this.#functions);
     heldRun.separateAppendsOnRelease = () => resultsBeforeRelease(heldRun, this.fallbackResults, this.#functions);
   }
 
@@ -313,13 +302,7 @@ export class Execution {
 
     if (returned) {
       const checks = completionChecks(
-        {
-          execution: this,
-          nodes: this.#nodes,
-          heldRun: this.#heldRun,
-          journal: this.#journal,
-          level: this.#options.level,
-        },
+        { execution: this, nodes: this.#nodes, heldRun: this.#heldRun, journal: this.#journal },
         this.#agentScope,
       );
       for (const check of checks) await check;
@@ -340,7 +323,7 @@ export class Execution {
 
   /** Leaves the run to the other hosts if this one cannot follow its records. It reports whether it has done so. */
   giveBack() {
-    return giveBackIfDiverged(this.#heldRun, this.#options.level, this.halted.reason);
+    return giveBackIfDiverged(this.#heldRun, this.halted.reason);
   }
 
   // Scopes, and work between steps
@@ -367,11 +350,11 @@ export class Execution {
    */
   refusal(scope) {
     if (scope.isStopped) {
-      const refusal = scope.refusals.refuse(scope.stopReason, isJob());
+      const refusal = scope.refusals.refuse(scope.stopReason, isBound());
       refusal.catch(() => {}); // the agent need not await it
       return refusal;
     }
-    if (this.#closedReason) return scope.refusals.refuse(new TypeError(this.#closedReason), isJob());
+    if (this.#closedReason) return scope.refusals.refuse(new TypeError(this.#closedReason), isBound());
     return undefined;
   }
 
@@ -493,7 +476,7 @@ export class Execution {
     );
     const messages = await this.completed(summarized);
     this.halted.throwIfAborted();
-    workingAgents.set(this, messages.slice());
+    this.initialMessages = messages.slice();
     return messages;
   }
 
@@ -604,14 +587,9 @@ export class Execution {
     return this.#agentScope.notes.some(({ interrupt }) => interrupt?.toolCallId === id);
   }
 
-  /** Whether the cluster is known to hide step records from readers. An old one would show them. */
-  get hidesRecords() {
-    return this.#heldRun.served || this.#journal.clusterHasRecords;
-  }
-
   /** The tokens that the run has used so far. */
   get usage() {
-    // Older versions of this package have stored token counts as notes.
+    // Old records have their token counts in `notes`.
     const fromOldRecords = this.#agentScope.notes.flatMap(({ usage }) => (usage ? [usage] : []));
     return reportedUsage([...this.#journal.usage, ...fromOldRecords]);
   }
@@ -620,8 +598,7 @@ export class Execution {
    * Implements `run.usage`.
    * @param {AbortSignal} signal
    */
-  async readUsage(signal) {
-    await this.#options.level.need(jobsLevel, "run.usage", signal, Infinity);
+  readUsage(signal) {
     return spentSoFar(this.#nodes, this.runId, this.usage, signal);
   }
 }

@@ -64,13 +64,10 @@ export function decideRelease(run) {
  * Reports whether the run could continue later, if the host released it until one of its waits is over.
  * @param {WaitingRun} run
  */
-function canSleep({ heldRun, waits, outerSteps, hasAgentLoop, isBlockedByDrain }) {
+function canSleep({ heldRun, outerSteps, hasAgentLoop, isBlockedByDrain }) {
   // The cluster wakes only a run that a claim of `serve` has assigned.
   if (heldRun.claim === undefined) return false;
-  if (outerSteps.length > 0 || hasAgentLoop || isBlockedByDrain) return false;
-  // If only inboxes that have lost a race are left, the agent does not wait. It is busy outside steps.
-  const onlyLostInboxes = [...waits.values()].every(({ hasLostRace }) => hasLostRace);
-  return !onlyLostInboxes;
+  return outerSteps.length === 0 && !hasAgentLoop && !isBlockedByDrain;
 }
 
 /** @param {Wait[]} waits */

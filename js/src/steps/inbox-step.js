@@ -1,8 +1,5 @@
 // `run.inbox("reply", { waitMs: 60_000 })` returns the user messages that are queued behind the run. If none is queued,
 // it waits for one, until its deadline or until its AbortSignal aborts.
-//
-// In `Promise.race([inbox, sleep])`, the sleep can win. The inbox must then take no messages, because nobody would read
-// them. But it stays open, because the agent may await it again.
 import { stepRecord } from "../events.js";
 import { serializeEvent } from "../lease/append-size-limits.js";
 import { storeWaitOutcome } from "./wait-outcome.js";
@@ -33,7 +30,7 @@ export class InboxStep {
    * @param {number | undefined} until the deadline. Without one, the step does not wait
    */
   async perform(stepCall, until) {
-    const { name, scope, consumers } = stepCall;
+    const { name, scope } = stepCall;
     while (!isAborted(stepCall)) {
       // A queued message must win a race against a later timeout.
       const inputs = await this.#waitScheduler.pauseDuring(this.#inbox.take(stepCall));
@@ -41,14 +38,9 @@ export class InboxStep {
         await scope.order.live(); // `take` has stored the record, and earlier results reach the agent first
         return { step: name, value: inputs };
       }
-      if (until === undefined || isAborted(stepCall) || hasWonRace(consumers)) break;
-
-      const isAwaitedByNobody = inputs === undefined;
-      const mayBeAwaitedAgain = consumers?.hasChanged;
-      if (isAwaitedByNobody && mayBeAwaitedAgain) continue;
-      const end = await (isAwaitedByNobody
-        ? this.#waitUntilAwaited(stepCall, until)
-        : this.#waitForMessage(stepCall, until));
+      const isAwaited = inputs !== undefined && !isAborted(stepCall);
+      if (until === undefined || !isAwaited) break;
+      const end = await this.#waitScheduler.wait(stepCall, { until, message: true });
       const isDeadline = !end.message;
       if (isDeadline) break;
     }
@@ -59,34 +51,7 @@ export class InboxStep {
     await this.#appendQueue.join(serializeEvent(stepRecord({ cancelled: name })));
     throw stepCall.awaited?.signal?.reason;
   }
-
-  /**
-   * @param {StepCall} stepCall
-   * @param {number} until
-   */
-  #waitForMessage(stepCall, until) {
-    // Remove the wake-up that `#waitUntilAwaited` may have set.
-    if (stepCall.consumers) stepCall.consumers.onChange = () => {};
-    return this.#waitScheduler.wait(stepCall, { until, message: true });
-  }
-
-  /**
-   * Waits until the agent may await the inbox again. The queued messages would end `#waitForMessage` at once.
-   * @param {StepCall} stepCall
-   * @param {number} until
-   */
-  #waitUntilAwaited(stepCall, until) {
-    if (stepCall.consumers) stepCall.consumers.onChange = () => this.#waitScheduler.wake(stepCall);
-    return this.#waitScheduler.wait(stepCall, { until, hasLostRace: true });
-  }
 }
 
 /** @param {StepCall} stepCall */
 const isAborted = ({ awaited }) => awaited?.signal?.aborted;
-
-/**
- * An inbox can win its race, and then fail to store the messages, for example because they were cancelled. No other
- * step can end that race any more, so the inbox must return without waiting.
- * @param {StepCall["consumers"]} consumers
- */
-const hasWonRace = (consumers) => consumers?.hasWon;

@@ -2,13 +2,12 @@
 // the working run takes those messages, which ends the queued runs.
 //
 // Taking cannot be undone, so a message is taken only if the agent still waits for it. The agent may have aborted the
-// inbox with an AbortSignal (its option `signal`), or the inbox may have lost a `Promise.race`.
+// inbox with an AbortSignal (its option `signal`), or returned. inbox-race-check.js deals with races.
 import { hasCode } from "../errors.js";
 import { stepRecord } from "../events.js";
 import { serializeEvent } from "../lease/append-size-limits.js";
 import { turn } from "../platform/timers.js";
 import { onAbort } from "../platform/abort-signals.js";
-import { warnOnce } from "../warnings.js";
 import { Abandoned } from "./errors.js";
 /** @import { AppendQueue, HeldRun, StepCall } from "../types.js" */
 
@@ -87,15 +86,8 @@ async function throwUnlessAwaited(stepCall) {
   stepCall.scope.throwIfStopped();
   // The code that has called the inbox has returned or thrown, so nobody would get the messages.
   if (stepCall.scope.abandons(stepCall)) throw new Abandoned();
-  const isStillAwaited = stepCall.consumers?.wants() ?? !stepCall.awaited?.signal?.aborted;
-  stepCall.isDecided = isStillAwaited;
-  if (isStillAwaited) return;
-  if (stepCall.consumers)
-    warnOnce(
-      `the inbox ${stepCall.name} holds a message back, because it seems to have lost a race. Give it a signal, which says how long it listens.`,
-      "a lost inbox",
-    );
-  throw new NotAwaited();
+  if (stepCall.mayHaveLost || stepCall.awaited?.signal?.aborted) throw new NotAwaited();
+  stepCall.isDecided = true;
 }
 
 /**

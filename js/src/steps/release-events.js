@@ -5,20 +5,19 @@ import { hasCode } from "../errors.js";
 import { cancelledResult, resultEvent, stepRecord } from "../events.js";
 import { serializeEvent } from "../lease/append-size-limits.js";
 import { reportedUsage } from "../records/terminal-event.js";
-/** @import { AppendQueue, HeldRun, Journal } from "../types.js" */
+/** @import { AppendQueue, HeldRun } from "../types.js" */
 /** @import { FallbackResults } from "./fallback-results.js" */
 /** @import { RunningFunctions } from "./running-functions.js" */
 
 /**
  * Returns the serialized events of the host's last append.
  * @param {HeldRun} heldRun
- * @param {Journal} journal
  * @param {AppendQueue} appendQueue
  * @param {RunningFunctions} functions
  */
-export function eventsBeforeRelease(heldRun, journal, appendQueue, functions) {
+export function eventsBeforeRelease(heldRun, appendQueue, functions) {
   const startRecords = appendQueue.takeDeferred();
-  const events = [...unrecordedUsage(functions), ...stopEvents(heldRun, journal, functions)];
+  const events = [...unrecordedUsage(functions), ...stopEvents(heldRun, functions)];
   return [...startRecords, ...events.map(serializeEvent)];
 }
 
@@ -50,13 +49,12 @@ function unrecordedUsage(functions) {
 /**
  * Returns the events that depend on why the host has stopped.
  * @param {HeldRun} heldRun
- * @param {Journal} journal
  * @param {RunningFunctions} functions
  */
-function stopEvents(heldRun, journal, functions) {
+function stopEvents(heldRun, functions) {
   const { reason } = heldRun.signal;
   if (hasCode(reason, "cancelled")) return resultsOfRunningTools(functions);
-  if (hasCode(reason, "released")) return releaseRecords(heldRun, journal);
+  if (hasCode(reason, "released")) return [releaseRecord(heldRun)];
   return [];
 }
 
@@ -72,10 +70,5 @@ function resultsOfRunningTools({ toolSteps }) {
 /**
  * Returns the record that keeps the next lease from counting as a takeover.
  * @param {HeldRun} heldRun
- * @param {Journal} journal
  */
-function releaseRecords(heldRun, journal) {
-  // A cluster that is too old for step records would show it to readers.
-  if (!journal.clusterHasRecords) return [];
-  return [stepRecord({ released: true, cutOff: heldRun.isCutOff || undefined })];
-}
+const releaseRecord = (heldRun) => stepRecord({ released: true, cutOff: heldRun.isCutOff || undefined });

@@ -34,9 +34,8 @@ export function createReplayOrder(heldRun, journal, halt, scope, entered) {
 }
 
 /**
- * Reports whether this host need not call a recorded step. An older version (commit 06136c83) gave results to the open
- * tool calls of earlier runs, in steps with the names `result:ID` and `interrupted:ID`. This version has no such steps,
- * but must be able to continue a run that has them.
+ * Reports whether this host need not call a recorded step. Runs of level 7 have steps with the names `result:ID` and
+ * `interrupted:ID`, which gave results to the open tool calls of earlier runs. No host calls such steps any more.
  * @param {Journal} journal
  * @param {string} name of the step, without the names of the steps around it
  */

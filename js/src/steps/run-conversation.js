@@ -44,8 +44,8 @@ export async function withEarlierResults(execution, journal, messages) {
 }
 
 /**
- * Returns the results "interrupted" that an older version of this package gave to open tool calls, without running a
- * tool step. Its model has read these results, so they stay in the conversation.
+ * Returns the results "interrupted" that old runs have for the open tool calls of earlier runs, without a tool step.
+ * The model has read these results, so they stay in the conversation.
  * @param {Journal} journal
  */
 function resultsOfOlderVersion(journal) {

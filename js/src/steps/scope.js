@@ -9,9 +9,9 @@
 // Without AsyncLocalStorage, a call of `run.step` after an `await` may come from any of these scopes. Such a call is
 // *doubtful*: it counts for the agent's scope, and its name may be used only once.
 import { enter } from "../runtime/async-context.js";
-import { LostRaceDetector } from "../runtime/lost-race-detection.js";
 import { CallsAfterStop } from "./calls-after-stop.js";
 import { CodeChanges } from "./code-changes.js";
+import { InboxRaceCheck } from "./inbox-race-check.js";
 import { stepMethodsOf } from "./run-methods.js";
 import { StepNumbers, escaped } from "./step-names.js";
 import { WorkCounter } from "./work-counter.js";
@@ -66,7 +66,7 @@ export class Scope {
   #changes;
   /** @type {Set<Promise<unknown>> | undefined} */
   #running;
-  /** @type {LostRaceDetector | undefined} */
+  /** @type {InboxRaceCheck | undefined} */
   #races;
   /**
    * What this scope adds to the terminal event, such as interrupts. A new host skips a finished step, so the step's
@@ -292,12 +292,9 @@ export class Scope {
     return Boolean(this.#running?.size);
   }
 
-  /**
-   * Detects whether a step `inbox`, which waits for a user message, has lost a `Promise.race` in this scope. It must
-   * then not take the message, because nobody would get it.
-   */
+  /** Keeps an inbox that loses a `Promise.race` in this scope from taking a message that nobody would read. */
   get races() {
-    return (this.#races ??= new LostRaceDetector());
+    return (this.#races ??= new InboxRaceCheck());
   }
 
   /**

@@ -18,10 +18,9 @@
  * @property {boolean} [doubtful] it may have been called inside another step. A runtime without AsyncLocalStorage
  *   cannot tell that after an `await`
  * @property {string} [callId] for the step of a tool, the id of its tool call
- * @property {(value: any) => Usage[]} [usageOf] finds the tokens in a result that an older version has stored
+ * @property {(value: any) => Usage[]} [usageOf] finds the tokens in the result of an old record, which has no `usage`
  * @property {import("../context/change-tracker.js").Watch} [watch] tracks the changes of a framework's context object
- * @property {import("../runtime/inbox-consumers.js").InboxConsumers} [consumers] of an inbox without an AbortSignal:
- *   finds out whether any code still awaits the inbox, or whether it has lost a race
+ * @property {boolean} [mayHaveLost] a child has ended beside this inbox, which has no signal. So it takes no message
  * @property {boolean} [isDecided] the result of an inbox is on its way to the log, so an abort comes too late
  * @typedef {import("../records/step-outcome.js").Subject & Fields} StepCall
  */

@@ -24,6 +24,7 @@ import { startingPointOf, takeEarlierStep } from "./step-starting-point.js";
 export class StepDispatcher {
   #execution;
   #heldRun;
+  #halt;
   #startup;
   #journal;
   #openSteps;
@@ -37,6 +38,7 @@ export class StepDispatcher {
    * @param {Object} dependencies
    * @param {Execution} dependencies.execution
    * @param {HeldRun} dependencies.heldRun
+   * @param {AbortController} dependencies.halt
    * @param {RunStartup} dependencies.startup
    * @param {Journal} dependencies.journal
    * @param {OpenSteps} dependencies.openSteps
@@ -45,9 +47,10 @@ export class StepDispatcher {
    * @param {StepRunner} dependencies.runner
    * @param {WaitSteps} dependencies.waitSteps
    */
-  constructor({ execution, heldRun, startup, journal, openSteps, slot, replayer, runner, waitSteps }) {
+  constructor({ execution, heldRun, halt, startup, journal, openSteps, slot, replayer, runner, waitSteps }) {
     this.#execution = execution;
     this.#heldRun = heldRun;
+    this.#halt = halt;
     this.#startup = startup;
     this.#journal = journal;
     this.#openSteps = openSteps;
@@ -65,6 +68,12 @@ export class StepDispatcher {
     const { scope } = stepCall;
     const refusal = this.#execution.refusal(scope);
     if (refusal) return refusal;
+    const raceError = scope.races.begin(stepCall);
+    if (raceError) {
+      // The whole run fails. An agent that caught the error would leave the path that earlier hosts have recorded.
+      this.#halt.abort(raceError);
+      return /** @type {Promise<never>} */ (this.#execution.refusal(scope));
+    }
 
     const record = this.#recordForFastPath(stepCall);
     if (record) return this.#fastPath(stepCall, record);
@@ -74,13 +83,8 @@ export class StepDispatcher {
     // The probe of a crash test finds the user's line in the stack trace, so it must be called synchronously.
     const outcome = this.#heldRun.probe?.step(stepCall, performed) ?? performed;
     this.#sharedNameWarning.watch(stepCall, outcome);
-    const ended = this.#execution.track(outcome, stepCall);
-
-    const returned = pendingIfAbandoned(stepCall, this.#waitSteps.abortable(stepCall, outcome));
-    // An inbox that loses a `Promise.race` against this step must not take a message.
-    const reportEndToRaces = scope.races.watch(stepCall, returned);
-    void ended.then(reportEndToRaces);
-    return returned;
+    void this.#execution.track(outcome, stepCall).then(() => scope.races.end(stepCall));
+    return pendingIfAbandoned(stepCall, this.#waitSteps.abortable(stepCall, outcome));
   }
 
   /**
@@ -110,14 +114,13 @@ export class StepDispatcher {
       this.#replayer.replay(stepCall, record, (isFailure, value) => {
         if (isFailure) outcome.catch(() => {}); // the log has the failure of a step that nobody awaits
         this.#sharedNameWarning.gotResult();
-        reportEndToRaces();
+        scope.races.end(stepCall);
         if (isFailure) reject(value);
         else resolve(value);
         scope.replaying.down();
         this.#openSteps.endReplay();
       }),
     );
-    const reportEndToRaces = scope.races.watch(stepCall, outcome);
     return outcome;
   }
 

@@ -120,7 +120,7 @@ export class StepReplayer {
 }
 
 /**
- * Older versions stored no `tookMs`, and had the tokens only inside the result. A record from a failed run that this
+ * Old records have no `tookMs`, and have the tokens only inside the result. A record from a failed run that this
  * one retries is excluded, because that run has counted its tokens already.
  * @param {Finished} record
  */

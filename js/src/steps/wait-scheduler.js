@@ -12,7 +12,6 @@ import { WaitResolutionOrder } from "./wait-resolution-order.js";
  * @property {number} [until] a time of the run's clock
  * @property {boolean} [message] the inbox is not empty
  * @property {string} [call] the child with this key has ended
- * @property {boolean} [hasLostRace] marks an inbox that nobody awaits now. It has no `message`, so that it takes none
  */
 
 /**

@@ -1,7 +1,6 @@
 // Performs the steps that have no function: `sleep` waits for a time, `inbox` for user messages, and `call` for a child
 // run. `defer` only creates a child. Each of them writes a start record, waits, and stores its outcome. The start
 // record has the deadline, so a new host does not begin the wait anew.
-import { hasCode } from "../errors.js";
 import { isRefusedEvent } from "../lease/held-run-errors.js";
 import { storeError } from "../records/failed-step-outcome.js";
 import { rejectingOnAbort } from "./inbox.js";
@@ -18,6 +17,7 @@ import { storeWaitOutcome } from "./wait-outcome.js";
  * @property {number} [until] the end of a sleep, or of the wait for a message
  * @property {boolean} [inbox]
  * @property {AbortSignal} [signal] the AbortSignal with which the agent can end an inbox
+ * @property {boolean} [polls] the inbox waits only briefly
  * @property {ChildOptions} [call]
  */
 
@@ -92,7 +92,8 @@ export class WaitSteps {
       await this.#waitScheduler.wait(stepCall, { until });
       return await storeWaitOutcome(this.#appendQueue, stepCall, { value: null });
     } catch (error) {
-      if (!failsOnlyTheStep(error, awaited)) throw error;
+      // If the log has rejected an event, only the step fails, and the agent can catch that.
+      if (!isRefusedEvent(error)) throw error;
       const record = await storeError(this.#appendQueue, stepCall, undefined, error); // no function has run, so there is no attempt
       await stepCall.scope.order.live();
       return record;
@@ -119,11 +120,3 @@ export class WaitSteps {
     return { until, startRecordStored: this.#appendQueue.join(this.#appendQueue.startRecord(name, fields)) };
   }
 }
-
-/**
- * Reports whether an error is stored as the failure of the step, which the agent can catch. That is so if the log has
- * rejected an event, or if the cluster is too old for an option of a child.
- * @param {unknown} error
- * @param {Awaited} awaited
- */
-const failsOnlyTheStep = (error, { call }) => isRefusedEvent(error) || (call && hasCode(error, "upgrade_pending"));

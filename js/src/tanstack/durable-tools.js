@@ -193,7 +193,7 @@ export class DurableTools {
    */
   #resultCanChange(tool, toolCallId) {
     const { scope } = this.#steps;
-    // Older versions had a `tool:` step for an edited call, and with `onToolPhaseComplete`. This host continues that.
+    // Old records have a `tool:` step for an edited call, and with `onToolPhaseComplete`. This host continues that.
     if (scope.past.attemptsOf(scope.nextName(`tool:${toolCallId}`)) > 0) return false;
     const isEdited = this.results.edits.has(toolCallId);
     return this.#middlewareCanChangeResults || isEdited || tool.resultMetadataSchema || tool.metadata?.mcp;

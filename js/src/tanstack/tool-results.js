@@ -18,7 +18,6 @@ import { chunkOf, resultOf } from "./result-chunks.js";
 export class ToolResults {
   #steps;
   #execution;
-  /** It is undefined if an older copy of this package hosts the run. */
   #fallbacks;
   /** Whether middleware sees the results again after all tools of a reply. */
   #hasLateChecks;
@@ -119,7 +118,7 @@ export class ToolResults {
     const step = this.#store(chunk);
     this.#earlySteps.set(id, step);
     const ended = step.catch(() => {}); // `publish` throws the error
-    // An older version has recorded this step after all tools of the reply. To wait for it would block the next tool.
+    // Old records have this step after all tools of the reply. To wait for it would block the next tool.
     if (!isBehind) await ended;
   }
 
@@ -143,16 +142,15 @@ export class ToolResults {
     this.storedIds.delete(id);
     this.#heldIds.delete(id);
     this.#earlySteps.delete(id);
-    this.#fallbacks?.delete(id);
+    this.#fallbacks.delete(id);
     if (!metadata?.providerExecuted) return;
     // The log has the call only when its reply is complete. Until then, reply-recorder.js handles a cancel.
     const lacksResult = () => this.#execution.hasCall(id) && !this.storedIds.has(id);
-    // An older copy of this package can host the run, and lacks the method.
-    this.#fallbacks?.setRunByProvider?.(id, () => (lacksResult() ? [providerResultEvent(id, metadata)] : []));
+    this.#fallbacks.setRunByProvider(id, () => (lacksResult() ? [providerResultEvent(id, metadata)] : []));
   }
 
   /**
-   * Reports whether a call has the mark. An older version has made it otherwise.
+   * Reports whether a call has the mark. The calls of runs from before level 18 lack it.
    * @param {string} id
    */
   isMarked(id) {
@@ -177,14 +175,14 @@ export class ToolResults {
     const emit = (/** @type {Attempt} */ attempt) => {
       attempt.emit(...events);
       // After a cancel, it is unknown whether these events are stored. A second edit would look like a new call.
-      this.#fallbacks?.dropEdit(id);
+      this.#fallbacks.dropEdit(id);
     };
     // A failed run has stored its failure under the name of the next model call. Its retry can add no step before that.
     if (this.#hasBegun("model") && !this.#hasBegun(`result:${id}`))
       await this.#execution.storeOnce(`result ${id} before ${this.#steps.scope.nextName("model")}`, events);
     else await this.#steps.step(`result:${id}`, emit);
     this.#heldIds.delete(id);
-    this.#fallbacks?.delete(id);
+    this.#fallbacks.delete(id);
   }
 
   /**

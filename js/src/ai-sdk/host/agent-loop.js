@@ -161,8 +161,7 @@ export class AgentLoop {
 
   /** @param {string} toolCallId */
   #noteNotBegun(toolCallId) {
-    // An older copy of this package can host the run, and lacks the method.
-    if (this.metadataOf(toolCallId)?.[mayRunField] === "now") this.#fallbackResults?.setUnapproved?.(toolCallId);
+    if (this.metadataOf(toolCallId)?.[mayRunField] === "now") this.#fallbackResults.setUnapproved(toolCallId);
   }
 
   /**
@@ -171,7 +170,7 @@ export class AgentLoop {
    */
   beginTool(toolCallId) {
     this.#executed.add(toolCallId);
-    this.#fallbackResults?.delete(toolCallId);
+    this.#fallbackResults.delete(toolCallId);
   }
 
   /**
@@ -289,7 +288,7 @@ export class AgentLoop {
     this.#openCalls.delete(toolCallId);
     const stored = this.steps
       .step(`result:${toolCallId}`, (attempt) => attempt.emit(resultEvent(toolCallId, value, metadata)))
-      .then(() => this.#fallbackResults?.delete(toolCallId));
+      .then(() => this.#fallbackResults.delete(toolCallId));
     // The log rejects this result only if the call has one already, so a failure does not matter.
     this.resultsStored = Promise.allSettled([this.resultsStored, stored]);
   }

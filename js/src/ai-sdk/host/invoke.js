@@ -6,8 +6,8 @@
 // `pay({ euros: 5 })`, and this run has got the approval. The SDK must find that call in its messages, and execute it
 // before the model runs. `execution.approved` tracks these calls, and fails the run if one is changed or skipped.
 //
-// `scope.changed(name)` guards a change of behaviour. It gives false in a run that an older version of this package has
-// taken past that point.
+// `scope.changed(name)` guards a change of behaviour. It gives false in an old run, whose records pass that point
+// without the marker step, so that the run keeps its prompts.
 import { callIn } from "../../cluster/interrupt-call-lookup.js";
 import { filterUntrustedInstructions } from "../../conversation/untrusted-instructions.js";
 import { onlyClosesOlder } from "../../conversation/interrupts-and-decisions.js";

@@ -134,7 +134,7 @@ export class Steering {
     this.taken.push(...messages);
     const results = messages.filter(({ role }) => role === "tool");
     const resultParts = results.length > 0 ? await resultPartsOf(history, results, this.#loop.tools) : [];
-    // A run that an older version has taken past this point keeps its prompts.
+    // An old run, whose records pass this point without the marker, keeps its prompts.
     if (resultParts.length > 0 && (await this.#loop.scope.changed("runlog.late")))
       this.#lateResults.push(...resultParts);
     return toModelMessages(messages, {

@@ -19,7 +19,7 @@ export async function replyFor(chat, thread, id) {
   const isMeant = (/** @type {any} */ message) =>
     message.id === id || (message.role === "user" && replyIdOf(message) === id);
   // A queued run writes the reply to the last of its messages.
-  const queued = thread.queued?.findLast(({ messages }) => toUIMessages(messages).slice(-1).some(isMeant));
+  const queued = thread.queued.findLast(({ messages }) => toUIMessages(messages).slice(-1).some(isMeant));
   if (queued) return replyOf(queued.runId, toUIMessages(queued.messages));
   const logged = toUIMessages(await chat.loadedHistory.read(thread));
   const at = logged.findLastIndex(isMeant);

@@ -8,7 +8,6 @@
 //   an edit of u2, which is still queued  the queued run is cancelled, and another one gets the edit
 import { cancelRunsBeforeEdit, cancellingResume, cancelReplacedInQueue } from "../../client/replaced-run-cancels.js";
 import { branchPointAfter } from "../../cluster/branch-point.js";
-import { claimsLevel } from "../../cluster/levels.js";
 import { planFor, threadOf } from "./chat-request-plan.js";
 import { ask, cancel } from "./chat-runs.js";
 import { fromUserMessage } from "../messages/from-ui-messages.js";
@@ -27,14 +26,11 @@ import { withRowVersion } from "../routes/copied-row-version.js";
  */
 export async function sendUserMessage(log, request, knownThread) {
   const { chatId, routeOptions, signal } = request;
-  // A cluster of an older version, below `claimsLevel`, cannot queue runs.
-  const [thread, canQueue] = await Promise.all([knownThread ?? threadOf(log, request), log._level.has(claimsLevel)]);
+  const thread = knownThread ?? (await threadOf(log, request));
   const plan = await planFor(log, request, thread);
   const editsQueue = plan.queuedToCancel.length > 0;
   let runId = plan.repeats; // the existing run of a repeated request
-  runId ??= await (editsQueue
-    ? editQueued(log, request, thread, plan)
-    : startTurn(log, request, thread, plan, canQueue));
+  runId ??= await (editsQueue ? editQueued(log, request, thread, plan) : startTurn(log, request, thread, plan));
   // Only `editQueued` can return no id. It has then cancelled queued runs.
   if (!runId) return sendUserMessage(log, request); // the queue has changed, so plan again
   // After an edit, the replaced runs may still be open. They are cancelled only if the app has chosen the `onBusy` mode
@@ -62,9 +58,9 @@ function editQueued(log, request, thread, { queuedToCancel: replacedRuns }) {
 
 /**
  * Creates the run that appends the user message to the branch, or begins a new branch with it.
- * @type {(log: Client, request: ChatRequest, thread: Thread, plan: Plan, canQueue: boolean) => Promise<string>}
+ * @type {(log: Client, request: ChatRequest, thread: Thread, plan: Plan) => Promise<string>}
  */
-async function startTurn(log, request, thread, { parent, before, results, added, replaces, dismissed }, canQueue) {
+async function startTurn(log, request, thread, { parent, before, results, added, replaces, dismissed }) {
   const { routeOptions, shown = [] } = request;
   const previous = before.at(-1);
   const { messages, branchPoint } = await parent.to([...before, ...added]);
@@ -77,9 +73,8 @@ async function startTurn(log, request, thread, { parent, before, results, added,
   if (previous?.role === "assistant" && !parent.logged.includes(previous))
     messages.splice(-1, 0, ...withRowVersion(outputsIn(shown, previous), thread));
 
-  // A plain new message waits in the queue. A replacement, or a cluster without queues, needs a fixed parent run.
-  const atEndOfBranch =
-    canQueue && !replaces ? { onBusy: /** @type {const} */ ("enqueue") } : branchPointAfter(parent.branch);
+  // A plain new message waits in the queue. A replacement needs a fixed parent run.
+  const atEndOfBranch = replaces ? branchPointAfter(parent.branch) : { onBusy: /** @type {const} */ ("enqueue") };
   return ask(
     log,
     request,

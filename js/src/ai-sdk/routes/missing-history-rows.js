@@ -54,7 +54,7 @@ function rowsNotInBranchOrQueue(rows, logged, kept, thread) {
   const beginsInMiddle = kept.length > 0 && !missing.has(kept[0].id);
   if (beginsInMiddle) missing.delete(replyIdOf());
   removeAll(missing, logged);
-  for (const run of thread.queued ?? []) removeAll(missing, toUIMessages(run.messages));
+  for (const run of thread.queued) removeAll(missing, toUIMessages(run.messages));
   return missing;
 }
 

@@ -110,4 +110,4 @@ function mayImportRows({ earlier, last, later }) {
  * @param {Thread} thread
  * @param {ChatResponseOptions["onBusy"]} onBusy
  */
-const usesQueue = (thread, onBusy) => thread.queued?.length || (onBusy === "enqueue" && thread.activeRun);
+const usesQueue = (thread, onBusy) => thread.queued.length || (onBusy === "enqueue" && thread.activeRun);

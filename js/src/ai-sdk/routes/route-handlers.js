@@ -106,7 +106,7 @@ export async function resumeResponse(log, id, options) {
  * @param {import("../../../ai-sdk.js").WaitOptions} [options]
  */
 export async function stopChat(log, id, options) {
-  await inChat(log, id, checkOptions("stopChat", options), async ({ runs, queued = [] }, signal) => {
+  await inChat(log, id, checkOptions("stopChat", options), async ({ runs, queued }, signal) => {
     for (const { runId, ended } of [...queued, ...runs]) if (!ended) await cancel(log, runId, signal);
   });
 }
@@ -149,7 +149,7 @@ async function afterHandover(log, threadId, signal) {
   for (;;) {
     const thread = await readThread(log._nodes, threadId, { signal });
     const [run] = thread.runs;
-    if (!thread.queued?.length || !run?.cancelRequested || run.ended) return thread;
+    if (!thread.queued.length || !run?.cancelRequested || run.ended) return thread;
     // Wait for the end of the cancelled run: a tail ends with its run.
     for await (const _ of tail(log._nodes, run.runId, { after: run.tail - 1, signal }));
   }

@@ -3,7 +3,6 @@
 // *origin*. That usually tells where a reply has begun, and whether the reply before it has changed.
 import { charsOf } from "../../cluster/json-copy.js";
 import { branchPath } from "../../cluster/thread-and-branch-reads.js";
-import { fallback } from "../../errors.js";
 /** @import { Branch, Nodes } from "../../types.js" */
 
 /** @typedef {Map<string, string>} Origins the id of a run, by the id of a message. Any message can be absent */
@@ -19,12 +18,10 @@ const maxPageChars = 1 << 20;
  */
 export async function readOrigins(nodes, page) {
   const { runIds } = page;
-  if (runIds.length < 2 || charsOf(page.messages) > maxPageChars) return new Map();
+  if (runIds.length < 2 || page.messages.length === 0 || charsOf(page.messages) > maxPageChars) return new Map();
   const path = branchPath(runIds[runIds.length - 1], { messages: page.messages.length });
-  const { messages, messageRunIds, removals } = await nodes.json(path).catch(fallback({}, "bad_request"));
-  // If a snapshot has removed messages, the remaining ones do not show what earlier runs have ended with. An older node
-  // does not report that, even if it names the origins.
-  if (!messageRunIds || !removals) return new Map();
+  const { messages, messageRunIds, removals } = await nodes.json(path);
+  // If a snapshot has removed messages, the remaining ones do not show what earlier runs have ended with.
   const oldest = runIds.indexOf(messageRunIds[0]);
   if (removals.some((/** @type {{ runId: string }} */ { runId }) => runIds.includes(runId, oldest + 1)))
     return new Map();

@@ -79,7 +79,7 @@ export async function updateAroundRequest(view, { reply, streams: isStreaming, o
   // If it is still queued, an earlier run is before it, such as that of another tab. The chat must join that reply
   // first. The SDK can stop only its newest request, so end this request now.
   const endRequest = () => over.abort();
-  if (thread.queued?.some((run) => run.runId === runId)) return endRequest;
+  if (thread.queued.some((run) => run.runId === runId)) return endRequest;
   const { skipped, takenBy } = isNewest ? thread.runs[0] : await readRun(conversation.nodes, runId, readOptions);
   // The run has left the queue without starting. If another run has taken its message, the request follows that run
   // by itself. Otherwise there is no reply, so end the request.

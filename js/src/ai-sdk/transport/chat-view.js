@@ -85,7 +85,7 @@ export class ChatView {
    * Calls `onQueue` if the queue has changed.
    * @param {Thread} thread
    */
-  reportQueue({ queued = [] }) {
+  reportQueue({ queued }) {
     const runIds = JSON.stringify(queued.map(({ runId }) => runId));
     if (runIds === this.#reportedQueue) return;
     this.#reportedQueue = runIds;

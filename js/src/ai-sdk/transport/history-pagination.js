@@ -3,7 +3,7 @@ import { withPendingCalls } from "../../cluster/pending-call-reads.js";
 import { readBranch } from "../../cluster/thread-and-branch-reads.js";
 /** @import { Init, Nodes, Thread } from "../../types.js" */
 
-/** The part of a thread that a chat shows: all of it, or all from some turn on. Nodes of older versions send all. */
+/** The part of a thread that a chat shows: all of it, or all from some turn on. */
 export class LoadedHistory {
   #nodes;
   /**

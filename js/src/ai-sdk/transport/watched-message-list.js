@@ -11,7 +11,7 @@ import { userMessagesOf } from "./chat-view.js";
  * @param {any[]} messages
  * @param {Thread} thread
  */
-export function withQueue(view, messages, { queued = [] }) {
+export function withQueue(view, messages, { queued }) {
   return concatUnique(messages, [...queued.flatMap(userMessagesOf), ...view.conversation.sender.unsent]);
 }
 

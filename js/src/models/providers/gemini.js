@@ -63,8 +63,8 @@ function resultOf({ id, name, response, parts }) {
 }
 
 /**
- * Reports whether a part is a complete tool call. A stream can bring a call in fragments, and an older version (commit
- * e089cd4c) stored those. They never reached the conversation, so they do not count as calls.
+ * Reports whether a part is a complete tool call. A stream can bring a call in fragments, and the replies in records of
+ * level 11 have those. They never reached the conversation, so they do not count as calls.
  * @param {Json} part
  */
 const isWholeCall = ({ functionCall: call }) => call?.name && !call.willContinue && !call.partialArgs;

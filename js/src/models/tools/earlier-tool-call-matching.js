@@ -169,8 +169,8 @@ function assign(caller, call, invocation, { isAmbiguous }) {
 }
 
 /**
- * Reports whether an invocation is recorded as a standalone step, in this run or an earlier one. An older version of
- * this package has stored it so. It must stay one, so that the step keeps its idempotency key.
+ * Reports whether an invocation is recorded as a standalone step, in this run or an earlier one. Old records have such
+ * a step for some invocations that now match a call. It must stay one, so that it keeps its idempotency key.
  * @param {Caller} caller
  * @param {Invocation} invocation
  */

@@ -8,7 +8,6 @@
 import { fallback } from "../../errors.js";
 import { tryParseJson } from "../../json.js";
 import { perObject } from "../../platform/per-object-cache.js";
-import { workingAgents } from "../../runtime/running-agent-registry.js";
 import { escaped } from "../../steps/step-names.js";
 import { objectsIn } from "../providers/provider-json.js";
 import { decisiveState, statesOf } from "./tool-call-interrupt-states.js";
@@ -44,7 +43,7 @@ export function earlierCallsOf(execution) {
  * @param {Execution} execution
  */
 export async function conversationOf(execution) {
-  const messagesOfAgent = workingAgents.get(execution);
+  const messagesOfAgent = execution.initialMessages;
   await execution.ready();
   return objectsIn(messagesOfAgent ?? (await execution.history()).messages);
 }
@@ -111,8 +110,8 @@ function restoreToolScopes(execution, calls) {
 }
 
 /**
- * Reports whether an older version of this package took a denial such as `{ approved: 0 }` for an approval, and began
- * the tool. The call must then count as approved, or the replay of the run would diverge.
+ * Reports whether the records have a tool step after a denial such as `{ approved: 0 }`, as those of old runs can.
+ * The call must then count as approved, or the replay of the run would diverge.
  * @param {Execution} execution
  * @param {string} id of the call
  * @param {any} payload
@@ -120,7 +119,7 @@ function restoreToolScopes(execution, calls) {
 function wasTakenForApproval({ past }, id, payload) {
   const hasBegun = (/** @type {string} */ kind) =>
     past.records.some(({ begin }) => `/${begin}`.endsWith(`/${kind}:${escaped(id)}#1`));
-  // The older version knew only `false` and `{ approved: false }` as denials.
+  // In those runs, only `false` and `{ approved: false }` were denials.
   return payload !== false && payload.approved !== false && hasBegun("tool") && !hasBegun("denial");
 }
 

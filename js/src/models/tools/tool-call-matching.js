@@ -153,7 +153,7 @@ function choose(scope, call, invocation, isCertain) {
   if (wasMatched && wasAmbiguous) return ownChoice; // the records do not show which of the two this invocation was
   if (wasMatched) return "matched";
   if (wasAmbiguous) return "ambiguous";
-  // An older version of this package found no match here, and ran a standalone step.
+  // Old records can have a standalone step for an invocation that now matches a call.
   if (isRecorded(scope, invocation.standaloneStep)) return "unmatched";
   return ownChoice;
 }

@@ -44,7 +44,7 @@ class ResultPairing {
      * The ids of the calls that lack a result now. A new call must not get such an id, because the log would take both
      * calls for the same one.
      */
-    this.callsWithoutResult = execution.unansweredCalls ?? new Set(); // an older copy of this package lacks that set
+    this.callsWithoutResult = execution.unansweredCalls;
     this.#idsLeftWithoutResultByEarlierHosts = new Set(this.callsWithoutResult);
     // With this, the execution can tell whether `storeResults` has stored the result of a call.
     execution.resultKeyOf = (id) => resultKeyOf(this.#newestWithId(id));

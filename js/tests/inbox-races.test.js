@@ -1,16 +1,16 @@
-// An inbox takes a message only if the agent would hear it, however the agent combines its promises.
+// An inbox takes a message only if the agent would hear it. So beside other steps, it needs a signal.
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 import { setImmediate } from "node:timers/promises";
 import { runlog } from "../index.js";
 import { crashTest } from "../testing.js";
 import { recordsOf } from "./hosts.js";
+import { releasedPackage } from "./releases.js";
 import { startCluster, until } from "./stage.js";
 
 /**
  * @typedef {import("../index.js").RecordContext} Run
  * @typedef {Object} Script
- * @property {() => Promise<any>} inbox
  * @property {() => Promise<unknown>} nap
  * @property {() => Promise<unknown>} say a step during which a message comes. It ends when the host has decided about
  *   it
@@ -26,12 +26,12 @@ after(async () => {
   await cluster.stop();
 });
 
+const stop = { messages: [{ id: "m", role: "user", content: "No, stop" }] };
 const wrapped = async (/** @type {() => Promise<unknown>} */ wait) => ({ value: await wait() });
-const tagged = (/** @type {Promise<unknown>} */ step) => step.then((value) => ({ value })).catch(assert.ifError);
 const quick = (/** @type {Run} */ run) => run.step("quick", () => 1);
 
 /**
- * Lets an async function listen until another one ends. No guess sees that race.
+ * Lets an async function listen until another one ends.
  * @param {Run} run
  * @param {() => Promise<unknown>} work
  */
@@ -41,30 +41,6 @@ function raced(run, work) {
     over.abort(),
   );
 }
-
-/**
- * Agents that go on without their inbox.
- * @type {Record<string, Agent>}
- */
-const deaf = {
-  "a race with a sleep": (_, { inbox, nap, say }) => Promise.race([inbox(), nap()]).then(say),
-  "Promise.any with a step": (run, { inbox, say }) => Promise.any([quick(run), inbox()]).then(say),
-  "a race of tagged promises": (run, { inbox, say }) => Promise.race([tagged(quick(run)), tagged(inbox())]).then(say),
-  "a race with an async function": (run, { inbox, say }) =>
-    Promise.race([inbox(), wrapped(() => quick(run).then(() => quick(run)))]).then(say),
-  "a race of async functions": (_, { inbox, nap, say }) => Promise.race([wrapped(inbox), wrapped(nap)]).then(say),
-  "a race of an async function with a step": (run, { inbox, say }) =>
-    Promise.race([wrapped(inbox), tagged(quick(run))]).then(say),
-  "a race of an inbox that has a catch": (run, { inbox, say }) => {
-    const open = inbox();
-    open.catch(() => {});
-    return Promise.race([quick(run), open]).then(say);
-  },
-  "a race by hand": (run, { inbox, say }) =>
-    new Promise((resolve, reject) => [inbox(), quick(run)].forEach((step) => step.then(resolve, reject))).then(say),
-  "a Promise.all that has failed": (run, { inbox, say }) =>
-    Promise.all([inbox(), run.step("fails", () => assert.fail())]).catch(say),
-};
 
 /**
  * Agents that get the message, and return something that has it.
@@ -92,56 +68,8 @@ const hearing = {
         .then(say)
         .then(() => run.sleep("night", 3_600_000)),
     ),
-  async "a loser that is awaited again"(_, { inbox, nap, say }) {
-    const open = inbox();
-    await Promise.race([open, nap()]).then(say);
-    return await open;
-  },
-  async "a loser in another race"(run, { inbox, nap, say }) {
-    const open = tagged(inbox());
-    await Promise.race([open, nap()]).then(say);
-    return Promise.race([open, run.sleep("night", 3_600_000)]);
-  },
-  "a new inbox after a loser": (_, { inbox, nap, say }) => Promise.race([inbox(), nap()]).then(say).then(inbox),
-  async "a new async function after a loser"(_, { inbox, nap, say }) {
-    await Promise.race([wrapped(inbox), wrapped(nap)]);
-    return (await Promise.all([wrapped(inbox), say()]))[0];
-  },
-  "Promise.all": (_, { inbox, nap, say }) => Promise.all([inbox(), nap().then(say)]),
-  "Promise.all of async functions": (_, { inbox, nap, say }) => Promise.all([wrapped(inbox), wrapped(nap).then(say)]),
-  "a race with a function that is not done": (run, { inbox, nap, say }) =>
-    Promise.race([
-      inbox(),
-      wrapped(() =>
-        nap()
-          .then(say)
-          .then(() => run.sleep("night", 3_600_000)),
-      ),
-    ]),
-  async "a listener"(run, { inbox, nap, say }) {
-    let heard;
-    void inbox().then((inputs) => (heard = inputs));
-    for (await nap().then(say); !heard;) await quick(run);
-    return heard;
-  },
-  async "an async listener beside a loop with another wait"(run, { inbox, nap, say }) {
-    let heard;
-    void wrapped(inbox).then((inputs) => (heard = inputs));
-    for (await nap().then(say); !heard;) await run.sleep("tick", 1);
-    return heard;
-  },
-  async "an async listener beside a loop of races"(run, { inbox, say }) {
-    let heard;
-    void wrapped(inbox).then((inputs) => (heard = inputs));
-    for (await Promise.race([quick(run)]).then(say); !heard;) await Promise.race([quick(run)]);
-    return heard;
-  },
-  async "an async listener beside a loop"(_, { inbox, nap, say }) {
-    let heard;
-    void wrapped(inbox).then((inputs) => (heard = inputs));
-    for (await nap().then(say); !heard;) await nap();
-    return heard;
-  },
+  "Promise.all with a signal": (run, { nap, say }) =>
+    Promise.all([run.inbox("inbox", { signal: run.signal }), nap().then(say)]),
 };
 
 /**
@@ -165,17 +93,13 @@ async function play(agent, moves) {
   /** @type {{ runId: string } | undefined} */
   let message;
   const send = async () => {
-    message = await log.ask(
-      { messages: [{ id: "m", role: "user", content: "No, stop" }] },
-      { threadId: runId, onBusy: "enqueue" },
-    );
+    message = await log.ask(stop, { threadId: runId, onBusy: "enqueue" });
     await until("the host has seen the message", () => offered);
   };
   const host = (/** @type {() => unknown} */ say, /** @type {AbortSignal | undefined} */ signal) =>
     log.record(
       (run) =>
         agent(run, {
-          inbox: () => run.inbox("inbox", { waitMs: Infinity }),
           nap: () => run.sleep("nap", 1),
           say: () => run.step("say", say),
         }),
@@ -190,27 +114,149 @@ async function play(agent, moves) {
   ];
 }
 
-it("the host warns when an inbox without a signal holds a message back", async (t) => {
-  const warn = t.mock.method(console, "warn", () => {});
-  await play(hearing["a listener with a signal beside a pause and steps"], false);
-  assert.equal(warn.mock.callCount(), 0);
-  await play(deaf["a race of async functions"], false);
-  assert.match(String(warn.mock.calls[0].arguments), /holds a message back.*signal/);
-});
-
 for (const moves of [false, true]) {
   describe(moves ? "on a later host" : "on the first host", { concurrency: true }, () => {
-    for (const [name, agent] of Object.entries(deaf))
-      it(`a message stays queued after ${name}`, async () =>
-        assert.deepEqual(await play(agent, moves), ["completed", false, false]));
     for (const [name, agent] of Object.entries(hearing))
       it(`a message reaches ${name}`, async () =>
         assert.deepEqual(await play(agent, moves), ["completed", true, true]));
   });
 }
 
+describe("an inbox that waits without a signal", { concurrency: true }, () => {
+  const hourMs = 3_600_000;
+  const needsSignal = /^TypeError: runlog: the inbox .*inbox#1 waits beside the step .*option signal.*run\.signal/;
+  /** @typedef {import("../index.js").StepRunner} Runner */
+  const inbox = (/** @type {Runner} */ run, waitMs = hourMs) => run.inbox("inbox", { waitMs });
+  const child = (/** @type {Runner} */ run) => run.call("child", {}, { agent: "nobody" });
+  const work = (/** @type {Runner} */ run) => run.step("work", () => assert.fail("the step has run"));
+
+  /**
+   * Returns the outcome of a run behind which a message is queued, and whether the run has taken that.
+   * @param {(run: Run) => Promise<unknown>} agent
+   */
+  async function withMessage(agent) {
+    const log = runlog(cluster.urls);
+    const { runId, threadId } = await log.ask({});
+    const message = await log.ask(stop, { threadId, onBusy: "enqueue" });
+    const outcome = await (await log.record(agent, { runId })).done;
+    return { ...outcome, isTaken: (await log.run(message.runId))?.takenBy !== undefined };
+  }
+
+  /** @type {Record<string, (run: Run) => Promise<unknown>>} */
+  const mistakes = {
+    "before a sleep": (run) => Promise.race([inbox(run), run.sleep("night", hourMs)]),
+    "after a sleep": (run) => Promise.race([run.sleep("night", hourMs), inbox(run)]),
+    "before a step": (run) => Promise.all([inbox(run, 1), work(run)]),
+    "after a step": (run) => Promise.all([work(run), inbox(run, 1)]),
+    "before a child": (run) => Promise.race([inbox(run, 1), child(run)]),
+    "for long after a child": (run) => Promise.race([child(run), inbox(run, 5001)]),
+    "beside an inbox with a signal": (run) => Promise.race([run.inbox("other", { signal: run.signal }), inbox(run)]),
+    "inside a step that is retried": (run) =>
+      run.step("outer", (step) => Promise.race([inbox(step), work(step)]), { retry: { attempts: 2, delayMs: hourMs } }),
+    "in an agent that catches the error": (run) => Promise.race([inbox(run), work(run)]).catch(() => work(run)),
+  };
+  for (const [name, agent] of Object.entries(mistakes))
+    it(`fails the run and takes nothing ${name}`, async () => {
+      const { status, error, isTaken } = await withMessage(agent);
+      assert.match(String(error), needsSignal);
+      assert.deepEqual([status, isTaken], ["failed", false]);
+    });
+
+  /** @type {Record<string, (run: Run) => Promise<unknown>>} */
+  const allowed = {
+    "after other steps have ended": (run) => Promise.all([quick(run), run.sleep("nap", 1)]).then(() => inbox(run)),
+    "after an inbox was aborted": (run) => run.inbox("other", { signal: AbortSignal.abort() }).catch(() => inbox(run)),
+    "in a step of its own": (run) => Promise.race([run.step("outer", inbox), run.sleep("night", hourMs)]),
+    "if it does not wait": (run) => Promise.all([quick(run), inbox(run, 0), run.sleep("nap", 1)]),
+    "if it polls beside a child": (run) => (void child(run), inbox(run, 5000)),
+  };
+  for (const [name, agent] of Object.entries(allowed))
+    it(`takes a message ${name}`, async () => {
+      const { error, result, isTaken } = await withMessage(agent);
+      assert.deepEqual([error, isTaken], [undefined, true]);
+      assert.match(JSON.stringify(result), /No, stop/);
+    });
+
+  it("leaves a message to the next inbox if it polls, and a child has ended", async (t) => {
+    const log = runlog(cluster.urls);
+    const agent = crypto.randomUUID();
+    t.after(() => log.close());
+    void log.serve(() => "done", { agent: `${agent}-child` });
+    void log.serve(
+      async (run) => {
+        const waits = [run.call("child", {}, { agent: `${agent}-child` }), inbox(run, 5000)];
+        await waits[0];
+        await log.ask(stop, { threadId: run.threadId, agent, onBusy: "enqueue", key: run.runId });
+        return [await waits[1], await inbox(run)].map((inputs) => /** @type {unknown[]} */ (inputs).length);
+      },
+      { agent, result: true },
+    );
+    assert.deepEqual(await log.result((await log.ask({}, { agent })).runId), [0, 1]);
+  });
+
+  describe("in a run of the last release", () => {
+    /**
+     * Lets a host of the last release play a race, and leave in the step after it.
+     * @param {number} sleepMs
+     * @param {boolean} isMessageFirst whether the message comes before the race, or after that host has left
+     */
+    async function racedEarlier(sleepMs, isMessageFirst) {
+      const log = runlog(cluster.urls);
+      const { runId, threadId } = await log.ask({});
+      const say = () => log.ask(stop, { threadId, onBusy: "enqueue" });
+      const early = isMessageFirst ? await say() : undefined;
+      /** @type {string[]} */
+      const effects = [];
+      /** @type {(hasSignal: boolean, last: () => unknown) => (run: Run) => Promise<unknown>} */
+      const agent = (hasSignal, last) => async (run) => {
+        const over = new AbortController();
+        const signal = hasSignal ? over.signal : undefined;
+        await run.step("pay", () => effects.push("pay"));
+        const first = await Promise.race([run.inbox("inbox", { waitMs: hourMs, signal }), run.sleep("nap", sleepMs)]);
+        over.abort();
+        return run.step("last", last).then(() => first?.length ?? 0);
+      };
+      const leaving = new AbortController();
+      const old = (await load("index")).runlog(cluster.urls);
+      const leave = () => (leaving.abort(), new Promise(() => {}));
+      await (
+        await old.record(agent(false, leave), { runId, signal: leaving.signal })
+      ).done;
+      const message = early ?? (await say());
+      /** @type {(runId: string, hasSignal?: boolean) => Promise<import("../index.js").Outcome>} */
+      const host = async (runId, hasSignal = false) =>
+        (
+          await log.record(
+            agent(hasSignal, () => effects.push("last")),
+            { runId },
+          )
+        ).done;
+      return { log, runId, host, effects, takenBy: async () => (await log.run(message.runId))?.takenBy };
+    }
+    /** @type {ReturnType<typeof releasedPackage>} */
+    let load;
+    before(() => void (load = releasedPackage(cluster.dir)));
+
+    it("is replayed if it has its result", async () => {
+      const { runId, host, effects, takenBy } = await racedEarlier(hourMs, true);
+      const { status, result } = await host(runId);
+      assert.deepEqual([status, result, effects, await takenBy()], ["completed", 1, ["pay", "last"], runId]);
+    });
+
+    it("fails the run if it is still open, and a retry with a signal continues", async () => {
+      const { log, runId, host, effects, takenBy } = await racedEarlier(1, false);
+      assert.match(String((await host(runId)).error), needsSignal);
+      assert.deepEqual([effects, await takenBy()], [["pay"], undefined]);
+
+      // The queued message would be the next turn, which the retry must pass.
+      const retry = await log.retry(runId, { force: true });
+      const { status, result } = await host(retry.runId, true);
+      assert.deepEqual([status, result, effects], ["completed", 0, ["pay", "last"]]);
+    });
+  });
+});
+
 describe("an inbox whose signal aborts", { concurrency: true }, () => {
-  const stop = { messages: [{ id: "m", role: "user", content: "No, stop" }] };
   const isCancelled = async (/** @type {string} */ runId) =>
     (await recordsOf(cluster.urls[0], runId)).some(({ cancelled }) => cancelled === "inbox#1");
 
