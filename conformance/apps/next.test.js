@@ -25,6 +25,7 @@ before(async () => {
   writeFileSync(join(stage.dir, "client.tgz"), await (await fetch(`${stage.node}/js/client.tgz`)).bytes());
   mkdirSync(join(stage.dir, "node_modules/@runlog/client"), { recursive: true });
   await stage.run(["tar", "xzf", "client.tgz", "--strip-components=1", "-C", "node_modules/@runlog/client"]);
+  await stage.run(["cp", "-R", join(import.meta.dirname, "../../node_modules"), "node_modules/@runlog/client"]);
   await stage.run(commandWith("next build"));
   server = await serve();
 });

@@ -93,14 +93,14 @@ it("no module imports itself through others", async () => {
   assert.ok(checked.has("src/cluster/thread-and-branch-reads.js"));
 });
 
-it("only two entries need a library, and they have no code of a host", async () => {
+it("only two entries need a peer dependency, and they have no code of a host", async () => {
   /** @type {Record<string, string[]>} */
   const libraries = { "ag-ui.js": ["@ag-ui/client"], "tanstack-page.js": ["@tanstack/ai/client"] };
   for (const entry of entryPoints) {
     const { metafile } = await build({ ...withoutLibraries, entryPoints: [entry] });
     const [{ imports, inputs }] = Object.values(metafile.outputs);
     assert.deepEqual(
-      imports.map(({ path }) => path).filter((path) => !path.startsWith("node:")),
+      imports.map(({ path }) => path).filter((path) => !/^(node:|@noble\/hashes\/|eventsource-parser$)/.test(path)),
       libraries[entry] ?? [],
       entry,
     );

@@ -6,7 +6,6 @@ import { describe, it } from "node:test";
 import { runInNewContext } from "node:vm";
 import { build } from "esbuild";
 import { runlog as hostOf } from "../../js/index.js";
-import { sha256 } from "../../js/src/platform/sha256.js";
 import { cluster } from "../../js/tests/shared-cluster.js";
 
 const contents = `
@@ -73,17 +72,6 @@ async function chunksOf(transport, chatId, messages) {
   for await (const chunk of await transport.sendMessages({ chatId, messages })) chunks.push(chunk);
   return chunks;
 }
-
-it("the package's SHA-256 equals that of Node.js at each length around its blocks", () => {
-  for (const length of [...Array(260).keys(), 1 << 20]) {
-    const bytes = randomBytes(length);
-    assert.equal(
-      Buffer.from(sha256(bytes)).toString("hex"),
-      createHash("sha256").update(bytes).digest("hex"),
-      bytes.subarray(0, 260).toString("hex"),
-    );
-  }
-});
 
 for (const [name, globals] of Object.entries(runtimes)) {
   describe(name, () => {

@@ -1,4 +1,4 @@
-// A Cloudflare Worker with one client for all its requests. workers.test.js puts the package beside it.
+// A Cloudflare Worker with one client for all its requests. workers.test.js bundles it.
 import { runlog } from "@runlog/client";
 
 const log = runlog("http://node.test", { leaseMs: 2000, takeoverMs: 600_000 });

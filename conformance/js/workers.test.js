@@ -2,11 +2,12 @@
 // made them.
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
-import { cpSync, readFileSync, readdirSync, writeFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { runlog } from "@runlog/client";
+import { build } from "esbuild";
 import { freePorts, kill, startCluster, until } from "../../js/tests/stage.js";
 import { allowLoopback, subscribe } from "../../js/tests/webhooks.js";
 
@@ -23,27 +24,27 @@ before(async () => {
   log = runlog(cluster.urls);
   address = `127.0.0.1:${await freePorts()}`;
   const { dir } = cluster;
-  const here = import.meta.dirname;
-  for (const name of ["index.js", "src"]) cpSync(join(here, "../../js", name), join(dir, name), { recursive: true });
-  writeFileSync(
-    join(dir, "worker.js"),
-    readFileSync(join(here, "worker.js"), "utf8")
-      .replace('from "@runlog/client"', 'from "./index.js"')
-      .replace("http://node.test", cluster.urls[0]),
+  const contents = readFileSync(join(import.meta.dirname, "worker.js"), "utf8").replace(
+    "http://node.test",
+    cluster.urls[0],
   );
-  const sources = readdirSync(join(dir, "src"), { recursive: true, encoding: "utf8" }).filter((name) =>
-    name.endsWith(".js"),
-  );
-  const modules = ["worker.js", "index.js", ...sources.map((name) => `src/${name}`)].map(
-    (name) => `(name = "${name}", esModule = embed "${name}")`,
-  );
+  // Cloudflare's wrangler bundles a Worker in this way.
+  await build({
+    stdin: { contents, resolveDir: import.meta.dirname },
+    outfile: join(dir, "worker.js"),
+    bundle: true,
+    format: "esm",
+    platform: "neutral",
+    conditions: ["workerd", "worker", "browser"],
+    external: ["node:*"],
+  });
   writeFileSync(
     join(dir, "config.capnp"),
     `using Workerd = import "/workerd/workerd.capnp";
     const config :Workerd.Config = (
       sockets = [(name = "http", address = "${address}", http = (), service = "worker")],
       services = [
-        (name = "worker", worker = (modules = [${modules}], compatibilityDate = "2026-01-01", compatibilityFlags = ["nodejs_compat"], globalOutbound = "node")),
+        (name = "worker", worker = (modules = [(name = "worker.js", esModule = embed "worker.js")], compatibilityDate = "2026-01-01", compatibilityFlags = ["nodejs_compat"], globalOutbound = "node")),
         (name = "node", external = (address = "${new URL(cluster.urls[0]).host}", http = ())),
       ],
     );`,

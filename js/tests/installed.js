@@ -16,6 +16,7 @@ export function install(suite) {
   symlinkSync(join(suite, "node_modules"), join(root, "node_modules"));
   mkdirSync(copy, { recursive: true });
   cpSync(join(import.meta.dirname, ".."), copy, { recursive: true, filter: (path) => basename(path) !== "tests" });
+  symlinkSync(join(import.meta.dirname, "../../node_modules"), join(copy, "node_modules")); // its own dependencies
   return {
     dir,
     /** @param {string} entry such as "ag-ui" */

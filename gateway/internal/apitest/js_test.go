@@ -33,15 +33,14 @@ func TestScriptPackage(t *testing.T) {
 		}
 	}
 	var manifest struct {
-		Name         string
-		Dependencies map[string]string
-		Exports      map[string]any
+		Name    string
+		Exports map[string]any
 	}
 	if err := json.Unmarshal(files["package/package.json"], &manifest); err != nil {
 		t.Fatal(err)
 	}
-	if manifest.Name != "@runlog/client" || len(manifest.Dependencies) != 0 {
-		t.Errorf("package.json: name %s, dependencies %v", manifest.Name, manifest.Dependencies)
+	if manifest.Name != "@runlog/client" {
+		t.Errorf("package.json has the name %s", manifest.Name)
 	}
 	for name, entry := range manifest.Exports {
 		conditions, _ := entry.(map[string]any)

@@ -1,7 +1,7 @@
 // A busy client sends its appends as the lines of one long request, which is much cheaper than a request for each.
 // Some proxies buffer such a request. So a new stream first sends empty lines as probes, which the node echoes.
 import { turn } from "../platform/timers.js";
-import { lineGroups } from "./line-reader.js";
+import { lineGroups } from "../platform/text-streams.js";
 /** @import { Appended } from "./append-batching.js" */
 /** @import { HttpResponse, Upload } from "./nodejs-http.js" */
 

@@ -8,7 +8,7 @@ import { perObject } from "../platform/per-object-cache.js";
  * @property {number} status
  * @property {{ get(name: string): string | null }} headers
  * @property {() => Promise<string>} text
- * @property {import("./line-reader.js").Bytes | null} body
+ * @property {import("../platform/text-streams.js").Bytes | null} body
  * @typedef {import("node:http").ClientRequest} Upload
  * @typedef {{ method?: string, headers: Record<string, string>, body?: string, upload?: (request: Upload) => void }}
  *   Request

@@ -3,11 +3,12 @@
 // - Live: the connection stays open, and the node sends each new event.
 // - Live in a hidden browser tab: the client polls. Each request returns the events so far, and ends.
 // - Not live: the client reads the events so far, and then the read ends.
+import { createParser } from "eventsource-parser";
 import { RunlogError } from "../errors.js";
 import { pause } from "../platform/timers.js";
 import { isHidden, onVisibilityChange } from "../platform/tab-visibility.js";
+import { textChunks } from "../platform/text-streams.js";
 import { checkEventStream } from "./proxy-responses.js";
-import { lineGroups } from "./line-reader.js";
 import { silentMs } from "./request-attempt.js";
 /** @import { Nodes } from "../types.js" */
 
@@ -103,21 +104,24 @@ function untilNextPoll(signal) {
 
 /**
  * Parses server-sent events. It aborts the connection if nothing arrives for `silentMs`.
- * @param {import("./line-reader.js").Bytes} body
+ * @param {import("../platform/text-streams.js").Bytes} body
  * @param {{ abort(why: unknown): void }} attempt
  * @param {() => void} onComment is called for a line that begins with ":", which is no event
  */
 async function* parseEvents(body, attempt, onComment) {
   const abortAsSilent = () => attempt.abort(new Error("the connection is silent"));
   let timer = setTimeout(abortAsSilent, silentMs);
+  /** @type {import("eventsource-parser").EventSourceMessage[]} */
+  const messages = [];
+  const parser = createParser({ onEvent: (message) => messages.push(message), onComment });
   let id = "";
   try {
-    for await (const lines of lineGroups(body)) {
+    for await (const text of textChunks(body)) {
       clearTimeout(timer);
-      for (const line of lines) {
-        if (line.startsWith("id:")) id = line.slice("id:".length).trim();
-        else if (line.startsWith("data:")) yield { id, event: JSON.parse(line.slice("data:".length)) };
-        else if (line.startsWith(":")) onComment();
+      parser.feed(text);
+      for (const message of messages.splice(0)) {
+        id = message.id ?? id;
+        yield { id, event: JSON.parse(message.data) };
       }
       timer = setTimeout(abortAsSilent, silentMs);
     }

@@ -1,7 +1,7 @@
 // A busy client sends the appends of many runs in one shared request, POST /v1/append. Its body has a line of JSON for
 // each append, and so has its response. append-batching.js decides when appends share a request.
 import { RunlogError } from "../errors.js";
-import { lineGroups } from "./line-reader.js";
+import { lineGroups } from "../platform/text-streams.js";
 import { isTransient } from "./request-failures.js";
 /** @import { Appended } from "./append-batching.js" */
 

@@ -1,17 +1,17 @@
-// Hashes a text with the fastest SHA-256 that the runtime has.
-import { hexOf } from "./hex.js";
-import { sha256 } from "./sha256.js";
+// The hash in the names and keys of steps, and in the ids of attachments.
+import { sha256 } from "@noble/hashes/sha2.js";
+import { bytesToHex } from "@noble/hashes/utils.js";
 
-/** In Node.js, Web Crypto hands each hash to another thread, which takes far longer than the hash. */
+/** A host hashes each prompt up to three times, and Node.js does that six times as fast as a library in JavaScript. */
 const nodeCrypto = /** @type {any} */ (globalThis).process?.getBuiltinModule?.("node:crypto");
+
+/** @type {(text: string) => string} */
+const sha256Hex = nodeCrypto?.hash
+  ? (text) => nodeCrypto.hash("sha256", text)
+  : (text) => bytesToHex(sha256(new TextEncoder().encode(text)));
 
 /**
  * Returns the first 16 bytes of the SHA-256 of a text, in hex.
  * @param {string} text
  */
-export async function digest(text) {
-  if (nodeCrypto?.hash) return /** @type {string} */ (nodeCrypto.hash("sha256", text)).slice(0, 32);
-  const bytes = new TextEncoder().encode(text);
-  const hash = globalThis.crypto?.subtle ? new Uint8Array(await crypto.subtle.digest("SHA-256", bytes)) : sha256(bytes);
-  return hexOf(hash.subarray(0, 16));
-}
+export const digest = async (text) => sha256Hex(text).slice(0, 32);

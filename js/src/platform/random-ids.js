@@ -1,6 +1,6 @@
 // Random ids for frontends. Over plain HTTP, browsers lack `crypto.randomUUID`. React Native has no `crypto` at all.
 // Hosts do not use this module: their ids protect leases, so they require Web Crypto.
-import { hexOf } from "./hex.js";
+import { bytesToHex } from "@noble/hashes/utils.js";
 
 /** Reports whether nobody can predict the ids of this module. */
 export const hasSecureRandom = () => typeof globalThis.crypto?.getRandomValues === "function";
@@ -26,7 +26,7 @@ function weakBytes(length) {
  * @param {number} length in bytes, at least 10
  */
 export const randomHex = (length) =>
-  hexOf(hasSecureRandom() ? crypto.getRandomValues(new Uint8Array(length)) : weakBytes(length));
+  bytesToHex(hasSecureRandom() ? crypto.getRandomValues(new Uint8Array(length)) : weakBytes(length));
 
 /** Returns a UUID of version 4. */
 export function randomUUID() {

@@ -1,6 +1,8 @@
 // Reads and writes the server-sent events in which model providers stream their replies. A frame is the parsed JSON of
 // one event. The reader is lenient, because some servers report errors outside the standard form.
+import { createParser } from "eventsource-parser";
 import { isObject } from "../../json.js";
+import { textChunks } from "../../platform/text-streams.js";
 
 /** The last frame of a stream of Chat Completions. */
 export const done = "[DONE]";
@@ -23,7 +25,7 @@ export const namedEvent = (frame) => (frame.type ? `event: ${frame.type}\n` : ""
  * @returns {AsyncGenerator<Record<string, any> | typeof done, void, void>}
  */
 export async function* framesOf(body) {
-  for await (const { name, data } of eventsOf(body)) {
+  for await (const { event: name, data } of eventsOf(body)) {
     if (data.trim() === done) return yield done; // the last frame
     if (data.trim() === "" || name === "ping") continue;
     const frame = JSON.parse(data);
@@ -34,63 +36,37 @@ export async function* framesOf(body) {
 }
 
 /**
- * Yields the events of a stream, and also JSON that stands outside events. Gemini ends a stream with an error in this
- * way.
+ * Yields the events of a stream, and the errors that stand outside events.
  * @param {ReadableStream<Uint8Array>} body
  */
 async function* eventsOf(body) {
-  let name = "";
-  let data = /** @type {string[]} */ ([]);
-  // The lines of JSON that have no `data:` before them.
-  let bare = /** @type {string[]} */ ([]);
-  for await (const line of linesOf(body)) {
-    if (line === "") {
-      if (data.length + bare.length > 0) yield { name, data: (data.length > 0 ? data : bare).join("\n") };
-      name = "";
-      data = [];
-      bare = [];
-    } else if (line.startsWith("data:")) {
-      data.push(line.slice("data:".length));
-    } else if (line.startsWith("event:")) {
-      name = line.slice("event:".length).trim();
-    } else if (line.startsWith("error:")) {
-      // Older versions of llama.cpp send this.
-      name = "error";
-      data = [line.slice("error:".length)];
-    } else if (bare.length > 0 || line.startsWith("{")) {
-      bare.push(line);
-    }
+  /** @type {import("eventsource-parser").EventSourceMessage[]} */
+  const events = [];
+  /**
+   * The lines of JSON that have no `data:` before them. Gemini ends a stream with an error in this way.
+   * @type {string[]}
+   */
+  const bare = [];
+  const parser = createParser({
+    onEvent(event) {
+      endBare();
+      events.push(event);
+    },
+    onError({ field, value = "", line = "" }) {
+      // Older versions of llama.cpp send the field `error`.
+      if (field === "error") events.push({ event: "error", data: value });
+      else if (bare.length > 0 || line.startsWith("{")) bare.push(line);
+    },
+  });
+  function endBare() {
+    if (bare.length > 0) events.push({ data: bare.splice(0).join("\n") });
   }
-}
 
-/**
- * Yields the lines of a stream. It adds an empty line, because the SDKs accept a last event without one.
- * @param {ReadableStream<Uint8Array>} body
- */
-async function* linesOf(body) {
-  const reader = body.getReader();
-  const decoder = new TextDecoder();
-  let line = "";
-  let afterReturn = false;
-  try {
-    for (;;) {
-      const next = await reader.read();
-      if (next.done) break;
-      const text = decoder.decode(next.value, { stream: true });
-      if (text === "") continue;
-      // If a "\r\n" is split over two reads, its "\n" must not end another line.
-      const unread = afterReturn && text[0] === "\n" ? text.slice(1) : text;
-      const [first, ...others] = unread.split(/\r\n|\r|\n/);
-      afterReturn = text.endsWith("\r");
-      line += first;
-      // Each further piece follows a line break, which completes the line before it.
-      for (const other of others) {
-        yield line;
-        line = other;
-      }
-    }
-    yield* [line, ""];
-  } finally {
-    reader.cancel().catch(() => {});
+  for await (const text of textChunks(body)) {
+    parser.feed(text);
+    yield* events.splice(0);
   }
+  parser.feed("\n\n"); // the SDKs accept a last event without an empty line
+  endBare();
+  yield* events;
 }
