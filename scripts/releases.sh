@@ -2,7 +2,6 @@
 # The releases with which every later version stays compatible. Scripts and tests name a release by its level.
 #
 #   scripts/releases.sh          prints the levels, the oldest first
-#   scripts/releases.sh tested   prints those whose binaries the tests build. With RUNLOG_BREADTH=narrow, that is only the last
 #   scripts/releases.sh 12       prints the commit of a release. It also takes `last`, and any commit
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -29,8 +28,7 @@ fail() {
 
 levels=("${!commits[@]}")
 case ${1:-} in
-"" | tested)
-  [ "${1:-} ${RUNLOG_BREADTH:-}" != "tested narrow" ] || levels=("${levels[${#levels[@]} - 1]}")
+"")
   printf '%s\n' "${levels[@]}"
   exit
   ;;

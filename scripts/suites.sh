@@ -18,7 +18,7 @@ lint         first    3     4     own
 quickstart   first    0.5   0.5   own
 tests        first    2     2     own
 race         first    5.5   14    own
-go           first    11.5  16    own
+go           first    10    12    own
 host         waiting  1     1     conformance
 python       waiting  11    31    own
 go-chat      waiting  -     1     conformance
@@ -28,6 +28,7 @@ openapi      busy     -     1     conformance
 js           busy     6     14    conformance
 models       busy     -     5.5   conformance
 steps        busy     4     9     conformance
+stored       last     1.5   4     conformance
 durable      last     2     2     conformance
 tanstack     last     0.5   0.5   conformance
 archive      last     1     1     conformance

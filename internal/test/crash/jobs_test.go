@@ -14,41 +14,11 @@ import (
 
 	"github.com/tidwall/gjson"
 
-	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/test/await"
 	"github.com/runlog/runlog/internal/test/release"
 )
 
-// beforeJobs is the last version without the settings of agents.
-const beforeJobs = event.LevelRetries
-
-// A run from before the settings of agents follows these settings.
-func TestUpgradeToJobs(t *testing.T) {
-	t.Parallel()
-	g := prepareGroup(t, t.TempDir(), 1)
-	g.Nodes[0].Binary = release.Binary(t, beforeJobs)
-	g.Start()
-	awaitClaims(g)
-	g.must("POST", "/v1/runs", `{"runId":"old","agent":"a"}`)
-	lose := func(id string) (message string) {
-		g.must("POST", "/v1/runs", fmt.Sprintf(`{"runId":%q,"agent":"nobody","takeoverMs":1}`, id))
-		await.Equal(t, "the status of "+id, "lost", func() string { return g.member(id, "status") })
-		return g.member(id, "error.message")
-	}
-
-	upgrade(g, g.Nodes[0])
-	g.must("PATCH", "/v1/agents/a", `{"paused":true}`)
-	g.must("POST", "/v1/runs", `{"runId":"urgent","agent":"a","priority":"high","keepWaiting":true,"takeoverMs":1}`)
-	if message := lose("new"); !strings.Contains(message, "keepWaiting") {
-		t.Errorf("a run that has never had a host ends with %q", message)
-	}
-	g.Start() // a new leader finds the settings in its state
-	claimGets(g, "a")
-	g.must("PATCH", "/v1/agents/a", `{"paused":false}`)
-	claimGets(g, "a", "urgent", "old")
-}
-
-// TestRestorePaused restores a backup for a drill. The backup is of a cluster that knew no pauses.
+// TestRestorePaused restores a backup for a drill. The backup is of the last release.
 func TestRestorePaused(t *testing.T) {
 	t.Parallel()
 	wakes := make(chan string, 1000)
@@ -64,7 +34,7 @@ func TestRestorePaused(t *testing.T) {
 	}
 	allow := []string{"--webhook-allow", "127.0.0.0/8"}
 	old := prepareGroup(t, t.TempDir(), 1, allow...)
-	old.Nodes[0].Binary = release.Binary(t, beforeJobs)
+	old.Nodes[0].Binary = release.LastBinary(t)
 	old.Start()
 	awaitClaims(old)
 	old.must("PUT", "/v1/stream/in", "")

@@ -1,11 +1,10 @@
-// Package release gives tests the earlier releases. A release is named by its level, and scripts/releases.sh has the table.
+// Package release gives tests the last release. scripts/releases.sh has the table of all releases, and conformance/stored their data.
 package release
 
 import (
 	"bytes"
 	"fmt"
 	"os/exec"
-	"slices"
 	"strings"
 	"testing"
 
@@ -13,22 +12,9 @@ import (
 )
 
 // Levels returns the levels of all releases, the oldest first.
-func Levels(t testing.TB) []event.Level {
+func Levels(t testing.TB) (found []event.Level) {
 	t.Helper()
-	return levels(t)
-}
-
-// SkipUntested skips a test that must build a release which this run leaves out. A narrow run builds only the last one.
-func SkipUntested(t testing.TB, level event.Level) {
-	t.Helper()
-	if slices.Contains(Levels(t), level) && !slices.Contains(levels(t, "tested"), level) {
-		t.Skipf("the release of level %d is in .ci/run all", level)
-	}
-}
-
-func levels(t testing.TB, args ...string) (found []event.Level) {
-	t.Helper()
-	for line := range strings.Lines(script(t, "releases.sh", args...)) {
+	for line := range strings.Lines(script(t, "releases.sh")) {
 		var level event.Level
 		if _, err := fmt.Sscan(line, &level); err != nil {
 			t.Fatal(err)
@@ -36,19 +22,6 @@ func levels(t testing.TB, args ...string) (found []event.Level) {
 		found = append(found, level)
 	}
 	return found
-}
-
-// Commit returns the short hash of a release.
-func Commit(t testing.TB, level event.Level) string {
-	t.Helper()
-	return script(t, "releases.sh", fmt.Sprint(level))
-}
-
-// Binary returns the path of a release's binary. It is built once for each machine. Binary calls [SkipUntested].
-func Binary(t testing.TB, level event.Level) string {
-	t.Helper()
-	SkipUntested(t, level)
-	return script(t, "old-binary.sh", fmt.Sprint(level))
 }
 
 // LastCommit returns the short hash of the last release.
