@@ -56,7 +56,7 @@ export type ToolStep = Pick<Step, "key" | "attempt" | "signal"> & Partial<Step>;
 /**
  * Makes each call of a function a step, whose result is also that of the model's call. `name` is the name that the
  * model knows. `fn` gets the library's further arguments after the step. The result passes through JSON, and an error
- * becomes a `StepFailed`. In a run, call it through `bindToRun`, or it throws a TypeError.
+ * becomes a `StepFailed`. In a run, call it through `bindToRun`, or the run fails with `tool_not_bound`.
  *
  * Pass the id of the call, as in `charge(args, { toolCallId })`, unless your library does. Otherwise the arguments must
  * identify the call. If different calls fit equally well, the tool is a step of its own. Its calls then get the results

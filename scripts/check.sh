@@ -160,7 +160,7 @@ plan_file() {
     ;;
   *.py | python/*.toml) plan_python "$1" ;;
   ui/*) plan_javascript "$1" page ;;
-  js/* | examples/research/*) plan_javascript "$1" js ;;
+  js/* | package*.json | examples/research/*) plan_javascript "$1" js ;;
   .ci/run | scripts/suites.sh | scripts/check.sh)
     plan .ci/lint scripts
     plan test_go internal/test/arch

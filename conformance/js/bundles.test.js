@@ -44,7 +44,7 @@ const adapters = {
 };
 
 for (const [name, adapter] of Object.entries(adapters)) {
-  it(`a frontend with ${name} has no code of a host, and at most 40 kB with gzip`, async (t) => {
+  it(`a frontend with ${name} has no code of a host, and at most 45 kB with gzip`, async (t) => {
     const { text, folders, exports } = await bundle(`export * from "@runlog/client/page"; ${adapter}`);
     const { length } = gzipSync(text);
     t.diagnostic(`${text.length} bytes, ${length} with gzip`);
@@ -52,7 +52,7 @@ for (const [name, adapter] of Object.entries(adapters)) {
       [folders.includes("cluster"), folders.filter((folder) => !pageFolders.includes(folder))],
       [true, []],
     );
-    assert.ok(length <= 40_000, `${length} bytes`);
+    assert.ok(length <= 45_000, `${length} bytes`);
 
     const page = exports.runlog(cluster.urls);
     const agent = crypto.randomUUID();

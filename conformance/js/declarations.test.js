@@ -1,7 +1,7 @@
 // The compiler reads only the .d.ts beside an entry file. This test shows it both, and compares them.
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
-import { copyFileSync, cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { copyFileSync, cpSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { it } from "node:test";
@@ -28,6 +28,7 @@ it("the entry files have the names, the methods and the options that they declar
   const dir = mkdtempSync(join(tmpdir(), "runlog-declarations-"));
   t.after(() => rmSync(dir, { recursive: true }));
   cpSync(source, dir, { recursive: true });
+  symlinkSync(join(source, "../node_modules"), join(dir, "node_modules"));
   const { exports } = JSON.parse(readFileSync(join(dir, "package.json"), "utf8"));
   const entries = Object.values(exports).flatMap((entry) => entry.default?.replace(/\.js$/, "") ?? []);
   const checks = entries.map((entry, i) => {

@@ -7,7 +7,7 @@ import { runlog } from "@runlog/client";
 import { chatTransport } from "@runlog/client/ai-sdk";
 import { tailChunks } from "@runlog/client/tanstack";
 import { releasedPackage } from "../../js/tests/releases.js";
-import { refusal, startCluster, until } from "../../js/tests/stage.js";
+import { startCluster, until } from "../../js/tests/stage.js";
 
 /** @type {Awaited<ReturnType<typeof startCluster>>} */
 let cluster;
@@ -223,7 +223,9 @@ it("an event with a delta keeps its attachment", async () => {
 });
 
 it("a frontend reads everything if it cannot get an attachment", async () => {
-  const { log } = page((url) => (url.pathname.endsWith("/attachments") ? refusal(404, "not_found") : undefined));
+  const { log } = page((url) =>
+    url.pathname.endsWith("/attachments") ? Response.json({ attachments: {} }) : undefined,
+  );
   const asked = question(newFile());
   const { runId } = await host.ask({ messages: [asked] }, { threadId: "lacking" });
   const [tailed, followed] = [tailChunks(log, runId), log.follow("lacking")];

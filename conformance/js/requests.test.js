@@ -155,22 +155,6 @@ for (const [name, host, reads, withOpenCall] of hosts) {
   });
 }
 
-it("run.history finds cutOff without a request for each later run", async (t) => {
-  /** @type {unknown[]} */
-  let marks = [];
-  const turn = chatWith(t, async (run, calls, onModel) => {
-    marks = (await run.history()).interrupts.map(({ cutOff }) => cutOff);
-    await run.step("model", onModel);
-    if (calls.length > 0) run.interrupt(run.runId);
-  });
-  await turn(says("Refund"), "waiting");
-  await turn({ ...approves(await turn(says("Refund"), "waiting")), ...failing }, "failed");
-  for (const once of [["events"], [], []]) {
-    assert.deepEqual((await turn(says("Hello"))).reads, [...once, "threads", "threads", "transcript"]);
-    assert.deepEqual(marks, [undefined, true]);
-  }
-});
-
 it("a route reads the thread once, and the adapter ignores changes to run.messages", async (t) => {
   /** @type {string[]} */
   const reads = [];

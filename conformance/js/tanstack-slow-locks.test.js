@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 import { runlogPersistence } from "@runlog/client/tanstack";
+import { packageLevel } from "../../js/src/cluster/level-check.js";
 
 for (const [acquireMs, hasExpired] of /** @type {const} */ ([
   [12_000, false],
@@ -22,7 +23,8 @@ for (const [acquireMs, hasExpired] of /** @type {const} */ ([
     const start = Date.now();
     let epoch = 0;
     /** @type {typeof fetch} */
-    const node = async (_, init) => {
+    const node = async (url, init) => {
+      if (String(url).endsWith("/v1/access")) return Response.json({ open: true, level: packageLevel });
       await new Promise((done) => setTimeout(done, 100));
       init?.signal?.throwIfAborted();
       if (init?.method === "POST" && Date.now() < start + acquireMs) return problem(503, "no_leader");

@@ -678,7 +678,7 @@ describe("a message during an answer", () => {
   it("gets its reply in a chat that is not watched", async () => {
     const { chat, model, proceed } = await answering("unwatched", [text("b")], { watched: false });
     const sent = chat.sendMessage({ text: "Two" });
-    await until("the queue", async () => (await log.thread("unwatched")).queued.length);
+    await until("the queue", async () => (await log.thread("unwatched")).queued?.length);
     proceed();
     await sent;
     assert.deepEqual([shown(chat), chat.status, heard(model)], ["One|a|Two|b", "ready", "One,a,Two"]);
@@ -794,7 +794,7 @@ describe("a message that the agent takes", () => {
    * @param {number} length
    */
   const queued = (id, length) =>
-    until(`${length} queued messages`, async () => (await log.thread(id)).queued.length === length);
+    until(`${length} queued messages`, async () => (await log.thread(id)).queued?.length === length);
 
   /**
    * @param {string} id

@@ -8,5 +8,5 @@ import { bindToRun, durableTool } from "@runlog/client/models";
 export function boundTool(...definition) {
   const tool = durableTool(...definition);
   const boundTo = (owner) => bindToRun(tool, owner);
-  return Object.assign((...call) => boundTo(currentRun())(...call), { in: boundTo });
+  return Object.assign((...call) => (currentRun() ? boundTo(currentRun()) : tool)(...call), { in: boundTo });
 }

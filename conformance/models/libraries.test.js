@@ -398,7 +398,9 @@ describe("the history", () => {
       for (const [n, stream] of [true, false, true].entries()) {
         const agent = async (run, stop) => {
           const history = await historyFor(run, api);
-          while (await add(history, await apis[api]({ url, fetch: fetchFor(run) }, stream, history), charge))
+          while (
+            await add(history, await apis[api]({ url, fetch: fetchFor(run) }, stream, history), bindToRun(charge, run))
+          )
             if (!run.takenOver) await stop();
         };
         const { runId } = await play(agent, {

@@ -111,29 +111,30 @@ it("a bound job keeps its steps and tools in its run", async () => {
   assert.throws(() => bindToRun(Promise.resolve()), /a function/);
 });
 
-it("an unbound tool throws before it runs: in a queue, an agent, a step, a tool, and after the run", async () => {
+it("an unbound tool fails the run before it begins, also if a library catches its error", async (t) => {
+  t.mock.method(console, "error", () => {});
   const pay = durableTool("pay", assert.fail);
-  const unbound = /TypeError: .*the durable tool pay .*bindToRun\(tool, run\).*bindToRun\(tool, step\)/;
-  const add = newQueue();
-  for (const lines of await together(users, () => add(() => pay({}).catch(String)))) {
-    assert.equal(lines.length, 1);
-    assert.match(lines[0], unbound);
+  const tryToPay = () => pay({}).catch(String);
+  const ways = {
+    agent: tryToPay,
+    queue: () => newQueue()(tryToPay),
+    step: (run) => run.step("step", tryToPay),
+    tool: (run) => bindToRun(durableTool("outer", tryToPay), run)({}),
+  };
+  for (const [way, agent] of Object.entries(ways)) {
+    const { status, error, records } = await play(agent);
+    assert.deepEqual([way, status, error.code], [way, "failed", "tool_not_bound"]);
+    assert.match(error.message, /bindToRun\(pay, run\).*bindToRun\(pay, step\)/);
+    assert.ok(!records.some(({ begin }) => begin?.includes("pay")));
   }
+});
 
+it("an unbound tool does not run in the context of a run that has ended", async () => {
   const over = Promise.withResolvers();
   let late;
-  const { result, records } = await play(async (run) => {
-    late = over.promise.then(() => pay({}).catch(String));
-    const outer = durableTool("outer", () => pay({}).catch(String));
-    return [
-      await pay({}).catch(String),
-      await run.step("step", () => pay({}).catch(String)),
-      await bindToRun(outer, run)({}),
-    ];
-  });
+  await play(async () => void (late = over.promise.then(() => durableTool("pay", assert.fail)({}))));
   over.resolve();
-  for (const error of [...result, await late]) assert.match(error, unbound);
-  assert.ok(!records.some(({ begin }) => begin?.includes("pay")));
+  await assert.rejects(late, { code: "tool_not_bound" });
 });
 
 it("a prompt may have the user message of another run", async () => {

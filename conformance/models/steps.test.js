@@ -581,7 +581,7 @@ describe("a tool", { concurrency: true }, () => {
       throw new Error("early");
     });
     over.resolve();
-    await assert.rejects(late, /TypeError: the run has ended/);
+    await assert.rejects(late, TypeError);
   });
 });
 

@@ -42,22 +42,20 @@ export class Probe {
 const hourMs = 3_600_000;
 const never = () => new Promise(() => {});
 
-/** @param {StepRunner} run */
-const message = (run) => run.inbox("message", { waitMs: hourMs });
-
 /**
- * Waits for a message beside other steps.
- * @param {RecordContext} run
+ * @param {StepRunner} run
+ * @param {AbortSignal} [signal] is needed beside other steps
  */
-const listen = (run, signal = run.signal) => run.inbox("message", { waitMs: hourMs, signal });
+const message = (run, signal) => run.inbox("message", { waitMs: hourMs, signal });
 
 /**
  * Waits for a message, and has the last effect.
  * @param {StepRunner} run
  * @param {Probe} probe
+ * @param {AbortSignal} [signal]
  */
-async function finish(run, probe) {
-  await message(run);
+async function finish(run, probe, signal) {
+  await message(run, signal);
   return run.step("last", probe.effect("last"));
 }
 
@@ -65,10 +63,11 @@ async function finish(run, probe) {
  * The program without any habit.
  * @param {StepRunner} run
  * @param {Probe} probe
+ * @param {AbortSignal} [signal]
  */
-async function order(run, probe) {
+async function order(run, probe, signal) {
   await run.step("work", probe.effect("work"));
-  return finish(run, probe);
+  return finish(run, probe, signal);
 }
 
 /**
@@ -126,7 +125,7 @@ export const natives = {
       await run.step("other", probe.effect("other"));
       await run.sleep("delivery", 7000);
     };
-    const [ordered, delivered] = [order(run, probe), deliver()];
+    const [ordered, delivered] = [order(run, probe, run.signal), deliver()];
     const result = await ordered;
     await delivered;
     return result;
@@ -134,7 +133,7 @@ export const natives = {
 
   async "awaits a failure late"(run, probe) {
     const check = async () => void (await run.step("other", () => Promise.reject(new Error("out of stock"))));
-    const [ordered, checked] = [order(run, probe), check()];
+    const [ordered, checked] = [order(run, probe, run.signal), check()];
     const result = await ordered;
     await expectFailure(probe, checked);
     return result;
@@ -196,14 +195,14 @@ export const natives = {
 
   async "an inbox loses a race"(run, probe) {
     const over = new AbortController();
-    const waits = [listen(run, over.signal), run.sleep("deadline", 50)];
+    const waits = [message(run, over.signal), run.sleep("deadline", 50)];
     probe.heard((await Promise.race(waits).finally(() => over.abort())) ?? []);
     await run.step("work", probe.effect("work"));
     await run.step("last", probe.effect("last"));
   },
 
   async "an inbox listens beside steps"(run, probe) {
-    const listener = listen(run).then((inputs) => probe.heard(inputs));
+    const listener = message(run, run.signal).then((inputs) => probe.heard(inputs));
     for (const name of ["other", "work"]) await run.step(name, probe.effect(name));
     await listener;
   },

@@ -15,6 +15,7 @@ import { isBound } from "../runtime/async-context.js";
 import { checkStepArguments, stepOptionsOf } from "../steps/argument-checks.js";
 import { StepInterrupted } from "../steps/errors.js";
 import { markSymbol } from "../steps/scope.js";
+import { failRun } from "./failure-reporting.js";
 import { matchEarlierByArguments, matchEarlierById } from "./tools/earlier-tool-call-matching.js";
 import { durableToolNames, expectedCallsOf } from "./tools/expected-tool-calls.js";
 import { callerOf, endedText } from "./run-binding.js";
@@ -32,9 +33,11 @@ export const durableTool = (/** @type {string} */ name, /** @type {Function} */ 
     const caller = callerOf();
     const work = (/** @type {unknown} */ step) => fn(args, step, ...context);
     if (!caller) return work(stepOutsideRuns());
-    // Behind a queue that runs share, the async context can be that of another user's run.
-    if (!isBound()) throw unboundError(name);
     if (caller === "ended") throw new RunlogError("run_ended", endedText);
+    if (!isBound()) {
+      caller.execution.scope(); // only an agent that counts as one with steps can be failed
+      throw failRun(caller.scope, "tool_not_bound", unboundText(name));
+    }
 
     const runner = caller.scope.forUsers();
     const id = context.map(toolCallIdIn).find((found) => typeof found === "string");
@@ -59,10 +62,8 @@ export const durableTool = (/** @type {string} */ name, /** @type {Function} */ 
 };
 
 /** @param {string} name of the tool */
-const unboundError = (name) =>
-  new TypeError(
-    `runlog: the durable tool ${name} was called in a run, but is not bound to it. Call bindToRun(tool, run) instead, or bindToRun(tool, step) inside a step`,
-  );
+const unboundText = (name) =>
+  `The tool ${name} is not bound to a run, so a shared queue could give its result to another user. Call bindToRun(${name}, run), or inside a step bindToRun(${name}, step).`;
 
 /** Returns a stand-in for the step, for a tool that is invoked outside all runs. Nothing is stored there. */
 const stepOutsideRuns = () => ({
