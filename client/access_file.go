@@ -56,7 +56,7 @@ func (a *Access) credential() (string, error) {
 		return "", errors.New("there are both a key and a ticket")
 	case strings.ContainsFunc(credential, func(r rune) bool { return r <= ' ' || r > '~' }):
 		// The credential goes into an HTTP header. Keys and tickets have only printable ASCII characters, without spaces.
-		return "", errors.New("the key or ticket contains characters that none has")
+		return "", errors.New("the key or ticket has a space or a character outside ASCII. A file must have only the key, or only JSON")
 	default:
 		return credential, nil
 	}

@@ -129,6 +129,25 @@ it("an unbound tool fails the run before it begins, also if a library catches it
   }
 });
 
+it("a retry runs the bound tool, although a step has caught the error of the unbound one", async (t) => {
+  t.mock.method(console, "error", () => {});
+  const pay = durableTool("pay", () => "paid");
+  const agent = crypto.randomUUID();
+  const serving = new AbortController();
+  t.after(() => serving.abort());
+  const { log } = cluster;
+  const tryToPay = (run, step) => (run.retryOf ? bindToRun(pay, step) : pay)({}).catch(() => "swallowed");
+  void log.serve((run) => run.step("outer", () => run.step("inner", (step) => tryToPay(run, step))), {
+    agent,
+    result: true,
+    signal: serving.signal,
+  });
+  const { runId } = await log.ask({}, { agent });
+  await assert.rejects(log.result(runId));
+  assert.equal((await log.run(runId)).error.code, "tool_not_bound");
+  assert.equal(await log.result((await log.retry(runId)).runId), "paid");
+});
+
 it("an unbound tool does not run in the context of a run that has ended", async () => {
   const over = Promise.withResolvers();
   let late;

@@ -117,7 +117,7 @@ var problems = map[string]problemKind{
 	CodeChangesGone:     {status: 410, title: "No longer kept"},
 	CodeOriginRefused:   {status: 403, title: "The request comes from another site's page"},
 	CodePackageOutdated: {status: 400, title: "The runlog package is too old for this node"},
-	codeUpgrading:       {status: 503, title: "An upgrade is under way", detail: "not every member of the cluster supports this operation yet, or one runs with --hold-level; nothing was written", retry: true},
+	codeUpgrading:       {status: 503, title: "An upgrade is under way", detail: "not every member of the cluster supports this operation yet, or one runs with --hold-level; nothing was written. Upgrade all nodes before the packages", retry: true},
 
 	event.CodeArchiveUnavailable: {status: 503, title: "The archive is not available", detail: "the events are only in the archive, " +
 		"and it cannot be read now; GET /v1/cluster/archive and the node's log have the cause", retry: true},

@@ -59,7 +59,7 @@ func entries(js declarations) []entry {
 		{address: "adapters.md#the-transport", js: "watch"},
 		{address: "adapters.md#your-own-routes", js: "chatResponse,resumeResponse,stopChat,answerOf", elsewhere: js["ask"]},
 		{address: "adapters.md#lists-of-ag-ui-messages", js: "submit", elsewhere: js["ask"]},
-		{address: "adapters.md#fetchfor", js: "fetchFor,createDurableFetch", python: "models.transport_for"},
+		{address: "adapters.md#fetchfor", js: "fetchFor", python: "models.transport_for"},
 		{address: "adapters.md#historyfor", js: "historyFor", python: "models.history_for", golang: "steps.PromptOptions"},
 	}
 }

@@ -86,9 +86,8 @@ export function errorEventFor({ message, status = 502 }, format) {
  */
 export function failRun(scope, code, message) {
   const error = new RunlogError(code, message);
-  // Walk from the caller's scope, through the steps around it, up to the scope of the agent.
-  let root = scope;
-  while (root.outer) root = root.outer.parent;
-  root.crash(error);
+  // The steps around the caller fail, too. Otherwise they would store what the library makes of the error, and a retry
+  // would keep that.
+  for (let each = /** @type {Scope | undefined} */ (scope); each; each = each.outer?.parent) each.crash(error);
   return error;
 }

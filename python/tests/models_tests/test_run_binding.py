@@ -128,8 +128,10 @@ async def test_an_unbound_tool_fails_its_run_before_it_begins(stage: Stage, way:
                 "thread": lambda: asyncio.to_thread(durable_tool(name="pay")(ledger.note), "pay"),
             }[way]()
 
-    error = (await stage.turn(agent, status="failed")).error
-    assert (error.code, "bind_to_run(pay, run)" in error.detail, ledger.entries()) == ("tool_not_bound", True, [])
+    turn = await stage.turn(agent, status="failed")
+    error = (await stage.log.run(turn.run_id))["error"]
+    assert (error["code"], "bind_to_run(pay, run)" in error["message"]) == ("tool_not_bound", True)
+    assert ledger.entries() == []
 
 
 async def test_a_bound_function_binds_the_tools_that_it_calls(stage: Stage) -> None:

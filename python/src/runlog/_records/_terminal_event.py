@@ -17,6 +17,7 @@ _PUBLIC_CODES = (
     "edit_not_supported",
     "approval_not_allowed",
     "approved_call_skipped",
+    "tool_not_bound",
 )
 
 
