@@ -22,7 +22,6 @@ from ._run_ending import build_completion, finish_steps, store_failure
 from ._run_startup import start_up
 from ._runtime._around_hook import hooked_in_task
 from ._runtime._deferred_cancels import uninterrupted
-from ._runtime._open_steps import bound_to
 from ._runtime._task_factory import current_run, watch_tasks, working_runs
 from ._runtime._thread_origins import watch_threads
 from ._runtime._user_functions import contain_exits
@@ -118,7 +117,6 @@ class Hosting:
         execution = await start_up(self._hosted)
         run: Run[Any] = Run(execution, self._host.tenant)
         run_of_agent.set(run)
-        bound_to.set(None)  # a function that is bound to another run can have started this one
         self._held_run.around_hook = hook_for(self._host.around, run) if self._host.around else None
         # The run is in `working_runs`, the runs whose agents work in this process, until it stops.
         working_runs.add(self._held_run)

@@ -136,6 +136,23 @@ async def test_an_unbound_tool_never_runs_for_the_run_of_the_worker(
     assert ("bind_to_run(greet, run)" in bob.result, ledger.entries()) == (True, ["Ann"])
 
 
+@pytest.mark.parametrize(("way", "code"), [("in_task", "tool_not_bound"), ("in_thread", "run_ended")])
+async def test_a_worker_that_a_bound_function_starts_binds_no_tool(
+    stage: Stage, workers: Workers, way: str, code: str
+) -> None:
+    async def note(user: str) -> None:
+        ledger.note(user)
+
+    greet = durable_tool(name="greet")(note if way == "in_task" else ledger.note)
+
+    async def answer(run: runlog.Run, user: str) -> Any:
+        job = functools.partial(bind_to_run(greet, run) if user == "Ann" else greet, user)
+        return await bind_to_run(getattr(workers, way), run)(job)
+
+    bob = await ann_and_bob(stage, answer, ann_has_ended=True)
+    assert (bob.result.split(":")[0], ledger.entries()) == (code, ["Ann"])
+
+
 async def test_a_prompt_may_equal_the_user_message_of_another_run(stage: Stage, providers: Providers) -> None:
     model, begun, sent = providers.model(ECHO), asyncio.Event(), asyncio.Event()
 

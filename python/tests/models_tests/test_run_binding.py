@@ -117,7 +117,7 @@ async def pay() -> None:
 
 
 @pytest.mark.short
-@pytest.mark.parametrize("way", ["agent", "step", "thread"])
+@pytest.mark.parametrize("way", ["agent", "step", "thread", "task of a bound function"])
 async def test_an_unbound_tool_fails_its_run_before_it_begins(stage: Stage, way: str) -> None:
     async def agent(run: runlog.Run) -> None:
         await bind_to_run(look, run)()  # this binds no other call
@@ -126,6 +126,7 @@ async def test_an_unbound_tool_fails_its_run_before_it_begins(stage: Stage, way:
                 "agent": pay,
                 "step": lambda: run.step("outer", lambda _: pay()),
                 "thread": lambda: asyncio.to_thread(durable_tool(name="pay")(ledger.note), "pay"),
+                "task of a bound function": bind_to_run(lambda: asyncio.create_task(pay()), run),
             }[way]()
 
     turn = await stage.turn(agent, status="failed")

@@ -6,7 +6,7 @@ variables of the run that has started it, whichever run a job comes from.
 """
 
 from collections.abc import Coroutine
-from typing import Any, TypeVar
+from typing import Any, NoReturn, TypeVar
 
 from .._errors import RunlogError
 from .._run import Run, run_of_agent
@@ -43,13 +43,11 @@ def run_for_tool(name: str) -> Run[Any] | None:
     return run
 
 
-def require_bound_tool(execution: Execution, name: str) -> None:
-    """Fails the run unless the caller is bound to it. Call this in the host's event loop."""
-    if not bound_to.get():
-        cause = f"The tool {name} is not bound to a run, so a shared queue could give its result to another user"
-        remedy = f"Call bind_to_run({name}, run), or inside a step bind_to_run({name}, step)"
-        # Libraries catch exceptions, and give those of tools to the model. This one must reach the programmer.
-        raise execution.fail(RunlogError("tool_not_bound", f"{cause}. {remedy}"))
+async def reject_unbound_tool(execution: Execution, name: str) -> NoReturn:
+    """Fails the run. Libraries catch exceptions, and give those of tools to the model, so raising is not enough."""
+    cause = f"The tool {name} is not bound to a run, so a shared queue could give its result to another user"
+    remedy = f"Call bind_to_run({name}, run), or inside a step bind_to_run({name}, step)"
+    raise execution.fail(RunlogError("tool_not_bound", f"{cause}. {remedy}"))
 
 
 def run_for_model_request() -> Run[Any] | None:

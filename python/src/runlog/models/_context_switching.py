@@ -7,11 +7,24 @@ runs, so it must not get that CancelledError. It gets what the function `on_stop
 import asyncio
 import functools
 import inspect
-from collections.abc import Awaitable, Callable
-from contextvars import Context
+import threading
+from collections.abc import Awaitable, Callable, Coroutine
+from contextvars import Context, ContextVar
 from typing import Any
 
 from .._records._event_loop_turns import let_code_run
+from .._runtime._threads import running_loop
+
+# The task or thread in which the wrapped job itself runs.
+_job_runner: ContextVar[object] = ContextVar("runlog_job_runner", default=None)
+
+
+def is_in_job() -> bool:
+    """Returns whether the caller is a job that `in_context` has wrapped.
+
+    A task or a thread that the job starts does not count. It can be the worker of a queue, and serve other runs.
+    """
+    return _job_runner.get() is _task_or_thread()
 
 
 def in_context(
@@ -22,12 +35,16 @@ def in_context(
     `on_call` runs first, in the caller's own context. It and `on_stop` get the positional arguments of the call.
     """
 
+    def call(arguments: tuple[Any, ...], named: dict[str, Any]) -> Any:
+        _job_runner.set(_task_or_thread())
+        return job(*arguments, **named)
+
     @functools.wraps(job)
     def plain(*arguments: Any, **named: Any) -> Any:
         if on_call:
             on_call(*arguments)
         try:
-            result = context.copy().run(job, *arguments, **named)
+            result = context.copy().run(call, arguments, named)
         except asyncio.CancelledError:
             return on_stop(*arguments)
         if inspect.isawaitable(result):
@@ -47,7 +64,7 @@ async def _awaited_in(context: Context, work: Awaitable[Any], on_stop: Callable[
     If the caller is cancelled, so is the task. If only the task is cancelled, because its run has stopped, this
     returns the result of `on_stop`.
     """
-    task = context.run(lambda: asyncio.ensure_future(work))
+    task = context.run(_start, work)
     try:
         await asyncio.wait([task])
     except asyncio.CancelledError:
@@ -58,3 +75,21 @@ async def _awaited_in(context: Context, work: Awaitable[Any], on_stop: Callable[
         await let_code_run()  # a caller who belongs to the run gets its own cancel first
         return on_stop()
     return task.result()
+
+
+def _start(work: Awaitable[Any]) -> asyncio.Future[Any]:
+    if not isinstance(work, Coroutine):
+        return asyncio.ensure_future(work)
+
+    async def as_job() -> Any:
+        _job_runner.set(_task_or_thread())
+        return await work
+
+    task = asyncio.create_task(as_job())
+    task.add_done_callback(lambda _: work.close())  # the task can be cancelled before it begins
+    return task
+
+
+def _task_or_thread() -> object:
+    task = asyncio.current_task() if running_loop() else None
+    return task or threading.current_thread()

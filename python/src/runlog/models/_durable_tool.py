@@ -5,7 +5,7 @@ import dataclasses
 import functools
 import inspect
 import uuid
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Coroutine
 from datetime import timedelta
 from typing import Any, TypeVar, overload
 
@@ -20,7 +20,8 @@ from .._step import Step, current_step
 from .._steps._execution import Execution
 from .._steps._function_step import StepOptions, run_step
 from .._values._signatures import signature_of
-from ._calling_run import require_bound_tool, run_for_tool, wait_for
+from ._calling_run import reject_unbound_tool, run_for_tool, wait_for
+from ._context_switching import is_in_job
 from ._providers._provider_json import without
 from ._tools._earlier_tool_calls import EarlierCalls
 from ._tools._expected_tool_calls import durable_tool_names
@@ -58,8 +59,9 @@ def durable_tool(
     The function keeps its signature. Put this decorator below that of your library. `name` is the name that the model
     knows, by default that of the function. The other options are those of `Run.tool`.
 
-    In an agent, call the tool through `bind_to_run(charge, run)`, or from a function that is bound so. Otherwise the
-    run fails with the code `tool_not_bound`, before the tool begins.
+    In an agent, call the tool through `bind_to_run(charge, run)`. Otherwise the run fails with the code
+    `tool_not_bound`, before the tool begins. A bound function may call the tool directly, but the steps, tasks and
+    threads that it starts may not.
 
     runlog must find the model's call that the function serves. So pass the id of the call, as in
     `charge(5, tool_call_id=call.id)`, unless your library does. The function need not declare that parameter, except
@@ -151,16 +153,23 @@ class _Tool:
         rest = {"*": arguments} if len(positional) < len(arguments) else {}
         return ToolInvocation(self._name, positional | rest | named)
 
-    async def perform(
+    def perform(
+        self, execution: Execution, invocation: ToolInvocation, work: Callable[[Step], Awaitable[Any]]
+    ) -> Coroutine[Any, Any, Any]:
+        """Returns what the host's event loop must do. Call this in the task or thread that has called the tool."""
+        if not is_in_job():
+            return reject_unbound_tool(execution, self._name)
+        return self._run_as_step(execution, invocation, work)
+
+    async def _run_as_step(
         self, execution: Execution, invocation: ToolInvocation, work: Callable[[Step], Awaitable[Any]]
     ) -> Any:
-        """Finds the model's call, and runs the tool as its step. Call this in the host's event loop."""
+        """Finds the model's call, and runs the tool as its step."""
 
         @functools.wraps(self._fn)  # its annotation gives a stored result its types
         async def function(step: Step) -> Any:
             return await work(step)
 
-        require_bound_tool(execution, self._name)
         step_name, call_id = await choose_tool_step(execution, invocation)
         # If this run's decision denies a call whose tool an earlier run has begun, the tool must not run again.
         repeat = self._options.repeat and call_id not in execution.singleton(EarlierCalls).interrupts.denied_call_ids
