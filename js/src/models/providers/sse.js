@@ -1,7 +1,7 @@
 // Reads and writes the server-sent events in which model providers stream their replies. A frame is the parsed JSON of
 // one event. The reader is lenient, because some servers report errors outside the standard form.
 import { createParser } from "eventsource-parser";
-import { isObject } from "../../json.js";
+import { isObject, tryParseJson } from "../../json.js";
 import { textChunks } from "../../platform/text-streams.js";
 
 /** The last frame of a stream of Chat Completions. */
@@ -25,7 +25,8 @@ export const namedEvent = (frame) => (frame.type ? `event: ${frame.type}\n` : ""
  * @returns {AsyncGenerator<Record<string, any> | typeof done, void, void>}
  */
 export async function* framesOf(body) {
-  for await (const { event: name, data } of eventsOf(body)) {
+  for await (const { event, data } of eventsOf(body)) {
+    const name = event?.trim();
     if (data.trim() === done) return yield done; // the last frame
     if (data.trim() === "" || name === "ping") continue;
     const frame = JSON.parse(data);
@@ -48,18 +49,18 @@ async function* eventsOf(body) {
    */
   const bare = [];
   const parser = createParser({
-    onEvent(event) {
-      endBare();
-      events.push(event);
-    },
+    onEvent: (event) => events.push(event),
     onError({ field, value = "", line = "" }) {
       // Older versions of llama.cpp send the field `error`.
       if (field === "error") events.push({ event: "error", data: value });
-      else if (bare.length > 0 || line.startsWith("{")) bare.push(line);
+      else if (bare.length > 0 || line.startsWith("{")) addBare(line);
     },
   });
-  function endBare() {
-    if (bare.length > 0) events.push({ data: bare.splice(0).join("\n") });
+  /** @param {string} line */
+  function addBare(line) {
+    bare.push(line);
+    // The parser does not report the empty line after them, and the connection can stay open.
+    if (line.trimEnd().endsWith("}") && tryParseJson(bare.join("\n"))) events.push({ data: bare.splice(0).join("\n") });
   }
 
   for await (const text of textChunks(body)) {
@@ -67,6 +68,6 @@ async function* eventsOf(body) {
     yield* events.splice(0);
   }
   parser.feed("\n\n"); // the SDKs accept a last event without an empty line
-  endBare();
   yield* events;
+  if (bare.length > 0) yield { data: bare.join("\n") };
 }
