@@ -16,6 +16,7 @@ import (
 // Functions of bash replace the programs that .ci/run calls. The linters and the suite js fail.
 const fakeSteps = `
 scripts/need.sh() { true; }
+scripts/old-binary.sh() { true; }
 scripts/e2e.sh() { [ "${SUITES:-}" != js ]; }
 python/environment() { true; }
 .ci/lint() { echo "FAIL a type"; false; }
