@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/client"
+	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/test/await"
 )
 
@@ -34,11 +35,11 @@ func NewCluster(t T, dir string, size int, flags ...string) *Cluster {
 	return c
 }
 
-// Connect creates a new client. Call it after the nodes or their addresses have changed.
+// Connect creates a new client. Call it after the nodes or their addresses have changed. It also works during an upgrade.
 func (c *Cluster) Connect() {
 	c.t.Helper()
 	var err error
-	c.Client, err = client.New(client.Config{Servers: c.URLs(), RetryFor: await.Limit})
+	c.Client, err = client.New(client.Config{Servers: c.URLs(), RetryFor: await.Limit, MinLevel: event.LevelFloor})
 	check(c.t, err)
 }
 
