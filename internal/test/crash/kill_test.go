@@ -104,7 +104,7 @@ func tail(ctx context.Context, t *testing.T, cl *client.Client, run event.RunID)
 }
 
 func readAll(t *testing.T, url string, run event.RunID) (raws []string) {
-	cl, err := client.New(client.Config{Servers: []string{url}})
+	cl, err := client.New(client.Config{Servers: []string{url}, MinLevel: event.LevelFloor})
 	if err != nil {
 		t.Fatal(err)
 	}
