@@ -181,8 +181,8 @@ async def test_a_full_queue_is_an_error_at_once(stage: Stage) -> None:
 async def test_wrong_options_name_their_cause(stage: Stage) -> None:
     log: Any = stage.log
     for call, error, text in [
-        (log.serve(agent="billing"), TypeError, "async function"),
-        (log.serve(echo, echo), TypeError, "name of an agent"),
+        (log.serve("billing"), TypeError, "async function"),
+        (log.serve(echo, agent=echo), TypeError, "name of an agent"),
         (log.serve(echo, concurrency=0), ValueError, "concurrency"),
         (log.serve(echo, idle=-1), ValueError, "idle"),
         (log.serve(echo, agent="a\nb"), runlog.RunlogError, "agent"),

@@ -108,7 +108,7 @@ async def test_a_served_run_of_one_step_needs_two_appends_and_no_read(stage: Sta
         async with stage.serving(lambda run: run.step("one", quick), url, result=True):
             assert await stage.log.result(run_id := await stage.ask()) == 1
     others = [request for request in requests if request not in ("POST /v1/claims", "POST /v1/cancels")]
-    assert others == [f"POST /v1/runs/{run_id}/events"] * 2
+    assert others == ["GET /v1/access", *[f"POST /v1/runs/{run_id}/events"] * 2]  # a client checks the level once
 
 
 async def test_the_begin_of_a_slow_step_is_stored_while_it_runs(stage: Stage) -> None:
