@@ -59,3 +59,18 @@ func (m *Machine) Export(ctx context.Context, w io.Writer) (index uint64, err er
 	}
 	return index, nil
 }
+
+// ExportBytes estimates the size of the keys and values that [Machine.Export] would write. It reads only the keys.
+func (m *Machine) ExportBytes(ctx context.Context) (size uint64, err error) {
+	err = m.Flush(ctx)
+	if err == nil {
+		err = readLong(ctx, m.state, func(ctx context.Context, st *stored.Store) (err error) {
+			size, err = st.ExportBytes(ctx)
+			return err
+		})
+	}
+	if err != nil {
+		return 0, fmt.Errorf("fsm: measure an export: %w", err)
+	}
+	return size, nil
+}

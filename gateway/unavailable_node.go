@@ -25,10 +25,10 @@ type unavailableNode struct {
 	access  *access.Checker // nil: everybody may do everything
 }
 
-// Repairing is the API of a node that replaces damaged data with another node's. reason names the damage.
-func Repairing(reason string, metrics prometheus.Gatherer, checker *access.Checker) http.Handler {
+// Repairing is the API of a node that replaces damaged data with another node's. why names the damage.
+func Repairing(why func() string, metrics prometheus.Gatherer, checker *access.Checker) http.Handler {
 	return &unavailableNode{
-		health: "ok", check: "repair", why: func() string { return reason },
+		health: "ok", check: "repair", why: why,
 		refusal: func() response.Problem {
 			return response.NewProblem(response.CodeUnavailable, "this node repairs damaged data from the other nodes; ask one of them", nil)
 		},

@@ -37,7 +37,7 @@ func TestSuspended(t *testing.T) {
 func TestUnavailableNodesRespondToBrowsers(t *testing.T) {
 	t.Parallel()
 	reg := prometheus.NewRegistry()
-	for _, h := range []http.Handler{Repairing("damaged", reg, nil), Suspended(func() string { return "full" }, reg, nil)} {
+	for _, h := range []http.Handler{Repairing(func() string { return "damaged" }, reg, nil), Suspended(func() string { return "full" }, reg, nil)} {
 		for path, seen := range map[string]string{"/v1/stream/s": "*", "/streams/runs/r": "*", "/v1/runs/r": ""} {
 			w := httptest.NewRecorder()
 			h.ServeHTTP(w, httptest.NewRequest("GET", path, http.NoBody))
@@ -53,7 +53,7 @@ func TestRepairing(t *testing.T) {
 	t.Parallel()
 	reg := prometheus.NewRegistry()
 	reg.MustRegister(prometheus.NewGauge(prometheus.GaugeOpts{Name: "anything"}))
-	h := Repairing(`the "state" is damaged`, reg, nil)
+	h := Repairing(func() string { return `the "state" is damaged` }, reg, nil)
 	for path, want := range map[string]struct {
 		status int
 		body   string

@@ -75,6 +75,13 @@ func newCluster(t testing.TB, adjust func(id string, c *Config)) *cluster {
 // start opens node i with the data on its disk.
 func (c *cluster) start(i int) {
 	c.t.Helper()
+	if err := c.open(i); err != nil {
+		c.t.Fatalf("open %s: %v", c.nodes[i].id, err)
+	}
+}
+
+// open is like start, but returns the error.
+func (c *cluster) open(i int) (err error) {
 	n := c.nodes[i]
 	n.fake = openFake(n.disk)
 	cfg := Config{
@@ -88,11 +95,8 @@ func (c *cluster) start(i int) {
 	if c.adjust != nil {
 		c.adjust(n.id, &cfg)
 	}
-	node, err := Open(cfg)
-	if err != nil {
-		c.t.Fatalf("open %s: %v", n.id, err)
-	}
-	n.Node = node
+	n.Node, err = Open(cfg)
+	return err
 }
 
 // stop closes node i. State that was not flushed is lost.

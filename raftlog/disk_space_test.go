@@ -46,7 +46,9 @@ func newDisks() disks { return disks{"n1": {}, "n2": {}, "n3": {}} }
 func (d disks) set(id string, l diskspace.Level) { d[id].Store(uint32(l)) }
 
 func (d disks) adjust(id string, c *Config) {
-	c.Disk = func() diskspace.Reading { return diskspace.Reading{Level: diskspace.Level(d[id].Load())} }
+	c.Disk = func() diskspace.Reading {
+		return diskspace.Reading{Free: ampleBytes, Level: diskspace.Level(d[id].Load())}
+	}
 }
 
 // TestLowDisksRefuseAppends: while no majority has enough space, every node rejects commands that make the log grow.
@@ -75,7 +77,7 @@ func TestLowDisksRefuseAppends(t *testing.T) {
 				t.Errorf("n%d, a deletion: %v", i+1, err)
 			}
 		}
-		if c := diskCheck(&c.nodes[0].cfg); !c.OK {
+		if c := diskCheck(&c.nodes[0].cfg, c.nodes[0].snapshotSpace); !c.OK {
 			t.Errorf("a node that serves is not ready: %+v", c)
 		}
 		d.set("n2", diskspace.Ample)

@@ -32,9 +32,9 @@
 //	leader_   who leads, this node's leader terms, leadership transfer, expiry of streams and runs
 //	lease_    renewals, and the leader's loop that expires leases (with package lease)
 //	claim_    the requests of hosts for ready runs
-//	member_   bootstrap, membership changes, autopilot, split brain
+//	member_   bootstrap, membership changes, autopilot, split brain, old copies
 //	peer_     the internal RPC, the identity of other nodes, snapshots for them
-//	state_    the state machine as Raft sees it, and the comparison of state hashes
+//	state_    the state machine as Raft sees it, the comparison of state hashes, contradicted entries
 //	disk_     log compaction, free space, scrub, erasure of deleted content
 //	clock_    the log's time
 //

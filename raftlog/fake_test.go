@@ -242,6 +242,12 @@ func (s *fakeState) Export(_ context.Context, w io.Writer) (uint64, error) {
 	return s.img.Applied, err
 }
 
+func (s *fakeState) ExportBytes(context.Context) (uint64, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return uint64(len(s.encode())), nil
+}
+
 func (s *fakeState) Applied() uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()

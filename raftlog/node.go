@@ -36,17 +36,18 @@ type Node struct {
 	metrics  *metrics
 
 	// The storage and the network of the node.
-	state     State
-	stores    *logstore.Stores
-	snapshots *snapshot.Store
-	guard     *guard.Log    // the log, with checks that stop the node if the disk fails
-	log       *trimming.Log // the guard, as Raft uses it
-	applied   *applied.Log  // the guard, as the continuous backup reads it
-	network   Network
-	early     *transport.Early    // the transport's layer that sends entries while the leader still writes them
-	matching  *transport.Matching // the layer that sees incoming messages. It and early are nil with a test's plain transport
-	raft      *raft.Raft
-	exports   atomic.Int32 // how many snapshots are being exported for other nodes
+	state         State
+	stores        *logstore.Stores
+	snapshots     *snapshot.Store
+	guard         *guard.Log    // the log, with checks that stop the node if the disk fails
+	log           *trimming.Log // the guard, as Raft uses it
+	applied       *applied.Log  // the guard, as the continuous backup reads it
+	network       Network
+	early         *transport.Early    // the transport's layer that sends entries while the leader still writes them
+	matching      *transport.Matching // the layer that sees incoming messages. It and early are nil with a test's plain transport
+	raft          *raft.Raft
+	exports       atomic.Int32   // how many snapshots are being exported for other nodes
+	snapshotSpace *snapshotSpace // decides whether another node's snapshot fits on the disk
 
 	configIndex configIndex
 
@@ -78,6 +79,7 @@ type Node struct {
 	splitBrain     *splitBrain          // stops the writes of a lone node that was meant to be in another cluster
 	space          *spaceMonitor        // checks the free space on the disks
 	hashCheck      *hashCheck           // compares the hash of the state with those of the other members
+	oldCopies      *oldCopyWatch        // remembers how far the other members have come, and reports old copies
 	memberProbe    *memberProbe         // exports, as a metric, which members do not respond
 	eraser         *eraser              // removes deleted content from the node's files
 
@@ -105,6 +107,7 @@ func Open(cfg Config) (n *Node, err error) {
 		closeSignals: closeSignals{closing: ctx.Done(), abort: make(chan struct{})}, stop: stop,
 	}
 	n.failure = &failure{dir: cfg.Dir, notify: cfg.Fatal, logger: n.logger}
+	n.snapshotSpace = &snapshotSpace{disk: cfg.Disk, closing: n.closing, logger: n.logger}
 	defer func() {
 		if err != nil {
 			err = errors.Join(fmt.Errorf("open node %s: %w", cfg.NodeID, err), n.release())
@@ -128,6 +131,8 @@ func Open(cfg Config) (n *Node, err error) {
 	n.peerIdentity = &peerIdentity{
 		nodeID: cfg.NodeID, dirID: n.identity.DirID, version: cfg.Version, level: cfg.Level, state: n.state, restoredCluster: restored, failure: n.failure,
 		instance: datadir.NewID(),
+		memory:   progressMemory{dir: cfg.Dir, progress: datadir.ReadProgress(cfg.Dir)},
+		oldCopy:  oldCopyGuard{log: n.guard, snapshot: n.snapshots.Latest},
 		members: func() (c raft.Configuration, opened bool) {
 			if n.started() != nil {
 				return c, false
@@ -216,6 +221,7 @@ func (n *Node) startRaft() error {
 	}
 	fsm := &raftFSM{
 		State: n.state, snapshots: n.snapshots, configIndex: &n.configIndex, markDamaged: n.failure.markDamaged,
+		space: n.snapshotSpace, started: n.started,
 		recordCommitted: guard.Committed(n.stores.Log.NoteCommitted, n.failStop),
 	}
 	if how == startup.GoOn {
@@ -227,26 +233,10 @@ func (n *Node) startRaft() error {
 	n.guard.Growth.CountReads(true)
 	t, snapshots := n.network.Raft(), raft.SnapshotStore(n.snapshots)
 	if full, ok := t.(transport.Full); ok {
-		// Wrap the transport in layers. From the network up to Raft:
-		//
-		//   - Early sends entries while the leader still writes them.
-		//   - Filling makes the messages longer for a follower that is behind.
-		//   - snapshotSender exports the state for a snapshot, but only if the receiver responds. The snapshot store would
-		//     export it for any receiver, so it is wrapped in Lazy, which leaves the export to the sender.
-		//   - Matching lets a follower accept entries that follow a removed part of its log.
-		//   - Heartbeats responds to heartbeats while Raft's main loop is busy.
-		n.early = transport.NewEarly(full, n.commitIndex)
-		n.guard.Writing = n.early.Writing
-		sender := snapshotSender{Full: &transport.Filling{Full: n.early, Log: n.guard}, requests: n.requests, exports: &n.exports}
-		snapshots = snapshot.Lazy{Store: n.snapshots}
 		// A message can arrive while Raft still restores the snapshot. Latest includes that snapshot only afterwards.
 		restored := make(chan struct{})
 		defer close(restored)
-		n.matching = transport.NewMatching(sender, n.guard, func() uint64 {
-			<-restored
-			return n.snapshots.Latest()
-		})
-		t = transport.NewHeartbeats(n.matching, n.stores.Votes.StoredTerm)
+		t, snapshots = wrapTransport(n, full, restored), snapshot.Lazy{Store: n.snapshots}
 	}
 	var votes raft.StableStore = n.stores.Votes
 	if n.cfg.WrapVotes != nil {

@@ -26,6 +26,8 @@ func (f *failure) markDamaged(err error) {
 	part, markErr := damage.Condemn(f.dir, err)
 	if part != damage.None {
 		f.logger.Error("damage found: the next start repairs it from the other nodes", "part", part, "error", errors.Join(err, markErr))
+	} else if markErr != nil {
+		f.logger.Error("cannot record why this node must not start again", "error", markErr)
 	}
 }
 

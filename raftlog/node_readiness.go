@@ -21,16 +21,17 @@ const readyLag = 1000
 
 // Ready returns the checks that say whether clients should send requests to this node. All must be OK: a leader is known and
 // reachable, the state has caught up with that leader's term, the disk is not full, the store has not failed, the node is a
-// member, its state hash is not in doubt, it has found no second cluster, and its data has the level that it needs. Ready asks no
+// member, its state hash is not in doubt, it has found no second cluster, its data has the level that it needs, and it is no
+// old copy. Ready asks no
 // other node and does not wait.
 func (n *Node) Ready() []Check {
 	// following says that a leader has recently sent this node its log. n.matching is the layer of the transport that sees this.
 	// Some tests have no such layer, and then it is assumed.
 	following := n.matching == nil || n.matching.Progress.Following()
 	return []Check{
-		n.leadership.check(), caughtUpCheck(n.Status(), n.state.LeaderTerm(), following), diskCheck(&n.cfg),
+		n.leadership.check(), caughtUpCheck(n.Status(), n.state.LeaderTerm(), following), diskCheck(&n.cfg, n.snapshotSpace),
 		n.failure.check(n.cfg.LogStore), memberCheck(n.raft, n.cfg.NodeID), n.hashCheck.check(), forwardingCheck(n.contact),
-		n.splitBrain.check(), levelCheck(n.state.Roster().Level),
+		n.splitBrain.check(), levelCheck(n.state.Roster().Level), n.oldCopies.check(),
 	}
 }
 
@@ -72,9 +73,12 @@ func caughtUpCheck(s Status, started uint64, following bool) Check {
 
 // diskCheck succeeds while the disk is low, because the node still does all its work. If the disks of all nodes fill
 // at the same time, no other node would be better.
-func diskCheck(cfg *Config) Check {
+func diskCheck(cfg *Config, snapshot *snapshotSpace) Check {
 	if cfg.Disk == nil {
 		return Check{"disk", true, "not watched"}
+	}
+	if err := snapshot.shortage(); err != nil {
+		return Check{"disk", false, err.Error()}
 	}
 	r := cfg.disk()
 	return Check{"disk", r.Level != diskspace.Full, fmt.Sprintf("%d MiB free, %d MiB required", r.Free>>20, r.Full>>20)}

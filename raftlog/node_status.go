@@ -10,6 +10,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/diskspace"
+	"github.com/runlog/runlog/raftlog/datadir"
 	"github.com/runlog/runlog/raftlog/peer"
 )
 
@@ -54,6 +55,10 @@ type Status struct {
 	LogTime  event.Time `json:"-"`
 	// Exporting: the node prepares a snapshot for another one, which gets no entries meanwhile.
 	Exporting bool `json:"-"`
+	// Holds is a committed entry that the node's log has. Missing is the last entry that the node has had and lacks, because it
+	// is an old copy, or 0.
+	Holds   datadir.Position `json:"-"`
+	Missing uint64           `json:"-"`
 	// Starved: the node does not lead, and gets neither entries nor a snapshot.
 	Starved bool `json:"-"`
 	// Stale: the node has not been up to date for longer than an election takes. It is cut off, gets no entries or is far
@@ -112,6 +117,7 @@ func (n *Node) Status() Status {
 		LogTime: n.state.Clock().Now, WallTime: event.Time(n.cfg.WallClock().UnixMilli()),
 		Exporting: n.exports.Load() > 0, Stale: n.staleness.stale.Load(),
 		Instance: n.peerIdentity.instance, Raft: string(n.membership.address),
+		Holds: lastHeld(n.state, n.raft), Missing: n.oldCopies.missing.Load(),
 	}
 	switch n.raft.State() {
 	case raft.Leader:

@@ -85,6 +85,10 @@ func (n *Node) makeParts(changes *leaseChanges, ends *endReport) (loops []func(c
 	}
 	n.hashCheck = &hashCheck{
 		self: cfg.NodeID, raft: n.raft, state: n.state, requests: n.requests, failStop: n.failStop, logger: n.logger,
+		logs: logComparison{log: n.guard, requests: n.requests},
+	}
+	n.oldCopies = &oldCopyWatch{
+		self: n.id, raft: n.raft, statusPoller: n.statusPoller, memory: &n.peerIdentity.memory, guard: &n.peerIdentity.oldCopy, logger: n.logger,
 	}
 	n.memberProbe = &memberProbe{raft: n.raft, statusPoller: n.statusPoller}
 	scrubber := &scrubber{interval: cfg.ScrubInterval, log: n.guard, state: n.state, metrics: n.metrics, logger: n.logger}
@@ -127,8 +131,31 @@ func (n *Node) makeParts(changes *leaseChanges, ends *endReport) (loops []func(c
 	return []func(context.Context){
 		n.leadership.run, n.failover.Run, n.contact.Run, n.succession.Run, n.lessor.run, expiry.run, n.space.run, compactor.run,
 		n.hashCheck.run, scrubber.run, autopilot.run, n.eraser.run, n.staleness.run, n.bootstrapGuard.run, n.splitBrain.run, files.run,
-		n.memberProbe.run, func(ctx context.Context) { every(ctx, healEvery, n.repairVoteAndIdentity) },
+		n.memberProbe.run, n.oldCopies.run, func(ctx context.Context) { every(ctx, healEvery, n.repairVoteAndIdentity) },
 	}
+}
+
+// wrapTransport wraps the transport in layers. restored is closed when Raft has restored its snapshot. From the network up to Raft:
+//
+//   - Early sends entries while the leader still writes them.
+//   - Filling makes the messages longer for a follower that is behind.
+//   - snapshotSender exports the state for a snapshot, but only if the receiver responds and has space. The snapshot store would
+//     export it for any receiver, so Raft must get it wrapped in [snapshot.Lazy], which leaves the export to the sender.
+//   - Abstaining keeps an old copy out of elections.
+//   - Matching lets a follower accept entries that follow a removed part of its log.
+//   - Heartbeats responds to heartbeats while Raft's main loop is busy.
+func wrapTransport(n *Node, full transport.Full, restored <-chan struct{}) raft.Transport {
+	n.early = transport.NewEarly(full, n.commitIndex)
+	n.guard.Writing = n.early.Writing
+	sender := &snapshotSender{Full: &transport.Filling{Full: n.early, Log: n.guard}, requests: n.requests, state: n.state, exports: &n.exports}
+	abstaining := transport.Abstaining{Full: sender, Abstains: n.peerIdentity.oldCopy.abstains}
+	terms := &termComparison{log: n.guard, lastCommitted: n.stores.Log.Committed, currentTerm: n.stores.Votes.StoredTerm, failStop: n.failStop}
+	latestSnapshot := func() uint64 {
+		<-restored
+		return n.snapshots.Latest()
+	}
+	n.matching = transport.NewMatching(abstaining, n.guard, latestSnapshot, terms.intercept, abstaining.Intercept, n.snapshotSpace.intercept)
+	return transport.NewHeartbeats(n.matching, n.stores.Votes.StoredTerm)
 }
 
 // every calls f at each tick until ctx ends.

@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/raftlog/datadir"
 	"github.com/runlog/runlog/raftlog/peer"
 	"github.com/runlog/runlog/raftlog/transport"
 )
@@ -34,6 +35,8 @@ type Greeting struct {
 	Version string
 	// Applied is the last entry that the node's state includes. 0: none or unknown.
 	Applied uint64
+	// Remembers says which committed entries the other members have had (member_old_copy.go).
+	Remembers datadir.Progress
 	// Refused is set in a response: it says why the node rejects the other one. Empty: it accepts it.
 	Refused string
 	// Stranger says that the node is rejected because its id belongs to another data directory.
@@ -64,6 +67,8 @@ type peerIdentity struct {
 	members func() (c raft.Configuration, opened bool)
 	dial    dialPeer
 	failure *failure
+	memory  progressMemory
+	oldCopy oldCopyGuard
 
 	mu     sync.Mutex
 	levels map[string]event.Level // of the nodes that connected to this one before its cluster had an id
@@ -73,7 +78,7 @@ type peerIdentity struct {
 func (g *peerIdentity) greeting() Greeting {
 	return Greeting{
 		NodeID: g.nodeID, DirID: g.dirID, ClusterID: g.clusterID(), Instance: g.instance,
-		Level: g.level, Version: g.version, Applied: g.state.Applied(),
+		Level: g.level, Version: g.version, Applied: g.state.Applied(), Remembers: g.memory.current(),
 	}
 }
 
@@ -86,6 +91,7 @@ func (g *peerIdentity) checkPeer(remote *Greeting) error {
 		return err
 	}
 	g.recordLevel(remote)
+	g.oldCopy.remind(remote.Remembers[g.dirID])
 	if g.stateIsOfOldCluster() {
 		return nil // the state still has the members of another cluster
 	}

@@ -60,12 +60,15 @@ func (s *service) Forward(args *ForwardArgs, reply *ForwardReply) (err error) {
 	return err
 }
 
-// Status returns [Node.Status].
-func (s *service) Status(_ *Empty, reply *Status) error {
+// Status returns [Node.Status]. It fails if the caller offers a snapshot that does not fit.
+func (s *service) Status(args *StatusArgs, reply *Status) error {
 	if err := s.n.started(); err != nil {
 		return err
 	}
 	*reply = s.n.Status()
+	if args.SnapshotBytes > 0 {
+		return s.n.snapshotSpace.announce(args.SnapshotBytes)
+	}
 	return nil
 }
 

@@ -4,7 +4,9 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -15,27 +17,33 @@ import (
 
 // snapshotSender is the transport with which the leader sends a snapshot to a member that is far behind. For that it must export
 // its whole state to a file, which is expensive. Raft opens a snapshot before it dials, and tries again every ten seconds while
-// the member is down. So the sender first checks that the member responds, and only then exports.
+// the member is down or has no space. So the sender first asks the member, and only then exports.
 type snapshotSender struct {
 	transport.Full
 	requests *peer.Client
-	exports  *atomic.Int32 // how many are running
+	state    interface {
+		ExportBytes(context.Context) (uint64, error)
+	}
+	exports *atomic.Int32 // how many are running
+
+	mu         sync.Mutex // is held while the state is measured
+	content    uint64     // the last result of ExportBytes
+	measuredAt time.Time
 }
 
-// probeBytes is more than a jumbo frame. So a member that loses large packets does not respond to the probe.
-const probeBytes = 32 << 10
+const (
+	// offerBytes is more than a jumbo frame. So a member that loses large packets does not respond to an offer.
+	offerBytes = 32 << 10
+	// measureEvery limits how often the state's keys are read for a member that cannot take a snapshot.
+	measureEvery = time.Minute
+)
 
 // InstallSnapshot implements raft.Transport.
-func (s snapshotSender) InstallSnapshot(id raft.ServerID, target raft.ServerAddress, args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
+func (s *snapshotSender) InstallSnapshot(id raft.ServerID, target raft.ServerAddress, args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
 	// A node's own snapshot has no content on disk. Unexported is its placeholder, and Export writes the state to a temporary
 	// file. Raft has put the placeholder's size into args, so the size is replaced, too.
 	if placeholder, ok := data.(*snapshot.Unexported); ok {
-		if err := s.probe(target); err != nil {
-			return fmt.Errorf("the member does not respond to a message of %d KiB: %w", probeBytes>>10, err)
-		}
-		s.exports.Add(1)
-		meta, state, err := placeholder.Export()
-		s.exports.Add(-1)
+		meta, state, err := s.exportFor(target, placeholder)
 		if err != nil {
 			return err
 		}
@@ -45,13 +53,53 @@ func (s snapshotSender) InstallSnapshot(id raft.ServerID, target raft.ServerAddr
 	return s.Full.InstallSnapshot(id, target, args, resp, data)
 }
 
-// probe asks a member for its status. Nodes of all versions respond, and ignore the padding.
-func (s snapshotSender) probe(target raft.ServerAddress) error {
+// exportFor exports the state if a member can take it.
+func (s *snapshotSender) exportFor(target raft.ServerAddress, placeholder *snapshot.Unexported) (*raft.SnapshotMeta, io.ReadCloser, error) {
+	// The first offer has no size, so that a member that is down causes no work.
+	if err := s.offer(target, 0); err != nil {
+		return nil, nil, err
+	}
+	s.exports.Add(1)
+	defer s.exports.Add(-1)
+	content, err := s.contentBytes()
+	if err == nil {
+		err = s.offer(target, content)
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	return placeholder.Export()
+}
+
+// contentBytes returns the size of the keys and values in an export, as it was within the last minute.
+func (s *snapshotSender) contentBytes() (uint64, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if time.Since(s.measuredAt) < measureEvery {
+		return s.content, nil
+	}
+	content, err := s.state.ExportBytes(context.Background())
+	if err == nil {
+		s.content, s.measuredAt = content, time.Now()
+	}
+	return content, err
+}
+
+// StatusArgs asks for a node's status. A node of level 18 ignores its other fields.
+type StatusArgs struct {
+	Unused bool // gob needs one field that [Empty] has, too
+	// SnapshotBytes is the size of the keys and values in a snapshot that the caller wants to send, or 0.
+	SnapshotBytes uint64
+	Padding       []byte
+}
+
+// offer returns nil if a member responds, and has space for a snapshot with that content.
+func (s *snapshotSender) offer(target raft.ServerAddress, content uint64) error {
 	ctx, cancel := context.WithTimeout(context.Background(), 3*statusTimeout)
 	defer cancel()
-	request := struct {
-		Unused  bool // gob needs one field that Empty has, too
-		Padding []byte
-	}{Padding: make([]byte, probeBytes)}
-	return s.requests.Ask(ctx, target, "Status", &request, new(Status))
+	err := s.requests.Ask(ctx, target, "Status", &StatusArgs{SnapshotBytes: content, Padding: make([]byte, offerBytes)}, new(Status))
+	if err != nil {
+		return fmt.Errorf("offer a snapshot in a message of %d KiB: %w", offerBytes>>10, err)
+	}
+	return nil
 }

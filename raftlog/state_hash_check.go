@@ -20,7 +20,7 @@ import (
 const compareEvery = time.Second
 
 // hashCheck compares the hash of this node's state with those of the other members, at the same log entry. If a majority agrees
-// on another hash, it stops this node, whose next start repairs the state. If nodes differ without such a majority, it logs
+// on another hash, it stops this node. Its next start repairs the state, unless the logs differ, too. If nodes differ without such a majority, it logs
 // that, and the node is not ready unless a majority has its hash.
 //
 // Every node does this for itself, also the leader, so no node has to trust another one's judgement. (In etcd, the leader
@@ -33,6 +33,7 @@ type hashCheck struct {
 		StateHashAt(index uint64) (hash uint64, known bool)
 	}
 	requests *peer.Client
+	logs     logComparison
 	failStop func(error)
 	logger   *slog.Logger
 
@@ -61,7 +62,9 @@ func (c *hashCheck) run(ctx context.Context) {
 			c.confirmedAt.Store(index)
 		}
 		if current.status == stateDiverged {
-			c.failStop(fmt.Errorf("%w: at entry %d it has %016x, %s", damage.ErrDiverged, index, current.local, current.others()))
+			if cause := c.causeOf(ctx, &current); ctx.Err() == nil {
+				c.failStop(fmt.Errorf("%w: at entry %d it has %016x, %s", cause, index, current.local, current.others()))
+			}
 			return
 		}
 		// Log a difference only when the set of differing members changes.
@@ -71,6 +74,24 @@ func (c *hashCheck) run(ctx context.Context) {
 		}
 		last = current
 	}
+}
+
+// causeOf says why this node's state differs from the majority's. Either it has applied other entries, or it is faulty.
+func (c *hashCheck) causeOf(ctx context.Context, a *hashComparison) error {
+	unconfirmed := LogRange{First: c.confirmedAt.Load() + 1, Last: a.index}
+	for _, s := range c.raft.GetConfiguration().Configuration().Servers {
+		if !slices.Contains(a.differ, string(s.ID)) {
+			continue
+		}
+		differs, err := c.logs.differs(ctx, s.Address, unconfirmed)
+		if differs {
+			return damage.ErrContradicted
+		}
+		if err != nil {
+			c.logger.Warn("cannot compare the log with that of another member", "member", string(s.ID), "error", err)
+		}
+	}
+	return damage.ErrDiverged
 }
 
 // compare asks every member for its state hash at index.

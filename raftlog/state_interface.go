@@ -41,6 +41,8 @@ type State interface {
 	KeysChanged() uint64
 	// Export writes a consistent copy of the state for Restore, and returns its index.
 	Export(ctx context.Context, w io.Writer) (index uint64, err error)
+	// ExportBytes estimates the size of the keys and values that Export would write, before it compresses them.
+	ExportBytes(ctx context.Context) (uint64, error)
 	// WholeRecords reads a run, with the content of step records. If the outcome of an append is unknown, [Node.Propose] uses it
 	// to find out whether the events are in the run.
 	WholeRecords(ctx context.Context, run event.RunID, from event.Offset, maxRecords, maxBytes int) (event.Page, error)

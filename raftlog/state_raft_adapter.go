@@ -28,7 +28,9 @@ type raftFSM struct {
 	configIndex     *configIndex
 	markDamaged     func(error)
 	recordCommitted func(*raft.Log)
-	failed          error // of the last Restore. Raft does not return it
+	space           *snapshotSpace
+	started         func() error // returns an error while the node opens
+	failed          error        // of the last Restore. Raft does not return it
 }
 
 // ApplyBatch implements raft.BatchingFSM. It records that the entries are committed before a reader can see them.
@@ -96,7 +98,16 @@ func (s localSnapshot) Persist(to raft.SnapshotSink) error {
 
 // Restore implements raft.FSM. It replaces the state, and then makes the snapshot a marker.
 func (m *raftFSM) Restore(rc io.ReadCloser) error {
-	m.failed = m.State.Restore(rc)
+	watched := m.space.watch(rc, snapshot.SizeOf(rc))
+	m.failed = m.State.Restore(watched)
+	if watched.stopped != nil && m.failed != nil {
+		m.failed = watched.stopped // the state machine takes any error of its reader for damage
+		// The node still has its old state and log, and the leader sends the snapshot again. But the snapshot that a start finds
+		// can be all that a repair has left.
+		if m.started() == nil {
+			m.failed = errors.Join(m.failed, m.snapshots.Discard(rc))
+		}
+	}
 	if err := m.failed; err != nil {
 		return fmt.Errorf("restore state: %w", err)
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/runlog/runlog/gateway"
 	"github.com/runlog/runlog/internal/dirlock"
 	"github.com/runlog/runlog/internal/diskspace"
+	"github.com/runlog/runlog/raftlog"
 )
 
 // While its disk is full, a node is suspended: it closes its files, and serves only the reason and its metrics. This file has that
@@ -38,11 +39,15 @@ func reportDisk(ctx context.Context, disk *diskspace.Watch, log *slog.Logger) {
 	}
 }
 
-// suspend waits until the disk has space. In the meantime the node responds to HTTP requests with the reason.
-func (c *Config) suspend(ctx context.Context) error {
+// suspend waits until the disk is not full, and has the bytes that a snapshot needs, which can be 0. In the meantime the node
+// responds to HTTP requests with the reason.
+func (c *Config) suspend(ctx context.Context, forSnapshot uint64) error {
 	disk, log := c.disk, c.log
 	why := func() string {
 		r := disk.Read()
+		if r.Free < forSnapshot {
+			return (&raftlog.NoSpaceError{Free: r.Free, Needed: forSnapshot}).Error()
+		}
 		return fmt.Sprintf("its disk has %d MiB free and counts as full below %d MiB", r.Free>>20, r.Full>>20)
 	}
 	log.Error("suspended until there is space on the disk: delete other files, or make the disk larger", "data", c.Dir, "why", why())
@@ -58,9 +63,12 @@ func (c *Config) suspend(ctx context.Context) error {
 		return errors.Join(err, lock.Release())
 	}
 	err = serveWhile(ctx, ports, func(waiting context.Context) error {
-		r, err := disk.Await(waiting, func(l diskspace.Level) bool { return l != diskspace.Full })
+		_, err := disk.Await(waiting, func(l diskspace.Level) bool { return l != diskspace.Full })
 		if err == nil {
-			log.Info("there is space again: opening the node", "freeMiB", r.Free>>20)
+			err = disk.AwaitFree(waiting, forSnapshot)
+		}
+		if err == nil {
+			log.Info("there is space again: opening the node", "freeMiB", disk.Read().Free>>20)
 		}
 		if ctx.Err() != nil {
 			return nil // told to stop

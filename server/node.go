@@ -20,6 +20,7 @@ import (
 	"github.com/runlog/runlog/internal/dirlock"
 	"github.com/runlog/runlog/internal/openfiles"
 	"github.com/runlog/runlog/raftlog"
+	"github.com/runlog/runlog/raftlog/damage"
 	"github.com/runlog/runlog/raftlog/telemetry"
 	"github.com/runlog/runlog/server/tracing"
 )
@@ -70,6 +71,9 @@ func open(ctx context.Context, c *Config) (_ *Node, err error) {
 		return nil, err
 	}
 	if n.lock, err = dirlock.Take(c.Dir, "a node"); err != nil {
+		return nil, err
+	}
+	if err := damage.CheckContradiction(c.Dir); err != nil {
 		return nil, err
 	}
 	// If an earlier start has recorded damage, replace the damaged data before anything reads it.

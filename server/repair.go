@@ -4,12 +4,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"os"
+	"sync/atomic"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/runlog/runlog/fsm"
 	"github.com/runlog/runlog/gateway"
+	"github.com/runlog/runlog/internal/diskspace"
 	"github.com/runlog/runlog/raftlog"
 	"github.com/runlog/runlog/raftlog/damage"
 	"github.com/runlog/runlog/raftlog/repair"
@@ -53,7 +56,10 @@ func (c *Config) repair(ctx context.Context) error {
 	if c.NoRepair {
 		return fmt.Errorf("the %s of this node is damaged (%s), and %w", damaged.Part, damaged.Reason, ErrNoRepair)
 	}
-	why := fmt.Sprintf("the %s is damaged and is being replaced: %s", damaged.Part, damaged.Reason)
+	space := &repairSpace{disk: c.disk, log: c.log}
+	why := func() string {
+		return fmt.Sprintf("the %s is damaged and is being replaced: %s%s", damaged.Part, damaged.Reason, space.shortage())
+	}
 	registry := c.registry(false) // false: the node is not suspended for lack of disk space
 	registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "runlog_repairing", Help: "1 while the node replaces damaged data and takes no part in the cluster.",
@@ -70,8 +76,36 @@ func (c *Config) repair(ctx context.Context) error {
 			Dir: c.Dir, NodeID: c.ID, LogStore: c.LogStore, Bootstrap: RaftMembers(c.Bootstrap), Lenders: sources, Logger: c.Logger,
 			DropState:   func() error { return os.RemoveAll(c.stateDir()) },
 			VerifyState: c.VerifyState,
+			AwaitSpace:  space.await,
 		})
 	})
+}
+
+// repairSpace lets a repair wait until the snapshot of another node fits on the disk.
+type repairSpace struct {
+	disk   *diskspace.Watch // nil: there is always enough space
+	log    *slog.Logger
+	needed atomic.Uint64 // 0 unless the repair waits
+}
+
+func (s *repairSpace) await(ctx context.Context, size uint64) error {
+	if s.disk == nil {
+		return nil
+	}
+	s.needed.Store(s.disk.Read().Needed(size))
+	defer s.needed.Store(0)
+	if why := s.shortage(); why != "" {
+		s.log.Error("the repair waits: delete other files, or make the disk larger" + why)
+	}
+	return s.disk.AwaitFree(ctx, s.needed.Load())
+}
+
+// shortage returns a further sentence about the missing space, or "".
+func (s *repairSpace) shortage() string {
+	if needed := s.needed.Load(); needed > 0 && s.disk.Read().Free < needed {
+		return fmt.Sprintf(". Now %v", &raftlog.NoSpaceError{Free: s.disk.Read().Free, Needed: needed})
+	}
+	return ""
 }
 
 // failState stops the node after an error of the state machine, like [Node.fail]. If the error is damage, it first records that

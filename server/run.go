@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/runlog/runlog/internal/diskspace"
+	"github.com/runlog/runlog/raftlog"
 	"github.com/runlog/runlog/raftlog/datadir"
 )
 
@@ -44,17 +45,23 @@ func Run(ctx context.Context, cfg Config) (err error) {
 	if folder := c.Security.Folder; folder != nil {
 		watch.Go(func() { folder.Watch(ctx) })
 	}
-	// Each pass opens the node and runs it. Only a full disk leads to another pass.
+	// Each pass opens the node and runs it. Only a lack of space leads to another pass.
+	var forSnapshot uint64 // the free space that the last pass has lacked to restore a snapshot
 	for {
-		if c.disk.Read().Level == diskspace.Full {
-			if err := c.suspend(ctx); err != nil || ctx.Err() != nil {
+		if r := c.disk.Read(); r.Level == diskspace.Full || r.Free < forSnapshot {
+			if err := c.suspend(ctx, forSnapshot); err != nil || ctx.Err() != nil {
 				return err
 			}
 		}
 		n, err := openRepaired(ctx, c)
+		if short, ok := errors.AsType[*raftlog.NoSpaceError](err); ok {
+			forSnapshot = short.Needed
+			continue
+		}
 		if err != nil {
 			return &StartError{err}
 		}
+		forSnapshot = 0
 		if err = n.run(ctx); !errors.Is(err, errDiskFull) {
 			return err
 		}

@@ -28,6 +28,42 @@ func (st *Store) Export(ctx context.Context, w io.Writer, begin func(*Meta) erro
 	return st.export(ctx, w, begin, nil)
 }
 
+// ExportBytes returns the size of the keys and values in an export, without reading the values. So it also counts the leftovers,
+// and the segments that a merge is replacing.
+func (st *Store) ExportBytes(ctx context.Context) (size uint64, err error) {
+	err = st.ViewWhole(func(txn *badger.Txn) error {
+		filter, err := newArchiveFilter(txn, false)
+		if err != nil {
+			return err
+		}
+		for _, kind := range append([]byte{KeyMerged}, replicated...) {
+			ofKind, err := exportedBytesOfKind(ctx, txn, kind, filter)
+			if err != nil {
+				return err
+			}
+			size += ofKind
+		}
+		return nil
+	})
+	return size, err
+}
+
+func exportedBytesOfKind(ctx context.Context, txn *badger.Txn, kind byte, filter *archiveFilter) (size uint64, err error) {
+	it := txn.NewIterator(badger.IteratorOptions{Prefix: []byte{kind}})
+	defer it.Close()
+	for it.Rewind(); it.Valid(); it.Next() {
+		item := it.Item()
+		omitted, err := filter.omits(item.Key())
+		if err = cmp.Or(err, ctx.Err()); err != nil {
+			return 0, err
+		}
+		if !omitted {
+			size += uint64(item.KeySize() + item.ValueSize())
+		}
+	}
+	return size, nil
+}
+
 // export implements Export. If read is not nil, export uses it to fetch the events of archived runs from the bucket, and writes
 // them instead of the pointers.
 func (st *Store) export(ctx context.Context, w io.Writer, begin func(*Meta) error, read BlockReader) error {

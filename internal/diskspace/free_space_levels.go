@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/runlog/runlog/internal/sleep"
 )
 
 // Level says what a node can still do with its free space. Nodes send it to each other, so the numbers must
@@ -51,23 +53,29 @@ func (r Reading) Spare() uint64 {
 	above := func(mark uint64) uint64 { return r.Free - min(r.Free, mark) }
 	// The file may use all space above the low mark. Near or below that mark, it may still use one margin, if this leaves another
 	// margin above the full mark.
-	return max(above(r.Low), min(r.margin(), above(r.Full+r.margin())))
+	return max(above(r.Low), min(r.Margin(), above(r.Full+r.Margin())))
 }
+
+// Needed returns the free space with which files of that size can be written, and the disk does not become [Reading.NearlyFull].
+func (m Marks) Needed(size uint64) uint64 { return m.Full + m.Margin() + size }
+
+// NearlyFull reports whether a long write must stop, so that the disk does not become full before the next reading.
+func (r Reading) NearlyFull() bool { return r.Free < r.Full+r.Margin()/2 }
 
 // next returns the level after a reading. To leave a level, the free space must be somewhat above its mark.
 // Otherwise the level of a disk near the mark would change with every write.
 func (m Marks) next(was Level, free uint64) Level {
 	switch {
-	case free < m.Full, was == Full && free < m.Full+m.margin():
+	case free < m.Full, was == Full && free < m.Full+m.Margin():
 		return Full
-	case free < m.Low, was != Ample && free < m.Low+m.margin():
+	case free < m.Low, was != Ample && free < m.Low+m.Margin():
 		return Low
 	}
 	return Ample
 }
 
-// margin is the distance above a mark at which its level ends: a quarter of the distance between the marks.
-func (m Marks) margin() uint64 { return (m.Low - m.Full) / 4 }
+// Margin is the distance above a mark at which its level ends: a quarter of the distance between the marks.
+func (m Marks) Margin() uint64 { return (m.Low - m.Full) / 4 }
 
 // sampleEvery is the time between two checks of the disk. A check takes microseconds. In this time a program
 // can write about a hundred megabytes.
@@ -156,4 +164,14 @@ func (w *Watch) Await(ctx context.Context, wanted func(Level) bool) (Reading, er
 			return r, ctx.Err()
 		}
 	}
+}
+
+// AwaitFree waits until that many bytes are free.
+func (w *Watch) AwaitFree(ctx context.Context, needed uint64) error {
+	for w.Read().Free < needed {
+		if err := sleep.For(ctx, sampleEvery); err != nil {
+			return err
+		}
+	}
+	return nil
 }

@@ -43,7 +43,7 @@ func TestLevelsAreSafe(t *testing.T) {
 		switch {
 		case free < m.Full && got != Full, free < m.Low && got == Ample:
 			t.Fatalf("%d free of %+v: %s", free, m, got)
-		case free >= m.Low+m.margin() && got != Ample:
+		case free >= m.Low+m.Margin() && got != Ample:
 			t.Fatalf("%d free of %+v after %s: still %s", free, m, was, got)
 		}
 	})

@@ -6,6 +6,7 @@
 // notices that processes die again and again.
 //
 //	damaged.json                  the marker ([Note])
+//	contradicted.txt              the node has stopped with [ErrContradicted]
 //	opening-state, opening-log    how many processes have died while they opened that part
 //
 // If the marker cannot be written, the damage will be found again. If it cannot be read, the log counts as damaged.

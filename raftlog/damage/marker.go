@@ -29,8 +29,11 @@ const markerFile = "damaged.json"
 
 // Condemn marks the part of the data directory as damaged that err makes unusable, so that the next start repairs it.
 // It returns the part, or None if err is no damage that can be repaired. It can be called from any goroutine, also in
-// a process that is about to end.
+// a process that is about to end. It also records [ErrContradicted].
 func Condemn(dir string, err error) (Part, error) {
+	if errors.Is(err, ErrContradicted) {
+		return None, noteContradiction(dir, err)
+	}
 	part := partOf(err)
 	if part == None {
 		return part, nil

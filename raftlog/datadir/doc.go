@@ -6,6 +6,7 @@
 //
 //	node.1, node.2                the identity; node.json has the same content for people
 //	raft/peers.1, raft/peers.2    the members
+//	raft/progress.1, .2           how far the other members have come ([Progress])
 //
 // Two more files are stored once:
 //

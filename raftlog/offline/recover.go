@@ -54,6 +54,9 @@ func Recover(dir, nodeID, raftAddr, clusterID string) (lastIndex uint64, err err
 	if err != nil {
 		return 0, err
 	}
+	if err := damage.ClearContradiction(dir); err != nil {
+		return 0, err
+	}
 	return last, datadir.Cluster{ClusterID: clusterID, Members: []datadir.Member{{ID: nodeID, Raft: raftAddr}}}.Write(dir)
 }
 
@@ -89,7 +92,7 @@ func RecoverWithoutLog(dir, nodeID, raftAddr, clusterID string, index, term uint
 	if err != nil {
 		return err
 	}
-	return damage.Absolve(dir) // remove the file that marks the directory as damaged
+	return errors.Join(damage.Absolve(dir), damage.ClearContradiction(dir)) // remove the files that keep the node from starting
 }
 
 // openDataDir returns the identity and the snapshots of a directory that must belong to the node.

@@ -15,10 +15,11 @@ import (
 
 // stateFetcher gets the state of another node and stores it as a received snapshot.
 type stateFetcher struct {
-	nodeID    string // the id of this node
-	sources   Lenders
-	snapshots *snapshot.Store
-	log       *slog.Logger
+	nodeID     string // the id of this node
+	sources    Lenders
+	snapshots  *snapshot.Store
+	awaitSpace func(ctx context.Context, size uint64) error // can be nil
+	log        *slog.Logger
 }
 
 // fetchFromAny asks each node once, until one gives a state that includes the log up to minIndex, or until an error is marked
@@ -73,6 +74,12 @@ func (f *stateFetcher) fetchFrom(ctx context.Context, addr raft.ServerAddress, m
 	}
 	if state.Index < minIndex {
 		return fmt.Errorf("its state ends at entry %d, before %d", state.Index, minIndex)
+	}
+	// The other node closes its copy if this takes long. The next round then opens a new one.
+	if f.awaitSpace != nil {
+		if err := f.awaitSpace(ctx, uint64(state.Size)); err != nil {
+			return err
+		}
 	}
 	conf := raft.DecodeConfiguration(state.Configuration)
 	if !slices.ContainsFunc(conf.Servers, func(s raft.Server) bool { return s.ID == raft.ServerID(f.nodeID) }) {

@@ -27,7 +27,9 @@ type Config struct {
 	// is damaged or cannot be checked. It is called if no other node can help. nil: a state that is marked as damaged is
 	// never used again.
 	VerifyState func(context.Context) (applied uint64, err error)
-	Logger      *slog.Logger // nil: no logs
+	// AwaitSpace returns when a file of that size fits on the disk. nil: it always does.
+	AwaitSpace func(ctx context.Context, size uint64) error
+	Logger     *slog.Logger // nil: no logs
 }
 
 var (

@@ -23,7 +23,7 @@ const roundsBeforeRecheck = 4
 // fetchWithRetry gets a healthy copy of the state for a node whose data are damaged. In each round, it asks the other nodes one
 // after the other, until one has a suitable state. It returns [errFalseAlarm] if the node's own data prove to be intact.
 func (r *repair) fetchWithRetry(ctx context.Context, addrs []raft.ServerAddress) error {
-	fetcher := stateFetcher{nodeID: r.cfg.NodeID, sources: r.cfg.Lenders, snapshots: r.intactData.snapshots, log: r.log}
+	fetcher := stateFetcher{nodeID: r.cfg.NodeID, sources: r.cfg.Lenders, snapshots: r.intactData.snapshots, awaitSpace: r.cfg.AwaitSpace, log: r.log}
 	pause := firstRepairPause
 	for round := 1; ; round++ {
 		// need is the lowest log index that the new state must include. The last argument says that the log is lost, too.

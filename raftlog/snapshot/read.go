@@ -54,7 +54,7 @@ func (s Lazy) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 		f.Close()
 		return nil, nil, fmt.Errorf("open snapshot %s: %w: %w", id, damage.ErrState, err)
 	}
-	return m.raftMeta(), &receivedSnapshot{File: f, id: id}, nil
+	return m.raftMeta(), &receivedSnapshot{File: f, id: id, size: m.Size}, nil
 }
 
 // Verify reads a received snapshot completely. A marker has no content.
@@ -73,7 +73,8 @@ func (s *Store) Verify(m *Meta) error {
 // in it.
 type receivedSnapshot struct {
 	*os.File
-	id string
+	id   string
+	size int64
 }
 
 var errNoExport = errors.New("this node does not have the state of the marker yet")
@@ -128,14 +129,38 @@ func (u *Unexported) Export() (*raft.SnapshotMeta, io.ReadCloser, error) {
 // Restored turns a received snapshot into a marker. It must be called when the state was restored from what [Store.Open]
 // returned. The state now includes index.
 func (s *Store) Restored(from io.ReadCloser, index uint64) error {
-	// Raft wraps the reader to count its progress.
-	if w, ok := from.(raft.ReadCloserWrapper); ok {
-		from = w.WrappedReadCloser()
-	}
-	if r, ok := from.(*receivedSnapshot); ok {
+	if r := receivedIn(from); r != nil {
 		return s.restored(r.id, index)
 	}
 	return nil
+}
+
+// Discard removes a received snapshot that was not restored. from is what [Store.Open] has returned.
+func (s *Store) Discard(from io.ReadCloser) error {
+	r := receivedIn(from)
+	if r == nil {
+		return nil
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return errors.Join(s.remove(r.id), durable.SyncDir(s.dir))
+}
+
+// SizeOf returns the size of a received snapshot, or 0. from is what [Store.Open] has returned.
+func SizeOf(from io.ReadCloser) uint64 {
+	if r := receivedIn(from); r != nil {
+		return uint64(r.size)
+	}
+	return 0
+}
+
+// receivedIn returns the received snapshot that a reader reads, or nil. Raft wraps the reader to count its progress.
+func receivedIn(from io.ReadCloser) *receivedSnapshot {
+	if w, ok := from.(raft.ReadCloserWrapper); ok {
+		from = w.WrappedReadCloser()
+	}
+	r, _ := from.(*receivedSnapshot)
+	return r
 }
 
 // restored makes a received snapshot a marker, and frees its data. The restored state must be durable and include

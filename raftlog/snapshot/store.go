@@ -196,14 +196,23 @@ func (s *Store) reap() error {
 		old = append(old, m.ID())
 	}
 	for _, name := range old {
-		// The directory is renamed first, because a half-removed one would look like a damaged snapshot.
-		tmp := filepath.Join(s.dir, "tmp-reap-"+name)
-		if err := os.Rename(filepath.Join(s.dir, name), tmp); err != nil {
-			return fmt.Errorf("remove old snapshot: %w", err)
+		if err := s.remove(name); err != nil {
+			return err
 		}
-		if err := os.RemoveAll(tmp); err != nil {
-			return fmt.Errorf("remove old snapshot: %w", err)
-		}
+	}
+	return nil
+}
+
+// remove removes a snapshot. The caller has s.mu.
+func (s *Store) remove(name string) error {
+	// The directory is renamed first, because a half-removed one would look like a damaged snapshot.
+	tmp := filepath.Join(s.dir, "tmp-reap-"+name)
+	err := os.Rename(filepath.Join(s.dir, name), tmp)
+	if err == nil {
+		err = os.RemoveAll(tmp)
+	}
+	if err != nil {
+		return fmt.Errorf("remove snapshot: %w", err)
 	}
 	return nil
 }

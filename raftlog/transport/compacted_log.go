@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"slices"
 	"sync"
 
 	"github.com/hashicorp/raft"
@@ -22,20 +23,24 @@ import (
 // message, and these can come from a former leader that no majority followed. In a message without entries, the previous
 // entry counts as the last one.
 //
-// Matching passes on the incoming messages, so it has three more jobs. It joins large entries that were sent in pieces. It
-// records how far the leader is ([Progress]). And it can inject the message that starts an election ([Matching.Campaign]).
+// Matching passes on the incoming messages, so it has more jobs. It joins large entries that were sent in pieces. It records how
+// far the leader is ([Progress]). It lets each [Interceptor] see a message first. And it can inject the message that starts an election ([Matching.Campaign]).
 type Matching struct {
 	Full
 	// Progress has the leader's commit index before it is lowered.
 	Progress Progress
 
-	log      firstIndexer
-	snapshot func() uint64 // returns the index of the newest snapshot
+	log          firstIndexer
+	snapshot     func() uint64 // returns the index of the newest snapshot
+	interceptors []Interceptor
 
 	rpcs    chan raft.RPC
 	stopped chan struct{}
 	running sync.WaitGroup
 }
+
+// Interceptor can respond to an incoming message, and then returns true. Raft does not get that message.
+type Interceptor func(raft.RPC) bool
 
 // firstIndexer is the log. Only its first index is needed, 0 if it is empty.
 type firstIndexer interface{ FirstIndex() (uint64, error) }
@@ -49,8 +54,8 @@ type Full interface {
 
 // NewMatching wraps t for a node with that log. snapshot returns the index of its newest snapshot. Stop it after
 // Raft.
-func NewMatching(t Full, log firstIndexer, snapshot func() uint64) *Matching {
-	m := &Matching{Full: t, log: log, snapshot: snapshot, rpcs: make(chan raft.RPC), stopped: make(chan struct{})}
+func NewMatching(t Full, log firstIndexer, snapshot func() uint64, interceptors ...Interceptor) *Matching {
+	m := &Matching{Full: t, log: log, snapshot: snapshot, interceptors: interceptors, rpcs: make(chan raft.RPC), stopped: make(chan struct{})}
 	m.running.Go(m.forward)
 	return m
 }
@@ -63,10 +68,13 @@ func (m *Matching) forward() {
 		select {
 		case rpc := <-m.Full.Consumer():
 			m.Progress.record(rpc.Command)
-			switch c := rpc.Command.(type) {
-			case *raft.AppendEntriesRequest:
+			if c, ok := rpc.Command.(*raft.AppendEntriesRequest); ok {
 				rpc.Command = m.match(joinPieces(c))
-			case *raft.InstallSnapshotRequest:
+			}
+			if slices.ContainsFunc(m.interceptors, func(intercept Interceptor) bool { return intercept(rpc) }) {
+				continue
+			}
+			if _, ok := rpc.Command.(*raft.InstallSnapshotRequest); ok {
 				m.install(rpc)
 				continue
 			}

@@ -9,5 +9,5 @@
 //   - Entries that follow a snapshot are accepted ([Matching]).
 //   - A follower that is behind gets long messages ([Filling]).
 //
-// It also sends new entries while the leader still writes them ([Early]).
+// It also sends new entries while the leader still writes them ([Early]), and can keep a node out of elections ([Abstaining]).
 package transport

@@ -6,8 +6,8 @@
 // timing of the processes, so the same seed repeats the faults but not the exact run.
 //
 // Clients write, claim, take over and read on three real nodes. Meanwhile nodes are killed, paused, restarted, added and
-// replaced. Links break or lose packets, clocks jump, disks fill, files are damaged, and the archive loses objects. After
-// each fault, every node must be ready within two minutes. Clients are never cut off from nodes, because a node without its
+// replaced. Links break or lose packets, clocks jump, disks fill, files are damaged, old copies of disks return, and the
+// archive loses objects. After each fault, every node must be ready within two minutes. Clients are never cut off from nodes, because a node without its
 // peers must not give old responses. The cluster has an archive if the seed is odd. make e2e uses the seeds 2 and 7,
 // and make faults draws new ones.
 //

@@ -3,10 +3,15 @@
 package faults
 
 import (
+	"context"
+	"fmt"
 	"math/rand/v2"
+	"os/exec"
 	"slices"
 	"syscall"
 	"time"
+
+	"github.com/runlog/runlog/raftlog/datadir"
 )
 
 // nemesis is a kind of fault. begin causes the fault and returns a function that ends it. After that, every
@@ -49,6 +54,7 @@ var nemeses = []nemesis{
 	{name: "clock step", begin: clockStep},
 	{name: "a fourth node", begin: fourthNode},
 	{name: "empty disk", begin: emptyDisk},
+	{name: "old copy", begin: oldCopy},
 	{name: "full disk", disk: true, begin: fullDisk},
 	{name: "flipped bit", begin: func(c *cluster) func() { return c.harm(flip) }},
 	{name: "truncated file", begin: func(c *cluster) func() { return c.harm(truncate) }},
@@ -156,6 +162,65 @@ func fourthNode(c *cluster) func() {
 func emptyDisk(c *cluster) func() {
 	c.replace(c.patient())
 	return nothing
+}
+
+// oldCopy takes a snapshot of a node's disk, and later starts the node on it. Meanwhile the leader can change, and another node
+// can miss the newest writes. The old copy could elect that one.
+func oldCopy(c *cluster) func() {
+	c.t.Helper()
+	n := c.patient()
+	n.Kill()
+	snapshot := c.t.TempDir()
+	c.copyFiles(n.Dir, snapshot)
+	c.start(n)
+	c.settle()
+	c.awaitRemembered(n)
+
+	others := slices.DeleteFunc(slices.Clone(c.nodes), func(o *member) bool { return o == n })
+	c.rnd.Shuffle(2, func(i, k int) { others[i], others[k] = others[k], others[i] })
+	behind, intact := others[0], others[1]
+	behind.Kill()
+	time.Sleep(time.Duration(c.rnd.IntN(3000)) * time.Millisecond) // the writes that only two nodes have
+	intact.Kill()
+	n.Kill()
+	n.Wipe()
+	c.copyFiles(snapshot, n.Dir)
+	c.start(n)
+	c.start(behind)
+	time.Sleep(2 * time.Second) // with the normal time of a fault, that is enough for an election
+	return func() { c.start(intact) }
+}
+
+func (c *cluster) copyFiles(from, to string) {
+	c.t.Helper()
+	if out, err := exec.Command("cp", "-a", from+"/.", to).CombinedOutput(); err != nil {
+		c.t.Fatalf("%v: %s", err, out)
+	}
+}
+
+// awaitRemembered waits until the other nodes have stored that n has the entries that it has now. A newer copy cannot be noticed.
+func (c *cluster) awaitRemembered(n *member) {
+	c.t.Helper()
+	var applied uint64
+	var id datadir.Identity
+	c.persist("the position of "+n.ID, func(ctx context.Context) error {
+		cluster, err := c.Client.Cluster(ctx)
+		for _, status := range cluster.Nodes {
+			applied = max(applied, status.AppliedIndex)
+		}
+		if err == nil {
+			id, err = datadir.Read(n.Dir)
+		}
+		return err
+	})
+	c.persist("the others remember "+n.ID, func(context.Context) error {
+		for _, other := range c.nodes {
+			if other != n && datadir.ReadProgress(other.Dir)[id.DirID].Index < applied {
+				return fmt.Errorf("%s does not remember entry %d yet", other.ID, applied)
+			}
+		}
+		return nil
+	})
 }
 
 func fullDisk(c *cluster) func() {

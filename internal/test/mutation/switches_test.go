@@ -34,7 +34,7 @@ var switches = []struct{ file, was, is string }{
 	{"lease/lessor.go", "if sound && elapsed > 0 {", `if (sound || off("lessor ignores gaps")) && elapsed > 0 {`},
 	{"gateway/flow/stale_node.go", "if stale() {", `if stale() && !off("a stale node dismisses readers") {`},
 	{"raftlog/claim_assigner.go", "overtaken = heard != nil &&", `overtaken = heard != nil && !off("late calls of a claim are rejected") &&`},
-	{"raftlog/peer_snapshot_sender.go", "s.probe(target); err != nil {", `s.probe(target); err != nil && !off("an export needs an answer") {`},
+	{"raftlog/peer_snapshot_sender.go", "return fmt.Errorf(\"offer a snapshot", `if off("an export needs an answer") { return nil }; return fmt.Errorf("offer a snapshot`},
 	{"raftlog/peer_identity.go", "string(s.ID) != id {", `string(s.ID) != id && !off("the called node must answer") {`},
 	{"raftlog/read_quorum_check.go", "if still <= len(voters)/2 {", `if still <= len(voters)/2 && !off("a witness completes a majority") {`},
 	{"raftlog/read_quorum_check.go", "if still > len(voters)/2 {", `if still > len(voters)/2 || off("a round needs a majority") {`},

@@ -49,6 +49,7 @@ func (e *Examination) Cluster(ctx context.Context, levelIfSilent Level) {
 	if len(best.Cluster.Nodes) == 0 {
 		r.add(levelIfSilent, "cluster", "start the node that has the data, and check its --data. Only a new cluster needs --bootstrap",
 			"all nodes that respond are empty, and wait for a cluster")
+		e.emptyNodes(ctx, views, levelIfSilent)
 		return
 	}
 	// The function Cluster, unlike this method, only examines one view.
@@ -161,10 +162,25 @@ func (e *Examination) settings(ctx context.Context, best client.ClusterView) {
 	checkPauses(ctx, &e.Report, cl)
 }
 
+// emptyNodes reports the nodes that stay empty because the cluster's state does not fit on their disks.
+func (e *Examination) emptyNodes(ctx context.Context, views census.Census, level Level) {
+	hc := e.httpClient()
+	defer hc.CloseIdleConnections()
+	for _, v := range views.Responses {
+		var all Report
+		_ = Ready(ctx, &all, hc, v.Server, level) // the node has just responded, and its other checks fail because it is empty
+		e.Report.Findings = append(e.Report.Findings, slices.DeleteFunc(all.Findings, func(f Finding) bool { return f.Next != nextStep["disk"] })...)
+	}
+}
+
+func (e *Examination) httpClient() *http.Client {
+	return &http.Client{Transport: &http.Transport{TLSClientConfig: e.trust, Proxy: http.ProxyFromEnvironment}}
+}
+
 // members asks each member that runs whether it is ready. It prefers the address at which the member has responded, because
 // the advertised one may work only in the cluster's network.
 func (e *Examination) members(ctx context.Context, views census.Census, best client.ClusterView) {
-	hc := &http.Client{Transport: &http.Transport{TLSClientConfig: e.trust, Proxy: http.ProxyFromEnvironment}}
+	hc := e.httpClient()
 	defer hc.CloseIdleConnections()
 	for _, n := range best.Cluster.Nodes {
 		url := urlOf(best, n)

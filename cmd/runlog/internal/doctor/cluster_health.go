@@ -117,6 +117,7 @@ var nextStep = map[string]string{
 	"forwarding": "allow connections from this node to the Raft address of the leader, which \"runlog cluster status\" shows",
 	"cluster":    "follow this message, or see \"Two clusters\" in the guide to repairs",
 	"level":      "runlog cluster status",
+	"copy":       "follow this message, or see \"An old copy of a disk\" in the guide to repairs",
 	"disk":       "df -h",
 	"store":      "journalctl -u runlog",
 	"member":     "start the node with --join, or stop it",

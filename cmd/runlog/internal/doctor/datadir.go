@@ -101,6 +101,10 @@ func explainUnknownDir(r *Report, dir, nodeID, firstFile string) {
 // checkDamageNote reports the note that a node leaves when it finds damage in its log or its state. A note that cannot be read
 // counts as damage, too.
 func checkDamageNote(r *Report, dir, nodeID string) {
+	if err := damage.CheckContradiction(dir); err != nil {
+		r.add(Problem, dataDirSubject, "copy the directory, and follow the guide", "%v", err)
+		return
+	}
 	if note, err := damage.Noted(dir); err != nil || note != nil {
 		reason := fmt.Sprint(err)
 		if note != nil {
