@@ -169,6 +169,10 @@ func emptyDisk(c *cluster) func() {
 func oldCopy(c *cluster) func() {
 	c.t.Helper()
 	n := c.patient()
+	if n.harmed { // otherwise it could get a new directory after the snapshot
+		c.replace(n)
+		c.settle()
+	}
 	n.Kill()
 	snapshot := c.t.TempDir()
 	c.copyFiles(n.Dir, snapshot)
