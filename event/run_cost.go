@@ -5,11 +5,14 @@ import (
 	"slices"
 )
 
+// MaxListedModels is how many names each list of a [CostEstimate] has at most.
+const MaxListedModels = 1000
+
 // CostEstimate is what tokens have cost, according to the prices of a node.
 type CostEstimate struct {
 	// USD is the cost of the tokens that have a price, in whole billionths of a dollar.
 	USD float64 `json:"usd"`
-	// Complete is false if USD lacks some tokens. Their models are in the two sorted lists, if they are known.
+	// Complete is false if USD lacks some tokens. Their models are in the two sorted lists, if they are known and have room.
 	Complete bool `json:"complete"`
 	// UnpricedModels are named by the key that would give them a price, such as openai/my-model.
 	UnpricedModels []string `json:"unpricedModels,omitempty"`
@@ -29,14 +32,16 @@ func (c *CostEstimate) Plus(other *CostEstimate) *CostEstimate {
 	}
 	return &CostEstimate{
 		USD: math.Round((c.USD+other.USD)*1e9) / 1e9, Complete: c.Complete && other.Complete,
-		UnpricedModels: sortedUnion(c.UnpricedModels, other.UnpricedModels), UnmeteredModels: sortedUnion(c.UnmeteredModels, other.UnmeteredModels),
+		UnpricedModels:  ListModels(slices.Concat(c.UnpricedModels, other.UnpricedModels)),
+		UnmeteredModels: ListModels(slices.Concat(c.UnmeteredModels, other.UnmeteredModels)),
 	}
 }
 
-func sortedUnion(a, b []string) []string {
-	both := slices.Concat(a, b)
-	slices.Sort(both)
-	return slices.Compact(both)
+// ListModels turns names into a list of a [CostEstimate]: sorted, without duplicates, and within [MaxListedModels]. It changes names.
+func ListModels(names []string) []string {
+	slices.Sort(names)
+	names = slices.Compact(names)
+	return names[:min(len(names), MaxListedModels)]
 }
 
 // RunCost is the cost of the tokens in a [RunUsage].

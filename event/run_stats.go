@@ -75,7 +75,11 @@ func (g Grouping) Check() error {
 // MaxGroups is how many groups statistics have at most, beside the one with [GroupStats.Rest].
 const MaxGroups = 10_000
 
-// Stats are the statistics of the selected runs that started at Since or later.
+// MaxStatsRows is how many tools and how many models statistics have at most, beside the row for the rest.
+const MaxStatsRows = 10_000
+
+// Stats are the statistics of the selected runs that started at Since or later. The name of each tool, model and provider is a
+// [ShortName].
 type Stats struct {
 	Runs         map[Status]uint64 `json:"runs"`
 	Tools        []ToolStats       `json:"tools"`        // most calls first
@@ -109,11 +113,13 @@ type ToolStats struct {
 	P99Ms *int64 `json:"p99Ms,omitempty"`
 
 	Denied uint64 `json:"denied"`
+	// Rest marks the sum of all tools beyond [MaxStatsRows]. It has no name.
+	Rest bool `json:"rest,omitempty"`
 }
 
-// Compare orders tools: the most calls come first.
+// Compare orders tools: the most calls come first, and the rest comes last.
 func (t ToolStats) Compare(other ToolStats) int {
-	return cmp.Or(cmp.Compare(other.Calls, t.Calls), cmp.Compare(t.Name, other.Name))
+	return cmp.Or(restLast(t.Rest, other.Rest), cmp.Compare(other.Calls, t.Calls), cmp.Compare(t.Name, other.Name))
 }
 
 // ModelUsage is the number of tokens that one model used. Provider and Model are empty if the host did not name them.
@@ -126,6 +132,8 @@ type ModelUsage struct {
 	CachedInputTokens uint64 `json:"cachedInputTokens,omitempty"`
 	// CacheWriteInputTokens are the part of InputTokens that the provider has put into its cache.
 	CacheWriteInputTokens uint64 `json:"cacheWriteInputTokens,omitempty"`
+	// Rest marks the sum of the models that have no row of their own, because a run or the statistics have too many. It has no names.
+	Rest bool `json:"rest,omitempty"`
 
 	// Cost is set only in [Stats], and only if the node has prices.
 	Cost *CostEstimate `json:"cost,omitempty"`
@@ -133,10 +141,21 @@ type ModelUsage struct {
 	PriceKey string `json:"priceKey,omitempty"`
 }
 
-// Compare orders models: the most tokens come first.
+// Compare orders models: the most tokens come first, and the rest comes last.
 func (u ModelUsage) Compare(other ModelUsage) int {
 	byTokens := cmp.Compare(other.InputTokens+other.OutputTokens, u.InputTokens+u.OutputTokens)
-	return cmp.Or(byTokens, cmp.Compare(u.Provider, other.Provider), cmp.Compare(u.Model, other.Model))
+	return cmp.Or(restLast(u.Rest, other.Rest), byTokens, cmp.Compare(u.Provider, other.Provider), cmp.Compare(u.Model, other.Model))
+}
+
+// restLast compares two rows by whether they are the rest.
+func restLast(a, b bool) int {
+	switch {
+	case a == b:
+		return 0
+	case a:
+		return 1
+	}
+	return -1
 }
 
 // Subtotal has the figures of a part of the selected runs. A call counts in the run that has made it.
@@ -197,10 +216,7 @@ type FailureExample struct {
 // the groups with the most tokens. The rest comes last.
 func (g Grouping) Compare(a, b GroupStats) int {
 	if a.Rest != b.Rest {
-		if a.Rest {
-			return 1
-		}
-		return -1
+		return restLast(a.Rest, b.Rest)
 	}
 	var byCost int
 	if g != ByCause {

@@ -95,7 +95,7 @@ func (c *Config) indexDir() string {
 func (c *Config) searchSettings() search.Settings {
 	return search.Settings{
 		Indexes: c.Indexes, ScanTime: c.ScanTime, IndexEvery: c.IndexEvery, IndexBytes: c.IndexBytes, SpareDisk: c.SpareDisk, Logger: c.Logger,
-		Prices: c.Prices,
+		Prices: search.WithShortNames(c.Prices),
 	}
 }
 

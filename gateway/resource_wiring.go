@@ -108,7 +108,7 @@ func resources(cfg *Config, m *metrics, live *flow.Live) ([]resource, error) {
 		all = append(all, &schedules.API{Reader: cfg.Schedules, State: state, Log: log, Folds: folds})
 	}
 	if cfg.Finder != nil {
-		all = append(all, search.New(cfg.Finder, state))
+		all = append(all, search.New(cfg.Finder, state, folds))
 	}
 	if cfg.Streams != nil {
 		protocol := streams.Config{

@@ -694,6 +694,8 @@ export interface Stats {
     denied?: number;
     p50Ms?: number;
     p99Ms?: number;
+    /** Marks the sum of all tools beyond 10,000. Its name is empty. */
+    rest?: true;
   }[];
   usage: {
     provider: string;
@@ -705,6 +707,8 @@ export interface Stats {
     cost?: CostEstimate;
     /** The entry of the node's prices that has matched. */
     priceKey?: string;
+    /** Marks the sum of the models that have no row of their own. Its names are empty. */
+    rest?: true;
   }[];
   /** It is absent if the node has no prices. */
   cost?: CostEstimate;

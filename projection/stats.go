@@ -13,10 +13,12 @@ import (
 // A call counts in the run that has made it, with its last outcome and duration. So the statistics of two periods add up. A run
 // that streams an open call again without resuming an interrupt counts as making it. Otherwise the calls of every run could
 // belong to earlier ones, which a request would have to read.
+//
+// The first [event.MaxStatsRows] tools and models get rows of their own. All further ones count in a row for the rest.
 type Statistics struct {
 	runs  map[event.Status]uint64
 	tools toolCounts
-	usage map[modelKey]*event.ModelUsage
+	usage modelSums
 	// threads has the runs that came through Add and AddLateResults, the newest first. Older ones may still follow.
 	threads map[event.ThreadID][]ThreadTally
 }
@@ -28,7 +30,6 @@ func NewStatistics() *Statistics {
 			event.StatusRunning: 0, event.StatusCompleted: 0, event.StatusWaiting: 0,
 			event.StatusCancelled: 0, event.StatusFailed: 0, event.StatusLost: 0,
 		},
-		tools: make(toolCounts), usage: make(map[modelKey]*event.ModelUsage),
 	}
 }
 
@@ -36,14 +37,18 @@ func NewStatistics() *Statistics {
 func (s *Statistics) AddRun(t *Tally, status event.Status) {
 	s.runs[status]++
 	for _, u := range t.Usage {
-		key := modelKey{u.Provider, u.Model}
-		if sum := s.usage[key]; sum != nil {
-			AddUsage(sum, u)
-		} else {
-			s.usage[key] = new(u)
+		if len(s.usage.rows) >= event.MaxStatsRows && !s.usage.has(&u) {
+			u = asRest(u)
 		}
+		s.usage.add(u)
 	}
 }
+
+// HasRow reports whether the tokens of a model have a row of their own.
+func (s *Statistics) HasRow(u *event.ModelUsage) bool { return !u.Rest && s.usage.has(u) }
+
+// Size estimates the bytes of the tools and models in a response.
+func (s *Statistics) Size() int { return s.tools.bytes + s.usage.bytes }
 
 // AddCalls adds the calls of one thread. Its runs come in the order of their creation.
 func (s *Statistics) AddCalls(thread []ThreadTally) { s.tools.addThread(thread) }
@@ -75,10 +80,7 @@ func (s *Statistics) Stats() event.Stats {
 		slices.Reverse(oldestFirst)
 		tools.addThread(oldestFirst)
 	}
-	out := event.Stats{Runs: s.runs, Tools: tools.sorted(), Usage: []event.ModelUsage{}}
-	for _, u := range s.usage {
-		out.Usage = append(out.Usage, *u)
-	}
+	out := event.Stats{Runs: s.runs, Tools: tools.sorted(), Usage: append([]event.ModelUsage{}, s.usage.rows...)}
 	slices.SortFunc(out.Usage, event.ModelUsage.Compare)
 	return out
 }

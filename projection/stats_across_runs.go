@@ -123,8 +123,12 @@ func (c *TalliedCall) duration(imported bool) int64 {
 	return c.LoggedMs
 }
 
-// toolCounts are the statistics of calls, by the name of their tool.
-type toolCounts map[string]*toolStatistics
+// toolCounts are the statistics of calls, by their tool. The zero value has no calls.
+type toolCounts struct {
+	byName map[string]*toolStatistics
+	rest   toolStatistics // of the tools for which byName has no room
+	bytes  int            // the estimated size of the rows
+}
 
 type toolStatistics struct {
 	event.ToolStats
@@ -132,7 +136,7 @@ type toolStatistics struct {
 }
 
 // addThread counts the calls of a thread's runs, which come in the order of their creation.
-func (tools toolCounts) addThread(runs []ThreadTally) {
+func (tools *toolCounts) addThread(runs []ThreadTally) {
 	// Most threads need no follower, and its maps would cost more than the rest of their statistics.
 	if !slices.ContainsFunc(runs, func(run ThreadTally) bool { return run.Tally != nil && run.AwaitsLaterRuns() }) {
 		for n := range runs {
@@ -158,12 +162,23 @@ func (tools toolCounts) addThread(runs []ThreadTally) {
 	}
 }
 
-func (tools toolCounts) add(run *ThreadTally, name string, outcome event.CallOutcome, ms int64) {
-	tool := tools[name]
-	if tool == nil {
-		tool = &toolStatistics{ToolStats: event.ToolStats{Name: name}}
-		tools[name] = tool
+// rowOf returns the statistics in which the calls of a tool count.
+func (tools *toolCounts) rowOf(name string) *toolStatistics {
+	if tool := tools.byName[name]; tool != nil {
+		return tool
 	}
+	if len(tools.byName) == event.MaxStatsRows {
+		tools.rest.Rest = true
+		return &tools.rest
+	}
+	tool := &toolStatistics{ToolStats: event.ToolStats{Name: name}}
+	put(&tools.byName, name, tool)
+	tools.bytes += overhead + len(name)
+	return tool
+}
+
+func (tools *toolCounts) add(run *ThreadTally, name string, outcome event.CallOutcome, ms int64) {
+	tool := tools.rowOf(name)
 	tool.Calls++
 	run.CountedCalls++
 	switch outcome {
@@ -180,21 +195,32 @@ func (tools toolCounts) add(run *ThreadTally, name string, outcome event.CallOut
 	}
 }
 
-func (tools toolCounts) clone() toolCounts {
-	copied := make(toolCounts, len(tools))
-	for name, tool := range tools { // in any order
-		copied[name] = &toolStatistics{tool.ToolStats, slices.Clone(tool.durations)}
+func (tools *toolCounts) clone() toolCounts {
+	copied := toolCounts{rest: tools.rest.clone(), bytes: tools.bytes}
+	for name, tool := range tools.byName { // in any order
+		put(&copied.byName, name, new(tool.clone()))
 	}
 	return copied
 }
 
+func (tool *toolStatistics) clone() toolStatistics {
+	return toolStatistics{tool.ToolStats, slices.Clone(tool.durations)}
+}
+
+func (tool *toolStatistics) result() event.ToolStats {
+	slices.Sort(tool.durations)
+	tool.P50Ms, tool.P99Ms = Percentile(tool.durations, 50), Percentile(tool.durations, 99)
+	return tool.ToolStats
+}
+
 // sorted returns the tools, the most called first.
-func (tools toolCounts) sorted() []event.ToolStats {
+func (tools *toolCounts) sorted() []event.ToolStats {
 	all := []event.ToolStats{}
-	for _, tool := range tools { // sorted below
-		slices.Sort(tool.durations)
-		tool.P50Ms, tool.P99Ms = Percentile(tool.durations, 50), Percentile(tool.durations, 99)
-		all = append(all, tool.ToolStats)
+	for _, tool := range tools.byName { // sorted below
+		all = append(all, tool.result())
+	}
+	if tools.rest.Calls > 0 {
+		all = append(all, tools.rest.result())
 	}
 	slices.SortFunc(all, event.ToolStats.Compare)
 	return all

@@ -10,11 +10,12 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// Tally is what one run adds to lists and statistics. It is small, because it has no texts except the titles.
+// Tally is what one run adds to lists and statistics. It is small, because it has no texts except the titles and names.
+// Each name is an [event.ShortName].
 type Tally struct {
 	RunSummary
 	Calls []TalliedCall
-	Usage []event.ModelUsage
+	Usage []event.ModelUsage // at most [maxRunModels] entries, and the rest
 	// Unmetered names the models that have replied without saying how many tokens they have used. So Usage lacks these.
 	Unmetered []event.ModelUsage
 	// Untitled says that the titles were not computed: see [NewUntitledTallier].
@@ -54,7 +55,7 @@ func (c *TalliedCall) comparedName() string {
 	return c.Name
 }
 
-// Called reports whether the run called a tool.
+// Called reports whether the run called a tool, which is given by its [event.ShortName].
 func (t *Tally) Called(tool string) bool {
 	return slices.ContainsFunc(t.Calls, func(c TalliedCall) bool { return c.Name == tool })
 }
@@ -234,7 +235,7 @@ func (t *Tallier) Tally() *Tally {
 	}
 	for i, c := range t.tools.list {
 		out.Calls[i] = c.tallied()
-		out.Calls[i].isEdited = t.tools.ids.turn.editedTools[out.Calls[i].Name]
+		out.Calls[i].isEdited = t.tools.ids.turn.editedTools[decoded(c.name)]
 		out.ToolCalls++
 		if c.failed {
 			out.FailedToolCalls++
@@ -263,7 +264,7 @@ func (t *Tallier) Tally() *Tally {
 }
 
 func (c *toolCall) tallied() TalliedCall {
-	out := TalliedCall{Name: goString([]byte(c.name)), Failed: c.failed, Interrupted: c.interrupted, LoggedMs: -1, RecordedMs: -1}
+	out := TalliedCall{Name: event.ShortName(decoded(c.name)), Failed: c.failed, Interrupted: c.interrupted, LoggedMs: -1, RecordedMs: -1}
 	out.result = c.resultKind
 	switch {
 	case c.resulted == nil:

@@ -22,9 +22,12 @@ import (
 //	decisions     see writeDecisions
 //	end           see writeRunEnd
 //	usage         count uvarint, then for each: provider, model, and the tokens of input, output, cache reads and cache writes
-//	              as uvarints
+//	              as uvarints. The rest has the model [storedRestModel]
 //	unmetered     count uvarint, then for each: provider, model
 //	failure       flag, then if it is set: code, message, exception, the exception's message, step
+
+// storedRestModel marks the rest of a run's usage. No model has this name, because it is not valid UTF-8.
+const storedRestModel = "\xff"
 
 // EncodeCounts returns the calls, the late results, the usage and the failure in their stored form.
 func (t *Tally) EncodeCounts() []byte {
@@ -58,6 +61,9 @@ func (t *Tally) EncodeCounts() []byte {
 	writeRunEnd(&w, &t.end)
 	w.Uvarint(uint64(len(t.Usage)))
 	for _, u := range t.Usage {
+		if u.Rest {
+			u.Model = storedRestModel
+		}
 		w.Text(u.Provider)
 		w.Text(u.Model)
 		w.Uvarint(u.InputTokens)
@@ -105,14 +111,16 @@ const maxDecodedNames = 4096
 
 // Decode reads what [Tally.EncodeCounts] returned. The tally has no titles and no sums, and is valid until the next call.
 // The error is [ErrCorrupt].
+//
+// Rows that 913d52ed has written can have names and lists of usage of any length. They get the limits here.
 func (d *CountsDecoder) Decode(data []byte) (*Tally, error) {
 	r, t := encoding.Read(data), &d.tally
-	t.Calls, t.waiting, t.Late, t.Usage, t.Untitled = t.Calls[:0], t.waiting[:0], t.Late[:0], t.Usage[:0], true
+	t.Calls, t.waiting, t.Late, t.Untitled = t.Calls[:0], t.waiting[:0], t.Late[:0], true
 	t.Number, t.Agent = r.Uvarint(), event.AgentName(d.intern(r.Bytes()))
 	t.EndedAt, t.Started = event.Time(r.Varint()), appendCallKeys(t.Started[:0], &r)
 	for range r.Count(8) { // the argument is the least size of an element
 		// The fields are Name, Failed, Interrupted, Waiting, LoggedMs, RecordedMs, result and isEdited. Waiting is 0 if the call has its result.
-		c := TalliedCall{d.intern(r.Bytes()), r.Flag(), r.Flag(), CallKey(r.Uvarint()), r.Varint(), r.Varint(), resultKind(r.Byte()), r.Flag()}
+		c := TalliedCall{d.name(&r), r.Flag(), r.Flag(), CallKey(r.Uvarint()), r.Varint(), r.Varint(), resultKind(r.Byte()), r.Flag()}
 		if t.Calls = append(t.Calls, c); c.Waiting != 0 {
 			t.waiting = append(t.waiting, waitingCall{call: c.Waiting})
 		}
@@ -121,15 +129,9 @@ func (d *CountsDecoder) Decode(data []byte) (*Tally, error) {
 		t.Late = append(t.Late, LateResult{CallKey(r.Uint64()), r.Flag(), r.Flag(), r.Flag(), r.Varint(), r.Flag(), resultKind(r.Byte())})
 	}
 	t.decisions, t.end = readDecisions(&r), readRunEnd(&r)
-	for range r.Count(6) {
-		t.Usage = append(t.Usage, event.ModelUsage{
-			Provider: d.intern(r.Bytes()), Model: d.intern(r.Bytes()),
-			InputTokens: r.Uvarint(), OutputTokens: r.Uvarint(), CachedInputTokens: r.Uvarint(), CacheWriteInputTokens: r.Uvarint(),
-		})
-	}
-	t.Unmetered = t.Unmetered[:0]
+	t.Usage, t.Unmetered = d.usage(&r), t.Unmetered[:0]
 	for range r.Count(2) {
-		t.Unmetered = append(t.Unmetered, event.ModelUsage{Provider: d.intern(r.Bytes()), Model: d.intern(r.Bytes())})
+		t.Unmetered = append(t.Unmetered, event.ModelUsage{Provider: d.name(&r), Model: d.name(&r)})
 	}
 	if t.Failure = nil; r.Flag() {
 		t.Failure = &TalliedFailure{
@@ -140,6 +142,31 @@ func (d *CountsDecoder) Decode(data []byte) (*Tally, error) {
 		return nil, ErrCorrupt
 	}
 	return t, nil
+}
+
+// usage reads the usage into the memory of the last tally.
+func (d *CountsDecoder) usage(r *encoding.Reader) []event.ModelUsage {
+	usage := usageList{entries: d.tally.Usage[:0]}
+	for range r.Count(6) {
+		u := event.ModelUsage{
+			Provider: d.name(r), Model: d.name(r),
+			InputTokens: r.Uvarint(), OutputTokens: r.Uvarint(), CachedInputTokens: r.Uvarint(), CacheWriteInputTokens: r.Uvarint(),
+		}
+		if u.Model == storedRestModel {
+			u = asRest(u)
+		}
+		usage.add(u)
+	}
+	return usage.list()
+}
+
+// name reads the name of a tool, a model or a provider.
+func (d *CountsDecoder) name(r *encoding.Reader) string {
+	b := r.Bytes()
+	if len(b) > event.MaxNameBytes {
+		return event.ShortName(string(b)) // intern would keep all of it
+	}
+	return event.ShortName(d.intern(b))
 }
 
 // intern returns a name as a string. It allocates each name only once.

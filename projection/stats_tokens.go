@@ -13,12 +13,9 @@ import (
 // Spending adds the tokens in the step records of a run, for each model. They count if the run's terminal event has no
 // usage: the run is open, or the cluster has ended it. The zero value has no records.
 type Spending struct {
-	models    []event.ModelUsage
-	indexes   map[modelKey]int   // in models
+	models    runUsage
 	unmetered []event.ModelUsage // see [Tally.Unmetered]
 }
-
-type modelKey struct{ provider, model string }
 
 // Apply processes one record of the run. A step record is an event with its content in the field "event". The caller must read
 // the records with that content, which ordinary reads hide.
@@ -33,27 +30,20 @@ func (s *Spending) add(record []byte) {
 	usage := usageOf(scan.Field(record, "usage"))
 	s.addUnmetered(record, usage)
 	for _, u := range usage {
-		key := modelKey{u.Provider, u.Model}
-		if i, known := s.indexes[key]; known {
-			AddUsage(&s.models[i], u)
-			continue
-		}
-		if s.indexes == nil {
-			s.indexes = make(map[modelKey]int)
-		}
-		s.indexes[key], s.models = len(s.models), append(s.models, u)
+		s.models.add(u)
 	}
 }
 
 // Usage returns the sums so far.
-func (s *Spending) Usage() []event.ModelUsage { return slices.Clone(s.models) }
+func (s *Spending) Usage() []event.ModelUsage { return s.models.list() }
 
 // JSON returns the sums in the form of a terminal event, or nil if there are none.
 func (s *Spending) JSON() json.RawMessage {
-	if len(s.models) == 0 {
+	usage := s.Usage()
+	if len(usage) == 0 {
 		return nil
 	}
-	b, _ := json.Marshal(s.models) // texts and numbers cannot fail
+	b, _ := json.Marshal(usage) // texts and numbers cannot fail
 	return b
 }
 
@@ -65,7 +55,8 @@ func (s *Spending) addUnmetered(record []byte, usage []event.ModelUsage) {
 		return
 	}
 	for _, u := range usage {
-		if name := (event.ModelUsage{Provider: u.Provider, Model: u.Model}); len(s.unmetered) < maxUnmetered && !slices.Contains(s.unmetered, name) {
+		name := event.ModelUsage{Provider: u.Provider, Model: u.Model}
+		if len(s.unmetered) < maxUnmetered && !u.Rest && !slices.Contains(s.unmetered, name) {
 			s.unmetered = append(s.unmetered, name)
 		}
 	}
@@ -92,17 +83,18 @@ func AddUsage(sum *event.ModelUsage, u event.ModelUsage) {
 }
 
 // usageOf reads the usage of a terminal event or a step record. Lenient runs can have one object instead of the list.
-func usageOf(raw []byte) (usage []event.ModelUsage) {
+func usageOf(raw []byte) []event.ModelUsage {
 	if scan.IsObject(raw) {
 		return []event.ModelUsage{modelUsage(raw)}
 	}
+	var usage usageList
 	list := scan.Elements(raw)
 	for v, ok := list.Next(); ok; v, ok = list.Next() {
 		if scan.IsObject(v) {
-			usage = append(usage, modelUsage(v))
+			usage.add(modelUsage(v))
 		}
 	}
-	return usage
+	return usage.list()
 }
 
 func modelUsage(raw []byte) event.ModelUsage {
@@ -114,7 +106,7 @@ func modelUsage(raw []byte) event.ModelUsage {
 		return uint64(math.Min(n, maxTokens))
 	}
 	return event.ModelUsage{
-		Provider: goString(scan.Field(raw, "provider")), Model: goString(scan.Field(raw, "model")),
+		Provider: event.ShortName(goString(scan.Field(raw, "provider"))), Model: event.ShortName(goString(scan.Field(raw, "model"))),
 		InputTokens: tokens("inputTokens"), OutputTokens: tokens("outputTokens"), CachedInputTokens: tokens("cachedInputTokens"),
 		CacheWriteInputTokens: tokens("cacheWriteInputTokens"),
 	}

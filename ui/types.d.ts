@@ -239,6 +239,8 @@ export interface ToolStats extends Percentiles {
   failed: number;
   interrupted: number;
   denied: number;
+  /** Marks the sum of the tools beyond the limit. */
+  rest?: boolean;
 }
 
 export interface Usage extends Tokens {
@@ -249,6 +251,8 @@ export interface Usage extends Tokens {
 export interface UsageStats extends Usage {
   cost?: Cost;
   priceKey?: string;
+  /** Marks the sum of the models beyond the limit. */
+  rest?: boolean;
 }
 
 export interface RunUsage {

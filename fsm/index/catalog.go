@@ -221,6 +221,9 @@ func (s *Catalog) Find(sid event.SID) (row int, ok bool) {
 	return sort.Find(s.Len(), func(i int) int { return bytes.Compare(sid[:], s.rows[i*rowBytes:][:len(sid)]) })
 }
 
+// DetailsSize returns the bytes that [Catalog.ReadDetails] reads.
+func (s *Catalog) DetailsSize() int64 { return s.sections[detailSection].size }
+
 // ReadDetails reads the details of all rows with one access, for a caller that needs most of them.
 func (s *Catalog) ReadDetails() error {
 	if s.details == nil && s.detailsErr == nil {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/gateway/access"
+	"github.com/runlog/runlog/gateway/flow"
 	"github.com/runlog/runlog/gateway/replica"
 	"github.com/runlog/runlog/gateway/request"
 	"github.com/runlog/runlog/gateway/response"
@@ -36,12 +37,13 @@ const maxScans = 16
 type API struct {
 	scanner Scanner
 	state   *replica.State
+	folds   *flow.Folds   // the memory budget of responses
 	running chan struct{} // one element for each running scan
 }
 
 // New returns the API. A scan waits at most for state.Wait until it can run.
-func New(scanner Scanner, state *replica.State) *API {
-	return &API{scanner: scanner, state: state, running: make(chan struct{}, maxScans)}
+func New(scanner Scanner, state *replica.State, folds *flow.Folds) *API {
+	return &API{scanner: scanner, state: state, folds: folds, running: make(chan struct{}, maxScans)}
 }
 
 // Routes registers the handlers of this package.
@@ -60,31 +62,35 @@ func (api *API) search(c *gin.Context) error {
 	if _, err := words.Parse(sel.Words); err != nil {
 		q.Fail("q", err.Error())
 	}
-	page, err := scan(c.Request.Context(), api, q, sel.ThreadID, func(may event.Readable) (event.SearchPage, error) {
-		return api.scanner.Search(c.Request.Context(), sel, may)
+	// A page has a limit, so it takes its share of the budget only when it is complete.
+	ctx := c.Request.Context()
+	return api.respond(c, func(context.Context) (any, error) {
+		page, err := scan(ctx, api, q, sel.ThreadID, func(may event.Readable) (event.SearchPage, error) {
+			return api.scanner.Search(ctx, sel, may)
+		})
+		if errors.Is(err, event.ErrBadCursor) {
+			return nil, response.Invalid("query", "cursor", "did not come from a search")
+		}
+		return &page, err
 	})
-	if errors.Is(err, event.ErrBadCursor) {
-		return response.Invalid("query", "cursor", "did not come from a search")
-	}
-	if err != nil {
-		return err
-	}
-	response.NoCache(c.Writer.Header())
-	return response.Value(c, http.StatusOK, &page)
 }
 
 // stats is GET /v1/stats.
 func (api *API) stats(c *gin.Context) error {
 	q := request.NewQuery(c.Request)
-	ctx, query := c.Request.Context(), statsQueryOf(q)
-	stats, err := scan(ctx, api, q, query.ThreadID, func(may event.Readable) (event.Stats, error) {
-		return api.scanner.StatsBy(ctx, query, may, access.Allows(access.Of(ctx)))
+	query := statsQueryOf(q)
+	return api.respond(c, func(ctx context.Context) (any, error) {
+		stats, err := scan(ctx, api, q, query.ThreadID, func(may event.Readable) (event.Stats, error) {
+			return api.scanner.StatsBy(ctx, query, may, access.Allows(access.Of(ctx)))
+		})
+		return &stats, err
 	})
-	if err != nil {
-		return err
-	}
+}
+
+// respond sends the result of read. A large one counts against the node's memory budget.
+func (api *API) respond(c *gin.Context, read func(context.Context) (any, error)) error {
 	response.NoCache(c.Writer.Header())
-	return response.Value(c, http.StatusOK, &stats)
+	return api.folds.Value(c, http.StatusOK, read)
 }
 
 func statsQueryOf(q *request.Query) event.StatsQuery {

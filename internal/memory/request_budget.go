@@ -32,6 +32,11 @@ func WithBudget(ctx context.Context, reserve func(context.Context, Need) error) 
 	return context.WithValue(ctx, budgetKey{}, &budget{reserve: reserve})
 }
 
+// WithoutBudget returns a context in which [Reserve] and [Keep] do nothing. It is for reads whose memory has another limit.
+func WithoutBudget(ctx context.Context) context.Context {
+	return context.WithValue(ctx, budgetKey{}, nil)
+}
+
 // Reserve waits until the request of ctx has memory for the data. After an error, the caller must not read them. The needs of one
 // request do not add up: the largest one counts. Without a budget, Reserve does nothing.
 func Reserve(ctx context.Context, need Need) error {

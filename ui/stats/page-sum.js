@@ -20,8 +20,8 @@ export function addPage(newer, older, by) {
   return {
     runs: addCounts(newer.runs, older.runs),
     waits: addCounts(newer.waits, older.waits),
-    tools: merge(newer.tools, older.tools, (t) => t.name, addTools),
-    usage: merge(newer.usage, older.usage, (u) => JSON.stringify([u.provider, u.model]), addUsage),
+    tools: merge(newer.tools, older.tools, (t) => JSON.stringify([t.name, t.rest]), addTools),
+    usage: merge(newer.usage, older.usage, (u) => JSON.stringify([u.provider, u.model, u.rest]), addUsage),
     cost: addCosts(newer.cost, older.cost),
     archivedRuns: (newer.archivedRuns ?? 0) + (older.archivedRuns ?? 0),
     since: older.since,
@@ -97,7 +97,7 @@ function addSubtotals(a, b) {
 
 /** @type {(a: ToolStats, b: ToolStats) => ToolStats} */
 const addTools = (a, b) => ({
-  name: a.name,
+  ...a,
   calls: a.calls + b.calls,
   failed: a.failed + b.failed,
   interrupted: a.interrupted + b.interrupted,

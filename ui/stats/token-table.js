@@ -41,7 +41,9 @@ export function tokenTable(usage) {
 function modelRow(usage, most, columns) {
   const { model, provider, inputTokens, outputTokens, cachedInputTokens = 0 } = usage;
   const bar = stackedBar(tokenParts(usage), most);
-  const modelName = model ? html`<span class="id">${model}</span>` : html`<span class="dim">no name</span>`;
+  const modelName = model
+    ? html`<span class="id">${model}</span>`
+    : html`<span class="dim">${usage.rest ? "all other models" : "no name"}</span>`;
   const cachedCell = columns.cached ? html`<td class="number">${number(cachedInputTokens)}</td>` : nothing;
   return html`<tr data-model=${model ?? ""}>
     <td>${modelName} <span class="provider">${provider}</span><div class="narrow">${bar}</div></td>
@@ -54,6 +56,8 @@ function modelRow(usage, most, columns) {
  * The key shows whose price applies: each compatible server is stored as the provider `openai`.
  * @param {UsageStats} usage
  */
-const costCells = ({ cost = { usd: 0, complete: false }, priceKey }) =>
-  html`<td class="number">${costAmount(cost)}</td>
-    <td class="price">${priceKey ? html`<code>${priceKey}</code>` : html`<span class="warn">no price</span>`}</td>`;
+function costCells({ cost = { usd: 0, complete: false }, priceKey, rest }) {
+  const price = priceKey ? html`<code>${priceKey}</code>` : html`<span class="warn">no price</span>`;
+  return html`<td class="number">${costAmount(cost)}</td>
+    <td class="price">${rest ? nothing : price}</td>`;
+}

@@ -67,7 +67,7 @@ export class ToolTable {
     const searchQuery = this.filters.forLink({ tool: t.name, q: t.name.replaceAll('"', " ") });
     const nameLink = t.name
       ? html`<a class="id" href="/ui/search?${searchQuery}" title="Search for its calls">${t.name}</a>`
-      : html`<span class="dim">no name</span>`;
+      : html`<span class="dim">${t.rest ? "all other tools" : "no name"}</span>`;
     return html`<tr data-tool=${t.name}>
       <td>${nameLink}<div class="narrow">${bar}</div></td>
       <td class="number">${number(t.calls)}</td><td class="drawing wide">${bar}</td>

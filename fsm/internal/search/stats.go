@@ -9,6 +9,7 @@ import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/fsm/internal/state"
 	"github.com/runlog/runlog/fsm/stored"
+	"github.com/runlog/runlog/internal/memory"
 	"github.com/runlog/runlog/projection"
 )
 
@@ -30,18 +31,25 @@ func (f *Finder) StatsBy(ctx context.Context, q event.StatsQuery, may event.Read
 	if err != nil {
 		return event.Stats{}, err
 	}
-	sc := f.newScan(f.throttle.begin())
+	q.Tool = event.ShortName(q.Tool)
+	sc, sum := f.newScan(f.throttle.begin()), projection.NewStatistics()
 	defer sc.pace.end()
 	c := statsRequest{
 		scan: sc, filter: &q.RunFilter, may: &may, threads: make(map[event.ThreadID]*scannedThread),
-		sum: projection.NewStatistics(), pricing: newPricing(f.settings.Prices), intervals: intervals, groups: newGroups(q.By, sc, allows),
+		sum: sum, pricing: newPricing(f.settings.Prices, sum), intervals: intervals, groups: newGroups(q.By, sc, allows),
 	}
 	if q.InheritMetadata && !q.Metadata.IsZero() {
 		c.inherited = newInheritedFilter(q.Metadata, sc, allows)
 	}
-	stoppedAt, err := c.countRuns(ctx)
+	// The request's budget is only for the response. The reads of runs have their own limit: see [maxLargeRuns].
+	c.reserve = func(bytes int) error { return memory.Reserve(ctx, memory.Need{Bytes: int64(bytes)}) }
+	reading := memory.WithoutBudget(ctx)
+	stoppedAt, err := c.countRuns(reading)
 	if err == nil {
-		err = c.countRemainingThreads(ctx)
+		err = c.countRemainingThreads(reading)
+	}
+	if err == nil {
+		err = c.reserveMemory()
 	}
 	if err != nil {
 		return event.Stats{}, f.state.StopIfDamaged(err)
@@ -64,6 +72,9 @@ type statsRequest struct {
 	skipped     uint64                      // the runs that were left out, because the archive could not be read
 	withoutHost map[event.WaitReason]uint64 // the open runs that have no host, by the reason
 
+	reserve  func(bytes int) error // waits for memory
+	reserved int                   // the bytes of the response for which it has memory
+
 	threads map[event.ThreadID]*scannedThread // those whose first run has not come yet
 	spare   []*scannedThread                  // counted ones, whose memory the next threads use
 	tallies []projection.ThreadTally          // a buffer of countThread
@@ -85,6 +96,16 @@ func (c *statsRequest) result(stoppedAt *event.Time) event.Stats {
 	return stats
 }
 
+// reserveMemory waits until the node has the memory for the response so far.
+func (c *statsRequest) reserveMemory() error {
+	size := c.sum.Size() + c.pricing.size() + c.groups.size()
+	if size <= c.reserved {
+		return nil
+	}
+	c.reserved = max(size, 2*c.reserved) // so it waits only a few times
+	return c.reserve(c.reserved)
+}
+
 // candidates returns the runs that pass the filter, except for its tool, its times and its inherited metadata.
 func (c *statsRequest) candidates(ctx context.Context) (foundSequence, error) {
 	after, err := untilCursor(c.finder.state, c.filter.Until)
@@ -98,6 +119,10 @@ func (c *statsRequest) candidates(ctx context.Context) (foundSequence, error) {
 	}
 	return c.runs(ctx, c.may, &wider, after), err
 }
+
+// maxDetailsBytes is the size of a catalog's tallies up to which they are read with one access. Larger ones are so large each that
+// an access more does not matter.
+const maxDetailsBytes = 4 << 20
 
 // countRuns counts the runs, the newest first. If the time is not enough for all, it returns when the oldest counted run started.
 func (c *statsRequest) countRuns(ctx context.Context) (stoppedAt *event.Time, err error) {
@@ -120,12 +145,15 @@ func (c *statsRequest) countRuns(ctx context.Context) (stoppedAt *event.Time, er
 		oldest = r.startedAt
 		// If the run was found in a file of the search index (r.cat), the next runs will be, too. So read all tallies of that file
 		// with one access.
-		if foundInIndex := r.head.Run == nil; foundInIndex {
+		if foundInIndex := r.head.Run == nil; foundInIndex && r.cat.DetailsSize() <= maxDetailsBytes {
 			_ = r.cat.ReadDetails() // after an error, each row is tried alone
 		}
 		if err := c.add(ctx, r); errors.Is(err, errSkipped) {
 			c.skipped++
 		} else if err != nil {
+			return nil, err
+		}
+		if err := c.reserveMemory(); err != nil {
 			return nil, err
 		}
 		limit.count(r)
@@ -151,8 +179,8 @@ func (c *statsRequest) add(ctx context.Context, r *foundRun) error {
 			return err
 		}
 		countsIn = subtotals{c.intervals.at(r.startedAt), group}
-		countsIn.addRun(r, tally, c.pricing.addRun(tally))
 		c.sum.AddRun(tally, r.status)
+		countsIn.addRun(r, tally, c.pricing)
 		c.countWait(r)
 	}
 	return c.addToThread(ctx, threadID, r, calls, countsIn)

@@ -19,7 +19,11 @@ type groups struct {
 
 	byKey map[groupKey]*group
 	rest  *group // nil while byKey has room
+	bytes int    // the estimated size of the groups in a response
 }
+
+// groupBytes is about the size of a group in a response, without its texts.
+const groupBytes = 256
 
 type groupKey struct {
 	value     optionalText
@@ -86,9 +90,26 @@ func (all *groups) ofCause(ctx context.Context, r *foundRun, tally *projection.T
 	g := all.find(groupKey{optionalText{failure.Code, failure.Code != ""}, failure.Exception})
 	if exists && tally.EndedAt > g.latestAt {
 		g.latestAt = tally.EndedAt
+		all.bytes -= exampleSize(g.example)
 		g.example = &event.FailureExample{RunID: r.head.ID, Message: cmp.Or(failure.ExceptionMessage, failure.Message), Step: failure.Step}
+		all.bytes += exampleSize(g.example)
 	}
 	return &g.subtotal, nil
+}
+
+func exampleSize(e *event.FailureExample) int {
+	if e == nil {
+		return 0
+	}
+	return len(e.RunID) + len(e.Message) + len(e.Step)
+}
+
+// size estimates the bytes of the groups in a response.
+func (all *groups) size() int {
+	if all == nil {
+		return 0
+	}
+	return all.bytes
 }
 
 func (all *groups) find(key groupKey) *group {
@@ -98,6 +119,7 @@ func (all *groups) find(key groupKey) *group {
 	case len(all.byKey) < event.MaxGroups:
 		g = new(group)
 		all.byKey[key] = g
+		all.bytes += groupBytes + len(key.value.text) + len(key.exception)
 	case all.rest == nil:
 		g = new(group)
 		all.rest = g

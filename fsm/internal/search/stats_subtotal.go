@@ -20,8 +20,9 @@ type subtotal struct {
 // subtotals are the interval and the group of a run. Each is nil if the run has none.
 type subtotals [2]*subtotal
 
-// addRun adds all but the calls, which are known only with the later runs of the thread.
-func (all subtotals) addRun(r *foundRun, tally *projection.Tally, cost *costSum) {
+// addRun adds all but the calls, which are known only with the later runs of the thread. It also adds the run to pricing.
+func (all subtotals) addRun(r *foundRun, tally *projection.Tally, pricing *pricing) {
+	cost := pricing.addRun(tally)
 	for _, s := range all {
 		if s == nil {
 			continue
@@ -33,7 +34,7 @@ func (all subtotals) addRun(r *foundRun, tally *projection.Tally, cost *costSum)
 		for _, usage := range tally.Usage {
 			projection.AddUsage(&s.tokens, usage)
 		}
-		s.cost.add(cost)
+		pricing.addTo(&s.cost, cost)
 		if r.status != event.StatusRunning && tally.EndedAt != 0 {
 			s.durations = append(s.durations, int64(tally.EndedAt-r.startedAt))
 		}

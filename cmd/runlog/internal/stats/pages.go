@@ -18,10 +18,10 @@ func addPage(sum, older *event.Stats, by event.Grouping) {
 	sum.ArchivedRuns += older.ArchivedRuns
 	sum.Cost = sum.Cost.Plus(older.Cost)
 
-	sum.Tools = addRows(sum.Tools, older.Tools, func(t *event.ToolStats) string { return t.Name }, addTool)
+	sum.Tools = addRows(sum.Tools, older.Tools, keyOfTool, addTool)
 	slices.SortFunc(sum.Tools, event.ToolStats.Compare)
 
-	sum.Usage = addRows(sum.Usage, older.Usage, func(u *event.ModelUsage) [2]string { return [2]string{u.Provider, u.Model} }, addUsage)
+	sum.Usage = addRows(sum.Usage, older.Usage, keyOfUsage, addUsage)
 	slices.SortFunc(sum.Usage, event.ModelUsage.Compare)
 
 	startOf := func(i *event.IntervalStats) event.Time { return i.Start }
@@ -58,6 +58,16 @@ func addRows[Row any, Key comparable](sum, more []Row, keyOf func(*Row) Key, add
 	}
 	return sum
 }
+
+// rowKey names a tool or a model.
+type rowKey struct {
+	provider, name string
+	isRest         bool
+}
+
+func keyOfTool(t *event.ToolStats) rowKey { return rowKey{name: t.Name, isRest: t.Rest} }
+
+func keyOfUsage(u *event.ModelUsage) rowKey { return rowKey{u.Provider, u.Model, u.Rest} }
 
 func addTool(sum, more *event.ToolStats) {
 	sum.Calls += more.Calls

@@ -38,7 +38,7 @@ func printTools(w io.Writer, tools []event.ToolStats) {
 		fmt.Fprintln(w, "\nTOOL\tCALLS\tFAILED\tINTERRUPTED\tP50 MS\tP99 MS\tDENIED")
 	}
 	for _, t := range tools {
-		fmt.Fprintf(w, "%s\t%d\t%d\t%d\t%s\t%s\t%d\n", nameCell(t.Name), t.Calls, t.Failed, t.Interrupted, msCell(t.P50Ms), msCell(t.P99Ms), t.Denied)
+		fmt.Fprintf(w, "%s\t%d\t%d\t%d\t%s\t%s\t%d\n", rowCell(t.Name, t.Rest), t.Calls, t.Failed, t.Interrupted, msCell(t.P50Ms), msCell(t.P99Ms), t.Denied)
 	}
 }
 
@@ -59,7 +59,7 @@ func printModels(w io.Writer, stats *event.Stats) {
 		row("\nPROVIDER", "MODEL", "INPUT TOKENS", "OUTPUT TOKENS", "CACHED INPUT", "COST", "PRICE OF")
 	}
 	for _, u := range stats.Usage {
-		row(nameCell(u.Provider), nameCell(u.Model), u.InputTokens, u.OutputTokens, u.CachedInputTokens, costCell(u.Cost), nameCell(u.PriceKey))
+		row(nameCell(u.Provider), rowCell(u.Model, u.Rest), u.InputTokens, u.OutputTokens, u.CachedInputTokens, costCell(u.Cost), nameCell(u.PriceKey))
 	}
 }
 
@@ -120,7 +120,7 @@ func printCauses(w io.Writer, causes []event.GroupStats) {
 func valueCell(group *event.GroupStats) string {
 	switch {
 	case group.Rest:
-		return "(the rest)"
+		return restCell
 	case group.Value == nil:
 		return "(none)"
 	}
@@ -176,6 +176,16 @@ func runCounts(stats *event.Stats) string {
 		line += ": " + strings.Join(counts, ", ")
 	}
 	return line
+}
+
+const restCell = "(the rest)"
+
+// rowCell names the row of a tool or a model.
+func rowCell(name string, isRest bool) string {
+	if isRest {
+		return restCell
+	}
+	return nameCell(name)
 }
 
 func nameCell(name string) string { return cmp.Or(cli.Shorten(name, 60), "–") }
