@@ -1051,6 +1051,7 @@ paths:
                         denied: {$ref: "#/components/schemas/Number"}
                         p50Ms: {type: integer, format: int64, description: The median duration of the tool's step. For a call without a step it is the time until the result. Absent if no duration is known.}
                         p99Ms: {type: integer, format: int64}
+                        rest: {type: boolean, description: "The sum of all tools beyond 10,000. It comes last, and its name is empty."}
                   usage:
                     type: array
                     description: Most tokens first.
@@ -1066,6 +1067,7 @@ paths:
                         cacheWriteInputTokens: {type: integer, format: int64, description: Another part of inputTokens. Absent if 0.}
                         cost: {$ref: "#/components/schemas/CostEstimate"}
                         priceKey: {type: string, description: The entry of the node's prices that has matched.}
+                        rest: {type: boolean, description: "The sum of all models beyond 10,000, and beyond 1,000 of one run. It comes last, and its names are empty."}
                   archivedRuns: {type: integer, format: int64, description: "The runs that were skipped, because the archive does not give them. Usually 0."}
                   since: {type: integer, format: int64, description: The response includes the runs that started at this time or later.}
                   complete: {type: boolean, description: "False if one second was not enough. Then since is later than requested."}
@@ -3082,7 +3084,7 @@ components:
       properties:
         usd: {type: number, format: double, description: US dollars for the tokens that have a price.}
         complete: {type: boolean, description: False if usd lacks some tokens.}
-        unpricedModels: {type: array, items: {type: string}, description: "The models without a price, as provider/model."}
+        unpricedModels: {type: array, items: {type: string}, description: "The models without a price, as provider/model. At most 1,000."}
         unmeteredModels: {type: array, items: {type: string}, description: The models that have replied without reporting their tokens.}
     Subtotal:
       type: object
@@ -3350,7 +3352,7 @@ components:
           properties: {name: {type: string}, arguments: {type: string}}
           description: >-
             The call that toolCallId names, as the run that asked has stored it. A host executes this call. A thread has it only while
-            the run that has resolved the interrupt is open.
+            the run that has resolved the interrupt is open. If its interrupts repeat the same call, they do so for at most 16 MiB.
     RetainMs:
       type: integer
       format: int64

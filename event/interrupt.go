@@ -81,8 +81,22 @@ type ListedInterrupt struct {
 	ResultRunID RunID       `json:"resultRunId,omitempty"`
 }
 
+// MaxInterruptPageBytes is the [Interrupt.Size] of its interrupts after which a page ends.
+const MaxInterruptPageBytes = 4 << 20
+
+// Size returns the bytes of the interrupt's texts that can be large.
+func (i *Interrupt) Size() int { return len(i.Interrupt) + len(i.Response) + i.ToolCall.Size() }
+
 // InterruptCall is the tool call that an interrupt names, as the interrupted run has stored it.
 type InterruptCall struct {
 	Name      string `json:"name"`
 	Arguments string `json:"arguments"`
+}
+
+// Size returns the bytes of the call's texts. c can be nil.
+func (c *InterruptCall) Size() int {
+	if c == nil {
+		return 0
+	}
+	return len(c.Name) + len(c.Arguments)
 }

@@ -1,7 +1,6 @@
 package threads
 
 import (
-	"cmp"
 	"context"
 	"errors"
 
@@ -26,8 +25,8 @@ type threadRead struct {
 	missing          event.RunID     // the run at which the requested branch stopped early, because it is gone
 
 	// If runs have overlapped, the tool call of an interrupt can be missing in transcript. The view's NamedAt then names a run for
-	// that interrupt, and transcriptUpTo has the transcript up to that run.
-	transcriptUpTo map[event.RunID]projection.Fold
+	// that interrupt. namedEarlier has such interrupts by their ids, with the call's id from the transcript up to that run.
+	namedEarlier map[string]event.Interrupt
 }
 
 // maxThreadReads is how often a read of a thread is repeated because the thread changed meanwhile.
@@ -88,17 +87,33 @@ func (r history) addBranchTranscript(ctx context.Context, t *threadRead, head ev
 
 // addThreadTranscript gives t the transcript of the whole thread, up to the view's cursor.
 func (r history) addThreadTranscript(ctx context.Context, t *threadRead) (err error) {
-	t.transcriptUpTo = make(map[event.RunID]projection.Fold)
-	for _, run := range t.NamedAt {
-		if t.transcriptUpTo[run] != nil {
-			continue
-		}
-		if t.transcriptUpTo[run], _, err = r.runs.Fold(ctx, run, projection.KindTranscript, nil, event.ScopeThread); err != nil {
-			return err
-		}
+	if err := r.nameEarlier(ctx, t, projection.KindTranscript); err != nil {
+		return err
 	}
 	t.transcript, t.release, err = r.threads.ThreadTranscript(ctx, t.ThreadID, t.Cursor)
 	return err
+}
+
+// nameEarlier sets t.namedEarlier. Each transcript can be as large as the thread, so it keeps only one at a time.
+func (r history) nameEarlier(ctx context.Context, t *threadRead, kind projection.Kind) error {
+	byRun := make(map[event.RunID][]event.Interrupt)
+	for _, interrupt := range t.Interrupts {
+		if run, isNamedEarlier := t.NamedAt[interrupt.InterruptID]; isNamedEarlier {
+			byRun[run] = append(byRun[run], interrupt)
+		}
+	}
+	t.namedEarlier = make(map[string]event.Interrupt)
+	for run, interrupts := range byRun { // in any order
+		transcript, _, err := r.runs.Fold(ctx, run, kind, nil, event.ScopeThread)
+		if err != nil {
+			return err
+		}
+		projection.NameInterrupts(transcript, interrupts)
+		for _, interrupt := range interrupts {
+			t.namedEarlier[interrupt.InterruptID] = interrupt
+		}
+	}
+	return nil
 }
 
 // mayBeDeleted reports whether the cause of an error may be that a run was deleted between two reads.
@@ -122,19 +137,20 @@ func (r history) useIDsOfActiveRun(ctx context.Context, t *threadRead, head even
 		return err
 	}
 	t.transcript = thread.Folds[0]
-	for run := range t.transcriptUpTo { // in any order
-		if t.transcriptUpTo[run], _, err = r.runs.Fold(ctx, run, projection.KindLevel17Transcript, nil, event.ScopeThread); err != nil {
-			return err
-		}
+	if len(t.namedEarlier) == 0 {
+		return nil
 	}
-	return nil
+	return r.nameEarlier(ctx, t, projection.KindLevel17Transcript)
 }
 
 // nameInterrupts gives the tool call of each interrupt the id that it has in the transcript, which renames ids that are used again.
 func (t *threadRead) nameInterrupts() {
 	for i, interrupt := range t.Interrupts {
-		transcript := cmp.Or(t.transcriptUpTo[t.NamedAt[interrupt.InterruptID]], t.transcript)
-		projection.NameInterrupts(transcript, t.Interrupts[i:i+1])
+		if named, isNamedEarlier := t.namedEarlier[interrupt.InterruptID]; isNamedEarlier {
+			t.Interrupts[i].Interrupt = named.Interrupt
+		} else {
+			projection.NameInterrupts(t.transcript, t.Interrupts[i:i+1])
+		}
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"github.com/tidwall/gjson"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/memory"
 	"github.com/runlog/runlog/projection"
 )
 
@@ -22,7 +23,7 @@ type interruptCalls struct {
 // in the thread's transcript. Usually the interrupted run has made the call itself. So that run is searched first, and its
 // whole branch only after that.
 func (calls *interruptCalls) of(ctx context.Context, interrupt *event.Interrupt) (*event.InterruptCall, error) {
-	id := gjson.GetBytes(interrupt.Interrupt, "toolCallId").Str
+	id := callIDOf(interrupt)
 	if id == "" {
 		return nil, nil
 	}
@@ -47,13 +48,35 @@ func (calls *interruptCalls) of(ctx context.Context, interrupt *event.Interrupt)
 	return nil, nil
 }
 
+// maxRepeatedCallBytes limits the calls in the view of a thread whose id an earlier interrupt of that view has named, too. Otherwise
+// a hundred interrupts could repeat one large call.
+const maxRepeatedCallBytes = event.MaxEventBytes
+
 // addTo adds the tool call to each interrupt that an open run has resumed, because a host can be working on it. v.Resumed
 // has the indexes of these interrupts. Older interrupts get no call, to keep reads of a thread cheap.
 func (calls *interruptCalls) addTo(ctx context.Context, v *event.ThreadView) (err error) {
+	named, repeatedBytes := make(map[string]bool), 0
 	for _, n := range v.Resumed {
-		if v.Interrupts[n].ToolCall, err = calls.of(ctx, &v.Interrupts[n]); err != nil {
+		interrupt := &v.Interrupts[n]
+		id := callIDOf(interrupt)
+		if named[id] && repeatedBytes >= maxRepeatedCallBytes {
+			continue
+		}
+		if interrupt.ToolCall, err = calls.of(ctx, interrupt); err != nil {
 			return err
 		}
+		if err := memory.Keep(ctx, interrupt.ToolCall.Size()); err != nil {
+			return err
+		}
+		if named[id] {
+			repeatedBytes += interrupt.ToolCall.Size()
+		}
+		named[id] = true
 	}
 	return nil
+}
+
+// callIDOf returns the id of the tool call that an interrupt names, or "".
+func callIDOf(interrupt *event.Interrupt) string {
+	return gjson.GetBytes(interrupt.Interrupt, "toolCallId").Str
 }

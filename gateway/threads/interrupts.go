@@ -14,9 +14,6 @@ import (
 	"github.com/runlog/runlog/internal/rawjson"
 )
 
-// maxInterruptBytes is the size of interrupts, decisions and arguments after which a page ends.
-const maxInterruptBytes = 4 << 20
-
 // listInterrupts is GET /v1/interrupts.
 func (api *API) listInterrupts(c *gin.Context) error {
 	r := threadRequest{q: request.NewQuery(c.Request)}
@@ -75,15 +72,13 @@ func (api *API) interruptPage(ctx context.Context, q event.InterruptQuery, visib
 		if err != nil {
 			break
 		}
-		// The reader returns one interrupt more than the limit if more follow. cursors[i] is the position after found[i].
-		if i == q.Limit || size > maxInterruptBytes {
+		// The reader returns one interrupt more than fits if more follow. cursors[i] is the position after found[i].
+		if i == q.Limit || size > event.MaxInterruptPageBytes {
 			page.NextCursor = cursors[i-1]
 			break
 		}
-		if v.ToolCall, err = calls.of(ctx, &v.Interrupt); v.ToolCall != nil {
-			size += len(v.ToolCall.Arguments)
-		}
-		page.Interrupts, size = append(page.Interrupts, v), size+len(v.Interrupt.Interrupt)+len(v.Response)
+		v.ToolCall, err = calls.of(ctx, &v.Interrupt)
+		page.Interrupts, size = append(page.Interrupts, v), size+v.Size()+v.ToolCall.Size()
 	}
 	return page, err
 }

@@ -17,8 +17,8 @@ import (
 // it, and AskedBy the stream id of that run. Index is its position among that run's interrupts.
 
 // Interrupts returns a page of the interrupts of those threads that visible accepts. It does not set their ToolCall. The page
-// has one interrupt more than the limit if more follow. cursors has the cursor after each interrupt. If q.Cursor is not one
-// of these, the error is [event.ErrBadCursor].
+// is full at the limit, or after [event.MaxInterruptPageBytes]. It has one further interrupt if more follow. cursors has the cursor
+// after each interrupt. If q.Cursor is not one of these, the error is [event.ErrBadCursor].
 func (rd *ThreadReader) Interrupts(ctx context.Context, q event.InterruptQuery, visible func(event.ThreadID) bool) (page []event.ListedInterrupt, cursors []string, err error) {
 	after, err := parseInterruptCursor(q.Cursor)
 	if err != nil {
@@ -31,12 +31,13 @@ func (rd *ThreadReader) Interrupts(ctx context.Context, q event.InterruptQuery, 
 	}
 	limit := min(cmp.Or(q.Limit, event.DefaultRunLimit), event.MaxRunLimit)
 	var interrupted *stored.Run // of the last candidate; nil if it was deleted a moment ago
+	size := 0
 	for n, i := range candidates {
 		// The candidates are sorted by their runs, so each run is read only once.
 		if n == 0 || candidates[n-1].AskedBy != i.AskedBy {
 			interrupted, err = headUnlessDeleted(rd.state, i.Asked)
 		}
-		if err = cmp.Or(err, ctx.Err()); err != nil || len(page) > limit {
+		if err = cmp.Or(err, ctx.Err()); err != nil {
 			break
 		}
 		if interrupted == nil || !matchesInterruptedRun(interrupted, &q) || !visible(interrupted.Thread) {
@@ -48,9 +49,14 @@ func (rd *ThreadReader) Interrupts(ctx context.Context, q event.InterruptQuery, 
 		if v, err = listedInterrupt(ctx, rd.state, interrupted, i); err != nil {
 			break
 		}
-		if v != nil && v.Status == status {
-			page, cursors = append(page, *v), append(cursors, interruptCursor(i))
+		if v == nil || v.Status != status {
+			continue
 		}
+		page, cursors = append(page, *v), append(cursors, interruptCursor(i))
+		if len(page) > limit || size > event.MaxInterruptPageBytes {
+			break
+		}
+		size += v.Size()
 	}
 	return page, cursors, rd.state.StopIfDamaged(err)
 }

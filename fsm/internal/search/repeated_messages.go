@@ -28,8 +28,8 @@ const (
 	runsWithHistory   = 20   // earlier runs with matches in their own history, after which the comparison ends
 )
 
-// maxCachedMatches limits the matches of earlier runs that one request caches.
-const maxCachedMatches = 50_000
+// maxCachedBytes limits the matches of earlier runs that one request caches.
+const maxCachedBytes = 10 << 20
 
 // repeated reports for each match of a run whether it only repeats a message of an earlier run of the thread. Earlier
 // runs count only if the caller may read them and the archive gives them if necessary. So the caller gets one hit for each
@@ -89,12 +89,14 @@ func (s *search) earlierMatches(ctx context.Context, r *foundRun) (*runMatches, 
 	} else if err != nil {
 		return nil, err
 	}
+	size := 0
 	for i := range found.messages {
 		found.messages[i].match = words.Match{}
+		size += found.messages[i].size()
 	}
-	if s.cachedMatches += len(found.messages); s.cachedMatches > maxCachedMatches {
+	if s.cachedBytes += size; s.cachedBytes > maxCachedBytes {
 		clear(s.earlier)
-		s.cachedMatches = len(found.messages)
+		s.cachedBytes = size
 	}
 	s.earlier[r.sid] = found
 	return found, nil

@@ -24,9 +24,10 @@ import (
 
 // Search returns one page of the messages that contain the words of q, in the runs that the caller may read. The newest
 // run comes first. The page ends early after [Settings.ScanTime] or after some requests to the archive, but only between two
-// runs. The result depends only on runs that the caller may read. If q.Cursor does not come from a search, the error is
+// runs. It also ends when its hits are large. The result depends only on runs that the caller may read. If q.Cursor does not come from a search, the error is
 // [event.ErrBadCursor].
 func (f *Finder) Search(ctx context.Context, q event.SearchQuery, may event.Readable) (event.SearchPage, error) {
+	q.Tool = event.ShortName(q.Tool)
 	s := search{query: q, may: &may, page: event.SearchPage{Hits: []event.Hit{}}, earlier: make(map[stored.StreamID]*runMatches)}
 	if s.query.Limit = min(q.Limit, event.MaxSearchLimit); q.Limit <= 0 {
 		s.query.Limit = event.DefaultSearchLimit
@@ -49,13 +50,21 @@ func (f *Finder) Search(ctx context.Context, q event.SearchQuery, may event.Read
 // search is one request.
 type search struct {
 	*scan
-	query         event.SearchQuery
-	words         *words.Query
-	lookup        *index.Query
-	may           *event.Readable
-	earlier       map[stored.StreamID]*runMatches // runs that were read to recognise repeated messages
-	cachedMatches int                             // the number of matches in earlier
-	page          event.SearchPage
+	query       event.SearchQuery
+	words       *words.Query
+	lookup      *index.Query
+	may         *event.Readable
+	earlier     map[stored.StreamID]*runMatches // runs that were read to recognise repeated messages
+	cachedBytes int                             // the size of the matches in earlier
+	page        event.SearchPage
+	pageBytes   int // the size of the matches that have become its hits
+}
+
+// maxPageBytes is the size of hits after which a page ends. The id and the role of a message in a list can have any length.
+const maxPageBytes = 2 << 20
+
+func (s *search) isFull() bool {
+	return len(s.page.Hits) == s.query.Limit || s.pageBytes > maxPageBytes
 }
 
 func (s *search) run(ctx context.Context, from *searchCursor, deadline time.Time) error {
@@ -78,7 +87,7 @@ func (s *search) run(ctx context.Context, from *searchCursor, deadline time.Time
 		if from != nil && from.run == at.run {
 			at = *from
 		}
-		if len(s.page.Hits) == q.Limit || limit.reached() {
+		if s.isFull() || limit.reached() {
 			s.page.Cursor = at.String()
 			return nil
 		}
@@ -123,7 +132,7 @@ func (s *search) addHits(ctx context.Context, r *foundRun, at searchCursor) erro
 		if repeated[i] {
 			continue
 		}
-		if len(s.page.Hits) == s.query.Limit {
+		if s.isFull() {
 			at.passed += i
 			s.page.Cursor = at.String()
 			break
@@ -131,6 +140,7 @@ func (s *search) addHits(ctx context.Context, r *foundRun, at searchCursor) erro
 		s.page.Hits = append(s.page.Hits, event.Hit{
 			RunID: r.head.ID, ThreadID: r.head.Thread, MessageID: m.id, Role: m.role, Offset: m.offset, Snippet: m.match.Snippet(),
 		})
+		s.pageBytes += m.size()
 	}
 	return nil
 }
@@ -175,6 +185,12 @@ type messageMatch struct {
 	source   projection.Source
 	textHash uint64 // the hash of role and texts
 	match    words.Match
+}
+
+// size estimates the memory of a match without its texts.
+func (m *messageMatch) size() int {
+	const overhead = 128
+	return overhead + len(m.id) + len(m.role)
 }
 
 // noMatches is shared by the many runs without a match.
