@@ -155,7 +155,6 @@ func (r *rebuild) addFromEvents(ctx context.Context, b *index.Builder, run *foun
 // addFromPack copies the row of a run from the catalog of its pack. It does not read the run itself if that catalog is
 // missing. That would be one request for each run, and the leader will soon have written the catalog.
 func (r *rebuild) addFromPack(ctx context.Context, b *index.Builder, run *foundRun) error {
-	r.archive.requests = 0 // the limit on requests is for the pages of searches, not for the indexer
 	cat, row, err := r.packRow(ctx, run)
 	if err != nil {
 		return err

@@ -50,6 +50,7 @@ func (s *search) repeated(ctx context.Context, r *stored.Run, found []messageMat
 		if err != nil {
 			return nil, err
 		}
+		earlier.isOptional = true
 		known, err := s.earlierMatches(ctx, earlier)
 		if err != nil {
 			return nil, err

@@ -21,9 +21,9 @@ type IndexSource interface {
 	ReadIndex(ctx context.Context, id event.PackID) (*index.Catalog, error)
 }
 
-// A scan returns its results in pages. A page ends before the next run when it has made pageRequests requests to the archive.
-// The run that it has begun can need further requests, because it is compared with earlier runs. After maxRequests, the page
-// reads nothing more from the archive.
+// A scan returns its results in pages. When a page has made pageRequests requests to the archive, it ends at the next place
+// where it can. Until then, it makes all requests that its result needs, so it skips no run of a healthy archive. Only optional
+// runs are no longer read after maxRequests.
 const (
 	pageRequests = 64
 	maxRequests  = 256
@@ -48,9 +48,9 @@ type archiveScan struct {
 // spent reports whether the page must end.
 func (a *archiveScan) spent() bool { return a.requests >= pageRequests }
 
-// spend counts requests, and reports whether they may be made.
-func (a *archiveScan) spend(requests int) bool {
-	if a.down || a.requests >= maxRequests {
+// spend counts the requests for a run, and reports whether they may be made.
+func (a *archiveScan) spend(r *foundRun, requests int) bool {
+	if a.down || r.isOptional && a.requests >= maxRequests {
 		return false
 	}
 	a.requests += requests
@@ -84,7 +84,7 @@ func (sc *scan) packRow(ctx context.Context, r *foundRun) (cat *scannedCatalog, 
 		return nil, 0, err
 	}
 	cat, known := a.packs[pointer.Pack]
-	if !known {
+	if !known && sc.finder.settings.Indexes != nil && a.spend(r, 1) {
 		if cat, err = sc.readPackCatalog(ctx, pointer.Pack); err != nil {
 			return nil, 0, err
 		}
@@ -129,9 +129,6 @@ func pointerWithoutCopy(s *state.State, r *foundRun) (p *stored.Pointer, err err
 // readPackCatalog returns nil if the catalog cannot be read from the archive.
 func (sc *scan) readPackCatalog(ctx context.Context, id event.PackID) (cat *scannedCatalog, err error) {
 	a := &sc.archive
-	if sc.finder.settings.Indexes == nil || !a.spend(1) {
-		return nil, nil
-	}
 	var st *stored.Store
 	if err := sc.finder.state.Locked(func() error { st = sc.finder.state.Store; return nil }); err != nil {
 		return nil, err

@@ -69,6 +69,8 @@ type foundRun struct {
 	head      read.ListedRun  // its Run is nil until [scan.readHead]
 	cat       *scannedCatalog // nil: the node has no row for the run
 	row       int
+	// isOptional says that a page is still complete without the run, which only helps to leave out repeated hits.
+	isOptional bool
 }
 
 func (r *foundRun) isImported() bool {
@@ -292,7 +294,7 @@ func (sc *scan) read(ctx context.Context, r *foundRun, f func(*state.RunRead) er
 	defer read.Close()
 	archived, err := read.Locate()
 	// Each block of an archived run costs one request. The run is skipped if the scan may make no more requests.
-	if archived && !sc.archive.spend(len(read.Pointer.Blocks)) {
+	if archived && !sc.archive.spend(r, len(read.Pointer.Blocks)) {
 		return errSkipped
 	}
 	if err == nil {

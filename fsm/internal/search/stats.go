@@ -35,11 +35,12 @@ func (f *Finder) StatsBy(ctx context.Context, q event.StatsQuery, may event.Read
 	sc, sum := f.newScan(f.throttle.begin()), projection.NewStatistics()
 	defer sc.pace.end()
 	c := statsRequest{
-		scan: sc, filter: &q.RunFilter, may: &may, threads: make(map[event.ThreadID]*scannedThread),
+		scan: sc, filter: &q.RunFilter, walked: &q.RunFilter, may: &may, threads: make(map[event.ThreadID]*scannedThread),
 		sum: sum, pricing: newPricing(f.settings.Prices, sum), intervals: intervals, groups: newGroups(q.By, sc, allows),
 	}
 	if q.InheritMetadata && !q.Metadata.IsZero() {
-		c.inherited = newInheritedFilter(q.Metadata, sc, allows)
+		c.inherited, c.walked = newInheritedFilter(q.Metadata, sc, allows), new(q.RunFilter)
+		c.walked.Metadata = event.Labels{}
 	}
 	// The request's budget is only for the response. The reads of runs have their own limit: see [maxLargeRuns].
 	c.reserve = func(bytes int) error { return memory.Reserve(ctx, memory.Need{Bytes: int64(bytes)}) }
@@ -63,6 +64,7 @@ type statsRequest struct {
 	*scan
 	filter    *event.RunFilter
 	inherited *inheritedFilter // replaces filter.Metadata
+	walked    *event.RunFilter // filter without what inherited replaces
 	may       *event.Readable
 
 	sum         *projection.Statistics
@@ -71,6 +73,8 @@ type statsRequest struct {
 	groups      *groups
 	skipped     uint64                      // the runs that were left out, because the archive could not be read
 	withoutHost map[event.WaitReason]uint64 // the open runs that have no host, by the reason
+
+	prefetched int // the next runs that need no prefetch
 
 	reserve  func(bytes int) error // waits for memory
 	reserved int                   // the bytes of the response for which it has memory
@@ -109,15 +113,10 @@ func (c *statsRequest) reserveMemory() error {
 // candidates returns the runs that pass the filter, except for its tool, its times and its inherited metadata.
 func (c *statsRequest) candidates(ctx context.Context) (foundSequence, error) {
 	after, err := untilCursor(c.finder.state, c.filter.Until)
-	if c.inherited == nil || err != nil {
-		return c.runs(ctx, c.may, c.filter, after), err
-	}
-	wider := *c.filter
-	wider.Metadata = event.Labels{}
-	if walksRows(c.may, &wider) {
+	if err == nil && c.inherited != nil && walksRows(c.may, c.walked) {
 		err = c.inherited.findThreads(ctx, c.filter.Metadata, c.scan)
 	}
-	return c.runs(ctx, c.may, &wider, after), err
+	return c.runs(ctx, c.may, c.walked, after), err
 }
 
 // maxDetailsBytes is the size of a catalog's tallies up to which they are read with one access. Larger ones are so large each that
@@ -148,6 +147,7 @@ func (c *statsRequest) countRuns(ctx context.Context) (stoppedAt *event.Time, er
 		if foundInIndex := r.head.Run == nil; foundInIndex && r.cat.DetailsSize() <= maxDetailsBytes {
 			_ = r.cat.ReadDetails() // after an error, each row is tried alone
 		}
+		c.prefetch(ctx, r)
 		if err := c.add(ctx, r); errors.Is(err, errSkipped) {
 			c.skipped++
 		} else if err != nil {
