@@ -122,12 +122,16 @@ func (f *eventFields) runEnd(openCalls func() []Call) runEnd[string] {
 }
 
 func raisedInterrupts(list []byte, openCalls func() []Call) (all []raisedInterrupt[string]) {
+	var open *reviewableCalls // only a review needs them
 	interrupts := scan.Elements(list)
 	for v, ok := interrupts.Next(); ok && len(all) < event.MaxInterrupts; v, ok = interrupts.Next() {
 		r, named := raisedInterrupt[string]{interrupt: interruptKeyOf(textOf(v, "id"))}, textOf(v, "toolCallId")
 		switch reviewed := reviewedCalls(textOf(v, "message")); {
 		case len(reviewed) > 0:
-			r.subjects, r.reviewsOtherCalls = matchReviewedCalls(reviewed, named, openCalls())
+			if open == nil {
+				open = newReviewableCalls(openCalls())
+			}
+			r.subjects, r.reviewsOtherCalls = open.match(reviewed, named)
 		case named != "":
 			r.subjects = []subject[string]{{call: named, role: roleOfNamedCall(v)}}
 		}

@@ -36,29 +36,59 @@ func reviewedCalls(message string) (calls []Call) {
 	return calls
 }
 
-// matchReviewedCalls finds reviewed calls among the open calls of their run, by name and arguments, because a list has no ids.
-// The call that the interrupt names is preferred, and otherwise the last equal calls match. That call is the first subject.
-func matchReviewedCalls(reviewed []Call, named string, open []Call) (subjects []subject[string], lacksSome bool) {
-	hasNamed := slices.ContainsFunc(open, func(c Call) bool { return c.ID == named })
-	for position, wanted := range slices.Backward(reviewed) {
-		at := -1
-		for i, c := range open {
-			if (at < 0 || open[at].ID != named) && sameCall(c, wanted) {
-				at = i
-			}
+// reviewableCalls are the open calls of a run, in which reviews find theirs.
+type reviewableCalls struct {
+	ids       map[string]bool
+	byContent map[callContent][]string // the ids, in the order of the calls
+}
+
+func newReviewableCalls(open []Call) *reviewableCalls {
+	r := new(reviewableCalls)
+	for _, c := range open {
+		content := contentOf(c)
+		put(&r.ids, c.ID, true)
+		put(&r.byContent, content, append(r.byContent[content], c.ID))
+	}
+	return r
+}
+
+// candidates returns the ids of the calls with a content, in the order in which they match.
+func (r *reviewableCalls) candidates(content callContent, named string) (ids []string) {
+	equal := r.byContent[content]
+	for _, id := range equal {
+		if id == named {
+			ids = append(ids, id)
 		}
-		if at < 0 {
+	}
+	for _, id := range slices.Backward(equal) {
+		if id != named {
+			ids = append(ids, id)
+		}
+	}
+	return ids
+}
+
+// match finds reviewed calls by name and arguments, because a list has no ids. The call that the interrupt names is preferred, and
+// otherwise the last equal calls match. That call is the first subject.
+func (r *reviewableCalls) match(reviewed []Call, named string) (subjects []subject[string], lacksSome bool) {
+	unmatched := make(map[callContent][]string)
+	for position, wanted := range slices.Backward(reviewed) {
+		content := contentOf(wanted)
+		ids, isKnown := unmatched[content]
+		if !isKnown {
+			ids = r.candidates(content, named)
+		}
+		if len(ids) == 0 {
 			lacksSome = true
 			continue
 		}
-		subjects = append(subjects, subject[string]{open[at].ID, subjectReviewed, position})
-		open = slices.Delete(open, at, at+1)
+		subjects, unmatched[content] = append(subjects, subject[string]{ids[0], subjectReviewed, position}), ids[1:]
 	}
 	slices.Reverse(subjects)
 	switch at := slices.IndexFunc(subjects, func(s subject[string]) bool { return s.call == named }); {
 	case at >= 0:
 		subjects[0], subjects[at] = subjects[at], subjects[0]
-	case hasNamed:
+	case r.ids[named]:
 		subjects = slices.Insert(subjects, 0, subject[string]{call: named, role: subjectEnclosing})
 	case named != "":
 		// An earlier run has made the call, so it cannot be compared here.

@@ -116,9 +116,15 @@ func (t *outcomeTracker[K]) beginRun(decisions []decision) (decided []K) {
 		}
 		siblings = append(siblings, r.siblings...)
 	}
+	if len(siblings) == 0 {
+		return decided
+	}
 	var seen map[K]bool // the interrupts of one run have the same siblings
+	for _, call := range decided {
+		put(&seen, call, true)
+	}
 	for _, call := range siblings {
-		if c := t.facts(call); !seen[call] && c.result == noResult && !slices.Contains(decided, call) {
+		if c := t.facts(call); !seen[call] && c.result == noResult {
 			c.isExpected = true
 			t.inRun = append(t.inRun, attendedCall[K]{call: call})
 		}

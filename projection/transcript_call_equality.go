@@ -16,6 +16,16 @@ func sameCall(a, b Call) bool {
 	return a.Name == b.Name && (a.Arguments == b.Arguments || rawjson.Equal(argumentsOrEmptyObject(a), argumentsOrEmptyObject(b)))
 }
 
+// callContent is the same for two calls exactly if they are the [sameCall].
+type callContent struct {
+	name      string
+	arguments rawjson.Digest
+}
+
+func contentOf(c Call) callContent {
+	return callContent{c.Name, rawjson.DigestOf(argumentsOrEmptyObject(c))}
+}
+
 func argumentsOrEmptyObject(c Call) []byte {
 	return []byte(cmp.Or(strings.TrimSpace(c.Arguments), "{}"))
 }

@@ -1,6 +1,8 @@
 package projection
 
 import (
+	"slices"
+
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/projection/export"
 )
@@ -24,16 +26,35 @@ func trackInterrupts(outcomes *outcomeTracker[string], f *eventFields, openCalls
 	}
 }
 
-// openCallsIn returns the calls that the current run has streamed and left without a result.
+// openCallsIn returns the calls that the current run has streamed and left without a result. They are usually in the last
+// messages, so it searches from the end until it has all.
 func openCallsIn(conv *conversation, ids *uniqueIDs) (calls []Call) {
-	for e := conv.head; e != nil; e = e.next {
-		for _, c := range e.msg.calls {
-			if use := ids.waiting(keyOf(c.id)); use != nil && use.uniqueID == keyOf(c.id) && use.run == ids.run {
+	open := make(map[string]bool)
+	for _, uses := range []map[string]*callUse{ids.calls, ids.aliases} {
+		for _, use := range uses { // in any order
+			if use.run != ids.run {
+				continue
+			}
+			if _, isListed := conv.calls[use.uniqueID]; isListed && ids.isOpenInRun(use.uniqueID) {
+				open[use.uniqueID] = true
+			}
+		}
+	}
+	for e := conv.tail; e != nil && (len(calls) < len(open) || conv.hasDuplicates); e = e.prev {
+		for _, c := range slices.Backward(e.msg.calls) {
+			if open[keyOf(c.id)] {
 				calls = append(calls, callWith(c.id, c.name, c.args))
 			}
 		}
 	}
+	slices.Reverse(calls)
 	return calls
+}
+
+// isOpenInRun reports whether the current run has streamed the call with a unique id, and that call has no result.
+func (n *uniqueIDs) isOpenInRun(id string) bool {
+	use := n.waiting(id)
+	return use != nil && use.uniqueID == id && use.run == n.run
 }
 
 // markWaitingCalls replaces the warning for each call of the groups that has no result because it waits for a decision.

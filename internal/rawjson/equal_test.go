@@ -18,9 +18,17 @@ func TestEqual(t *testing.T) {
 		{`"1"`, `1`, false},
 		{`{"a":`, `{"a":`, true},
 		{`1 2`, `1`, false},
+		{`[[1],2]`, `[[1,2]]`, false},
+		{`["a","b"]`, `["as1:b"]`, false},
+		{`null`, `false`, false},
+		{`{"a":1,"a":{}}`, `{"a":{}}`, true},
+		{`[]`, `{}`, false},
 	} {
 		if Equal([]byte(c.a), []byte(c.b)) != c.equal || Equal([]byte(c.b), []byte(c.a)) != c.equal {
 			t.Errorf("%s and %s: want %t", c.a, c.b, c.equal)
+		}
+		if (DigestOf([]byte(c.a)) == DigestOf([]byte(c.b))) != c.equal {
+			t.Errorf("the digests of %s and %s: want %t", c.a, c.b, c.equal)
 		}
 	}
 }
