@@ -53,6 +53,15 @@ func (k InterruptKey) bytes() []byte {
 	return append(append(append(make([]byte, 0, 33), keyInterrupt), k.Thread[:]...), k.ID[:]...)
 }
 
+// FindInterrupt reads one interrupt, or returns nil if Badger lacks it. Only [ProveInterrupts] can tell whether it is lost.
+func FindInterrupt(txn *badger.Txn, key InterruptKey) (*Interrupt, error) {
+	value, _, err := badgerdb.LookUp(txn, key.bytes())
+	if len(value) == 0 || err != nil { // an empty value stands for a removed interrupt
+		return nil, err
+	}
+	return decodeInterrupt(value)
+}
+
 // ScanInterrupts adds a thread's interrupts to all, by the fingerprints of their ids. It skips keys with an empty value, which
 // stands for a removed interrupt.
 func ScanInterrupts(txn *badger.Txn, thread Fingerprint, all map[Fingerprint]*Interrupt) error {

@@ -91,10 +91,6 @@ func overtakenApprovals(ctx context.Context, s *state.State, thread event.Thread
 		return 0, nil, err
 	}
 	defer t.Close()
-	interrupts, err := t.AllInterrupts()
-	if err != nil {
-		return 0, nil, err
-	}
 	// Find the newest run of the thread, not counting the resuming run itself. t.Each goes backwards while it gets true.
 	var newest stored.StreamID
 	err = t.Each(ctx, "", func(r *stored.Run) bool {
@@ -107,7 +103,9 @@ func overtakenApprovals(ctx context.Context, s *state.State, thread event.Thread
 	decisions, approved := event.DecisionsOf(started.Raw), make(approvals)
 	for _, resume := range started.Header.Dialogue.Decisions {
 		// Of a stored interrupt, Asked is the id of the run that has raised it, and AskedBy is the stream id of that run.
-		switch i := interrupts[stored.FingerprintOf(resume.InterruptID)]; {
+		switch i, err := t.Interrupt(resume.InterruptID); {
+		case err != nil:
+			return 0, nil, err
 		// The thread has no such interrupt. Apply deals with that.
 		case i == nil:
 		// The decision names one run, but the interrupt with this id now belongs to another one.

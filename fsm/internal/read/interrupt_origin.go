@@ -5,7 +5,6 @@ import (
 	"errors"
 
 	"github.com/runlog/runlog/event"
-	"github.com/runlog/runlog/fsm/stored"
 )
 
 // Asker returns the run that has raised an interrupt in a thread, or nil if there is none. It reads no events.
@@ -16,8 +15,7 @@ func (rd *ThreadReader) Asker(_ context.Context, thread event.ThreadID, interrup
 		if err != nil {
 			return err
 		}
-		interrupts, err := s.LoadInterrupts(&head, thread)
-		interrupt := interrupts[stored.FingerprintOf(interruptID)]
+		interrupt, err := s.LoadInterrupt(&head, thread, interruptID)
 		if interrupt == nil || err != nil {
 			return err
 		}

@@ -28,6 +28,7 @@ type ThreadSnapshot struct {
 	chunks     map[stored.StreamID]state.MemoryChunks // the records of those runs that are in memory
 	positions  map[event.Ordinal]stored.Placed
 	interrupts map[stored.Fingerprint]*stored.Interrupt
+	isProven   bool              // see [ThreadSnapshot.proveInterrupts]
 	open       []*stored.OpenRun // in order of creation
 	queued     []stored.StreamID // those of them that wait for the thread; thread.go lists them separately
 	timeOfDay  event.Time        // the time of the snapshot, which decides whether an interrupt has expired
@@ -257,6 +258,28 @@ func (t *ThreadSnapshot) want(ctx context.Context, sid stored.StreamID, offset e
 		return err
 	}
 	return t.wanted.add(ctx, r, state.LogRead{LogHead: r.LogHead, Chunks: t.chunks[sid], View: t.View, ArchiveAccess: t.archive}, offset, use)
+}
+
+// Interrupt returns the interrupt with an id, or nil if the thread has none. If it exists, no other interrupt is read.
+func (t *ThreadSnapshot) Interrupt(id string) (i *stored.Interrupt, err error) {
+	key := stored.InterruptKey{Thread: t.fp, ID: stored.FingerprintOf(id)}
+	i, isChanged := t.interrupts[key.ID]
+	if isChanged {
+		return i, nil
+	}
+	if i, err = stored.FindInterrupt(t.Txn, key); i == nil && err == nil {
+		err = t.proveInterrupts()
+	}
+	return i, err
+}
+
+// proveInterrupts checks that no interrupt of the thread is lost. It reads them only once.
+func (t *ThreadSnapshot) proveInterrupts() (err error) {
+	if !t.isProven {
+		_, err = t.AllInterrupts()
+		t.isProven = err == nil
+	}
+	return err
 }
 
 // AllInterrupts returns all interrupts that the thread stores, by the hash of their ids.

@@ -42,8 +42,7 @@ func inheritDispatch(tx *transaction, d *event.Dispatch, thread event.ThreadID, 
 	if refs == nil || len(refs.Decisions) == 0 {
 		return nil
 	}
-	pending, err := pendingInterrupts(tx, thread)
-	interrupt := pending[stored.FingerprintOf(refs.Decisions[0].InterruptID)]
+	interrupt, err := pendingInterrupt(tx, thread, refs.Decisions[0].InterruptID)
 	// The interrupt is not pending if a retry repeats a decision: see [repeatsDecision]. A retry inherits from the failed run.
 	if interrupt == nil || err != nil {
 		return err

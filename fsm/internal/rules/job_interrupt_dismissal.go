@@ -73,6 +73,19 @@ func dismissInterrupts(tx *transaction, r *stored.Run, d *event.Dispatch) error 
 	return nil
 }
 
+// pendingInterrupt returns the interrupt with an id, or nil unless it is open.
+func pendingInterrupt(tx *transaction, thread event.ThreadID, id string) (*stored.Interrupt, error) {
+	t, err := tx.state.FindThread(thread)
+	if err != nil || t.Interrupts == 0 {
+		return nil, err
+	}
+	all, err := tx.state.InterruptsOf(&t, thread)
+	if i := all[stored.FingerprintOf(id)]; i != nil && i.Status == event.InterruptPending {
+		return i, err
+	}
+	return nil, err
+}
+
 // pendingInterrupts returns the open interrupts of a thread by the hash of their ids.
 func pendingInterrupts(tx *transaction, thread event.ThreadID) (map[stored.Fingerprint]*stored.Interrupt, error) {
 	t, err := tx.state.FindThread(thread)

@@ -65,17 +65,13 @@ func checkNewThread(tx *transaction, thread event.ThreadID) (event.Refusal, erro
 // only the agent that has raised the interrupt. The whole run goes to one agent: that of its first decision. So if it also names
 // an interrupt of another agent, it may only cancel that one, without a payload.
 func checkDecisionSender(tx *transaction, c *event.CreateRun, decisions []event.DecisionRef) (event.Refusal, error) {
-	pending, err := pendingInterrupts(tx, c.Thread)
-	if err != nil {
-		return nil, err
-	}
 	// The first decision sets both: the agent that gets the new run, and whether the interrupted run is a child.
 	var agent event.AgentName
 	var continuesCall bool
 	for n, resume := range decisions {
-		interrupt := pending[stored.FingerprintOf(resume.InterruptID)]
-		if interrupt == nil {
-			return nil, nil // checkDecisions refuses it
+		interrupt, err := pendingInterrupt(tx, c.Thread, resume.InterruptID)
+		if interrupt == nil || err != nil {
+			return nil, err // without an error, checkDecisions refuses it
 		}
 		// AskedBy is the run that has raised the interrupt.
 		interrupted, err := tx.state.RunOf(interrupt.AskedBy)

@@ -105,6 +105,21 @@ func (l *threadLookup) LoadInterrupts(t *stored.ThreadHead, id event.ThreadID) (
 	return all, stored.ProveInterrupts(t, all)
 }
 
+// LoadInterrupt returns one interrupt of a thread, or nil if there is none. If it exists, no other interrupt is read.
+func (l *threadLookup) LoadInterrupt(t *stored.ThreadHead, thread event.ThreadID, id string) (*stored.Interrupt, error) {
+	key := stored.InterruptKey{Thread: stored.FingerprintOf(thread), ID: stored.FingerprintOf(id)}
+	for _, o := range l.Overlays() {
+		if i, isChanged := o.Interrupts[key.Thread][key.ID]; isChanged {
+			return i, nil
+		}
+	}
+	i, err := stored.FindInterrupt(l.Latest.Txn, key)
+	if i == nil && err == nil {
+		_, err = l.LoadInterrupts(t, thread) // proves that it is not lost
+	}
+	return i, err
+}
+
 // ReadPosition opens the run at a position of a thread. The caller closes it. If the run was deleted, ReadPosition returns
 // what is left of it. Both results are nil if no run has been created there yet.
 func (s *State) ReadPosition(id event.ThreadID, n event.Ordinal) (read *RunRead, deleted *stored.Placed, err error) {
