@@ -3,6 +3,7 @@ package read
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
 
 	"github.com/tidwall/gjson"
@@ -47,8 +48,12 @@ func readInterruptText(ctx context.Context, t *ThreadSnapshot, i *stored.Interru
 		return memory.Keep(ctx, len(cached.Raw)) // the text counts toward the request's memory budget
 	}
 	return t.want(ctx, i.AskedBy, i.AskedAt, func(raw []byte) {
-		show(element(raw, "outcome.interrupts", "id", i.ID))
-		cacheText(t.cache, key, state.InterruptText{Raw: v.Interrupt})
+		texts := make(map[string]state.InterruptText)
+		for id, interrupt := range elementsByID(raw, "outcome.interrupts", "id") { // in any order
+			texts[id] = state.InterruptText{Raw: []byte(interrupt.Raw)}
+		}
+		show(texts[i.ID].Raw)
+		cacheTexts(t.cache, key, texts)
 	})
 }
 
@@ -68,24 +73,33 @@ func readDecision(ctx context.Context, t *ThreadSnapshot, i *stored.Interrupt, v
 		return err
 	}
 	return t.want(ctx, i.Answered, i.AnswerAt, func(raw []byte) {
-		if payload := gjson.GetBytes(element(raw, "input.resume", "interruptId", i.ID), "payload"); payload.Exists() {
-			v.Response = []byte(payload.Raw)
+		texts := make(map[string]state.InterruptText)
+		for id, decision := range elementsByID(raw, "input.resume", "interruptId") { // in any order
+			text := state.InterruptText{By: v.AnsweredBy}
+			if payload := decision.Get("payload"); payload.Exists() {
+				text.Raw = []byte(payload.Raw)
+			}
+			texts[id] = text
 		}
-		cacheText(t.cache, key, state.InterruptText{Raw: v.Response, By: v.AnsweredBy})
+		v.Response = texts[i.ID].Raw
+		cacheTexts(t.cache, key, texts)
 	})
 }
 
-func cacheText(c *state.Cache, key state.InterruptTextKey, text state.InterruptText) {
-	key.ID = strings.Clone(key.ID) // otherwise it can keep its event in memory
-	c.InterruptTexts.Put(key, text, len(key.ID)+cap(text.Raw))
+// cacheTexts caches all texts of the event that key names, by their ids. Otherwise each of a hundred interrupts would read a large
+// event again.
+func cacheTexts(c *state.Cache, key state.InterruptTextKey, texts map[string]state.InterruptText) {
+	for id, text := range texts { // in any order
+		key.ID = strings.Clone(id) // otherwise it can keep its event in memory
+		c.InterruptTexts.Put(key, text, len(key.ID)+cap(text.Raw))
+	}
 }
 
-// element returns the element of the JSON array at the path list whose field has the value id.
-func element(raw []byte, list, field, id string) []byte {
-	for _, e := range gjson.GetBytes(raw, list).Array() {
-		if e.Get(field).Str == id {
-			return []byte(e.Raw)
-		}
+// elementsByID returns the elements of the JSON array at the path list, by the value of a field. Of equal values, the first counts.
+func elementsByID(raw []byte, list, field string) map[string]gjson.Result {
+	byID := make(map[string]gjson.Result)
+	for _, e := range slices.Backward(gjson.GetBytes(raw, list).Array()) {
+		byID[e.Get(field).Str] = e
 	}
-	return nil
+	return byID
 }
