@@ -35,7 +35,7 @@ func openCallsIn(conv *conversation, ids *uniqueIDs) (calls []Call) {
 			if use.run != ids.run {
 				continue
 			}
-			if _, isListed := conv.calls[use.uniqueID]; isListed && ids.isOpenInRun(use.uniqueID) {
+			if _, isListed := conv.calls[use.uniqueID]; isListed && isOpenInRun(ids, use.uniqueID) {
 				open[use.uniqueID] = true
 			}
 		}
@@ -52,9 +52,9 @@ func openCallsIn(conv *conversation, ids *uniqueIDs) (calls []Call) {
 }
 
 // isOpenInRun reports whether the current run has streamed the call with a unique id, and that call has no result.
-func (n *uniqueIDs) isOpenInRun(id string) bool {
-	use := n.waiting(id)
-	return use != nil && use.uniqueID == id && use.run == n.run
+func isOpenInRun(ids *uniqueIDs, id string) bool {
+	use := ids.waiting(id)
+	return use != nil && use.uniqueID == id && use.run == ids.run
 }
 
 // markWaitingCalls replaces the warning for each call of the groups that has no result because it waits for a decision.
