@@ -218,10 +218,14 @@ func (p *pricing) addTotals(stats *event.Stats) {
 		return
 	}
 	var total costSum
-	total.add(&p.rest)
-	for _, model := range p.models { // in any order
-		total.add(&model.cost)
+	for name, model := range p.models { // in any order
+		if p.rows.HasRow(&event.ModelUsage{Provider: name.provider, Model: name.model}) {
+			total.add(&model.cost)
+		} else {
+			p.rest.add(&model.cost)
+		}
 	}
+	total.add(&p.rest)
 	for i := range stats.Usage {
 		usage := &stats.Usage[i]
 		if usage.Rest {

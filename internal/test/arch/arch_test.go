@@ -67,7 +67,7 @@ var parts = map[string][]string{
 	"fsm/internal/rules":       {"event", "projection", "fsm/badgerdb", "fsm/stored", "fsm/internal/state"},
 	"fsm/internal/read":        {"event", "projection", "fsm/badgerdb", "fsm/index", "fsm/stored", "fsm/upkeep", "fsm/internal/state", "internal/timetable", "internal/memory"},
 	"fsm/internal/project":     {"event", "projection", "projection/earlier", "fsm/stored", "fsm/internal/read", "fsm/internal/state", "internal/memory"},
-	"fsm/internal/search":      {"event", "projection", "projection/words", "fsm/index", "fsm/stored", "fsm/internal/read", "fsm/internal/state", "internal/prices", "internal/timetable"},
+	"fsm/internal/search":      {"event", "projection", "projection/words", "fsm/index", "fsm/stored", "fsm/internal/read", "fsm/internal/state", "internal/memory", "internal/prices", "internal/timetable"},
 	"fsm/internal/machinetest": {"event", "fsm", "fsm/internal/state"},
 
 	"raftlog/telemetry": {},
@@ -120,7 +120,7 @@ var parts = map[string][]string{
 	"gateway/tail":     {"event", "event/scan", "gateway/attachment", "projection", "projection/steptree", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica", "internal/rawjson", "internal/sse"},
 	"gateway/threads":  {"event", "gateway/internal/hosthistory", "gateway/internal/summary", "gateway/attachment", "gateway/known", "projection", "projection/export", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica", "gateway/leases", "gateway/runs", "gateway/tail", "internal/memory", "internal/rawjson", "internal/sse"},
 	"gateway/skip":     {"event", "gateway/access", "gateway/response", "gateway/flow", "gateway/request"},
-	"gateway/search":   {"event", "projection/words", "gateway/access", "gateway/response", "gateway/request", "gateway/replica", "internal/timetable"},
+	"gateway/search":   {"event", "projection/words", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica", "internal/timetable"},
 	"gateway/admin":    {"event", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica"},
 	"gateway/web":      {"docs", "js", "python", "ui", "internal/version", "gateway/internal/manual", "gateway/access", "gateway/response", "gateway/request"},
 }

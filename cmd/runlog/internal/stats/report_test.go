@@ -62,6 +62,20 @@ func TestPagesAddUp(t *testing.T) {
 	}
 }
 
+func TestRestIsNoRowWithoutAName(t *testing.T) {
+	t.Parallel()
+	const rows = `"runs":{},"tools":[{"calls":1},{"calls":5,"rest":true}],"usage":[{"inputTokens":1},{"inputTokens":5,"rest":true}]}`
+	report, _ := reportOf(t, event.StatsQuery{}, `{"since":9,`+rows, `{"complete":true,`+rows)
+	tools, usage := report.Stats.Tools, report.Stats.Usage
+	if len(tools) != 2 || !tools[1].Rest || tools[1].Calls != 10 || len(usage) != 2 || !usage[1].Rest || usage[1].InputTokens != 10 {
+		t.Errorf("the sums are %+v and %+v", tools, usage)
+	}
+	var tables strings.Builder
+	if err := report.PrintTables(&tables); err != nil || strings.Count(tables.String(), "(the rest)") != 2 {
+		t.Errorf("%v:\n%s", err, &tables)
+	}
+}
+
 func TestPagesKeepTheLimitOfGroups(t *testing.T) {
 	t.Parallel()
 	page := func(fields string, first, tokens int) string {
