@@ -45,6 +45,7 @@ export class Services {
   });
 
   async start() {
+    this.#server.keepAliveTimeout = 0; // otherwise a request can meet a connection that is just closing
     await once(this.#server.listen(0, "127.0.0.1"), "listening");
     this.url = `http://127.0.0.1:${/** @type {import("node:net").AddressInfo} */ (this.#server.address()).port}`;
   }
