@@ -130,6 +130,8 @@ func (w *workshop) continueRun(r *doneRun) {
 	next := &doneRun{first: cmp.Or(r.first, r), caller: r.caller}
 	switch {
 	case r.isContinued:
+	case slices.ContainsFunc(w.done, func(d *doneRun) bool { return d.isDeleted && d.thread == r.thread }):
+		// The deletion can have cancelled the interrupt.
 	case r.status == event.StatusWaiting:
 		w.execute(create, next, fmt.Sprintf(`{"interruptId":%q,"status":"resolved"}`, r.id))
 	case r.status == event.StatusFailed && r.first == nil && r.caller == nil && !w.hasChildren(r):
