@@ -69,7 +69,8 @@ const (
 	// LevelOutcomes changes what the hosts of runs that begin at this level get. A call that takes the id of an earlier run's open
 	// call for another tool gets its own id, and a prompt says which calls wait for a decision. It adds no kind.
 	LevelOutcomes Level = 18
-	// LevelSafeDefaults says that all nodes are newer than the release 913d52ed. The packages of this version need it.
+	// LevelSafeDefaults says that all nodes are newer than the release 913d52ed. The packages of this version need it. The
+	// hosts of runs that begin at this level get a transcript that pairs reused ids of calls by newer rules.
 	LevelSafeDefaults Level = 19
 
 	// LevelFloor is the level of the last release. Peers and packages must support it, and a node serves requests only from this
@@ -108,6 +109,8 @@ type Roster struct {
 	SnapshotOrderAt Time
 	// OutcomesAt is the same for LevelOutcomes.
 	OutcomesAt Time
+	// SafeDefaultsAt is the same for LevelSafeDefaults.
+	SafeDefaultsAt Time
 }
 
 // HadLifetimes reports whether the cluster had [LevelLifetimes] at a time of its log.
@@ -125,6 +128,11 @@ func (r *Roster) HadSnapshotOrder(at Time) bool {
 
 // HadOutcomes reports whether the cluster had [LevelOutcomes] at a time of its log.
 func (r *Roster) HadOutcomes(at Time) bool { return r.Level >= LevelOutcomes && at > r.OutcomesAt }
+
+// HadSafeDefaults reports whether the cluster had [LevelSafeDefaults] at a time of its log.
+func (r *Roster) HadSafeDefaults(at Time) bool {
+	return r.Level >= LevelSafeDefaults && at > r.SafeDefaultsAt
+}
 
 // Member returns the member of that id.
 func (r *Roster) Member(id string) (ClusterMember, bool) {

@@ -460,6 +460,7 @@ func TestTimeOfTheUpgrade(t *testing.T) {
 		event.LevelConversations: func(r *event.Roster) event.Time { return r.ConversationsAt },
 		event.LevelSnapshotOrder: func(r *event.Roster) event.Time { return r.SnapshotOrderAt },
 		event.LevelOutcomes:      func(r *event.Roster) event.Time { return r.OutcomesAt },
+		event.LevelSafeDefaults:  func(r *event.Roster) event.Time { return r.SafeDefaultsAt },
 	} {
 		for from, want := range map[event.Level]event.Time{event.LevelSteps - 1: 0, event.LevelSteps: 1002, to - 1: 1002} {
 			m := open(t, "")

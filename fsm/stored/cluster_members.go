@@ -6,7 +6,7 @@ import (
 )
 
 // This file has the stored form of the [event.Roster]: the members of the cluster, its level and its eras. The level is the version
-// of the rules that all nodes use, and an era is the time between two restores. The roster also has the times of four upgrades,
+// of the rules that all nodes use, and an era is the time between two restores. The roster also has the times of five upgrades,
 // whose rules apply only to later runs. Each version of the stored form has all fields of the versions before it.
 
 // SetRoster records the cluster's roster, which takes about size bytes.
@@ -23,6 +23,7 @@ const (
 	rosterVersionConversations = 5 // written after an upgrade to event.LevelConversations
 	rosterVersionSnapshotOrder = 6 // written after an upgrade to event.LevelSnapshotOrder
 	rosterVersionOutcomes      = 7 // written after an upgrade to event.LevelOutcomes
+	rosterVersionSafeDefaults  = 8 // written after an upgrade to event.LevelSafeDefaults
 )
 
 var rosterKey = []byte{keyRoster}
@@ -31,15 +32,16 @@ var rosterKey = []byte{keyRoster}
 //
 // Layout:
 //
-//   - version: u8: 1. It is 2 after a restore, 3 after a restore at level 13, and 4, 5, 6 or 7 after an upgrade to level 13,
-//     14, 16 or 18
+//   - version: u8: 1. It is 2 after a restore, 3 after a restore at level 13, and 4 to 8 after an upgrade to level 13,
+//     14, 16, 18 or 19
 //   - from version 2, Refounded: flag. The cluster was just restored, so the next leader begins an era
 //   - from version 2, the eras: count uvarint, then for each its number and its first index, uvarint each, and from version 3
 //     its time, varint
 //   - from version 4, the time of the upgrade to level 13 ([event.LevelLifetimes]): varint
 //   - from version 5, the time of the upgrade to level 14 ([event.LevelConversations]): varint
 //   - from version 6, the time of the upgrade to level 16 ([event.LevelSnapshotOrder]): varint
-//   - in version 7, the time of the upgrade to level 18 ([event.LevelOutcomes]): varint
+//   - from version 7, the time of the upgrade to level 18 ([event.LevelOutcomes]): varint
+//   - in version 8, the time of the upgrade to level 19 ([event.LevelSafeDefaults]): varint
 //   - level: uvarint, 0 means 1
 //   - members: count uvarint, then for each its id, the id of its data directory and its HTTP address, str each, and a flag
 //     that says whether it is to vote
@@ -70,6 +72,9 @@ func EncodeRoster(r *event.Roster) []byte {
 	if version >= rosterVersionOutcomes {
 		e.Varint(int64(r.OutcomesAt))
 	}
+	if version >= rosterVersionSafeDefaults {
+		e.Varint(int64(r.SafeDefaultsAt))
+	}
 	e.Uvarint(uint64(r.Level))
 	e.Uvarint(uint64(len(r.Members)))
 	for _, m := range r.Members {
@@ -84,6 +89,8 @@ func EncodeRoster(r *event.Roster) []byte {
 // versionOfRoster returns the oldest version that can hold a roster.
 func versionOfRoster(r *event.Roster) byte {
 	switch {
+	case r.SafeDefaultsAt != 0:
+		return rosterVersionSafeDefaults
 	case r.OutcomesAt != 0:
 		return rosterVersionOutcomes
 	case r.SnapshotOrderAt != 0:
@@ -105,7 +112,8 @@ func decodeRoster(b []byte) (*event.Roster, error) {
 	r := new(event.Roster)
 	switch v := d.Byte(); v {
 	case rosterVersion:
-	case rosterVersionEras, rosterVersionTimes, rosterVersionUpgraded, rosterVersionConversations, rosterVersionSnapshotOrder, rosterVersionOutcomes:
+	case rosterVersionEras, rosterVersionTimes, rosterVersionUpgraded, rosterVersionConversations, rosterVersionSnapshotOrder,
+		rosterVersionOutcomes, rosterVersionSafeDefaults:
 		r.Refounded = d.Flag()
 		for n := d.Uvarint(); n > 0 && d.Err() == nil; n-- {
 			era := event.Era{Number: d.Uvarint(), Index: d.Uvarint()}
@@ -126,8 +134,11 @@ func decodeRoster(b []byte) (*event.Roster, error) {
 		if v >= rosterVersionOutcomes {
 			r.OutcomesAt = event.Time(d.Varint())
 		}
+		if v >= rosterVersionSafeDefaults {
+			r.SafeDefaultsAt = event.Time(d.Varint())
+		}
 	default:
-		return nil, unknownVersion("the roster", v, rosterVersionOutcomes)
+		return nil, unknownVersion("the roster", v, rosterVersionSafeDefaults)
 	}
 	r.Level = event.Level(d.Uvarint())
 	for n := d.Uvarint(); n > 0 && d.Err() == nil; n-- {

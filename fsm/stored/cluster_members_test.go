@@ -14,6 +14,7 @@ func TestRosterRoundTrip(t *testing.T) {
 		r := &event.Roster{Level: draw[event.Level](t, "level"), UpgradedAt: draw[event.Time](t, "upgraded"), ConversationsAt: draw[event.Time](t, "conversations")}
 		r.SnapshotOrderAt = draw[event.Time](t, "snapshot order")
 		r.OutcomesAt = draw[event.Time](t, "outcomes")
+		r.SafeDefaultsAt = draw[event.Time](t, "safe defaults")
 		for range rapid.IntRange(0, 5).Draw(t, "members") {
 			r.Members = append(r.Members, draw[event.ClusterMember](t, "member"))
 		}

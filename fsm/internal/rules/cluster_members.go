@@ -66,24 +66,26 @@ func raiseLevel(tx *transaction, c *event.RaiseLevel) (event.Result, error) {
 			return event.Result{}, err
 		}
 	}
-	// Some levels have rules that apply only to what begins after the upgrade, so the roster records its time. A cluster
-	// below LevelSteps has had no step records, and records no time.
-	if r.Level >= event.LevelSteps && r.Level < event.LevelLifetimes && c.Level >= event.LevelLifetimes {
-		r.UpgradedAt = tx.now
-	}
-	if r.Level >= event.LevelSteps && r.Level < event.LevelConversations && c.Level >= event.LevelConversations {
-		r.ConversationsAt = tx.now
-	}
-	if r.Level >= event.LevelSteps && r.Level < event.LevelSnapshotOrder && c.Level >= event.LevelSnapshotOrder {
-		r.SnapshotOrderAt = tx.now
-	}
-	if r.Level >= event.LevelSteps && r.Level < event.LevelOutcomes && c.Level >= event.LevelOutcomes {
-		r.OutcomesAt = tx.now
-	}
+	recordUpgradeTimes(&r, c.Level, tx.now)
 	r.Level = max(r.Level, c.Level)
 	result := storeRoster(tx, &r)
 	notifyLessorOfAgents(tx)
 	return result, nil
+}
+
+// recordUpgradeTimes records when a roster reaches the levels whose rules apply only to what begins after the upgrade. A cluster
+// below LevelSteps has had no step records, and records no time.
+func recordUpgradeTimes(r *event.Roster, to event.Level, now event.Time) {
+	record := func(level event.Level, at *event.Time) {
+		if r.Level >= event.LevelSteps && r.Level < level && to >= level {
+			*at = now
+		}
+	}
+	record(event.LevelLifetimes, &r.UpgradedAt)
+	record(event.LevelConversations, &r.ConversationsAt)
+	record(event.LevelSnapshotOrder, &r.SnapshotOrderAt)
+	record(event.LevelOutcomes, &r.OutcomesAt)
+	record(event.LevelSafeDefaults, &r.SafeDefaultsAt)
 }
 
 // markOlderHosted sets [event.Dispatch.Hosted] for the open runs from before [event.LevelClaims]. The flag says that a host
