@@ -45,7 +45,13 @@ const (
 	// KindLevel17Transcript is the same for the rules before [event.LevelOutcomes]: a call that takes the id of an open call
 	// continues that call, even if it is for another tool. The message of an unseen call does not reserve its id.
 	KindLevel17Transcript Kind = 6
+	// KindLevel18Transcript is the same for the rules before [event.LevelSafeDefaults]. They expect that a list of messages has
+	// either the producer's ids or those of a transcript, and not both. They also drop a call that equals an earlier one.
+	KindLevel18Transcript Kind = 7
 )
+
+// IsTranscript reports whether the kind is a transcript, by the present rules or by older ones.
+func (k Kind) IsTranscript() bool { return k == KindTranscript || olderRulesOf(k).level18 }
 
 // String returns the kind's name.
 func (k Kind) String() string {
@@ -62,6 +68,8 @@ func (k Kind) String() string {
 		return "level15-transcript"
 	case KindLevel17Transcript:
 		return "level17-transcript"
+	case KindLevel18Transcript:
+		return "level18-transcript"
 	}
 	return fmt.Sprintf("kind %d", uint8(k))
 }
@@ -77,9 +85,9 @@ func New(kind Kind) Fold {
 		return newState()
 	case KindOutline:
 		return newOutline()
-	case KindLevel15Transcript, KindLevel17Transcript:
+	case KindLevel15Transcript, KindLevel17Transcript, KindLevel18Transcript:
 		t := newTranscript()
-		t.ids.level15, t.ids.level17 = kind == KindLevel15Transcript, true
+		t.ids.olderRules = olderRulesOf(kind)
 		return t
 	}
 	panic("projection: no such " + kind.String())

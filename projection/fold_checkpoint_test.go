@@ -12,7 +12,7 @@ import (
 	"github.com/runlog/runlog/internal/test/corpus"
 )
 
-var kinds = []Kind{KindTranscript, KindTools, KindState, KindOutline, KindLevel15Transcript, KindLevel17Transcript}
+var kinds = []Kind{KindTranscript, KindTools, KindState, KindOutline, KindLevel15Transcript, KindLevel17Transcript, KindLevel18Transcript}
 
 // A fold that was restored from a checkpoint gives the same bytes as the original one, at any event. A new checkpoint
 // of it is also the same.

@@ -3,8 +3,8 @@ package projection
 // The versions of the checkpoints. Raise one if its layout changes, or if any events give another fold than before. Otherwise
 // an upgraded node continues from the old result. TestChangedFoldHasNewVersion checks this.
 const (
-	transcriptVersion = 15
-	toolsVersion      = 15
+	transcriptVersion = 16
+	toolsVersion      = 16
 	stateVersion      = 1
-	outlineVersion    = 11
+	outlineVersion    = 12
 )

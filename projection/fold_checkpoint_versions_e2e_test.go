@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -42,21 +43,29 @@ func TestChangedFoldHasNewVersion(t *testing.T) {
 	}
 }
 
-// The prompts of runs that began at level 15 or 17 must not change, so the code of the last release is the oracle. That
+// The prompts of runs that began at level 15, 17 or 18 must not change, so the code of the last release is the oracle. That
 // code has passed this test with the releases before it.
 func TestOlderTranscriptsAreThoseOfTheirReleases(t *testing.T) {
-	runs := runsToCompare(t)
+	runs := append(runsToCompare(t), chatsToCompare()...)
 	input, err := json.Marshal(runs)
 	if err != nil {
 		t.Fatal(err)
 	}
 	dir := release.Source(t, release.LastCommit(t), "go.mod", "go.sum", "event", "internal", "projection")
-	for _, kind := range []Kind{KindLevel15Transcript, KindLevel17Transcript} {
-		released := checkpointsIn(t, dir, input, strconv.Itoa(int(kind)))[kind]
+	for kind, inRelease := range map[Kind]Kind{
+		KindLevel15Transcript: KindLevel15Transcript,
+		KindLevel17Transcript: KindLevel17Transcript,
+		KindLevel18Transcript: KindTranscript,
+	} {
+		released := checkpointsIn(t, dir, input, strconv.Itoa(int(inRelease)))[inRelease]
 		for i, run := range runs {
-			fold := New(kind)
+			fold, present := New(kind), New(KindTranscript)
 			for _, raw := range run {
 				fold.Apply(event.Record{Raw: raw})
+				present.Apply(event.Record{Raw: raw})
+			}
+			if EqualsOlder(present, kind) && !bytes.Equal(present.AppendJSON(nil), released[i]) {
+				t.Fatalf("the present transcript cannot stand in for the %s of %s", kind, bytes.Join(run, []byte("\n")))
 			}
 			if got := fold.AppendJSON(nil); !bytes.Equal(got, released[i]) {
 				t.Fatalf("%s: got %s\nwant %s\nfrom %s", kind, got, released[i], bytes.Join(run, []byte("\n")))
@@ -93,6 +102,22 @@ func runsToCompare(t *testing.T) (runs [][][]byte) {
 		add(rapid.Custom(anyRun).Example(seed))
 	}
 	return runs
+}
+
+// chatsToCompare returns the events of each small chat with two calls, and of a part of those with three.
+func chatsToCompare() (chats [][][]byte) {
+	const step = 41
+	for _, style := range resultStyles {
+		plans := slices.Collect(smallChats(2, style))
+		for part := range slices.Chunk(slices.Collect(smallChats(3, style)), step) {
+			plans = append(plans, part[0])
+		}
+		for _, plan := range plans {
+			lines := linesOfRuns(playChat(plan, KindLevel18Transcript))
+			chats = append(chats, bytes.Split(bytes.TrimSpace(lines), []byte("\n")))
+		}
+	}
+	return chats
 }
 
 // checkpointsIn returns the checkpoints that the module in a folder writes.

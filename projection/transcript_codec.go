@@ -53,6 +53,8 @@ func (t *transcriptFold) kind() Kind {
 		return KindLevel15Transcript
 	case t.ids.level17:
 		return KindLevel17Transcript
+	case t.ids.level18:
+		return KindLevel18Transcript
 	}
 	return KindTranscript
 }
@@ -87,7 +89,7 @@ func (t *transcriptFold) UnmarshalBinary(data []byte) error {
 		key := d.Text()
 		put(&loaded.removedBy, key, d.Uvarint())
 	}
-	loaded.hasSnapshot, loaded.ids.level15, loaded.ids.level17 = d.Flag(), t.ids.level15, t.ids.level17
+	loaded.hasSnapshot, loaded.ids.olderRules = d.Flag(), t.ids.olderRules
 	d.outcomes(&loaded.outcomes)
 	if err := d.end(); err != nil {
 		return err

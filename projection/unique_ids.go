@@ -29,8 +29,8 @@ import (
 //   - The messages of a snapshot or of an input are those of the conversation, in the same order.
 //   - A call in an earlier turn of a snapshot is never a call that the current run has streamed; see [turnIDs].
 //
-// An id that uniqueIDs created can come back in an event, because hosts and clients read it from transcripts. It then
-// refers to the same message or call as in the transcript.
+// So each use has two names: the producer's id and its unique id. Both can come back in an event, because hosts and clients read
+// transcripts as well as live events. One list of messages can have both kinds, even in a call and its result.
 //
 // This file has the state, and the methods that find or add ids. The other files unique_ids_*.go call them for each type of
 // event, and rewrite the event. transcript_withdrawal.go fills the map withdrawn.
@@ -40,13 +40,14 @@ type uniqueIDs struct {
 	thinking thinkingConverter // gives ids to the old THINKING_* events, which have none
 	unnamed  unnamedCounts     // numbers the other events and messages without ids
 	turn     turnIDs           // the user message and the calls of the current turn
-	level15  bool              // keep the rules of level 15: see [KindLevel15Transcript]
-	level17  bool              // keep those of level 17: see [KindLevel17Transcript]. It is also set with level15
+	olderRules
 	// differsFromLevel17 says that an id was decided by a rule that level 17 lacks.
 	differsFromLevel17 bool
+	// hadDuplicateCall says that a list has had a call twice. The rules of level 18 count both: see [EqualsOlder].
+	hadDuplicateCall bool
 
 	used   map[uint64]uint64  // by hashed id: the run that first used it. Some have a second entry: see [hashOfInput], [hashOfUnseenCall]
-	reused map[idKey][]string // for an id with several uses: their unique ids, the oldest first
+	reused map[idKey][]string // for an id with a renamed use: the unique ids of all its uses, the oldest first
 
 	messages       map[string]*messageUse // what ids refer to in the current run, by [uniqueIDs.useKey]
 	calls          map[string]*callUse    // calls of the current run, and calls of earlier runs without a result
@@ -156,9 +157,16 @@ func (n *uniqueIDs) runOf(uniqueID string) uint64 {
 	return cmp.Or(n.used[hashOfInput(uniqueID)], n.used[hashID(messageIDs, uniqueID)])
 }
 
-// allocate returns a unique id for use number count of id in the current run. If that id is taken, it tries the next
-// numbers. It also returns the number that it used.
+// allocate is [uniqueIDs.reserve] for a new use of a producer's id.
 func (n *uniqueIDs) allocate(space idSpace, id string, count int) (string, int) {
+	uniqueID, count := n.reserve(space, id, count)
+	n.recordUse(space, id, uniqueID)
+	return uniqueID, count
+}
+
+// reserve returns a unique id for use number count of id in the current run. If that id is taken, it tries the next
+// numbers. It also returns the number that it used.
+func (n *uniqueIDs) reserve(space idSpace, id string, count int) (string, int) {
 	for ; ; count++ {
 		uniqueID := numbered(id, count)
 		firstRun, taken := n.used[hashID(space, uniqueID)]
@@ -166,24 +174,25 @@ func (n *uniqueIDs) allocate(space idSpace, id string, count int) (string, int) 
 			uniqueID += runMark + strconv.FormatUint(n.run, 10)
 			_, taken = n.used[hashID(space, uniqueID)]
 		}
-		if taken {
-			continue
+		if !taken {
+			put(&n.used, hashID(space, uniqueID), n.run)
+			return uniqueID, count
 		}
-		put(&n.used, hashID(space, uniqueID), n.run)
-		if uniqueID != id {
-			n.recordReuse(space, id, uniqueID)
-		}
-		return uniqueID, count
 	}
 }
 
-// recordReuse records a further use of an id.
-func (n *uniqueIDs) recordReuse(space idSpace, id, uniqueID string) {
+// recordUse adds a use to those of a producer's id. If the only use has that id itself, [uniqueIDs.used] is enough.
+func (n *uniqueIDs) recordUse(space idSpace, id, uniqueID string) {
 	key := idKey{space, id}
-	if n.reused[key] == nil {
-		put(&n.reused, key, []string{id})
+	uses := n.reused[key]
+	if uniqueID == id && (uses == nil || n.level18) {
+		return
 	}
-	n.reused[key] = append(n.reused[key], uniqueID)
+	// The id itself can be free: a call with a parent takes it only among the calls, so the message of the next call has a suffix.
+	if uses == nil && (n.isUsed(space, id) || n.level18) {
+		uses = []string{id}
+	}
+	put(&n.reused, key, append(uses, uniqueID))
 }
 
 // These marks begin the suffixes that make an id unique. They contain only characters that model providers allow in ids.
@@ -374,15 +383,17 @@ func (n *uniqueIDs) owner(parent, id, uniqueCallID string) string {
 			return m.uniqueID
 		}
 	}
-	uniqueID, count := n.allocate(messageIDs, uniqueCallID, 1)
-	// In the lists of a client that has read the plain events, the message has the producer's id of the call.
+	uniqueID, count := n.reserve(messageIDs, uniqueCallID, 1)
 	if uniqueCallID != id && !n.isUsed(messageIDs, id) && n.used[hashOfUnseenCall(id)] > 0 {
-		// Such a list can also have the unseen message of the first call with this id. It is as old as that call.
+		// A list can also have the unseen message of the first call with this id. It is as old as that call.
 		put(&n.used, hashID(messageIDs, id), n.used[hashID(callIDs, id)])
 		n.differsFromLevel17 = true
 	}
-	if uniqueCallID != id && n.isUsed(messageIDs, id) && !n.level15 {
-		n.recordReuse(messageIDs, id, uniqueID)
+	if n.level18 {
+		recordLevel18Owner(n, id, uniqueCallID, uniqueID)
+	} else {
+		// In the lists of a client that has read the plain events, the message has the producer's id of the call.
+		n.recordUse(messageIDs, id, uniqueID)
 	}
 	if n.messages[id] == nil {
 		put(&n.messages, id, &messageUse{uniqueID: uniqueID, role: roleAssistant, count: count, ofCall: true})

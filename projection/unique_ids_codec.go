@@ -23,6 +23,7 @@ func (e *encoder) uniqueIDs(n *uniqueIDs) {
 	e.Uvarint(n.run)
 	e.Flag(n.ended)
 	e.Flag(n.differsFromLevel17)
+	e.Flag(n.hadDuplicateCall)
 	for _, t := range []*spanCounter{&n.thinking.spans, &n.thinking.messages} {
 		e.Uvarint(t.begun)
 		e.Flag(t.open)
@@ -103,7 +104,7 @@ func (e *encoder) uniqueIDs(n *uniqueIDs) {
 // uniqueIDs reads what [encoder.uniqueIDs] has written. It rebuilds the fields withResult and aliases, which are not stored.
 func (d *decoder) uniqueIDs(n *uniqueIDs) {
 	n.reset()
-	n.run, n.ended, n.differsFromLevel17 = d.Uvarint(), d.Flag(), d.Flag()
+	n.run, n.ended, n.differsFromLevel17, n.hadDuplicateCall = d.Uvarint(), d.Flag(), d.Flag(), d.Flag()
 	for _, t := range []*spanCounter{&n.thinking.spans, &n.thinking.messages} {
 		t.begun, t.open = d.Uvarint(), d.Flag()
 	}

@@ -1,75 +1,134 @@
 package projection
 
 import (
-	"bytes"
+	"maps"
 	"slices"
 )
 
+// This file finds the call of each result in a list of messages. Results follow the message with their calls, in the order of those
+// calls. It makes no difference whether a call or a result has the producer's id or the unique one. For example, a frontend sends a
+// transcript, and adds a result with the id from the live events:
+//
+//	call "a", result for "a", call "a--2", result for "a"
+//
 // A message of a list usually repeats the message with its id. But many clients make the id of a result from the id of its call,
 // and AG-UI's client for .NET uses the same id. Then the message that holds the call has that id, too, and so has the result of
-// each earlier call with that id. This file recognises such a result as new, by its call.
+// each earlier call with that id. So this file also recognises such a result as new, by its call.
 
-// awaitedResults goes through an input, and finds the results for calls that wait.
-type awaitedResults struct {
-	list      []listedMessage
-	lastReply int            // the index of the assistant's last message, or -1
-	owners    map[string]int // the index of the newest message so far that has a call, by the call's id
+// listedCall is one call in a list. The zero value stands for no call.
+type listedCall struct {
+	id       []byte // as the list has it
+	uniqueID string
+	owner    int  // the index of its message
+	isNew    bool // it was not in the conversation before this list
 }
 
-func newAwaitedResults(list []listedMessage) awaitedResults {
-	a := awaitedResults{list: list, lastReply: -1}
+// pairingID returns an id that is the same for both names of a call.
+func pairingID(n *uniqueIDs, id []byte) string {
+	key := string(keyBytes(id))
+	if original := withoutSuffix(key); pairsInOrder(n, original) {
+		return original
+	}
+	return key
+}
+
+// pairsInOrder reports whether the results for a producer's id need their order to find their calls. Otherwise the id is enough.
+func pairsInOrder(n *uniqueIDs, id string) bool {
+	return !n.level18 && n.reused[idKey{callIDs, id}] != nil
+}
+
+// resultPairing goes through a list, and pairs its results with calls.
+type resultPairing struct {
+	ids       *uniqueIDs
+	list      []listedMessage
+	lastReply int // the index of the assistant's last message, or -1
+
+	owners map[string]int // the index of the newest message so far that has a call, by the call's id
+	// unanswered has the calls of such a message whose results have not come yet, by [pairingID].
+	unanswered map[string][]listedCall
+	// lastResults has the index of the last result after lastReply, by [pairingID].
+	lastResults map[string]int
+}
+
+func newResultPairing(ids *uniqueIDs, list []listedMessage) resultPairing {
+	p := resultPairing{ids: ids, list: list, lastReply: -1}
 	for i, m := range slices.Backward(list) {
 		if m.role == roleAssistant {
-			a.lastReply = i
+			p.lastReply = i
 			break
 		}
 	}
-	return a
+	for i := p.lastReply + 1; i < len(list); i++ {
+		if list[i].resultOf != nil {
+			put(&p.lastResults, pairingID(ids, list[i].resultOf), i)
+		}
+	}
+	return p
 }
 
 // addCalls records the calls of the message at an index. Call it for each message, in order.
-func (a *awaitedResults) addCalls(at int) {
-	for _, id := range a.list[at].calls {
-		put(&a.owners, string(keyBytes(id)), at)
+func (p *resultPairing) addCalls(at int, calls []listedCall) {
+	for _, id := range p.list[at].calls {
+		put(&p.owners, string(keyBytes(id)), at)
+		delete(p.unanswered, pairingID(p.ids, id))
+	}
+	for _, c := range calls {
+		if id := pairingID(p.ids, c.id); pairsInOrder(p.ids, id) {
+			c.owner = at
+			put(&p.unanswered, id, append(p.unanswered[id], c))
+		}
 	}
 }
 
-// has reports whether the message at an index is the result of a call that waits. listedCalls has the unique ids of the list's calls
-// so far.
-func (a *awaitedResults) has(at int, n *uniqueIDs, listedCalls map[string]string) bool {
-	m := a.list[at]
-	id := string(keyBytes(m.resultOf))
-	call := n.waiting(id)
+// keepOnly forgets the calls whose ids are not in listedCalls: see [idRewriter.forgetEarlierCalls].
+func (p *resultPairing) keepOnly(listedCalls map[string]string) {
+	maps.DeleteFunc(p.unanswered, func(id string, _ []listedCall) bool { return listedCalls[id] == "" })
+}
+
+// next returns the call that the message at an index answers by its position, if any. Call it once for each message, in order.
+func (p *resultPairing) next(at int) listedCall {
+	resultOf := p.list[at].resultOf
+	if resultOf == nil {
+		return listedCall{}
+	}
+	named, id := string(keyBytes(resultOf)), pairingID(p.ids, resultOf)
+	for i, c := range p.unanswered[id] {
+		if named == id || named == c.uniqueID {
+			p.unanswered[id] = p.unanswered[id][i+1:]
+			return c
+		}
+	}
+	return listedCall{}
+}
+
+// callOfNewResult returns the unique id of the call for a result that an input brings, or "" if only its id can tell. paired is from
+// [resultPairing.next]. The input can lack older results, or the call that waits. So its last result goes to that call.
+func (p *resultPairing) callOfNewResult(at int, paired listedCall) string {
+	resultOf := p.list[at].resultOf
+	id := pairingID(p.ids, resultOf)
+	isLast := at > p.lastReply && p.lastResults[id] == at
+	if waiting := p.ids.waiting(string(keyBytes(resultOf))); waiting != nil && isLast && !paired.isNew && pairsInOrder(p.ids, id) {
+		return waiting.uniqueID
+	}
+	return paired.uniqueID
+}
+
+// isAwaited reports whether the message at an index is the result of a call that waits. paired is from [resultPairing.next], and
+// listedCalls has the unique ids of the list's calls so far.
+func (p *resultPairing) isAwaited(at int, paired listedCall, listedCalls map[string]string) bool {
+	id := string(keyBytes(p.list[at].resultOf))
+	call := p.ids.waiting(id)
 	if call == nil {
 		return false
 	}
+	if paired.uniqueID == "" {
+		owner, isListed := p.owners[id]
+		if !isListed {
+			return at > p.lastReply // a shortened history can begin with an old result
+		}
+		paired = listedCall{uniqueID: listedCalls[id], owner: owner}
+	}
 	// The list can lack the call that waits, and have an older one with its id.
-	if i, isListed := a.owners[id]; isListed {
-		owner := a.list[i]
-		return listedCalls[id] == call.uniqueID && (!owner.found || owner.uniqueID == call.owner)
-	}
-	// A shortened history can begin with an old result.
-	return at > a.lastReply
-}
-
-// duplicateFinder finds the messages that a list has twice.
-type duplicateFinder struct {
-	level15     bool
-	last        map[string][]byte // messages by id
-	lacksResult map[string]bool   // calls by id
-}
-
-// isDuplicate reports whether the next message has the same bytes as the last one with its id. The first result after a call is
-// no duplicate, because two calls with one id can get equal results.
-func (d *duplicateFinder) isDuplicate(m listedMessage) bool {
-	id, call := string(keyBytes(m.id)), string(keyBytes(m.resultOf))
-	if m.id != nil && bytes.Equal(d.last[id], m.raw) && (d.level15 || !d.lacksResult[call]) {
-		return true
-	}
-	put(&d.last, id, m.raw)
-	delete(d.lacksResult, call)
-	for _, id := range m.calls {
-		put(&d.lacksResult, string(keyBytes(id)), true)
-	}
-	return false
+	owner := p.list[paired.owner]
+	return paired.uniqueID == call.uniqueID && (!owner.found || owner.uniqueID == call.owner)
 }

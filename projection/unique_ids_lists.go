@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/runlog/runlog/event/scan"
 )
@@ -14,6 +15,9 @@ import (
 // Such a list usually repeats a part of the conversation, with the original ids. So its occurrences of an id are matched to the known
 // uses, in order. For example, the conversation has the calls "a" and "a--2". In a list with "a" three times, the first two are
 // these calls, and the third is new. In a list with "a" only once, it is "a--2", because lists usually lack the oldest messages.
+//
+// A list can also name a use by its unique id, which it has from a transcript. The original id then stands only for the other uses.
+// So in "a", "a--2", "a", the last call is new.
 //
 // A snapshot can have several turns. The current run's turn begins at the user's message to which the run replies: see [turnIDs].
 // A call or a message is "streamed" if the current run's own events have begun it.
@@ -26,7 +30,8 @@ type occurrences struct {
 	seen           int // how many of these were matched so far
 	missingAtStart int // uses before the first one in the list
 	missingAtEnd   int // uses after the last one in the list
-	inConversation int // uses in the conversation
+
+	uses []string // the unique ids that the occurrences can stand for, the oldest first: see [listIDs.align]
 }
 
 // listIDs has the occurrences of each id in one list.
@@ -45,38 +50,49 @@ func (l listIDs) count(space idSpace, id string) {
 // list has an id less often than the conversation, the oldest uses count as missing. For a snapshot, [uniqueIDs.addUnknownCalls]
 // can have marked some of the newest uses as missing instead ([occurrences.missingAtEnd]).
 func (l listIDs) next(n *uniqueIDs, space idSpace, id string) (string, bool) {
-	key := idKey{space, id}
-	// n.reused has the unique ids of an id with several uses, the oldest first.
-	at, uses := l[key], n.reused[key]
+	at := l[idKey{space, id}]
 	if at.seen == 0 {
-		// This is the first occurrence, so align the list with the conversation. uses is empty for an id with only one use.
-		at.inConversation = len(uses)
-		if at.inConversation == 0 && n.isUsed(space, n.latest(space, id)) {
-			at.inConversation = 1
-		}
-		at.missingAtStart = max(0, at.inConversation-at.inList-at.missingAtEnd)
-		// A list that has "a--2" beside "a" has its ids from a transcript. Then "a" means the first use, and not the newest.
-		for _, name := range uses {
-			if name != id && l[idKey{space, name}] != nil {
-				at.missingAtStart = 0
-			}
-		}
+		l.align(n, space, id)
 	}
 	i := at.seen + at.missingAtStart
 	at.seen++
-	switch {
-	case i >= at.inConversation:
+	if i >= len(at.uses) {
 		return "", false
-	case len(uses) > 0:
-		return uses[i], true
 	}
-	return n.latest(space, id), true
+	return at.uses[i], true
+}
+
+// align finds the uses that the occurrences of an id stand for. Call it at the first occurrence.
+func (l listIDs) align(n *uniqueIDs, space idSpace, id string) {
+	at, uses := l[idKey{space, id}], n.reused[idKey{space, id}]
+	if len(uses) == 0 {
+		if only := n.latest(space, id); n.isUsed(space, only) {
+			at.uses = []string{only}
+		}
+		return
+	}
+	var namesAny, namedBefore bool
+	for _, uniqueID := range uses {
+		named := l[idKey{space, uniqueID}]
+		isNamed := uniqueID != id && named != nil
+		if isNamed {
+			namesAny, namedBefore = true, namedBefore || named.seen > 0
+		}
+		if !isNamed || n.level18 {
+			at.uses = append(at.uses, uniqueID)
+		}
+	}
+	// In a list with "a" before "a--2", the ids are those of a transcript. Then "a" means the first use, and not the newest.
+	if beginsWithFirstUse := namesAny && (!namedBefore || n.level18); !beginsWithFirstUse {
+		at.missingAtStart = max(0, len(at.uses)-at.inList-at.missingAtEnd)
+	}
 }
 
 // listedMessage is one message in a list.
 type listedMessage struct {
 	raw      []byte
 	id       []byte // nil if it has none: see [nameMessages]
+	key      string // the id by which it is matched: see [listedMessage.matchingID]
 	role     role
 	resultOf []byte   // the call to which a tool message belongs
 	calls    [][]byte // ids
@@ -102,13 +118,33 @@ func (n *uniqueIDs) readList(raw []byte) (list []listedMessage, l listIDs) {
 		if string(m.id) == `""` && !n.level15 {
 			m.id = nil
 		}
-		l.count(messageIDs, string(keyBytes(m.id)))
+		m.key = m.matchingID(n)
+		l.count(messageIDs, m.key)
 		for _, id := range m.calls {
 			l.count(callIDs, string(keyBytes(id)))
 		}
 		list = append(list, m)
 	}
 	return list, l
+}
+
+// matchingID returns the id by which a listed message is matched to the conversation. That is its own id, with one exception. A
+// message that is named after a known call can have a suffix that this conversation lacks, because the client has read it in the
+// transcript of one run, or by older rules. Such a message counts as having the producer's id.
+func (m listedMessage) matchingID(n *uniqueIDs) string {
+	id, call := string(keyBytes(m.id)), m.resultOf
+	if len(m.calls) > 0 {
+		call = m.calls[0]
+	}
+	if len(n.reused) == 0 || call == nil || n.level18 || n.isUsed(messageIDs, n.latest(messageIDs, id)) {
+		return id
+	}
+	callID := string(keyBytes(call))
+	original := withoutSuffix(callID)
+	if strings.HasPrefix(id, original+countMark) && n.isUsed(callIDs, callID) && n.reused[idKey{messageIDs, original}] != nil {
+		return original
+	}
+	return id
 }
 
 // readListed parses a message. It returns the zero value for a message of an envelope.
@@ -171,22 +207,27 @@ func (r *idRewriter) list(raw []byte, snapshot bool) {
 		}
 	}
 	listedCalls := make(map[string]string) // the unique ids of the list's calls so far, by the id that the list has
-	awaited := newAwaitedResults(list)
+	pairing := newResultPairing(r.uniqueIDs, list)
 	for i, m := range list {
 		if i == beginning {
 			r.forgetEarlierCalls(listedCalls, list, beginning)
+			pairing.keepOnly(listedCalls)
 		}
-		r.listCalls(m, l, listedCalls, snapshot)
-		awaited.addCalls(i)
-		if !snapshot && !r.level15 && m.found && awaited.has(i, r.uniqueIDs, listedCalls) {
+		pairing.addCalls(i, r.listCalls(m, l, listedCalls, snapshot))
+		paired := pairing.next(i)
+		if !snapshot && !r.level15 && m.found && pairing.isAwaited(i, paired, listedCalls) {
 			m.uniqueID, m.found = r.addListedMessage(string(keyBytes(m.id)), m.role, snapshot), false
 		}
 		if m.id != nil {
 			r.set(m.id, m.uniqueID)
 		}
-		if m.resultOf != nil && (snapshot || !m.found) { // an input does not change existing messages
-			r.listResult(m, listedCalls, snapshot, i < beginning)
-		} else if m.resultOf != nil && r.differsFromLevel17 {
+		switch {
+		case m.resultOf == nil:
+		case snapshot:
+			r.listResult(m, paired.uniqueID, listedCalls, snapshot, i < beginning)
+		case !m.found: // an input does not change existing messages
+			r.listResult(m, pairing.callOfNewResult(i, paired), listedCalls, snapshot, false)
+		case r.differsFromLevel17:
 			r.repeatResult(m)
 		}
 	}
@@ -217,10 +258,11 @@ func (r *idRewriter) forgetEarlierCalls(listedCalls map[string]string, list []li
 // listMessages finds the unique ids of a list's messages, and returns the messages without exact duplicates.
 func (r *idRewriter) listMessages(list []listedMessage, l listIDs, snapshot bool) []listedMessage {
 	kept := list[:0]
-	duplicates := duplicateFinder{level15: r.level15}
+	duplicates := duplicateFinder{ids: r.uniqueIDs, snapshot: snapshot}
 	for _, m := range list {
 		if duplicates.isDuplicate(m) {
 			r.removeElement(m.raw)
+			r.uncountCalls(m, l)
 			continue
 		}
 		if m.id == nil {
@@ -228,7 +270,7 @@ func (r *idRewriter) listMessages(list []listedMessage, l listIDs, snapshot bool
 			continue
 		}
 		id := string(keyBytes(m.id))
-		if m.uniqueID, m.found = l.next(r.uniqueIDs, messageIDs, id); !m.found {
+		if m.uniqueID, m.found = l.next(r.uniqueIDs, messageIDs, m.key); !m.found {
 			m.uniqueID = r.addListedMessage(id, m.role, snapshot)
 		}
 		// r.used has the number of the run that first used an id, and r.run is the number of the current run.
@@ -237,11 +279,22 @@ func (r *idRewriter) listMessages(list []listedMessage, l listIDs, snapshot bool
 		// message is no longer only a container that was made for a call (ofCall).
 		if u := r.useOf(id, m.uniqueID); snapshot && u != nil {
 			u.role, u.ofCall = m.role, false
-			m.streamed = m.found && m.uniqueID == id && l[idKey{messageIDs, id}].inList == 1
+			m.streamed = m.found && m.uniqueID == id && l[idKey{messageIDs, m.key}].inList == 1
 		}
 		kept = append(kept, m)
 	}
 	return kept
+}
+
+// uncountCalls undoes [listIDs.count] for the calls of a duplicate. Otherwise they would count as calls of earlier turns.
+func (r *idRewriter) uncountCalls(m listedMessage, l listIDs) {
+	if r.level18 {
+		return
+	}
+	for _, id := range m.calls {
+		l[idKey{callIDs, string(keyBytes(id))}].inList--
+		r.hadDuplicateCall = true
+	}
 }
 
 // useOf returns the message of the current run that has both ids, or nil.
@@ -254,8 +307,8 @@ func (r *idRewriter) useOf(id, uniqueID string) *messageUse {
 	return nil
 }
 
-// listCalls gives the calls of a listed message their unique ids, and adds them to listedCalls.
-func (r *idRewriter) listCalls(m listedMessage, l listIDs, listedCalls map[string]string, snapshot bool) {
+// listCalls gives the calls of a listed message their unique ids, adds them to listedCalls, and returns them.
+func (r *idRewriter) listCalls(m listedMessage, l listIDs, listedCalls map[string]string, snapshot bool) (calls []listedCall) {
 	for i, c := range m.calls {
 		id := string(keyBytes(c))
 		call, found := l.next(r.uniqueIDs, callIDs, id)
@@ -273,14 +326,18 @@ func (r *idRewriter) listCalls(m listedMessage, l listIDs, listedCalls map[strin
 		}
 		listedCalls[id] = call
 		r.set(c, call)
+		calls = append(calls, listedCall{id: c, uniqueID: call, isNew: !found})
 	}
+	return calls
 }
 
-// listResult makes a listed result refer to the unique id of its call.
-func (r *idRewriter) listResult(m listedMessage, listedCalls map[string]string, snapshot, inEarlierTurn bool) {
+// listResult makes a listed result refer to the unique id of its call. paired is that id, or "" if [resultPairing] has found none.
+func (r *idRewriter) listResult(m listedMessage, paired string, listedCalls map[string]string, snapshot, inEarlierTurn bool) {
 	callID := string(keyBytes(m.resultOf))
 	call, isListed := listedCalls[callID]
 	switch {
+	case paired != "":
+		call = paired
 	case isListed:
 	case inEarlierTurn:
 		call = r.callOfEarlierTurn(callID)
@@ -342,6 +399,7 @@ func (n *uniqueIDs) addListedMessage(id string, role role, snapshot bool) string
 	if !n.isUsed(messageIDs, id) {
 		n.recordAsOlder(messageIDs, id)
 		put(&n.used, hashOfInput(id), n.run)
+		recordUseInInput(n, messageIDs, id)
 		return id
 	}
 	name, _ := n.allocate(messageIDs, id, 2) // the id is taken, so this is at least its second use
@@ -359,7 +417,18 @@ func (r *idRewriter) addListedCall(id string, snapshot bool) *callUse {
 	} else {
 		r.recordAsOlder(callIDs, id)
 		put(&r.calls, id, c)
+		recordUseInInput(r.uniqueIDs, callIDs, id)
 	}
 	c.run = r.run - 1
 	return c
+}
+
+// recordUseInInput records the use of an id that an input has brought. An id with a suffix is from the transcript of runs that the
+// fold has not seen, as when a run is read without its thread. Other lists can have that use under the producer's id.
+func recordUseInInput(n *uniqueIDs, space idSpace, id string) {
+	original := withoutSuffix(id)
+	if !n.isUsed(space, original) || n.level18 {
+		original = id
+	}
+	n.recordUse(space, original, id)
 }

@@ -14,13 +14,13 @@ import "slices"
 
 // separateTurns prepares the occurrences of a snapshot's ids, so that only calls of the current turn refer to calls that the run has
 // streamed. It returns the index at which that turn begins.
-func (n *uniqueIDs) separateTurns(list []listedMessage, ids listIDs) int {
-	beginning := n.turn.find(list)
-	callsInTurn := n.turn.withoutEarlierRuns(countTurnCalls(list, beginning))
+func (r *idRewriter) separateTurns(list []listedMessage, ids listIDs) int {
+	beginning := r.turn.find(list)
+	callsInTurn := r.turn.withoutEarlierRuns(countTurnCalls(list, beginning))
 	for _, id := range sortedKeys(callsInTurn) {
-		wasNewCall := n.turn.recordTurnCalls(id, callsInTurn[id])
-		if n.turn.streamed[id] > 0 {
-			n.addUnknownCalls(id, ids[idKey{callIDs, id}], callsInTurn[id], wasNewCall)
+		wasNewCall := r.turn.recordTurnCalls(id, callsInTurn[id])
+		if r.turn.streamed[id] > 0 {
+			r.addUnknownCalls(id, ids[idKey{callIDs, id}], callsInTurn[id], wasNewCall)
 		}
 	}
 	return beginning

@@ -94,7 +94,7 @@ func (api *API) fold(ctx context.Context, id event.RunID, kind projection.Kind, 
 	case scope != event.ScopeBranch:
 		out.Folds = make([]projection.Fold, 1)
 		out.Folds[0], _, err = api.Reader.Fold(ctx, id, kind, &at, scope)
-	case kind == projection.KindTranscript, kind == projection.KindLevel15Transcript, kind == projection.KindLevel17Transcript:
+	case kind.IsTranscript():
 		return hosthistory.Branch(ctx, api.Reader, id, at, kind)
 	default:
 		out, err = api.Reader.FoldBranch(ctx, id, kind, &at)

@@ -122,17 +122,21 @@ func mayBeDeleted(err error) bool {
 		errors.Is(err, event.ErrOffsetOutOfRange)
 }
 
-// useIDsOfActiveRun replaces the transcript of t by that of level 17 if the hosts of the active run get that one, and it differs.
+// useIDsOfActiveRun replaces the transcript of t by an older kind if the hosts of the active run get its ids, and they can differ.
 // Their interrupts would otherwise name calls that their messages lack.
 func (r history) useIDsOfActiveRun(ctx context.Context, t *threadRead, head event.RunID) error {
-	if t.ActiveRun == nil || !projection.DiffersFromLevel17(t.transcript) {
+	if t.ActiveRun == nil || projection.EqualsOlder(t.transcript, projection.KindLevel17Transcript) {
 		return nil
 	}
 	rules, err := hosthistory.RulesOf(ctx, r.runs, r.threads.Roster(), t.ActiveRun)
 	if err != nil || rules.Kind == projection.KindTranscript {
 		return err
 	}
-	thread, err := r.threads.FoldThread(ctx, t.ThreadID, head, projection.KindLevel17Transcript)
+	kind := rules.Kind
+	if kind == projection.KindLevel15Transcript { // readers never get its order of messages
+		kind = projection.KindLevel17Transcript
+	}
+	thread, err := r.threads.FoldThread(ctx, t.ThreadID, head, kind)
 	if err != nil {
 		return err
 	}
@@ -140,7 +144,7 @@ func (r history) useIDsOfActiveRun(ctx context.Context, t *threadRead, head even
 	if len(t.namedEarlier) == 0 {
 		return nil
 	}
-	return r.nameEarlier(ctx, t, projection.KindLevel17Transcript)
+	return r.nameEarlier(ctx, t, kind)
 }
 
 // nameInterrupts gives the tool call of each interrupt the id that it has in the transcript, which renames ids that are used again.

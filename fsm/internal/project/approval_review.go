@@ -149,7 +149,11 @@ func (rd *ProjectionReader) reviewCalls(ctx context.Context, history, later []*s
 // of another tool, the open call stays in the transcript, but a host's result for it would go to the new call. Under the rules of
 // level 17, the new call replaces it, which a review notices. So the review is then repeated with those rules.
 func (rd *ProjectionReader) reviewByBothRules(ctx context.Context, runs []*state.RunRead, review func(transcript projection.Fold) error) error {
-	for _, kind := range []projection.Kind{projection.KindTranscript, projection.KindLevel17Transcript} {
+	present := projection.KindTranscript
+	if rd.state.Roster.Load().Level < event.LevelSafeDefaults { // the hosts of the deciding run get the older ids
+		present = projection.KindLevel18Transcript
+	}
+	for _, kind := range []projection.Kind{present, projection.KindLevel17Transcript} {
 		transcript, err := rd.foldRuns(ctx, runs, kind, runs[len(runs)-1].Run.Tail)
 		if err == nil {
 			err = review(transcript)

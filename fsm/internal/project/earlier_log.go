@@ -29,16 +29,14 @@ type earlierLog struct {
 // as package earlier needs them, each with the run that it follows on its branch. Its transcripts have the ids that the hosts of
 // current get.
 func newEarlierLog(ctx context.Context, rd *ProjectionReader, all []*state.RunRead, current *stored.Run) (*earlierLog, []*earlier.Run) {
-	log := &earlierLog{ctx: ctx, reader: rd, all: all, kind: projection.KindTranscript, reads: make(map[*earlier.Run]*state.RunRead, len(all))}
+	log := &earlierLog{ctx: ctx, reader: rd, all: all, reads: make(map[*earlier.Run]*state.RunRead, len(all))}
 	runs, byID := make([]*earlier.Run, len(all)), make(map[event.RunID]*earlier.Run, len(all))
 	for i, s := range all {
 		r := earlierRun(s.Run)
 		runs[i], byID[r.ID], log.reads[r] = r, r, s
 	}
 	first := cmp.Or(byID[current.First()], byID[current.ID]) // a retry continues the steps of its first run
-	if !rd.state.Roster.Load().HadOutcomes(first.StartedAt) {
-		log.kind = projection.KindLevel17Transcript
-	}
+	log.kind = projection.KindOfIDs(rd.state.Roster.Load(), first.StartedAt)
 	// In the order of the conversation, a retry comes directly after the run that it continues.
 	turns := inTurnOrder(all)
 	for i, s := range turns {

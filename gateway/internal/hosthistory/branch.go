@@ -34,11 +34,13 @@ type Rules struct {
 }
 
 // RulesOf returns the rules for a run. [event.LevelSnapshotOrder] has changed the order in which a transcript merges a
-// MESSAGES_SNAPSHOT, and [event.LevelOutcomes] the ids of some calls. A run that began before the cluster had such a level keeps the
-// old transcript as long as a host or a retry can continue it. A failed run can be retried, so it does not count as over.
+// MESSAGES_SNAPSHOT, and [event.LevelOutcomes] and [event.LevelSafeDefaults] the rules for reused ids. A run that began before the
+// cluster had such a level keeps the old transcript as long as a host or a retry can continue it. A failed run can be retried, so it
+// does not count as over.
 func RulesOf(ctx context.Context, heads Heads, roster *event.Roster, run *event.Run) (Rules, error) {
 	began := run.StartedAt
-	if run.FirstRunID != "" && roster.OutcomesAt != 0 { // a retry continues the steps of its first run
+	wasUpgraded := roster.OutcomesAt != 0 || roster.SafeDefaultsAt != 0
+	if run.FirstRunID != "" && wasUpgraded { // a retry continues the steps of its first run
 		first, err := heads.RunHead(ctx, run.FirstRunID)
 		switch {
 		case err == nil:
@@ -52,18 +54,18 @@ func RulesOf(ctx context.Context, heads Heads, roster *event.Roster, run *event.
 	case isOver:
 	case !roster.HadSnapshotOrder(run.StartedAt):
 		rules.Kind = projection.KindLevel15Transcript
-	case !roster.HadOutcomes(began):
-		rules.Kind = projection.KindLevel17Transcript
+	default:
+		rules.Kind = projection.KindOfIDs(roster, began)
 	}
 	return rules, nil
 }
 
 // Branch returns the transcript of a branch, in the kind that [RulesOf] has chosen. Only the current kind is shared between
-// callers. It is cached, so it also stands in for that of level 17 where both are equal.
+// callers. It is cached, so it also stands in for those of the levels 17 and 18 where they are equal.
 func Branch(ctx context.Context, branches Branches, id event.RunID, at event.Offset, kind projection.Kind) (branch projection.ThreadFold, release func(), err error) {
 	if kind != projection.KindLevel15Transcript {
 		branch, release, err = branches.BranchTranscript(ctx, id, at)
-		if err != nil || kind == projection.KindTranscript || !projection.DiffersFromLevel17(branch.Folds[0]) {
+		if err != nil || projection.EqualsOlder(branch.Folds[0], kind) {
 			return branch, release, err
 		}
 		release()

@@ -21,7 +21,7 @@ var changingMethods = strings.Fields(`Adopt Change CountUsed Cut Drop ForgetRece
 var replicatedData = regexp.MustCompile(`\b(?:s|[sS]tate)\.((?:AccessKeys|Active|Agents|Archive|Expiries|Frozen|Locks|OpenRuns|Roster|Schedules|Sources|StreamNames|Subs)\b.*)`)
 
 // readingCalls are the calls on replicated fields that change no decision of Apply.
-var readingCalls = strings.Fields(`Agents.Load Agents.Load().Of Roster.Load Roster.Load().EraAt Roster.Load().HadOutcomes Subs.Find
+var readingCalls = strings.Fields(`Agents.Load Agents.Load().Of Roster.Load Roster.Load().EraAt Subs.Find
 	OpenRuns.ByAgent OpenRuns.CleansUpAfterFailure OpenRuns.DeferredOn OpenRuns.InThread OpenRuns.Inbox OpenRuns.Queued OpenRuns.Recent.Front
 	OpenRuns.RecentRoots.Front OpenRuns.ShowConcurrency OpenRuns.ShowLimit OpenRuns.Timeouts.Due OpenRuns.Waits
 	Schedules.Due Schedules.Find Schedules.From Schedules.SetDue Schedules.TakeUnchecked`)
