@@ -17,7 +17,7 @@ from libraries import FORMATS, Providers, openai_httpx
 
 import runlog
 from callers_scope import CallersTransport
-from runlog.models import durable_tool, transport_for
+from runlog.models import bind_to_run, durable_tool, transport_for
 from stage import Stage, until, user_input
 
 ECHO = {"text": "{system} {n}"}
@@ -49,7 +49,7 @@ async def test_the_default_transport_follows_the_proxy(
 
     async def proxy(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         lines.append((await reader.readuntil(b"}")).partition(b"\r")[0].decode())
-        writer.write(b"HTTP/1.1 403 Forbidden\r\ncontent-length: 0\r\n\r\n")
+        writer.write(b"HTTP/1.1 403 Forbidden\r\ncontent-length: 0\r\nconnection: close\r\n\r\n")
         await reader.read()
         writer.close()
 
@@ -388,7 +388,7 @@ async def test_replies_outside_the_conversation(stage: Stage, providers: Provide
         return text
 
     async def agent(run: runlog.Run) -> list[str]:
-        return [await research(), await silent.say(), await run.step("shown", lambda _: model.say())]
+        return [await bind_to_run(research, run)(), await silent.say(), await run.step("shown", lambda _: model.say())]
 
     outcome = await stage.twice(agent)
     assert outcome.result == ["Answer 1", "A title", "Answer 2"]

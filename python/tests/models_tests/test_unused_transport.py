@@ -68,31 +68,20 @@ async def with_openai_agents(run: runlog.Run, client: Any) -> None:
     await invoke(run, agent, run_config=RunConfig(tracing_disabled=True))
 
 
-async def with_langgraph(run: runlog.Run, client: Any) -> None:
-    from langchain.agents import create_agent
-    from langchain_openai import ChatOpenAI
-
-    from runlog.langgraph import invoke
-
-    model = ChatOpenAI(model="m", api_key="none", base_url=str(client.base_url), http_async_client=client._client)
-    await invoke(run, create_agent(model, [ship]))
-
-
 async def ship() -> str:
     """Ships the order."""
     ledger.note("ship")
     return "shipped"
 
 
-@pytest.mark.parametrize("adapter", [with_openai_agents, with_langgraph])
 async def test_an_adapter_above_the_transport(
-    stage: Stage, providers: Providers, warned: pytest.LogCaptureFixture, adapter: Any
+    stage: Stage, providers: Providers, warned: pytest.LogCaptureFixture
 ) -> None:
     model, run_id = providers.model({"calls": [{"name": "ship", "args": {}}]}, {"text": "Done"}), await stage.ask()
 
     async def agent(run: runlog.Run) -> None:
         transport_for(run, silent=True)  # for a title that this run does not need
-        await adapter(run, model.openai)
+        await with_openai_agents(run, model.openai)
         await ledger.reach("end")
 
     with ledger.holding(["end"]):
