@@ -25,7 +25,7 @@ func TestReadAccess(t *testing.T) {
 		`{"servers":["https://a"]}`:     "! no key",
 		"":                              "! no key",
 		`{"key":"` + testKey + `","ticket":"a.b.c"}`: "! both",
-		testKey + "\n" + testKey:                     "! characters",
+		testKey + "\n" + testKey:                     "! has a space",
 		`{"key":"` + testKey + `"`:                   "! unexpected end",
 	} {
 		path := filepath.Join(t.TempDir(), "access")

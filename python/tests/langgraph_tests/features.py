@@ -303,7 +303,7 @@ def model_in_a_tool() -> Any:
     return loop(Script(text="", is_exact=False, rounds=[[("translate", {})]]), translate)
 
 
-EDITS = Row("Nodes that edit messages", note="the transcript [gets the edit](#edited-and-removed-messages)")
+EDITS = Row("Nodes that edit messages", note="the transcript [gets the edit](#what-is-in-the-chat)")
 
 
 @feature(EDITS, "Hello", "Again", variants={"last": (-1,), "older": (1,), "question": (0,)})
@@ -386,7 +386,7 @@ for name, decision in DECISIONS.items():
 EDIT = DECISIONS["edit"]
 feature(REVIEW, "Hello", {"decisions": [EDIT]}, edit=EDIT["edited_action"], variants={"in a subgraph": (True,)})(review)
 
-PII = Row("`PIIMiddleware`", note="the transcript is redacted, but [the events are not](#edited-and-removed-messages)")
+PII = Row("`PIIMiddleware`", note="the transcript is redacted, but [the events are not](#what-is-in-the-chat)")
 
 
 @feature(PII, "I am ada@example.com", "Or bob@example.com")
