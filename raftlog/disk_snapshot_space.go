@@ -23,7 +23,8 @@ type NoSpaceError struct {
 
 // Error implements error.
 func (e *NoSpaceError) Error() string {
-	return fmt.Sprintf("the disk has %d MiB free, and needs %d MiB for a snapshot of the state", e.Free>>20, (e.Needed+1<<20-1)>>20)
+	free, needed := e.Free>>20, (e.Needed+1<<20-1)>>20
+	return fmt.Sprintf("a snapshot of the state needs %d MiB of free disk space, which is %d MiB more than now", needed, needed-min(free, needed))
 }
 
 // restoredBytes returns the space that a state takes whose keys and values have that size. Badger adds headers and indexes.
@@ -85,7 +86,7 @@ func (s *snapshotSpace) intercept(rpc raft.RPC) bool {
 
 // watch returns a reader for a restore from a file of that size. It fails before the disk is full, and when the node closes.
 func (s *snapshotSpace) watch(file io.ReadCloser, size uint64) *restoreReader {
-	r := &restoreReader{ReadCloser: file, space: s}
+	r := &restoreReader{ReadCloser: file, space: s, size: size}
 	if s.disk != nil {
 		// Another attempt needs more space than this one has had.
 		before := s.disk()
@@ -98,6 +99,7 @@ func (s *snapshotSpace) watch(file io.ReadCloser, size uint64) *restoreReader {
 type restoreReader struct {
 	io.ReadCloser
 	space   *snapshotSpace
+	size    uint64 // of the file
 	needed  uint64
 	stopped error // why this reader has ended the restore, or nil
 }
@@ -108,7 +110,7 @@ func (r *restoreReader) Read(p []byte) (int, error) {
 	case <-r.space.closing:
 		r.stopped = ErrClosed
 	default:
-		if r.space.disk != nil && r.space.disk().NearlyFull() {
+		if r.space.disk != nil && r.space.disk().NearlyFull(r.size) {
 			r.stopped = &NoSpaceError{Free: r.space.disk().Free, Needed: r.needed}
 		}
 	}

@@ -57,10 +57,10 @@ func (r Reading) Spare() uint64 {
 }
 
 // Needed returns the free space with which files of that size can be written, and the disk does not become [Reading.NearlyFull].
-func (m Marks) Needed(size uint64) uint64 { return m.Full + m.Margin() + size }
+func (m Marks) Needed(size uint64) uint64 { return m.Full + min(m.Margin(), size) + size }
 
-// NearlyFull reports whether a long write must stop, so that the disk does not become full before the next reading.
-func (r Reading) NearlyFull() bool { return r.Free < r.Full+r.Margin()/2 }
+// NearlyFull reports whether a write of that size must stop, so that the disk does not become full before the next reading.
+func (r Reading) NearlyFull(size uint64) bool { return r.Free < r.Full+min(r.Margin(), size)/2 }
 
 // next returns the level after a reading. To leave a level, the free space must be somewhat above its mark.
 // Otherwise the level of a disk near the mark would change with every write.

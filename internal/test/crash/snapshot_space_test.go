@@ -29,8 +29,8 @@ func TestSnapshotWaitsForSpace(t *testing.T) {
 
 	small := localnode.New(t, dir, "small")
 	small.Serve(append([]string{"--join", g.Servers(), "--no-voter"}, marks...)...)
-	awaitReadyz(t, small, "MiB for a snapshot of the state")
-	g.refused("MiB for a snapshot of the state", "doctor", "--server", small.URL())
+	awaitReadyz(t, small, "MiB of free disk space")
+	g.refused("MiB of free disk space", "doctor", "--server", small.URL())
 
 	disk.Grow(300 << 20)
 	small.WaitReady()

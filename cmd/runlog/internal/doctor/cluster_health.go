@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -8,6 +9,7 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
+	"slices"
 	"strings"
 	"time"
 
@@ -23,7 +25,7 @@ import (
 func Cluster(r *Report, c *client.Cluster, starting string) {
 	outage := outageLevel(c, starting)
 	if c.Leader == "" {
-		r.add(outage, "leader", "start a majority of the nodes, then run: runlog cluster status",
+		r.add(outage, "leader", "start a majority of the nodes. If they run, follow the advice for each node",
 			"the cluster has no leader, as far as the nodes that respond know. Nothing can be written through them")
 	} else {
 		r.ok("leader", "%s leads cluster %s", c.Leader, c.ClusterID)
@@ -118,12 +120,27 @@ var nextStep = map[string]string{
 	"cluster":    "follow this message, or see \"Two clusters\" in the guide to repairs",
 	"level":      "runlog cluster status",
 	"copy":       "follow this message, or see \"An old copy of a disk\" in the guide to repairs",
-	"disk":       "df -h",
+	"disk":       "delete other files, or make the disk larger. df -h shows its space",
 	"store":      "journalctl -u runlog",
 	"member":     "start the node with --join, or stop it",
 	"state":      "runlog cluster status",
 	"serving":    "wait until the node has stopped or started",
 	"repair":     "wait, then run: runlog doctor",
+}
+
+type readinessCheck struct {
+	Name, Detail string
+	OK           bool
+}
+
+// causesIn returns the checks that have failed. A small disk or an old copy also makes other checks fail, whose advice would not
+// help. So it then leaves those out.
+func causesIn(checks []readinessCheck) []readinessCheck {
+	failed := slices.DeleteFunc(checks, func(c readinessCheck) bool { return c.OK })
+	if i := slices.IndexFunc(failed, func(c readinessCheck) bool { return c.Name == "disk" || c.Name == "copy" }); i >= 0 {
+		return failed[i : i+1]
+	}
+	return failed
 }
 
 // clockLimit is the difference between two clocks that is reported. The Date header has seconds only.
@@ -151,23 +168,14 @@ func Ready(ctx context.Context, r *Report, hc *http.Client, url string, outage L
 	}
 	defer resp.Body.Close()
 	var body struct {
-		Ready  bool `json:"ready"`
-		Checks []struct {
-			Name, Detail string
-			OK           bool
-		} `json:"checks"`
+		Ready  bool             `json:"ready"`
+		Checks []readinessCheck `json:"checks"`
 	}
 	if err := json.NewDecoder(resp.Body).Decode(&body); err != nil || len(body.Checks) == 0 {
 		return fmt.Errorf("the response with status %d is not that of a node", resp.StatusCode)
 	}
-	for _, c := range body.Checks {
-		if !c.OK {
-			next := nextStep[c.Name]
-			if next == "" {
-				next = "curl " + url + "/readyz"
-			}
-			r.add(outage, url, next, "not ready: %s: %s", c.Name, c.Detail)
-		}
+	for _, c := range causesIn(body.Checks) {
+		r.add(outage, url, cmp.Or(nextStep[c.Name], "curl "+url+"/readyz"), "not ready: %s: %s", c.Name, c.Detail)
 	}
 	if body.Ready {
 		r.ok(url, "serves requests")
