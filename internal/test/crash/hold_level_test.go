@@ -53,6 +53,7 @@ func TestTryAnUpgrade(t *testing.T) {
 	}
 	restart(g.Nodes, "", "--hold-level")
 	g.fill("tried", 10)
+	g.Run("bench", "tail", "--server", g.Servers(), "--events", "1") // an operator compares the speed before the level rises
 	restart(g.Nodes, old)
 	restart(g.Nodes, "", "--hold-level")
 	restart(g.Nodes[:2], "")

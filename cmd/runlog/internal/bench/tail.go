@@ -104,7 +104,7 @@ func (c *tailCmd) warmup() int { return c.Events / 10 }
 // follow tails a run on one node. It returns when the two events that [beginRun] has written have arrived, so that the tail
 // is live. The channel then has the arrival time of each later event.
 func follow(ctx context.Context, addr string, run event.RunID) (<-chan time.Time, error) {
-	cl, err := client.New(client.Config{Servers: []string{"http://" + addr}})
+	cl, err := client.New(client.Config{Servers: []string{"http://" + addr}, MinLevel: event.LevelFloor})
 	if err != nil {
 		return nil, err
 	}
