@@ -85,7 +85,7 @@ it("the runs of the same host fail if it does not bind its tool", async (t) => {
   for (const [n, runId] of runIds.entries()) {
     await assert.rejects(log.result(runId), { code: "not_completed" });
     const records = await recordsOf(runId);
-    assert.match(JSON.stringify(records), /the durable tool note .* bindToRun\(tool, run\)/);
+    assert.match(JSON.stringify(records), /The tool note is not bound to a run.* bindToRun\(note, run\)/);
     assert.doesNotMatch(JSON.stringify(records), /Noted/);
     assert.deepEqual(await wordsIn(runId), [words[n]]);
   }
