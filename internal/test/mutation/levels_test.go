@@ -18,8 +18,12 @@ import (
 // levelCheck matches a comparison with the level of a rule.
 var levelCheck = regexp.MustCompile(`(<|>=) (event\.Level\w+)`)
 
-// outsideApply has the files of fsm whose checks of the level decide no command.
-var outsideApply = []string{"fsm/internal/read/pack_writer.go", "fsm/upkeep/label_index.go"}
+// outsideApply has the files of fsm whose checks of the level do not run in Apply.
+var outsideApply = []string{
+	"fsm/internal/project/approval_review.go",
+	"fsm/internal/read/pack_writer.go",
+	"fsm/upkeep/label_index.go",
+}
 
 // pinning selects the tests of fsm that pin old rules. None of them draws its cases.
 const pinning = "^(TestRecordedLogs|TestRareSituations|TestLimitsBelongToATenant|TestProgressClearsSuspicion|" +
