@@ -6,6 +6,7 @@ import (
 	"context"
 	"net/http"
 	"path/filepath"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -109,6 +110,23 @@ func TestRollingTransition(t *testing.T) {
 		for _, node := range g.Nodes {
 			g.holds(node, run, n)
 		}
+	}
+}
+
+// The reader of the benchmark connects to a follower by itself, and needs the CA and the key there.
+func TestBenchTailOfASecureCluster(t *testing.T) {
+	t.Parallel()
+	g := prepareGroup(t, t.TempDir(), 2)
+	p := newPKI(t, g.Dir, g.Nodes...)
+	for _, n := range g.Nodes {
+		n.HTTPS = p.https
+		n.Serve(append(p.flags(n), "--bootstrap", g.Members())...)
+	}
+	for _, n := range g.Nodes {
+		n.WaitReady()
+	}
+	if said := g.Run("bench", "tail", "--access", filepath.Join(p.dir, "operator.json"), "--events", "1"); !strings.Contains(said, "n=1 ") {
+		t.Errorf("the result is: %s", said)
 	}
 }
 

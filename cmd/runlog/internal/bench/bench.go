@@ -99,13 +99,15 @@ func rolesOf(cluster client.Cluster) roles {
 // system must trust the server's certificate.
 func trustIn(access *client.Access, server string) (*tls.Config, error) {
 	switch {
-	case !strings.HasPrefix(server, "https:"):
+	case !isHTTPS(server):
 		return nil, nil
 	case access.CA == "":
 		return &tls.Config{MinVersion: tls.VersionTLS12}, nil
 	}
 	return client.TrustCA(access.CA)
 }
+
+func isHTTPS(server string) bool { return strings.HasPrefix(server, "https:") }
 
 // startCluster starts three nodes for one measurement. If data is empty, they use a temporary directory. If data has
 // a cluster of an earlier measurement, that one continues.

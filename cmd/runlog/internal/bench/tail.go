@@ -71,7 +71,7 @@ func (c *tailCmd) measure(ctx context.Context, cl *client.Client, nodes roles) (
 	if err := beginRun(ctx, cl, run); err != nil {
 		return tailPoint{}, err
 	}
-	arrivals, err := follow(ctx, nodes.followers[0], event.RunID(run))
+	arrivals, err := c.follow(ctx, nodes.followers[0], event.RunID(run))
 	if err != nil {
 		return tailPoint{}, err
 	}
@@ -103,8 +103,13 @@ func (c *tailCmd) warmup() int { return c.Events / 10 }
 
 // follow tails a run on one node. It returns when the two events that [beginRun] has written have arrived, so that the tail
 // is live. The channel then has the arrival time of each later event.
-func follow(ctx context.Context, addr string, run event.RunID) (<-chan time.Time, error) {
-	cl, err := client.New(client.Config{Servers: []string{"http://" + addr}, MinLevel: event.LevelFloor})
+func (c *tailCmd) follow(ctx context.Context, addr string, run event.RunID) (<-chan time.Time, error) {
+	node := c.Connection
+	node.Server = []string{"http://" + addr}
+	if isHTTPS(c.Server[0]) {
+		node.Server = []string{"https://" + addr}
+	}
+	cl, err := node.Client()
 	if err != nil {
 		return nil, err
 	}
