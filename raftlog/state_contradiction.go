@@ -101,8 +101,8 @@ type LogDigestReply struct {
 	Digest uint64
 }
 
-// differs reports whether the member at addr has other entries in a range than this node, as far as both still have that range.
-func (c logComparison) differs(ctx context.Context, addr raft.ServerAddress, r LogRange) (bool, error) {
+// mayDiffer reports whether the member at addr can have applied other entries in a range than this node.
+func (c logComparison) mayDiffer(ctx context.Context, addr raft.ServerAddress, r LogRange) (bool, error) {
 	ctx, cancel := context.WithTimeout(ctx, compareLogsWithin)
 	defer cancel()
 	r, err := remaining(c.log, r)
@@ -113,6 +113,15 @@ func (c logComparison) differs(ctx context.Context, addr raft.ServerAddress, r L
 	if err := c.requests.Ask(ctx, addr, "LogDigest", &r, &theirs); err != nil {
 		return false, err
 	}
+	return c.mayDifferFrom(ctx, r, theirs)
+}
+
+// mayDifferFrom compares a range of this node's log with the part of it that a member still has.
+func (c logComparison) mayDifferFrom(ctx context.Context, r LogRange, theirs LogDigestReply) (bool, error) {
+	// The member has trimmed all these entries. Nothing shows that they were equal, and a repair would destroy this node's.
+	if r.First <= r.Last && theirs.First > r.Last {
+		return true, nil
+	}
 	ours, err := digestOf(ctx, c.log, theirs.LogRange)
 	return err == nil && ours != theirs.Digest, err
 }
@@ -122,11 +131,18 @@ func (c *connection) LogDigest(args *LogRange, reply *LogDigestReply) (err error
 	if err := c.n.started(); err != nil {
 		return err
 	}
-	if reply.LogRange, err = remaining(c.n.guard, *args); err != nil {
-		return err
-	}
-	reply.Digest, err = digestOf(c.ctx, c.n.guard, reply.LogRange)
+	*reply, err = digestOfRemaining(c.ctx, c.n.guard, *args)
 	return err
+}
+
+// digestOfRemaining hashes the part of a range that the log still has.
+func digestOfRemaining(ctx context.Context, log raft.LogStore, r LogRange) (LogDigestReply, error) {
+	r, err := remaining(log, r)
+	if err != nil {
+		return LogDigestReply{}, err
+	}
+	digest, err := digestOf(ctx, log, r)
+	return LogDigestReply{LogRange: r, Digest: digest}, err
 }
 
 // remaining returns the part of a range that the log still has.

@@ -63,6 +63,43 @@ func TestOnlyCommittedEntriesCanBeContradicted(t *testing.T) {
 	}
 }
 
+// The node has applied the commands a, b, c, and its state differs from the majority's.
+func TestStateIsBlamedOnlyIfTheLogsAgree(t *testing.T) {
+	t.Parallel()
+	logOf := func(first uint64, commands string) raft.LogStore {
+		log := raft.NewInmemStore()
+		for i, command := range []byte(commands) {
+			if err := log.StoreLog(&raft.Log{Index: first + uint64(i), Term: 1, Data: []byte{command}}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		return log
+	}
+	for name, c := range map[string]struct {
+		ours, theirs raft.LogStore
+		mayDiffer    bool
+	}{
+		"the same entries":                {logOf(1, "abc"), logOf(1, "abcd"), false},
+		"the same last entry":             {logOf(1, "abc"), logOf(3, "cd"), false},
+		"this node has trimmed them, too": {logOf(4, "d"), logOf(5, "e"), false},
+		"another entry":                   {logOf(1, "abc"), logOf(1, "abxd"), true},
+		"the member has trimmed them":     {logOf(1, "abc"), logOf(4, "de"), true},
+	} {
+		asked, err := remaining(c.ours, LogRange{First: 1, Last: 3})
+		if err != nil {
+			t.Fatal(err)
+		}
+		reply, err := digestOfRemaining(t.Context(), c.theirs, asked)
+		if err != nil {
+			t.Fatal(err)
+		}
+		got, err := logComparison{log: c.ours}.mayDifferFrom(t.Context(), asked, reply)
+		if err != nil || got != c.mayDiffer {
+			t.Errorf("%s: may differ: %v, %v", name, got, err)
+		}
+	}
+}
+
 // The node has had entry 3 of term 2.
 func TestOldCopyLacksAnEntry(t *testing.T) {
 	t.Parallel()

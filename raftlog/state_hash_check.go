@@ -20,8 +20,8 @@ import (
 const compareEvery = time.Second
 
 // hashCheck compares the hash of this node's state with those of the other members, at the same log entry. If a majority agrees
-// on another hash, it stops this node. Its next start repairs the state, unless the logs differ, too. If nodes differ without such a majority, it logs
-// that, and the node is not ready unless a majority has its hash.
+// on another hash, it stops this node. Its next start repairs the state, unless the logs may differ, too. If nodes differ without
+// such a majority, it logs that, and the node is not ready unless a majority has its hash.
 //
 // Every node does this for itself, also the leader, so no node has to trust another one's judgement. (In etcd, the leader
 // checks its members and can stop all writes.)
@@ -83,8 +83,8 @@ func (c *hashCheck) causeOf(ctx context.Context, a *hashComparison) error {
 		if !slices.Contains(a.differ, string(s.ID)) {
 			continue
 		}
-		differs, err := c.logs.differs(ctx, s.Address, unconfirmed)
-		if differs {
+		mayDiffer, err := c.logs.mayDiffer(ctx, s.Address, unconfirmed)
+		if mayDiffer {
 			return damage.ErrContradicted
 		}
 		if err != nil {
