@@ -3135,6 +3135,7 @@ components:
         parentRunId: {type: string, nullable: true, minLength: 1, maxLength: 256}
         retries: {type: boolean, nullable: true, description: "With a holder: as in a request for a lease."}
         newBranch: {type: boolean, nullable: true, description: "With true, the run is its own parent, and begins an empty branch."}
+        independent: {type: boolean, nullable: true, description: "With newBranch: true begins an independent job, and false an edit of the chat's first message. Default: false with onBusy interrupt, a resume, or a message with the metadata ai-sdk, and otherwise true."}
         holder: {type: string, nullable: true, minLength: 1, maxLength: 256, description: The host that acquires the run's lease.}
         leaseMs: {type: integer, nullable: true, minimum: 1000, maximum: 600000, description: Needs a holder. Default 15000.}
         takeoverMs: {type: integer, nullable: true, minimum: 0, maximum: 86400000}

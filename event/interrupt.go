@@ -46,8 +46,7 @@ const ExpectsKey = "runlog.expects"
 //
 // A run that is created with the option newBranch follows no earlier run. That can mean two things. It can be an edit of a chat's
 // first message, which replaces the interrupts of the old branch. Or it can be one of several independent jobs in one thread,
-// which must not do that. So a node sets this field to true for a run with newBranch, unless the request comes from an edit or a
-// regeneration in runlog's JavaScript or Python client library.
+// which must not do that. The field independent of the request says which it is.
 const IndependentKey = "runlog.independent"
 
 // InterruptQuery selects a page of the interrupts of all threads. The newest come first.

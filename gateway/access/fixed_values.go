@@ -113,12 +113,6 @@ func checkUnfixed(c *Caller, thread event.ThreadID) error {
 	return forbiddenByFixedValues(thread, &fixedFieldError{"runs", "so only POST /v1/runs can create a run"})
 }
 
-// FixesOnBusy reports whether a grant of the caller fixes onBusy for the runs of a thread.
-func FixesOnBusy(r *http.Request, thread event.ThreadID) bool {
-	grants := slices.Concat(fixedRuns(creatorOf(r), event.MayCreate, thread)...)
-	return slices.ContainsFunc(grants, func(runs *event.FixedRuns) bool { return runs.OnBusy != "" })
-}
-
 // creatorOf returns the caller whose grants can fix values. A node without access control ("open") has no verified caller. It
 // still applies the values in the request's ticket.
 func creatorOf(r *http.Request) *Caller {

@@ -132,6 +132,8 @@ func (api *API) parseCreate(r *http.Request, o *request.Object, key string) (_ *
 	cmd.KnowsRetries = o.Flag("retries", false) && cmd.Holder != ""
 	// parseDispatch reads the fields that say which hosts get the run, and when, such as agent, onBusy and startAt.
 	parseDispatch(o, cmd, started, api.Reader.Clock().Now)
+	isRoot := newBranch || cmd.Parent != "" && cmd.Parent == cmd.Run
+	independent := o.Flag("independent", isRoot && !looksLikeEdit(cmd, input))
 	if key == "" {
 		// A key in the body would be ignored silently, so point the client to the header.
 		o.Foreign("the header Idempotency-Key", "idempotencyKey")
@@ -143,6 +145,8 @@ func (api *API) parseCreate(r *http.Request, o *request.Object, key string) (_ *
 		o.Fail("input", "cannot be used with started: false, because RUN_STARTED contains it")
 	case newBranch && cmd.Parent != "" && cmd.Parent != cmd.Run:
 		o.Fail("newBranch", "cannot be used with parentRunId, because the run becomes its own parent")
+	case independent && !isRoot:
+		o.Fail("independent", "needs newBranch")
 	case cmd.Holder != "":
 		cmd.LeaseMs = request.DefaultLeaseMs
 		if lease != nil {
@@ -157,7 +161,7 @@ func (api *API) parseCreate(r *http.Request, o *request.Object, key string) (_ *
 	}
 	if started {
 		// Marks are facts about the request, which go into the metadata of RUN_STARTED.
-		cmd.Started, err = api.start(r.Context(), cmd, input, marksOf(r, o, cmd, input))
+		cmd.Started, err = api.start(r.Context(), cmd, input, marksOf(r, cmd, input, independent))
 	}
 	return cmd, err
 }

@@ -85,7 +85,7 @@ func TestDecisionDoesNotReturnToAReplacedRun(t *testing.T) {
 	for name, edit := range map[string]string{
 		"same-message": saying("a"),
 		"submit":       `"onBusy":"interrupt",` + saying("b"),
-		"transport":    `"onBusy":"reject",` + saying("b"),
+		"transport":    `"independent":false,"onBusy":"reject",` + saying("b"),
 		"route":        `"onBusy":"enqueue","input":{"messages":[{"id":"b","role":"user","content":"x","metadata":{"ai-sdk":{"answerId":"r"}}}]}`,
 		"cancels":      `"input":{"resume":[{"interruptId":"cancels-first","status":"cancelled"}]}`,
 	} {
@@ -141,8 +141,10 @@ func TestMarksOfRequests(t *testing.T) {
 		"submit":       {`"input":{` + edit + `,"metadata":{"runlog.forwarded":true}}]}`, asRoot, ""},
 		"record":       {`"holder":"h","input":{` + edit + `}]}`, asRoot, ""},
 		"job":          {asJob + saying("m"), asPage, independent},
-		"python-job":   {asJob + `"onBusy":"reject",` + saying("m"), append([]string{"User-Agent", "runlog-python"}, asRoot...), independent},
-		"fixed-onBusy": {asJob + saying("m"), asFixed, ""},
+		"job-rejects":  {asJob + `"onBusy":"reject",` + saying("m"), asRoot, independent},
+		"fixed-onBusy": {asJob + saying("m"), asFixed, independent},
+		"said-job":     {asJob + `"independent":true,"onBusy":"interrupt",` + saying("m"), asRoot, independent},
+		"said-edit":    {asJob + `"independent":false,` + saying("m"), asRoot, ""},
 	} {
 		h.must(200, "POST", "/v1/runs/"+thread+"-1/events", refundInterrupt(thread, ""), asRoot...)
 		h.must(201, "POST", "/v1/runs", fmt.Sprintf(`{"runId":"%s-2","threadId":%[1]q,%s}`, thread, c.fields), c.headers...)

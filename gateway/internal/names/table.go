@@ -56,7 +56,7 @@ var routes = map[string]Route{
 
 	// Runs
 	"POST /v1/runs": {Fields: words(
-		"runId threadId parentRunId newBranch input metadata started grammar retainMs holder leaseMs takeoverMs retries",
+		"runId threadId parentRunId newBranch independent input metadata started grammar retainMs holder leaseMs takeoverMs retries",
 		"agent onBusy startAt limit timeoutMs priority keepWaiting",
 	)},
 	"GET /v1/runs": {Query: words(
