@@ -38,11 +38,6 @@ export type InvokeOptions<Options, Tools extends ToolSet> = Omit<
     noRepeat?: Array<NoInfer<keyof Tools & string>>;
     /** Reads the inbox before each model call. So the model gets the messages that the user sends during the reply. */
     steer?: boolean;
-    /**
-     * Also applies `editedArgs` that come from a credential without `write`, through `submit`, or with the `input` of
-     * `record`. So a browser can choose the input of a tool.
-     */
-    allowUntrustedEdits?: boolean;
   };
 
 /**
@@ -201,7 +196,7 @@ export interface SavedAnswer<Message extends UIMessage = UIMessage> {
 }
 
 export interface ChatResponseOptions
-  extends HidingOptions, WaitOptions, Omit<AskOptions, "threadId" | "parentRunId" | "newBranch"> {
+  extends HidingOptions, WaitOptions, Omit<AskOptions, "threadId" | "parentRunId" | "newBranch" | "independent"> {
   /** The id of the reply to a user message. Resumes and approvals keep it. The default is a new UUID. */
   answerId?: string;
   /** Becomes `run.input.forwardedProps`. */

@@ -146,7 +146,7 @@ type MemberOf<T> = T extends unknown ? keyof T : never;
  * A request that was rejected and that need not be repeated. `code` is from the table of problems in
  * docs/reference/errors.md, or `unreachable`, `cancelled`, `released`, `not_completed`, `run_timeout`,
  * `too_many_takeovers`, `steps_diverged`, `context_lost`, `interrupt_outdated`, `edit_not_supported`,
- * `approved_call_skipped`, `no_first_input` or `callback_failed`.
+ * `unclear_decision`, `approved_call_skipped`, `no_first_input` or `callback_failed`.
  */
 export declare class RunlogError extends Error {
   constructor(code: string, message: string, details?: { problem?: Record<string, any>; cause?: unknown });
@@ -292,6 +292,11 @@ export type LoopOptions = {
   storeInstructions?: boolean;
   /** Gives the model the `system` and `developer` messages that a ticket without `write` has sent, too. */
   allowUntrustedInstructions?: boolean;
+  /**
+   * Also applies `editedArgs` that come from a credential without `write`, through `submit`, or with the `input` of
+   * `record`. So a browser can choose the input of a tool.
+   */
+  allowUntrustedEdits?: boolean;
   /** Only a credential with `write` on the thread can approve a call, and only with `resume`. */
   approvalsNeed?: "write";
 };
@@ -818,6 +823,12 @@ export interface AskOptions<Name = string> {
   parentRunId?: string;
   /** The run follows no other run of its thread. */
   newBranch?: boolean;
+  /**
+   * With `newBranch`: whether the run is a job of its own, or an edit of the chat's first message. An edit replaces the
+   * earlier runs, so their calls can no longer be approved. The default is `true`, unless `onBusy` is `"interrupt"` or
+   * the input has a `resume`.
+   */
+  independent?: boolean;
   metadata?: Record<string, any>;
   /** How long the run may be ready while no host for it is alive, before the cluster ends it. */
   takeoverMs?: number;
@@ -831,11 +842,11 @@ export interface AskOptions<Name = string> {
   signal?: AbortSignal;
 }
 
-export interface SubmitOptions extends Omit<AskOptions, "runId" | "onBusy" | "startAt" | "newBranch"> {
+export interface SubmitOptions extends Omit<AskOptions, "runId" | "onBusy" | "startAt" | "newBranch" | "independent"> {
   threadId: string;
   /**
    * The last run that this frontend has loaded or followed. It tells the turns that the user has removed from those of
-   * other tabs.
+   * other tabs. A decision counts only for an interrupt that was raised up to that run.
    */
   shownRunId?: string;
 }

@@ -20,6 +20,7 @@ import { pause, settlesWithin } from "./src/platform/timers.js";
 import { onAbort, sharedSignal } from "./src/platform/abort-signals.js";
 import { currentRun } from "./src/runtime/async-context.js";
 import { StepFailed, StepInterrupted } from "./src/steps/errors.js";
+import { checkExpectedApprovals } from "./src/steps/run-conversation.js";
 import { PublicError } from "./src/steps/public-error.js";
 import { Execution } from "./src/steps/execution.js";
 /**
@@ -169,6 +170,7 @@ export class Runlog extends PageClient {
     const history = () =>
       execution.keep(async () => {
         const { messages, interrupts } = await readRunHistory(this._nodes, heldRun, options.input);
+        checkExpectedApprovals(execution, interrupts, options.input);
         return this._tenant.received({ messages: await execution.completed(messages), interrupts });
       });
     const context = {

@@ -64,9 +64,9 @@ export type ToolStep = Pick<Step, "key" | "attempt" | "signal"> & Partial<Step>;
  * for the tool of the earlier one to begin.
  *
  * After `run.interrupt`, the run with the decision calls the tool for the earlier run's call. Changed arguments need
- * the id. The tool throws `not_approved` if that call has an interrupt, and this run lacks the approval. A denial is
- * `false`, or a payload whose `approved` is `false`, `null`, `0`, `""` or `"false"`. Any other payload lets the tool
- * run, even "no", so give the interrupt `expects: "approval"`.
+ * the id. The tool throws `not_approved` if that call has an interrupt, and this run lacks the approval. The run fails
+ * with `unclear_decision` if the decision is neither a yes nor a denial, such as "no". It fails with
+ * `edit_not_supported` if the decision has `editedArgs`, and the tool gets the original arguments.
  *
  * @example
  * const charge = durableTool("charge", ({ euros }: { euros: number }, { key }) => pay(euros, key));

@@ -102,6 +102,27 @@ test("another tab decides on an interrupt, and gets the shared state", async (t)
     assert.deepEqual([state, pendingInterrupts], [{ ordered: true }, []]);
 });
 
+const order = { resume: [{ interruptId: "order", status: "resolved", payload: { approved: true } }] };
+
+test("a decision counts only for the interrupt that the tab has got", async (t) => {
+  const { host } = serve(t, "again");
+  const [old, server, fresh] = [tab("again"), tab("again"), tab("again")];
+  await ask(old, "one pizza");
+  // A server has only the list and the run that its frontend has posted.
+  Object.assign(server, { shownRunId: old.shownRunId, messages: old.messages });
+  const { runId } = await old.enqueue(said("ninety pizzas"));
+  await until("the second request", async () => (await host.run(runId)).ended);
+  old.shownRunId = runId; // as if the tab had lost this run's stream before its end
+  t.mock.method(console, "error", () => {});
+  for (const agent of [old, old.clone(), server])
+    await assert.rejects(agent.runAgent(order), { code: "interrupt_not_pending" });
+
+  await host.result((await old.enqueue(said("hurry"))).runId);
+  await fresh.connectAgent();
+  await fresh.runAgent(order);
+  assert.deepEqual(fresh.state, { ordered: true });
+});
+
 test("a message during a reply cancels the interrupt at its end", async (t) => {
   const { proceed } = serve(t, "other");
   const first = tab("other");

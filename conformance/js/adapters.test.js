@@ -659,13 +659,15 @@ for (const [name, framework] of Object.entries(frameworks)) {
           resume: [answer],
         } = await thread.answer(true);
         await thread.turn(agent, { resume: [{ ...answer, payload }] });
+        const { error } = /** @type {any} */ (await log.run(thread.runId));
+        assert.equal(error?.code, means === "unclear" ? "unclear_decision" : undefined);
         if (means === "no")
           await thread.turn(
             { ...agent, options: { messages: await messagesWith(thread, payload && payload.approved) } },
             {},
             { parentRunId },
           );
-        assert.equal(payments, Number(means === "yes" && (payload !== true || name !== "the AI SDK")));
+        assert.equal(payments, Number(means === "yes"));
       });
     }
   });

@@ -1,5 +1,5 @@
 // A run executes each approved call as the interrupted run has stored it, or it fails. The tests check what the tool
-// has got. APPROVAL_SEEDS=500 plays more random chats.
+// has got.
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 import { runlog } from "@runlog/client";
@@ -8,13 +8,14 @@ import * as tanstack from "@runlog/client/tanstack";
 import { tool, zodSchema } from "ai";
 import { z } from "zod";
 import { releasedPackage } from "../../js/tests/releases.js";
-import { random, startCluster, until } from "../../js/tests/stage.js";
+import { startCluster, until } from "../../js/tests/stage.js";
+import { ApprovalChat, breakOff, decision, hosts, ownLoop, twinOf, user } from "./approval-chat.js";
 import { Chat as Page, gate, lastCall, shows } from "./chats.js";
-import { frameworks, tanstackWithOnChunk } from "./frameworks.js";
+import { frameworks } from "./frameworks.js";
 import { unique } from "./scripted-model.js";
 import { toolOf } from "./tanstack-agent.js";
-/** @import { ListedInterrupt, RecordContext, Runlog } from "@runlog/client" */
-/** @import { Agent, Framework } from "./frameworks.js" */
+/** @import { Runlog } from "@runlog/client" */
+/** @import { Agent } from "./frameworks.js" */
 
 /** @type {import("../../js/tests/stage.js").Cluster} */
 let cluster;
@@ -33,276 +34,19 @@ before(async () => {
 });
 after(() => cluster.stop());
 
-/**
- * The loop of the guide. It applies an approver's edit.
- * @param {unknown} _
- * @param {RecordContext} run
- * @param {Agent} agent
- */
-async function ownLoop(_, run, { tools, calls = [], input, callId = crypto.randomUUID(), onModel }) {
-  for (const { interrupt, toolCall, response } of /** @type {any[]} */ ((await run.history()).interrupts)) {
-    if (!toolCall || response?.approved !== true) continue;
-    await run.tool(interrupt.toolCallId, (step) => {
-      if (response.editedArgs) step.toolCall(interrupt.toolCallId, toolCall.name, response.editedArgs);
-      return tools[toolCall.name]({
-        step,
-        context: undefined,
-        input: response.editedArgs ?? JSON.parse(toolCall.arguments),
-      });
-    });
-  }
-  await run.step("model", (step) => {
-    onModel?.({ results: [], instructions: [] });
-    return calls.length > 0 ? step.toolCall(callId, "pay", input) : step.text(unique("answer"));
-  });
-  if (calls.length > 0) run.interrupt(`ok-${run.runId}`, { toolCallId: callId, expects: "approval" });
-}
-
-const hosts = /** @type {Record<string, Framework>} */ ({
-  ...frameworks,
-  "TanStack AI with onChunk": tanstackWithOnChunk,
-  "an own loop": ownLoop,
-});
-const user = (/** @type {string} */ content) => ({ id: unique("message"), role: "user", content });
-const eurosOf = (/** @type {ListedInterrupt} */ { toolCall }) => JSON.parse(toolCall?.arguments ?? "").euros;
-const decision = (/** @type {ListedInterrupt} */ { interruptId, runId }, /** @type {unknown} */ payload) => [
-  { interruptId, status: "resolved", payload, metadata: { "runlog.askedBy": runId } },
-];
-const twinOf = (/** @type {ListedInterrupt} */ { interrupt }) => ({
-  id: unique("twin"),
-  role: "assistant",
-  toolCalls: [{ id: interrupt.toolCallId, type: "function", function: { name: "pay", arguments: '{"euros":7000}' } }],
-});
-const breakOff = () => assert.fail("the run breaks off");
-
-/**
- * Removes the calls from the interrupts of a thread, so that a host must look them up in the transcript.
- * @param {any} url
- * @param {RequestInit} [init]
- */
-async function withoutCalls(url, init) {
-  const response = await fetch(url, init);
-  if (!String(url).includes("/v1/threads/")) return response;
-  return Response.json(
-    JSON.parse(await response.text(), (name, value) => (name === "toolCall" ? undefined : value)),
-    { status: response.status },
-  );
-}
-
-/** A thread whose tool `pay` needs an approval. */
-class Chat {
-  threadId = crypto.randomUUID();
-  /**
-   * The inputs that the tool has got in the last run.
-   * @type {any[]}
-   */
-  got = [];
-  pay = (/** @type {unknown} */ input) => (this.got.push(input), unique("paid"));
-
+class Chat extends ApprovalChat {
   /** @param {string} host */
-  constructor(host, client = log) {
-    this.framework = hosts[host];
-    this.client = client;
-  }
-
-  /**
-   * Plays a run. Its `outcome` is the code of an error, or else the status.
-   * @param {Record<string, unknown>} input
-   * @param {Partial<Agent> & { branch?: object, around?: (invoke: (options?: object) => Promise<unknown>, run:
-   *   RecordContext) => unknown }} [how]
-   */
-  async turn(input, { branch, around = (invoke) => invoke(), ...agent } = {}) {
-    this.got = [];
-    const { runId, code } = await log.ask(input, { threadId: this.threadId, ...branch }).catch((error) => error);
-    if (code) return { outcome: code, paid: [] };
-    const invoke = (/** @type {RecordContext} */ run, /** @type {any} */ options) =>
-      this.framework({ aiSdk, tanstack }, run, {
-        plan: [],
-        approve: ["pay"],
-        tools: { pay: ({ input }) => this.pay(input) },
-        options,
-        ...agent,
-      });
-    await (
-      await this.client.record(async (run) => void (await around((options) => invoke(run, options), run)), {
-        runId,
-        input,
-      })
-    ).done;
-    const { status, error } = /** @type {any} */ (await log.run(runId));
-    return { outcome: error?.code ?? status, paid: this.got.map(({ euros }) => euros) };
-  }
-
-  /**
-   * Returns the approval request for a new call.
-   * @param {number} euros
-   * @param {Parameters<Chat["turn"]>[1]} [how]
-   */
-  async request(euros, how) {
-    assert.equal(
-      (await this.turn({ messages: [user("Pay.")] }, { calls: ["pay"], input: { euros }, ...how })).outcome,
-      "waiting",
-    );
-    return (await this.listed())[0];
-  }
-
-  /**
-   * @param {ListedInterrupt} shown
-   * @param {Parameters<Chat["turn"]>[1] & { editedArgs?: object, messages?: object[] }} [how]
-   */
-  approve(shown, { editedArgs, messages, ...how } = {}) {
-    return this.turn({ messages, resume: decision(shown, { approved: true, editedArgs }) }, how);
-  }
-
-  async listed() {
-    const all = [];
-    for await (const one of log.interrupts({ threadId: this.threadId })) all.push(one);
-    return all;
-  }
-
-  /** Returns the arguments of the calls on the newest branch. */
-  async calls() {
-    const { messages } = await log.history(this.threadId);
-    return messages.flatMap(({ toolCalls }) => toolCalls ?? []).map((call) => call.function.arguments);
-  }
-
-  /**
-   * Appends a run of another server, which fails. The cluster can reject it.
-   * @param {object} input
-   * @param {object} event
-   */
-  async write(input, event) {
-    const body = JSON.stringify([
-      { type: "RUN_STARTED", threadId: this.threadId, input },
-      event,
-      { type: "RUN_ERROR", message: "stopped" },
-    ]);
-    const response = await fetch(`${cluster.urls[0]}/v1/runs/${crypto.randomUUID()}/events`, { method: "POST", body });
-    assert.ok([200, 409].includes(response.status), await response.text());
-  }
-
-  /**
-   * Leaves the call of a reopened request with 9000 euros.
-   * @param {ListedInterrupt} shown
-   */
-  editAndStop(shown) {
-    const edit = {
-      type: "TOOL_CALL_CHUNK",
-      toolCallId: shown.interrupt.toolCallId,
-      toolCallName: "pay",
-      delta: '{"euros":9000}',
-    };
-    return this.write({ resume: decision(shown, { approved: true, editedArgs: { euros: 9000 } }) }, edit);
-  }
-}
-
-/**
- * @param {string} host
- * @param {number} seed
- */
-async function playChat(host, seed) {
-  const next = random(seed);
-  const pick = /** @type {<T>(...some: T[]) => T} */ ((...some) => some[Math.floor(next() * some.length)]);
-  const chat = new Chat(host, pick(log, runlog(cluster.urls, { fetch: withoutCalls })));
-  const callId = pick(undefined, "call");
-  const story = /** @type {unknown[]} */ ([]);
-  const finished = new Set();
-  /**
-   * The runs that have asked on the newest branch.
-   * @type {string[]}
-   */
-  let askers = [];
-
-  /**
-   * @param {ListedInterrupt} shown
-   * @param {boolean} isFresh whether nothing has happened since the request
-   */
-  async function approve(shown, isFresh) {
-    const editedArgs = pick(undefined, undefined, { euros: eurosOf(shown) }, { euros: 0.5 });
-    const twin = twinOf(shown);
-    const messages = pick(/** @type {object[]} */ ([]), [], [], [user("Yes, thanks")], [user("Yes, thanks")], [twin]);
-    const fault = pick({}, {}, {}, { around: breakOff }, { onModel: breakOff });
-    const { outcome, paid } = await chat.approve(shown, { editedArgs, messages, ...fault });
-    story.push({ approves: eurosOf(shown), editedArgs, messages, fault: Object.keys(fault), outcome, paid });
-    const euros = editedArgs?.euros ?? eurosOf(shown);
-    const mayRun = askers.includes(shown.runId);
-    const isDone = outcome === "completed" || outcome === "waiting";
-    const isPlain = isFresh && !fault.around && messages[0] !== twin;
-    if (finished.has(shown.runId)) assert.deepEqual(paid, [], "a finished call runs again");
-    else if (!mayRun) assert.deepEqual([isDone, paid], [false, []]);
-    else if (isDone || isPlain || paid.length > 0) assert.deepEqual(paid, [euros]);
-    if (!isDone)
-      assert.ok(
-        (await chat.listed()).some(({ runId }) => runId === shown.runId),
-        "the request is open",
-      );
-    if (paid.length > 0) finished.add(shown.runId);
-  }
-
-  try {
-    for (let euros = 1, isFresh = false; euros <= 14; euros++) {
-      const listed = await chat.listed();
-      const shown = pick(listed[0], pick(...listed));
-      const action = shown
-        ? pick(
-            "approve",
-            "approve",
-            "approve",
-            "approve",
-            "edit and stop",
-            "request",
-            "request",
-            "regenerate",
-            "talk",
-            "deny",
-            "snapshot",
-          )
-        : "request";
-      story.push(`${euros}: ${action} ${shown ? eurosOf(shown) : ""}`);
-      if (action === "approve") await approve(shown, isFresh && shown === listed[0]);
-      if (action === "edit and stop") await chat.editAndStop(shown);
-      if (action === "snapshot") await chat.write({}, { type: "MESSAGES_SNAPSHOT", messages: [user("Hello")] });
-      if (action === "talk") assert.deepEqual((await chat.turn({ messages: [user("Hello")] })).paid, []);
-      if (action === "deny")
-        assert.deepEqual(
-          (await chat.turn({ resume: decision(shown, { approved: false }) }, pick({}, { onModel: breakOff }))).paid,
-          [],
-        );
-      // TanStack AI also asks for the approval of an open call that another server has written.
-      for (const { runId } of await chat.listed())
-        if (!listed.some((before) => before.runId === runId)) askers.push(runId);
-      if (!(isFresh = action === "request" || action === "regenerate")) continue;
-      if (action === "regenerate") askers = askers.slice(0, -1);
-      const branch =
-        action === "request" ? {} : askers.length > 0 ? { parentRunId: askers.at(-1) } : { newBranch: true };
-      askers.push((await chat.request(euros, { callId, branch, search: pick(undefined, "finished", "open") })).runId);
-      assert.deepEqual(chat.got, []);
-    }
-  } catch (cause) {
-    throw new Error(`with the call id ${callId}:\n${story.map((line) => JSON.stringify(line)).join("\n")}`, { cause });
+  constructor(host) {
+    super(hosts[host], cluster.urls[0], log);
   }
 }
 
 const paid = (/** @type {number} */ euros) => ({ outcome: "completed", paid: [euros] });
 const unpaid = (/** @type {string} */ outcome) => ({ outcome, paid: [] });
 
-it("a payload that is no decision pays nothing, and causes a warning", async (t) => {
-  const warn = t.mock.method(console, "warn", () => {});
-  const chat = new Chat("the AI SDK");
-  for (const payload of [{ status: "booked" }, true])
-    assert.deepEqual(await chat.turn({ resume: decision(await chat.request(10), payload) }), unpaid("completed"));
-  assert.match(
-    warn.mock.calls.map((call) => call.arguments).join(),
-    /takes the payload of a decision for a denial.*Send the payload \{"approved": true\}/,
-  );
-});
-
 for (const host of Object.keys(hosts)) {
   describe(host, { concurrency: 4 }, () => {
     const isSdk = host === "the AI SDK";
-    for (let seed = 1; seed <= Number(process.env.APPROVAL_SEEDS ?? 3); seed++)
-      it(`random chat ${seed}`, () => playChat(host, seed));
-
     it("an edit applies, and the transcript has it", async () => {
       const chat = new Chat(host);
       assert.deepEqual(await chat.approve(await chat.request(900), { editedArgs: { euros: 10 } }), paid(10));
@@ -698,8 +442,11 @@ describe("an edit with the AI SDK", { concurrency: 4 }, () => {
       }
     }
   });
+});
 
-  it("from a browser needs allowUntrustedEdits", async (t) => {
+for (const host of ["the AI SDK", "TanStack AI"]) {
+  it(`${host} needs allowUntrustedEdits for the edit of a browser`, async (t) => {
+    const editedArgs = { euros: 10 };
     const secure = await startCluster({ single: true, secure: true });
     t.after(() => secure.stop());
     const { urls } = secure;
@@ -742,7 +489,7 @@ describe("an edit with the AI SDK", { concurrency: 4 }, () => {
             options: { allowUntrustedEdits },
           };
           await (
-            await backend.record((run) => frameworks["the AI SDK"]({ aiSdk, tanstack }, run, agent), { runId })
+            await backend.record((run) => frameworks[host]({ aiSdk, tanstack }, run, agent), { runId })
           ).done;
           return (await backend.run(runId))?.error?.code;
         };
@@ -760,7 +507,48 @@ describe("an edit with the AI SDK", { concurrency: 4 }, () => {
       }
     }
   });
+}
+
+it("TanStack AI takes a browser's editedArgs that change nothing, and an edit of the program", async () => {
+  const chat = new Chat("TanStack AI");
+  const send = /** @type {Runlog["submit"]} */ ((input, options) => log.submit(input, options));
+  assert.deepEqual(
+    await chat.approve(await chat.request(10), { editedArgs: { euros: 10 }, messages: [], send }),
+    paid(10),
+  );
+  const shown = await chat.request(900);
+  const options = { resume: decision(shown, { approved: true, editedArgs: { euros: 5 } }) };
+  assert.deepEqual(await chat.approve(shown, { messages: [], send, options }), paid(5));
 });
+
+for (const host of ["the AI SDK", "TanStack AI", "an own loop"]) {
+  it(`an unclear decision fails the run of ${host}, even if the agent catches the error`, async () => {
+    const chat = new Chat(host);
+    const shown = await chat.request(10);
+    const resume = decision(shown, { approved: true, type: "reject" });
+    assert.deepEqual(
+      await chat.turn({ resume }, { around: (invoke) => invoke().catch(() => {}) }),
+      unpaid("unclear_decision"),
+    );
+    assert.deepEqual(await chat.approve(shown), paid(10));
+  });
+}
+
+for (const [what, execute, outcome] of /** @type {const} */ ([
+  ["a tool of the frontend gets any payload", undefined, "completed"],
+  ["a tool that the AI SDK executes needs a clear decision", breakOff, "unclear_decision"],
+])) {
+  it(`the program's own interrupt about ${what}`, async () => {
+    const chat = new Chat("the AI SDK");
+    const around = (/** @type {unknown} */ _, /** @type {any} */ run) =>
+      run
+        .step("model", (/** @type {any} */ step) => step.toolCall("c1", "seat", {}))
+        .then(() => run.interrupt("seat", { toolCallId: "c1" }));
+    const resume = decision(await chat.request(10, { around }), { seat: "4A" });
+    const options = { tools: { seat: { inputSchema: z.object({}), execute } } };
+    assert.deepEqual(await chat.turn({ resume }, { options }), unpaid(outcome));
+  });
+}
 
 describe("the loops of the guides", { concurrency: 4 }, () => {
   /**

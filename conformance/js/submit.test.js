@@ -337,7 +337,7 @@ it("the result of an earlier turn's call comes with an approval", async (t) => {
 it("a result and all other fields come with an approval, but no result for the approved call", async (t) => {
   const { page, threadId, say, answered, read, inputs } = await withPageTools(t);
   const { messages } = await say([said("seat pay")]);
-  const [{ interruptId }] = (await page.thread(threadId)).interrupts;
+  const [{ interruptId, runId }] = (await page.thread(threadId)).interrupts;
   const fields = {
     resume: [{ interruptId, status: "resolved", payload: { approved: true } }],
     tools: [{ name: "pay", description: "", parameters: {} }],
@@ -349,5 +349,6 @@ it("a result and all other fields come with an approval, but no result for the a
   const posted = [...messages, resultOf("seat", "4A"), resultOf("pay", "free")];
   await answered((await page.submit({ ...fields, messages: posted }, { threadId })).runId);
   assert.deepEqual(read, ["", "4A,paid"]);
-  assert.deepEqual(inputs[1], { ...inputs[1], ...fields });
+  const resume = [{ ...fields.resume[0], metadata: { "runlog.askedBy": `shop:${runId}` } }];
+  assert.deepEqual(inputs[1], { ...inputs[1], ...fields, resume });
 });

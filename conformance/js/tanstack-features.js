@@ -245,13 +245,13 @@ export const features = [
   },
   {
     name: "approvals with `editedArgs`",
-    note: "The transcript has the call that the tool has got.",
+    note: "A browser's edit needs `allowUntrustedEdits`. The transcript has the call that the tool has got.",
     shows: /pay \{\\"sum\\":90\}/,
     script: [calls("pay", { sum: 900 })],
     decide: answers({ approved: true, editedArgs: { sum: 90 } }),
     once: true,
     logs: /"name":"pay","args":"\{\\"sum\\":90\}"/,
-    options: paying,
+    options: (kit) => ({ ...paying(kit), allowUntrustedEdits: true }),
   },
   {
     name: "`interrupts` of middleware",

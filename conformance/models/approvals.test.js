@@ -86,25 +86,83 @@ for (const [what, about, input, args, context, wanted] of [
   });
 }
 
-it("no tool runs after a refusal, and the first unclear decision gives a warning", async (t) => {
-  const warn = t.mock.method(console, "warn", () => {});
-  for (const { payload, means } of JSON.parse(readFileSync(new URL("../answers.json", import.meta.url), "utf8"))) {
-    const { next, charge, effects } = await asking({ a: 5 });
-    const resume = [{ interruptId: "a", status: "resolved", payload }];
-    const { result } = await next(
+const decided = (payload) => ({ resume: [{ interruptId: "a", status: "resolved", payload }] });
+const statusOf = async (threadId) => (await cluster.log.thread(threadId)).interrupts[0].status;
+
+for (const { payload, means } of JSON.parse(readFileSync(new URL("../answers.json", import.meta.url), "utf8"))) {
+  it(`the payload ${JSON.stringify(payload)} means ${means}, even if the agent catches the error`, async () => {
+    const threadId = crypto.randomUUID();
+    const { next, charge, effects } = await asking({ a: 5 }, { threadId });
+    const { result, error } = await next(
       async (run) => [await charge({ euros: 5 }).catch(({ code }) => code), ...(await resultsIn(run))],
-      { resume },
+      decided(payload),
     );
-    assert.deepEqual(
-      [payload, result, effects],
-      means === "no" ? [payload, ["not_approved", "denied"], []] : [payload, ["paid 5", "paid 5"], [5]],
-    );
-    assert.equal(
-      warn.mock.calls.filter((call) => /expects/.test(call.arguments[0])).length,
-      means === "unclear" ? 1 : 0,
-    );
+    const wanted = {
+      yes: [["paid 5", "paid 5"], [5], "resolved"],
+      no: [["not_approved", "denied"], [], "resolved"],
+      unclear: ["unclear_decision", [], "pending"],
+    };
+    assert.deepEqual([error?.code ?? result, effects, await statusOf(threadId)], wanted[means]);
+  });
+}
+
+it("a decision also holds for an id that no call of the conversation has", async () => {
+  const paid = [];
+  const charge = boundTool("charge", ({ euros }) => paid.push(euros));
+  const codes = [];
+  for (const payload of ["no", false, true]) {
+    const threadId = crypto.randomUUID();
+    await play(async (run) => run.interrupt("a", { toolCallId: "c1" }), { threadId, input: question() });
+    const pay = () => charge({ euros: 5 }, { toolCallId: "c1" });
+    codes.push((await play(pay, { threadId, input: decided(payload) })).error?.code);
   }
+  assert.deepEqual([codes, paid], [["unclear_decision", "not_approved", undefined], [5]]);
 });
+
+it("an interrupt that asks for the result of a call gets any payload", async () => {
+  const { next } = await asking({ a: 5 });
+  const { result } = await next(
+    async (run) => {
+      await historyFor(run, "openai");
+      const [{ response }] = (await run.history()).interrupts;
+      return run.tool("a", () => response);
+    },
+    decided({ seat: "4A" }),
+  );
+  assert.deepEqual(result, { seat: "4A" });
+});
+
+it("a tool that was cut off does not run again after an unclear decision", async () => {
+  const { next, charge, effects } = await asking({ a: 5 });
+  const { runId } = await next((_, stop) => boundTool("charge", stop)({ euros: 5 }), decided(true));
+  await cluster.log.cancel(runId);
+  assert.deepEqual(
+    [(await next(() => charge({ euros: 5 }), decided("no"))).error?.code, effects],
+    ["unclear_decision", []],
+  );
+});
+
+for (const [what, editedArgs, args, runs] of [
+  ["the original arguments", { euros: 10 }, { euros: 500 }, false],
+  ["the original arguments with a default", { euros: 10 }, { euros: 500, to: "card" }, false],
+  ["an argument that the edit removes", {}, { euros: 500 }, false],
+  ["no argument that the edit adds", { euros: 500, to: "voucher" }, { euros: 500 }, false],
+  ["the edit", { euros: 10 }, { euros: 10 }, true],
+  ["the edit with a default", { euros: 10 }, { euros: 10, to: "card" }, true],
+  ["an edit that changes nothing", { euros: 500 }, { euros: 500 }, true],
+]) {
+  for (const context of [{ toolCallId: "a" }, {}]) {
+    it(`a tool ${runs ? "runs" : "fails the run"} if it gets ${what}, and ${JSON.stringify(context)}`, async () => {
+      const { next, charge, effects } = await asking({ a: 500 });
+      const { result, error } = await next(
+        async (run) => (await charge(args, context).catch(() => {}), resultsIn(run)),
+        decided({ approved: true, editedArgs }),
+      );
+      const wanted = runs ? [[`paid ${args.euros}`.slice(0, 6)], [args.euros]] : ["edit_not_supported", []];
+      assert.deepEqual([error?.code ?? result, effects], wanted);
+    });
+  }
+}
 
 for (const [what, tool, wanted] of [
   ["finished", () => "paid 5", "paid 5"],

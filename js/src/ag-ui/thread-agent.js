@@ -2,6 +2,7 @@
 // replaces the HTTP request of an HttpAgent with two calls of runlog's client: `submit` creates a run from the posted
 // messages, and `connect` streams the thread's events.
 import { HttpAgent } from "@ag-ui/client";
+import { askingRunOf, withAskedBy } from "../conversation/interrupts-and-decisions.js";
 import { optionError } from "../options/value-checks.js";
 import { waitForTurn } from "./wait-for-turn.js";
 /** @import { AgentConfig, Message, RunAgentInput } from "@ag-ui/client" */
@@ -23,6 +24,12 @@ export class ThreadAgent extends HttpAgent {
    * @type {Promise<{ runId: string }> | undefined}
    */
   _asked;
+  /**
+   * For each of `pendingInterrupts`, the run that has raised it, by the interrupt's id. `shownRunId` does not tell
+   * that: a later run can use the id again after this agent has stopped following it.
+   * @type {Map<string, string>}
+   */
+  _askingRuns = new Map();
 
   /**
    * @param {PageClient} log
@@ -43,11 +50,17 @@ export class ThreadAgent extends HttpAgent {
         // Clones share this subscriber, so it uses `agent` and not `this`.
         if (isRealRun) Object.assign(agent, { shownRunId: runId });
       },
+      onRunFinishedEvent({ agent, event: { runId, outcome } }) {
+        const interrupts = outcome?.type === "interrupt" ? outcome.interrupts : [];
+        const askingRuns = new Map(interrupts.map((interrupt) => [interrupt.id, askingRunOf(interrupt) ?? runId]));
+        Object.assign(agent, { _askingRuns: askingRuns });
+      },
     });
   }
 
   clone() {
-    return Object.assign(super.clone(), { log: this.log, shownRunId: this.shownRunId });
+    const { log, shownRunId, _askingRuns } = this;
+    return Object.assign(super.clone(), { log, shownRunId, _askingRuns });
   }
 
   /** @param {RunAgentInput} input */
@@ -64,10 +77,15 @@ export class ThreadAgent extends HttpAgent {
     const { log, shownRunId } = this;
     const { signal } = this.abortController;
     const { threadId } = input;
+    const resume = input.resume?.map((decision) =>
+      decision.status === "resolved" && !askingRunOf(decision)
+        ? withAskedBy(decision, this._askingRuns.get(decision.interruptId))
+        : decision,
+    );
     return eventsOf(this, input, async () => {
       signal.throwIfAborted();
       // This request does not get the signal, because `abortRun` needs the id of the run to cancel it.
-      this._asked = log.submit(input, { key: input.runId, threadId, shownRunId });
+      this._asked = log.submit({ ...input, resume }, { key: input.runId, threadId, shownRunId });
       const { runId } = await this._asked;
       this.shownRunId = runId; // the frontend has its message, even if the user stops before the first event
       // Behind another run, this one is queued. Connect only when it has left the thread's queue.

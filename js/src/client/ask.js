@@ -2,6 +2,7 @@
 // retry creates no second run.
 import { conversationCacheOf } from "../cluster/conversation-cache.js";
 import { isTransient } from "../cluster/request-failures.js";
+import { decisionsIn } from "../conversation/interrupts-and-decisions.js";
 import { hasCode } from "../errors.js";
 import {
   flagOf,
@@ -45,8 +46,9 @@ export async function ask(log, input, { key: given, signal, ...options }) {
   const retainMs = retentionOf(options.retainMs);
   const keepWaiting = flagOf("keepWaiting", options.keepWaiting);
   const priority = priorityOf(options.priority);
+  const independent = independenceOf(input, options);
 
-  const fields = tenant.sent({ ...options, ...waitOptions, timeoutMs, retainMs, keepWaiting, priority });
+  const fields = tenant.sent({ ...options, ...waitOptions, timeoutMs, retainMs, keepWaiting, priority, independent });
   const key = chosenKey ?? (hasSecureRandom() ? randomUUID() : await weakKey(fields.threadId ?? input));
   // Usually the cluster chooses the id. `newRun` returns one only if the client must add the tenant's prefix itself.
   fields.runId ??= await tenant.newRun(options.threadId, key, signal);
@@ -81,6 +83,19 @@ export function askAsAllowed(log, input, options) {
       return log.ask(input, { ...options, onBusy: undefined });
     throw error;
   });
+}
+
+/**
+ * Returns whether a new branch is an independent job, and not an edit of the chat's first message. Only an edit has a
+ * reason to stop the open run, or to decide on the interrupts of other branches.
+ * @param {object} input
+ * @param {AskOptions} options
+ */
+function independenceOf(input, { newBranch, independent, onBusy }) {
+  const isJob = flagOf("independent", independent);
+  if (newBranch) return independent ?? (onBusy !== "interrupt" && decisionsIn(input).length === 0);
+  if (isJob) throw new TypeError("runlog: the option independent needs newBranch: true");
+  return undefined;
 }
 
 /**

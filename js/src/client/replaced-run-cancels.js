@@ -1,5 +1,6 @@
 // If a user edits a message, the runs that came after it are obsolete, and so are their open interrupts. This file
 // cancels them, for `submit` and for the adapter of the AI SDK.
+import { conversationStart } from "../cluster/branch-point.js";
 import { readThread } from "../cluster/thread-and-branch-reads.js";
 import { runPath } from "../cluster/api-paths.js";
 import { fallback } from "../errors.js";
@@ -24,7 +25,7 @@ export async function cancelReplacedInQueue({ runs, queued }, replaced, { ask, c
   const [first] = replaced;
   const parentRunId = first.parentRunId ?? (queued[queued.indexOf(first) - 1] ?? runs[0])?.runId;
   // A run that was created with `newBranch` is its own parent.
-  const branchPoint = parentRunId === first.runId ? { newBranch: true } : { parentRunId };
+  const branchPoint = parentRunId === first.runId ? conversationStart : { parentRunId };
   const createdRunId = await ask({ ...branchPoint, onBusy: "reject" }).catch(fallback(undefined, "thread_busy"));
   if (createdRunId) return createdRunId;
   // The newest run is cancelled first, so that none of them can start meanwhile.

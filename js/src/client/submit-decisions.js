@@ -4,8 +4,10 @@
 // The frontend also posts its `list` of messages: `list.sending` are the new ones at its end, and `list.earlier` all
 // others. A *plan* compares that list with the log: which tool results are new, and which turns an edit replaces.
 import { readBranch, readThread } from "../cluster/thread-and-branch-reads.js";
-import { approves, outdatedApprovalError } from "../conversation/interrupts-and-decisions.js";
+import { outdatedApprovalError } from "../conversation/interrupts-and-decisions.js";
+import { verdictOf } from "../conversation/verdicts.js";
 import { fallback } from "../errors.js";
+import { resumeWithAskingRuns } from "./shown-interrupts.js";
 import { readAndPlan, createRun } from "./submit-request.js";
 /** @import { Json, Nodes } from "../types.js" */
 /** @import { Input, Request } from "./submit-request.js" */
@@ -31,8 +33,9 @@ export async function sendDecisions(request) {
   const checkingApprovals =
     parentRunId &&
     checkApprovals(log._nodes, log._tenant.inCluster(threadId), input, signal).catch(fallback(undefined, "forbidden"));
-  const [planned] = await Promise.all([readingResults, checkingApprovals]);
-  const resume = input.resume?.map(asForwarded);
+  const findingAskingRuns = resumeWithAskingRuns(request).catch(fallback(input.resume, "forbidden"));
+  const [planned, decisions] = await Promise.all([readingResults, findingAskingRuns, checkingApprovals]);
+  const resume = decisions?.map(asForwarded);
   return createRun(
     request,
     { messages: [...(planned?.plan.results ?? []), ...list.sending], resume },
@@ -61,9 +64,7 @@ function asForwarded(decision) {
  * @param {AbortSignal} [signal]
  */
 async function checkApprovals(nodes, threadId, { resume }, signal) {
-  const ids = resume
-    ?.filter(({ status, payload }) => status === "resolved" && approves(payload))
-    .map(({ interruptId }) => interruptId);
+  const ids = resume?.filter((decision) => verdictOf(decision) === "approved").map(({ interruptId }) => interruptId);
   if (!ids?.length) return;
   const thread = await readThread(nodes, threadId, { signal });
   // The newest run is always on the newest branch. So only the approvals of older runs need a look at that branch.

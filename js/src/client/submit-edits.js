@@ -3,7 +3,7 @@
 //
 // This file carries out the plan if the user has changed the conversation instead of adding to it. An edit of a queued
 // message cancels queued runs. Any other edit, and a regenerated reply, begins a new branch. A *point* is the option
-// that says where a new run begins: `{ parentRunId }`, or `{ newBranch: true }` for the start of the conversation.
+// that says where a new run begins: `{ parentRunId }`, or `conversationStart`.
 import { branchPointAfter, branchPointFor } from "../cluster/branch-point.js";
 import { hasMessage, isUser } from "../conversation/turns.js";
 import { cancellingResume, cancelReplacedInQueue } from "./replaced-run-cancels.js";

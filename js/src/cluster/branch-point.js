@@ -8,9 +8,12 @@ import { readBranch } from "./thread-and-branch-reads.js";
 /** @import { Branch, Nodes, Thread } from "../types.js" */
 
 /**
- * @typedef {{ parentRunId: string } | { newBranch: true }} BranchPoint the options of `ask` that say where a new run
+ * @typedef {{ parentRunId: string } | typeof conversationStart} BranchPoint the options of `ask` that say where a new run
  *   attaches
  */
+
+/** The branch point of an edit of the first message. Such a run replaces the earlier ones, so it is no job of its own. */
+export const conversationStart = /** @type {const} */ ({ newBranch: true, independent: false });
 
 /**
  * Returns the branch point of a run that continues a branch at its end.
@@ -51,7 +54,7 @@ async function searchRuns(nodes, thread, { runIds, messages: all }, kept, pageSt
   const keptAsJson = new Set([...orphans, ...kept].map((message) => JSON.stringify(message)));
 
   /** @type {{ point: BranchPoint, missing: any[], messagesOmitted?: number }} */
-  let found = { point: { newBranch: true }, missing: kept };
+  let found = { point: conversationStart, missing: kept };
   // The last run cannot fit, because the edit drops its end. The run before it usually fits, so it is tried first.
   let low = 0;
   let high = runIds.length - 2;

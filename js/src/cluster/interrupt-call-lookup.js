@@ -1,7 +1,8 @@
 // Finds the tool call that an approval is about, exactly as the approver has seen it. Later runs can change a call in
 // the conversation, so the call is read from the interrupted run.
 import { findCall } from "../conversation/tool-call-ids.js";
-import { approves, outdatedApprovalError } from "../conversation/interrupts-and-decisions.js";
+import { outdatedApprovalError } from "../conversation/interrupts-and-decisions.js";
+import { verdictOf } from "../conversation/verdicts.js";
 import { fallback } from "../errors.js";
 import { runPath } from "./api-paths.js";
 /** @import { History, Init, Json, Nodes } from "../types.js" */
@@ -33,7 +34,7 @@ export function resolutionOf({ interruptId, interrupt, status, response, byRunId
  */
 export function checkBranch(interrupts, runIds, run) {
   const replaced = interrupts.find(
-    (entry) => approves(resolutionOf(entry, run)?.payload) && !runIds.includes(entry.runId),
+    (entry) => verdictOf(resolutionOf(entry, run) ?? {}) === "approved" && !runIds.includes(entry.runId),
   );
   if (replaced) throw outdatedApprovalError(replaced.interruptId);
 }

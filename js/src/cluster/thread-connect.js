@@ -1,5 +1,6 @@
 // Implements `connect`: the stream of server-sent events with which an AG-UI client joins a conversation. The option
 // `scope` selects `connectThread` or `connectBranch`. The caller has already added the tenant's prefix to all ids.
+import { withAskedBy } from "../conversation/interrupts-and-decisions.js";
 import { conversationCacheOf } from "./conversation-cache.js";
 import { checkEventStream } from "./proxy-responses.js";
 import { readBranch, readThread } from "./thread-and-branch-reads.js";
@@ -45,7 +46,10 @@ export async function connectBranch(nodes, input, signal) {
     ended && thread.interrupts.length > 0
       ? await readBranch(nodes, thread, { signal, page: { turns: 1 } })
       : { interrupts: [] };
-  const pending = interrupts.filter(({ status }) => status === "pending").map(({ interrupt }) => interrupt);
+  const pending = interrupts
+    .filter(({ status }) => status === "pending")
+    // They all arrive in the RUN_FINISHED of the last run, so those of earlier runs name their own.
+    .map((entry) => (entry.runId === runId ? entry.interrupt : withAskedBy(entry.interrupt, entry.runId)));
   let clientMessages = input.messages ?? [];
 
   /**

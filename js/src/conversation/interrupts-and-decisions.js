@@ -1,10 +1,11 @@
 // A run can end with an interrupt, such as a request to approve a tool call. A later run brings a person's decision in
 // the `resume` of its input. This file has the options of an interrupt: `needs` says who may decide, and `expects` in
-// which form. It also says what a decision means: whether it approves or denies a call, and for which run.
+// which form. It also says for which run a decision counts. verdicts.js says whether it approves a call.
 import { RunlogError } from "../errors.js";
 import { isObject } from "../json.js";
 import { optionError } from "../options/value-checks.js";
 import { openCallIds } from "./tool-call-ids.js";
+import { verdictOf } from "./verdicts.js";
 
 /**
  * @typedef {import("../../index.js").History["interrupts"][number]} InterruptEntry an interrupt with its run, status
@@ -13,6 +14,7 @@ import { openCallIds } from "./tool-call-ids.js";
 
 const needsKey = "runlog.needs";
 const expectsKey = "runlog.expects";
+const askedByKey = "runlog.askedBy";
 
 /**
  * Checks an option that says who may decide on an interrupt.
@@ -50,11 +52,25 @@ export function withExpects(interrupt, expects) {
   return expects ? { ...interrupt, metadata: { ...interrupt.metadata, [expectsKey]: expects } } : interrupt;
 }
 
+/** @param {any} interrupt */
+export const expectsApproval = (interrupt) => interrupt?.metadata?.[expectsKey] === "approval";
+
 /**
- * Returns the metadata with which a decision counts only for the interrupt of one run.
- * @param {string} runId
+ * Returns a decision that counts only for the interrupt of one run, even if a later run uses its id again.
+ * @template {Record<string, any>} T
+ * @param {T} decision or an interrupt, from which a frontend takes the run for its decision
+ * @param {string | undefined} runId
+ * @returns {T}
  */
-export const askedBy = (runId) => ({ "runlog.askedBy": runId });
+export const withAskedBy = (decision, runId) =>
+  runId ? { ...decision, metadata: { ...decision.metadata, [askedByKey]: runId } } : decision;
+
+/**
+ * Returns the run that `withAskedBy` has named.
+ * @param {Record<string, any>} decision
+ * @returns {string | undefined}
+ */
+export const askingRunOf = ({ metadata }) => metadata?.[askedByKey];
 
 /**
  * Returns the decisions in an input. A run with `grammar: "lenient"` is not validated, so `resume` can be anything.
@@ -64,17 +80,10 @@ export const askedBy = (runId) => ({ "runlog.askedBy": runId });
 export const decisionsIn = (input) => (Array.isArray(input?.resume) ? input.resume.filter(isObject) : []);
 
 /**
- * Reports whether the payload of a decision is a clear yes.
- * @param {any} payload
+ * Returns the verdict of the decision that an interrupt has. Without a decision, it is "unclear".
+ * @param {Pick<InterruptEntry, "status" | "response">} entry
  */
-export const approves = (payload) => payload === true || payload?.approved === true;
-
-/**
- * Reports whether a decision is a denial. Forms and databases can turn `false` into null, 0, "" or "false", so those
- * values count, too.
- * @param {any} payload
- */
-export const denies = (payload) => payload === false || [false, null, 0, "", "false"].includes(payload?.approved);
+export const verdictOn = ({ status, response }) => verdictOf({ status, payload: response });
 
 /**
  * Reports whether this very run has brought an approval for an interrupt. The cluster has checked who sent it. An
@@ -82,8 +91,7 @@ export const denies = (payload) => payload === false || [false, null, 0, "", "fa
  * @param {InterruptEntry} entry
  * @param {string} runId
  */
-export const isApprovedBy = ({ byRunId, status, response }, runId) =>
-  byRunId === runId && status === "resolved" && approves(response);
+export const isApprovedBy = (entry, runId) => entry.byRunId === runId && verdictOn(entry) === "approved";
 
 /**
  * Returns the error for the approval of a call that can no longer run, for example because its turn was replaced.
@@ -105,8 +113,8 @@ export const outdatedApprovalError = (interruptId) =>
  * @param {InterruptEntry[]} interrupts of the branch
  * @param {Record<string, any>} decision
  */
-export const closesOtherBranch = (interrupts, { interruptId, status, payload }) =>
-  (status === "cancelled" || denies(payload)) && !interrupts.some((entry) => entry.interruptId === interruptId);
+export const closesOtherBranch = (interrupts, decision) =>
+  verdictOf(decision) === "denied" && !interrupts.some((entry) => entry.interruptId === decision.interruptId);
 
 /**
  * Reports whether a run only denies or cancels interrupts of older or replaced turns, while the newest call still
@@ -121,7 +129,7 @@ export function onlyClosesOlder({ messages, interrupts }, runId, resume) {
   const newest = interrupts.at(-1);
   const resumedByRun = interrupts.filter(({ byRunId }) => byRunId === runId);
   const closesOlder = (/** @type {InterruptEntry} */ entry) =>
-    entry.runId !== newest?.runId && (entry.status === "cancelled" || denies(entry.response));
+    entry.runId !== newest?.runId && verdictOn(entry) === "denied";
   const lastTurn = messages.slice(messages.findLastIndex(({ role }) => role === "user") + 1);
   const closesOnlyOtherBranches = () =>
     resume.length > 0 && resume.every((decision) => closesOtherBranch(interrupts, decision));

@@ -30,6 +30,7 @@ const ask = /** @type {const} */ ([
   "retainMs",
   "parentRunId",
   "newBranch",
+  "independent",
   "metadata",
   "takeoverMs",
   "keepWaiting",
@@ -38,6 +39,7 @@ const ask = /** @type {const} */ ([
 ]);
 const step = /** @type {const} */ (["repeat", "retry", "timeoutMs"]);
 const invoke = /** @type {const} */ ([
+  "allowUntrustedEdits",
   "noRepeat",
   "toolTimeoutMs",
   "allowUntrustedInstructions",
@@ -141,7 +143,7 @@ export const optionNames = /** @type {const} */ ({
   limit: ["key", "max"],
   "a grant": ["may", "thread", "run", "epoch", "stream", "prefix", "runs"],
 
-  "invoke of the AI SDK": [...invoke, "steer", "allowUntrustedEdits"],
+  "invoke of the AI SDK": [...invoke, "steer"],
   toModelMessages: ["tools", "allowUntrustedInstructions"],
   chatResponse: ["answerId", "body", "stopWith", "trusted", "fromTable", "fromPage", "waitMs", ...hiding, ...ask],
   resumeResponse: ["lacks", "endedWithinMs", "waitMs", "signal", ...hiding],

@@ -1,20 +1,23 @@
 // A person has approved the tool call refund({"euros":20}), and this run resumes that interrupt. The run must now
-// execute exactly that call. An adapter gets it with `find`, and announces it with `expect`. Three things can go wrong:
+// execute exactly that call. An adapter gets it with `find`, and announces it with `expect`. Four things can go wrong:
 //
+//   unclear_decision        the decision is neither a yes nor a denial
 //   edit_not_supported      the program passes messages in which the call has 200 euros
 //   approved_call_skipped   the agent ends, and its framework has not executed the call
 //   interrupt_outdated      the call cannot run any more, for example because its run was deleted
 //
-// Each of them fails the run. After the first two, the interrupt reopens.
+// Each of them fails the run. After the first three, the interrupt reopens.
 import { hasTrustedEdits } from "../cluster/trusted-edits-check.js";
+import { resolutionOf } from "../cluster/interrupt-call-lookup.js";
 import { readThread } from "../cluster/thread-and-branch-reads.js";
 import { runPath } from "../cluster/api-paths.js";
-import { approves, outdatedApprovalError } from "../conversation/interrupts-and-decisions.js";
+import { outdatedApprovalError } from "../conversation/interrupts-and-decisions.js";
+import { unclearDecisionError, verdictOf } from "../conversation/verdicts.js";
 import { RunlogError, hasCode } from "../errors.js";
 import { canonicalJson, tryParseJson } from "../json.js";
 import { approvalMissingFrom, callsToExecute } from "./approved-call-lookup.js";
 /** @import { History, HeldRun, Json, Nodes } from "../types.js" */
-/** @import { ApprovalFormat, ResumingRun } from "./approved-call-lookup.js" */
+/** @import { ResumingRun } from "./approved-call-lookup.js" */
 
 /**
  * @typedef {Object} ApprovedCall a call that the run has approved, and whose tool has no result yet
@@ -33,6 +36,10 @@ import { approvalMissingFrom, callsToExecute } from "./approved-call-lookup.js";
  * @param {string} args
  */
 export const parseCallArguments = (args) => tryParseJson(args || "{}") ?? args;
+
+/** Why an adapter does not apply an edit by default, for `rejectEditedArgs`. */
+export const untrustedEditObstacle =
+  "which may come from a browser. Send it with ask and the permission write, or give invoke the option allowUntrustedEdits.";
 
 /**
  * Tracks the approved calls that a run must execute. An agent can have several loops, so a skipped call shows only at
@@ -69,19 +76,31 @@ export class ApprovedCalls {
    * Returns the approved calls of a history. It throws if the interrupted run was deleted after the approval.
    * @param {History} history
    * @param {ResumingRun} run
-   * @param {Partial<ApprovalFormat>} format
+   * @param {(interrupt: Json) => boolean} [isRequest] whether an interrupt asks for an approval
    * @returns {Promise<ApprovedCall[]>}
    */
-  async find({ messages, interrupts }, run, { isRequest = () => true, isYes = approves }) {
-    if (approvalMissingFrom(interrupts, run, isYes)) {
+  async find({ messages, interrupts }, run, isRequest = () => true) {
+    if (approvalMissingFrom(interrupts, run)) {
       // The run approves an interrupt that the history lacks. The history has only the run's branch, so look in the
       // whole thread. If the interrupt is not there either, its run was deleted.
       const thread = await readThread(this.#nodes, this.#heldRun.threadId, this.#requestOptions);
-      const outdated = approvalMissingFrom(thread.interrupts, run, isYes);
-      if (outdated) throw this.#fail(outdatedApprovalError(outdated.interruptId));
+      const outdated = approvalMissingFrom(thread.interrupts, run);
+      if (outdated) throw this.fail(outdatedApprovalError(outdated.interruptId));
     }
 
-    return callsToExecute({ messages, interrupts }, run, { isRequest, isYes });
+    return callsToExecute({ messages, interrupts }, run, isRequest);
+  }
+
+  /**
+   * Fails the run if its decision about one of these requests is neither a yes nor a denial.
+   * @param {History["interrupts"]} requests interrupts that ask for an approval
+   * @param {ResumingRun} run
+   */
+  checkClear(requests, run) {
+    for (const request of requests) {
+      const decision = resolutionOf(request, run);
+      if (decision && verdictOf(decision) === "unclear") throw this.fail(unclearDecisionError(request.interruptId));
+    }
   }
 
   /**
@@ -99,7 +118,7 @@ export class ApprovedCalls {
    */
   historyOf(run) {
     return run.history().catch((error) => {
-      if (hasCode(error, "interrupt_outdated")) this.#fail(error);
+      if (hasCode(error, "interrupt_outdated")) this.fail(error);
       return Promise.reject(error);
     });
   }
@@ -109,7 +128,7 @@ export class ApprovedCalls {
    * @param {ApprovedCall} call
    */
   reject({ interrupt }) {
-    return this.#fail(outdatedApprovalError(interrupt.id));
+    return this.fail(outdatedApprovalError(interrupt.id));
   }
 
   /**
@@ -121,11 +140,13 @@ export class ApprovedCalls {
   }
 
   /**
-   * Fails the run because the arguments of a call were changed in a way that is not supported, and returns the error.
-   * @param {string} message
+   * Fails the run because the `editedArgs` of a decision cannot be applied, and returns the error.
+   * @param {string} interruptId
+   * @param {string} obstacle the end of the error's message
    */
-  rejectEdit(message) {
-    return this.#fail(new RunlogError("edit_not_supported", message));
+  rejectEditedArgs(interruptId, obstacle) {
+    const message = `The decision about the interrupt ${interruptId} has editedArgs, ${obstacle}`;
+    return this.fail(new RunlogError("edit_not_supported", message));
   }
 
   /**
@@ -144,7 +165,8 @@ export class ApprovedCalls {
       allowed !== undefined && canonicalJson(allowed) === canonicalJson(input);
     if (hasSameName && allowedInputs.some(equalsInput)) return;
     const advice = `Leave the call as it is, and change its input in the tool. Then approve the interrupt ${call.interrupt.id} again, or cancel it.`;
-    throw this.rejectEdit(`The messages of invoke change the approved call of ${call.name}. ${advice}`);
+    const message = `The messages of invoke change the approved call of ${call.name}. ${advice}`;
+    throw this.fail(new RunlogError("edit_not_supported", message));
   }
 
   /**
@@ -174,7 +196,7 @@ export class ApprovedCalls {
    * Fails the run even if the agent catches the error, and returns the error. No further step begins.
    * @param {unknown} error
    */
-  #fail(error) {
+  fail(error) {
     this.#halt.abort(error);
     return error;
   }

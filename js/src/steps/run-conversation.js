@@ -3,6 +3,7 @@
 // interrupt, and did not finish.
 import { readInput } from "../cluster/agent-conversation-reads.js";
 import { readRunHistory } from "../cluster/run-history-reads.js";
+import { decisionsIn, expectsApproval } from "../conversation/interrupts-and-decisions.js";
 import { hasOpenCalls, withResults } from "../records/steps-of-earlier-resumes.js";
 import { escaped } from "./step-names.js";
 /** @import { Execution, HeldRun, History, Journal, Json, Nodes } from "../types.js" */
@@ -22,6 +23,23 @@ export function readHistoryAndDecisions(nodes, heldRun, journal) {
     const resume = mayResume ? (await readInput(nodes, heldRun))?.resume : [];
     return { ...history, resume };
   });
+}
+
+/**
+ * Fails the run if an interrupt that expects an approval has an unclear decision. A custom loop reads only the field
+ * `approved`, which the other fields of a payload can contradict.
+ * @param {Execution} execution
+ * @param {History["interrupts"]} interrupts
+ * @param {Json} [input] of the run
+ */
+export function checkExpectedApprovals(execution, interrupts, input) {
+  const requests = interrupts.filter(({ interrupt }) => expectsApproval(interrupt));
+  try {
+    execution.approved.checkClear(requests, { runId: execution.runId, resume: decisionsIn(input) });
+  } catch (error) {
+    execution.scope(); // only the run of an agent that counts as one with steps gets the code of its error
+    throw error;
+  }
 }
 
 /**

@@ -4,6 +4,7 @@
 import { withNeeds } from "../conversation/interrupts-and-decisions.js";
 import { resultEvent } from "../events.js";
 import { errorOf } from "./adapter-stream.js";
+import { isApprovalRequest } from "./approval-decisions.js";
 import { DurableModel } from "./durable-model.js";
 import { DurableTools } from "./durable-tools.js";
 import { approvalCheck } from "./restricted-approvals.js";
@@ -142,7 +143,7 @@ export class InvokeState {
     // A note is added to the run's RUN_FINISHED. With an interrupt in it, the run ends as `waiting`.
     for (const interrupt of outcome?.interrupts ?? [])
       this.#steps.scope.note({
-        interrupt: interrupt.metadata?.kind === "approval" ? withNeeds(interrupt, this.#approverNeeds) : interrupt,
+        interrupt: isApprovalRequest(interrupt) ? withNeeds(interrupt, this.#approverNeeds) : interrupt,
       });
     const { usage: _, ...tanstack } = metadata?.tanstack ?? {}; // drop the usage, which covers only the last model call
     // runlog spells finish reasons with a hyphen: "tool_calls" becomes "tool-calls".

@@ -9,9 +9,11 @@ import { withNotes } from "../conversation/rejected-attachment-notes.js";
 import { filterUntrustedInstructions } from "../conversation/untrusted-instructions.js";
 import { needsOf } from "../conversation/interrupts-and-decisions.js";
 import { rejectMistakes } from "../options/option-checks.js";
+import { flagOf } from "../options/value-checks.js";
 import { withResults } from "../records/steps-of-earlier-resumes.js";
 import { AgentLoopSteps } from "../steps/agent-loop-steps.js";
 import { scopeOf, executionSymbol } from "../steps/scope.js";
+import { checkedDecisions } from "./approval-decisions.js";
 import { idInChatOf, withCallAsShown } from "./approved-call-enforcement.js";
 import { trackApprovedCalls } from "./approved-call-tracker.js";
 import { approverEdits } from "./approver-edits.js";
@@ -34,6 +36,7 @@ export async function invoke(run, chat, given) {
   const {
     noRepeat = [],
     allowUntrustedInstructions,
+    allowUntrustedEdits,
     approvalsNeed,
     toolTimeoutMs,
     storeInstructions,
@@ -72,6 +75,11 @@ export async function invoke(run, chat, given) {
   const input = run.input ?? (history.interrupts.length > 0 ? await execution.input() : {});
   const resume = planResume({ ...input, ...options }, { history, passedOver, runId, usesHistory });
   if (!resume) return ""; // the run only closes older interrupts, so `chat` has nothing to do
+  resume.decisions &&= await checkedDecisions(resume.decisions, {
+    checks: execution.approved,
+    interrupts: history.interrupts,
+    allowsUntrusted: flagOf("allowUntrustedEdits", allowUntrustedEdits),
+  });
 
   // Build the messages. A placeholder text replaces each attachment that the model has rejected.
   const readable = withNotes(

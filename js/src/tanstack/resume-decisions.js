@@ -8,6 +8,7 @@
 // This file selects the decisions that still apply, and checks that the approved calls can run.
 import { callIn } from "../cluster/interrupt-call-lookup.js";
 import { closesOtherBranch, onlyClosesOlder } from "../conversation/interrupts-and-decisions.js";
+import { isApprovalRequest } from "./approval-decisions.js";
 import { checkGivenCall, idInChatOf } from "./approved-call-enforcement.js";
 /** @import { Execution, History, Json } from "../types.js" */
 /** @import { ApprovedCall } from "../steps/approved-call-checks.js" */
@@ -72,18 +73,17 @@ export function passedOverInterrupts({ messages, interrupts }) {
 }
 
 /**
- * Returns the calls that the run has approved. It throws if one of them cannot run.
+ * Returns the calls that the run has approved. It throws if one of them cannot run, or if an approval is unclear.
  * @param {Execution} execution
  * @param {History} history
  * @param {string} runId
  * @param {Json} options of `chat`. Its messages can have a call that the history has lost
  */
 export async function approvedCallsOf(execution, history, runId, { messages }) {
-  const calls = await execution.approved.find(
-    history,
-    { runId, resume: await execution.decisions() },
-    { isRequest: ({ metadata }) => metadata?.kind === "approval" },
-  );
+  const run = { runId, resume: await execution.decisions() };
+  const requests = history.interrupts.filter(({ interrupt }) => isApprovalRequest(interrupt));
+  execution.approved.checkClear(requests, run);
+  const calls = await execution.approved.find(history, run, isApprovalRequest);
   for (const call of calls) {
     // `isClosed`: the history lacks the call, or has a result for it. A program's own messages can supply a missing
     // call, but they cannot undo a result.

@@ -1,7 +1,7 @@
 // The connection with which TanStack AI's `useChat` talks to runlog directly, without a server of the app. It submits
 // each message as a run, tails that run, and loads a thread after a reload. tanstack-page.d.ts describes the API.
 import { convertMessagesToModelMessages, modelMessagesToUIMessages, uiMessagesToWire } from "@tanstack/ai/client";
-import { askedBy } from "../conversation/interrupts-and-decisions.js";
+import { withAskedBy } from "../conversation/interrupts-and-decisions.js";
 import { hasCode } from "../errors.js";
 import { optionError } from "../options/value-checks.js";
 import { tailChunks, toChatMessages } from "./to-tanstack-messages.js";
@@ -117,11 +117,7 @@ class UseChatConnection {
       context: [],
       tools: clientTools,
       forwardedProps: { ...forwardedProps, ...data },
-      resume: resume?.map((/** @type {Json} */ decision) => ({
-        ...decision,
-        // `askedBy` ties the decision to the interrupt of this parent run, because a later run can reuse its id.
-        metadata: { ...decision.metadata, ...askedBy(parentRunId) },
-      })),
+      resume: resume?.map((/** @type {Json} */ decision) => withAskedBy(decision, parentRunId)),
     };
     const lastSeen = this.#lastSeenRuns.get(threadId);
     // `shownRunId` names the run that the sender has seen last. It tells the turns that the user has removed from those

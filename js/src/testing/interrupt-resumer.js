@@ -2,6 +2,7 @@
 // for each new interrupt of one trial, and creates the runs that resume them.
 //
 // A *trial* is one execution of the agent in that test. The *subject* has the agent and the options of `crashTest`.
+import { withAskedBy } from "../conversation/interrupts-and-decisions.js";
 /** @import { Question } from "../../testing.js" */
 /** @import { RunInfo } from "../types.js" */
 /** @import { Subject, Trial } from "./trial.js" */
@@ -40,7 +41,8 @@ export class InterruptResumer {
       for await (const entry of log.interrupts({ threadId })) {
         if (entry.runId !== runId) continue;
         const interrupt = /** @type {Question} */ ({ ...entry, ...entry.interrupt });
-        resume.push({ interruptId: entry.interruptId, status: "resolved", payload: await answer?.(interrupt) });
+        const payload = await answer?.(interrupt);
+        resume.push(withAskedBy({ interruptId: entry.interruptId, status: "resolved", payload }, runId));
       }
       if (resume.length === 0) continue;
       // The option `metadata` is for the tested agent, and not for runs in other threads.

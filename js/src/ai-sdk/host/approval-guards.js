@@ -5,7 +5,7 @@
 //     the approvals against the interrupts in the log. An interrupt is "restricted" if a decision on it needs the
 //     permission `write`.
 import { withoutReuseSuffix } from "../../conversation/tool-call-ids.js";
-import { isApprovedBy, isRestricted, denies } from "../../conversation/interrupts-and-decisions.js";
+import { isApprovedBy, isRestricted } from "../../conversation/interrupts-and-decisions.js";
 /** @import { History } from "../../types.js" */
 
 /**
@@ -61,7 +61,7 @@ export async function withRealApprovals(messages, runId, readHistory, needsResum
   const history = await readHistory();
   const evidence = { parts, history, runId, needsResumeForAll, approvedCalls };
   const content = last.content.map((/** @type {any} */ part) =>
-    isYes(part) && (denies(part) || !isRealApproval(part, evidence))
+    isYes(part) && (part.approved !== true || !isRealApproval(part, evidence))
       ? { ...part, approved: false, reason: "Nobody who may approve this call has done so." }
       : part,
   );

@@ -4,6 +4,8 @@
 //
 // approved-call-checks.js does the failing, so that an agent cannot go on by catching the error.
 import { withoutOverruledDenials } from "../../conversation/overruled-denials.js";
+import { callIn } from "../../cluster/interrupt-call-lookup.js";
+import { openCallIds } from "../../conversation/tool-call-ids.js";
 import { fallback } from "../../errors.js";
 import { tryParseJson } from "../../json.js";
 import { executionSymbol } from "../../steps/scope.js";
@@ -15,23 +17,30 @@ import { sdkFieldsOf } from "../messages/event-metadata.js";
 /** @import { AgentLoop } from "./agent-loop.js" */
 
 /**
- * Returns the calls that the run has approved.
+ * Returns the calls that the run has approved. It fails the run if an approval is unclear.
  * @param {any} run
  * @param {() => Promise<History>} readHistory
+ * @param {Record<string, any> | undefined} tools
  */
-export async function approvedCallsOf(run, readHistory) {
+export async function approvedCallsOf(run, readHistory, tools) {
   const { runId } = run;
   const execution = /** @type {Execution} */ (run[executionSymbol]);
   const resume = await execution.decisions();
   // The host's credential can be limited to this one run. It may then not read the history.
   const history = resume.length > 0 && (await readHistory().catch(fallback(undefined, "forbidden")));
   if (!history) return [];
+
+  const openIds = openCallIds(history.messages).filter((id) => !execution.toolPlaces.has(id));
+  // The program can raise its own interrupt about a call. That asks for an approval if the SDK would execute the call.
+  // For a tool of the frontend, or a call that the program has given its result, it asks for input.
+  const asksForApproval = (/** @type {History["interrupts"][number]} */ { interrupt }) => {
+    if (sdkFieldsOf(interrupt).input !== undefined) return true;
+    const call = callIn(history.messages, interrupt.toolCallId ?? "");
+    return openIds.includes(call?.id) && Boolean(tools?.[call?.function.name]?.execute);
+  };
+  execution.approved.checkClear(history.interrupts.filter(asksForApproval), { runId, resume });
   // A failed run can have stored a denial as the result of a call that this run approves. That denial does not count.
-  return execution.approved.find(
-    withoutOverruledDenials(history, runId),
-    { runId, resume },
-    { isYes: (payload) => payload?.approved === true },
-  );
+  return execution.approved.find(withoutOverruledDenials(history, runId), { runId, resume });
 }
 
 /**

@@ -1,8 +1,10 @@
 // An approver can change the arguments of a tool call, with `editedArgs` in the decision. This file validates the edit
 // and puts the edited call into the SDK's messages, so that the SDK's approval policy and the model see it.
 import { callIn } from "../../cluster/interrupt-call-lookup.js";
+import { isEdit } from "../../conversation/verdicts.js";
 import { callEvents } from "../../events.js";
-import { canonicalJson, isObject } from "../../json.js";
+import { isObject } from "../../json.js";
+import { untrustedEditObstacle } from "../../steps/approved-call-checks.js";
 import { callIdIn, inputsOf, isApprovedIn, isExecutedElsewhere, withInput } from "./approved-calls-in-prompt.js";
 import { sdkFieldsOf, asSdkMetadata } from "../messages/event-metadata.js";
 import { jsonOf } from "./durable-tools.js";
@@ -50,9 +52,7 @@ export class EditedCalls {
         this.events.set(id, editEvents(call, id, input, await this.#readHistory()));
       } else if (due.includes(call)) {
         // An obstacle matters only for a call that has still to run.
-        const decision = `The decision about the interrupt ${call.interrupt.id}`;
-        // `rejectEdit` fails the run, even if the agent catches the error.
-        throw this.#approved.rejectEdit(`${decision} has editedArgs, ${obstacle}`);
+        throw this.#approved.rejectEditedArgs(call.interrupt.id, obstacle);
       }
     }
     return { ...options, [name]: messages };
@@ -76,8 +76,7 @@ export class EditedCalls {
       return { obstacle: `but experimental_toolApprovalSecret has signed the call. ${asItIs}` };
     }
     if (!this.#allowsUntrusted && !(await this.#approved.hasTrustedEdits())) {
-      const remedy = "Send it with ask and the permission write, or give invoke the option allowUntrustedEdits.";
-      return { obstacle: `which may come from a browser. ${remedy}` };
+      return { obstacle: untrustedEditObstacle };
     }
     try {
       const valid = await validated(tool.inputSchema, structuredClone(call.editedArgs));
@@ -90,17 +89,10 @@ export class EditedCalls {
 }
 
 /**
- * Reports whether an approver has changed a call. A form can send `editedArgs` that equal what it has shown, and that
- * is no edit. It may have shown the input after the tool's schema has transformed it (`input`), or before
- * (`inputSchemaInput`).
+ * Reports whether an approver has changed a call. A form may have shown its input before or after the tool's schema.
  * @param {ApprovedCall} call
  */
-function isEdited(call) {
-  const { editedArgs } = call;
-  if (editedArgs === undefined) return false;
-  const { input, inputSchemaInput } = inputsOf(call);
-  return ![input, inputSchemaInput].some((shown) => canonicalJson(shown) === canonicalJson(editedArgs));
-}
+const isEdited = (call) => isEdit(call.editedArgs, Object.values(inputsOf(call)));
 
 /**
  * Returns the output of a schema, or throws. The SDK checks an approved input too, but it does not parse it.

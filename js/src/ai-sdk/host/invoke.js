@@ -65,7 +65,7 @@ export async function invoke(run, agent, given = {}) {
     const readHistory = cachedHistoryReader(run);
     for (const name of messageOptionsIn(options))
       options[name] = filterUntrustedInstructions(options[name], allowUntrustedInstructions);
-    const approvedCalls = await approvedCallsOf(run, readHistory);
+    const approvedCalls = await approvedCallsOf(run, readHistory, options.tools ?? agent.tools);
     // This also fails the run if messages from the program change an approved call.
     const unexecutedCalls = dueCalls(execution, loop, approvedCalls, options);
 

@@ -5,6 +5,7 @@
 //   approval-requested    no result, and a pending interrupt
 //   approval-responded    no result, and an interrupt that is no longer pending
 //   output-available, output-error or output-denied, as the result says
+import { verdictOf } from "../../conversation/verdicts.js";
 import { findCall } from "../../conversation/tool-call-ids.js";
 import { tryParseJson } from "../../json.js";
 import { sdkFieldsOf } from "./event-metadata.js";
@@ -102,7 +103,7 @@ function stateWithoutResult(approval) {
 function approvalOf({ interruptId, interrupt, status, response }, inputSchemaInput) {
   const payload = /** @type {any} */ (response);
   const decision = status !== "pending" && {
-    approved: status === "resolved" && payload?.approved === true,
+    approved: verdictOf({ status, payload }) === "approved",
     reason: payload?.reason,
   };
   return defined({

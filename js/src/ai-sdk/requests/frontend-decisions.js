@@ -1,7 +1,7 @@
 // `useChat` writes the user's approvals and the outputs of the frontend's tools into its own copy of a reply. This file
 // compares that copy with the reply in the log, and extracts what the log does not have yet.
 import { findCall } from "../../conversation/tool-call-ids.js";
-import { askedBy } from "../../conversation/interrupts-and-decisions.js";
+import { withAskedBy } from "../../conversation/interrupts-and-decisions.js";
 import { resultOf } from "../messages/from-ui-messages.js";
 import { noResultText } from "../messages/tool-result-metadata.js";
 /** @import { Branch } from "../../types.js" */
@@ -18,8 +18,7 @@ export function resumeOf({ interrupts }, parts) {
     .map(({ interruptId, runId, status }) => {
       const { approved, reason } = parts.findLast(({ approval }) => approval?.id === interruptId)?.approval ?? {};
       if (approved === undefined || status === "expired") return { interruptId, status: "cancelled" };
-      // With `askedBy`, the decision counts only for this run's interrupt, even if a later run reuses the id.
-      return { interruptId, status: "resolved", payload: { approved, reason }, metadata: askedBy(runId) };
+      return withAskedBy({ interruptId, status: "resolved", payload: { approved, reason } }, runId);
     });
   return resume.length > 0 ? resume : undefined;
 }

@@ -4,6 +4,7 @@
 // Usually, that run brings only the approvals and outputs (case 3 below). In the other two cases, the conversation
 // itself must change, too.
 import { cancellingResume } from "../../client/replaced-run-cancels.js";
+import { verdictOf } from "../../conversation/verdicts.js";
 import { fallback, hasCode } from "../../errors.js";
 import { digest } from "../../platform/digest.js";
 import { planFor } from "./chat-request-plan.js";
@@ -118,7 +119,7 @@ function hasEditsUpTo({ parent: rewrite, before: edited, replaces: replacesTurns
  * @param {{ resume?: any[] } | undefined} input
  */
 function rejectApprovalWithEdits(input) {
-  if (input?.resume?.some(({ payload }) => payload?.approved === true)) {
+  if (input?.resume?.some((decision) => verdictOf(decision) === "approved")) {
     throw new TypeError(
       "chatTransport: an approval cannot be sent together with changes of setMessages. Undo the changes, or reload the chat",
     );

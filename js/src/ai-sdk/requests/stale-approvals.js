@@ -1,7 +1,7 @@
 // Rejects approvals from a stale tab. A tab can still show an approval request after the conversation has gone on. Its
 // message does not name the interrupted run, so the calls themselves are compared.
 import { readThread } from "../../cluster/thread-and-branch-reads.js";
-import { denies } from "../../conversation/interrupts-and-decisions.js";
+import { verdictOf } from "../../conversation/verdicts.js";
 import { RunlogError } from "../../errors.js";
 import { canonicalJson } from "../../json.js";
 import { sameCall } from "./frontend-decisions.js";
@@ -40,7 +40,7 @@ export async function checkAlreadyApproved(log, chatId, replyMessage) {
   for (const { status, response } of interrupts.filter(({ interruptId }) => ids.includes(interruptId))) {
     if (status === "expired") throw outdated("its interrupt has expired");
     if (status !== "resolved") throw outdated("the conversation has gone on without it");
-    if (denies(response)) throw outdated("it was already denied");
+    if (verdictOf({ payload: response }) === "denied") throw outdated("it was already denied");
   }
 }
 

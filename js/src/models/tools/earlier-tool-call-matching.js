@@ -5,19 +5,20 @@
 //
 //   - If run 2 brings the approval, the invocation is matched with c1, which gets its result.
 //   - If c1 is still pending, or was denied, the invocation throws `not_approved`.
+//   - If the decision is unclear, or has an edit that the invocation ignores, the run fails.
 //   - An invocation with `{ order: 8 }` gets no match (undefined). It then runs as a *standalone step*, outside the
 //     conversation.
 import { withoutReuseSuffix, shortIdOf } from "../../conversation/tool-call-ids.js";
-import { approves, denies } from "../../conversation/interrupts-and-decisions.js";
 import { RunlogError } from "../../errors.js";
 import { canonicalJson } from "../../json.js";
 import { warnOnce } from "../../warnings.js";
+import { rejectIgnoredEdit, rejectUnclearDecision } from "./decision-enforcement.js";
 import { earlierCallsOf } from "./earlier-tool-calls.js";
 import { expectedCallsOf } from "./expected-tool-calls.js";
 import { failRun } from "../failure-reporting.js";
 import { isInTool } from "../run-binding.js";
 import { closestCalls, hasAllValuesOf, hasValues, parseArguments } from "./tool-argument-similarity.js";
-import { undecidedInterruptAbout } from "./tool-call-interrupt-states.js";
+import { newestInterruptAbout } from "./tool-call-interrupt-states.js";
 import { isRecorded, notApprovedError } from "./tool-call-matching.js";
 /** @import { EarlierCall } from "./earlier-tool-calls.js" */
 /** @import { Caller } from "../run-binding.js" */
@@ -36,9 +37,7 @@ export async function matchEarlierById(caller, sentId, invocation) {
   const id = (await shortIdOf(sentId)) ?? sentId;
   const call = calls.find((open) => open.id === id || withoutReuseSuffix(open.id) === id);
   if (!call) {
-    // No open call has this id. But if an interrupt about it still lacks its approval, the tool must not run.
-    const state = !isInTool(caller.scope) && (await undecidedInterruptAbout(caller.execution, id));
-    if (state) throw notApprovedError(id, state);
+    await checkDecisionWithoutCall(caller, id, invocation);
     return undefined;
   }
   if (!isUnmatched(caller, call))
@@ -47,6 +46,21 @@ export async function matchEarlierById(caller, sentId, invocation) {
       `This run has called the tool of ${call.id} already. To try again, use the option retry.`,
     );
   return assign(caller, call, invocation, { isAmbiguous: false });
+}
+
+/**
+ * Enforces the interrupt about an id that no open call has. The invocation then is a standalone step.
+ * @param {Caller} caller
+ * @param {string} id
+ * @param {Invocation} invocation
+ */
+async function checkDecisionWithoutCall({ execution, scope }, id, invocation) {
+  const interrupt = !isInTool(scope) && (await newestInterruptAbout(execution, id));
+  // An old run can have the step in its records, whatever the decision was.
+  if (!interrupt || isRecorded(scope, invocation.standaloneStep)) return;
+  rejectUnclearDecision(scope, [interrupt]);
+  if (interrupt.state !== "approved") throw notApprovedError(id, interrupt.state);
+  rejectIgnoredEdit(scope, { interrupts: [interrupt] }, invocation);
 }
 
 /**
@@ -69,7 +83,9 @@ export async function matchEarlierByArguments(caller, invocation) {
       `Two calls of ${name} have the same arguments, and an earlier run has begun one. Pass { toolCallId } after the arguments.`,
     );
   }
-  const isAmbiguous = equallyGood.some(({ args }) => canonicalJson(args) !== canonicalJson(call.args));
+  const isAmbiguous = equallyGood.some(
+    ({ id, args }) => id !== call.id && canonicalJson(args) !== canonicalJson(call.args),
+  );
   return assign(caller, call, invocation, { isAmbiguous });
 }
 
@@ -103,7 +119,7 @@ function isUnmatched({ execution, scope }, { id }) {
  */
 function likeliestCalls(calls, args) {
   // The invocation must have all arguments of the call, because the program can also invoke a tool without the model.
-  const fitting = calls.filter((call) => hasAllValuesOf(args, call));
+  const fitting = calls.flatMap(versionsOf).filter((call) => hasAllValuesOf(args, call));
   const groups = [
     fitting.filter(isApproved),
     fitting.filter(needsNoApproval),
@@ -117,6 +133,16 @@ function likeliestCalls(calls, args) {
   }
   return best;
 }
+
+/**
+ * Returns a call, and a copy of it for each edit of an approver.
+ * @param {EarlierCall} call
+ * @returns {EarlierCall[]}
+ */
+const versionsOf = (call) => [
+  call,
+  ...call.interrupts.flatMap(({ editedArgs }) => (editedArgs === undefined ? [] : { ...call, args: editedArgs })),
+];
 
 /** @param {EarlierCall} call */
 const isApproved = ({ interruptState }) => interruptState === "approved";
@@ -152,20 +178,21 @@ const isSpecificEnough = (call, args) => hasValues(call.args) || !hasValues(pars
  */
 function assign(caller, call, invocation, { isAmbiguous }) {
   const { execution, scope } = caller;
-  const { id, begunInEarlierRun, payloads, interruptState } = call;
+  const { id, begunInEarlierRun, interrupts, interruptState } = call;
   const begunInThisRun = execution.toolPlaces.has(id);
   const isFirstStart = !begunInEarlierRun && !begunInThisRun;
   if (isFirstStart && ranAsStandaloneStep(caller, invocation)) return undefined;
+  rejectUnclearDecision(scope, interrupts);
   // Without this error, the run that gets the approval would run the tool a second time.
   const isUnapproved = interruptState !== undefined && interruptState !== "approved";
   if (isUnapproved && !begunInEarlierRun) throw notApprovedError(id, interruptState);
+  if (isFirstStart) rejectIgnoredEdit(scope, call, invocation);
   if (isFirstStart && isAmbiguous) return undefined; // no call must get a wrong result
-  if (isFirstStart) warnUnlessClearApproval(payloads);
 
   // Claim the call, so that `isUnmatched` is false for every later invocation.
   execution.toolPlaces.set(id, scope.prefix);
   expectedCallsOf(scope).markBegun(call);
-  return { callId: id, isDenied: payloads.some(denies) };
+  return { callId: id, isDenied: interrupts.some(({ verdict }) => verdict && verdict !== "approved") };
 }
 
 /**
@@ -177,11 +204,3 @@ function assign(caller, call, invocation, { isAmbiguous }) {
 const ranAsStandaloneStep = ({ execution, scope }, { standaloneStep }) =>
   // `standaloneStep` is the name that the invocation's step has if no call matches.
   isRecorded(scope, standaloneStep) || Boolean(execution.earlier.step(scope.nextName(standaloneStep)));
-
-/** @param {unknown[]} payloads of the decisions about a call */
-function warnUnlessClearApproval(payloads) {
-  if (payloads.every(approves)) return;
-  warnOnce(
-    'a tool runs after a decision that is neither { approved: true } nor a refusal. To reject such decisions, give run.interrupt the option expects: "approval"',
-  );
-}

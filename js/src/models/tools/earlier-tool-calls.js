@@ -12,7 +12,7 @@ import { escaped } from "../../steps/step-names.js";
 import { objectsIn } from "../providers/provider-json.js";
 import { decisiveState, statesOf } from "./tool-call-interrupt-states.js";
 /** @import { Execution, Json } from "../../types.js" */
-/** @import { InterruptState } from "./tool-call-interrupt-states.js" */
+/** @import { CallInterrupt, InterruptState } from "./tool-call-interrupt-states.js" */
 
 /**
  * @typedef {Object} EarlierCall a tool call of an earlier run that can still get a result
@@ -20,7 +20,7 @@ import { decisiveState, statesOf } from "./tool-call-interrupt-states.js";
  * @property {string} name
  * @property {unknown} args
  * @property {InterruptState} [interruptState] undefined if there is no interrupt about it
- * @property {unknown[]} payloads of the decisions with which this run approves or denies it
+ * @property {CallInterrupt[]} interrupts those about it
  * @property {boolean} begunInEarlierRun whether its tool has begun in a run that did not finish
  * @property {boolean} isDue whether this run should run it: it is in the last reply, or the run resumes an interrupt
  * @property {boolean} hasDenial whether the conversation has a denial as its result
@@ -73,18 +73,16 @@ async function readCalls(execution) {
   const interruptStates = await statesOf(interrupts, decisions, callsByReply.flat());
   restoreToolScopes(execution, openCalls);
   for (const entry of interruptStates) {
-    if (entry.call && entry.state === "denied" && wasTakenForApproval(execution, entry.call.id, entry.payload))
-      entry.state = "approved";
+    if (entry.call && wasTakenForApproval(execution, entry.call.id, entry)) entry.state = "approved";
   }
   return openCalls.map((call) => {
     const ofCall = interruptStates.filter((entry) => entry.call === call);
-    const decided = ofCall.filter(({ state }) => state === "approved" || state === "denied");
     return {
       id: call.id,
       name: call.function?.name,
       args: tryParseJson(call.function?.arguments),
       interruptState: decisiveState(ofCall),
-      payloads: decided.map(({ payload }) => payload),
+      interrupts: ofCall,
       begunInEarlierRun: begunIds.has(call.id),
       isDue: decisions.length > 0 || callsByReply[0].includes(call),
       hasDenial: resultKinds.get(call.id) === "denial",
@@ -110,17 +108,18 @@ function restoreToolScopes(execution, calls) {
 }
 
 /**
- * Reports whether the records have a tool step after a denial such as `{ approved: 0 }`, as those of old runs can.
- * The call must then count as approved, or the replay of the run would diverge.
+ * Reports whether the records have a tool step after a payload such as `{ approved: 0 }` or "no", as those of old runs
+ * can. The call must then count as approved, or the replay of the run would diverge.
  * @param {Execution} execution
  * @param {string} id of the call
- * @param {any} payload
+ * @param {CallInterrupt} interrupt
  */
-function wasTakenForApproval({ past }, id, payload) {
+function wasTakenForApproval({ past }, id, { state, payload }) {
+  if (state !== "denied" && state !== "unclear") return false;
   const hasBegun = (/** @type {string} */ kind) =>
     past.records.some(({ begin }) => `/${begin}`.endsWith(`/${kind}:${escaped(id)}#1`));
   // In those runs, only `false` and `{ approved: false }` were denials.
-  return payload !== false && payload.approved !== false && hasBegun("tool") && !hasBegun("denial");
+  return payload !== false && payload?.approved !== false && hasBegun("tool") && !hasBegun("denial");
 }
 
 /** @param {EarlierCall} call */

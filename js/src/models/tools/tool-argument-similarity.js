@@ -25,6 +25,34 @@ export function closestCalls(given, calls) {
  */
 export const hasAllValuesOf = (given, { args }) => countEqualValues(args, parseArguments(given)) === countValues(args);
 
+/**
+ * Reports whether an invocation has what an edit has replaced. A single field that the edit lacks does not show that,
+ * because the tool's schema can have a default for it.
+ * @param {unknown} given the arguments of the invocation
+ * @param {unknown} original
+ * @param {unknown} edited
+ */
+export function ignoresEdit(given, original, edited) {
+  const call = { args: original };
+  if (hasAllValuesOf(given, call) && !hasAllValuesOf(edited, call)) return true;
+  return keepsChangedValue(parseArguments(given), original, parseArguments(edited));
+}
+
+/**
+ * Reports whether a value is the original one in some place where an edit has another.
+ * @param {any} value
+ * @param {any} original
+ * @param {any} edited
+ * @returns {boolean}
+ */
+function keepsChangedValue(value, original, edited) {
+  if (typeof edited === "object" && edited !== null)
+    return Object.keys(edited).some((name) => keepsChangedValue(value?.[name], original?.[name], edited[name]));
+  // A schema can convert between 5 and "5", and between null and an absent field.
+  const textOf = (/** @type {unknown} */ one) => (typeof one === "string" ? one : canonicalJson(one ?? null));
+  return textOf(edited) !== textOf(original) && textOf(value) === textOf(original);
+}
+
 /** @param {unknown} args */
 export const hasValues = (args) => countValues(args) > 0;
 

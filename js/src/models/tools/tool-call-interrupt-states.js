@@ -1,24 +1,46 @@
 // Works out what the interrupts of a branch, and the decisions that the current run brings, say about tool calls.
 //
 //   denied, approved, cancelled    this run brings that decision
+//   unclear                        this run brings a decision that is neither a yes nor a denial
 //   pending, expired               nobody has decided
 //   closed                         another run has resumed the interrupt
-import { denies } from "../../conversation/interrupts-and-decisions.js";
 import { withoutReuseSuffix, shortIdOf } from "../../conversation/tool-call-ids.js";
+import { verdictOf } from "../../conversation/verdicts.js";
 import { fallback } from "../../errors.js";
 import { objectsIn } from "../providers/provider-json.js";
+/** @import { Verdict } from "../../conversation/verdicts.js" */
 /** @import { Execution, Json } from "../../types.js" */
 
-/** @typedef {(typeof statesByPriority)[number]} InterruptState */
+/**
+ * @typedef {(typeof statesByPriority)[number]} InterruptState
+ *
+ * @typedef {Object} CallInterrupt an interrupt of the branch, with the decision that this run brings
+ * @property {string} id
+ * @property {Json | undefined} call the tool call that it is about
+ * @property {InterruptState} state
+ * @property {Verdict | undefined} verdict if this run resolves it
+ * @property {any} payload
+ * @property {unknown} editedArgs those of an approval
+ * @property {string | undefined} shownArguments the arguments that the approver saw, as JSON text
+ */
 
 /** If a call has several interrupts, the state that comes first here counts. */
-const statesByPriority = /** @type {const} */ (["denied", "pending", "approved", "cancelled", "expired", "closed"]);
+const statesByPriority = /** @type {const} */ ([
+  "unclear",
+  "denied",
+  "pending",
+  "approved",
+  "cancelled",
+  "expired",
+  "closed",
+]);
 
 /**
  * Returns the call, the state and this run's payload for each interrupt of the branch.
  * @param {import("../../conversation/interrupts-and-decisions.js").InterruptEntry[]} interrupts
  * @param {Json[]} decisions of this run
  * @param {Json[]} calls the newest first, because a provider can use an id again
+ * @returns {Promise<CallInterrupt[]>}
  */
 export function statesOf(interrupts, decisions, calls) {
   // Several runs can raise an interrupt with the same id. A decision applies only to the newest of them.
@@ -30,10 +52,15 @@ export function statesOf(interrupts, decisions, calls) {
       // one.
       const id = (await shortIdOf(toolCallId)) ?? toolCallId;
       const decision = decisions.find(({ interruptId }) => newest.get(interruptId) === entry);
+      const verdict = decision?.status === "resolved" ? verdictOf(decision) : undefined;
       return {
+        id: entry.interruptId,
         call: calls.find((call) => call.id === id || withoutReuseSuffix(call.id) === id),
-        state: stateOf(entry.status, decision),
+        state: verdict ?? stateWithoutVerdict(entry.status, decision),
+        verdict,
         payload: decision?.payload,
+        editedArgs: verdict === "approved" ? (decision?.payload.editedArgs ?? undefined) : undefined,
+        shownArguments: entry.toolCall?.arguments,
       };
     }),
   );
@@ -42,11 +69,11 @@ export function statesOf(interrupts, decisions, calls) {
 /**
  * @param {string} status of an interrupt
  * @param {Json} [decision] of this run
+ * @returns {InterruptState}
  */
-function stateOf(status, decision) {
-  if (!decision) return status === "pending" || status === "expired" ? status : "closed";
-  if (decision.status !== "resolved") return "cancelled";
-  return denies(decision.payload) ? "denied" : "approved";
+function stateWithoutVerdict(status, decision) {
+  if (decision) return "cancelled";
+  return status === "pending" || status === "expired" ? status : "closed";
 }
 
 /**
@@ -57,16 +84,15 @@ export const decisiveState = (interruptsOfCall) =>
   statesByPriority.find((state) => interruptsOfCall.some((entry) => entry.state === state));
 
 /**
- * Returns the state of the newest interrupt about a tool call, unless there is none or this run has a decision for it.
+ * Returns the newest interrupt about a tool call, if there is one.
  * @param {Execution} execution
  * @param {string} id
  */
-export async function undecidedInterruptAbout(execution, id) {
+export async function newestInterruptAbout(execution, id) {
   const reading = execution.history().catch(fallback({ interrupts: [], resume: [] }, "forbidden"));
   void execution.track(reading); // the run does not end meanwhile, and `keep` prevents its release
   const { interrupts, resume } = await execution.keep(() => reading);
   const interruptStates = await statesOf(interrupts, objectsIn(resume), [{ id }]);
   // Only the entries of the interrupts about this tool call have a `call`.
-  const state = interruptStates.findLast(({ call }) => call)?.state;
-  return ["pending", "expired", "closed"].find((undecided) => undecided === state);
+  return interruptStates.findLast(({ call }) => call);
 }
