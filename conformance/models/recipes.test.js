@@ -181,8 +181,12 @@ for (const [name, { code, handoff, requestsBeforeSale }] of Object.entries(recip
 describe("needsApproval in the recipe for OpenAI Agents", () => {
   const additions = blocksOf("docs/howto/models.md", []).find(({ code }) => code.includes("result.interruptions"));
   const [atStart, atEnd] = additions.code.split("\n\n");
-  let code = replaced(openaiAgents, "${key}`);", "${key}`, { needsApproval: true });");
-  code = replaced(code, "Runner, tool }", "RunContext, Runner, tool }");
+  let code = replaced(openaiAgents, "${key}`);", "${key}`, { needsApproval: true, errorFunction: null });");
+  code = replaced(
+    code,
+    "Runner, tool }",
+    "RunContext, Runner, runToolInputGuardrails, runToolOutputGuardrails, tool }",
+  );
   code = replaced(code, /(async \(run\) => \{\n)(.*)(\}\);\n)$/s, `$1${atStart}\n$2${atEnd}$3`);
   const handoff = { calls: [{ name: "transfer_to_billing", args: {} }] };
   const charge = (euros) => ({ name: "charge", args: { euros } });
@@ -250,13 +254,23 @@ describe("needsApproval in the recipe for OpenAI Agents", () => {
     assert.match(resultsForModel(shop).join(), /card declined/);
   });
 
-  it("skips the guardrails of the approved tool", limit, async (t) => {
-    const rejects = `{ name: "never", run: async () => ({ behavior: { type: "rejectContent", message: "No" } }) }`;
-    const program = replaced(code, "needsApproval: true", `needsApproval: true, inputGuardrails: [${rejects}]`);
-    const shop = await waitingShop(t, [charge(30)], { program });
-    assert.equal(await shop.statusOf(await shop.decide({ approved: true })), "completed");
-    assert.equal((await shop.stop()).receipts.length, 1);
-  });
+  for (const [option, type, status, payments, result] of [
+    ["inputGuardrails", "allow", "completed", 1, /^"Paid 30/],
+    ["inputGuardrails", "rejectContent", "completed", 0, /Not this one/],
+    ["inputGuardrails", "throwException", "failed", 0, /^$/],
+    ["outputGuardrails", "rejectContent", "completed", 1, /^"Not this one"$/],
+    ["outputGuardrails", "throwException", "failed", 1, /^$/],
+  ]) {
+    it(`follows the ${type} of the approved tool's ${option}`, limit, async (t) => {
+      const guardrail = `{ name: "limit", run: async () => ({ behavior: { type: "${type}", message: "Not this one" } }) }`;
+      const program = replaced(code, "needsApproval: true", `needsApproval: true, ${option}: [${guardrail}]`);
+      const shop = await waitingShop(t, [charge(30)], { program });
+      assert.equal(await shop.statusOf(await shop.decide({ approved: true })), status);
+      assert.equal((await shop.stop()).receipts.length, payments);
+      assert.match(resultsForModel(shop).join(), result);
+      assert.equal((await shop.chat()).join().includes("Paid"), type === "allow");
+    });
+  }
 });
 
 it("each way to read Mastra's stream hides an error of the model, so the host warns", limit, async (t) => {
