@@ -52,15 +52,16 @@ function show({ id, role = "assistant", content = "" }) {
 }
 
 /** Returns the element of an interrupt of the agent. The decision is the input of the next run. */
-function question({ id, message }) {
-  const box = Object.assign(document.createElement("p"), { id: "q-" + id, textContent: message + " " });
+function question({ runId, interrupt: { id, message } }) {
+  const box = Object.assign(document.createElement("p"), { id: `q-${runId}-${id}`, textContent: message + " " });
+  const metadata = { "runlog.askedBy": runId }; // a later run can use the id for another request
   for (const [label, approved] of [
     ["Approve", true],
     ["Refuse", false],
   ]) {
     const button = box.appendChild(Object.assign(document.createElement("button"), { textContent: label }));
     button.onclick = () =>
-      start(newId(), "reject", { resume: [{ interruptId: id, status: "resolved", payload: { approved } }] });
+      start(newId(), "reject", { resume: [{ interruptId: id, status: "resolved", payload: { approved }, metadata }] });
   }
   return box;
 }
@@ -92,7 +93,7 @@ function showWaiting(state) {
   showQueue();
   open = state.interrupts.filter(({ status }) => status === "pending");
   questions.replaceChildren(
-    ...open.map(({ interrupt }) => document.getElementById("q-" + interrupt.id) ?? question(interrupt)),
+    ...open.map((entry) => document.getElementById(`q-${entry.runId}-${entry.interruptId}`) ?? question(entry)),
   );
 }
 
