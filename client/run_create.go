@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"net/http"
 
+	"github.com/tidwall/gjson"
+
 	"github.com/runlog/runlog/client/internal/urgent"
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/rawjson"
@@ -23,6 +25,9 @@ type NewRun struct {
 	ParentRunID event.RunID    `json:"parentRunId,omitempty"`
 	// NewBranch begins an empty branch: the run follows no earlier run of its thread. ParentRunID must be empty.
 	NewBranch bool `json:"newBranch,omitempty"`
+	// Independent says whether a new branch is a job beside the thread's other branches, or an edit of the chat's first message.
+	// An edit replaces the calls that wait for an approval. nil means true, unless OnBusy is "interrupt" or Input resumes an interrupt.
+	Independent *bool `json:"independent,omitempty"`
 	// Holder acquires the run's lease for LeaseMs. Each acquisition starts a new epoch.
 	Holder  event.HolderID `json:"holder,omitempty"`
 	LeaseMs int64          `json:"leaseMs,omitempty"`
@@ -63,6 +68,11 @@ type NewRun struct {
 	IdempotencyKey string `json:"-"`
 }
 
+// cancelsEarlierWork reports whether the run ends open runs or open interrupts of its thread, as an edit does.
+func (n NewRun) cancelsEarlierWork() bool {
+	return n.OnBusy == "interrupt" || gjson.GetBytes(n.Input, "resume.0").Exists()
+}
+
 // CreatedRun is the result of CreateRun.
 type CreatedRun struct {
 	event.Run
@@ -96,6 +106,9 @@ func (c *Client) CreateRun(ctx context.Context, n NewRun) (CreatedRun, error) {
 	// Add the headers of the caller's trace.
 	if c.inject != nil {
 		c.inject(ctx, header)
+	}
+	if n.NewBranch && n.Independent == nil {
+		n.Independent = new(!n.cancelsEarlierWork())
 	}
 	body, err := rawjson.Marshal(n)
 	if err != nil {

@@ -12,7 +12,7 @@ from ._cluster._nodes import Nodes
 from ._cluster._run_filter import time_of_date
 from ._errors import RunlogError
 from ._events import without_none
-from ._option_names import check_names
+from ._option_names import check_names, flag_of
 
 OnBusy = Literal["reject", "allow", "enqueue", "interrupt"]
 Priority = Literal["high", "normal", "low"]
@@ -66,6 +66,17 @@ class RunCreator:
         with naming_attachments(body.get("input")):
             run = await self._nodes.send("POST", "/v1/runs", body, headers=headers, final_codes=["queue_full"])
         return str(run["runId"])
+
+
+def branch_fields(input: object, on_busy: OnBusy | None, *, new_branch: bool, independent: bool | None) -> JsonObject:
+    """Returns the fields that begin a new branch, and say whether it is a job or an edit."""
+    if independent is None:
+        # An edit cancels the open runs or the open interrupts of the turns that it replaces.
+        is_edit = on_busy == "interrupt" or (isinstance(input, dict) and bool(input.get("resume")))
+        independent = not is_edit
+    elif flag_of(independent, "independent") and not new_branch:
+        raise ValueError("independent needs new_branch=True")
+    return {"newBranch": True, "independent": independent} if flag_of(new_branch, "new_branch") else {}
 
 
 def checked_priority(priority: Priority | None) -> Priority | None:

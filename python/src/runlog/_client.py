@@ -21,7 +21,7 @@ from typing import TYPE_CHECKING, Any, Literal, TypedDict, cast, overload
 from ._answers import Grant, History, RunInfo, ThreadInfo
 from ._api_types import AppendNumbers, Query
 from ._around_option import Around, checked_around
-from ._ask import Limit, OnBusy, Priority, start_time
+from ._ask import Limit, OnBusy, Priority, branch_fields, start_time
 from ._check import Checked, check
 from ._client_arguments import (
     check_drain_time,
@@ -92,6 +92,7 @@ class _AskOptions(_RunOptions, total=False):
     keep_waiting: bool | None
     parent_run_id: str | None
     new_branch: bool
+    independent: bool | None
     takeover: float | timedelta | None
 
 
@@ -431,6 +432,7 @@ class Client:
         metadata: dict[str, Any] | None = None,
         parent_run_id: str | None = None,
         new_branch: bool = False,
+        independent: bool | None = None,
         takeover: float | timedelta | None = None,
     ) -> str:
         """Creates a run for `serve` to execute, and returns its id. The same `key` gives the same run.
@@ -449,6 +451,8 @@ class Client:
           `keep_waiting`.
         - `metadata` is for filters, and the agent can read it.
         - The run follows `parent_run_id`, by default the newest run of its thread. With `new_branch`, it follows none.
+        - `independent` says whether a new branch is a job beside the others, or an edit of the chat's first message.
+          The default is True, unless `on_busy` is `interrupt` or the input resumes an interrupt.
         - `takeover` is how long the run may be ready while no host is alive. The default is that of the client.
         """
         if key == "":
@@ -459,7 +463,7 @@ class Client:
         fields["onBusy"] = on_busy
         fields["threadId"] = thread_id
         fields["parentRunId"] = parent_run_id
-        fields["newBranch"] = flag_of(new_branch, "new_branch") or None
+        fields |= branch_fields(fields["input"], on_busy, new_branch=new_branch, independent=independent)
         keeps_waiting = self._keep_waiting if keep_waiting is None else flag_of(keep_waiting, "keep_waiting")
         fields["keepWaiting"] = keeps_waiting or None
         fields["startAt"] = start_time(start_at)

@@ -114,3 +114,22 @@ async def test_a_forced_retry_names_the_runs_that_it_passes(stage: Stage) -> Non
         await log.cancel(retry)
         with pytest.raises(runlog.RunlogError, match="not_completed"):
             await log.result(retry)
+
+
+@pytest.mark.parametrize(
+    ("options", "is_job"),
+    [
+        ({}, True),
+        ({"independent": False}, False),
+        ({"on_busy": "interrupt"}, False),
+        ({"on_busy": "interrupt", "independent": True}, True),
+    ],
+)
+async def test_a_new_branch_says_whether_it_is_a_job(stage: Stage, options: dict[str, Any], is_job: bool) -> None:
+    [started] = await stage.events(await stage.ask(new_branch=True, **options), "RUN_STARTED")
+    assert started.get("metadata", {}).get("runlog.independent", False) == is_job
+
+
+async def test_a_job_needs_a_new_branch(stage: Stage) -> None:
+    with pytest.raises(ValueError, match="new_branch"):
+        await stage.ask(independent=True)
