@@ -69,7 +69,10 @@ func (t *trial) resumeInterrupts(ctx context.Context, run event.Run) error {
 			return err
 		}
 		if q.RunID == run.RunID {
-			resume = append(resume, map[string]any{"interruptId": q.InterruptID, "status": event.InterruptResolved, "payload": t.test.Answer(q)})
+			resume = append(resume, map[string]any{
+				"interruptId": q.InterruptID, "status": event.InterruptResolved, "payload": t.test.Answer(q),
+				"metadata": map[string]any{event.AskedByKey: q.RunID},
+			})
 		}
 	}
 	if resume == nil {

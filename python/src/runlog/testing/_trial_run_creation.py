@@ -40,7 +40,8 @@ class TrialRunCreator:
             async for listed in self._log.interrupts(thread_id=run["threadId"]):
                 if listed["runId"] == run["runId"]:
                     payload = await await_if_needed(decide(listed | listed["interrupt"]))
-                    resume.append({"interruptId": listed["interruptId"], "status": "resolved", "payload": payload})
+                    decision = {"interruptId": listed["interruptId"], "status": "resolved", "payload": payload}
+                    resume.append(decision | {"metadata": {"runlog.askedBy": listed["runId"]}})
             if resume:
                 await self._create_run({"resume": resume}, run["threadId"], run.get("agent"))
         return True
