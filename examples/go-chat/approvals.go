@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"encoding/json"
+	"errors"
 
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/client/steps"
@@ -26,8 +27,14 @@ func followDecisions(ctx context.Context, run event.Run) error {
 			continue
 		}
 		t := failing("the user has denied this call")
-		var decision struct{ Approved bool }
+		var decision struct {
+			Approved   bool
+			EditedArgs any
+		}
 		if q.ToolCall != nil && json.Unmarshal(q.Response, &decision) == nil && decision.Approved {
+			if decision.EditedArgs != nil {
+				return errors.New("this agent applies no edits") // the interrupt reopens
+			}
 			c = call{asked.ToolCallID, q.ToolCall.Name, q.ToolCall.Arguments} // as the user saw it
 			t = toolOf(c)
 		}
