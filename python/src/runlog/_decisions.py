@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from ._api_types import JsonObject
-from ._approval_payload import has_approved_value
+from ._approval_payload import Verdict, verdict_of
 from ._cluster._history import read_branch, read_interrupted_call
 from ._cluster._thread_runs import read_thread_interrupts
 from ._errors import RunlogError
@@ -42,9 +42,19 @@ class Decision:
         return self.interrupt.get("toolCallId") or ""
 
     @property
+    def verdict(self) -> Verdict:
+        """What the decision says about a tool call. A cancel denies it."""
+        return "denial" if self.is_cancel else verdict_of(self.payload)
+
+    @property
     def approves(self) -> bool:
         """Whether the decision is a clear yes."""
-        return has_approved_value(self.payload, True)
+        return self.verdict == "yes"
+
+    @property
+    def edited_arguments(self) -> Any:
+        """The arguments that the approver wants in place of the call's, or None."""
+        return self.payload.get("editedArgs") if isinstance(self.payload, dict) else None
 
     @property
     def approves_replaced(self) -> bool:
@@ -114,6 +124,12 @@ def outdated_error(interrupt_id: str) -> RunlogError:
     cause = "The decision has no effect, because the conversation has gone on without it."
     remedy = "If its run is an independent job, approve it again with that run as parentRunId."
     return RunlogError("interrupt_outdated", f"{cause} Cancel the interrupt {interrupt_id}. {remedy}")
+
+
+def unclear_error(interrupt_id: str) -> RunlogError:
+    """Returns the error for a decision that neither approves nor denies its tool call."""
+    cause = f"The decision about the interrupt {interrupt_id} is neither a yes nor a denial, so its call has not run."
+    return RunlogError("unclear_decision", f'{cause} Send {{"approved": true}} or {{"approved": false}}.')
 
 
 def skipped_call_error(interrupt_id: str, advice: str) -> RunlogError:

@@ -12,6 +12,7 @@ from test_reopened_interrupts import Chat
 from versions import since
 
 import ledger
+from runlog.langgraph import invoke
 from stage import Stage
 
 APPROVAL = {"approved": True}
@@ -70,7 +71,9 @@ async def test_a_review_for_each_call(stage: Stage, name: str, payload: Any, mon
         ([REFUND], True, {**APPROVAL, "editedArgs": '{"euros": 90}'}, "edit_not_supported"),
         ([REFUND], True, {**EDITED, **payments.YES}, "edit_not_supported"),
         ([REFUND], True, {"editedArgs": {"euros": 90}, **payments.YES}, "edit_not_supported"),
-        ([REFUND], True, {"approved": "true"}, "agent_failed"),
+        ([REFUND], True, {"approved": "true"}, "unclear_decision"),
+        ([REFUND, LIMA], True, payments.YES, "unclear_decision"),
+        ([REFUND], True, {"approved": False, "decisions": [DECISIONS["edit"]]}, "unclear_decision"),
     ],
 )
 async def test_a_decision_that_does_not_fit_runs_no_tool(
@@ -136,6 +139,24 @@ async def test_a_review_for_each_call_keeps_its_allowed_decisions(stage: Stage, 
     outcome = await decide(stage, host, await asked_by(stage, host), payload, "failed")
     assert [end["code"] for end in await stage.events(outcome.run_id, "RUN_ERROR")] == ["agent_failed"]
     assert ledger.entries("tool") == []
+
+
+@pytest.mark.parametrize(
+    ("payload", "is_allowed", "paid"),
+    [(EDITED, False, None), (EDITED, True, 90.0), ({**APPROVAL, "editedArgs": {"euros": 900}}, False, 900.0)],
+)
+async def test_the_edit_of_a_browser(stage: Stage, payload: Any, is_allowed: bool, paid: float | None) -> None:
+    graph = agent(Script(rounds=[[REFUND]]), HumanInTheLoopMiddleware({"refund": True}))
+
+    async def host(run: Any) -> None:
+        await invoke(run, graph, allow_untrusted_edits=is_allowed)
+
+    decision = {"interruptId": await asked_by(stage, host), "status": "resolved", "payload": payload}
+    forwarded = {"resume": [decision | {"metadata": {"runlog.forwarded": True}}]}
+    outcome = await stage.turn(host, forwarded, "completed" if paid else "failed")
+    assert ledger.entries("tool") == ([f"tool refund {paid}"] if paid else [])
+    if not paid:
+        assert (outcome.error.code, len(await stage.interrupts())) == ("edit_not_supported", 1)
 
 
 async def test_the_decisions_of_langchain_win(stage: Stage) -> None:

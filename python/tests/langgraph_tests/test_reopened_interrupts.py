@@ -374,9 +374,10 @@ async def test_the_host_of_the_later_run_is_killed(
 async def test_the_middleware_and_the_table_of_decisions(stage: Stage, payload: Any, means: str) -> None:
     await stage.turn(agent := runs(with_middleware()), "!pay", "waiting")
     [asked] = await stage.interrupts()
-    approves = means == "yes" and isinstance(payload, dict)  # the middleware cannot read a bare `true`
-    await stage.turn(agent, resume_input(asked, payload), "completed" if approves or means == "no" else "failed")
-    assert keys() == ((1, 1) if approves else (0, 0))
+    outcome = await stage.turn(agent, resume_input(asked, payload), "failed" if means == "unclear" else "completed")
+    assert keys() == ((1, 1) if means == "yes" else (0, 0))
+    if means == "unclear":
+        assert (outcome.error.code, await stage.interrupts()) == ("unclear_decision", [asked])
 
 
 @pytest.mark.parametrize("payload", [payload for payload, means in ANSWERS if means == "no"], ids=str)

@@ -257,23 +257,49 @@ async def test_a_tool_keeps_the_key_of_commit_55acc7f4(stage: Stage, providers: 
 
 
 @pytest.mark.parametrize(("payload", "means"), ANSWERS, ids=str)
-async def test_the_table_of_decisions(
-    stage: Stage,
-    providers: Providers,
-    caplog: pytest.LogCaptureFixture,
-    monkeypatch: pytest.MonkeyPatch,
-    payload: Any,
-    means: str,
-) -> None:
+async def test_the_table_of_decisions(stage: Stage, providers: Providers, payload: Any, means: str) -> None:
     async def agent(run: runlog.Run) -> list[str]:
         await asyncio.gather(charge(5), return_exceptions=True)
         return await results_in(run)
 
-    monkeypatch.setattr("runlog._warnings._warned", set())
     await stage.turn(asking(providers, {"a": 5}, "a"), status="waiting")
-    results = (await stage.turn(agent, resume_input({"id": "a"}, payload))).result
-    assert (results, ledger.entries()) == ((["denied"], []) if means == "no" else (["paid 5"], ["paid 5"]))
-    assert ("expects=" in caplog.text) == (means == "unclear")
+    outcome = await stage.turn(
+        agent, resume_input({"id": "a"}, payload), "failed" if means == "unclear" else "completed"
+    )
+    assert ledger.entries() == (["paid 5"] if means == "yes" else [])
+    if means == "unclear":
+        assert (outcome.error.code, len(await stage.interrupts())) == ("unclear_decision", 1)
+    else:
+        assert outcome.result == (["paid 5"] if means == "yes" else ["denied"])
+
+
+@pytest.mark.parametrize(("payload", "code"), [({"approved": False}, "not_approved"), ("no", "unclear_decision")])
+async def test_a_call_with_a_result_needs_a_yes_too(
+    stage: Stage, providers: Providers, payload: Any, code: str
+) -> None:
+    await stage.turn(asking(providers, {"a": 5}, "a"), status="waiting")
+    result = {"type": "TOOL_CALL_RESULT", "toolCallId": "a", "messageId": "a-result", "content": "superseded"}
+    await stage.turn(lambda run: run.step("close", lambda step: step.emit(result)))
+    outcome = await stage.turn(lambda _: charge(5, tool_call_id="a"), resume_input({"id": "a"}, payload), "failed")
+    assert (outcome.error.code, ledger.entries()) == (code, [])
+
+
+@pytest.mark.parametrize("id", [{}, {"tool_call_id": "a"}], ids=["without id", "with id"])
+@pytest.mark.parametrize(("edited", "passed", "runs"), [(1, 5, False), (1, 1, True), (5.0, 5, True)])
+async def test_an_edit_of_the_approver(
+    stage: Stage, providers: Providers, id: dict[str, str], edited: float, passed: int, runs: bool
+) -> None:
+    async def agent(run: runlog.Run) -> list[str]:
+        await asyncio.gather(charge(passed, **id), return_exceptions=True)
+        return await results_in(run)
+
+    await stage.turn(asking(providers, {"a": 5}, "a"), status="waiting")
+    approval = resume_input({"id": "a"}, {"approved": True, "editedArgs": {"euros": edited}})
+    outcome = await stage.turn(agent, approval, "completed" if runs else "failed")
+    if runs:
+        assert outcome.result == ledger.entries() == [f"paid {passed}"]
+    else:
+        assert (outcome.error.code, ledger.entries(), len(await stage.interrupts())) == ("edit_not_supported", [], 1)
 
 
 @pytest.mark.parametrize(("point", "wanted"), [("before", "not_approved"), ("in", "interrupted"), ("after", "paid")])

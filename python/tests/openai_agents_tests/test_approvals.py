@@ -1,10 +1,19 @@
 """The decisions about approvals, and interrupts that open again."""
 
 import asyncio
+import contextlib
 from typing import Any
 
 import pytest
-from agents import Agent, ModelBehaviorError, RunHooks, Runner, function_tool
+from agents import (
+    Agent,
+    ModelBehaviorError,
+    RunHooks,
+    Runner,
+    ToolGuardrailFunctionOutput,
+    ToolInputGuardrail,
+    function_tool,
+)
 from comparison import World
 from features import as_tool, tool
 from provider import call
@@ -77,11 +86,25 @@ async def test_a_cancelled_interrupt_is_a_rejection(stage: Stage) -> None:
 async def test_an_unclear_decision_leaves_the_interrupt_open(stage: Stage) -> None:
     agent = runs(paying(World()))
     await stage.turn(agent, "Go", "waiting")
-    for payload in ("yes", None, {"approved": "false"}, {"approved": True, "editedArgs": {"euros": 90}}):
-        assert isinstance((await stage.turn(agent, await reply(stage, payload), "failed")).error, ValueError)
+
+    async def catches(run: runlog.Run) -> None:
+        with contextlib.suppress(runlog.RunlogError):
+            await agent(run)
+
+    for payload in ("yes", None, {"approved": True, "type": "reject"}):
+        assert (await stage.turn(catches, await reply(stage, payload), "failed")).error.code == "unclear_decision"
     assert ledger.entries() == []
     await stage.turn(agent, await reply(stage, True))
     assert ledger.entries() == ["pay"]
+
+
+async def test_an_approved_call_must_pass_its_guardrails(stage: Stage) -> None:
+    world, limit = World(), ToolInputGuardrail(lambda _: ToolGuardrailFunctionOutput.reject_content("Too much."))
+    pay = tool(world, "pay", needs_approval=True, tool_input_guardrails=[limit])
+    agent = runs(world.agent("desk", {"Go": call("pay")}, tools=[pay]))
+    await stage.turn(agent, "Go", "waiting")
+    await stage.turn(agent, await reply(stage, YES))
+    assert (await stage.contents("tool"), ledger.entries()) == (["Too much."], [])
 
 
 async def test_decisions_can_come_one_by_one(stage: Stage) -> None:
@@ -208,8 +231,10 @@ async def test_the_agent_that_continues_owns_the_approvals(stage: Stage, monkeyp
 async def test_the_table_of_decisions(stage: Stage, payload: Any, means: str) -> None:
     agent = runs(paying(World()))
     await stage.turn(agent, "Go", "waiting")
-    await stage.log.record(agent, run_id=await stage.ask(await reply(stage, payload)))
+    outcome = await stage.turn(agent, await reply(stage, payload), "failed" if means == "unclear" else "completed")
     assert ledger.entries() == (["pay"] if means == "yes" else [])
+    if means == "unclear":
+        assert (outcome.error.code, len(await stage.interrupts())) == ("unclear_decision", 1)
 
 
 @pytest.mark.parametrize("row", TWO_INTERRUPTS, ids=str)

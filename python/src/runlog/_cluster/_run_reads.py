@@ -97,6 +97,15 @@ async def read_input(nodes: Nodes, run_id: str) -> object:
     return page["events"][0]["event"].get("input")
 
 
+async def has_trusted_edits(nodes: Nodes, run_id: str) -> bool:
+    """Returns whether a node has marked the edits in a run's decisions as those of a server with `write`."""
+    started = await read_event(nodes, run_id, 0)
+    if object_in(started, "metadata").get("runlog.trustedEdits") is not True:
+        return False
+    # With the lenient grammar, the sender can have written the mark itself.
+    return (await nodes.read(run_path(run_id))).get("grammar") == "strict"
+
+
 async def read_first_input(nodes: Nodes, run_id: str) -> tuple[JsonObject | None, object]:
     """Returns the input with which the work of a run began, and its unset fields.
 

@@ -14,6 +14,7 @@ _PUBLIC_CODES = (
     "context_lost",
     "no_first_input",
     "interrupt_outdated",
+    "unclear_decision",
     "edit_not_supported",
     "approval_not_allowed",
     "approved_call_skipped",

@@ -39,6 +39,7 @@ from ._resume._pending_resume_values import unused_decisions
 from ._resume._reopened_interrupts import ReopenedInterrupts
 from ._resume._stale_decisions import check_decisions
 from ._resume._tool_call_recovery import ToolCallRecovery
+from ._resume._untrusted_edits import check_senders_of_edits
 from ._state._invocation_checkpointer import InvocationCheckpointer
 from ._state._state_store import StateStore
 from ._tools._durable_tools import ToolCalls
@@ -53,6 +54,7 @@ class InvokeOptions:
 
     interrupt_metadata: JsonObject
     """Restricts who may resume an interrupt. It is empty without `approvals_need`."""
+    allows_untrusted_edits: bool
     tool_timeout: float | None
     stores_instructions: bool
     streams_custom: bool
@@ -149,9 +151,12 @@ class Invocation:
         return None
 
     async def _check_decisions(self, resumed: ReopenedInterrupts | None) -> bool:
-        """Raises if the run's decisions no longer fit the state. Returns whether the graph must run."""
+        """Raises if the run's decisions cannot be applied. Returns whether the graph must run."""
         brings_messages = bool(self._run._input.get("messages"))
-        return await check_decisions(self._graph, self._store, resumed, has_messages=brings_messages)
+        must_run = await check_decisions(self._graph, self._store, resumed, has_messages=brings_messages)
+        if not self._options.allows_untrusted_edits:
+            await check_senders_of_edits(self._store)
+        return must_run
 
     async def _replay_finished(self, context: Any, *, last_checkpoint: str | None) -> dict[str, Any]:
         """Applies the stored changes to the context, and returns the state with which the invocation has ended."""

@@ -53,6 +53,7 @@ async def invoke(
     model: str | None = None,
     steer: bool = False,
     allow_untrusted_instructions: bool = False,
+    allow_untrusted_edits: bool = False,
     approvals_need: Literal["write"] | None = None,
     tool_timeout: float | timedelta | None = None,
     store_instructions: bool = False,
@@ -65,7 +66,8 @@ async def invoke(
     `{"messages": what the graph lacks of the conversation}`. `context` is the graph's runtime context.
 
     `interrupt()` ends the run as `waiting`, and the `resume` of the next run gives it its value. With `approvals_need`,
-    only a credential that may write to the thread can resume an `interrupt()`.
+    only a credential that may write to the thread can resume an `interrupt()`. HumanInTheLoopMiddleware gets the
+    `editedArgs` of a browser only with `allow_untrusted_edits`.
 
     With `steer`, the graph gets the messages of the run's inbox each time that it is the model's turn. An input loses
     the system and developer messages that a frontend has sent, unless `allow_untrusted_instructions` is set. After
@@ -90,6 +92,7 @@ async def invoke(
 
     options = InvokeOptions(
         interrupt_metadata=needs_metadata(approvals_need),
+        allows_untrusted_edits=flag_of(allow_untrusted_edits, "allow_untrusted_edits"),
         tool_timeout=timeout_of(tool_timeout, "tool_timeout"),
         stores_instructions=flag_of(store_instructions, "store_instructions"),
         streams_custom=flag_of(stream_custom, "stream_custom"),

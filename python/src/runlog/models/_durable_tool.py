@@ -72,9 +72,9 @@ def durable_tool(
     conversation then gets the call's result from the next request to a model.
 
     After `run.interrupt`, the run with the decision calls the tool for the earlier run's call. Changed arguments need
-    the id. The tool raises `not_approved` if that call has an interrupt that this run has not approved. A denial is
-    `False`, or a payload whose `approved` is `False`, `None`, `0`, `""` or `"false"`. Any other payload lets the tool
-    run, even "no", so raise the interrupt with `expects="approval"`.
+    the id. The tool runs only after a clear yes, such as `{"approved": True}`. After a denial or without a decision, it
+    raises `not_approved`. Any other payload fails the run with `unclear_decision`. If the approval has `editedArgs`,
+    pass those, or the run fails with `edit_not_supported`. After both failures, the interrupt reopens.
 
     Each host gets the function's result or exception. Outside a run, the function is only called. Inside a run, a
     function that is not async must be called in a thread.

@@ -70,15 +70,9 @@ def requests_of(state: RunState[Any]) -> list[ApprovalRequest]:
 
 
 def approval_of(decision: Decision) -> Approval:
-    """Converts a decision. It raises ValueError if the payload has an unknown form."""
-    match decision.payload:
-        case _ if decision.is_cancel:
-            return Approval(False)
-        case bool(approved):
-            return Approval(approved)
-        case {"approved": bool(approved), **rest}:
-            return Approval(approved, rest.get("always") is True)
-    raise ValueError('the payload of an approval must be {"approved": true} or {"approved": false}')
+    """Converts a decision that is a yes or a denial."""
+    is_always = isinstance(decision.payload, dict) and decision.payload.get("always") is True
+    return Approval(decision.approves, is_always)
 
 
 def grouped_by_call(requests: list[ApprovalRequest]) -> list[list[ApprovalRequest]]:

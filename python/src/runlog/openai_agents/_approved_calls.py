@@ -15,7 +15,7 @@ from .._tool_call_ids import find_call, without_suffix
 
 
 class _EditNotSupported(RunlogError, ValueError):
-    """It is a ValueError, like the error for any other wrong payload."""
+    """The error for an edit. Step records have the name of this class."""
 
 
 def result_of(execution: Execution, decision: Decision) -> JsonObject | None:
@@ -33,7 +33,7 @@ def is_due(execution: Execution, decision: Decision) -> bool:
 
 def check_edit(execution: Execution, decision: Decision, item: ToolApprovalItem) -> None:
     """Raises if an approver has changed the arguments. The SDK has no API for edits, and rejects a changed state."""
-    edited = decision.payload.get("editedArgs") if isinstance(decision.payload, dict) else None
+    edited = decision.edited_arguments
     if edited is not None and edited != _arguments(item.arguments):
         cause = f"The decision about the interrupt {decision.id} has editedArgs, which this SDK cannot apply."
         raise execution.fail(_EditNotSupported("edit_not_supported", f"{cause} Approve the call as it is, or deny it."))

@@ -22,7 +22,7 @@ from typing import Any, NamedTuple
 from agents import FunctionTool
 
 from .._api_types import JsonObject
-from .._approval_payload import has_approved_value
+from .._approval_payload import verdict_of
 from .._cluster._history import read_call_outcomes
 from .._decisions import read_decisions
 from .._earlier_turn_records import cache_of
@@ -176,7 +176,7 @@ def _may_have_run(
         if outcome := outcomes.get(asked["id"]):
             was_approved = outcome not in ("waiting", "denied", "open")
         else:  # the tool history lacks a call that only an input or a snapshot has
-            was_approved = has_approved_value(entry.get("response"), True)
+            was_approved = verdict_of(entry.get("response")) == "yes"
         if asked is call.call:
             return was_approved
         is_always = "response" not in entry or object_in(entry, "response").get("always") is True

@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 from .._api_types import JsonObject
 from .._cluster._step_record_reads import read_step_records
-from .._decisions import Decision, outdated_error, read_decisions
+from .._decisions import Decision, outdated_error, read_decisions, unclear_error
 from .._errors import RunlogError
 from .._steps._execution import Execution
 from ._approved_calls import is_due
@@ -38,7 +38,8 @@ class PausedTurns:
     async def remaining(self) -> list[PausedTurn]:
         """Returns the paused turns that this run has decisions for, and that no `resume` has taken yet.
 
-        The list is shared, and has the newest run first. It raises if the run approves a call of another branch.
+        The list is shared, and has the newest run first. It fails the run if a decision about one of these turns is
+        unclear, or if the run approves a call of another branch.
         """
         async with self._lock:
             if self._turns is None:
@@ -79,6 +80,10 @@ class PausedTurns:
             of_run = {decision.id: decision for decision in decisions if decision.entry.get("runId") == run_id}
             if of_run:
                 turns += await self._turns_of(run_id, of_run)
+        for turn in turns:
+            for decision in turn.decisions.values():
+                if decision.verdict == "unclear":
+                    raise self._execution.fail(unclear_error(decision.id))
         return turns
 
     async def _turns_of(self, run_id: str, decisions: dict[str, Decision]) -> list[PausedTurn]:

@@ -1,13 +1,15 @@
 """Reads the decisions with which a run resumes the interrupts of a graph, and tells approvals from denials.
 
-A decision can be any JSON value, so `consent_in` recognizes the usual forms of yes and no. Callers need that for a
+The graph's own `interrupt()` takes any JSON value, and the graph decides what it means. So `consent_in` never starts a
+tool. It estimates what the graph has done or would do, from the usual forms of yes and no. Callers need that for a
 decision whose interrupt is no longer open, for example: an approval then fails the run, but a denial does no harm.
 """
 
 import json
 from typing import Any
 
-from ..._approval_payload import denies
+from ..._approval_payload import verdict_of
+from .._tools._interrupt_isolation import interrupt_id
 
 Decisions = dict[str, Any]
 """What `interrupt()` returns, by the id of the interrupt."""
@@ -25,6 +27,17 @@ def decisions_in(input: object) -> Decisions:
 def are_equal(first: Any, second: Any) -> bool:
     """Compares JSON values strictly. Python's `==` would treat `true` and 1 as equal."""
     return json.dumps(first, sort_keys=True) == json.dumps(second, sort_keys=True)
+
+
+def is_denial(decision: Any) -> bool:
+    """Returns whether a decision is a denial or a cancel."""
+    return decision is None or verdict_of(decision) == "denial"
+
+
+def denies_call(decisions: Decisions, call_key: str) -> bool:
+    """Returns whether a tool call's own interrupt is denied. An interrupt of a graph inside the tool does not count."""
+    own_id = interrupt_id(call_key)
+    return own_id in decisions and is_denial(decisions[own_id])
 
 
 def consent_in(payload: Any) -> bool | None:
@@ -45,8 +58,10 @@ def _consent_in_word(word: str) -> bool | None:
 
 
 def _consent_in_object(payload: dict[str, Any]) -> bool | None:
-    if denies(payload):
-        return False
+    if (verdict := verdict_of(payload)) != "unclear":
+        return verdict == "yes"
+    if "approved" in payload and is_denial({"approved": payload["approved"]}):
+        return None  # another field contradicts the denial, and the graph can read either
     # LangChain's approval middleware takes a list with a decision for each tool call. One approval makes it a yes.
     decisions = payload.get("decisions")
     if isinstance(decisions, list):

@@ -14,10 +14,12 @@ from typing import Any
 from langgraph.prebuilt.tool_node import ToolCallRequest
 
 from ..._api_types import JsonObject
+from ..._approval_payload import LANGCHAIN_TYPES, verdict_of
+from ..._decisions import unclear_error
 from ..._errors import RunlogError
 from ..._events import parse_object
 from .._message_lookup import field_of
-from ._decision_consent import Decisions, are_equal, consent_in
+from ._decision_consent import Decisions, are_equal, is_denial
 
 EDITS = "hitl_edited_tool_calls"
 """The channel with the `name` and `args` of each edited call, by its id."""
@@ -44,41 +46,48 @@ def review_in(interrupt: JsonObject) -> JsonObject | None:
 
 
 def approval_for(interrupt_id: str, review: JsonObject, payload: Any) -> Any:
-    """Returns `{"approved": true}` in the middleware's form, and any other payload as it is.
+    """Returns a yes in the middleware's form. A denial and the middleware's own decisions stay as they are.
 
     `review` comes from the stored interrupt, so the approval covers the calls that the approver was shown. It raises
-    RunlogError if a call does not allow the decision, or if the middleware would ignore an edit.
+    RunlogError if the payload is unclear, if a call does not allow it, or if the middleware would ignore an edit.
 
     For example, for a review request that lists one call of the tool `pay` with the arguments `{"sum": 9}`:
 
     - `{"approved": true}` gains `"decisions": [{"type": "approve"}]`.
     - `{"approved": true, "editedArgs": {"sum": 5}}` gains a decision of the type `edit`, with these arguments.
     - `{"decisions": [{"type": "approve"}]}` and `{"approved": false}` stay as they are.
-    - `{"editedArgs": {"sum": 5}}` raises, because it has neither `approved` nor a decision with that edit.
+    - `{"editedArgs": {"sum": 5}}` raises, because it is unclear.
     """
-    # `consent_in` is True for an approval, False for a denial, and None if the payload's form tells neither.
-    if not isinstance(payload, dict) or consent_in(payload) is False:
+    if is_denial(payload) or _only_looks_like_a_review(review):
         return payload  # `rejection_for` converts denials
-    _check_edit_spelling(interrupt_id, payload)
-    edited = payload.get("editedArgs")
-    if payload.get("approved") is not True or _has_form_of_langchain(payload):
+    own_decisions = _own_decisions(review, payload)
+    if verdict_of(payload) != "yes" and not _needs_the_middleware(own_decisions, payload):
+        raise unclear_error(interrupt_id)
+    if own_decisions and len(own_decisions) != len(review.get("action_requests", [review])):
+        raise unclear_error(interrupt_id)  # nothing says which decision is about which call
+    fields = payload if isinstance(payload, dict) else {}
+    _check_edit_spelling(interrupt_id, fields, has_own_decisions=bool(own_decisions))
+    edited = fields.get("editedArgs")
+    if own_decisions:
         # The payload is passed on unchanged, and the middleware ignores `editedArgs`. So it needs the same edit.
-        if edited is not None and not _has_edit(payload, edited):
+        if edited is not None and not _has_edit(own_decisions, edited):
             raise _edit_not_supported(interrupt_id, 'but neither the same edit nor only {"approved": true}')
         return payload
     if _is_about_one_call(review):
         # This request does not list the allowed decisions, so LangGraph checks them.
-        return payload | _decision(interrupt_id, review, edited)
-    return _approval_for_all_calls(interrupt_id, review, payload, edited)
+        return fields | _decision(interrupt_id, review, edited)
+    return _approval_for_all_calls(interrupt_id, review, fields, edited)
+
+
+def applies_edited_args(review: JsonObject, resume_value: Any) -> bool:
+    """Returns whether the middleware changes a call to the `editedArgs` of a result of `approval_for`."""
+    has_edit = any(decision["type"] == "edit" for decision in _own_decisions(review, resume_value))
+    return has_edit and resume_value.get("editedArgs") is not None
 
 
 def _approval_for_all_calls(interrupt_id: str, review: JsonObject, payload: JsonObject, edited: Any) -> JsonObject:
     """Adds a decision for each call of a review request to an approval. `edited` is its `editedArgs`, or None."""
-    calls = review["action_requests"]
-    try:
-        allowed = {config["action_name"]: config["allowed_decisions"] for config in review["review_configs"]}
-    except (KeyError, TypeError):
-        return payload  # a user's node has raised a request that only looks like the middleware's
+    calls, allowed = review["action_requests"], _allowed_decisions(review)
     if edited is not None and len(calls) != 1:
         raise _edit_not_supported(interrupt_id, f"but the interrupt has {len(calls)} calls")
     decisions = [_decision(interrupt_id, call, edited) for call in calls]
@@ -94,25 +103,45 @@ def _approval_for_all_calls(interrupt_id: str, review: JsonObject, payload: Json
 
 def rejection_for(request: Any, payload: Any) -> Any:
     """Converts a cancel or a denial to the middleware's format. For other requests, it returns the payload."""
-    if not isinstance(request, dict):
-        return payload
+    if not isinstance(request, dict) or _own_decisions(request, payload):
+        return payload  # the middleware's own rejections can have messages
     if _is_about_all_calls(request):
-        # Keep the payload if its `decisions` deny already (`consent_in` is False). Otherwise reject each call.
-        if consent_in({"decisions": field_of(payload, "decisions")}) is False:
-            return payload  # its rejections can have messages
         return {"decisions": [{"type": "reject"} for _ in request["action_requests"]]}
-    if _is_about_one_call(request):
-        return payload if field_of(payload, "type") == "reject" else {"type": "reject"}
-    return payload
+    return {"type": "reject"} if _is_about_one_call(request) else payload
 
 
-def _has_form_of_langchain(payload: JsonObject) -> bool:
-    return "decisions" in payload or "type" in payload
+def _own_decisions(review: JsonObject, payload: Any) -> list[JsonObject]:
+    """Returns the decisions of a payload in the form that the middleware takes for this request, or an empty list."""
+    decisions = [payload] if _is_about_one_call(review) else field_of(payload, "decisions")
+    is_valid = isinstance(decisions, list) and all(field_of(one, "type") in LANGCHAIN_TYPES for one in decisions)
+    return decisions if is_valid else []
 
 
-def _has_edit(payload: JsonObject, edited: Any) -> bool:
-    """Returns whether the only decision in a payload of LangChain is an edit with these arguments."""
-    match payload.get("decisions", [payload]):
+def _needs_the_middleware(own_decisions: list[JsonObject], payload: Any) -> bool:
+    """Returns whether a payload says more than yes or no: it edits a call, responds for it, or differs by call."""
+    if not own_decisions or verdict_of({"decisions": own_decisions}) != "unclear":
+        return False
+    return payload.get("approved", True) is True  # any other value contradicts the decisions
+
+
+def _allowed_decisions(review: JsonObject) -> dict[str, list[str]]:
+    """Returns the allowed types of decisions by the name of the tool, for a request about all calls."""
+    return {config["action_name"]: config["allowed_decisions"] for config in review["review_configs"]}
+
+
+def _only_looks_like_a_review(review: JsonObject) -> bool:
+    """Returns whether a user's node has raised a request that has the field names of the middleware's."""
+    try:
+        if _is_about_all_calls(review):
+            _allowed_decisions(review)
+    except (KeyError, TypeError):
+        return True
+    return False
+
+
+def _has_edit(own_decisions: list[JsonObject], edited: Any) -> bool:
+    """Returns whether the only decision is an edit with these arguments."""
+    match own_decisions:
         case [{"type": "edit", "edited_action": {"args": args}}]:
             return _are_same_arguments(args, edited)
     return False
@@ -131,10 +160,10 @@ def _are_same_arguments(first: Any, second: Any) -> bool:
     return are_equal(normalized(first), normalized(second))
 
 
-def _check_edit_spelling(interrupt_id: str, payload: JsonObject) -> None:
+def _check_edit_spelling(interrupt_id: str, payload: JsonObject, *, has_own_decisions: bool) -> None:
     """Raises RunlogError for an edit that nothing reads. The tool would run with the original arguments."""
     # In LangChain's form, the middleware reads `edited_action`. No form has `edited_args`.
-    unread = ("edited_args",) if _has_form_of_langchain(payload) else ("edited_args", "edited_action")
+    unread = ("edited_args",) if has_own_decisions else ("edited_args", "edited_action")
     for field in unread:
         if payload.get(field) is not None:
             cause = f"The decision about the interrupt {interrupt_id} has {field}, which the middleware would ignore."

@@ -4,11 +4,10 @@ A decision is a person's response to an interrupt, and comes with the input of t
 run, can have used some of the decisions already. The `StateStore` has the graph's state from the log, which shows that.
 """
 
-from ..._approval_payload import denies
 from ..._cluster._run_reads import find_run
 from .._namespaces import Graph
 from .._state._state_store import StateStore
-from ._decision_consent import Decisions
+from ._decision_consent import Decisions, is_denial
 from ._human_in_the_loop import rejection_for
 
 
@@ -34,7 +33,7 @@ async def _has_ended_as_waiting(store: StateStore, run_id: str) -> bool:
 
 async def _as_rejections(graph: Graph, store: StateStore, decisions: Decisions) -> Decisions:
     """Returns the denials and the cancels (None) in the format that LangChain's approval middleware expects."""
-    denied = {id for id, decision in decisions.items() if decision is None or denies(decision)}
+    denied = {id for id, decision in decisions.items() if is_denial(decision)}
     if not denied:
         return {}
     state = await graph.aget_state({"configurable": {"thread_id": store.execution.held_run.thread_id}})

@@ -25,6 +25,7 @@ from .._state._runtime_context import RuntimeContexts
 from .._tools._tool_call import DurableCall
 from .._transcript._live_events import LiveEvents
 from .._transcript._messages_to_ag_ui import result_for_readers
+from ._decision_consent import denies_call
 from ._rolled_back_tool_results import overwrite, result_of
 from ._tool_calls_since_interrupt import StartedCalls
 from ._tool_rerun_rules import StartedCall
@@ -70,10 +71,13 @@ class ToolCallRecovery:
         # The last interrupts with which this call has paused. `call.repeat` is false if its tool must not run twice.
         interrupt_ids = self._store.state.tool_interrupts.get(call.key, ())
         decisions = self._store.decisions()
-        may_run = StartedCall(**effect).may_run_again(call.key, interrupt_ids, decisions, repeat=call.repeat)
+        started = StartedCall(**effect)
+        may_run = started.may_run_again(call.key, interrupt_ids, decisions, repeat=call.repeat)
         has_result_in_this_run = self._execution.has_result_by_call_id.get(call_id)
         if may_run and not has_result_in_this_run:
             return None
+        if denies_call(started.answers or {}, call.key):  # the old result follows the old decision
+            self._reader_updates.results.mark_as_denied(call_id)
         result = self._use_old_result(provider_id)
         if call.edit:
             self._old_results_of_edited_calls |= {message.id: message.content for message in results_in(result)}

@@ -22,6 +22,7 @@ from ..._runtime._user_functions import run_detached
 from ..._step import Attempt
 from ..._steps._scope import escape_step_name
 from .._drain import DrainHandler
+from .._resume._decision_consent import denies_call
 from .._resume._tool_call_recovery import ToolCallRecovery
 from .._state._checkpointer import Saver
 from .._state._record_format import Operation
@@ -126,6 +127,8 @@ class ToolSteps:
     async def _execute(self, attempt: Attempt, call: DurableCall) -> Result:
         """Returns the tool's result, or an error message for the model after a timeout. All else is raised again."""
         resumption = self._interrupts.resume(call)  # gives the tool the decisions on its own interrupts
+        if denies_call(self._store.decisions(), call.key):
+            self._live_events.updates.results.mark_as_denied(call.id)
         # A tool can also write directly to the graph's state. Collect these writes, to store them with the result.
         call.writes = watch_writes(call.request.runtime.config)
         held_run, open_steps = self._execution.held_run, self._execution.open_steps

@@ -26,16 +26,23 @@ class ToolResultEvents:
     def __init__(self, execution: Execution, known: KnownMessages) -> None:
         self._execution, self._known = execution, known
         self._published_earlier: set[str | None] = set()  # message ids
+        self._denied_call_ids: set[str] = set()
 
     def mark_as_published(self, result: ToolMessage) -> None:
         """Records that readers have a result from an earlier run."""
         self._published_earlier.add(result.id)
+
+    def mark_as_denied(self, call_id: str) -> None:
+        """Records that the next result of a call follows a denial of the tool's own interrupt."""
+        self._denied_call_ids.add(call_id)
 
     def events(
         self, namespace: str, result: ToolMessage, preceding_events: Sequence[JsonObject] = ()
     ) -> list[JsonObject]:
         """Returns the event with a result, if readers need it. Pass only the preceding events of the same append."""
         call_id = logged_id(result.tool_call_id)
+        is_denied = call_id in self._denied_call_ids
+        self._denied_call_ids.discard(call_id)  # a later call can have the same id
         if self._known.is_call_hidden(namespace, call_id):  # readers have not got the call either
             self._known.hidden.add(visible_form(result))
             return []
@@ -47,8 +54,7 @@ class ToolResultEvents:
         if self._execution.has_result_by_call_id.get(call_id) and not is_id_reused:
             return []
         content = result_for_readers(result.content)
-        mark = "interrupted" if content in (INTERRUPTED, CANCELLED, TIMED_OUT) else "failed"
-        event = result_event(call_id, content, {mark: True} if result.status == "error" else None)
+        event = result_event(call_id, content, _metadata_of(result, is_denied=is_denied))
         return [of_subagent(event, self._known.subgraphs.subagent_at(namespace))]
 
     def correction(self, namespace: str, result: ToolMessage) -> Correction | None:
@@ -61,3 +67,13 @@ class ToolResultEvents:
             if is_same_call and old.visible != visible:
                 return None if self._known.is_hidden(old) else self._known.correction(key, result)
         return None
+
+
+def _metadata_of(result: ToolMessage, *, is_denied: bool) -> JsonObject | None:
+    """Returns the mark from which the node learns the outcome of the call. A success has none."""
+    has_failed = result.status == "error"
+    if has_failed and result.content in (INTERRUPTED, CANCELLED, TIMED_OUT):
+        return {"interrupted": True}
+    if is_denied:
+        return {"denied": True}
+    return {"failed": True} if has_failed else None

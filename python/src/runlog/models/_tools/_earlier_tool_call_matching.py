@@ -12,7 +12,8 @@ from ..._steps._execution import Execution
 from ..._warnings import warn_once
 from .._scope_state import ScopeStates
 from ._earlier_tool_calls import EarlierCall, EarlierCalls
-from ._tool_argument_similarity import leaves_of
+from ._edited_arguments import ignores_edit
+from ._tool_argument_similarity import Distance, distance, leaves_of
 from ._tool_invocation import ID_ADVICE, ToolInvocation, ToolStep, are_interchangeable, not_approved_error
 
 
@@ -22,6 +23,7 @@ class EarlierCallMatcher:
     def __init__(self, execution: Execution, invocation: ToolInvocation, calls: list[EarlierCall]) -> None:
         self._execution = execution
         self._scope_states = execution.singleton(ScopeStates)
+        self._interrupts = execution.singleton(EarlierCalls).interrupts
         self._invocation = invocation
         if calls:
             self._scope_states.record_begun_steps()  # `run.tool` can have taken a call in the meantime
@@ -45,7 +47,7 @@ class EarlierCallMatcher:
         The invocation must have all arguments of the call, because a program can also run a tool without a model.
         """
         # `lacking` counts the values in the call's arguments that the invocation does not have.
-        distances = {call: self._invocation.distance_to(call) for call in calls}
+        distances = {call: self._distance_to(call) for call in calls}
         calls_with_all_arguments_passed = [call for call in calls if distances[call].lacking == 0]
         candidates = self._likeliest_group(calls_with_all_arguments_passed)
         if not candidates:
@@ -56,6 +58,11 @@ class EarlierCallMatcher:
             return []
         least_distance = min(distances[call] for call in candidates)
         return [call for call in candidates if distances[call] == least_distance]
+
+    def _distance_to(self, call: EarlierCall) -> Distance:
+        """Compares the invocation with the call as the model has made it, or as an approver has edited it."""
+        versions = [call.arguments, *(edit.edited_arguments for edit in self._interrupts.edits_of(call.id))]
+        return min(distance(self._invocation.leaves, leaves_of(arguments)) for arguments in versions)
 
     def _likeliest_group(self, calls: list[EarlierCall]) -> list[EarlierCall]:
         """Returns the approved calls, or else those that need no approval, or else those that lack it."""
@@ -85,7 +92,6 @@ class EarlierCallMatcher:
         self._check_available(call)
         if not are_interchangeable(best_calls):  # taking the first would be a guess
             return self._invocation.standalone_step
-        self._warn_of_unclear_decision(call)
         return self._take_step_of(call)
 
     def _take_step_of(self, call: EarlierCall) -> ToolStep:
@@ -112,17 +118,22 @@ class EarlierCallMatcher:
         return full_name in journal.attempt_counts or full_name in journal.earlier_steps.function_steps
 
     def _check_available(self, call: EarlierCall) -> None:
-        """Raises if the call is taken already, or lacks its approval."""
+        """Raises if the call is taken already, or lacks the approval of these arguments."""
         if call not in self._free_calls:
             advice = "To try again, use the option retry"
             raise RunlogError("invalid_event", f"This run has called the tool of {call.id} already. {advice}.")
+        self._interrupts.reject_unclear(call.id)
         if not call.has_begun and call.interrupt_state not in (None, "approved"):
             raise not_approved_error(call.id, call.interrupt_state)
+        self._check_edits(call)
 
-    def _warn_of_unclear_decision(self, call: EarlierCall) -> None:
-        if call.id in self._execution.singleton(EarlierCalls).interrupts.unclear_call_ids:
-            advice = 'To reject such decisions, give run.interrupt the option expects="approval"'
-            warn_once('a tool runs after a decision that is neither {"approved": True} nor a refusal. %s', advice)
+    def _check_edits(self, call: EarlierCall) -> None:
+        """Fails the run if the invocation ignores an approver's edit."""
+        for edit in self._interrupts.edits_of(call.id):
+            if ignores_edit(self._invocation.arguments, call.arguments, edit.edited_arguments):
+                cause = f"The decision about the interrupt {edit.id} has editedArgs, but the tool got the old ones."
+                remedy = "Pass the edited arguments to the tool, approve the call as it is, or deny it."
+                raise self._execution.fail(RunlogError("edit_not_supported", f"{cause} {remedy}"))
 
 
 def _is_approved(call: EarlierCall) -> bool:

@@ -12,7 +12,7 @@ from ..._errors import RunlogError
 from ..._steps._execution import Execution
 from ..._steps._scope import escape_step_name
 from .._providers._provider_json import objects_in
-from ._tool_call_interrupt_states import UNDECIDED_STATES, ToolCallInterrupts, state_of_call
+from ._tool_call_interrupt_states import ToolCallInterrupts, state_of_call
 
 
 class EarlierCall(NamedTuple):
@@ -67,10 +67,10 @@ class EarlierCalls:
                     self._calls = []
             return self._calls
 
-    async def undecided_interrupt_about(self, call_id: str) -> str | None:
+    async def unapproved_interrupt_about(self, call_id: str) -> str | None:
         """Checks a tool call that the transcript has a result for, before its tool runs again.
 
-        If this run has no decision on the call's newest interrupt, it returns its state, such as "pending".
+        If this run does not approve the call's newest interrupt, it returns its state, such as "pending".
         Otherwise, or if the call has no result or no interrupt, it returns None.
         """
         ids_with_result = [message.get("toolCallId") for message in await self._earlier_messages()]
@@ -78,7 +78,7 @@ class EarlierCalls:
             interrupts = await self.interrupts.read([call_id]) if call_id in ids_with_result else []
         # `read` returns all interrupts, the newest first. Only those about the given call have a `call_id`.
         newest_state = next((interrupt.state for interrupt in interrupts if interrupt.call_id), None)
-        return newest_state if newest_state in UNDECIDED_STATES else None
+        return None if newest_state == "approved" else newest_state
 
     async def _read_open_calls(self) -> list[EarlierCall]:
         """Lists the tool calls that have no result, or whose tool an earlier run has left unfinished."""

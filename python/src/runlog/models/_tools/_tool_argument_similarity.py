@@ -13,6 +13,13 @@ from typing import Any, NamedTuple
 Leaves = Counter[tuple[str, str]]
 
 
+class PlacedLeaf(NamedTuple):
+    """A scalar value with all its names."""
+
+    path: tuple[str, ...]
+    text: str
+
+
 class Distance(NamedTuple):
     """How the arguments that a tool gets differ from those of a tool call.
 
@@ -35,10 +42,15 @@ def distance(given: Leaves, wanted: Leaves) -> Distance:
 
 def leaves_of(arguments: Any) -> Leaves:
     """Returns the leaves of arguments, which are JSON text or parsed."""
+    return Counter((leaf.path[-1], leaf.text) for leaf in placed_leaves_of(arguments))
+
+
+def placed_leaves_of(arguments: Any) -> Iterator[PlacedLeaf]:
+    """Like `leaves_of`, with the whole path of each leaf."""
     with suppress(ValueError):
         if isinstance(arguments, str) and arguments.startswith('"'):  # the free text of a custom tool
             arguments = {"input": json.loads(arguments)}
-    return Counter(_leaves_in(arguments, ""))
+    return _leaves_in(arguments, ())
 
 
 def fingerprint_of(name: object, arguments: object) -> str:
@@ -48,16 +60,17 @@ def fingerprint_of(name: object, arguments: object) -> str:
     return json.dumps([name, arguments or {}], sort_keys=True)
 
 
-def _leaves_in(value: Any, name: str) -> Iterator[tuple[str, str]]:
-    """Yields each scalar with its nearest name. Libraries convert between 5, 5.0 and "5", and parse JSON."""
+def _leaves_in(value: Any, path: tuple[str, ...]) -> Iterator[PlacedLeaf]:
+    """Yields each scalar as a text. Libraries convert between 5, 5.0 and "5", and parse JSON."""
     if isinstance(value, str):
         with suppress(ValueError, RecursionError):
             value = json.loads(value)
+    *outer, name = path or ("",)
     if isinstance(value, dict):
         for field, inner in value.items():
-            yield from _leaves_in(inner, field)
+            yield from _leaves_in(inner, (*path, field))
     elif isinstance(value, list):
         for index, inner in enumerate(value):
-            yield from _leaves_in(inner, f"{name}[{index}]")
+            yield from _leaves_in(inner, (*outer, f"{name}[{index}]"))
     elif value is not None:
-        yield name, str(int(value) if isinstance(value, float) and value.is_integer() else value)
+        yield PlacedLeaf((*outer, name), str(int(value) if isinstance(value, float) and value.is_integer() else value))

@@ -1,25 +1,24 @@
 """Reads the interrupts that earlier runs have raised about tool calls, and tells which calls this run may execute.
 
 An interrupt is in one of these states:
-- "approved", "denied", "cancelled": this run has that decision. An *unclear* decision, whose payload says neither yes
-  nor no, counts as "approved". The tool then runs with a warning.
+- "approved", "denied", "cancelled", "unclear": this run has that decision. An unclear one says neither yes nor no.
 - "pending", "expired": nobody has decided.
 - "closed": another run has resolved the interrupt.
 """
 
+from collections import defaultdict
 from typing import NamedTuple
 
 from ..._api_types import JsonObject
-from ..._approval_payload import denies, has_approved_value
-from ..._decisions import Decision, read_decisions
+from ..._decisions import Decision, read_decisions, unclear_error
 from ..._steps._execution import Execution
 from ..._steps._scope import escape_step_name
 from ..._tool_call_ids import logged_id, without_suffix
 
 UNDECIDED_STATES = ("pending", "expired", "closed")
 """The states in which this run has no decision."""
-_STATES_BY_PRIORITY = ("denied", "pending", "approved", "cancelled", "expired", "closed")
-"""If a call has several interrupts, the first of these states counts. A denial or a pending one beats an approval."""
+_STATES_BY_PRIORITY = ("denied", "unclear", "pending", "approved", "cancelled", "expired", "closed")
+"""If a call has several interrupts, the first of these states counts. So an approval does not beat an objection."""
 
 
 class CallInterrupt(NamedTuple):
@@ -31,14 +30,13 @@ class CallInterrupt(NamedTuple):
 
 
 class ToolCallInterrupts:
-    """The interrupts of a run's thread. `read` fills the two sets."""
+    """The interrupts of a run's thread. `read` fills the collections."""
 
     def __init__(self, execution: Execution) -> None:
         self._execution = execution
         self.denied_call_ids: set[str] = set()
         """The calls that this run's decisions deny. If an earlier run has begun such a tool, it must not run again."""
-        self.unclear_call_ids: set[str] = set()
-        """The calls with a decision that is neither an approval nor a denial."""
+        self._decisions: defaultdict[str, dict[str, Decision]] = defaultdict(dict)  # by call id and interrupt id
 
     async def read(self, call_ids: list[str]) -> list[CallInterrupt]:
         """Returns all interrupts, the newest first. `call_ids` must also have the newest tool call first."""
@@ -53,17 +51,26 @@ class ToolCallInterrupts:
             interrupts.append(CallInterrupt(call_id, state))
         return interrupts
 
+    def edits_of(self, call_id: str) -> list[Decision]:
+        """Returns this run's approvals of a call that have edited arguments."""
+        decisions = self._decisions[call_id].values()
+        return [decision for decision in decisions if decision.approves and decision.edited_arguments is not None]
+
+    def reject_unclear(self, call_id: str) -> None:
+        """Fails the run if it has an unclear decision about a call, so that the interrupt reopens."""
+        for decision in self._decisions[call_id].values():
+            if decision.verdict == "unclear":
+                raise self._execution.fail(unclear_error(decision.id))
+
     def _record_decision(self, call_id: str, decision: Decision) -> str:
-        """Adds the call to the set for its decision, and returns the state of its interrupt."""
+        """Remembers a decision about a call, and returns the state of its interrupt."""
+        self._decisions[call_id][decision.id] = decision
         if decision.is_cancel:
             return "cancelled"
-        payload = decision.payload
-        if denies(payload):
+        if decision.verdict == "denial":
             self.denied_call_ids.add(call_id)
-            return "approved" if self._was_misread_as_approval(call_id, payload) else "denied"
-        if not decision.approves:
-            self.unclear_call_ids.add(call_id)
-        return "approved"
+            return "approved" if self._was_misread_as_approval(call_id, decision.payload) else "denied"
+        return "approved" if decision.approves else "unclear"
 
     def _was_misread_as_approval(self, call_id: str, payload: object) -> bool:
         """Returns whether an earlier host has begun the tool although the payload denies it.
@@ -74,7 +81,8 @@ class ToolCallInterrupts:
         if not has_begun_in_any_scope(self._execution, f"tool:{call_id}"):
             return False
         has_denial_step = has_begun_in_any_scope(self._execution, f"denial:{call_id}")
-        return not has_denial_step and not has_approved_value(payload, False)
+        approved = payload.get("approved") if isinstance(payload, dict) else payload
+        return not has_denial_step and approved is not False
 
 
 def state_of_call(call_id: str, interrupts: list[CallInterrupt]) -> str | None:

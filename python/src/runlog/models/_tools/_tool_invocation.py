@@ -44,6 +44,8 @@ class ToolInvocation:
             elif parameter not in ("self", "cls"):
                 with suppress(TypeError, ValueError):  # a value that is not JSON cannot come from a model
                     json_arguments[parameter] = to_json(value)
+        self.arguments = json_arguments
+        """The arguments that can come from a model, as JSON values."""
         self.leaves = leaves_of(json_arguments)
         """The scalar values in the arguments, with their names."""
         arguments_digest = digest(json.dumps(json_arguments, sort_keys=True))

@@ -65,5 +65,7 @@ async def _reject_repeat_without_approval(execution: Execution, log_id: str) -> 
     # The id belongs to a call that this run has made or serves, or to the separate conversation of a tool.
     if log_id in scopes.used_call_ids or scopes.is_in_tool():
         return
-    if interrupt_state := await execution.singleton(EarlierCalls).undecided_interrupt_about(log_id):
+    earlier_calls = execution.singleton(EarlierCalls)
+    if interrupt_state := await earlier_calls.unapproved_interrupt_about(log_id):
+        earlier_calls.interrupts.reject_unclear(log_id)
         raise not_approved_error(log_id, interrupt_state)
