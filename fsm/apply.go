@@ -7,6 +7,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/runlog/runlog/fsm/internal/rules"
+	"github.com/runlog/runlog/fsm/internal/state"
 )
 
 // How Raft applies committed entries to the machine. The rules decide what an entry changes. This file locks the state
@@ -27,7 +28,7 @@ func (m *Machine) ApplyBatch(logs []*raft.Log) []any {
 		if l.Type == raft.LogCommand {
 			results[i] = m.Apply(l)
 		} else {
-			m.advance(l)
+			advance(m.state, &m.applied, l)
 		}
 	}
 	return results
@@ -108,12 +109,12 @@ func (m *Machine) waitForRoom() {
 }
 
 // advance records an entry that contains no command.
-func (m *Machine) advance(l *raft.Log) {
-	m.state.Mu.Lock()
-	defer m.state.Mu.Unlock()
-	if l.Index <= m.state.Active.Meta.Index {
+func advance(s *state.State, applied *waitIndex, l *raft.Log) {
+	s.Mu.Lock()
+	defer s.Mu.Unlock()
+	if l.Index <= s.Active.Meta.Index {
 		return
 	}
-	m.state.Active.Meta.Index, m.state.Active.Meta.Term = l.Index, l.Term
-	m.applied.set(l.Index)
+	s.Active.Meta.Index, s.Active.Meta.Term = l.Index, l.Term
+	applied.set(l.Index)
 }

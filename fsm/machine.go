@@ -183,6 +183,12 @@ func (m *Machine) viewFlushed(ctx context.Context, f func(*stored.View) error) e
 	return m.state.ViewStored(f)
 }
 
+// LastEntry returns the index and the term of the last applied entry.
+func (m *Machine) LastEntry() (index, term uint64) {
+	mt := m.state.Meta()
+	return mt.Index, mt.Term
+}
+
 // LogTime returns the log time of the last applied entry.
 func (m *Machine) LogTime() event.Time { return m.state.Meta().Now }
 
