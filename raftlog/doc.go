@@ -34,7 +34,7 @@
 //	claim_    the requests of hosts for ready runs
 //	member_   bootstrap, membership changes, autopilot, split brain, old copies
 //	peer_     the internal RPC, the identity of other nodes, snapshots for them
-//	state_    the state machine as Raft sees it, the comparison of state hashes, contradicted entries
+//	state_    the state machine as Raft sees it, the comparison of state hashes, contradicted entries, past terms
 //	disk_     log compaction, free space, scrub, erasure of deleted content
 //	clock_    the log's time
 //

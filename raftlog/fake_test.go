@@ -24,13 +24,13 @@ type fakeDisk struct {
 }
 
 type fakeImage struct {
-	Applied, LeaderTerm uint64
-	Time                event.Time
-	AheadMs             int64
-	ClusterID           string
-	Runs                map[event.RunID]*fakeRun
-	Keys                map[event.IdempotencyKey]event.RunID
-	Roster              event.Roster
+	Applied, Term, LeaderTerm uint64
+	Time                      event.Time
+	AheadMs                   int64
+	ClusterID                 string
+	Runs                      map[event.RunID]*fakeRun
+	Keys                      map[event.IdempotencyKey]event.RunID
+	Roster                    event.Roster
 }
 
 type fakeRun struct {
@@ -101,7 +101,9 @@ func (s *fakeState) ApplyBatch(logs []*raft.Log) []any {
 	for i, l := range logs {
 		if l.Type != raft.LogCommand {
 			s.mu.Lock()
-			s.img.Applied = max(s.img.Applied, l.Index)
+			if l.Index > s.img.Applied {
+				s.img.Applied, s.img.Term = l.Index, l.Term
+			}
 			s.mu.Unlock()
 			continue
 		}
@@ -128,7 +130,7 @@ func (s *fakeState) ApplyBatch(logs []*raft.Log) []any {
 				results[k].Index = l.Index
 			}
 			entryResults[i] = results
-			s.img.Applied = l.Index
+			s.img.Applied, s.img.Term = l.Index, l.Term
 		}
 		s.mu.Unlock()
 	}
@@ -252,6 +254,12 @@ func (s *fakeState) Applied() uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.img.Applied
+}
+
+func (s *fakeState) LastEntry() (index, term uint64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.img.Applied, s.img.Term
 }
 
 func (s *fakeState) WaitApplied(ctx context.Context, index uint64) error {

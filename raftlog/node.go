@@ -48,6 +48,7 @@ type Node struct {
 	raft          *raft.Raft
 	exports       atomic.Int32   // how many snapshots are being exported for other nodes
 	snapshotSpace *snapshotSpace // decides whether another node's snapshot fits on the disk
+	terms         *termMemory    // remembers where the terms have begun, beyond the log
 
 	configIndex configIndex
 
@@ -123,6 +124,7 @@ func Open(cfg Config) (n *Node, err error) {
 	if err = n.openFiles(); err != nil {
 		return n, err
 	}
+	n.terms = &termMemory{dir: cfg.Dir, state: n.state, logger: n.logger, history: datadir.ReadTermHistory(cfg.Dir)}
 	// After a restore from a backup, the state still has the old cluster's id, and only the log has the new one.
 	restored, err := readRestoredCluster(n.guard, n.state.Applied())
 	if err != nil {
@@ -221,7 +223,7 @@ func (n *Node) startRaft() error {
 	}
 	fsm := &raftFSM{
 		State: n.state, snapshots: n.snapshots, configIndex: &n.configIndex, markDamaged: n.failure.markDamaged,
-		space: n.snapshotSpace, started: n.started,
+		space: n.snapshotSpace, terms: n.terms, started: n.started,
 		recordCommitted: guard.Committed(n.stores.Log.NoteCommitted, n.failStop),
 	}
 	if how == startup.GoOn {

@@ -85,7 +85,7 @@ func (n *Node) makeParts(changes *leaseChanges, ends *endReport) (loops []func(c
 	}
 	n.hashCheck = &hashCheck{
 		self: cfg.NodeID, raft: n.raft, state: n.state, requests: n.requests, failStop: n.failStop, logger: n.logger,
-		logs: logComparison{log: n.guard, requests: n.requests},
+		logs: logComparison{log: n.guard, terms: n.terms, requests: n.requests},
 	}
 	n.oldCopies = &oldCopyWatch{
 		self: n.id, raft: n.raft, statusPoller: n.statusPoller, memory: &n.peerIdentity.memory, guard: &n.peerIdentity.oldCopy, logger: n.logger,
@@ -139,7 +139,7 @@ func (n *Node) makeParts(changes *leaseChanges, ends *endReport) (loops []func(c
 //
 //   - Early sends entries while the leader still writes them.
 //   - Filling makes the messages longer for a follower that is behind.
-//   - snapshotSender exports the state for a snapshot, but only if the receiver responds and has space. The snapshot store would
+//   - snapshotSender exports the state for a snapshot, but only if the receiver responds and can take it. The snapshot store would
 //     export it for any receiver, so Raft must get it wrapped in [snapshot.Lazy], which leaves the export to the sender.
 //   - Abstaining keeps an old copy out of elections.
 //   - Matching lets a follower accept entries that follow a removed part of its log.
@@ -147,7 +147,9 @@ func (n *Node) makeParts(changes *leaseChanges, ends *endReport) (loops []func(c
 func wrapTransport(n *Node, full transport.Full, restored <-chan struct{}) raft.Transport {
 	n.early = transport.NewEarly(full, n.commitIndex)
 	n.guard.Writing = n.early.Writing
-	sender := &snapshotSender{Full: &transport.Filling{Full: n.early, Log: n.guard}, requests: n.requests, state: n.state, exports: &n.exports}
+	sender := &snapshotSender{
+		Full: &transport.Filling{Full: n.early, Log: n.guard}, requests: n.requests, state: n.state, terms: n.terms, exports: &n.exports,
+	}
 	abstaining := transport.Abstaining{Full: sender, Abstains: n.peerIdentity.oldCopy.abstains}
 	terms := &termComparison{log: n.guard, lastCommitted: n.stores.Log.Committed, currentTerm: n.stores.Votes.StoredTerm, failStop: n.failStop}
 	latestSnapshot := func() uint64 {

@@ -60,12 +60,18 @@ func (s *service) Forward(args *ForwardArgs, reply *ForwardReply) (err error) {
 	return err
 }
 
-// Status returns [Node.Status]. It fails if the caller offers a snapshot that does not fit.
+// Status returns [Node.Status]. It fails if the caller offers a snapshot that contradicts this node, or does not fit.
 func (s *service) Status(args *StatusArgs, reply *Status) error {
 	if err := s.n.started(); err != nil {
 		return err
 	}
 	*reply = s.n.Status()
+	if len(args.Terms) > 0 {
+		if err := s.n.terms.adopt(args.Terms); err != nil {
+			s.n.failStop(err)
+			return err
+		}
+	}
 	if args.SnapshotBytes > 0 {
 		return s.n.snapshotSpace.announce(args.SnapshotBytes)
 	}

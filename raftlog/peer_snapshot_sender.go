@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/runlog/runlog/raftlog/datadir"
 	"github.com/runlog/runlog/raftlog/peer"
 	"github.com/runlog/runlog/raftlog/snapshot"
 	"github.com/runlog/runlog/raftlog/transport"
@@ -24,6 +25,7 @@ type snapshotSender struct {
 	state    interface {
 		ExportBytes(context.Context) (uint64, error)
 	}
+	terms   *termMemory
 	exports *atomic.Int32 // how many are running
 
 	mu         sync.Mutex // is held while the state is measured
@@ -40,6 +42,10 @@ const (
 
 // InstallSnapshot implements raft.Transport.
 func (s *snapshotSender) InstallSnapshot(id raft.ServerID, target raft.ServerAddress, args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
+	// The first offer has no size, so that a member that is down or contradicted causes no work.
+	if err := s.offer(target, 0); err != nil {
+		return err
+	}
 	// A node's own snapshot has no content on disk. Unexported is its placeholder, and Export writes the state to a temporary
 	// file. Raft has put the placeholder's size into args, so the size is replaced, too.
 	if placeholder, ok := data.(*snapshot.Unexported); ok {
@@ -53,12 +59,8 @@ func (s *snapshotSender) InstallSnapshot(id raft.ServerID, target raft.ServerAdd
 	return s.Full.InstallSnapshot(id, target, args, resp, data)
 }
 
-// exportFor exports the state if a member can take it.
+// exportFor exports the state if a member has space for it.
 func (s *snapshotSender) exportFor(target raft.ServerAddress, placeholder *snapshot.Unexported) (*raft.SnapshotMeta, io.ReadCloser, error) {
-	// The first offer has no size, so that a member that is down causes no work.
-	if err := s.offer(target, 0); err != nil {
-		return nil, nil, err
-	}
 	s.exports.Add(1)
 	defer s.exports.Add(-1)
 	content, err := s.contentBytes()
@@ -90,15 +92,17 @@ type StatusArgs struct {
 	Unused bool // gob needs one field that [Empty] has, too
 	// SnapshotBytes is the size of the keys and values in a snapshot that the caller wants to send, or 0.
 	SnapshotBytes uint64
-	Padding       []byte
+	// Terms is the history of the caller, if it offers a snapshot.
+	Terms   datadir.TermHistory
+	Padding []byte
 }
 
-// offer returns nil if a member responds, and has space for a snapshot with that content.
+// offer returns nil if a member responds, has no entry that a snapshot would lose, and has space for that content.
 func (s *snapshotSender) offer(target raft.ServerAddress, content uint64) error {
 	ctx, cancel := context.WithTimeout(context.Background(), 3*statusTimeout)
 	defer cancel()
-	err := s.requests.Ask(ctx, target, "Status", &StatusArgs{SnapshotBytes: content, Padding: make([]byte, offerBytes)}, new(Status))
-	if err != nil {
+	args := &StatusArgs{SnapshotBytes: content, Terms: s.terms.current(), Padding: make([]byte, offerBytes)}
+	if err := s.requests.Ask(ctx, target, "Status", args, new(Status)); err != nil {
 		return fmt.Errorf("offer a snapshot in a message of %d KiB: %w", offerBytes>>10, err)
 	}
 	return nil

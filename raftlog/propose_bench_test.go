@@ -23,7 +23,7 @@ import (
 // noState gives every command a result and stores nothing, so that a benchmark measures only the log.
 type noState struct {
 	*fakeState
-	applied, term atomic.Uint64
+	applied, appliedTerm, term atomic.Uint64
 }
 
 func (s *noState) Apply(l *raft.Log) any { return s.ApplyBatch([]*raft.Log{l})[0] }
@@ -50,13 +50,15 @@ func (s *noState) ApplyBatch(logs []*raft.Log) []any {
 			}
 		}
 		s.applied.Store(l.Index)
+		s.appliedTerm.Store(l.Term)
 	}
 	s.changed.Notify()
 	return entryResults
 }
 
-func (s *noState) Applied() uint64    { return s.applied.Load() }
-func (s *noState) LeaderTerm() uint64 { return s.term.Load() }
+func (s *noState) Applied() uint64                 { return s.applied.Load() }
+func (s *noState) LastEntry() (index, term uint64) { return s.applied.Load(), s.appliedTerm.Load() }
+func (s *noState) LeaderTerm() uint64              { return s.term.Load() }
 
 func (s *noState) Scrub(context.Context) error { return nil }
 func (s *noState) Deletions() uint64           { return 0 }

@@ -15,11 +15,12 @@ import (
 )
 
 // Raft assumes that no committed entry is ever replaced. An old copy that nobody has noticed (member_old_copy.go) can break that.
-// An intact node then has acknowledged writes that the cluster lacks, and must not lose them, too. It can find out in two ways:
+// An intact node then has acknowledged writes that the cluster lacks, and must not lose them, too. It can find out in three ways:
 //
 //   - The leader's entries have another term, and Raft would replace this node's entries ([termComparison]).
 //   - They have the same term, because that term has had two leaders. Raft takes them for equal, and only the hashes of the states
 //     differ. The logs then show that the state is not to blame ([logComparison]).
+//   - The leader has trimmed those entries, and offers a snapshot. Its history of the terms rules them out ([termMemory]).
 
 // termComparison compares the terms in a leader's messages with those of this node's committed entries. One goroutine uses it.
 type termComparison struct {
@@ -89,6 +90,7 @@ const compareLogsWithin = 30 * time.Second
 // logComparison compares this node's log with that of another member.
 type logComparison struct {
 	log      raft.LogStore
+	terms    *termMemory
 	requests *peer.Client
 }
 
@@ -99,6 +101,8 @@ type LogRange struct{ First, Last uint64 }
 type LogDigestReply struct {
 	LogRange
 	Digest uint64
+	// Terms is the node's history, which reaches further back than its log.
+	Terms datadir.TermHistory
 }
 
 // mayDiffer reports whether the member at addr can have applied other entries in a range than this node.
@@ -118,6 +122,10 @@ func (c logComparison) mayDiffer(ctx context.Context, addr raft.ServerAddress, r
 
 // mayDifferFrom compares a range of this node's log with the part of it that a member still has.
 func (c logComparison) mayDifferFrom(ctx context.Context, r LogRange, theirs LogDigestReply) (bool, error) {
+	// A term has had two leaders. This shows even if the entries that differ are trimmed.
+	if c.terms.current().Conflicts(theirs.Terms) {
+		return true, nil
+	}
 	// The member has trimmed all these entries. Nothing shows that they were equal, and a repair would destroy this node's.
 	if r.First <= r.Last && theirs.First > r.Last {
 		return true, nil
@@ -132,6 +140,7 @@ func (c *connection) LogDigest(args *LogRange, reply *LogDigestReply) (err error
 		return err
 	}
 	*reply, err = digestOfRemaining(c.ctx, c.n.guard, *args)
+	reply.Terms = c.n.terms.current()
 	return err
 }
 

@@ -93,9 +93,26 @@ func TestStateIsBlamedOnlyIfTheLogsAgree(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		got, err := logComparison{log: c.ours}.mayDifferFrom(t.Context(), asked, reply)
+		got, err := logComparison{log: c.ours, terms: &termMemory{}}.mayDifferFrom(t.Context(), asked, reply)
 		if err != nil || got != c.mayDiffer {
 			t.Errorf("%s: may differ: %v, %v", name, got, err)
+		}
+	}
+}
+
+// Both nodes have trimmed the entries in which they differ.
+func TestStateIsNotBlamedIfATermHadTwoLeaders(t *testing.T) {
+	t.Parallel()
+	ours := logComparison{log: logOfTerms(t, 3, 3), terms: &termMemory{history: datadir.TermHistory{{Term: 2, Digest: 1}}}}
+	asked := LogRange{First: 1, Last: 2}
+	reply, err := digestOfRemaining(t.Context(), ours.log, asked)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for digest, want := range map[uint64]bool{1: false, 2: true} {
+		reply.Terms = datadir.TermHistory{{Term: 2, Digest: digest}}
+		if got, err := ours.mayDifferFrom(t.Context(), asked, reply); err != nil || got != want {
+			t.Errorf("with digest %d: may differ: %v, %v", digest, got, err)
 		}
 	}
 }

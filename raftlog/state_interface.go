@@ -21,6 +21,8 @@ type State interface {
 
 	// Applied returns the index of the last log entry that the state includes.
 	Applied() uint64
+	// LastEntry returns the index and the term of that entry.
+	LastEntry() (index, term uint64)
 	// WaitApplied returns nil when Applied is at least index, or ctx's error.
 	WaitApplied(ctx context.Context, index uint64) error
 	// LogTime returns the time of the last applied entry. It never decreases.

@@ -17,6 +17,7 @@ import (
 //
 //   - the commit index, so that a restart can replay the committed entries without a leader;
 //   - the index of the last configuration;
+//   - where each term begins;
 //   - damage that Apply finds;
 //   - which snapshots are markers. A marker has no copy of the state. It only says that the state on this disk includes an
 //     index. A local snapshot is always a marker, and a received one becomes a marker when it is restored.
@@ -29,6 +30,7 @@ type raftFSM struct {
 	markDamaged     func(error)
 	recordCommitted func(*raft.Log)
 	space           *snapshotSpace
+	terms           *termMemory
 	started         func() error // returns an error while the node opens
 	failed          error        // of the last Restore. Raft does not return it
 }
@@ -51,6 +53,7 @@ func (m *raftFSM) apply(logs []*raft.Log) []any {
 			panic(p)
 		}
 	}()
+	m.terms.record(logs)
 	results := m.State.ApplyBatch(logs)
 	m.configIndex.applied(logs)
 	return results

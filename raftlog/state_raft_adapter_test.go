@@ -18,7 +18,7 @@ func (brokenState) ApplyBatch([]*raft.Log) []any { panic(fmt.Errorf("apply: %w",
 func TestDamageInApplyIsNoted(t *testing.T) {
 	t.Parallel()
 	var noted error
-	m := &raftFSM{State: brokenState{}, markDamaged: func(err error) { noted = err }}
+	m := &raftFSM{State: brokenState{}, terms: &termMemory{state: &fakeState{}}, markDamaged: func(err error) { noted = err }}
 	defer func() {
 		if recover() == nil || !errors.Is(noted, stored.ErrDamaged) {
 			t.Errorf("noted %v", noted)

@@ -8,8 +8,9 @@
 //	raft/peers.1, raft/peers.2    the members
 //	raft/progress.1, .2           how far the other members have come ([Progress])
 //
-// Two more files are stored once:
+// Three more files are stored once:
 //
 //	origin.json    the cluster from which a restored cluster has got its state ([Origin])
+//	raft/terms     where the latest terms have begun ([TermHistory])
 //	raft/alone     the mark of a node that has always been the only member ([Alone])
 package datadir
