@@ -70,7 +70,8 @@ const (
 	// call for another tool gets its own id, and a prompt says which calls wait for a decision. It adds no kind.
 	LevelOutcomes Level = 18
 	// LevelSafeDefaults says that all nodes are newer than the release 913d52ed. The packages of this version need it. The
-	// hosts of runs that begin at this level get a transcript that pairs reused ids of calls by newer rules.
+	// hosts of runs that begin at this level get a transcript that pairs reused ids of calls by newer rules. It adds
+	// [KindCreateTaggedRun], and newer rules for approvals and resumed runs.
 	LevelSafeDefaults Level = 19
 
 	// LevelFloor is the level of the last release. Peers and packages must support it, and a node serves requests only from this

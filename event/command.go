@@ -80,6 +80,9 @@ type CreateRun struct {
 	// Job has the settings that a run passes on to its children, its retries and the runs that resume it, such as the priority. It
 	// needs Started, and no Holder. If the new run is one of these, it inherits the settings that the command leaves unset.
 	Job
+
+	// Tagged selects the encoding with tagged fields. [AtLevel] sets it when the command is proposed.
+	Tagged bool
 }
 
 // DeferredChild is a deferred child that is created together with a retry of its caller. Its thread has the same id.
@@ -125,11 +128,12 @@ func (a *Append) Kind() Kind {
 	return KindAppend
 }
 
-// Kind returns the command's number. CreateRun has gained fields over time, and each group of them has added an encoding with its
-// own number. A command is stored in the oldest encoding that has all its fields in use.
-// In the names of the kinds, "Signed" refers to Sender, and "Ending" to timeouts and deferred children.
+// Kind returns the command's number. Below [LevelSafeDefaults], that is the oldest kind that has all fields in use. In the names
+// of these kinds, "Signed" refers to Sender, and "Ending" to timeouts and deferred children.
 func (c CreateRun) Kind() Kind {
 	switch {
+	case c.Tagged:
+		return KindCreateTaggedRun
 	case c.Job != Job{}:
 		return KindCreateJobRun
 	case c.TimeoutMs != 0 || c.DeferOn != 0 || c.Force || len(c.Deferred) > 0 || c.SentAt != 0:

@@ -11,7 +11,8 @@ import (
 // docs/internals/storage.md explains the notation of the layouts.
 //
 // One type of command can have several kinds. A stored layout never changes, so new fields come with a new kind, and the
-// command's method Kind chooses by the fields that are in use.
+// command's method Kind chooses by the fields that are in use. A command with tagged fields needs no further kind: see
+// [encoding.Tagged].
 //
 // In the comments of the encoders, a field without a type is a str. Several bodies share these parts:
 //
@@ -157,7 +158,11 @@ func decodeAppend(w *wireDecoder) Command {
 //     count uvarint; per copy of a deferred child: run, event, agent, key and max varint of its limit, timeoutMs varint,
 //     statuses. The copies get the positions after the entry's commands
 //   - CreateJobRun: as CreateEndingRun; keepWaiting flag; priority; scheduledAt varint
+//   - CreateTaggedRun: see [CreateRun.fields]
 func (c CreateRun) encode(dst []byte) []byte {
+	if c.Tagged {
+		return c.appendTagged(dst)
+	}
 	dst = encoding.AppendBytes(dst, c.Run)
 	dst = encoding.AppendBytes(dst, c.Thread)
 	dst = encoding.AppendBytes(dst, c.Parent)

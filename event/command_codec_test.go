@@ -21,6 +21,12 @@ func ptr[T any](v T) *T { return &v }
 
 func genCommand() *rapid.Generator[Command] {
 	return rapid.Custom(func(t *rapid.T) Command {
+		return AtLevel(genPlainCommand().Draw(t, "command"), rapid.SampledFrom([]Level{LevelFloor, LevelCurrent}).Draw(t, "level"))
+	})
+}
+
+func genPlainCommand() *rapid.Generator[Command] {
+	return rapid.Custom(func(t *rapid.T) Command {
 		run := RunID(genID("run").Draw(t, "run"))
 		var epoch *Epoch
 		if rapid.Bool().Draw(t, "has epoch") {
@@ -146,6 +152,12 @@ func TestEntryGolden(t *testing.T) {
 		"set_agent":      SetAgent{"a", AgentPatch{Paused: ptr(true), Concurrency: ptr(300), KeepWaiting: ptr(false)}},
 		"pause_agents":   PauseAgents{true},
 		"create_job_run": CreateRun{Run: "r1", Thread: "t1", Metadata: []byte(`{}`), Job: Job{true, PriorityHigh, 1_800_000_000_000}},
+		"create_tagged_run": CreateRun{
+			Run: "r1", Thread: "t1", Parent: "r0", Grammar: GrammarStrict, Holder: "h", LeaseMs: 1000, TakeoverMs: ptr[int64](0), RejectBusy: true,
+			Metadata: []byte(`{}`), Key: IdempotencyKey{1}, RetainMs: ptr[int64](-1), Agent: "a", Enqueue: true, Interrupt: true, StartAt: 2, SentAt: 3,
+			Limit: Limit{"k", 4}, Caller: "c", CallerEpoch: 5, Retry: true, Sender: &Sender{Creator{"key", "sub"}, true}, KnowsRetries: true,
+			TimeoutMs: 6, DeferOn: EveryEnd, Force: true, Job: Job{true, PriorityHigh, 7}, Tagged: true,
+		},
 		"create_job_key": &CreateKey{ID: "k", Grants: []Grant{{May: []Verb{MayCreate}, Thread: "t", Runs: &FixedRuns{Priority: PriorityLow}}}},
 
 		"put_schedule": &PutSchedule{"s", SchedulePlan{"@daily", "UTC", []byte(`{"a":1}`), "digest", Limit{"k", 2}, PriorityLow, 5000, []byte(`{}`), nil},

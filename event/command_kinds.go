@@ -130,6 +130,9 @@ const (
 	KindCancelWithInterrupts Kind = 190
 
 	KindCompressedAppend Kind = 210
+
+	// KindCreateTaggedRun is the last kind of CreateRun. It replaces all others, and takes new fields.
+	KindCreateTaggedRun Kind = 220
 )
 
 // kindInfo describes a kind of command, except how to apply it. To add a command, add its number above, its row here, its
@@ -260,6 +263,8 @@ var kinds = [...]kindInfo{
 	KindPutRetainedSchedule: {name: "PutRetainedSchedule", level: LevelChanges, decode: decodePutRetainedSchedule, grows: true, repeatable: always},
 
 	KindCompressedAppend: {name: "CompressedAppend", level: LevelConversations, decode: decodeCompressedAppend, grows: true, finishes: compressedAppendEndsRun, repeatable: numberedCompressedAppend},
+
+	KindCreateTaggedRun: {name: "CreateTaggedRun", level: LevelSafeDefaults, decode: decodeCreateTaggedRun, grows: true, cost: creationCost, repeatable: keyedCreation},
 }
 
 // info returns the row of a kind, or nil if this build does not know it.

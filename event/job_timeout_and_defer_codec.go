@@ -20,8 +20,13 @@ func (c *CreateRun) appendEnding(dst []byte) []byte {
 	w.Varint(c.TimeoutMs)
 	w.Byte(byte(c.DeferOn))
 	w.Flag(c.Force)
-	w.Uvarint(uint64(len(c.Deferred)))
-	for _, child := range c.Deferred {
+	return appendDeferred(w.B, c.Deferred)
+}
+
+func appendDeferred(dst []byte, children []DeferredChild) []byte {
+	w := encoding.Writer{B: dst}
+	w.Uvarint(uint64(len(children)))
+	for _, child := range children {
 		w.Text(string(child.Run))
 		w.B = appendEventBytes(w.B, &child.Started)
 		w.Text(string(child.Agent))
@@ -37,14 +42,19 @@ func (c *CreateRun) appendEnding(dst []byte) []byte {
 func decodeCreateEndingRun(w *wireDecoder) Command {
 	c := decodeCreateSignedRun(w).(CreateRun)
 	c.SentAt, c.TimeoutMs, c.DeferOn, c.Force = Time(w.Varint()), w.Varint(), StatusSet(w.Byte()), w.Flag()
+	c.Deferred = w.deferred()
+	return c
+}
+
+func (w *wireDecoder) deferred() (children []DeferredChild) {
 	for range w.Count(9) { // an encoded child has at least 9 bytes
 		child := DeferredChild{Run: RunID(w.Text())}
 		w.event(&child.Started)
 		child.Agent, child.Limit = AgentName(w.Text()), Limit{Key: w.Text(), Max: int(w.Varint())}
 		child.TimeoutMs, child.On = w.Varint(), StatusSet(w.Byte())
-		c.Deferred = append(c.Deferred, child)
+		children = append(children, child)
 	}
-	return c
+	return children
 }
 
 // hasCallerStatus reports whether a claim has got a deferred child. Its host must learn with which status the caller has ended.

@@ -221,6 +221,8 @@ func hashedSteps(t *testing.T) []event.Command {
 		&event.Conditional{If: event.Condition{Run: "new", Unless: &event.Exclusion{}}, Command: event.CreateRun{Run: "new", Thread: "new"}})
 	add(event.RaiseLevel{Level: event.LevelConversations},
 		batch(t, "compressed", started, custom(1)).Compress(frames.OfEvent))
+	add(event.RaiseLevel{Level: event.LevelSafeDefaults},
+		event.CreateRun{Run: "tagged", Thread: "tagged", Holder: "h", LeaseMs: 1000, Tagged: true})
 	return steps
 }
 

@@ -70,16 +70,4 @@ func levelCheck(level event.Level) Check {
 
 // exceeds reports whether a command needs a higher level than the one that all members support. A node of an older version
 // would stop at its entry.
-func exceeds(command []byte, level event.Level) bool {
-	// The first byte of an encoded command is its kind.
-	kind := event.Kind(command[0])
-	if kind.Level() > level {
-		return true
-	}
-	if kind == event.KindConditional || kind == event.KindExcluding {
-		// These two kinds wrap another command, which must not exceed the level either.
-		c, err := event.DecodeCommand(command)
-		return err != nil || exceeds(event.AppendCommand(nil, c.(*event.Conditional).Command), level)
-	}
-	return false
-}
+func exceeds(command []byte, level event.Level) bool { return event.LevelOf(command) > level }

@@ -62,7 +62,7 @@ func (c *committer) admit(cmd event.Command) (encoded []byte, size int, err erro
 		}
 		return c.encoder.encode(a), size, nil
 	}
-	encoded = event.AppendCommand(make([]byte, 0, 512), cmd)
+	encoded = event.AppendCommand(make([]byte, 0, 512), event.AtLevel(cmd, c.state.Roster().Level))
 	size = event.Size(encoded)
 	if err = c.admission.enter(1, size); err != nil {
 		c.lessor.renewRejected(encoded)

@@ -26,6 +26,12 @@ func TestHeadRoundTrip(t *testing.T) {
 				d.NewestAsker = StreamID{}
 			}
 		}
+		if h.Independent = h.Independent && h.Tagged; h.Tagged { // a tagged head has no empty parts
+			h.SetDispatch(h.Dispatch.OrZero())
+			if OrZero(h.Origin) == (Origin{}) {
+				h.Origin = nil
+			}
+		}
 		h.Status = rapid.SampledFrom(Statuses).Draw(t, "status")
 		h.Lease = rapid.SampledFrom(leaseStates).Draw(t, "lease")
 		h.OpenSeqs, h.Acquired, h.Earlier = nil, nil, nil

@@ -166,6 +166,7 @@ func (w *Workload) Runs() []event.RunID { return w.runs }
 
 // send adds a command to this entry or to a later one. Like a leader, it rejects a command above the level.
 func (w *Workload) send(c event.Command) {
+	c = event.AtLevel(c, w.state.Roster().Level)
 	switch {
 	case !w.has(c.Kind().Level()):
 	case w.oneIn(15):
