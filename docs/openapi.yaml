@@ -3110,6 +3110,7 @@ components:
         runId: {type: string, description: The run in which the step first began.}
         name: {type: string, description: The name of the step in that run.}
         answered: {type: boolean, description: The branch before this run has a result for the call.}
+        kept: {type: boolean, description: "The step is no tool, and its outcome counts for this run, as in a retry."}
         result: {type: object, additionalProperties: true, description: The TOOL_CALL_RESULT of a tool that has an outcome but no result in the branch.}
         records:
           type: array
@@ -3478,7 +3479,8 @@ components:
         agent, retryOf. not_retryable has reason, step, childRunId, limit. diverged has offset, stored, replayed, field, hint for common mistakes. lease_held has holder,
         expiresInMs if known. interrupt_not_pending has interruptId, interruptStatus, byRunId, toolCallId. Its interruptStatus is replaced
         if a later run has used the id of the call again, or if runlog.askedBy in the metadata of the decision names another run than
-        the one that asked last. too_large has what,
+        the one that asked last, or if an approval lacks that field and the id has asked something else before. interrupt_outdated has
+        interruptId, runId. too_large has what,
         limit. offset_out_of_range has offset, tail; of a thread after, cursor. stream_exists has what. stream_closed
         has tail. content_type_conflict has contentType. stream_seq_conflict has lastSeq. producer_reset has
         producerEpoch. fork_source has gone. fork_offset has tail. wake_fenced has generation. wake_claimed has holder,
@@ -3497,7 +3499,7 @@ components:
           enum: [run_not_found, run_deleted, epoch_required, fenced, run_ended, offset_conflict, producer_gap,
             producer_fenced, producer_conflict, too_many_producers, invalid_event, run_exists, thread_busy, not_ready, queue_full,
             precondition_failed, not_retryable, thread_not_found, schedule_not_found,
-            lease_held, diverged, stale_verdict, run_active, too_large, offset_out_of_range, interrupt_not_pending, changes_gone, origin_refused, thread_purged, bad_request, not_found,
+            lease_held, diverged, stale_verdict, run_active, too_large, offset_out_of_range, interrupt_not_pending, interrupt_outdated, changes_gone, origin_refused, thread_purged, bad_request, not_found,
             method_not_allowed, unsupported_media_type, overloaded, no_space, unavailable, outcome_unknown, internal,
             stream_not_found, stream_gone, stream_exists, stream_closed, content_type_conflict, stream_seq_conflict,
             producer_reset, fork_source, fork_offset, stream_name_taken, fork_source_gone, subscription_not_found,

@@ -303,7 +303,7 @@ func TestRefusalsRoundTrip(t *testing.T) {
 		&ProducerConflict{Seq: 8}, &TooManyProducers{Limit: 1024}, &InvalidEvent{Index: 2, Reason: "because"}, &RunExists{Run: &Run{RunID: "r", ThreadID: "t"}},
 		&ThreadBusy{ActiveRunID: "r"}, &LeaseHeld{Holder: "h", ExpiresInMs: ptr(int64(5))}, &RunActive{}, &StaleVerdict{}, &StaleReview{},
 		&Diverged{Offset: 3, Stored: []byte(`{"a":1}`), Replayed: []byte(`{"a":2}`), Field: "a", Hint: "why"}, &TooLarge{What: "w", Limit: 1}, &OffsetOutOfRange{Offset: 9, Tail: 3},
-		&InterruptNotPending{InterruptID: "i", Status: InterruptResolved, ByRunID: "r"}, &KeyNotFound{},
+		&InterruptNotPending{InterruptID: "i", Status: InterruptResolved, ByRunID: "r"}, &InterruptOutdated{"i", "r"}, &KeyNotFound{},
 		&NotReady{Wait: &Wait{For: WaitTime, Until: 5}, Agent: "a"}, &QueueFull{Limit: 100},
 		&NotRetryable{RetryLaterStep, "refund#1", "child", &StepNames{[]string{"model#1"}, 2}, MaxPassedRuns}, &ThreadNotFound{}, &PreconditionFailed{}, &ScheduleNotFound{}, &DecisionForbidden{InterruptID: "i", Member: "agent", Needs: Grant{May: []Verb{MayWrite}, Thread: "t"}},
 	}

@@ -328,6 +328,7 @@ var refusals = map[string]func() Refusal{
 	CodeOffsetOutOfRange: func() Refusal { return new(OffsetOutOfRange) },
 
 	CodeInterruptNotPending: func() Refusal { return new(InterruptNotPending) },
+	CodeInterruptOutdated:   func() Refusal { return new(InterruptOutdated) },
 	CodeThreadPurged:        func() Refusal { return new(ThreadPurged) },
 	CodeKeyNotFound:         func() Refusal { return new(KeyNotFound) },
 	CodeNotReady:            func() Refusal { return new(NotReady) },

@@ -1,6 +1,10 @@
 package event
 
-import "encoding/json"
+import (
+	"encoding/json"
+
+	"github.com/runlog/runlog/event/scan"
+)
 
 // InterruptStatus is the status of an interrupt.
 type InterruptStatus string
@@ -48,6 +52,11 @@ const ExpectsKey = "runlog.expects"
 // first message, which replaces the interrupts of the old branch. Or it can be one of several independent jobs in one thread,
 // which must not do that. The field independent of the request says which it is.
 const IndependentKey = "runlog.independent"
+
+// IsIndependent reports whether a RUN_STARTED has the mark [IndependentKey]. Apply stores the result, so the rule must not change.
+func IsIndependent(started []byte) bool {
+	return string(scan.Field(scan.Field(started, "metadata"), IndependentKey)) == "true"
+}
 
 // InterruptQuery selects a page of the interrupts of all threads. The newest come first.
 type InterruptQuery struct {

@@ -39,6 +39,17 @@ func InterruptsOf(raw []byte) []byte {
 	return scan.Field(scan.Field(bareOf(raw), "outcome"), "interrupts")
 }
 
+// RaisedInterrupt returns the JSON of the last interrupt with an id in a RUN_FINISHED, bare or wrapped, or nil.
+func RaisedInterrupt(raw []byte, id string) (interrupt []byte) {
+	list := scan.Elements(InterruptsOf(raw))
+	for v, ok := list.Next(); ok; v, ok = list.Next() {
+		if textIn(v, "id") == id {
+			interrupt = v
+		}
+	}
+	return interrupt
+}
+
 // TermsOfInterrupts returns the terms of the interrupts in a RUN_FINISHED, bare or wrapped, by their ids. If several interrupts have
 // one id, NeedsWrite and ExpectsApproval are set if any of them sets them, and the last one gives the expiry time.
 func TermsOfInterrupts(raw []byte) map[string]Terms {

@@ -15,6 +15,8 @@ type Decision struct {
 	AskedBy RunID
 	// Permits is true unless the entry is a cancellation or a plain no. A host can treat any other payload as a yes.
 	Permits bool
+	// Payload is the JSON of the entry's payload, or nil.
+	Payload []byte
 }
 
 // DecisionsOf returns the decisions of a RUN_STARTED, by the ids of their interrupts. The event can be inside the wrapper of
@@ -23,7 +25,7 @@ func DecisionsOf(started []byte) map[string]Decision {
 	decisions := make(map[string]Decision)
 	list := scan.Elements(scan.Field(scan.Field(bareOf(started), "input"), "resume"))
 	for v, ok := list.Next(); ok; v, ok = list.Next() {
-		decisions[textIn(v, "interruptId")] = Decision{AskedBy: askedByIn(scan.Field(v, "metadata")), Permits: permits(v)}
+		decisions[textIn(v, "interruptId")] = Decision{AskedBy: askedByIn(scan.Field(v, "metadata")), Permits: permits(v), Payload: scan.Field(v, "payload")}
 	}
 	return decisions
 }

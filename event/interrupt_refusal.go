@@ -38,7 +38,8 @@ func (e *InterruptNotPending) Error() string {
 			"If that run is open, cancel it or wait for its end, and decide again. Otherwise deny or cancel the interrupt. Give each call its own id", e.ByRunID)
 	}
 	if e.Status == InterruptReplaced {
-		return fmt.Sprintf("the interrupt with this id now comes from run %s, and not from the run in %s. Read it again", e.ByRunID, AskedByKey)
+		return fmt.Sprintf("run %s has used the id of an earlier interrupt again, so the decision could count for something that nobody has seen. "+
+			"Read the interrupt again, and send its runId as metadata[%q] of the decision", e.ByRunID, AskedByKey)
 	}
 	if e.ByRunID == "" {
 		return "the interrupt is " + string(e.Status)
@@ -48,6 +49,30 @@ func (e *InterruptNotPending) Error() string {
 
 // Is matches any [InterruptNotPending].
 func (e *InterruptNotPending) Is(t error) bool { return sameCode(e, t) }
+
+// CodeInterruptOutdated is the code of [InterruptOutdated].
+const CodeInterruptOutdated = "interrupt_outdated"
+
+// ErrInterruptOutdated is an [InterruptOutdated] for errors.Is.
+var ErrInterruptOutdated error = &InterruptOutdated{}
+
+// InterruptOutdated: the run with an approval would follow a branch that lacks the interrupted run. Nothing was written.
+type InterruptOutdated struct {
+	InterruptID string `json:"interruptId"`
+	AskedBy     RunID  `json:"runId"`
+}
+
+// Code is interrupt_outdated.
+func (*InterruptOutdated) Code() string { return CodeInterruptOutdated }
+
+// Error names the remedies.
+func (e *InterruptOutdated) Error() string {
+	return fmt.Sprintf("run %s has asked, but is not on the branch that this approval would follow. If an edit has replaced that run, "+
+		"deny or cancel the interrupt. If it is an independent job, approve again with that run as parentRunId", e.AskedBy)
+}
+
+// Is matches any [InterruptOutdated].
+func (e *InterruptOutdated) Is(t error) bool { return sameCode(e, t) }
 
 // CodeForbidden is the code of [DecisionForbidden]. The gateway uses it for its own checks of credentials, too.
 const CodeForbidden = "forbidden"

@@ -75,6 +75,7 @@ var problems = map[string]problemKind{
 	event.CodeDiverged:            {status: 409, title: "The replay differs from the log"},
 	event.CodeStaleVerdict:        {status: 409, title: "The run has changed"}, // only for the leader's own proposals, never for a client
 	event.CodeInterruptNotPending: {status: 409, title: "The interrupt was resolved or replaced"},
+	event.CodeInterruptOutdated:   {status: 409, title: "The interrupt is on another branch"},
 	event.CodeTooLarge:            {status: 413, title: "Too large"},
 	event.CodeOffsetOutOfRange:    {status: 416, title: "Beyond the tail"},
 

@@ -1,6 +1,7 @@
 package project
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -17,8 +18,8 @@ import (
 // decision before it proposes the resuming run.
 
 // ReviewAnswers checks that the decisions in the RUN_STARTED of a run still mean what their sender saw. The error is an
-// [*event.InterruptNotPending] if another run has replaced an interrupt or its tool call. Apply finds all other flaws of
-// a decision.
+// [*event.InterruptNotPending] if another run has replaced an interrupt or its tool call, and an [*event.InterruptOutdated] if
+// the run would follow another branch. Apply finds all other flaws of a decision.
 //
 // Usually the interrupted run is the newest one, and no event is read. Otherwise the transcript must be computed. admit
 // gets the function that does so, and calls it when the node has capacity.
@@ -29,7 +30,7 @@ func (rd *ProjectionReader) ReviewAnswers(ctx context.Context, thread event.Thre
 		review, err := rd.reviewOnce(ctx, thread, run, started, admit)
 		// The run exists and has resumed its interrupts, so this request is a retry of the one that created it. The review
 		// must not reject it now, because Apply gives a retry the outcome of the first request.
-		if errors.Is(err, event.ErrInterruptNotPending) && hasResumed(rd.state, run) {
+		if (errors.Is(err, event.ErrInterruptNotPending) || errors.Is(err, event.ErrInterruptOutdated)) && hasResumed(rd.state, run) {
 			return review, nil
 		}
 		// ErrThreadChanged says that the runs were not all read from the same state, because a run was deleted or a flush ended
@@ -53,39 +54,35 @@ func hasResumed(s *state.State, id event.RunID) bool {
 func (rd *ProjectionReader) reviewOnce(ctx context.Context, thread event.ThreadID, run event.RunID, started *event.Event,
 	admit func(ctx context.Context, fold func(context.Context) error) error,
 ) (event.Review, error) {
-	review, approved, err := overtakenApprovals(ctx, rd.state, thread, run, started)
-	if err != nil || len(approved) == 0 {
+	review, approvals, err := doubtfulApprovals(ctx, rd.state, thread, run, started)
+	if err != nil || len(approvals) == 0 {
 		return review, err
 	}
-	return review, admit(ctx, func(ctx context.Context) error { return rd.reviewApprovals(ctx, thread, approved) })
-}
-
-// reviewApprovals reviews the approved tool calls of each interrupted run.
-func (rd *ProjectionReader) reviewApprovals(ctx context.Context, thread event.ThreadID, approved approvals) error {
-	all, err := rd.readThread(ctx, thread)
-	if err != nil {
-		return err
-	}
-	defer closeAll(all)
-	// Queued runs stay, because their messages can still become a part of the resuming run's history.
-	runs := slices.DeleteFunc(slices.Clone(all), func(s *state.RunRead) bool { return isSkipped(s.Run) })
-	for at, interrupted := range runs {
-		if interrupts := approved[interrupted.Run.SID]; interrupts != nil {
-			if err := rd.reviewCalls(ctx, runs[:at+1], runs[at+1:], interrupts); err != nil {
-				return err
-			}
+	return review, admit(ctx, func(ctx context.Context) error {
+		all, err := rd.readThread(ctx, thread)
+		if err != nil {
+			return err
 		}
-	}
-	return nil
+		defer closeAll(all)
+		if err := reviewInterrupts(ctx, questions{rd, all}, run, started.Header.ParentRunID, approvals); err != nil {
+			return err
+		}
+		return rd.reviewOvertakenCalls(ctx, all, approvals)
+	})
 }
 
-// approvals has the ids of approved interrupts by the runs that raised them.
-type approvals map[stored.StreamID][]string
+// approval is a decision that can let a host act, with the checks that it needs.
+type approval struct {
+	*stored.Interrupt
+	isOvertaken    bool // other runs have come after the interrupt, and may have replaced its call
+	mayBeOffBranch bool // the approving run may follow another branch
+	mayMeanFormer  bool // the sender may have seen an earlier interrupt with this id
+}
 
-// overtakenApprovals returns the approvals of those interrupts whose run is no longer the newest of the thread. It rejects
-// a decision that names another run than the one that raised its interrupt. It also returns the thread's current version,
-// by which Apply checks that the review is not outdated.
-func overtakenApprovals(ctx context.Context, s *state.State, thread event.ThreadID, run event.RunID, started *event.Event) (event.Review, approvals, error) {
+// doubtfulApprovals returns the approvals that need a look at the thread's runs. It rejects a decision that names another run than
+// the one that raised its interrupt. It also returns the thread's current version, by which Apply checks that the review is not
+// outdated.
+func doubtfulApprovals(ctx context.Context, s *state.State, thread event.ThreadID, run event.RunID, started *event.Event) (event.Review, []approval, error) {
 	t, err := read.NewThreadSnapshot(s, thread)
 	if err != nil {
 		return 0, nil, err
@@ -93,14 +90,18 @@ func overtakenApprovals(ctx context.Context, s *state.State, thread event.Thread
 	defer t.Close()
 	// Find the newest run of the thread, not counting the resuming run itself. t.Each goes backwards while it gets true.
 	var newest stored.StreamID
+	parent := started.Header.ParentRunID
 	err = t.Each(ctx, "", func(r *stored.Run) bool {
-		newest = r.SID
+		if newest = r.SID; r.ID == run {
+			parent = r.Parent
+		}
 		return r.ID == run
 	})
 	if err != nil {
 		return 0, nil, err
 	}
-	decisions, approved := event.DecisionsOf(started.Raw), make(approvals)
+	var doubtful []approval
+	decisions := event.DecisionsOf(started.Raw)
 	for _, resume := range started.Header.Dialogue.Decisions {
 		// Of a stored interrupt, Asked is the id of the run that has raised it, and AskedBy is the stream id of that run.
 		switch i, err := t.Interrupt(resume.InterruptID); {
@@ -110,13 +111,69 @@ func overtakenApprovals(ctx context.Context, s *state.State, thread event.Thread
 		case i == nil:
 		// The decision names one run, but the interrupt with this id now belongs to another one.
 		case !decisions[i.ID].Fits(i.Asked):
-			return t.Review(), nil, &event.InterruptNotPending{InterruptID: i.ID, Status: event.InterruptReplaced, ByRunID: i.Asked}
-		// The decision can let the tool run, and other runs have come after the interrupt. They may have replaced the call.
-		case decisions[i.ID].Permits && i.Status == event.InterruptPending && i.AskedBy != newest:
-			approved[i.AskedBy] = append(approved[i.AskedBy], i.ID)
+			return t.Review(), nil, replacedBy(i)
+		case decisions[i.ID].Permits && i.Status == event.InterruptPending:
+			a := approval{Interrupt: i, isOvertaken: i.AskedBy != newest}
+			if s.Roster.Load().Level >= event.LevelSafeDefaults {
+				a.addDoubts(decisions[i.ID], parent)
+			}
+			if a.isOvertaken || a.mayBeOffBranch || a.mayMeanFormer {
+				doubtful = append(doubtful, a)
+			}
 		}
 	}
-	return t.Review(), approved, nil
+	return t.Review(), doubtful, nil
+}
+
+func (a *approval) addDoubts(decision event.Decision, parent event.RunID) {
+	approves, denies := projection.ReadDecision(decision.Payload)
+	if denies {
+		return
+	}
+	a.mayBeOffBranch = parent != a.Asked && (parent != "" || a.isOvertaken)
+	// An agent that asks for input, such as a name and then an age, may use one id for all its questions.
+	isAboutEffect := approves || a.Call != "" || a.Terms.ExpectsApproval
+	a.mayMeanFormer = isAboutEffect && decision.AskedBy == "" && a.FormerAsker != stored.StreamID{}
+}
+
+func replacedBy(i *stored.Interrupt) error {
+	return &event.InterruptNotPending{InterruptID: i.ID, Status: event.InterruptReplaced, ByRunID: i.Asked}
+}
+
+// reviewInterrupts checks that the run with this id and parent would act on the interrupts that the approver has seen.
+func reviewInterrupts(ctx context.Context, thread questions, id, parent event.RunID, approvals []approval) error {
+	for _, a := range approvals {
+		if a.mayBeOffBranch && !followsAsker(thread.runs, id, parent, a.AskedBy) {
+			return &event.InterruptOutdated{InterruptID: a.ID, AskedBy: a.Asked}
+		}
+		if !a.mayMeanFormer {
+			continue
+		}
+		if same, err := thread.askedOnlyThis(ctx, a.Interrupt); !same {
+			return cmp.Or(err, replacedBy(a.Interrupt))
+		}
+	}
+	return nil
+}
+
+// reviewOvertakenCalls reviews the approved tool calls of each interrupted run that is not the newest one.
+func (rd *ProjectionReader) reviewOvertakenCalls(ctx context.Context, all []*state.RunRead, approvals []approval) error {
+	byRun := make(map[stored.StreamID][]string)
+	for _, a := range approvals {
+		if a.isOvertaken {
+			byRun[a.AskedBy] = append(byRun[a.AskedBy], a.ID)
+		}
+	}
+	// Queued runs stay, because their messages can still become a part of the resuming run's history.
+	runs := slices.DeleteFunc(slices.Clone(all), func(s *state.RunRead) bool { return isSkipped(s.Run) })
+	for at, interrupted := range runs {
+		if interrupts := byRun[interrupted.Run.SID]; interrupts != nil {
+			if err := rd.reviewCalls(ctx, runs[:at+1], runs[at+1:], interrupts); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }
 
 // reviewCalls checks that the later runs have not replaced the tool calls of interrupts. The last run of history has raised

@@ -140,7 +140,7 @@ func readStart(ctx context.Context, s *state.RunRead) (start rootStart, err erro
 	if err != nil {
 		return start, err
 	}
-	start.isIndependent = gjson.GetBytes(record.Raw, "metadata."+gjson.Escape(event.IndependentKey)).Type == gjson.True
+	start.isIndependent = event.IsIndependent(record.Raw)
 	// The path selects the ids of all user messages of the input. The last one wins.
 	for _, id := range gjson.GetBytes(record.Raw, `input.messages.#(role=="user")#.id`).Array() {
 		start.messageID = id.String()

@@ -9,7 +9,7 @@ import (
 
 // A user sends a message while run A works, so the message's run B is queued. Then A ends with an interrupt. The user has moved on
 // without seeing it, so B cancels ("dismisses") that interrupt when it gets its turn. An interrupt that was pending before B was
-// created stays, because the user could see it. AskedBy is the run that has raised an interrupt.
+// created stays, because the user could see it. So does one of another independent job. AskedBy is the run that has raised an interrupt.
 
 // newestInterruptedRun returns what a new queued run stores for [dismissInterrupts]: the newest run with a pending interrupt that
 // started, its first event, does not resume. It is zero if there is none.
@@ -62,6 +62,13 @@ func dismissInterrupts(tx *transaction, r *stored.Run, d *event.Dispatch) error 
 		}
 		isNewToUser := createdBefore(newestSeen, i.AskedBy) || interrupted.EndedAt > r.StartedAt
 		if !isNewToUser {
+			continue
+		}
+		ofOtherJob, err := inOtherJobs(tx, r, interrupted)
+		if err != nil {
+			return err
+		}
+		if ofOtherJob {
 			continue
 		}
 		i.Status, i.Answerer = event.InterruptCancelled, r.ID

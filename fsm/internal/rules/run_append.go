@@ -94,7 +94,7 @@ func writeBatch(tx *transaction, r *stored.Run, b *event.Batch, p *producerCheck
 		}
 	}
 	r.UpdatedAt = tx.now
-	if err := concludeEvents(tx, r, first, b.Events, walk); err != nil {
+	if err := concludeEvents(tx, r, first, b.Events, walk, nil); err != nil {
 		return event.Result{}, err
 	}
 	if p != nil {

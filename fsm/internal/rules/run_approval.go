@@ -80,8 +80,8 @@ func checkApproval(tx *transaction, r *stored.Run, index int, i *stored.Interrup
 		const reason = "run %s has an approval for an interrupt with the id %q, and still waits. Decide again after it has ended"
 		return &event.InvalidEvent{Index: index, Reason: fmt.Sprintf(reason, waiting.ID, i.ID)}, nil
 	}
-	if i.Call == "" {
-		return nil, nil
+	if refusal, err := checkNewRoots(tx, r, i, open); refusal != nil || err != nil || i.Call == "" {
+		return refusal, err
 	}
 	for _, other := range open {
 		// Only older runs are in r's history. A queued run has written no call, and a run with its own approval may write the call.

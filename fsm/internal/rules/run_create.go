@@ -95,6 +95,10 @@ func startNewRun(tx *transaction, position int, c *event.CreateRun, caller, retr
 		if grammar, refusal, err = checkEvents(tx, r, events, c.Sender); refusal != nil || err != nil {
 			return event.Result{Refusal: refusal}, err
 		}
+		if refusal, err = checkInheritance(tx, r, c.Metadata, events, c.Sender); refusal != nil || err != nil {
+			return event.Result{Refusal: refusal}, err
+		}
+		r.Independent = r.Tagged && event.IsIndependent(c.Started.Raw)
 	}
 
 	// Nothing is refused from here on. Decide which hosts get the run and when, and store it.
@@ -119,7 +123,7 @@ func startNewRun(tx *transaction, position int, c *event.CreateRun, caller, retr
 	if grammar != nil {
 		// Store the RUN_STARTED at offset 0. Then apply what it means for the run, and for the interrupts that it resumes.
 		addBareEvent(tx, r, c.Started.Raw)
-		if err := concludeEvents(tx, r, 0, events, grammar); err != nil {
+		if err := concludeEvents(tx, r, 0, events, grammar, c.Sender); err != nil {
 			return event.Result{}, err
 		}
 	}

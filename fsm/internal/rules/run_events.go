@@ -16,6 +16,9 @@ func checkEvents(tx *transaction, r *stored.Run, events []event.Event, sender *e
 	if refusal == nil && err == nil {
 		refusal, err = checkInterruptRefs(tx, r, events, sender)
 	}
+	if refusal == nil && err == nil && r.Tail == 0 && len(r.Metadata) > 0 { // the run was created without an event
+		refusal, err = checkInheritance(tx, r, r.Metadata, events, sender)
+	}
 	return walk, refusal, err
 }
 
@@ -79,8 +82,13 @@ func addEvent(tx *transaction, r *stored.Run, raw []byte) {
 }
 
 // concludeEvents updates the run after events that [checkEvents] accepted were added, beginning at offset first. r
-// must come from [writableRun].
-func concludeEvents(tx *transaction, r *stored.Run, first event.Offset, events []event.Event, walk *event.Walk) error {
+// must come from [writableRun]. sender is that of checkEvents.
+func concludeEvents(tx *transaction, r *stored.Run, first event.Offset, events []event.Event, walk *event.Walk, sender *event.Sender) error {
+	if first == 0 {
+		if err := inheritFromResumed(tx, r, events, sender); err != nil {
+			return err
+		}
+	}
 	if err := recordInterrupts(tx, r, first, events); err != nil {
 		return err
 	}

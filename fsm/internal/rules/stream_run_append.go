@@ -94,7 +94,7 @@ func writeMessages(tx *transaction, r *stored.Run, c *event.AppendRunStream, pro
 	addMessages(tx, r, &c.Messages)
 	r.UpdatedAt = tx.now
 	if grammar != nil {
-		if err := concludeEvents(tx, r, first, c.Messages.Events, grammar); err != nil {
+		if err := concludeEvents(tx, r, first, c.Messages.Events, grammar, nil); err != nil {
 			return event.Result{}, err
 		}
 	}

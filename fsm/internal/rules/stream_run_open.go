@@ -121,7 +121,7 @@ func addRunStream(tx *transaction, r *stored.Run, c *event.OpenRunStream, gramma
 	}
 	if grammar != nil {
 		addMessages(tx, r, &c.Messages)
-		if err := concludeEvents(tx, r, 0, c.Messages.Events, grammar); err != nil {
+		if err := concludeEvents(tx, r, 0, c.Messages.Events, grammar, c.Sender); err != nil {
 			return event.Result{}, err
 		}
 	}

@@ -110,11 +110,11 @@ func TestDecisionNamesTheInterruptedRun(t *testing.T) {
 	h := start(t)
 	h.must(200, "POST", "/v1/runs/a:first/events", refundInterrupt("a:t", ""))
 	h.must(200, "POST", "/v1/runs/a:second/events", turnIn("a:t", "", largeRefund, interruptAbout("q", "c")))
-	for _, resume := range []string{approved + askedBy(`"a:first"`), approved + askedBy("7"), `"status":"cancelled"` + askedBy(`"first"`)} {
+	for _, resume := range []string{approved + askedBy(`"a:first"`), approved + askedBy("7"), approved + askedBy("null"), `"status":"cancelled"` + askedBy(`"first"`)} {
 		rejected := h.problem(409, "interrupt_not_pending", "POST", "/v1/runs", resumeIn("a:t", resume))
 		h.has(rejected, "interruptStatus", `"replaced"`, "byRunId", `"a:second"`, "toolCallId", "")
 	}
-	for i, asker := range []string{`"second"`, "null"} {
+	for i, asker := range []string{`"second"`, `"a:second"`} {
 		h.must(200, "POST", fmt.Sprintf("/v1/runs/a:%d/events", i), turnIn("a:t", approved+askedBy(asker), turnFails))
 	}
 	answer := `{"runId":"a:answer",` + resumeIn("a:t", approved+askedBy(`"a:second"`))[1:]

@@ -229,9 +229,10 @@ var earlierCases = []struct{ name, script, want string }{
 	{"other steps, yes, no, yes", "a ask:ok\n b ok=1 +s fail\n d ok=no +s =s fail\n r ok=1", "b +s"},
 }
 
+// The cases have approvals that only level 18 accepts, such as one on another branch. Their runs can still be open.
 func TestEarlierSteps(t *testing.T) {
 	t.Parallel()
-	h := start(t)
+	h := serve(t, newNode(t, event.LevelFloor))
 	for i, c := range earlierCases {
 		thread := fmt.Sprint("t", i)
 		h.play(thread, c.script)
@@ -245,7 +246,7 @@ func TestEarlierSteps(t *testing.T) {
 func TestEarlierStepsAreTheSameForEveryHost(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
-	h := start(t)
+	h := serve(t, newNode(t, event.LevelFloor))
 	for i, c := range earlierCases {
 		thread := fmt.Sprint("t", i)
 		h.play(thread, c.script)

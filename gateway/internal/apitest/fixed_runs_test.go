@@ -95,7 +95,7 @@ func TestResumesAndRetriesKeepTheirValues(t *testing.T) {
 	h.has(h.problem(403, "forbidden", "POST", "/v1/runs", answer+`,"agent":"payments"}`, free...), "member", `"agent"`)
 	for _, fields := range []string{`,"agent":"support"`, `,"agent":"billing"`, ""} {
 		r := h.must(201, "POST", "/v1/runs", answer+fields+"}", page...)
-		h.has(r, "agent", `"billing"`, "limit.key", `"bank"`, "metadata", `{"plan":"pro"}`)
+		h.has(r, "agent", `"billing"`, "limit.key", `"bank"`, "metadata", `{"plan":"pro","secret":1}`)
 		id := r.json(t, "runId").(string)
 		if fields != "" {
 			h.must(202, "POST", "/v1/runs/"+id+"/cancel", "", page...)
@@ -103,7 +103,7 @@ func TestResumesAndRetriesKeepTheirValues(t *testing.T) {
 		}
 		h.claim(`,"agent":"billing"`, backend...)
 		h.write(id, agentFailed, backend)
-		h.has(h.must(201, "POST", "/v1/runs/"+id+"/retry", "", page...), "agent", `"billing"`, "limit.key", `"bank"`, "metadata", `{"plan":"pro"}`)
+		h.has(h.must(201, "POST", "/v1/runs/"+id+"/retry", "", page...), "agent", `"billing"`, "limit.key", `"bank"`, "metadata", `{"plan":"pro","secret":1}`)
 	}
 }
 

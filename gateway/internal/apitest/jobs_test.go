@@ -42,6 +42,13 @@ func (th jobThread) decide(run, interrupted, decision, fields, wantParent string
 	}
 }
 
+// isOutdated checks that an approval is rejected, because it would follow a branch without the interrupted run.
+func (th jobThread) isOutdated(interrupted, fields string) {
+	th.h.t.Helper()
+	body := fmt.Sprintf(`{"threadId":%[1]q,%[3]s"input":{"resume":[{"interruptId":"%[1]s-%[2]s",%[4]s}]}}`, th.id, interrupted, fields, approved)
+	th.h.has(th.h.problem(409, "interrupt_outdated", "POST", "/v1/runs", body), "runId", fmt.Sprintf(`"%s-%s"`, th.id, interrupted))
+}
+
 func (th jobThread) end(run, last string) {
 	th.h.must(200, "POST", "/v1/runs/"+th.id+"-"+run+"/events", last)
 }
@@ -61,7 +68,9 @@ func TestDecisionReturnsToItsJob(t *testing.T) {
 	th.decide("queued", "b", approved, `"onBusy":"enqueue",`, "b2")
 	th.decide("behind", "b2", approved, `"onBusy":"enqueue",`, "queued")
 	th.decide("denied", "c", `"status":"resolved","payload":false`, "", "c")
-	th.decide("chosen", "d", approved, `"parentRunId":"t-a",`, "a")
+	th.isOutdated("d", `"parentRunId":"t-a",`)
+	th.isOutdated("d", asJob)
+	th.decide("chosen", "d", `"status":"resolved","payload":{"type":"reject"}`, `"parentRunId":"t-a",`, "a")
 }
 
 func TestJobsOutlastTheirFirstRuns(t *testing.T) {
@@ -94,29 +103,62 @@ func TestDecisionDoesNotReturnToAReplacedRun(t *testing.T) {
 		th.requestApproval("a", asJob+saying("a"))
 		th.requestApproval("edit", asJob+edit)
 		th.requestApproval("c", asJob+saying("c"))
-		th.decide("replaced", "a", approved, "", "")
+		th.isOutdated("a", "")
 		th.decide("replacement", "edit", approved, "", "edit")
+		th.decide("wanted", "a", approved, `"parentRunId":"`+name+`-a",`, "a")
 	}
 
 	chat := jobThread{h, "chat"}
 	chat.requestApproval("a", saying("a"))
 	chat.requestApproval("b", asJob+saying("b"))
 	chat.requestApproval("c", asJob+saying("c"))
-	chat.decide("first", "a", approved, "", "")
-	chat.decide("second", "b", approved, "", "")
+	chat.isOutdated("a", "")
+	chat.isOutdated("b", "")
+	chat.decide("newest", "c", approved, "", "")
 
 	inner := jobThread{h, "inner"}
 	inner.requestApproval("a", asJob+saying("a"))
 	inner.requestApproval("turn", saying("turn"))
 	inner.requestApproval("edit", `"parentRunId":"inner-a",`+saying("edit"))
 	inner.requestApproval("b", asJob+saying("b"))
-	inner.decide("replaced", "turn", approved, "", "")
+	inner.isOutdated("turn", "")
 	inner.decide("kept", "a", approved, "", "edit")
 
 	unmarked := jobThread{h, "unmarked"} // as an older node creates it
 	unmarked.requestApproval("a", asJob+saying("a"))
 	h.must(200, "POST", "/v1/runs/b/events", `{"type":"RUN_STARTED","threadId":"unmarked","parentRunId":"b"}`+turnEnds)
-	unmarked.decide("replaced", "a", approved, "", "")
+	unmarked.isOutdated("a", "")
+}
+
+func TestApprovalDoesNotFollowAQueuedEdit(t *testing.T) {
+	t.Parallel()
+	th := jobThread{start(t), "t"}
+	th.requestApproval("a", saying("a"))
+	th.h.must(201, "POST", "/v1/runs", `{"runId":"t-open","threadId":"t"}`)
+	th.h.must(201, "POST", "/v1/runs", `{"threadId":"t","newBranch":true,"independent":false,"onBusy":"enqueue"}`)
+	th.isOutdated("a", `"onBusy":"enqueue",`)
+}
+
+func TestQueuedRunCancelsOnlyInterruptsOfItsJob(t *testing.T) {
+	t.Parallel()
+	h := start(t)
+	for name, c := range map[string]struct{ queued, want string }{
+		"job":      {asJob + saying("b"), "pending"},
+		"decision": {`"input":{"resume":[{"interruptId":"decision-first",` + approved + `}]}`, "pending"},
+		"turn":     {`"parentRunId":"turn-first",` + saying("b"), "pending"},
+		"message":  {saying("b"), "cancelled"},
+		"edit":     {asJob + `"independent":false,` + saying("b"), "cancelled"},
+	} {
+		th := jobThread{h, name}
+		th.requestApproval("first", asJob+saying("first"))
+		h.must(201, "POST", "/v1/runs", fmt.Sprintf(`{"runId":"%s-a","threadId":%[1]q,%s}`, name, asJob+saying("a")))
+		h.must(201, "POST", "/v1/runs", fmt.Sprintf(`{"threadId":%q,"onBusy":"enqueue",%s}`, name, c.queued))
+		th.end("a", callOf("c", "refund", "{}")+interruptAbout("q", "c"))
+		thread := h.must(200, "GET", "/v1/threads/"+name, "")
+		if got := gjson.GetBytes(thread.body, `interrupts.#(interruptId=="q").status`).Str; got != c.want {
+			t.Errorf("after a queued %s, the interrupt is %s, want %s", name, got, c.want)
+		}
+	}
 }
 
 func TestMarksOfRequests(t *testing.T) {

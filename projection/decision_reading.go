@@ -1,0 +1,38 @@
+package projection
+
+import (
+	"slices"
+
+	"github.com/runlog/runlog/event/scan"
+	"github.com/runlog/runlog/internal/rawjson"
+)
+
+// ReadDecision reports whether the payload of a decision says yes to a call, and whether it says no to all calls. LangChain's
+// payloads can decide about several. If neither is so, the payload is unclear, or is input for the agent.
+func ReadDecision(payload []byte) (approves, denies bool) {
+	var verdicts []verdict
+	if v := verdictOf(payload); v != verdictUnclear {
+		verdicts = append(verdicts, v)
+	}
+	list := scan.Elements(scan.Field(payload, "decisions"))
+	for decision, ok := list.Next(); ok; decision, ok = list.Next() {
+		verdicts = append(verdicts, reviewVerdict(decision))
+	}
+	approves = slices.Contains(verdicts, verdictApproves)
+	return approves, !approves && len(verdicts) > 0 && !slices.Contains(verdicts, verdictUnclear)
+}
+
+// Question is what an interrupt shows to a person.
+type Question struct {
+	Interrupt []byte // its JSON
+	Call      Call   // that it names, if any
+}
+
+// Equals reports whether two interrupts ask the same. It ignores the id of the call and the time of expiry, which differ each time.
+func (q Question) Equals(other Question) bool {
+	differs := func(field string) bool {
+		a, b := scan.Field(q.Interrupt, field), scan.Field(other.Interrupt, field)
+		return string(a) != string(b) && !rawjson.Equal(a, b)
+	}
+	return sameCall(q.Call, other.Call) && !slices.ContainsFunc([]string{"reason", "message", "responseSchema", "metadata"}, differs)
+}
