@@ -20,6 +20,8 @@ type EarlierStep struct {
 	Answered bool `json:"answered"`
 	// Result is the TOOL_CALL_RESULT of a tool that has an outcome, if Answered is false.
 	Result json.RawMessage `json:"result,omitempty"`
+	// Kept says that the step's outcome counts for the present run, even if the step may be repeated. It is not set for a tool.
+	Kept bool `json:"kept,omitempty"`
 	// Records are the step's records from all earlier runs, the oldest first. A tool also has those of the steps
 	// inside it. All their names begin with Name.
 	Records []EarlierRecord `json:"records"`
@@ -38,4 +40,6 @@ type EarlierRecord struct {
 type EarlierSteps struct {
 	Steps []EarlierStep
 	Runs  []RunID // the runs whose records Steps contains
+	// UndoneIn is the run that may have undone the kept steps after its failure. The present run must then begin no step.
+	UndoneIn RunID
 }

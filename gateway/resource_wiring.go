@@ -59,7 +59,7 @@ func resources(cfg *Config, m *metrics, live *flow.Live) ([]resource, error) {
 	// still refers to the tool call that the person has seen.
 	reviewed := &review.Proposer{Next: cfg.Log, Reader: cfg.Reader, State: state, Folds: folds}
 	log, clock := replica.Log{Proposer: reviewed, State: state}, leases.Clock{Leases: cfg.Leases, Skips: cfg.Skips}
-	tails := &tail.API{Reader: cfg.Reader, State: state, Folds: folds, Live: live, Logger: cfg.Logger}
+	tails := &tail.API{Reader: cfg.Reader, State: state, Log: log, Folds: folds, Live: live, Logger: cfg.Logger}
 	all := []resource{
 		web.API{},
 		&admin.API{

@@ -19,10 +19,11 @@ func (t *stepCall) inherit() {
 	}
 }
 
-// inheritOutsideTool gives a step the key that it has had in an earlier run. It then runs again, unless [NoRepeat] forbids that.
+// inheritOutsideTool gives a step the key that it has had in an earlier run. It then runs again, unless the node has kept
+// its outcome, or [NoRepeat] forbids that.
 func (t *stepCall) inheritOutsideTool(earlier *earlierStep) {
 	t.key = event.StepKey(earlier.RunID, earlier.Name)
-	if t.mayRepeat {
+	if t.mayRepeat && !earlier.Kept {
 		return
 	}
 	before := earlier.histories.steps[earlier.Name]

@@ -44,6 +44,7 @@ type Reader interface {
 type API struct {
 	Reader Reader
 	State  *replica.State
+	Log    replica.Log
 	Folds  *flow.Folds
 	Live   *flow.Live
 	Logger *slog.Logger

@@ -113,6 +113,9 @@ func (api *API) appendEarlierSteps(ctx context.Context, b []byte, run *event.Run
 	if err := checkEarlierRuns(ctx, found.Runs); err != nil {
 		return nil, err
 	}
+	if found.UndoneIn != "" && !run.Ended {
+		return nil, api.failBeforeSteps(ctx, run, found.UndoneIn)
+	}
 	// The host will skip these steps. They can have created deferred children, which are runs that start after their caller
 	// has ended. So api.Continue creates these children again.
 	if api.Continue != nil {

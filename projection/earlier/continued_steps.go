@@ -22,7 +22,7 @@ type mergedStep struct {
 }
 
 // render reads the content of the steps' records, and returns the steps as hosts get them.
-func render(log Log, steps []*step) (out event.EarlierSteps, err error) {
+func render(log Log, steps []*step, kept keptOutcomes) (out event.EarlierSteps, err error) {
 	var x excerpt
 	merged := make([]mergedStep, len(steps))
 	for i, s := range steps {
@@ -36,7 +36,11 @@ func render(log Log, steps []*step) (out event.EarlierSteps, err error) {
 		return out, err
 	}
 	for _, s := range merged {
-		out.Steps = append(out.Steps, x.renderStep(s))
+		step := x.renderStep(s)
+		if step.Kept = kept.has(s); step.Kept && kept.undoneIn != nil && s.outcome.kind == success {
+			out.UndoneIn = kept.undoneIn.ID
+		}
+		out.Steps = append(out.Steps, step)
 	}
 	for _, r := range x.runs {
 		out.Runs = append(out.Runs, r.ID)

@@ -15,6 +15,7 @@
 //	tool_calls.go                finds the tool calls to which these belong, with transcript_cache.go
 //	tool_decision_comparison.go  compares the decisions of two runs about a call
 //	step_merge.go                merges the records of several runs
+//	kept_outcomes.go             decides which steps outside tools keep their outcomes, by the rules of a retry
 //	continued_steps.go           builds the result, with continued_tool_results.go
 //
 // # Retries

@@ -2,6 +2,7 @@ package earlier
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/scan"
@@ -19,6 +20,9 @@ type journal struct {
 	run     *Run
 	records []*record
 	noTools map[string]bool // steps whose names only look like those of tools; tool_steps.go finds them
+
+	hasGraph  bool // LangGraph has stored a record
+	madeCalls bool // the run has made a tool call
 }
 
 // readJournal reads the records of a run. Like runlog's client libraries, it ignores records of unknown forms.
@@ -32,7 +36,7 @@ func readJournal(log Log, run *Run) (*journal, error) {
 		}
 		return true
 	})
-	j := &journal{run: run, noTools: map[string]bool{}}
+	j := &journal{run: run, noTools: map[string]bool{}, hasGraph: reader.hasGraph, madeCalls: len(reader.madeCalls) > 0}
 	j.records = slices.DeleteFunc(reader.records, func(r *record) bool { return r.isForgotten(reader.lastRetry) })
 	j.markUndone()
 	return j, err
@@ -44,6 +48,7 @@ type journalReader struct {
 	madeCalls map[string]bool         // by the id of the tool call
 	results   map[string]event.Offset // of each call's last TOOL_CALL_RESULT
 	lastRetry map[string]event.Offset // of each step's last "retry" record
+	hasGraph  bool
 }
 
 func (jr *journalReader) addStepRecord(e event.Record) {
@@ -56,6 +61,7 @@ func (jr *journalReader) addStepRecord(e event.Record) {
 	if r == nil {
 		return
 	}
+	jr.hasGraph = jr.hasGraph || strings.HasPrefix(r.name, "%graph") || scan.Field(content, "graph") != nil
 	if id, isTool := callOf(r.name); isTool {
 		// tool_steps.go needs these to tell real tools from other steps, and continued_steps.go to fetch a tool's result.
 		r.callInRun, r.resultOffset = jr.madeCalls[id], jr.results[id]

@@ -48,6 +48,8 @@ type Run struct {
 	TimedOut bool
 	// Forced says that the run is a retry with force.
 	Forced bool
+	// KeepsOutcomes says that the run began at [event.LevelSafeDefaults] or later. Only such a run gets [event.EarlierStep.Kept].
+	KeepsOutcomes bool
 }
 
 // Log gives access to the events of a thread.
@@ -81,7 +83,11 @@ func Find(log Log, runs []*Run, present *Run) (event.EarlierSteps, error) {
 	if err != nil {
 		return event.EarlierSteps{}, err
 	}
-	return render(log, append(steps, findOtherSteps(history, journals)...))
+	kept, err := findKeptOutcomes(log, history, journals, runs)
+	if err != nil {
+		return event.EarlierSteps{}, err
+	}
+	return render(log, append(steps, findOtherSteps(history, journals)...), kept)
 }
 
 // findOtherSteps returns the steps outside tools. No tool call identifies them, only their name. So it takes them only from runs with

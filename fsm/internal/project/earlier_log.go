@@ -31,12 +31,14 @@ type earlierLog struct {
 func newEarlierLog(ctx context.Context, rd *ProjectionReader, all []*state.RunRead, current *stored.Run) (*earlierLog, []*earlier.Run) {
 	log := &earlierLog{ctx: ctx, reader: rd, all: all, reads: make(map[*earlier.Run]*state.RunRead, len(all))}
 	runs, byID := make([]*earlier.Run, len(all)), make(map[event.RunID]*earlier.Run, len(all))
+	roster := rd.state.Roster.Load()
 	for i, s := range all {
 		r := earlierRun(s.Run)
+		r.KeepsOutcomes = roster.HadSafeDefaults(r.StartedAt)
 		runs[i], byID[r.ID], log.reads[r] = r, r, s
 	}
 	first := cmp.Or(byID[current.First()], byID[current.ID]) // a retry continues the steps of its first run
-	log.kind = projection.KindOfIDs(rd.state.Roster.Load(), first.StartedAt)
+	log.kind = projection.KindOfIDs(roster, first.StartedAt)
 	// In the order of the conversation, a retry comes directly after the run that it continues.
 	turns := inTurnOrder(all)
 	for i, s := range turns {

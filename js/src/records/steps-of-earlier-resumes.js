@@ -15,6 +15,7 @@ import { prefixOf } from "./step-record.js";
  * @property {string} runId where the step first began
  * @property {string} name
  * @property {boolean} [answered] whether the conversation has a result for the call
+ * @property {boolean} [kept] whether the outcome counts even if the step may repeat, as in a retry
  * @property {Json} [result] the TOOL_CALL_RESULT that the conversation lacks
  * @property {Array<{ event: any, events?: any[] }>} records of the step, and of the steps inside a tool
  */

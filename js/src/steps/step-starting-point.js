@@ -2,8 +2,9 @@
 // key from that run's id and the step's name.
 //
 // The exception: run r1 resumes an interrupt, begins the tool "charge", and fails. Run r2 resumes the same interrupt,
-// and calls "charge", too. The step of r1 is then the *earlier step*, and the step of r2 gets its key. A tool, or a
-// step with `repeat: false`, also *continues* the earlier step: it gets its records, as if it had written them itself.
+// and calls "charge", too. The step of r1 is then the *earlier step*, and the step of r2 gets its key. A tool, a step
+// with `repeat: false`, and a step whose outcome the node has kept also *continue* the earlier step: they get its
+// records, as if they had written them themselves.
 import { firstRunOf } from "../cluster/agent-conversation-reads.js";
 import { digest } from "../platform/digest.js";
 /** @import { EarlierStep } from "../records/steps-of-earlier-resumes.js" */
@@ -39,7 +40,7 @@ export function takeEarlierStep({ earlier, toolCalls }, { name, callId, scope })
  */
 export function startingPointOf(heldRun, { name, scope, callId, repeat }, earlier, startFields) {
   const isTool = callId !== undefined;
-  const continued = isTool || !repeat ? earlier : undefined;
+  const continued = isTool || !repeat || earlier?.kept ? earlier : undefined;
   const origin = originInOuterStep(scope, name) ?? continued;
   const keySource = origin ?? earlier ?? { runId: firstRunOf(heldRun), name };
   return {

@@ -17,7 +17,7 @@ from ._scope_history import name_of, scope_of
 from ._text_deduplication import with_texts
 
 # The fields of a record that `copy_of_outcome` copies.
-_OUTCOME = ("value", "error", "interrupted", "notes", "context", "shape", "code")
+_OUTCOME = ("value", "error", "interrupted", "notes", "context", "shape", "code", "cause", "stack", "runId")
 
 
 class StepOrigin(NamedTuple):
@@ -40,6 +40,8 @@ class EarlierStep:
         """The id of the tool call in events, if it differs from `call_id`."""
         self.has_result_in_branch = bool(item.get("answered"))
         """Whether the conversation before this run has a result for the tool call."""
+        self.is_kept = bool(item.get("kept"))
+        """Whether the outcome counts even if the step may repeat, as in a retry."""
         self.records = _without_last_cancels([with_content(stored) for stored in item.get("records") or ()])
         """The step's records. For a tool, this includes the records of the steps inside it."""
         self.result = _without_held_outcome(item.get("result"), self.outcome)

@@ -115,8 +115,8 @@ class StepCall(ABC):
         if self._call_id is not None:
             # The attempts and inner steps of the earlier run's tool then count as this run's.
             return journal.continue_earlier_tool(self._call_id, self.name)
-        # A step that may repeat simply runs again.
-        return None if self._repeat else journal.earlier_steps.function_steps.get(self.name)
+        earlier = journal.earlier_steps.function_steps.get(self.name)
+        return earlier if earlier and (earlier.is_kept or not self._repeat) else None
 
     async def _replay_optional_outcome(self) -> Any:
         """Replays an outcome that this run has inherited from the failed run that it retries.

@@ -1,0 +1,76 @@
+package apitest
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/runlog/runlog/event"
+)
+
+func (h *harness) keptSteps(run string) string {
+	h.t.Helper()
+	var names []string
+	page := h.must(200, "GET", "/v1/runs/"+run+"/records?earlier=true&retried=true", "")
+	for _, s := range decodeResponse[struct{ Earlier []event.EarlierStep }](h.t, page).Earlier {
+		if s.Kept {
+			names = append(names, strings.ReplaceAll(s.Name, "#1", ""))
+		}
+	}
+	return strings.Join(names, " ")
+}
+
+func TestSameDecisionKeepsWhatARetryKeeps(t *testing.T) {
+	t.Parallel()
+	h, lastRelease := start(t), serve(t, newNode(t, event.LevelFloor))
+	for i, c := range []struct{ name, script, want string }{
+		{"a later step fails", "a ask:ok\n b ok=1 +pay =pay +mail !mail fail\n r ok=1", "pay"},
+		{"a cancel", "a ask:ok\n b ok=1 +pay =pay +mail cancel\n r ok=1", "pay"},
+		{"inside a failed step", "a ask:ok\n b ok=1 +o +o/pay =o/pay +o/mail !o/mail !o fail\n r ok=1", "o/pay"},
+		{"a handled failure", "a ask:ok\n b ok=1 +card !card +invoice =invoice +mail fail\n r ok=1", "card invoice"},
+		{"two failed runs", "a ask:ok\n b ok=1 +pay =pay fail\n d ok=1 +pay ^pay +mail =mail fail\n r ok=1", "pay mail"},
+		{"the thread has gone on", "a ask:ok\n b ok=1 +pay =pay fail\n d +s =s done\n r ok=1", "pay"},
+		{"a model that drafts a mail", "a ask:ok\n b ok=1 +pay =pay +model:1 !model:1 fail\n r ok=1", "pay"},
+		{"a step after an approved call", awaitingPayApproval + "b ok=1 +@c =@c +mail =mail fail\n r ok=1", "mail"},
+		{"another decision", "a ask:ok\n b ok=1 +pay =pay fail\n r ok=2", ""},
+		{"a chat with an approved call", awaitingPayApproval + "b ok=1 +load =load +@c =@c +model !model fail\n r ok=1", ""},
+		{"a loop with tools", "a ask:ok\n b ok=1 +think call:d =think fail\n r ok=1", ""},
+		{"a graph", "a ask:ok\n b ok=1 =%graph +pay =pay fail\n r ok=1", ""},
+	} {
+		thread := fmt.Sprint("t", i)
+		h.play(thread, c.script)
+		if got := h.keptSteps(thread + "r"); got != c.want {
+			t.Errorf("%s: keeps %q, want %q", c.name, got, c.want)
+		}
+		lastRelease.play(thread, c.script)
+		if got := lastRelease.keptSteps(thread + "r"); got != "" {
+			t.Errorf("%s: a run of level 18 keeps %q", c.name, got)
+		}
+	}
+}
+
+func TestSameDecisionAfterACompensationNeedsForce(t *testing.T) {
+	t.Parallel()
+	h := start(t)
+	failsAtOnce := func(run string) {
+		t.Helper()
+		h.problem(409, "run_ended", "GET", "/v1/runs/"+run+"/records?earlier=true&retried=true", "")
+		h.has(h.must(200, "GET", "/v1/runs/"+run, ""), "status", `"failed"`, "error.code", `"not_retryable"`)
+	}
+	retry := func(run, options string) string {
+		t.Helper()
+		return h.must(201, "POST", "/v1/runs/"+run+"/retry", options).json(t, "runId").(string)
+	}
+	h.play("t", "a ask:ok\n b ok=1 +charge =charge +ship !ship +refund =refund")
+	h.append("tb", rawRecord(`{"failure":{"message":"declined","by":["ship#1"]}}`), `{"type":"RUN_ERROR","message":"no","code":"agent_failed"}`)
+	for _, run := range []string{"c", "d"} {
+		h.play("t", run+" ok=1")
+		failsAtOnce("t" + run)
+	}
+	unforced := retry("td", "")
+	h.must(200, "POST", "/v1/runs/"+unforced+"/lease", `{"holder":"h","retries":true}`)
+	failsAtOnce(unforced)
+	if got := h.keptSteps(retry(unforced, `{"force":true}`)); got != "charge refund" {
+		t.Errorf("the forced retry keeps %q", got)
+	}
+}
