@@ -102,7 +102,30 @@ func situations(t tb) []situation {
 		return commands{event.CreateRun{Run: "next", Thread: thread, Started: ptr(ev(t, start)), Sender: user}}
 	}
 
+	large := func(field string) []byte {
+		return fmt.Appendf(nil, `{%q:%q}`, field, strings.Repeat("x", event.MaxMetadataBytes/2))
+	}
+	job := ptr(ev(t, `{"type":"RUN_STARTED","metadata":{"runlog.independent":true}}`))
+
 	return []situation{{
+		name:     "a new branch begins between the review of an approval and its creation",
+		commands: commands{ask("asker", "q"), event.CreateRun{Run: "root", Thread: "t", Parent: "root", Started: begins}, approval},
+		want:     event.CodeInterruptOutdated, since: event.LevelSafeDefaults, before: "waits for host",
+	}, {
+		name: "a resumed run would inherit too much metadata",
+		commands: commands{
+			event.CreateRun{Run: "asker", Thread: "t", Started: begins, Metadata: large("a")}, batch(t, "asker", interruptedEnd("q")),
+			event.CreateRun{Run: "answer", Thread: "t", Started: approves("q"), Metadata: large("b")},
+		},
+		want: event.CodeTooLarge, since: event.LevelSafeDefaults, before: "waits for host",
+	}, {
+		name: "an independent job was queued when another job asked",
+		commands: commands{
+			event.CreateRun{Run: "asker", Thread: "t", Started: begins}, event.CreateRun{Run: "job", Thread: "t", Parent: "job", Started: job, Enqueue: true},
+			batch(t, "asker", interruptedEnd("q")), event.CreateRun{Run: "answer", Thread: "t", Parent: "asker", Started: approves("q")},
+		},
+		want: "waits for host", since: event.LevelSafeDefaults, before: event.CodeInterruptNotPending,
+	}, {
 		name:     "a user cancels a child's interrupt in a run of another agent",
 		commands: slices.Concat(reviewerAndDefaultAgentAsk, userCancels("p", "q")),
 		want:     new(event.DecisionForbidden).Code(), since: event.LevelCallAgent, before: "waits for host",

@@ -38,7 +38,9 @@ func TestTakeoverAtAnyOffset(t *testing.T) {
 func TestTakeoverInThreads(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(rt *rapid.T) {
-		thread := conversation.TroubledThreads.Draw(rt, "thread").Write()
+		drawn := conversation.TroubledThreads.Draw(rt, "thread")
+		drawn.Approvals.ReusesInterruptIDs = false // its decisions would name runs, and each plan has other ids
+		thread := drawn.Write()
 		run := scriptInThread(thread, len(thread.Runs)-1-rapid.IntRange(0, len(thread.Runs)-1).Draw(rt, "later runs"))
 		plans := rapid.SliceOfNDistinct(rapid.SampledFrom(plansFor(run, 0)), 1, 6, takeoverPlan.runID).Draw(rt, "plans")
 		if err := checkPlans(t, run, plans); err != nil {

@@ -106,7 +106,9 @@ func TestFinishedCalls(t *testing.T) {
 		threads = append(threads, conversation.Threads.Example(int(seed)), troubled)
 	}
 	for n, drawn := range threads {
-		thread, id := drawn.Write(), fmt.Sprintf("thread-%04d", n)
+		id := fmt.Sprintf("thread-%04d", n)
+		drawn.RunIDPrefix = id + "-"
+		thread := drawn.Write()
 		for i, events := range thread.Runs {
 			c.write(client.NewRun{RunID: event.RunID(fmt.Sprint(id, "-", i)), ThreadID: event.ThreadID(id)}, events...)
 			runs++

@@ -229,6 +229,31 @@ export const approvals = {
     sees: [],
     shows: ["pay 2"],
   },
+  "finished steps return their results after the same answer, and a failed one runs again": {
+    unnamed: true,
+    turns: [
+      { answer: yes, program: [step("order", { inner: [step("refund")] }), step("mail", { fails: true })] },
+      { answer: yes, program: [step("order", { inner: [step("refund")] }), step("mail")], ran: ["mail, attempt 1, key of run 1"] },
+      {
+        answer: yesInOtherOrder,
+        program: [step("order", { inner: [step("refund")] }), step("mail"), step("log")],
+        killedAt: "log",
+        ran: ["log, attempt 1, key of run 3", "log, attempt 2, key of run 3"],
+        got: { order: "order 1", mail: "mail 2" },
+      },
+    ],
+    sees: [],
+    shows: [],
+  },
+  "a step keeps a failure that the agent has handled": {
+    unnamed: true,
+    turns: [
+      { answer: yes, program: [step("card", { fails: true }), step("invoice")] },
+      { answer: yes, program: [step("card"), step("invoice")], ran: [], got: { card: "failed: card 1", invoice: "invoice 1" } },
+    ],
+    sees: [],
+    shows: [],
+  },
   "other steps keep their keys after the same answer": {
     turns: [
       {
@@ -239,8 +264,8 @@ export const approvals = {
       {
         answer: yes,
         program: [step("book"), step("mail", { once: true }), step("call", { once: true }), step("log")],
-        ran: ["book, attempt 1, key of run 1", "log, attempt 1, key of run 2"],
-        got: { book: "book 2", mail: "mail 1", call: "interrupted" },
+        ran: ["log, attempt 1, key of run 2"],
+        got: { book: "book 1", mail: "mail 1", call: "interrupted" },
       },
     ],
     sees: [],

@@ -1,6 +1,10 @@
 package stored
 
 import (
+	"errors"
+	"hash/crc32"
+	"os"
+	"reflect"
 	"testing"
 
 	"pgregory.net/rapid"
@@ -54,4 +58,59 @@ func TestSpanRoundTrip(t *testing.T) {
 		s := draw[event.Span](t, "span")
 		return &s
 	}, encodeSpan, pointed(decodeSpan))
+}
+
+func TestHeadOfANewerLevelIsNoDamage(t *testing.T) {
+	t.Parallel()
+	b := (&Head{ID: "r", Status: event.StatusRunning, Tagged: true}).encode()
+	b[1] = byte(event.LevelCurrent + 1)
+	if _, err := DecodeHead(b); !errors.Is(err, errNewer) {
+		t.Errorf("a higher level gives %v", err)
+	}
+	unknownTag := []byte{headVersionTagged, byte(event.LevelCurrent), 127, 0}
+	if _, err := DecodeHead(unknownTag); !errors.Is(err, ErrDamaged) {
+		t.Errorf("an unknown tag gives %v", err)
+	}
+}
+
+// The file has a head of level 19 in which each field has a value that follows from its name. So a tag that has moved shows.
+func TestTaggedHeadStaysReadable(t *testing.T) {
+	t.Parallel()
+	var want Head
+	nameValues(reflect.ValueOf(&want).Elem(), "")
+	want.Status, want.Lease = event.StatusLost, event.LeaseStateHeld
+	stored, err := os.ReadFile("testdata/tagged-head.bin")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got, err := DecodeHead(stored); err != nil || !reflect.DeepEqual(got, want) {
+		t.Errorf("got %+v, want %+v: %v", got, want, err)
+	}
+}
+
+// nameValues gives each field below v a value that is not zero. Leave out the fields of later levels here.
+func nameValues(v reflect.Value, path string) {
+	number := 1 + uint64(crc32.ChecksumIEEE([]byte(path))%250)
+	switch v.Kind() {
+	case reflect.Struct:
+		for i := range v.NumField() {
+			nameValues(v.Field(i), path+"."+v.Type().Field(i).Name)
+		}
+	case reflect.Pointer:
+		v.Set(reflect.New(v.Type().Elem()))
+		nameValues(v.Elem(), path)
+	case reflect.Slice:
+		v.Set(reflect.MakeSlice(v.Type(), 1, 1))
+		nameValues(v.Index(0), path)
+	case reflect.Array:
+		nameValues(v.Index(0), path)
+	case reflect.String:
+		v.SetString(path)
+	case reflect.Bool:
+		v.SetBool(true)
+	case reflect.Int, reflect.Int64:
+		v.SetInt(int64(number))
+	default:
+		v.SetUint(number)
+	}
 }

@@ -8,6 +8,8 @@ type Thread struct {
 	Habits    Habits
 	Approvals ApprovalHabits
 	Abandoned bool // the last run that waits ends the thread
+	// RunIDPrefix and its index are the id of a run. A decision names that id if the ids of interrupts are used again.
+	RunIDPrefix string
 }
 
 // Exchange is a user's message, the replies with calls, and a last reply with only a text.

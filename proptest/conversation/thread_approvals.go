@@ -14,6 +14,7 @@ import (
 type request struct {
 	id    string
 	calls []openCall
+	run   int // the index of the run that has asked
 }
 
 // ask ends the run, with interrupts if some calls need an approval.
@@ -24,7 +25,7 @@ func (w *threadWriter) ask(calls []openCall) (requests []request) {
 		perInterrupt = max(1, len(calls))
 	}
 	for asked := range slices.Chunk(calls, perInterrupt) {
-		r := request{w.unique("interrupt"), asked}
+		r := request{w.unique("interrupt"), asked, len(w.out.Runs) - 1}
 		if w.ReusesInterruptIDs {
 			r.id = fmt.Sprint("interrupt-", len(requests))
 		}
@@ -99,7 +100,11 @@ func (w *threadWriter) decisions(requests []request, approved bool) (decisions [
 			each := object{"type": map[bool]string{true: "approve", false: "reject"}[approved]}
 			payload = object{"decisions": slices.Repeat([]object{each}, len(r.calls))}
 		}
-		decisions = append(decisions, object{"interruptId": r.id, "status": "resolved", "payload": payload})
+		decision := object{"interruptId": r.id, "status": "resolved", "payload": payload}
+		if w.ReusesInterruptIDs {
+			decision["metadata"] = object{event.AskedByKey: fmt.Sprint(w.runIDPrefix, r.run)}
+		}
+		decisions = append(decisions, decision)
 	}
 	return decisions
 }

@@ -16,6 +16,8 @@ type threadWriter struct {
 	messages []object // as the client has them
 	numbers  int      // makes ids and texts differ
 
+	runIDPrefix string
+
 	leftOpen map[string]openCall   // the calls that get no result, by their ids
 	ignored  map[string][]openCall // by the id of their interrupt
 
@@ -34,7 +36,7 @@ type openCall struct {
 func (t Thread) Write() WrittenThread {
 	w := &threadWriter{
 		Habits: t.Habits, ApprovalHabits: t.Approvals, out: WrittenThread{Lenient: t.Habits.NoMessageIDs},
-		leftOpen: map[string]openCall{}, ignored: map[string][]openCall{},
+		runIDPrefix: t.RunIDPrefix, leftOpen: map[string]openCall{}, ignored: map[string][]openCall{},
 	}
 	for _, exchange := range t.Exchanges {
 		w.exchange(exchange)

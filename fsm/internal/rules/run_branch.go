@@ -8,14 +8,11 @@ import (
 )
 
 // A thread can hold independent jobs. Each is a branch that begins with a root: a run that is its own parent. These rules keep
-// the jobs from deciding about each other's interrupts. They apply from [event.LevelSafeDefaults] on.
+// the jobs from deciding about each other's interrupts. Runs from before [event.LevelSafeDefaults] lack the mark Independent.
 
 // inOtherJobs reports whether two runs of a thread belong to different jobs. It follows their branches back until they meet, or
 // until the newer one begins. A root that is not independent is an edit, which replaces all jobs before it.
 func inOtherJobs(tx *transaction, a, b *stored.Run) (_ bool, err error) {
-	if tx.level < event.LevelSafeDefaults {
-		return false, nil
-	}
 	for a != nil && a.SID != b.SID && err == nil {
 		if createdBefore(a.SID, b.SID) {
 			a, b = b, a

@@ -11,6 +11,9 @@ import (
 
 func create(w *Workload) {
 	c := creation(w, w.thread(), started)
+	if c.Started != nil && w.has(event.LevelSafeDefaults) && w.oneIn(6) {
+		c.Parent, c.Started = c.Run, &parse(of(w, started, `{"type":"RUN_STARTED","metadata":{"runlog.independent":true}}`))[0]
+	}
 	w.sendIfNew(c.Run, c)
 }
 
