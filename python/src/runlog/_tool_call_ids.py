@@ -49,6 +49,17 @@ def find_call(messages: list[JsonObject], call_id: str) -> JsonObject | None:
     return next(iter(exact or alike), None)
 
 
+def id_meant_by(named_id: str, call_ids: list[str], *, allows_other_suffix: bool = True) -> str | None:
+    """Returns the first id of a branch's calls that equals `named_id`, with or without its suffix.
+
+    The interrupts of a thread name their calls with the suffix of the whole thread. If another branch has used the id,
+    too, the suffix differs in this branch. So an id with another suffix is the second choice.
+    """
+    same = [id for id in call_ids if named_id in (id, without_suffix(id))]
+    alike = [id for id in call_ids if allows_other_suffix and without_suffix(id) == without_suffix(named_id)]
+    return next(iter(same or alike), None)
+
+
 def open_call_ids(messages: list[JsonObject]) -> set[str]:
     """Returns the ids of the calls without a result. A new call with such an id would replace the earlier one."""
     made = {call["id"] for message in messages for call in message.get("toolCalls") or ()}

@@ -12,7 +12,6 @@ from ..._steps._execution import Execution
 from ..._warnings import warn_once
 from .._scope_state import ScopeStates
 from ._earlier_tool_calls import EarlierCall, EarlierCalls
-from ._edited_arguments import ignores_edit
 from ._tool_argument_similarity import Distance, distance, leaves_of
 from ._tool_invocation import ID_ADVICE, ToolInvocation, ToolStep, are_interchangeable, not_approved_error
 
@@ -61,7 +60,7 @@ class EarlierCallMatcher:
 
     def _distance_to(self, call: EarlierCall) -> Distance:
         """Compares the invocation with the call as the model has made it, or as an approver has edited it."""
-        versions = [call.arguments, *(edit.edited_arguments for edit in self._interrupts.edits_of(call.id))]
+        versions = [call.arguments, *self._interrupts.edits_of(call.id)]
         return min(distance(self._invocation.leaves, leaves_of(arguments)) for arguments in versions)
 
     def _likeliest_group(self, calls: list[EarlierCall]) -> list[EarlierCall]:
@@ -122,18 +121,9 @@ class EarlierCallMatcher:
         if call not in self._free_calls:
             advice = "To try again, use the option retry"
             raise RunlogError("invalid_event", f"This run has called the tool of {call.id} already. {advice}.")
-        self._interrupts.reject_unclear(call.id)
+        self._interrupts.enforce_decisions(call.id, self._invocation.arguments)
         if not call.has_begun and call.interrupt_state not in (None, "approved"):
             raise not_approved_error(call.id, call.interrupt_state)
-        self._check_edits(call)
-
-    def _check_edits(self, call: EarlierCall) -> None:
-        """Fails the run if the invocation ignores an approver's edit."""
-        for edit in self._interrupts.edits_of(call.id):
-            if ignores_edit(self._invocation.arguments, call.arguments, edit.edited_arguments):
-                cause = f"The decision about the interrupt {edit.id} has editedArgs, but the tool got the old ones."
-                remedy = "Pass the edited arguments to the tool, approve the call as it is, or deny it."
-                raise self._execution.fail(RunlogError("edit_not_supported", f"{cause} {remedy}"))
 
 
 def _is_approved(call: EarlierCall) -> bool:

@@ -11,6 +11,7 @@ from ..._api_types import JsonObject
 from ..._errors import RunlogError
 from ..._steps._execution import Execution
 from ..._steps._scope import escape_step_name
+from ..._tool_call_ids import id_meant_by
 from .._providers._provider_json import objects_in
 from ._tool_call_interrupt_states import ToolCallInterrupts, state_of_call
 
@@ -67,18 +68,19 @@ class EarlierCalls:
                     self._calls = []
             return self._calls
 
-    async def unapproved_interrupt_about(self, call_id: str) -> str | None:
-        """Checks a tool call that the transcript has a result for, before its tool runs again.
+    async def interrupt_state_of(self, call_id: str) -> str | None:
+        """Returns the state of the newest interrupt about a tool call that is not open, or None.
 
-        If this run does not approve the call's newest interrupt, it returns its state, such as "pending".
-        Otherwise, or if the call has no result or no interrupt, it returns None.
+        Such a call has a result, or a snapshot has removed it from the transcript.
         """
-        ids_with_result = [message.get("toolCallId") for message in await self._earlier_messages()]
+        results = [message for message in await self._earlier_messages() if "toolCallId" in message]
+        has_result = id_meant_by(call_id, [result["toolCallId"] for result in results]) is not None
+        if not has_result and not self._execution.journal.resumes_interrupts:
+            return None  # saves a read for each id that a library has made up
         async with self._lock:
-            interrupts = await self.interrupts.read([call_id]) if call_id in ids_with_result else []
+            interrupts = await self.interrupts.read([call_id])
         # `read` returns all interrupts, the newest first. Only those about the given call have a `call_id`.
-        newest_state = next((interrupt.state for interrupt in interrupts if interrupt.call_id), None)
-        return None if newest_state == "approved" else newest_state
+        return next((interrupt.state for interrupt in interrupts if interrupt.call_id), None)
 
     async def _read_open_calls(self) -> list[EarlierCall]:
         """Lists the tool calls that have no result, or whose tool an earlier run has left unfinished."""
@@ -90,7 +92,7 @@ class EarlierCalls:
         open_ids = [call_id for call_id in call_by_id if call_id in begun_ids or call_id not in ids_with_result]
         if not open_ids:
             return []
-        interrupts = await self.interrupts.read([*call_by_id])
+        interrupts = await self.interrupts.read(open_ids)
         return [
             EarlierCall(
                 id=call_id,

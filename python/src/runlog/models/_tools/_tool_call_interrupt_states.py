@@ -7,13 +7,15 @@ An interrupt is in one of these states:
 """
 
 from collections import defaultdict
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from ..._api_types import JsonObject
-from ..._decisions import Decision, read_decisions, unclear_error
+from ..._decisions import Decision, read_decisions, reviewed_call, unclear_error
+from ..._errors import RunlogError
 from ..._steps._execution import Execution
 from ..._steps._scope import escape_step_name
-from ..._tool_call_ids import logged_id, without_suffix
+from ..._tool_call_ids import id_meant_by, logged_id
+from ._edited_arguments import ignores_edit
 
 UNDECIDED_STATES = ("pending", "expired", "closed")
 """The states in which this run has no decision."""
@@ -37,30 +39,41 @@ class ToolCallInterrupts:
         self.denied_call_ids: set[str] = set()
         """The calls that this run's decisions deny. If an earlier run has begun such a tool, it must not run again."""
         self._decisions: defaultdict[str, dict[str, Decision]] = defaultdict(dict)  # by call id and interrupt id
+        self._edited_calls: dict[str, JsonObject | None] = {}  # as the approvers saw them, by interrupt id
 
     async def read(self, call_ids: list[str]) -> list[CallInterrupt]:
         """Returns all interrupts, the newest first. `call_ids` must also have the newest tool call first."""
         decisions, earlier_interrupts = await read_decisions(self._execution)
         decision_by_interrupt_id = {decision.id: decision for decision in decisions}
+        for edit in filter(_is_edit, decisions):
+            self._edited_calls[edit.id] = await reviewed_call(self._execution, edit)
         interrupts = []
         for entry in reversed(earlier_interrupts):
-            call_id = _call_named_by(entry["interrupt"], call_ids)
             # If several interrupts have the same id, only the newest one gets the decision.
             decision = decision_by_interrupt_id.pop(entry["interruptId"], None)
+            is_closed = not decision and _state_without_decision(entry) == "closed"
+            call_id = _call_named_by(entry["interrupt"], call_ids, is_closed=is_closed)
             state = self._record_decision(call_id or "", decision) if decision else _state_without_decision(entry)
             interrupts.append(CallInterrupt(call_id, state))
         return interrupts
 
-    def edits_of(self, call_id: str) -> list[Decision]:
-        """Returns this run's approvals of a call that have edited arguments."""
-        decisions = self._decisions[call_id].values()
-        return [decision for decision in decisions if decision.approves and decision.edited_arguments is not None]
+    def edits_of(self, call_id: str) -> list[Any]:
+        """Returns the edited arguments with which this run approves a call."""
+        return [decision.edited_arguments for decision in self._decisions[call_id].values() if _is_edit(decision)]
 
-    def reject_unclear(self, call_id: str) -> None:
-        """Fails the run if it has an unclear decision about a call, so that the interrupt reopens."""
+    def enforce_decisions(self, call_id: str, arguments: JsonObject) -> None:
+        """Fails the run if a decision about a call is unclear, or has an edit that the tool's `arguments` ignore.
+
+        Libraries catch the errors of tools. The run would then complete, and its interrupt would not reopen.
+        """
         for decision in self._decisions[call_id].values():
             if decision.verdict == "unclear":
                 raise self._execution.fail(unclear_error(decision.id))
+            shown = self._edited_calls.get(decision.id) or {}
+            if _is_edit(decision) and ignores_edit(arguments, shown.get("arguments"), decision.edited_arguments):
+                cause = f"The decision about the interrupt {decision.id} has editedArgs, but the tool got the old ones."
+                remedy = "Pass the edited arguments to the tool, approve the call as it is, or deny it."
+                raise self._execution.fail(RunlogError("edit_not_supported", f"{cause} {remedy}"))
 
     def _record_decision(self, call_id: str, decision: Decision) -> str:
         """Remembers a decision about a call, and returns the state of its interrupt."""
@@ -97,10 +110,14 @@ def has_begun_in_any_scope(execution: Execution, step: str) -> bool:
     return any(f"/{full_name}".endswith(ending) for full_name in execution.journal.attempt_counts)
 
 
-def _call_named_by(interrupt: JsonObject, call_ids: list[str]) -> str | None:
-    """Returns the first of the ids that an interrupt can mean. The transcript adds a suffix to an id that is reused."""
+def _call_named_by(interrupt: JsonObject, call_ids: list[str], *, is_closed: bool) -> str | None:
+    """Returns the id that an interrupt means. A closed one with another suffix is about an older call with that id."""
     named_id = logged_id(interrupt.get("toolCallId") or "")
-    return next((call_id for call_id in call_ids if named_id in (call_id, without_suffix(call_id))), None)
+    return id_meant_by(named_id, call_ids, allows_other_suffix=not is_closed)
+
+
+def _is_edit(decision: Decision) -> bool:
+    return decision.approves and decision.is_in_branch and decision.edited_arguments is not None
 
 
 def _state_without_decision(entry: JsonObject) -> str:

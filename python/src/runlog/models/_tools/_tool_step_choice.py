@@ -8,7 +8,7 @@ If no tool call matches, the tool runs as a standalone step, which gives no tool
 """
 
 from ..._steps._execution import Execution
-from ..._tool_call_ids import logged_id, without_suffix
+from ..._tool_call_ids import id_meant_by, logged_id
 from .._scope_state import ScopeStates
 from ._earlier_tool_call_matching import EarlierCallMatcher
 from ._earlier_tool_calls import EarlierCall, EarlierCalls
@@ -27,7 +27,7 @@ async def choose_tool_step(execution: Execution, invocation: ToolInvocation) -> 
     if log_id := logged_id(invocation.call_id or ""):  # the library has passed an id. The log has a long one hashed
         earlier_call_with_id = _find_by_id(earlier_calls, log_id)
         if not earlier_call_with_id:
-            await _reject_repeat_without_approval(execution, log_id)
+            await _check_closed_call(execution, log_id, invocation)
     earlier_matcher = EarlierCallMatcher(execution, invocation, earlier_calls)
 
     # 1. A call of this run. If an earlier call has the invocation's id, equal arguments are not enough to beat it.
@@ -51,21 +51,22 @@ async def _open_calls_of_earlier_runs(execution: Execution) -> list[EarlierCall]
 
 
 def _find_by_id(calls: list[EarlierCall], log_id: str) -> EarlierCall | None:
-    """Returns the call with an id. The transcript adds a suffix to a reused id, and `log_id` can lack that suffix."""
-    return next((call for call in calls if log_id in (call.id, without_suffix(call.id))), None)
+    call_id = id_meant_by(log_id, [call.id for call in calls])
+    return next((call for call in calls if call.id == call_id), None)
 
 
-async def _reject_repeat_without_approval(execution: Execution, log_id: str) -> None:
-    """Raises `not_approved` if the id names a finished tool call of an earlier run that needed an approval.
+async def _check_closed_call(execution: Execution, log_id: str, invocation: ToolInvocation) -> None:
+    """Raises if the id names a call that needs an approval, and that has a result or has left the transcript.
 
     Run 1 asks to approve `c1`, and run 2 brings the approval and runs the tool. If the library invokes the tool for
     `c1` again in run 3, that run has no decision on the interrupt, and must not repeat the tool.
     """
     scopes = execution.singleton(ScopeStates)
     # The id belongs to a call that this run has made or serves, or to the separate conversation of a tool.
-    if log_id in scopes.used_call_ids or scopes.is_in_tool():
+    if log_id in scopes.used_call_ids or log_id in execution.has_result_by_call_id or scopes.is_in_tool():
         return
     earlier_calls = execution.singleton(EarlierCalls)
-    if interrupt_state := await earlier_calls.unapproved_interrupt_about(log_id):
-        earlier_calls.interrupts.reject_unclear(log_id)
+    interrupt_state = await earlier_calls.interrupt_state_of(log_id)
+    earlier_calls.interrupts.enforce_decisions(log_id, invocation.arguments)
+    if interrupt_state not in (None, "approved"):
         raise not_approved_error(log_id, interrupt_state)
