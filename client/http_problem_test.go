@@ -41,6 +41,8 @@ var fields = map[string]struct {
 		&event.Diverged{Offset: 3, Stored: []byte(`{"a":1}`), Replayed: []byte(`{"a":2}`), Field: "a", Hint: "why"}, event.ErrDiverged},
 	event.CodeInterruptNotPending: {map[string]any{"interruptId": "i", "interruptStatus": "resolved", "byRunId": "b"},
 		&event.InterruptNotPending{InterruptID: "i", Status: event.InterruptResolved, ByRunID: "b"}, event.ErrInterruptNotPending},
+	event.CodeInterruptOutdated: {map[string]any{"interruptId": "i", "runId": "r"},
+		&event.InterruptOutdated{InterruptID: "i", AskedBy: "r"}, event.ErrInterruptOutdated},
 	event.CodeStreamNotFound:      {nil, &event.StreamNotFound{}, event.ErrStreamNotFound},
 	event.CodeStreamGone:          {nil, &event.StreamGone{}, event.ErrStreamGone},
 	event.CodeStreamExists:        {map[string]any{"what": "TTL"}, &event.StreamExists{What: "TTL"}, event.ErrStreamExists},

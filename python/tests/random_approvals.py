@@ -1,6 +1,7 @@
 """Customers and staff do random things in a chat whose refunds need an approval.
 
-Each call has its own amount. The judge compares what staff have seen with the arguments that the tool got.
+Each call has its own amount. The judge compares what staff have seen with the arguments that the tool got: each effect
+needs a clear yes from a person who saw exactly its arguments.
 RUNLOG_APPROVALS is the number of seeds.
 """
 
@@ -24,6 +25,13 @@ EDIT = 1000
 """An approver adds this to an amount."""
 REWRITTEN = 900
 """A snapshot gives calls this amount."""
+FIRST_MESSAGE_EDIT = {"new_branch": True, "independent": False}
+PAYLOADS = {
+    "approve": [{"approved": True}, True, {"type": "approve"}, {"decisions": [{"type": "approve"}]}],
+    "deny": [{"approved": False}, False, {"approved": 0}, {"type": "reject"}, {"decisions": [{"type": "reject"}]}],
+    "mumble": ["no", {}, {"approved": "true"}, {"approved": False, "decisions": [{"type": "approve"}]}],
+}
+"""The forms of a yes, of a denial and of an unclear decision."""
 
 
 @dataclass(frozen=True)
@@ -40,10 +48,16 @@ class Shop:
 
     follows_edits = True
     """Otherwise a run with an edit must fail."""
+    reads_payloads = False
+    """Whether the agent gets each payload and compares `approved` with True. Otherwise runlog reads the payload."""
+    checks_all_first = True
+    """Whether one wrong decision keeps all tools of its run from running."""
     most_calls = 2
 
     def __init__(self, stage: Stage, *, reuses_ids: bool = False) -> None:
         self.stage, self.reuses_ids = stage, reuses_ids
+        self.backend = stage.log
+        """The client that creates the runs."""
         self.paid: list[int] = []
         self.cut_off: list[int] = []
         self._amounts, self._trouble = itertools.count(1), ""
@@ -76,27 +90,44 @@ class Shop:
         rows = self.stage.log.interrupts(thread_id=self.stage.thread_id)
         return [Request(row["interruptId"], row["runId"], self.shown(row)) async for row in rows]
 
-    def decision(self, request: Request, verb: str = "approve") -> dict[str, Any]:
-        payload = self.payload(verb != "deny", request.euros + EDIT if verb == "edit" else None)
+    def decision(self, request: Request, verb: str = "approve", chance: random.Random | None = None) -> dict[str, Any]:
+        """With `chance`, the payload has any form that means the verb to this agent."""
+        if chance and verb in PAYLOADS and not (verb == "approve" and self.reads_payloads):
+            payload = chance.choice(PAYLOADS[verb])
+        else:
+            payload = self.payload(verb != "deny", request.euros + EDIT if verb == "edit" else None)
         content = {"status": "cancelled"} if verb == "cancel" else {"status": "resolved", "payload": payload}
         return {"interruptId": request.id, "metadata": {"runlog.askedBy": request.asker}, **content}
+
+    def error_for(self, verb: str) -> str | None:
+        """Returns the code with which a run must fail after such a decision about an open call."""
+        if verb == "mumble" and not self.reads_payloads:
+            return "unclear_decision"
+        return "edit_not_supported" if verb == "edit" and not self.follows_edits else None
 
     async def ask(self, text: str = "Refund", **branch_options: Any) -> list[Request]:
         await self.send(user_input(text), **branch_options)
         return await self.listed()
 
     async def decide(self, request: Request, verb: str = "approve", trouble: str = "", text: str = "") -> str:
-        outcome = await self.send(
+        return await self.end_after(
             {"resume": [self.decision(request, verb)]} | (user_input(text) if text else {}), trouble
         )
-        return await self.end_of(outcome)
+
+    async def end_after(self, input: dict[str, Any], trouble: str = "") -> str:
+        """Like `end_of`, for a new run. If the node rejects the run, it returns the code of that problem."""
+        try:
+            return await self.end_of(await self.send(input, trouble))
+        except runlog.RunlogError as rejection:
+            return rejection.code
 
     async def end_of(self, outcome: runlog.Outcome) -> str:
         """Returns the code of the error that readers get, or else the status."""
         return (await self.stage.log.run(outcome.run_id)).get("error", {}).get("code", outcome.status)
 
     async def send(self, input: dict[str, Any], trouble: str = "", **branch_options: Any) -> runlog.Outcome:
-        return await self.host(await self.stage.ask(input, **branch_options), trouble)
+        run_id = await self.backend.ask(input, thread_id=self.stage.thread_id, **branch_options)
+        return await self.host(run_id, trouble)
 
     async def host(self, run_id: str, trouble: str = "") -> runlog.Outcome:
         """`trouble` is a `failure`, a `stop` or a `takeover` at a point."""
@@ -167,7 +198,7 @@ class Chat:
         action = chance.choice(["ask"] * 4 + ["chat", "replace", "replace", "rewrite"]) if self._branch else "ask"
         if action == "replace":
             del self._branch[-chance.randint(1, 2) :]
-            branch_options = {"parent_run_id": self._branch[-1]} if self._branch else {"new_branch": True}
+            branch_options = {"parent_run_id": self._branch[-1]} if self._branch else FIRST_MESSAGE_EDIT
         if action == "rewrite":
             self._newest = await shop.rewrite(chance.choice([None, REWRITTEN]))
         else:
@@ -181,14 +212,14 @@ class Chat:
     async def _decide(self, listed: list[Request]) -> None:
         chance, shop, before = self._chance, self._shop, len(self._shop.paid)
         chosen = chance.choice([listed[:1], listed[:1], listed[:2], [chance.choice(listed)]])
-        verbs = {one: chance.choice(["approve"] * 4 + ["edit", "edit", "deny", "cancel"]) for one in chosen}
+        verbs = {one: chance.choice(["approve"] * 4 + ["edit", "edit", "deny", "cancel", "mumble"]) for one in chosen}
         text, trouble = chance.choice(["", "", "", "Yes, thanks", "Refund more"]), chance.choice(self.TROUBLES)
-        input = {"resume": [shop.decision(*one) for one in verbs.items()]} | (user_input(text) if text else {})
+        input = {"resume": [shop.decision(*one, chance) for one in verbs.items()]} | (user_input(text) if text else {})
         print({one.euros: verb for one, verb in verbs.items()}, repr(text), trouble)
         try:
             outcome = await shop.send(input, trouble)
         except runlog.RunlogError as error:
-            if error.code != "interrupt_not_pending" or self._are_newest(chosen):
+            if error.code not in ("interrupt_not_pending", "interrupt_outdated") or self._are_newest(chosen):
                 raise
             return
         await self._note(verbs, outcome, trouble, before)
@@ -225,9 +256,9 @@ class Chat:
             return
         assert set(verbs) <= set(await shop.listed()), "a request has not reopened as it was"
         if outcome.status == "failed" and "down" not in str(outcome.error):
-            assert paid == []
-            if shop.follows_edits or "edit" not in verbs.values():
-                assert await shop.end_of(outcome) == "interrupt_outdated", outcome
+            assert paid == [] or not shop.checks_all_first
+            if (code := await shop.end_of(outcome)) not in map(shop.error_for, verbs.values()):
+                assert code == "interrupt_outdated", outcome
                 assert not self._are_newest(verbs), "a correct decision has failed"
 
     def _are_newest(self, requests: Iterable[Request]) -> bool:
@@ -243,16 +274,16 @@ async def approve_after_a_regenerate(shop: Shop) -> None:
     assert (await shop.decide(new, text="Yes, thanks"), shop.paid) == ("completed", [new.euros])
 
 
-async def catch_the_error_of_a_replaced_call(shop: Shop) -> None:
+async def catch_the_error_of_an_overtaken_call(shop: Shop) -> None:
     """The run of an adapter still fails, so that the approval is not used up."""
 
     async def catches(run: runlog.Run) -> None:
         with contextlib.suppress(runlog.RunlogError):
             await shop.agent(run)
 
-    await shop.ask()
-    _, old = await shop.ask(new_branch=True)
-    outcome = await shop.stage.turn(catches, {"resume": [shop.decision(old)]}, "failed")
+    [old] = await shop.ask()
+    [new] = [one for one in await shop.ask() if one != old]
+    outcome = await shop.stage.turn(catches, {"resume": [shop.decision(old), shop.decision(new)]}, "failed")
     assert (outcome.error.code, shop.paid, old in await shop.listed()) == ("interrupt_outdated", [], True)
 
 

@@ -254,6 +254,12 @@ class Stage:
         found = (await self.log.thread(self.thread_id))["interrupts"]
         return [one["interrupt"] for one in found if one["status"] == "pending"]
 
+    async def as_shown(self, input: dict[str, Any]) -> dict[str, Any]:
+        """Lets each decision of an input name the run that has asked last, as a tab that has just loaded does."""
+        askers = {one["interruptId"]: one["runId"] for one in (await self.log.thread(self.thread_id))["interrupts"]}
+        resume = [one | {"metadata": {"runlog.askedBy": askers[one["interruptId"]]}} for one in input["resume"]]
+        return input | {"resume": resume}
+
     async def ask_twice(self, agent: Any) -> dict[int, dict[str, Any]]:
         """Raises interrupts for two amounts before anybody decides, and returns the input that approves each."""
         approvals = {}

@@ -7,14 +7,18 @@ import pytest
 
 import runlog
 from random_approvals import EDIT, SEEDS, Chat, Shop, approve_after_a_regenerate
+from random_jobs import Jobs
 from runlog._cluster._nodes import Nodes
 from stage import Stage
 
 
 class OwnLoop(Shop):
+    reads_payloads = True
+
     async def agent(self, run: runlog.Run) -> None:
         for asked in (await run.history())["interrupts"]:
-            if "toolCall" in asked and asked["response"]["approved"] is True:
+            response = asked.get("response")
+            if "toolCall" in asked and isinstance(response, dict) and response.get("approved") is True:
                 await self._refund(run, asked)
 
         async def model(step: runlog.Step) -> list[str]:
@@ -24,7 +28,7 @@ class OwnLoop(Shop):
             return [*calls]
 
         for id in await run.step("model", model):
-            run.interrupt(f"{run.run_id}-{id}", tool_call_id=id, expects="approval")
+            run.interrupt(id if self.reuses_ids else f"{run.run_id}-{id}", tool_call_id=id)
 
     async def _refund(self, run: runlog.Run, asked: Any) -> None:
         id, edited = asked["interrupt"]["toolCallId"], asked["response"].get("editedArgs")
@@ -37,6 +41,11 @@ class OwnLoop(Shop):
 @pytest.mark.parametrize("seed", SEEDS)
 async def test_random_actions(stage: Stage, seed: int) -> None:
     await Chat(OwnLoop(stage), seed).play()
+
+
+@pytest.mark.parametrize("seed", SEEDS)
+async def test_random_jobs(stage: Stage, seed: int) -> None:
+    await Jobs(OwnLoop(stage, reuses_ids=seed % 3 == 2), seed).play()
 
 
 @pytest.mark.parametrize("node", ["new", "old"])

@@ -12,10 +12,10 @@ from typing import Any
 
 import pytest
 import travel
-from proxy import proxy, refusal
 
 import runlog
 from cluster import REPOSITORY, Cluster, free_ports
+from proxy import proxy, refusal
 from seeds import seeds
 from stage import Stage, until, user_input
 

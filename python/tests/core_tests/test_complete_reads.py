@@ -4,10 +4,10 @@ from collections.abc import Iterator
 from urllib.parse import parse_qs, urlsplit
 
 import pytest
-from proxy import proxy
 
 import runlog
 from cluster import Cluster
+from proxy import proxy
 from runlog._cluster._step_record_reads import read_thread_step_records
 
 COUNT = 8

@@ -18,11 +18,11 @@ from typing import Any
 
 import httpx
 import pytest
-from proxy import proxy
 
 import runlog
 from callers_scope import CallersTransport
 from cluster import REPOSITORY
+from proxy import proxy
 from stage import Stage, until
 
 Wake = tuple[str, dict[str, str]]

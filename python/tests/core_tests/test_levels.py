@@ -9,10 +9,10 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from proxy import proxy, refusal
 
 import runlog
 from cluster import REPOSITORY, Cluster
+from proxy import proxy, refusal
 from runlog._cluster._level_check import PACKAGE_LEVEL
 from stage import Stage, until, user_input
 

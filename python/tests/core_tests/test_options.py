@@ -5,9 +5,9 @@ from typing import Any
 from unittest import mock
 
 import pytest
-from proxy import proxy
 
 import runlog
+from proxy import proxy
 from stage import Stage, until
 
 

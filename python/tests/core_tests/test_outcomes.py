@@ -5,10 +5,10 @@ import contextlib
 from collections.abc import Awaitable, Callable
 
 import pytest
-from proxy import refusal
 
 import ledger
 import runlog
+from proxy import refusal
 from runlog._cluster._http import Request, Response
 from stage import Stage
 

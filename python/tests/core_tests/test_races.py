@@ -6,10 +6,10 @@ from collections.abc import Iterable
 from typing import Any
 
 import pytest
-from proxy import proxy
 
 import ledger
 import runlog
+from proxy import proxy
 from runlog._records._event_loop_turns import let_code_run
 from stage import DAY, Stage, expire_timeouts, until
 

@@ -6,9 +6,9 @@ from unittest.mock import ANY
 from urllib.parse import urlsplit
 
 import pytest
-from proxy import proxy
 
 import runlog
+from proxy import proxy
 from stage import Stage, until
 
 TOKENS: dict[str, Any] = {"provider": "p", "model": "m", "inputTokens": 10}

@@ -10,10 +10,10 @@ from datetime import datetime, timedelta, timezone
 from typing import Any
 
 import pytest
-from proxy import proxy, refusal
 
 import ledger
 import runlog
+from proxy import proxy, refusal
 from stage import DAY, Stage, until
 
 

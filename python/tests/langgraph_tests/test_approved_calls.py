@@ -22,9 +22,10 @@ from random_approvals import (
     Chat,
     Shop,
     approve_after_a_regenerate,
-    catch_the_error_of_a_replaced_call,
+    catch_the_error_of_an_overtaken_call,
     invoke_twice,
 )
+from random_jobs import Jobs
 from runlog.langgraph import durable_tools, invoke
 from stage import Stage
 
@@ -39,12 +40,16 @@ class Clerk(Model):
 
 
 class InTheTool(Shop):
+    reads_payloads = True
+
     async def agent(self, run: runlog.Run) -> None:
         @tool
         async def refund(euros: int) -> str:
             """Refunds, if a person agrees."""
-            decision = interrupt(euros) or {"approved": False}
-            return await self.pay(**decision.get("editedArgs", {"euros": euros})) if decision["approved"] else "denied"
+            decision = interrupt(euros)
+            if not (isinstance(decision, dict) and decision.get("approved") is True):
+                return "Not approved."
+            return await self.pay(**decision.get("editedArgs", {"euros": euros}))
 
         await invoke(run, self.graph(refund))
 
@@ -87,6 +92,12 @@ both_kinds = pytest.mark.parametrize("kind", [InTheTool, WithMiddleware])
 @pytest.mark.parametrize("seed", SEEDS)
 async def test_random_actions(stage: Stage, kind: type[Shop], seed: int) -> None:
     await Chat(kind(stage, reuses_ids=seed % 3 == 2), seed).play()
+
+
+@both_kinds
+@pytest.mark.parametrize("seed", SEEDS)
+async def test_random_jobs(stage: Stage, kind: type[Shop], seed: int) -> None:
+    await Jobs(kind(stage, reuses_ids=seed % 3 == 2), seed).play()
 
 
 @both_kinds
@@ -133,9 +144,46 @@ async def test_a_call_that_interrupts_again_shows_what_will_run(stage: Stage, ki
 
 
 async def test_a_caught_error_fails_the_run(stage: Stage) -> None:
-    await catch_the_error_of_a_replaced_call(InTheTool(stage))
+    await catch_the_error_of_an_overtaken_call(InTheTool(stage))
 
 
 @both_kinds
 async def test_a_second_invoke_pays_nothing(stage: Stage, kind: type[Shop]) -> None:
     await invoke_twice(kind(stage))
+
+
+@pytest.mark.parametrize("kind", [InTheTool, InParallelNodes])
+@pytest.mark.parametrize("verb", ["deny", "cancel"])
+async def test_a_tool_that_returns_after_a_denial_counts_as_denied(stage: Stage, kind: type[Shop], verb: str) -> None:
+    second, first = sorted(await (shop := kind(stage)).ask("Refund Refund"), key=lambda one: -one.euros)
+    await shop.send({"resume": [shop.decision(first, verb), shop.decision(second)]})
+    assert (await outcomes(stage), shop.paid) == (["denied", "succeeded"], [2])
+    assert await stage.contents("tool") == ["Not approved.", "paid 2"]
+
+
+@pytest.mark.parametrize(
+    ("before", "after", "wanted"),
+    [
+        (("deny", "deny"), ("deny", "deny"), ["denied", "denied"]),
+        (("deny", "deny"), ("deny", "approve"), ["denied", "succeeded"]),
+        (("approve", "deny"), ("deny", "cancel"), ["succeeded", "denied"]),
+    ],
+)
+async def test_the_outcomes_after_a_reopened_request(stage: Stage, before: Any, after: Any, wanted: list[str]) -> None:
+    requests = sorted(await (shop := InTheTool(stage)).ask("Refund Refund"), key=lambda one: one.euros)
+    await shop.send({"resume": [*map(shop.decision, requests, before)]}, "failure at model")
+    await shop.send({"resume": [*map(shop.decision, requests, after)]})
+    assert await outcomes(stage) == wanted
+
+
+async def test_an_input_for_a_tool_is_no_denial(stage: Stage) -> None:
+    [request] = await (shop := InTheTool(stage)).ask()
+    await shop.send({"resume": [shop.decision(request) | {"payload": {"seat": "4A"}}]})
+    assert await outcomes(stage) == ["succeeded"]
+
+
+async def outcomes(stage: Stage) -> list[str]:
+    """Returns those of the thread's calls, in their order."""
+    newest = (await stage.log.thread(stage.thread_id))["runs"][0]["runId"]
+    history = stage.cluster.get(f"/v1/runs/{newest}/tools", scope="thread")
+    return [call["outcome"] for call in history["toolCalls"]]

@@ -96,7 +96,9 @@ async def test_which_call_gets_the_result_of_a_tool(
 async def test_an_id_that_the_thread_has_had_before(stage: Stage, providers: Providers) -> None:
     for euros in (5, 7):
         await stage.turn(asking(providers, {"a": euros}, ["a"]), status="waiting")
-        await stage.turn(lambda _, euros=euros: charge(euros, tool_call_id="a"), answers({"a": True}))
+        await stage.turn(
+            lambda _, euros=euros: charge(euros, tool_call_id="a"), await stage.as_shown(answers({"a": True}))
+        )
     assert (await stage.turn(results_in)).result == ["paid 5", "paid 7"]
 
 

@@ -16,9 +16,10 @@ from random_approvals import (
     Chat,
     Shop,
     approve_after_a_regenerate,
-    catch_the_error_of_a_replaced_call,
+    catch_the_error_of_an_overtaken_call,
     invoke_twice,
 )
+from random_jobs import Jobs
 from runlog.openai_agents import invoke
 from stage import Stage, user_input
 
@@ -62,6 +63,11 @@ async def test_random_actions(stage: Stage, seed: int) -> None:
     desk = Desk(stage, reuses_ids=seed % 3 == 2)
     desk.has_guardrail = seed % 2 == 1
     await Chat(desk, seed).play()
+
+
+@pytest.mark.parametrize("seed", SEEDS)
+async def test_random_jobs(stage: Stage, seed: int) -> None:
+    await Jobs(Desk(stage, reuses_ids=seed % 3 == 2), seed).play()
 
 
 @pytest.mark.short
@@ -119,7 +125,7 @@ async def test_the_error_for_a_result_instead_of_a_decision_has_the_right_form(s
 
 
 async def test_a_caught_error_fails_the_run(stage: Stage) -> None:
-    await catch_the_error_of_a_replaced_call(Desk(stage))
+    await catch_the_error_of_an_overtaken_call(Desk(stage))
 
 
 async def test_a_second_invoke_pays_nothing(stage: Stage) -> None:

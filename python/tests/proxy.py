@@ -23,7 +23,7 @@ def refusal(status: int, code: str) -> tuple[int, bytes]:
 
 @contextmanager
 def proxy(node: str, fault: Fault, saw: Callable[[str, Message], object] = lambda *_: None) -> Iterator[str]:
-    """`saw` gets the path and the headers of each request."""
+    """`saw` gets the path and the headers of each request, and can change the headers."""
     tls_context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)  # unused, but httpx would load its certificates each time
 
     class Handler(http.server.BaseHTTPRequestHandler):
