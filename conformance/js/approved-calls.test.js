@@ -74,8 +74,10 @@ for (const host of Object.keys(hosts)) {
       const chat = new Chat(host);
       const older = await chat.request(10);
       await chat.request(20, { branch: { newBranch: true } });
-      assert.deepEqual(await chat.approve(older), unpaid("interrupt_outdated"));
-      assert.match(JSON.stringify((await log.thread(chat.threadId)).runs[0].error), /with that run as parentRunId/);
+      await assert.rejects(log.ask({ resume: decision(older, { approved: true }) }, { threadId: chat.threadId }), {
+        code: "interrupt_outdated",
+        message: /with that run as parentRunId/,
+      });
       assert.deepEqual(await chat.approve(older, { branch: { parentRunId: older.runId } }), paid(10));
     });
 
@@ -99,16 +101,6 @@ for (const host of Object.keys(hosts)) {
           [unpaid("completed"), paid(20)],
         );
       }
-    });
-
-    it("only an own loop may go on after an outdated approval", async () => {
-      const chat = new Chat(host);
-      const replaced = await chat.request(10);
-      await chat.request(20, { branch: { newBranch: true } });
-      assert.deepEqual(
-        await chat.approve(replaced, { around: (invoke) => invoke().catch(() => {}) }),
-        unpaid(host === "an own loop" ? "completed" : "interrupt_outdated"),
-      );
     });
 
     if (host === "an own loop") return;
@@ -594,15 +586,16 @@ describe("the loops of the guides", { concurrency: 4 }, () => {
   }
 
   /**
-   * Sends the request of the web UI, and returns the id of its run.
+   * Sends the request of the web UI, and returns the id of its run, or the code of its rejection.
    * @param {string} threadId
    * @param {string} asker
    */
   async function approve(threadId, asker) {
     const resume = decision(/** @type {any} */ ({ interruptId: asker, runId: asker }), { approved: true });
     const body = JSON.stringify({ threadId, takeoverMs: 60_000, input: { resume } });
-    return /** @type {any} */ (await (await fetch(`${cluster.urls[0]}/v1/runs`, { method: "POST", body })).json())
-      .runId;
+    const response = await fetch(`${cluster.urls[0]}/v1/runs`, { method: "POST", body });
+    const { code, runId } = /** @type {any} */ (await response.json());
+    return code ?? runId;
   }
 
   /**
@@ -668,8 +661,7 @@ describe("the loops of the guides", { concurrency: 4 }, () => {
         });
         await edit(entry, page, threadId, job.runId);
         const replacement = await ask((await log.thread(threadId)).runs[0]);
-        for (const loop of Object.values(loops))
-          assert.equal(await outcomeOf(await approve(threadId, job.runId), loop), "interrupt_outdated");
+        assert.equal(await approve(threadId, job.runId), "interrupt_outdated");
         assert.equal(await outcomeOf(await approve(threadId, replacement), loops["a141172b's approvals"]), replacement);
       });
     }

@@ -35,11 +35,11 @@ async function asking(amounts, { api = "openai", about = Object.keys(amounts), t
   });
   const effects = [];
   const next = (agent, input = question()) => play(agent, { threadId, input });
-  await next(async (run) => {
+  const { runId } = await next(async (run) => {
     await apis[api].ask({ url, fetch: fetchFor(run) }, true, [apis[api].question("Pay.")]);
     for (const id of about) run.interrupt(id.slice(0, 3), { toolCallId: id in amounts ? id : undefined });
   });
-  return { next, effects, charge: boundTool("charge", ({ euros }) => (effects.push(euros), `paid ${euros}`)) };
+  return { next, runId, effects, charge: boundTool("charge", ({ euros }) => (effects.push(euros), `paid ${euros}`)) };
 }
 
 for (const api of Object.keys(apis)) {
@@ -189,11 +189,11 @@ for (const [what, tool, wanted] of [
 
 it("a tool gives a result to a call whose id the thread has had before", async () => {
   for (const [n, euros] of [5, 7].entries()) {
-    const { next, charge } = await asking({ a: euros }, { threadId: "again" });
-    const { result } = await next(
-      async (run) => (await charge({ euros }, { toolCallId: "a" }), resultsIn(run)),
-      answers({ a: true }),
-    );
+    const { next, charge, runId } = await asking({ a: euros }, { threadId: "again" });
+    const resume = [{ ...answers({ a: true }).resume[0], metadata: { "runlog.askedBy": runId } }];
+    const { result } = await next(async (run) => (await charge({ euros }, { toolCallId: "a" }), resultsIn(run)), {
+      resume,
+    });
     assert.deepEqual(result, ["paid 5", "paid 7"].slice(0, n + 1));
   }
 });
@@ -302,7 +302,7 @@ it("a tool keeps the step and the key that commit 55acc7f4 has given it", async 
   );
   await play(() => charge({ euros: 5 }).then(() => assert.fail("down")), { runId });
   await next(() => charge({ euros: 5 }, { toolCallId: "a" }), answers({ a: true }));
-  assert.deepEqual(keys, Array(3).fill(keys[0]));
+  assert.deepEqual(keys, [keys[0], keys[0]]); // the second approval gets the result of the finished step
 });
 
 it("an open interrupt about a call without arguments does not stop other calls", async () => {

@@ -3,6 +3,8 @@
 import { runPath } from "../cluster/api-paths.js";
 import { readBranch, readThread } from "../cluster/thread-and-branch-reads.js";
 import { askingRunOf, withAskedBy } from "../conversation/interrupts-and-decisions.js";
+import { withoutReuseSuffix } from "../conversation/tool-call-ids.js";
+import { isUser } from "../conversation/turns.js";
 import { verdictOf } from "../conversation/verdicts.js";
 import { fallback } from "../errors.js";
 import { canonicalJson } from "../json.js";
@@ -38,7 +40,7 @@ async function shownAskingRun(request, thread, decision) {
   const asker = thread.interrupts.findLast(({ interruptId }) => interruptId === decision.interruptId)?.runId;
   if (!asker) return undefined;
   const shownRunId = list.shownRunId ?? log._tenant.inCluster(options.parentRunId || undefined);
-  if (!shownRunId) return (await hasReplyOf(request, asker)) ? asker : undefined;
+  if (!shownRunId) return (await hasTurnOf(request, asker)) ? asker : undefined;
   if (shownRunId === asker) return asker;
 
   const { runIds } = await readBranch(log._nodes, thread, { runId: shownRunId, signal: options.signal }).catch(
@@ -50,19 +52,29 @@ async function shownAskingRun(request, thread, decision) {
 }
 
 /**
- * Reports whether the posted list has the last reply of a run.
+ * Reports whether the posted list has the user messages of a run, and its last reply.
  * @param {Request} request
  * @param {string} runId
  */
-async function hasReplyOf({ log, list, options: { signal } }, runId) {
+async function hasTurnOf({ log, list, options: { signal } }, runId) {
+  /** @type {{ messages: Json[] }} */
   const { messages } = await log._nodes.json(runPath(runId, "/transcript?consistency=linearizable"), { signal });
-  const reply = messages.findLast((/** @type {Json} */ { role }) => role === "assistant");
-  return reply !== undefined && list.earlier.some((posted) => contentOf(posted) === contentOf(reply));
+  const reply = messages.findLast(({ role }) => role === "assistant");
+  if (!reply) return false;
+  const posted = new Set([...list.earlier, ...list.sending].flatMap(fingerprintsOf));
+  return [...messages.filter(isUser), reply].flatMap(fingerprintsOf).every((fingerprint) => posted.has(fingerprint));
 }
 
 /**
- * The id is not enough to tell two replies apart, because an agent can use that again, too.
+ * Returns texts by which a message is found in another list. A reply with calls is found by these, with their
+ * arguments, because an agent can use the id of a call again. The transcript then adds a suffix, or replaces the call
+ * in an older message.
  * @param {Json} message
+ * @returns {string[]}
  */
-const contentOf = ({ id, content, toolCalls }) =>
-  canonicalJson([id, content || "", toolCalls?.map((/** @type {Json} */ call) => call.function) ?? []]);
+function fingerprintsOf(message) {
+  const { id = "", content, toolCalls } = message;
+  if (isUser(message)) return [id];
+  if (!toolCalls?.length) return [canonicalJson([withoutReuseSuffix(id), content])];
+  return toolCalls.map((/** @type {Json} */ call) => canonicalJson([withoutReuseSuffix(call.id), call.function]));
+}
