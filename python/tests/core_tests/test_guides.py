@@ -156,9 +156,10 @@ async def approval(reader: Reader) -> None:
         await reader.follow(0, run=run, call_id="call-1")
 
     async with reader.serving("support", agent):
+        asker = await reader.log.ask({}, thread_id=reader.own, agent=reader.own + "support")
         with pytest.raises(runlog.RunlogError, match="waiting"):
-            await reader.log.result(await reader.log.ask({}, thread_id=reader.own, agent=reader.own + "support"))
-        await reader.follow(1, thread_id=reader.own)
+            await reader.log.result(asker)
+        await reader.follow(1, thread_id=reader.own, run_id=asker)
         [newest, _] = [run async for run in reader.log.runs(thread_id=reader.own)]
         assert await reader.log.result(newest["runId"]) == {"approved": True}
 
