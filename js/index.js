@@ -11,6 +11,7 @@ import { Leases } from "./src/lease/leases.js";
 import { dropHeldRun } from "./src/lease/held-run-registry.js";
 import { check } from "./src/hosting/check.js";
 import { recordRun } from "./src/hosting/agent-execution.js";
+import { startIfResuming } from "./src/hosting/resumed-run-start.js";
 import { ServeLoop } from "./src/hosting/serve.js";
 import { checkSummarize } from "./src/hosting/summarize-option.js";
 import { WakeError, WakeVerifier, respond, tooLateError } from "./src/hosting/wakes.js";
@@ -135,7 +136,7 @@ export class Runlog extends PageClient {
       signal?.throwIfAborted();
       const wanted = this._tenant.sent({ ...options, runId, retries: true });
       const heldRun = await this._leases.acquire(wanted);
-      return this._start(heldRun, source, options);
+      return this._start(heldRun, source, options, () => startIfResuming(this._nodes, heldRun, options.input));
     } finally {
       this.#acquiring--;
     }

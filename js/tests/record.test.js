@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { RunlogError, runlog } from "../index.js";
+import { PublicError, RunlogError, runlog } from "../index.js";
 import { turns } from "./agent.js";
 import { checkedClient } from "./level-checked.js";
 import { refusal, startCluster, until } from "./stage.js";
@@ -147,23 +147,41 @@ describe("record", () => {
 
   it("writes an error of the source into the log", async () => {
     const failure = Object.assign(new Error("the model is overloaded"), { code: "overloaded" });
-    for (const source of [
-      async () => {
-        throw failure;
-      },
-      async function* () {
-        yield { type: "TEXT_MESSAGE_START", messageId: "m" };
-        throw failure;
-      },
-    ]) {
-      const run = await log.record(/** @type {any} */ (source));
-      const { status, error } = await run.done;
-      assert.deepEqual([status, error], ["failed", failure]);
-      assert.deepEqual((await eventsOf(run.runId)).at(-1), {
-        type: "RUN_ERROR",
-        message: "the model is overloaded",
-        code: "overloaded",
-      });
+    const run = await log.record(async function* () {
+      yield { type: "TEXT_MESSAGE_START", messageId: "m" };
+      throw failure;
+    });
+    const { status, error } = await run.done;
+    assert.deepEqual([status, error], ["failed", failure]);
+    assert.deepEqual((await eventsOf(run.runId)).at(-1), {
+      type: "RUN_ERROR",
+      message: "the model is overloaded",
+      code: "overloaded",
+    });
+  });
+
+  it("gives readers only a public error if the agent throws before its first step or event", async () => {
+    const secret = Object.assign(new Error("password=hunter2"), { code: "overloaded" });
+    for (const [failure, code, message] of /** @type {[Error, string, string][]} */ ([
+      [secret, "agent_failed", "The agent failed."],
+      [new PublicError("too_long", "Start a new chat."), "too_long", "Start a new chat."],
+      [new RunlogError("unreachable", "no node responds"), "unreachable", "no node responds"],
+    ])) {
+      const fail = () => Promise.reject(failure);
+      const failingEvents = async function* () {
+        yield await fail();
+      };
+      for (const agent of [fail, failingEvents]) {
+        const run = await log.record(agent);
+        const { status, error } = await run.done;
+        assert.equal(status, "failed");
+        assert.equal(error, failure);
+        const events = await eventsOf(run.runId);
+        assert.deepEqual(events.at(-1), { type: "RUN_ERROR", message, code });
+        assert.doesNotMatch(JSON.stringify([events, await log.run(run.runId)]), /hunter2/);
+        const records = await fetch(`${cluster.urls[0]}/v1/runs/${run.runId}/records?consistency=linearizable`);
+        assert.ok((await records.text()).includes(failure.message), "a step record has the exception");
+      }
     }
   });
 
@@ -305,6 +323,96 @@ describe("record", () => {
       }).record([], { signal: AbortSignal.timeout(300) }),
       { name: "TimeoutError" },
     );
+  });
+});
+
+describe("record with a decision", () => {
+  const notice = { type: "CUSTOM", name: "n", value: 1 };
+
+  /**
+   * Interrupts a dry run, and returns the options of a run that resumes it.
+   * @param {{ timeoutMs?: number }} [options] of the interrupted run
+   */
+  async function resuming(options) {
+    const threadId = crypto.randomUUID();
+    const { runId } = await log.ask({}, { threadId, metadata: { dryRun: true, by: "asker" }, ...options });
+    const asking = await log.record((run) => run.interrupt("i", { expects: "approval" }), { runId });
+    assert.equal((await asking.done).status, "waiting");
+    const metadata = { "runlog.askedBy": runId };
+    const resume = [{ interruptId: "i", status: "resolved", payload: { approved: true }, metadata }];
+    return { threadId, parentRunId: runId, input: { resume } };
+  }
+
+  it("gives the inherited metadata to an agent with steps", async () => {
+    const options = { ...(await resuming()), metadata: { by: "approver" } };
+    const run = await log.record(({ step, metadata, takenOver }) => step("s", () => [metadata, takenOver]), options);
+    assert.deepEqual((await run.done).result, [{ dryRun: true, by: "approver" }, false]);
+  });
+
+  for (const onTakeover of /** @type {const} */ (["replay", "continue"])) {
+    it(`gives it to an agent that returns events, also after a takeover with "${onTakeover}"`, async () => {
+      const { threadId, parentRunId, input } = await resuming();
+      const stop = new AbortController();
+      /** @type {unknown[]} */
+      const seen = [];
+      const agent = async function* (/** @type {import("../index.js").RecordContext} */ run) {
+        seen.push([run.metadata.dryRun, run.takenOver, run.tail]);
+        const events = [{ type: "RUN_STARTED", parentRunId }, notice];
+        yield* events.slice(onTakeover === "continue" ? run.tail : 0);
+        if (!run.takenOver) await new Promise((done) => run.signal.addEventListener("abort", done));
+      };
+      const { runId, done } = await log.record(agent, { threadId, input, onTakeover, signal: stop.signal });
+      await until("the notice is stored", async () => (await log.run(runId))?.tail === 2);
+      stop.abort();
+      assert.deepEqual(await done, { status: "released", tail: 2 });
+
+      const next = await runlog(cluster.urls).record(agent, { runId, onTakeover });
+      assert.deepEqual(await next.done, { status: "completed", tail: 3 });
+      assert.deepEqual(seen, [
+        [true, false, 0],
+        [true, true, 2],
+      ]);
+      assert.deepEqual((await eventsOf(runId)).slice(0, 2), [{ type: "RUN_STARTED", threadId, runId, input }, notice]);
+    });
+  }
+
+  it("stops at the inherited timeout, also before the first step or event", async () => {
+    const signal = AbortSignal.timeout(20_000); // releases a run that has no timeout
+    const run = await log.record(() => new Promise(() => {}), { ...(await resuming({ timeoutMs: 2000 })), signal });
+    const { status, error } = await run.done;
+    assert.deepEqual([status, /** @type {any} */ (error)?.code], ["failed", "run_timeout"]);
+  });
+
+  it("does not call the agent if the cluster rejects the decision", async (t) => {
+    const options = await resuming();
+    assert.equal((await (await log.record(() => {}, options)).done).status, "completed");
+    const agent = t.mock.fn();
+    const { status, error } = await (await log.record(agent, options)).done;
+    assert.deepEqual([status, /** @type {any} */ (error).code], ["failed", "interrupt_not_pending"]);
+    assert.equal(agent.mock.callCount(), 0);
+  });
+
+  it("fails the run if it approves a call of another branch", async (t) => {
+    const threadId = crypto.randomUUID();
+    const first = await log.record([], { threadId });
+    await first.done;
+    const asking = await log.record(
+      async (run) => {
+        await run.step("model", (step) => step.toolCall("c", "pay", {}));
+        run.interrupt("i", { expects: "approval", toolCallId: "c" });
+      },
+      { threadId },
+    );
+    assert.equal((await asking.done).status, "waiting");
+    await (
+      await log.record([], { threadId, parentRunId: first.runId })
+    ).done;
+
+    const agent = t.mock.fn();
+    const resume = [{ interruptId: "i", status: "resolved", payload: { approved: true } }];
+    const { status, error } = await (await log.record(agent, { threadId, input: { resume } })).done;
+    assert.deepEqual([status, /** @type {any} */ (error).code], ["failed", "interrupt_outdated"]);
+    assert.equal(agent.mock.callCount(), 0);
   });
 });
 

@@ -61,7 +61,7 @@ export class SourceReader {
       for await (const event of this.#eventsOfRun(this.#iterator)) {
         this.#track(event);
         // `put` waits while the queue is full, and gives false once it is closed.
-        if (!(await queue.put(serializeEvent(event)))) break;
+        if (!(await queue.put(serializeEvent(this.#comparable(event))))) break;
       }
     } catch (error) {
       this.failure = { error };
@@ -103,11 +103,21 @@ export class SourceReader {
   #eventsOfRun(iterator) {
     const heldRun = this.#heldRun;
     const { tenant, input, onTakeover } = this.#options;
-    const continues = heldRun.takenOver && onTakeover === "continue";
+    const continues = heldRun.tail > 0 && onTakeover === "continue";
     const events = asOneRun(iterator, heldRun, { tenant, input, begun: continues });
     if (!continues || !this.#logHasReply) return events;
     const runIdWithoutTenant = tenant.received({ runId: heldRun.runId }).runId;
     return afterEarlierHosts(events, this.#nodes, heldRun, runIdWithoutTenant);
+  }
+
+  /**
+   * Returns an event without what a replay must not compare. `record` may have written RUN_STARTED before it called
+   * the agent, and so without the `parentRunId` that the agent puts into its own.
+   * @param {any} event
+   */
+  #comparable(event) {
+    const repeatsStart = event.type === "RUN_STARTED" && this.#heldRun.replays && !this.#heldRun.served;
+    return repeatsStart ? { ...event, parentRunId: undefined } : event;
   }
 
   /** @param {any} event */

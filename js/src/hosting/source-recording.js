@@ -58,9 +58,8 @@ export async function recordSource(nodes, heldRun, source, options) {
  * @param {boolean} hasEvents whether the source has sent any
  */
 function failWithSourceError(heldRun, error, hasEvents) {
-  // The cluster assigns a served run again if this host gives it up.
-  const servedAgentCouldNotBegin = heldRun.served && !hasEvents;
-  if (!servedAgentCouldNotBegin) return failRun(heldRun, error);
-  if (hasCode(error, "unreachable", "unavailable", "overloaded")) throw error; // the cluster's fault: give the run up
-  return failRun(heldRun, error, errorEvent(error)); // hides the exception's text from readers, as with steps
+  if (hasEvents) return failRun(heldRun, error);
+  // After a fault of the cluster, give a served run up, because the cluster assigns it again.
+  if (heldRun.served && hasCode(error, "unreachable", "unavailable", "overloaded")) throw error;
+  return failRun(heldRun, error, errorEvent(error), true); // hides the exception's text from readers, as with steps
 }

@@ -10,7 +10,8 @@ import { RunlogError, hasCode } from "../errors.js";
  * @returns {error is RunlogError}
  */
 export const isRefusedEvent = (error) =>
-  !(error instanceof CallInDoubt) && hasCode(error, "invalid_event", "too_large", "interrupt_not_pending");
+  !(error instanceof CallInDoubt) &&
+  hasCode(error, "invalid_event", "too_large", "interrupt_not_pending", "interrupt_outdated");
 
 /** @param {string} runId */
 export const cancelledError = (runId) =>
