@@ -6,13 +6,15 @@ how each decision must end.
 
 import random
 from email.message import Message
+from typing import Any
 
 import runlog
 from proxy import proxy
 from random_approvals import EDIT, FIRST_MESSAGE_EDIT, Request, Shop
 from stage import user_input
 
-ACTIONS = 14
+VERBS = ("approve", "approve", "edit", "deny", "cancel", "mumble")
+"""Each thread has all of these, in a random order."""
 
 
 class Jobs:
@@ -21,57 +23,56 @@ class Jobs:
     def __init__(self, shop: Shop, seed: int) -> None:
         self._shop, self._chance = shop, random.Random(seed)
         self._tabs: list[Request] = []  # all that staff have ever seen
-        self._open: set[Request] = set()  # neither decided, nor replaced by a later interrupt with the same id
-        self._edited_away: set[Request] = set()
+        self._open: list[Request] = []  # those that are neither decided nor replaced, the oldest first
 
     async def play(self) -> None:
         """The backend is behind a proxy that replaces headers."""
+        chance = self._chance
         with proxy(self._shop.stage.cluster.urls[0], lambda *_: None, _replace_headers) as url:
             async with runlog.Client([url], takeover=600) as self._shop.backend:
-                for _ in range(ACTIONS):
-                    if len(self._tabs) < 2 or not self._open or self._chance.random() < 0.3:
-                        await self._start()
-                    else:
-                        await self._decide()
+                for verb in chance.sample(VERBS, len(VERBS)):
+                    if self._tabs and chance.random() < 0.2:
+                        await self._start(is_edit=True)
+                    # With reused ids, each job replaces the request of the one before it.
+                    for _ in range(1 if self._shop.reuses_ids else 2 - len(self._open)):
+                        await self._start(is_edit=False)
+                    await self._decide(chance.choice(self._open[:1] + self._open), verb)
+                    await self._approve_in_an_old_tab()
 
-    async def _start(self) -> None:
+    async def _start(self, *, is_edit: bool) -> None:
         shop, before = self._shop, [*self._shop.paid]
-        is_edit = bool(self._tabs) and self._chance.random() < 0.2
         outcome = await shop.send(user_input("Refund"), **(FIRST_MESSAGE_EDIT if is_edit else {"new_branch": True}))
         [request] = [one for one in await shop.listed() if one.asker == outcome.run_id]
         print("edit" if is_edit else "job", request)
         assert shop.paid == before
-        if is_edit:
-            self._edited_away.update(self._tabs)
-        self._open = {one for one in self._open if one.id != request.id} | {request}
+        self._open = [request] if is_edit or shop.reuses_ids else [*self._open, request]
         self._tabs.append(request)
 
-    async def _decide(self) -> None:
-        shop, chance, before = self._shop, self._chance, len(self._shop.paid)
-        request = chance.choice(self._tabs if chance.random() < 0.3 else [t for t in self._tabs if t in self._open])
-        verb = chance.choice(["approve", "approve", "edit", "deny", "cancel", "mumble"])
-        if request in self._edited_away:
-            verb = "approve"
-        decision = shop.decision(request, verb, chance)
-        # An approval can lack the asking run only if that leaves no doubt. Otherwise the node must reject it.
-        names_no_run = verb == "approve" and chance.random() < 0.4
-        if names_no_run:
-            del decision["metadata"]
-        end, paid = await shop.end_after({"resume": [decision]}), shop.paid[before:]
-        print(request, decision, end, paid)
-
-        is_ambiguous = names_no_run and any(one.id == request.id and one != request for one in self._tabs)
-        # The node can also reject a decision if a later job has used the id of the call.
-        is_call_replaced = shop.reuses_ids and request != self._tabs[-1] and end == "interrupt_not_pending"
-        if is_ambiguous or is_call_replaced or request not in self._open:
-            assert (end in ("interrupt_not_pending", "interrupt_outdated"), paid) == (True, [])
-        elif code := "interrupt_outdated" if request in self._edited_away else shop.error_for(verb):
-            assert (end, paid) == (code, [])
+    async def _decide(self, request: Request, verb: str) -> None:
+        shop = self._shop
+        ending = await self._send(shop.decision(request, verb, self._chance))
+        if code := shop.error_for(verb):
+            assert ending == (code, [])
             assert request in await shop.listed(), "the request has not reopened"
         else:
             amounts = {"approve": [request.euros], "edit": [request.euros + EDIT]}
-            assert (end, paid) == ("completed", amounts.get(verb, []))
+            assert ending == ("completed", amounts.get(verb, []))
             self._open.remove(request)
+
+    async def _approve_in_an_old_tab(self) -> None:
+        """The tab's request is decided or replaced. Its client may not say which run has asked."""
+        if outdated := [one for one in self._tabs if one not in self._open]:
+            decision = self._shop.decision(self._chance.choice(outdated), "approve", self._chance)
+            if self._chance.random() < 0.5:
+                del decision["metadata"]
+            assert await self._send(decision) in [("interrupt_not_pending", []), ("interrupt_outdated", [])]
+
+    async def _send(self, decision: dict[str, Any]) -> tuple[str, list[int]]:
+        """Returns how the run has ended, and what it has paid."""
+        before = len(self._shop.paid)
+        ending = await self._shop.end_after({"resume": [decision]}), self._shop.paid[before:]
+        print(decision, ending)
+        return ending
 
 
 def _replace_headers(_path: str, headers: Message) -> None:
