@@ -542,6 +542,21 @@ for (const [what, execute, outcome] of /** @type {const} */ ([
   });
 }
 
+it("submit approves only the request that its list or its shownRunId has", async () => {
+  const chat = new Chat("an own loop");
+  const tabs = [];
+  for (const euros of [10, 900]) {
+    const { interruptId, runId } = await chat.request(euros, { callId: "call" });
+    const { messages } = await log.history(chat.threadId);
+    tabs.push({ runId, messages, resume: [{ interruptId, status: "resolved", payload: { approved: true } }] });
+  }
+  const [{ runId: shownRunId, ...old }, { messages, resume }] = tabs;
+  const send = /** @type {Runlog["submit"]} */ ((input, options) => log.submit(input, options));
+  for (const branch of [{}, { shownRunId }])
+    assert.deepEqual(await chat.turn(old, { send, branch }), unpaid("interrupt_not_pending"));
+  assert.deepEqual(await chat.turn({ messages, resume }, { send }), paid(900));
+});
+
 describe("the loops of the guides", { concurrency: 4 }, () => {
   /**
    * As docs/howto/chat.md and approvals.md had them.

@@ -75,7 +75,7 @@ class People {
   constructor(framework, seed) {
     this.#next = random(seed);
     this.#hasJobs = seed % 2 === 0;
-    this.#callId = this.#pick(undefined, "call");
+    this.#callId = seed % 4 < 2 ? "call" : undefined;
     const options = this.#pick({}, { fetch: withoutCalls }, { fetch: throughProxy });
     this.#chat = new ApprovalChat(framework, cluster.urls[0], runlog(cluster.urls, options));
     this.story.push({ hasJobs: this.#hasJobs, callId: this.#callId, fetch: options.fetch?.name });
@@ -85,7 +85,7 @@ class People {
   #pick = (...some) => some[Math.floor(this.#next() * some.length)];
 
   async play() {
-    const others = this.#hasJobs ? ["request"] : ["talk", "snapshot", "edit and stop"];
+    const others = this.#hasJobs ? ["request", "replace"] : ["talk", "snapshot", "edit and stop"];
     const actions = [...Array(6).fill("decide"), "request", "request", "replace", ...others];
     for (let euros = 1; euros <= actionsPerThread; euros++) {
       const open = await this.#chat.listed();
@@ -103,7 +103,7 @@ class People {
   /** @param {ListedInterrupt[]} open */
   #pickTab(open) {
     const openTabs = this.#tabs.filter((tab) => open.some(({ runId }) => runId === tab.runId));
-    return this.#pick(openTabs[openTabs.length - 1], this.#pick(...openTabs), this.#pick(...this.#tabs));
+    return this.#pick(openTabs[openTabs.length - 1], this.#pick(...openTabs), this.#pick(...this.#tabs.slice(-3)));
   }
 
   /** @param {ListedInterrupt} request */
@@ -175,12 +175,12 @@ class People {
   /** @param {Tab} tab */
   #drawDecision(tab) {
     const approval = (/** @type {number} */ euros) => ({ approved: true, editedArgs: { euros } });
-    const means = this.#pick("yes", "yes", "yes", "no", "unclear", "unclear");
+    const means = this.#pick("yes", "yes", "yes", "yes", "no", "unclear");
     const answer = this.#pick(...answers.filter((one) => one.means === means));
     const edit = { payload: approval(this.#pick(eurosOf(tab), 0.5, 0.5)), means, fitsApproval: true };
-    const sender = this.#pick("ask", ...Object.keys(this.#sendersOf(tab)));
+    const sender = this.#pick(...Object.keys(this.#sendersOf(tab)));
     return {
-      ...(means === "yes" ? this.#pick(answers[0], answer, edit) : answer),
+      ...(means === "yes" ? this.#pick(answers[0], answer, edit, edit) : answer),
       sender,
       messages: sender.startsWith("ask") ? this.#pick([], [], [], [user("Yes, thanks")], [twinOf(tab)]) : [],
       fault: this.#pick({}, {}, {}, { around: breakOff }, { onModel: breakOff }),
@@ -238,7 +238,7 @@ class People {
 
 for (const [host, framework] of Object.entries({ ...hosts, "a durable tool": carelessLoop })) {
   describe(host, { concurrency: 4 }, () => {
-    for (let seed = 1; seed <= Number(process.env.APPROVAL_SEEDS ?? 6); seed++) {
+    for (let seed = 1; seed <= Number(process.env.APPROVAL_SEEDS ?? 10); seed++) {
       it(`random thread ${seed}`, async () => {
         const people = new People(framework, seed);
         await people.play().catch((cause) => {

@@ -59,13 +59,10 @@ const scenarios = {
     assert.deepEqual(await callsAfter(thread, host, yes), [{ name: "refund", arguments: "{}" }]);
   },
 
-  async "an approved call of a replaced branch fails the run, and can be denied"(thread, host) {
+  async "an approved call of a replaced branch starts no run, and can be denied"(thread, host) {
     await write(thread, {}, call("{}"), asks);
     await write(thread, { newBranch: true }, { type: "RUN_FINISHED" });
-    const run = await thread.ask(yes);
-    const job = run.start(host, "lives", [approved, tool("pay")]).openAll();
-    await run.ended("failed", "interrupt_outdated");
-    assert.deepEqual(job.all("began"), []);
+    await assert.rejects(thread.ask(yes), /interrupt_outdated/);
     assert.deepEqual(await callsAfter(thread, host, decide({ approved: false })), []);
   },
 

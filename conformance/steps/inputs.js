@@ -40,8 +40,10 @@ async function asks(asking) {
  * @param {import("./program.js").Program} program
  * @param {object} [own]
  */
-const answer = (office, { run }, program, own) =>
-  office.askIn(run.thread, program, { ...approval("ok"), members: { messages: undefined, ...own } });
+function answer(office, { run }, program, own) {
+  const resume = approval("ok").resume.map((decision) => ({ ...decision, metadata: { "runlog.askedBy": run.id } }));
+  return office.askIn(run.thread, program, { resume, members: { messages: undefined, ...own } });
+}
 
 /** @type {import("./waits/sleeps.js").Scenarios} */
 export const firstInputs = {
@@ -52,8 +54,8 @@ export const firstInputs = {
     const begun = await office.ask([inputs, uncaught(step("check")), question], { agent, members });
     await begun.job.fail("check");
     await begun.run.ended("failed");
-    await asks(begun.run.retry().then((run) => ({ run, job: begun.job })));
-    const second = await asks(answer(office, begun, [inputs, question], { euros: 3000, Resume: [] }));
+    const retried = await asks(begun.run.retry().then((run) => ({ run, job: begun.job })));
+    const second = await asks(answer(office, retried, [inputs, question], { euros: 3000, Resume: [] }));
     const third = await answer(office, second, [inputs, uncaught(step("pay"))], { order: null });
     await third.job.fail("pay");
     await third.run.ended("failed");
