@@ -97,7 +97,7 @@ async def test_random_actions(stage: Stage, kind: type[Shop], seed: int) -> None
 @both_kinds
 @pytest.mark.parametrize("seed", SEEDS)
 async def test_random_jobs(stage: Stage, kind: type[Shop], seed: int) -> None:
-    await Jobs(kind(stage, reuses_ids=seed % 3 == 2), seed).play()
+    await Jobs(kind(stage), seed).play()  # the interrupts of two graphs never share an id
 
 
 @both_kinds

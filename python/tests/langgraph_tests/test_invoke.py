@@ -40,7 +40,7 @@ async def test_finished_tools_do_not_run_again_after_an_interrupt(stage: Stage, 
 async def test_each_parallel_tool_gets_its_own_decisions(stage: Stage) -> None:
     async def reply(message: str, payload: str, status: str) -> None:
         asked = next(one for one in await stage.interrupts() if one["message"] == message)
-        await stage.turn(graphs.agent, resume_input(asked, payload), status)
+        await stage.turn(graphs.agent, await stage.as_shown(resume_input(asked, payload)), status)
 
     await stage.turn(graphs.agent, "!refund !delete", "waiting")
     assert len(await stage.interrupts()) == 2

@@ -29,7 +29,8 @@ async def approve_all(stage: Stage, graph: Any) -> runlog.Outcome:
     agent = runs(graph)
     outcome = await to_end(stage, agent, await stage.ask())
     while outcome.status == "waiting":
-        outcome = await to_end(stage, agent, await stage.ask(resume_input(*await stage.interrupts(), YES)))
+        approval = await stage.as_shown(resume_input(*await stage.interrupts(), YES))
+        outcome = await to_end(stage, agent, await stage.ask(approval))
     assert outcome.status == "completed", outcome.error
     return outcome
 

@@ -74,7 +74,7 @@ async def test_a_reply_counts_once_after_a_takeover(stage: Stage) -> None:
     await stage.take(graphs.agent, run_id, "waiting")
     [second] = await stage.interrupts()
     assert second["message"] == "Really?"
-    await stage.turn(graphs.agent, resume_input(second, "sure"))
+    await stage.turn(graphs.agent, await stage.as_shown(resume_input(second, "sure")))
     assert await stage.contents("tool") == ["delete: yes sure"]
 
 
