@@ -5,6 +5,7 @@
 // The node selects those steps, and sends them with the step records. This file looks them up, and adds their tool
 // results to a conversation.
 import { resultEvent, withheldResult } from "../events.js";
+import { escaped } from "../steps/step-names.js";
 import { prefixOf } from "./step-record.js";
 /** @import { Finished, Json } from "../types.js" */
 
@@ -58,7 +59,9 @@ export class EarlierRunSteps {
   takeTool(id) {
     const tool =
       this.#tools.find(({ toolCallId }) => toolCallId === id) ??
-      this.#tools.find(({ originalId }) => originalId === id);
+      this.#tools.find(({ originalId }) => originalId === id) ??
+      // An interrupt names its call by the id in the whole thread, which has a suffix if another branch has used it.
+      this.#tools.find(({ name }) => name === `${prefixOf(name)}tool:${escaped(id)}#1`);
     this.#tools = this.#tools.filter((other) => other !== tool);
     return tool;
   }
