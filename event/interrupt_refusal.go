@@ -39,7 +39,7 @@ func (e *InterruptNotPending) Error() string {
 	}
 	if e.Status == InterruptReplaced {
 		return fmt.Sprintf("run %s has used the id of an earlier interrupt again, so the decision could count for something that nobody has seen. "+
-			"Read the interrupt again, and send its runId as metadata[%q] of the decision", e.ByRunID, AskedByKey)
+			"Read the interrupt again, and send its runId as metadata[%q] of the decision. Give each interrupt its own id", e.ByRunID, AskedByKey)
 	}
 	if e.ByRunID == "" {
 		return "the interrupt is " + string(e.Status)

@@ -245,6 +245,20 @@ export const approvals = {
     sees: [],
     shows: [],
   },
+  "after a yes with another payload, a finished step keeps its key, or with repeat: false its result": {
+    unnamed: true,
+    turns: [
+      { answer: yes, program: [step("book"), step("refund", { once: true })] },
+      {
+        answer: { status: "resolved", payload: { approved: true, comment: "again" } },
+        program: [step("book"), step("refund", { once: true })],
+        ran: ["book, attempt 1, key of run 1"],
+        got: { book: "book 2", refund: "refund 1" },
+      },
+    ],
+    sees: [],
+    shows: [],
+  },
   "a step keeps a failure that the agent has handled": {
     unnamed: true,
     turns: [

@@ -192,6 +192,13 @@ func (h *interruptHistory) sameDecisions(r *Run) bool {
 	return slices.EqualFunc(h.decisions[r], h.decisions[h.present], func(a, b decision) bool { return a.interrupt == b.interrupt && a.equals(b) })
 }
 
+// sameVerdicts is like sameDecisions, but two approvals count as the same even if their payloads differ.
+func (h *interruptHistory) sameVerdicts(r *Run) bool {
+	return slices.EqualFunc(h.decisions[r], h.decisions[h.present], func(a, b decision) bool {
+		return a.interrupt == b.interrupt && (a.equals(b) || a.approves() && b.approves())
+	})
+}
+
 // relevantInterrupts returns the interrupts that a run may have acted on: those that are open again, and those that the present
 // run resumes.
 func (h *interruptHistory) relevantInterrupts() (relevant []*interrupt) {

@@ -23,12 +23,21 @@ type keptOutcomes struct {
 	undoneIn *Run
 }
 
-// findKeptOutcomes applies the rules of a retry to the failed runs with the present run's decisions. runs are those of [Find].
-func findKeptOutcomes(log Log, history *interruptHistory, journals []*journal, runs []*Run) (kept keptOutcomes, err error) {
-	journals = slices.DeleteFunc(slices.Clone(journals), func(j *journal) bool { return !history.wasReopened(j.run) || !history.sameDecisions(j.run) })
-	if !history.present.KeepsOutcomes || slices.ContainsFunc(journals, history.isOfChat) {
-		return kept, nil
+// markReplayed marks the journals of the failed runs whose work the present run does again from its beginning.
+func (h *interruptHistory) markReplayed(journals []*journal) {
+	approved := slices.DeleteFunc(slices.Clone(journals), func(j *journal) bool { return !h.wasReopened(j.run) || !h.sameVerdicts(j.run) })
+	if !h.present.KeepsOutcomes || slices.ContainsFunc(approved, h.isOfChat) {
+		return
 	}
+	for _, j := range approved {
+		j.isReplayed = h.sameDecisions(j.run)
+		j.lendsKeys = !j.isReplayed
+	}
+}
+
+// findKeptOutcomes applies the rules of a retry to the replayed runs. runs are those of [Find].
+func findKeptOutcomes(log Log, history *interruptHistory, journals []*journal, runs []*Run) (kept keptOutcomes, err error) {
+	journals = slices.DeleteFunc(slices.Clone(journals), func(j *journal) bool { return !j.isReplayed })
 	kept.records = map[eventRef]bool{}
 	for _, chain := range chainsOf(journals) {
 		left, err := readChain(log, chain, event.RetryNote{ByCause: true, ByCancel: true})
@@ -69,11 +78,13 @@ func isForced(runs []*Run) bool {
 	return slices.ContainsFunc(runs, func(r *Run) bool { return r.Forced })
 }
 
-// isOfChat reports whether a run is a turn of a chat: it has run a graph, has made tool calls, or has called a model after a decision
-// about a call.
+// isOfChat reports whether a run is a turn of a chat. It is if it has run a graph, or has two of the three parts of a loop with tools:
+// a decision about a call, a model call, and a new tool call.
 func (h *interruptHistory) isOfChat(j *journal) bool {
 	decidesCall := slices.ContainsFunc(h.decisions[j.run], func(d decision) bool { return d.callID != "" })
-	return j.hasGraph || j.madeCalls || decidesCall && slices.ContainsFunc(j.records, func(r *record) bool { return isModelStep(r.name) })
+	callsModel := slices.ContainsFunc(j.records, func(r *record) bool { return isModelStep(r.name) })
+	makesCall := len(j.madeCalls) > 0
+	return j.hasGraph || decidesCall && (callsModel || makesCall) || callsModel && makesCall
 }
 
 // isModelStep reports whether a step has the name that the packages give a model call: model#1, or model:DIGESTS#1.
@@ -83,4 +94,17 @@ func isModelStep(name string) bool {
 
 func (k keptOutcomes) has(s mergedStep) bool {
 	return !s.isTool() && s.outcome != nil && k.records[eventRef{s.outcome.part.run, s.outcome.offset}]
+}
+
+// lentRecords returns what the present run gets of a step from a run whose yes had another payload, such as a comment. That payload
+// can have chosen other values, so a finished step runs again. But it keeps its key, so that a service does not pay twice.
+// Only a step that must not repeat keeps its result.
+func lentRecords(ofStep []*record) []*record {
+	if !slices.ContainsFunc(ofStep, func(r *record) bool { return r.kind == success }) {
+		return nil
+	}
+	if slices.ContainsFunc(ofStep, func(r *record) bool { return r.mustNotRepeat }) {
+		return ofStep
+	}
+	return slices.DeleteFunc(ofStep, func(r *record) bool { return r.kind != begin })
 }

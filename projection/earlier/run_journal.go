@@ -21,8 +21,12 @@ type journal struct {
 	records []*record
 	noTools map[string]bool // steps whose names only look like those of tools; tool_steps.go finds them
 
-	hasGraph  bool // LangGraph has stored a record
-	madeCalls bool // the run has made a tool call
+	hasGraph  bool            // LangGraph has stored a record
+	madeCalls map[string]bool // the ids of the tool calls that the run has made
+
+	// kept_outcomes.go sets these. isReplayed says that the present run keeps outcomes as a retry of this run would. lendsKeys says
+	// that it only gets [lentRecords].
+	isReplayed, lendsKeys bool
 }
 
 // readJournal reads the records of a run. Like runlog's client libraries, it ignores records of unknown forms.
@@ -36,7 +40,7 @@ func readJournal(log Log, run *Run) (*journal, error) {
 		}
 		return true
 	})
-	j := &journal{run: run, noTools: map[string]bool{}, hasGraph: reader.hasGraph, madeCalls: len(reader.madeCalls) > 0}
+	j := &journal{run: run, noTools: map[string]bool{}, hasGraph: reader.hasGraph, madeCalls: reader.madeCalls}
 	j.records = slices.DeleteFunc(reader.records, func(r *record) bool { return r.isForgotten(reader.lastRetry) })
 	j.markUndone()
 	return j, err

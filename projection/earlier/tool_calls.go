@@ -19,11 +19,17 @@ import (
 type toolFinder struct {
 	*interruptHistory
 	*transcriptCache
+	replayedCalls map[*Run]map[string]bool // the calls that each replayed run has made itself
 }
 
 // findTools returns the tool steps that the present run continues, one for each call. journals has the records of the earlier runs.
 func findTools(log Log, history *interruptHistory, journals []*journal) ([]*step, error) {
-	f := &toolFinder{history, newTranscriptCache(log)}
+	f := &toolFinder{history, newTranscriptCache(log), map[*Run]map[string]bool{}}
+	for _, j := range journals {
+		if j.isReplayed {
+			f.replayedCalls[j.run] = j.madeCalls
+		}
+	}
 	tools := f.toolSteps(journals)
 	if len(tools) == 0 {
 		return nil, f.err

@@ -42,6 +42,9 @@ func (f *toolFinder) decisionsAbout(decisions []decision, callID string) []decis
 
 // callMeantBy returns the call that a run means with an id. It searches from the most specific source to the most general.
 func (f *toolFinder) callMeantBy(r *Run, id string) projection.Call {
+	if f.replayedCalls[r][id] {
+		return projection.CallOfEvent(f.transcript(r), id)
+	}
 	// A call that one of the resumed interrupts names, under any of its ids.
 	for _, a := range f.decisions[r] {
 		if call := f.callOfInterrupt(a.interrupt); a.callID != "" && (a.callID == id || call.ID == id || call.OriginalID == id) {

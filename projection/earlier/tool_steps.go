@@ -37,8 +37,9 @@ func (f *toolFinder) toolsForPreviousCalls(j *journal) (tools []part) {
 	for _, r := range j.records {
 		if isToolStep(r.name) && !seen[r.name] { // the first record of a tool decides
 			seen[r.name] = true
-			// callInRun says that the journal's own run has written the tool call.
-			if !r.callInRun || f.hasFinishedEditedCall(j, r) {
+			// callInRun says that the journal's own run has written the tool call. In a replay, the step that has made
+			// that call returns its id again.
+			if !r.callInRun || j.isReplayed || f.hasFinishedEditedCall(j, r) {
 				indexes[r.name] = len(tools)
 				tools = append(tools, part{run: j.run, name: r.name})
 			}

@@ -16,7 +16,7 @@ func checkEvents(tx *transaction, r *stored.Run, events []event.Event, sender *e
 	if refusal == nil && err == nil {
 		refusal, err = checkInterruptRefs(tx, r, events, sender)
 	}
-	if refusal == nil && err == nil && r.Tail == 0 && len(r.Metadata) > 0 { // the run was created without an event
+	if refusal == nil && err == nil && r.Tail == 0 {
 		refusal, err = checkInheritance(tx, r, r.Metadata, events, sender)
 	}
 	return walk, refusal, err

@@ -1,6 +1,8 @@
 package rules
 
 import (
+	"cmp"
+
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/fsm/stored"
 )
@@ -9,41 +11,66 @@ import (
 // run's metadata, retention time and timeout. Its own values win, unless its sender lacks write: whoever may only approve a dry run
 // must not make it a real one. job_dispatch.go has what it inherits for the queue.
 
-// resumedRun returns the run from which r inherits if these are its first events, or nil. The first decision selects it.
-func resumedRun(tx *transaction, r *stored.Run, events []event.Event) (*stored.Run, error) {
+// inheritance is what the resumed runs pass on. If they disagree, the run of the earlier decision wins.
+type inheritance struct {
+	metadata  []byte
+	retainMs  *int64
+	timeoutMs int64
+}
+
+// inheritanceOf returns what r inherits if these are its first events, or nil if it resumes nothing.
+func inheritanceOf(tx *transaction, r *stored.Run, events []event.Event) (*inheritance, error) {
 	d := events[0].Header.Dialogue
 	if d == nil || len(d.Decisions) == 0 || tx.level < event.LevelSafeDefaults || r.RetryOf() != "" { // a retry has inherited all this
 		return nil, nil
 	}
-	interrupt, err := pendingInterrupt(tx, r.Thread, d.Decisions[0].InterruptID)
-	if interrupt == nil || err != nil {
-		return nil, err
+	var all inheritance
+	seen := make(map[stored.StreamID]bool)
+	for _, decision := range d.Decisions {
+		interrupt, err := pendingInterrupt(tx, r.Thread, decision.InterruptID)
+		if err != nil {
+			return nil, err
+		}
+		// Metadata above the limit is refused, so it need not grow further.
+		if interrupt == nil || seen[interrupt.AskedBy] || len(all.metadata) > event.MaxMetadataBytes {
+			continue
+		}
+		seen[interrupt.AskedBy] = true
+		from, err := tx.state.RunOf(interrupt.AskedBy)
+		if err != nil {
+			return nil, err
+		}
+		all.metadata = event.InheritMetadata(all.metadata, from.Metadata, true)
+		all.retainMs, all.timeoutMs = cmp.Or(all.retainMs, from.RetainMs), cmp.Or(all.timeoutMs, from.Dispatch.OrZero().Timeout.Ms)
 	}
-	return tx.state.RunOf(interrupt.AskedBy)
+	return &all, nil
 }
 
 // checkInheritance refuses the first events of r if its own metadata and the inherited metadata are too large together.
 func checkInheritance(tx *transaction, r *stored.Run, own []byte, events []event.Event, sender *event.Sender) (event.Refusal, error) {
-	interrupted, err := resumedRun(tx, r, events)
-	if interrupted == nil || len(event.InheritMetadata(own, interrupted.Metadata, mayOverride(sender))) <= event.MaxMetadataBytes {
+	inherited, err := inheritanceOf(tx, r, events)
+	if inherited == nil {
 		return nil, err
 	}
-	return &event.TooLarge{What: "metadata bytes, with those of the interrupted run", Limit: event.MaxMetadataBytes}, nil
+	if max(len(inherited.metadata), len(event.InheritMetadata(own, inherited.metadata, mayOverride(sender)))) > event.MaxMetadataBytes {
+		return &event.TooLarge{What: "metadata bytes, with those of the interrupted run", Limit: event.MaxMetadataBytes}, nil
+	}
+	return nil, nil
 }
 
 // inheritFromResumed is called with the first events of r, before their decisions are recorded. r must come from [writableRun].
 func inheritFromResumed(tx *transaction, r *stored.Run, events []event.Event, sender *event.Sender) error {
-	interrupted, err := resumedRun(tx, r, events)
-	if interrupted == nil {
+	inherited, err := inheritanceOf(tx, r, events)
+	if inherited == nil {
 		return err
 	}
 	overrides := mayOverride(sender)
-	setMetadata(tx, r, event.InheritMetadata(r.Metadata, interrupted.Metadata, overrides))
-	if interrupted.RetainMs != nil && (r.RetainMs == nil || !overrides) {
-		retainRun(tx, r, interrupted.RetainMs)
+	setMetadata(tx, r, event.InheritMetadata(r.Metadata, inherited.metadata, overrides))
+	if inherited.retainMs != nil && (r.RetainMs == nil || !overrides) {
+		retainRun(tx, r, inherited.retainMs)
 	}
-	if ms := interrupted.Dispatch.OrZero().Timeout.Ms; ms > 0 && (r.Dispatch.OrZero().Timeout.Ms == 0 || !overrides) {
-		r.ChangeDispatch(func(d *event.Dispatch) { d.Timeout = event.Timeout{Ms: ms} })
+	if inherited.timeoutMs > 0 && (r.Dispatch.OrZero().Timeout.Ms == 0 || !overrides) {
+		r.ChangeDispatch(func(d *event.Dispatch) { d.Timeout = event.Timeout{Ms: inherited.timeoutMs} })
 	}
 	if r.Holder != "" {
 		beginTimeout(tx, r)

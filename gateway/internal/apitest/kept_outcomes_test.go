@@ -34,7 +34,9 @@ func TestSameDecisionKeepsWhatARetryKeeps(t *testing.T) {
 		{"a step after an approved call", awaitingPayApproval + "b ok=1 +@c =@c +mail =mail fail\n r ok=1", "mail"},
 		{"another decision", "a ask:ok\n b ok=1 +pay =pay fail\n r ok=2", ""},
 		{"a chat with an approved call", awaitingPayApproval + "b ok=1 +load =load +@c =@c +model !model fail\n r ok=1", ""},
-		{"a loop with tools", "a ask:ok\n b ok=1 +think call:d =think fail\n r ok=1", ""},
+		{"a loop with tools", "a ask:ok\n b ok=1 +model call:d =model fail\n r ok=1", ""},
+		{"a loop after an approved call", awaitingPayApproval + "b ok=1 +think call:d =think fail\n r ok=1", ""},
+		{"a step that shows a call", "a ask:ok\n b ok=1 +show call:d =show +@d =@d fail\n r ok=1", "show"},
 		{"a graph", "a ask:ok\n b ok=1 =%graph +pay =pay fail\n r ok=1", ""},
 	} {
 		thread := fmt.Sprint("t", i)
@@ -45,6 +47,25 @@ func TestSameDecisionKeepsWhatARetryKeeps(t *testing.T) {
 		lastRelease.play(thread, c.script)
 		if got := lastRelease.keptSteps(thread + "r"); got != "" {
 			t.Errorf("%s: a run of level 18 keeps %q", c.name, got)
+		}
+	}
+}
+
+func TestStepsOfAnEarlierApproval(t *testing.T) {
+	t.Parallel()
+	h := start(t)
+	const ann, bob = `ok={"approved":true,"by":"ann"} `, `ok={"approved":true,"by":"bob"} `
+	for i, c := range []struct{ name, script, want string }{
+		{"a finished tool of the run itself", "b ok=1 +show call:d =show +@d =@d fail\n r ok=1", "b d answered +@d =@d; b +show =show"},
+		{"a tool that was cut off twice", "b ok=1 +show call:d =show +@d fail\n d ok=1 +@d fail\n r ok=1", "b d +@d +@d; b +show =show"},
+		{"another yes gets the keys of finished steps", "b " + ann + "+pay =pay +mail !mail fail\n r " + bob, "b +pay"},
+		{"that yes again gets its own results", "b " + ann + "+pay =pay fail\n d " + bob + "+pay =pay fail\n r " + bob, "b +pay +pay =pay"},
+		{"a no gets nothing", "b " + ann + "+pay =pay fail\n r ok=false", ""},
+	} {
+		thread := fmt.Sprint("t", i)
+		h.play(thread, "a ask:ok\n"+c.script)
+		if got := describeSteps(thread, h.earlierSteps(thread+"r")); got != c.want {
+			t.Errorf("%s:\n got %s\nwant %s", c.name, got, c.want)
 		}
 	}
 }

@@ -63,6 +63,16 @@ func TestResumeByAppendInherits(t *testing.T) {
 	}
 }
 
+func TestResumeOfSeveralRunsInheritsFromEach(t *testing.T) {
+	t.Parallel()
+	h := start(t)
+	h.must(201, "POST", "/v1/runs", `{"runId":"first","threadId":"t","metadata":{"turn":1}}`)
+	h.must(200, "POST", "/v1/runs/first/events", interruptAbout("p", "c"))
+	h.askWith("t", `"retainMs":3600000,"metadata":{"dryRun":true,"turn":2}`)
+	both := fmt.Sprintf(`{"threadId":"t","input":{"resume":[{"interruptId":"p",%s},{"interruptId":"q",%[1]s}]}}`, approved)
+	h.has(h.must(201, "POST", "/v1/runs", both), "metadata", `{"dryRun":true,"turn":1}`, "retainMs", "3600000")
+}
+
 func TestInheritedMetadataHasTheUsualLimit(t *testing.T) {
 	t.Parallel()
 	h := start(t)
