@@ -58,8 +58,7 @@ export async function recordSource(nodes, heldRun, source, options) {
  * @param {boolean} hasEvents whether the source has sent any
  */
 function failWithSourceError(heldRun, error, hasEvents) {
-  if (hasEvents) return failRun(heldRun, error);
   // After a fault of the cluster, give a served run up, because the cluster assigns it again.
-  if (heldRun.served && hasCode(error, "unreachable", "unavailable", "overloaded")) throw error;
+  if (heldRun.served && !hasEvents && hasCode(error, "unreachable", "unavailable", "overloaded")) throw error;
   return failRun(heldRun, error, errorEvent(error), true); // hides the exception's text from readers, as with steps
 }
