@@ -126,6 +126,9 @@ func (l *retentionLaw) create(t *rapid.T) {
 		begin, r.resumes.resumedBy = resumingStart("resolved", string(r.resumes.id)), r
 	}
 	l.must(t, event.CreateRun{Run: r.id, Thread: "t", RetainMs: r.retain}, batch(t, r.id, begin))
+	if r.resumes != nil {
+		r.retain = cmp.Or(r.retain, r.resumes.retain)
+	}
 	l.model.runs = append(l.model.runs, r)
 }
 

@@ -82,6 +82,7 @@ type doneRun struct {
 	thread         event.ThreadID
 	values         map[event.Grouping]string // its own
 	first, caller  *doneRun                  // first has begun its chain of resumes and retries
+	continues      *doneRun                  // the run that it resumes or retries
 	status         event.Status
 	started, ended event.Time
 	code, class    string
@@ -127,7 +128,7 @@ func (w *workshop) change() {
 // continueRun resumes a run that waits, or retries one that has failed.
 func (w *workshop) continueRun(r *doneRun) {
 	create := event.CreateRun{Run: event.RunID(event.Tenant(r.thread) + w.id()), Thread: r.thread}
-	next := &doneRun{first: cmp.Or(r.first, r), caller: r.caller}
+	next := &doneRun{first: cmp.Or(r.first, r), caller: r.caller, continues: r}
 	switch {
 	case r.isContinued:
 	case slices.ContainsFunc(w.done, func(d *doneRun) bool { return d.isDeleted && d.thread == r.thread }):
@@ -151,6 +152,8 @@ func (w *workshop) execute(create event.CreateRun, r *doneRun, decision string) 
 		r.values = map[event.Grouping]string{}
 		if customer := pickOne(w.t, "-", "acme", "-", "acme", "-", "globex", ""); customer != "-" {
 			r.values[byCustomer], create.Metadata = customer, fmt.Appendf(nil, `{"customer":%q}`, customer)
+		} else if inherited, isSet := cmp.Or(r.continues, r).values[byCustomer]; isSet {
+			r.values[byCustomer] = inherited
 		}
 	}
 	create.Started = new(ev(w.t, `{"type":"RUN_STARTED","input":{"messages":[],"resume":[`+decision+`]}}`))

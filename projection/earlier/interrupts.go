@@ -45,6 +45,8 @@ type interruptHistory struct {
 	decisions map[*Run][]decision   // of these runs and of the present one, sorted by id
 	byID      map[string]*interrupt // the newest interrupt with each id
 	recent    map[*Run]bool         // the runs that have raised interrupts since the last completed run
+
+	hasMessages bool // the input of the present run has messages
 }
 
 // readInterruptHistory repeats what the state machine did with the interrupts until the present run started. The state machine
@@ -56,7 +58,13 @@ func readInterruptHistory(log Log, runs []*Run, present *Run) (*interruptHistory
 	}
 	// The present run has started at the time of its first event. Without an event, all that has happened counts as earlier.
 	start := event.Time(math.MaxInt64)
-	if err := log.Read(present, 0, func(r event.Record) bool { start = r.Time; return false }); err != nil {
+	err := log.Read(present, 0, func(r event.Record) bool {
+		messages := scan.Elements(scan.Field(scan.Field(r.Raw, "input"), "messages"))
+		_, h.hasMessages = messages.Next()
+		start = r.Time
+		return false
+	})
+	if err != nil {
 		return nil, err
 	}
 	at := slices.Index(runs, present)
@@ -71,7 +79,6 @@ func readInterruptHistory(log Log, runs []*Run, present *Run) (*interruptHistory
 			return nil, err
 		}
 	}
-	var err error
 	h.decisions[present], err = readDecisions(log, present, h.byID)
 	return h, err
 }

@@ -45,7 +45,8 @@ func findKeptOutcomes(log Log, history *interruptHistory, journals []*journal, r
 			return kept, err
 		}
 		for _, rec := range left.records {
-			kept.records[eventRef{rec.run, rec.offset}] = true
+			// A stored reply cannot answer the messages that came with this decision.
+			kept.records[eventRef{rec.run, rec.offset}] = !history.hasMessages || !isModelStep(rec.name)
 		}
 		if left.hasSteps || isForced(chain) {
 			kept.undoneIn = nil

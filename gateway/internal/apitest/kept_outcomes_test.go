@@ -51,6 +51,22 @@ func TestSameDecisionKeepsWhatARetryKeeps(t *testing.T) {
 	}
 }
 
+func TestMessageBesideTheSameDecisionGetsANewReply(t *testing.T) {
+	t.Parallel()
+	h := start(t)
+	for thread, c := range map[string]struct{ messages, want string }{
+		"alone":  {``, "pay model"},
+		"beside": {`{"id":"m","role":"user","content":"And the other order?"}`, "pay"},
+	} {
+		h.play(thread, "a ask:ok\n b ok=1 +pay =pay +model =model fail")
+		const form = `{"runId":"%sr","threadId":%[1]q,"input":{"messages":[%s],"resume":[{"interruptId":"ok","status":"resolved","payload":1}]}}`
+		h.must(201, "POST", "/v1/runs", fmt.Sprintf(form, thread, c.messages))
+		if got := h.keptSteps(thread + "r"); got != c.want {
+			t.Errorf("%s: keeps %q, want %q", thread, got, c.want)
+		}
+	}
+}
+
 func TestStepsOfAnEarlierApproval(t *testing.T) {
 	t.Parallel()
 	h := start(t)
