@@ -233,7 +233,11 @@ export const approvals = {
     unnamed: true,
     turns: [
       { answer: yes, program: [step("order", { inner: [step("refund")] }), step("mail", { fails: true })] },
-      { answer: yes, program: [step("order", { inner: [step("refund")] }), step("mail")], ran: ["mail, attempt 1, key of run 1"] },
+      {
+        answer: yes,
+        program: [step("order", { inner: [step("refund")] }), step("mail")],
+        ran: ["mail, attempt 1, key of run 1"],
+      },
       {
         answer: yesInOtherOrder,
         program: [step("order", { inner: [step("refund")] }), step("mail"), step("log")],
@@ -263,7 +267,12 @@ export const approvals = {
     unnamed: true,
     turns: [
       { answer: yes, program: [step("card", { fails: true }), step("invoice")] },
-      { answer: yes, program: [step("card"), step("invoice")], ran: [], got: { card: "failed: card 1", invoice: "invoice 1" } },
+      {
+        answer: yes,
+        program: [step("card"), step("invoice")],
+        ran: [],
+        got: { card: "failed: card 1", invoice: "invoice 1" },
+      },
     ],
     sees: [],
     shows: [],

@@ -145,22 +145,7 @@ describe("record", () => {
     assert.deepEqual(await run.done, { status: "completed", tail: 10_002 });
   });
 
-  it("writes an error of the source into the log", async () => {
-    const failure = Object.assign(new Error("the model is overloaded"), { code: "overloaded" });
-    const run = await log.record(async function* () {
-      yield { type: "TEXT_MESSAGE_START", messageId: "m" };
-      throw failure;
-    });
-    const { status, error } = await run.done;
-    assert.deepEqual([status, error], ["failed", failure]);
-    assert.deepEqual((await eventsOf(run.runId)).at(-1), {
-      type: "RUN_ERROR",
-      message: "the model is overloaded",
-      code: "overloaded",
-    });
-  });
-
-  it("gives readers only a public error if the agent throws before its first step or event", async () => {
+  it("gives readers only a public error if the agent throws outside steps", async () => {
     const secret = Object.assign(new Error("password=hunter2"), { code: "overloaded" });
     for (const [failure, code, message] of /** @type {[Error, string, string][]} */ ([
       [secret, "agent_failed", "The agent failed."],
@@ -171,7 +156,11 @@ describe("record", () => {
       const failingEvents = async function* () {
         yield await fail();
       };
-      for (const agent of [fail, failingEvents]) {
+      const failingLater = async function* () {
+        yield { type: "TEXT_MESSAGE_START", messageId: "m" };
+        await fail();
+      };
+      for (const agent of [fail, failingEvents, failingLater]) {
         const run = await log.record(agent);
         const { status, error } = await run.done;
         assert.equal(status, "failed");
@@ -199,7 +188,7 @@ describe("record", () => {
       assert.equal(status, "failed");
       assert.equal(/** @type {any} */ (error).code, code);
       assert.deepEqual(
-        (await eventsOf(run.runId)).map(({ type }) => type),
+        (await eventsOf(run.runId)).map(({ type }) => type).filter((type) => type !== "RAW"), // a record of the exception
         ["RUN_STARTED", "TEXT_MESSAGE_START", "RUN_ERROR"],
       );
     }
