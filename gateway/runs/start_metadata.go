@@ -47,7 +47,7 @@ func hasTrustedEdits(r *http.Request, cmd *event.CreateRun, input []byte) bool {
 		if decision.Get(`metadata.runlog\.forwarded`).Exists() {
 			return false
 		}
-		hasEdit = hasEdit || decision.Get("payload.editedArgs").Type != gjson.Null
+		hasEdit = hasEdit || isEdit(decision.Get("payload"))
 	}
 	// A request with a holder comes from a route of the app that executes and records the run itself. Such a route passes on the
 	// request of its frontend.
@@ -56,6 +56,11 @@ func hasTrustedEdits(r *http.Request, cmd *event.CreateRun, input []byte) bool {
 		return false
 	}
 	return access.Of(r.Context()).Thread(event.MayWrite, cmd.Thread) == nil
+}
+
+// isEdit reports whether the payload of a decision changes a call, in runlog's form or in one of LangChain's.
+func isEdit(payload gjson.Result) bool {
+	return payload.Get("editedArgs").Type != gjson.Null || payload.Get("type").Str == "edit" || payload.Get(`decisions.#(type=="edit")`).Exists()
 }
 
 // looksLikeEdit decides what a new branch is if its request lacks the field independent. An edit cancels the thread's open runs or

@@ -143,7 +143,12 @@ async def test_a_review_for_each_call_keeps_its_allowed_decisions(stage: Stage, 
 
 @pytest.mark.parametrize(
     ("payload", "is_allowed", "paid"),
-    [(EDITED, False, None), (EDITED, True, 90.0), ({**APPROVAL, "editedArgs": {"euros": 900}}, False, 900.0)],
+    [
+        (EDITED, False, None),
+        ({"decisions": [DECISIONS["edit"]]}, False, None),
+        (EDITED, True, 90.0),
+        ({**APPROVAL, "editedArgs": {"euros": 900}}, False, 900.0),
+    ],
 )
 async def test_the_edit_of_a_browser(stage: Stage, payload: Any, is_allowed: bool, paid: float | None) -> None:
     graph = agent(Script(rounds=[[REFUND]]), HumanInTheLoopMiddleware({"refund": True}))

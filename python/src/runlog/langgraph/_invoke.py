@@ -67,7 +67,7 @@ async def invoke(
 
     `interrupt()` ends the run as `waiting`, and the `resume` of the next run gives it its value. With `approvals_need`,
     only a credential that may write to the thread can resume an `interrupt()`. HumanInTheLoopMiddleware gets the
-    `editedArgs` of a browser only with `allow_untrusted_edits`.
+    edit of a browser only with `allow_untrusted_edits`.
 
     With `steer`, the graph gets the messages of the run's inbox each time that it is the model's turn. An input loses
     the system and developer messages that a frontend has sent, unless `allow_untrusted_instructions` is set. After

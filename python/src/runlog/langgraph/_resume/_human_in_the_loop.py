@@ -79,10 +79,9 @@ def approval_for(interrupt_id: str, review: JsonObject, payload: Any) -> Any:
     return _approval_for_all_calls(interrupt_id, review, fields, edited)
 
 
-def applies_edited_args(review: JsonObject, resume_value: Any) -> bool:
-    """Returns whether the middleware changes a call to the `editedArgs` of a result of `approval_for`."""
-    has_edit = any(decision["type"] == "edit" for decision in _own_decisions(review, resume_value))
-    return has_edit and resume_value.get("editedArgs") is not None
+def changes_a_call(review: JsonObject, resume_value: Any) -> bool:
+    """Returns whether a result of `approval_for` gives the middleware an edit."""
+    return any(decision["type"] == "edit" for decision in _own_decisions(review, resume_value))
 
 
 def _approval_for_all_calls(interrupt_id: str, review: JsonObject, payload: JsonObject, edited: Any) -> JsonObject:

@@ -11,7 +11,7 @@ from ..._decisions import read_decisions
 from ..._errors import RunlogError
 from ..._steps._execution import Execution
 from ._decision_consent import Decisions, decisions_in
-from ._human_in_the_loop import applies_edited_args, approval_for, review_in
+from ._human_in_the_loop import approval_for, changes_a_call, review_in
 
 
 class RunDecisions:
@@ -58,6 +58,6 @@ class RunDecisions:
             raise self._execution.fail(error) from None
 
     def with_edits(self, resume_values: Decisions) -> list[str]:
-        """Returns the interrupts whose resume values make HumanInTheLoopMiddleware apply `editedArgs`."""
+        """Returns the interrupts whose resume values make HumanInTheLoopMiddleware edit a call."""
         reviews = self._reviews
-        return [id for id, value in resume_values.items() if id in reviews and applies_edited_args(reviews[id], value)]
+        return [id for id, value in resume_values.items() if id in reviews and changes_a_call(reviews[id], value)]

@@ -1,4 +1,4 @@
-"""Keeps a browser from choosing the arguments of a tool through `editedArgs`.
+"""Keeps a browser from choosing the arguments of a tool through an edit.
 
 An approval lets its sender run the call that the model has made. An edit lets it run any call of that tool.
 """
