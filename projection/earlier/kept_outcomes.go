@@ -45,8 +45,9 @@ func findKeptOutcomes(log Log, history *interruptHistory, journals []*journal, r
 			return kept, err
 		}
 		for _, rec := range left.records {
-			// A stored reply cannot answer the messages that came with this decision.
-			kept.records[eventRef{rec.run, rec.offset}] = !history.hasMessages || !isModelStep(rec.name)
+			// The conversation has changed since. A stored reply still fits it, unless this decision came with messages.
+			isStale := isPromptStep(rec.name) || history.hasMessages && isModelStep(rec.name)
+			kept.records[eventRef{rec.run, rec.offset}] = !isStale
 		}
 		if left.hasSteps || isForced(chain) {
 			kept.undoneIn = nil
@@ -83,7 +84,7 @@ func isForced(runs []*Run) bool {
 // a decision about a call, a model call, and a new tool call.
 func (h *interruptHistory) isOfChat(j *journal) bool {
 	decidesCall := slices.ContainsFunc(h.decisions[j.run], func(d decision) bool { return d.callID != "" })
-	callsModel := slices.ContainsFunc(j.records, func(r *record) bool { return isModelStep(r.name) })
+	callsModel := slices.ContainsFunc(j.records, func(r *record) bool { return isModelStep(r.name) || isPromptStep(r.name) })
 	makesCall := len(j.madeCalls) > 0
 	return j.hasGraph || decidesCall && (callsModel || makesCall) || callsModel && makesCall
 }
@@ -91,6 +92,12 @@ func (h *interruptHistory) isOfChat(j *journal) bool {
 // isModelStep reports whether a step has the name that the packages give a model call: model#1, or model:DIGESTS#1.
 func isModelStep(name string) bool {
 	return strings.HasPrefix(lastPart(name), "model#") || strings.HasPrefix(lastPart(name), "model:")
+}
+
+// isPromptStep reports whether a package has made a step to prepare a model call: it reads the results of earlier calls, or runs a
+// guardrail.
+func isPromptStep(name string) bool {
+	return strings.HasPrefix(lastPart(name), "history:results#") || strings.HasPrefix(lastPart(name), "%guardrail:")
 }
 
 func (k keptOutcomes) has(s mergedStep) bool {

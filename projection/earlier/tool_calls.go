@@ -90,9 +90,6 @@ func (f *toolFinder) appendCandidate(calls []projection.Call, old projection.Cal
 // executedCall returns the element of calls that the tool step of an earlier run has executed, or nil.
 func (f *toolFinder) executedCall(tool part, calls []projection.Call) *projection.Call {
 	id, _ := callOf(tool.name)
-	if !slices.ContainsFunc(calls, func(c projection.Call) bool { return c.ID == id || c.OriginalID == id }) {
-		return nil // this saves reading a transcript
-	}
 	// The id in the step's name can be ambiguous. meant is the call that it stood for in the tool's run.
 	meant := f.callMeantBy(tool.run, id)
 	i := slices.IndexFunc(calls, func(c projection.Call) bool { return c.ID == meant.ID })

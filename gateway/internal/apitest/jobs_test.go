@@ -179,6 +179,7 @@ func TestMarksOfRequests(t *testing.T) {
 		"staff":        {`"input":{` + edit + `}]}`, asRoot, trusted},
 		"http":         {asSubmit, asRoot, trusted},
 		"no-edit":      {`"input":{"resume":[{"interruptId":"q",` + approved + `}]}`, asRoot, ""},
+		"langchain":    {`"input":{"resume":[{"interruptId":"q","status":"resolved","payload":{"decisions":[{"type":"edit"}]}}]}`, asRoot, trusted},
 		"page":         {`"input":{` + edit + `}]}`, asPage, ""},
 		"submit":       {`"input":{` + edit + `,"metadata":{"runlog.forwarded":true}}]}`, asRoot, ""},
 		"record":       {`"holder":"h","input":{` + edit + `}]}`, asRoot, ""},

@@ -34,6 +34,8 @@ func TestSameDecisionKeepsWhatARetryKeeps(t *testing.T) {
 		{"a step after an approved call", awaitingPayApproval + "b ok=1 +@c =@c +mail =mail fail\n r ok=1", "mail"},
 		{"another decision", "a ask:ok\n b ok=1 +pay =pay fail\n r ok=2", ""},
 		{"a chat with an approved call", awaitingPayApproval + "b ok=1 +load =load +@c =@c +model !model fail\n r ok=1", ""},
+		{"a chat before its model call", awaitingPayApproval + "b ok=1 +load =load +history:results =history:results fail\n r ok=1", ""},
+		{"the parts of a prompt", "a ask:ok\n b ok=1 +pay =pay +history:results =history:results +%guardrail:g =%guardrail:g fail\n r ok=1", "pay"},
 		{"a loop with tools", "a ask:ok\n b ok=1 +model call:d =model fail\n r ok=1", ""},
 		{"a loop after an approved call", awaitingPayApproval + "b ok=1 +think call:d =think fail\n r ok=1", ""},
 		{"a step that shows a call", "a ask:ok\n b ok=1 +show call:d =show +@d =@d fail\n r ok=1", "show"},
