@@ -198,6 +198,74 @@ it("a tool gives a result to a call whose id the thread has had before", async (
   }
 });
 
+/** Plays two jobs of a thread whose calls both have the id `a`. The interrupt of the second names it with a suffix. */
+async function secondJob() {
+  const threadId = crypto.randomUUID();
+  const ask = async (run) => {
+    await run.step("model", (step) => void step.toolCall("a", "charge", { euros: 5 }));
+    run.interrupt(run.runId, { toolCallId: "a" });
+  };
+  const job = async () => {
+    const { runId } = await cluster.log.ask(question(), { threadId, newBranch: true });
+    return (await play(ask, { runId })).runId;
+  };
+  const decide = (interruptId, agent, payload) =>
+    play(agent, { threadId, input: { resume: [{ interruptId, status: "resolved", payload }] } });
+  await decide(await job(), (run) => run.tool("a", () => "paid 1"), true);
+  const runId = await job();
+  const effects = [];
+  return {
+    threadId,
+    effects,
+    decide: decide.bind(null, runId),
+    charge: boundTool("charge", ({ euros }) => (effects.push(euros), `paid ${euros}`)),
+  };
+}
+
+for (const toolCallId of [undefined, "a", "a--r3"]) {
+  it(`a decision holds if another job has used the id of its call, and the tool gets the id ${toolCallId}`, async () => {
+    const { decide, charge, effects } = await secondJob();
+    const seen = [];
+    for (const payload of ["no", false, { approved: true, editedArgs: { euros: 1 } }, true, true]) {
+      const { error } = await decide(async (run) => {
+        assert.equal((await run.history()).interrupts[0].interrupt.toolCallId, "a--r3");
+        await charge({ euros: 5 }, { toolCallId });
+        throw new Error(String(await resultsIn(run)));
+      }, payload);
+      seen.push(error.code ?? error.message);
+    }
+    assert.deepEqual(
+      [seen, effects],
+      [["unclear_decision", "not_approved", "edit_not_supported", "paid 5", "paid 5"], [5]],
+    );
+  });
+}
+
+it("such a denial holds if a later turn uses the id for another tool", async () => {
+  const { threadId, decide, charge, effects } = await secondJob();
+  await play((run) => run.step("model", (step) => void step.toolCall("a", "look", {})), { threadId });
+  assert.deepEqual([(await decide(() => charge({ euros: 5 }), false)).error?.code, effects], ["not_approved", []]);
+});
+
+for (const toolCallId of [undefined, "a", "a--r3"]) {
+  it(`a decision holds if a snapshot has removed such a call, and the tool gets the id ${toolCallId}`, async () => {
+    const { threadId, decide, charge, effects } = await secondJob();
+    const snapshot = { type: "MESSAGES_SNAPSHOT", messages: question().messages };
+    await play((run) => run.step("rewrite", (step) => void step.emit(snapshot)), { threadId });
+    const pay = async (run) => {
+      await charge({ euros: 5 }, { toolCallId });
+      await resultsIn(run);
+      throw new Error("down");
+    };
+    const seen = [];
+    for (const payload of ["no", false, true, true]) {
+      const { error } = await decide(pay, payload);
+      seen.push(error.code ?? error.message);
+    }
+    assert.deepEqual([seen, effects], [["unclear_decision", "not_approved", "down", "down"], [5]]);
+  });
+}
+
 it("an interrupt can name a call by an id that is too long for the log", async () => {
   const long = "b".repeat(1020);
   const { next, charge } = await asking({ a: 5, [long]: 5 }, { about: [long] });

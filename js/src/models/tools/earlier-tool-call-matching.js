@@ -8,13 +8,12 @@
 //   - If the decision is unclear, or has an edit that the invocation ignores, the run fails.
 //   - An invocation with `{ order: 8 }` gets no match (undefined). It then runs as a *standalone step*, outside the
 //     conversation.
-import { callIn } from "../../cluster/interrupt-call-lookup.js";
 import { withoutReuseSuffix, shortIdOf } from "../../conversation/tool-call-ids.js";
 import { RunlogError } from "../../errors.js";
 import { canonicalJson } from "../../json.js";
 import { warnOnce } from "../../warnings.js";
 import { rejectIgnoredEdit, rejectUnclearDecision } from "./decision-enforcement.js";
-import { conversationOf, earlierCallsOf } from "./earlier-tool-calls.js";
+import { earlierCallsOf, removedCallsOf } from "./earlier-tool-calls.js";
 import { expectedCallsOf } from "./expected-tool-calls.js";
 import { failRun } from "../failure-reporting.js";
 import { isInTool } from "../run-binding.js";
@@ -36,8 +35,13 @@ export async function matchEarlierById(caller, sentId, invocation) {
   const calls = await openCallsFor(caller);
   // The log shortens a very long id, and the transcript adds a suffix to a reused one.
   const id = (await shortIdOf(sentId)) ?? sentId;
-  const call = calls.find((open) => open.id === id || withoutReuseSuffix(open.id) === id);
-  if (!call) return matchMissingCall(caller, id, invocation);
+  const call =
+    calls.find((open) => open.id === id || withoutReuseSuffix(open.id) === id) ??
+    calls.find(({ interrupts }) => interrupts.some(({ callId }) => callId === id));
+  if (!call) {
+    await checkDecisionWithoutCall(caller, id, invocation);
+    return undefined;
+  }
   if (!isUnmatched(caller, call))
     throw new RunlogError(
       "invalid_event",
@@ -47,25 +51,18 @@ export async function matchEarlierById(caller, sentId, invocation) {
 }
 
 /**
- * Enforces the interrupt about an id that no open call has, for example because a snapshot has removed the call.
+ * Enforces the interrupt about an id that no open call has. The invocation then is a standalone step.
  * @param {Caller} caller
  * @param {string} id
  * @param {Invocation} invocation
- * @returns {Promise<Match | undefined>}
  */
-async function matchMissingCall(caller, id, invocation) {
-  const { execution, scope } = caller;
+async function checkDecisionWithoutCall({ execution, scope }, id, invocation) {
   const interrupt = !isInTool(scope) && (await newestInterruptAbout(execution, id));
   // An old run can have the step in its records, whatever the decision was.
-  if (!interrupt || isRecorded(scope, invocation.standaloneStep)) return undefined;
+  if (!interrupt || isRecorded(scope, invocation.standaloneStep)) return;
   rejectUnclearDecision(scope, [interrupt]);
   if (interrupt.state !== "approved") throw notApprovedError(id, interrupt.state);
   rejectIgnoredEdit(scope, { interrupts: [interrupt] }, invocation);
-
-  // A removed call keeps the step of a tool, because a standalone step runs again after a second approval.
-  const wasMade = interrupt.shownArguments !== undefined || isRecorded(scope, `tool:${id}`);
-  const wasRemoved = wasMade && !callIn(await conversationOf(execution), id);
-  return wasRemoved && !ranAsStandaloneStep(caller, invocation) ? { callId: id } : undefined;
 }
 
 /**
@@ -99,8 +96,10 @@ export async function matchEarlierByArguments(caller, invocation) {
  * invokes, or after the scope has stopped or the run's steps have closed.
  * @param {Caller} caller
  */
-const openCallsFor = async ({ execution, scope }) =>
-  isInTool(scope) || scope.isStopped || execution.isClosed ? [] : earlierCallsOf(execution);
+async function openCallsFor({ execution, scope }) {
+  if (isInTool(scope) || scope.isStopped || execution.isClosed) return [];
+  return (await Promise.all([earlierCallsOf(execution), removedCallsOf(execution)])).flat();
+}
 
 /**
  * Reports whether a call is still free for an invocation.

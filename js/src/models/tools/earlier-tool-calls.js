@@ -5,6 +5,7 @@
 //
 // Reading the calls also fills `execution.toolPlaces`, from which other files learn that an earlier host of this run
 // has begun a call's tool.
+import { callIn } from "../../cluster/interrupt-call-lookup.js";
 import { fallback } from "../../errors.js";
 import { tryParseJson } from "../../json.js";
 import { perObject } from "../../platform/per-object-cache.js";
@@ -27,13 +28,26 @@ import { decisiveState, statesOf } from "./tool-call-interrupt-states.js";
  */
 
 const readCallsOnce = perObject(readCalls);
+const readRemovedCallsOnce = perObject(readRemovedCalls);
 
 /**
  * Returns the calls of earlier runs to which this run may give results, those of the newest message first.
  * @param {Execution} execution
  */
-export function earlierCallsOf(execution) {
-  const calls = readCallsOnce(execution).catch(fallback([], "forbidden")); // the credential may not cover earlier runs
+export const earlierCallsOf = (execution) => awaitCalls(execution, readCallsOnce(execution));
+
+/**
+ * Returns the calls on which this run decides, and which a snapshot has removed from the conversation.
+ * @param {Execution} execution
+ */
+export const removedCallsOf = (execution) => awaitCalls(execution, readRemovedCallsOnce(execution));
+
+/**
+ * @param {Execution} execution
+ * @param {Promise<EarlierCall[]>} reading
+ */
+function awaitCalls(execution, reading) {
+  const calls = reading.catch(fallback([], "forbidden")); // the credential may not cover earlier runs
   void execution.track(calls); // the run waits for this, even if the agent does not await its tool
   return execution.keep(() => calls); // meanwhile, the host does not release the run as one that only waits
 }
@@ -86,6 +100,39 @@ async function readCalls(execution) {
       begunInEarlierRun: begunIds.has(call.id),
       isDue: decisions.length > 0 || callsByReply[0].includes(call),
       hasDenial: resultKinds.get(call.id) === "denial",
+    };
+  });
+}
+
+/**
+ * Reads the removed calls as their approvers have seen them.
+ * @param {Execution} execution
+ * @returns {Promise<EarlierCall[]>}
+ */
+async function readRemovedCalls(execution) {
+  const messages = await conversationOf(execution);
+  if ((await execution.decisions()).length === 0) return [];
+  const { interrupts, resume } = await execution.history();
+  /** @type {Map<string, Json>} */
+  const callById = new Map();
+  for (const { interrupt, toolCall } of interrupts) {
+    const id = interrupt.toolCallId;
+    if (id && toolCall && !callIn(messages, id)) callById.set(id, { id, ...toolCall });
+  }
+  const calls = [...callById.values()].reverse();
+  const interruptStates = await statesOf(interrupts, objectsIn(resume), []);
+  restoreToolScopes(execution, calls);
+  return calls.map((call) => {
+    const ofCall = interruptStates.filter(({ callId }) => callId === call.id);
+    return {
+      id: call.id,
+      name: call.name,
+      args: tryParseJson(call.arguments),
+      interruptState: decisiveState(ofCall),
+      interrupts: ofCall,
+      begunInEarlierRun: execution.earlier.callIds.has(call.id),
+      isDue: true,
+      hasDenial: false,
     };
   });
 }

@@ -16,6 +16,7 @@ import { objectsIn } from "../providers/provider-json.js";
  *
  * @typedef {Object} CallInterrupt an interrupt of the branch, with the decision that this run brings
  * @property {string} id
+ * @property {string | undefined} callId the id of its call in the whole thread
  * @property {Json | undefined} call the tool call that it is about
  * @property {InterruptState} state
  * @property {Verdict | undefined} verdict if this run resolves it
@@ -53,10 +54,12 @@ export function statesOf(interrupts, decisions, calls) {
       const id = (await shortIdOf(toolCallId)) ?? toolCallId;
       const decision = decisions.find(({ interruptId }) => newest.get(interruptId) === entry);
       const verdict = decision?.status === "resolved" ? verdictOf(decision) : undefined;
+      const state = verdict ?? stateWithoutVerdict(entry.status, decision);
       return {
         id: entry.interruptId,
-        call: calls.find((call) => call.id === id || withoutReuseSuffix(call.id) === id),
-        state: verdict ?? stateWithoutVerdict(entry.status, decision),
+        callId: id,
+        call: id ? callNamedBy(id, state, calls) : undefined,
+        state,
         verdict,
         payload: decision?.payload,
         editedArgs: verdict === "approved" ? (decision?.payload.editedArgs ?? undefined) : undefined,
@@ -64,6 +67,22 @@ export function statesOf(interrupts, decisions, calls) {
       };
     }),
   );
+}
+
+/**
+ * Returns the call that an interrupt names. The interrupt has the id in the whole thread. If another branch has used
+ * that id, the call has another suffix in this branch, or none.
+ * @param {string} id
+ * @param {InterruptState} state
+ * @param {Json[]} calls the newest first
+ */
+function callNamedBy(id, state, calls) {
+  const same = calls.find((call) => call.id === id || withoutReuseSuffix(call.id) === id);
+  // A closed interrupt with another suffix can be about an older call with that id.
+  if (same || state === "closed") return same;
+  const alike = calls.filter((call) => withoutReuseSuffix(call.id) === withoutReuseSuffix(id));
+  // The first call of a branch with an id lacks the number of its run.
+  return alike.find((call) => call.id === id.replace(/--r\d+/, "")) ?? alike[0];
 }
 
 /**
