@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/runlog/runlog/event"
@@ -23,7 +24,10 @@ type earlierStep struct {
 }
 
 // isCall reports whether the step is a tool for a call with this id. A transcript can rename a call, so both of its ids count.
-func (s *earlierStep) isCall(id string) bool { return id == s.ToolCallID || id == s.OriginalID }
+// So does the id in the step's name: an interrupt has the id in the whole thread, with a suffix if another branch has used it.
+func (s *earlierStep) isCall(id string) bool {
+	return id == s.ToolCallID || id == s.OriginalID || strings.HasSuffix("/"+s.Name, "/"+toolPrefix+escape(id)+"#1")
+}
 
 // earlierRuns has the steps of earlier runs that count for this run.
 type earlierRuns struct {

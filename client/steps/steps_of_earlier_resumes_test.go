@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/tidwall/gjson"
+
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/client/steps"
 	"github.com/runlog/runlog/event"
@@ -119,4 +121,35 @@ func TestRetryOfASecondDecisionChecksItsOwnChild(t *testing.T) {
 			})
 		})
 	}
+}
+
+// An interrupt names its call by the id in the whole thread. That has a suffix if another job has used the id.
+func TestSecondApprovalOfACallWhoseIDAnotherJobHasUsed(t *testing.T) {
+	onStage(t, func(s *stage) {
+		shop := &refundShop{stage: s}
+		var paid []string
+		pay := func(ctx context.Context) error {
+			id := gjson.GetBytes(must(steps.History(ctx)).Interrupts[0].Interrupt, "toolCallId").Str
+			return second(steps.Tool(ctx, id, func(context.Context, *steps.Step) (string, error) {
+				paid = append(paid, id)
+				return "paid", nil
+			}))
+		}
+		for _, job := range []string{"first", "second"} {
+			_ = steps.Run(s.Context(), must(shop.begin(client.NewRun{NewBranch: true}, map[string]any{})), func(ctx context.Context) error {
+				call(ctx, payID)
+				return steps.Interrupt(ctx, steps.Question{ID: job, ToolCallID: payID})
+			})
+			yes := map[string]any{"resume": []any{map[string]any{"interruptId": job, "status": "resolved", "payload": true}}}
+			_ = steps.Run(s.Context(), must(shop.begin(client.NewRun{}, yes)), func(ctx context.Context) error {
+				return errors.Join(pay(ctx), errors.New("the model is down"))
+			})
+			h := must(shop.begin(client.NewRun{}, yes))
+			if err := steps.Run(s.Context(), h, pay); err != nil {
+				s.Fatal(err)
+			}
+			s.wantLines(lines(must(s.client.Branch(s.Context(), h.Run().RunID, client.View{})).Messages), "assistant:  → f({})", "tool: paid")
+		}
+		s.wantLines(paid, payID, payID+"--r4")
+	})
 }
