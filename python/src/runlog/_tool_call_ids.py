@@ -57,7 +57,9 @@ def id_meant_by(named_id: str, call_ids: list[str], *, allows_other_suffix: bool
     """
     same = [id for id in call_ids if named_id in (id, without_suffix(id))]
     alike = [id for id in call_ids if allows_other_suffix and without_suffix(id) == without_suffix(named_id)]
-    return next(iter(same or alike), None)
+    # The first call of a branch with an id lacks the number of its run.
+    first = [id for id in alike if id == re.sub(r"--r\d+", "", named_id)]
+    return next(iter(same or first or alike), None)
 
 
 def open_call_ids(messages: list[JsonObject]) -> set[str]:

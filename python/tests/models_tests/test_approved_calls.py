@@ -22,11 +22,10 @@ class CarelessLoop(Shop):
     checks_all_first = False
 
     async def agent(self, run: runlog.Run) -> None:
-        refund = bind_to_run(durable_tool(name="refund")(self.pay), run)
         for asked in (await run.history())["interrupts"]:
             if "toolCall" in asked:
                 with suppress(runlog.RunlogError, runlog.StepFailed):
-                    await refund(**self.arguments_of(asked), tool_call_id=asked["interrupt"]["toolCallId"])
+                    await self.refund(run, asked)
 
         async def model(step: runlog.Step) -> list[str]:
             calls = await self.calls_for(str(run.input.get("messages")))
@@ -36,6 +35,10 @@ class CarelessLoop(Shop):
 
         for id in await run.step("model", model):
             run.interrupt(id, tool_call_id=id)
+
+    async def refund(self, run: runlog.Run, asked: Any) -> None:
+        refund = bind_to_run(durable_tool(name="refund")(self.pay), run)
+        await refund(**self.arguments_of(asked), tool_call_id=asked["interrupt"]["toolCallId"])
 
     def arguments_of(self, asked: Any) -> Any:
         return json.loads(asked["toolCall"]["arguments"])
@@ -49,6 +52,20 @@ class EditingLoop(CarelessLoop):
             case {"editedArgs": edited}:
                 return edited
         return super().arguments_of(asked)
+
+
+class CustomLoop(CarelessLoop):
+    """Runs each decided call with `run.tool`."""
+
+    async def refund(self, run: runlog.Run, asked: Any) -> None:
+        await run.tool(asked["interrupt"]["toolCallId"], lambda _: self.pay(**self.arguments_of(asked)))
+
+
+class LoopWithoutIds(CarelessLoop):
+    """Passes only the arguments to the tool, as most libraries do."""
+
+    async def refund(self, run: runlog.Run, asked: Any) -> None:
+        await bind_to_run(durable_tool(name="refund")(self.pay), run)(**self.arguments_of(asked))
 
 
 both_loops = pytest.mark.parametrize("kind", [CarelessLoop, EditingLoop])
@@ -74,11 +91,40 @@ async def test_a_call_whose_id_another_branch_has_used(stage: Stage, verb: str, 
     assert (await shop.decide(*await shop.ask(new_branch=True), verb), shop.paid) == ("completed", paid)
 
 
+async def test_a_denial_holds_if_a_later_turn_uses_the_id_for_another_tool(stage: Stage) -> None:
+    shop = LoopWithoutIds(stage, reuses_ids=True)
+    await shop.decide(*await shop.ask(new_branch=True))
+    [request] = await shop.ask(new_branch=True)
+    await stage.turn(lambda run: run.step("model", lambda step: step.tool_call("call-0", "look", {})), {})
+    assert (await shop.decide(request, "deny"), shop.paid) == ("completed", [1])
+
+
+@pytest.mark.parametrize("kind", [CarelessLoop, CustomLoop, LoopWithoutIds])
+@pytest.mark.parametrize("before", ["", "job", "job and turn", "snapshot", "job and snapshot"])
+async def test_a_second_approval_does_not_pay_again(stage: Stage, kind: type[Shop], before: str) -> None:
+    """The job and the turn use the id of the call, too. The snapshot removes the call."""
+    shop = kind(stage, reuses_ids=True)
+    if "job" in before:
+        await shop.decide(*await shop.ask(new_branch=True))
+    [request] = await shop.ask(new_branch=True)
+    if "turn" in before:
+        await shop.decide(request)
+        [request] = await shop.ask()
+    if "snapshot" in before:
+        await shop.rewrite(None)
+    shop.paid.clear()
+    await shop.decide(request, trouble="failure at end")
+    assert (await shop.decide(request), shop.paid) == ("completed", [request.euros])
+
+
 @pytest.mark.parametrize(
     ("verb", "end"), [("deny", "completed"), ("mumble", "unclear_decision"), ("edit", "edit_not_supported")]
 )
-async def test_a_call_that_a_snapshot_has_removed_needs_a_yes(stage: Stage, verb: str, end: str) -> None:
-    [request] = await (shop := CarelessLoop(stage)).ask()
+@pytest.mark.parametrize("kind", [CarelessLoop, LoopWithoutIds])
+async def test_a_call_that_a_snapshot_has_removed_needs_a_yes(
+    stage: Stage, kind: type[Shop], verb: str, end: str
+) -> None:
+    [request] = await (shop := kind(stage)).ask()
     await shop.rewrite(None)
     decision = shop.decision(request, verb, random.Random(0))
     assert (await shop.end_after({"resume": [decision]}), shop.paid) == (end, [])

@@ -7,6 +7,7 @@ happen twice. So the new run continues the steps of the failed one. The runlog n
 import json
 from collections.abc import Sequence
 from typing import NamedTuple
+from urllib.parse import unquote
 
 from .._api_types import JsonObject, ThreadRecord
 from .._cluster._nodes import Nodes
@@ -89,8 +90,11 @@ class EarlierSteps:
         """Returns the earlier tool for a tool call, unless a step of this run continues that tool already."""
         free = [step for step in self.tools if step not in self.continued_tools.values()]
         # Prefer a match with the transcript's id of the tool call. Fall back to its original id.
-        by_id = (step for step in free if step.call_id == call_id)
-        return next(by_id, None) or next((step for step in free if step.original_id == call_id), None)
+        by_id = [step for step in free if step.call_id == call_id]
+        by_original_id = [step for step in free if step.original_id == call_id]
+        # An interrupt names its call by the id in the whole thread, which has a suffix if another branch has used it.
+        by_name = [step for step in free if unquote(step.name.rpartition("/")[2]) == f"tool:{call_id}#1"]
+        return next(iter(by_id or by_original_id or by_name), None)
 
     def origin_of(self, name: str) -> StepOrigin | None:
         """Returns the run and the name with which a step of this run first began, if that was an earlier run.

@@ -5,13 +5,15 @@ tool, or stores a denial as its result. For that, it needs each open tool call w
 """
 
 import asyncio
+from collections.abc import Awaitable
 from typing import NamedTuple
 
 from ..._api_types import JsonObject
+from ..._decisions import read_decisions, reviewed_call
 from ..._errors import RunlogError
 from ..._steps._execution import Execution
 from ..._steps._scope import escape_step_name
-from ..._tool_call_ids import id_meant_by
+from ..._tool_call_ids import find_call, id_meant_by
 from .._providers._provider_json import objects_in
 from ._tool_call_interrupt_states import ToolCallInterrupts, state_of_call
 
@@ -53,20 +55,23 @@ class EarlierCalls:
         self.interrupts = ToolCallInterrupts(execution)
         self._execution = execution
         self._calls: list[EarlierCall] | None = None
+        self._removed_calls: list[EarlierCall] | None = None
         self._lock = asyncio.Lock()  # parallel tools keep their order
 
     async def all(self) -> list[EarlierCall]:
         """Returns the calls, those of the newest message first."""
         async with self._lock:
             if self._calls is None:
-                try:
-                    self._calls = await self._read_open_calls()
-                except RunlogError as error:
-                    # A ticket can be limited to this run. The host then cannot read earlier runs, and ignores them.
-                    if error.code != "forbidden":
-                        raise
-                    self._calls = []
+                self._calls = await _unless_forbidden(self._read_open_calls())
             return self._calls
+
+    async def with_removed(self) -> list[EarlierCall]:
+        """Like `all`, followed by the calls on which this run decides and which a snapshot has removed."""
+        calls = await self.all()
+        async with self._lock:
+            if self._removed_calls is None:
+                self._removed_calls = await _unless_forbidden(self._read_removed_calls())
+            return calls + self._removed_calls
 
     async def interrupt_state_of(self, call_id: str) -> str | None:
         """Returns the state of the newest interrupt about a tool call that is not open, or None.
@@ -105,9 +110,40 @@ class EarlierCalls:
             for call_id in open_ids
         ]
 
+    async def _read_removed_calls(self) -> list[EarlierCall]:
+        """Lists the removed calls as their approvers have seen them."""
+        execution, messages = self._execution, await self._earlier_messages()
+        if not execution.journal.resumes_interrupts:
+            return []
+        decisions, _ = await read_decisions(execution)
+        removed = [one for one in decisions if one.is_in_branch and not find_call(messages, one.call_id)]
+        call_by_id = {one.call_id: call for one in removed if (call := await reviewed_call(execution, one))}
+        interrupts = await self.interrupts.read([*call_by_id]) if call_by_id else []
+        return [
+            EarlierCall(
+                id=call_id,
+                name=call["name"],
+                arguments=call["arguments"],
+                interrupt_state=state_of_call(call_id, interrupts),
+                has_begun=execution.journal.earlier_steps.tool(call_id) is not None,
+                is_due=True,
+            )
+            for call_id, call in call_by_id.items()
+        ]
+
     async def _earlier_messages(self) -> list[JsonObject]:
         await self._execution.read_messages()
         return objects_in(self._execution.messages)
+
+
+async def _unless_forbidden(reading: Awaitable[list[EarlierCall]]) -> list[EarlierCall]:
+    """A ticket can be limited to this run. The host then cannot read earlier runs, and ignores them."""
+    try:
+        return await reading
+    except RunlogError as error:
+        if error.code != "forbidden":
+            raise
+        return []
 
 
 def _ids_with_result(messages: list[JsonObject]) -> set[str | None]:

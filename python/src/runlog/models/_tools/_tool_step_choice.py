@@ -47,7 +47,7 @@ async def choose_tool_step(execution: Execution, invocation: ToolInvocation) -> 
 async def _open_calls_of_earlier_runs(execution: Execution) -> list[EarlierCall]:
     if execution.singleton(ScopeStates).is_in_tool():
         return []  # a tool has its own conversation, so an invocation inside it cannot serve the thread's calls
-    return await execution.singleton(EarlierCalls).all()
+    return await execution.singleton(EarlierCalls).with_removed()
 
 
 def _find_by_id(calls: list[EarlierCall], log_id: str) -> EarlierCall | None:
