@@ -34,5 +34,8 @@ func (q Question) Equals(other Question) bool {
 		a, b := scan.Field(q.Interrupt, field), scan.Field(other.Interrupt, field)
 		return string(a) != string(b) && !rawjson.Equal(a, b)
 	}
-	return sameCall(q.Call, other.Call) && !slices.ContainsFunc([]string{"reason", "message", "responseSchema", "metadata"}, differs)
+	return q.HasCallOf(other) && !slices.ContainsFunc([]string{"reason", "message", "responseSchema", "metadata"}, differs)
 }
+
+// HasCallOf reports whether two interrupts are about the same tool and arguments.
+func (q Question) HasCallOf(other Question) bool { return sameCall(q.Call, other.Call) }

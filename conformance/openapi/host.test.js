@@ -143,7 +143,7 @@ for (const [first, second] of [
     });
   }
 
-  test(`${second} uses the same keys for a second approval after ${first} has failed`, async (t) => {
+  test(`${second} repeats only the failed step, with its key, for a second approval after ${first} has failed`, async (t) => {
     const shop = await openShop(t, "mail");
     const approval = { resume: [{ interruptId: "q", status: "resolved", payload: true }] };
     await shop.send("POST", "/asks/events", [
@@ -155,7 +155,7 @@ for (const [first, second] of [
     await shop.ask("again", approval);
     assert.equal(await shop.status("again"), "completed");
     const keys = shop.calls.flatMap(({ key }) => key ?? []);
-    assert.deepEqual(keys.slice(2), keys.slice(0, 2));
+    assert.deepEqual(keys.slice(2), keys.slice(1, 2));
   });
 }
 

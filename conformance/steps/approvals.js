@@ -24,6 +24,7 @@ import { checkAgreement, textOf } from "./promises.js";
  * @property {string[]} [seesBeside] the same if the last run does not follow the others, but the interrupt. The default
  *   is `sees`
  * @property {string[]} shows the results of "pay" in the branch at the end
+ * @property {boolean} [keeps] steps outside tools return their results. Hosts of the last release run them again
  * @property {boolean} [unnamed] the interrupt does not name the call
  */
 
@@ -230,6 +231,7 @@ export const approvals = {
     shows: ["pay 2"],
   },
   "finished steps return their results after the same answer, and a failed one runs again": {
+    keeps: true,
     unnamed: true,
     turns: [
       { answer: yes, program: [step("order", { inner: [step("refund")] }), step("mail", { fails: true })] },
@@ -249,24 +251,11 @@ export const approvals = {
     sees: [],
     shows: [],
   },
-  "after a yes with another payload, a finished step keeps its key, or with repeat: false its result": {
-    unnamed: true,
-    turns: [
-      { answer: yes, program: [step("book"), step("refund", { once: true })] },
-      {
-        answer: { status: "resolved", payload: { approved: true, comment: "again" } },
-        program: [step("book"), step("refund", { once: true })],
-        ran: ["book, attempt 1, key of run 1"],
-        got: { book: "book 2", refund: "refund 1" },
-      },
-    ],
-    sees: [],
-    shows: [],
-  },
   "a step keeps a failure that the agent has handled": {
+    keeps: true,
     unnamed: true,
     turns: [
-      { answer: yes, program: [step("card", { fails: true }), step("invoice")] },
+      { answer: yes, program: [step("card", { fails: true }), step("invoice"), step("mail", { fails: true })] },
       {
         answer: yes,
         program: [step("card"), step("invoice")],
@@ -278,6 +267,7 @@ export const approvals = {
     shows: [],
   },
   "other steps keep their keys after the same answer": {
+    keeps: true,
     turns: [
       {
         answer: yes,

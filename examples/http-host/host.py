@@ -74,7 +74,8 @@ class Run:
         query = self.path + "/records" + fresh + "&earlier=true&retried=true&from="
         page = send("GET", query + "0")
         self.began_in = {step["name"]: step["runId"] for step in page.get("earlier", [])}
-        records = page.get("retried", [])
+        kept = [r for step in page.get("earlier", []) if step.get("kept") for r in step["records"]]
+        records = kept + page.get("retried", [])
         while True:
             records += [envelope["event"] for envelope in page["records"]]
             if page["next"] >= page["tail"]:

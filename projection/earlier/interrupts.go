@@ -45,8 +45,7 @@ type interruptHistory struct {
 	decisions map[*Run][]decision   // of these runs and of the present one, sorted by id
 	byID      map[string]*interrupt // the newest interrupt with each id
 	recent    map[*Run]bool         // the runs that have raised interrupts since the last completed run
-
-	hasMessages bool // the input of the present run has messages
+	input     []byte                // of the present run
 }
 
 // readInterruptHistory repeats what the state machine did with the interrupts until the present run started. The state machine
@@ -59,9 +58,7 @@ func readInterruptHistory(log Log, runs []*Run, present *Run) (*interruptHistory
 	// The present run has started at the time of its first event. Without an event, all that has happened counts as earlier.
 	start := event.Time(math.MaxInt64)
 	err := log.Read(present, 0, func(r event.Record) bool {
-		messages := scan.Elements(scan.Field(scan.Field(r.Raw, "input"), "messages"))
-		_, h.hasMessages = messages.Next()
-		start = r.Time
+		start, h.input = r.Time, slices.Clone(scan.Field(r.Raw, "input"))
 		return false
 	})
 	if err != nil {
@@ -197,13 +194,6 @@ func (h *interruptHistory) wasReopened(r *Run) bool { return len(h.reopened(r)) 
 // sameDecisions reports whether a run has resumed the same interrupts as the present run, and in the same way.
 func (h *interruptHistory) sameDecisions(r *Run) bool {
 	return slices.EqualFunc(h.decisions[r], h.decisions[h.present], func(a, b decision) bool { return a.interrupt == b.interrupt && a.equals(b) })
-}
-
-// sameVerdicts is like sameDecisions, but two approvals count as the same even if their payloads differ.
-func (h *interruptHistory) sameVerdicts(r *Run) bool {
-	return slices.EqualFunc(h.decisions[r], h.decisions[h.present], func(a, b decision) bool {
-		return a.interrupt == b.interrupt && (a.equals(b) || a.approves() && b.approves())
-	})
 }
 
 // relevantInterrupts returns the interrupts that a run may have acted on: those that are open again, and those that the present

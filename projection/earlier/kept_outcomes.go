@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/scan"
 )
 
 // Staff approve a refund. The run pays it in the step "refund", and fails in "mail". They approve again, and the present run begins
@@ -23,16 +24,47 @@ type keptOutcomes struct {
 	undoneIn *Run
 }
 
-// markReplayed marks the journals of the failed runs whose work the present run does again from its beginning.
+// markReplayed marks the journals of the failed runs whose work the present run does again from its beginning. These had the same
+// decisions and the same input. Anything else can have chosen other values for the steps, such as a corrected address.
 func (h *interruptHistory) markReplayed(journals []*journal) {
-	approved := slices.DeleteFunc(slices.Clone(journals), func(j *journal) bool { return !h.wasReopened(j.run) || !h.sameVerdicts(j.run) })
-	if !h.present.KeepsOutcomes || slices.ContainsFunc(approved, h.isOfChat) {
+	same := slices.DeleteFunc(slices.Clone(journals), func(j *journal) bool { return !h.wasReopened(j.run) || !h.sameDecisions(j.run) })
+	if !h.present.KeepsOutcomes || slices.ContainsFunc(same, h.isOfChat) {
 		return
 	}
-	for _, j := range approved {
-		j.isReplayed = h.sameDecisions(j.run)
-		j.lendsKeys = !j.isReplayed
+	replayed := map[event.RunID]bool{}
+	for _, j := range same {
+		// A retry has the input of its first run.
+		j.isReplayed = replayed[j.run.First] || j.run.First == "" && sameInput(j.input, h.input)
+		replayed[j.run.ID] = j.isReplayed
 	}
+}
+
+// sameInput compares the inputs of two runs, apart from their ids and decisions. Of the messages, only those of users count, because
+// a frontend can send back what the failed run has written.
+func sameInput(a, b []byte) bool {
+	return equalJSON(essenceOf(a), essenceOf(b))
+}
+
+func essenceOf(input []byte) []byte {
+	return rewritten(input, func(name string, value []byte) []byte {
+		switch name {
+		case "runId", "threadId", "parentRunId", "resume":
+			return nil
+		case "messages":
+			contents, messages := []byte("["), scan.Elements(value)
+			for message, ok := messages.Next(); ok; message, ok = messages.Next() {
+				if textOf(message, "role") == "user" {
+					contents = append(appendComma(contents), orNull(scan.Field(message, "content"))...)
+				}
+			}
+			value = append(contents, ']')
+		}
+		// Clients differ in whether they send empty fields.
+		if slices.Contains([]string{"null", "[]", "{}"}, string(value)) {
+			return nil
+		}
+		return value
+	})
 }
 
 // findKeptOutcomes applies the rules of a retry to the replayed runs. runs are those of [Find].
@@ -44,16 +76,17 @@ func findKeptOutcomes(log Log, history *interruptHistory, journals []*journal, r
 		if err != nil {
 			return kept, err
 		}
-		for _, rec := range left.records {
-			// The conversation has changed since. A stored reply still fits it, unless this decision came with messages.
-			isStale := isPromptStep(rec.name) || history.hasMessages && isModelStep(rec.name)
-			kept.records[eventRef{rec.run, rec.offset}] = !isStale
-		}
 		if left.hasSteps || isForced(chain) {
 			kept.undoneIn = nil
 		}
 		if left.failure.laterStep != "" {
+			if left.hadNothingToUndo() { // the later step has only reported the failure, or cleaned up
+				continue
+			}
 			kept.undoneIn = chain[len(chain)-1]
+		}
+		for _, rec := range left.records {
+			kept.records[eventRef{rec.run, rec.offset}] = !isPromptStep(rec.name) // the conversation has changed since
 		}
 	}
 	ownRetries := slices.DeleteFunc(slices.Clone(runs), func(r *Run) bool { return r.First != history.present.ID })
@@ -61,6 +94,12 @@ func findKeptOutcomes(log Log, history *interruptHistory, journals []*journal, r
 		kept.undoneIn = nil
 	}
 	return kept, nil
+}
+
+// hadNothingToUndo reports whether a known failure has ended the agent, and no step had succeeded before it.
+func (history *chainHistory) hadNothingToUndo() bool {
+	isEarlierEffect := func(rec *retryRecord) bool { return rec.kind == success && !rec.optional && !isPackageStep(rec.name) }
+	return history.knowsCause && !slices.ContainsFunc(history.records, isEarlierEffect)
 }
 
 // chainsOf groups runs, so that each is followed by its retries.
@@ -102,17 +141,4 @@ func isPromptStep(name string) bool {
 
 func (k keptOutcomes) has(s mergedStep) bool {
 	return !s.isTool() && s.outcome != nil && k.records[eventRef{s.outcome.part.run, s.outcome.offset}]
-}
-
-// lentRecords returns what the present run gets of a step from a run whose yes had another payload, such as a comment. That payload
-// can have chosen other values, so a finished step runs again. But it keeps its key, so that a service does not pay twice.
-// Only a step that must not repeat keeps its result.
-func lentRecords(ofStep []*record) []*record {
-	if !slices.ContainsFunc(ofStep, func(r *record) bool { return r.kind == success }) {
-		return nil
-	}
-	if slices.ContainsFunc(ofStep, func(r *record) bool { return r.mustNotRepeat }) {
-		return ofStep
-	}
-	return slices.DeleteFunc(ofStep, func(r *record) bool { return r.kind != begin })
 }

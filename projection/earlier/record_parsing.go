@@ -59,8 +59,6 @@ type record struct {
 	// isFinal says that the step's function had succeeded, but its result could not be stored ([event.CodeResultNotStored]). The
 	// function has had its effect, so the step never runs again.
 	isFinal bool
-	// mustNotRepeat is set in the begin record of a step that must not run again. Older hosts do not say that.
-	mustNotRepeat bool
 }
 
 // parseRecord returns nil if content has no known form. It also does for a "retry" record, which the callers handle themselves.
@@ -72,8 +70,6 @@ func parseRecord(content []byte, at event.Offset) *record {
 		}
 		r := &record{kind: k, name: name, offset: at}
 		switch {
-		case k == begin:
-			r.mustNotRepeat = isTrue(content, "once")
 		case k != success: // only the field "step" stands for several kinds
 		case isTrue(content, "interrupted"):
 			r.kind = interruption

@@ -26,12 +26,13 @@ type chainHistory struct {
 	interruptedCall string          // the last tool call that a timeout has interrupted
 
 	// These describe the run that was read last, and the retry that follows it.
-	output  runOutput
-	thrown  *exception      // what its agent has thrown, or nil
-	failure scopeFailure    // the steps that have ended its agent
-	note    event.RetryNote // of the retry
-	plan    undoPlan        // what a normal retry undoes
-	cut     Cut             // what a retry from a chosen step drops
+	output     runOutput
+	thrown     *exception      // what its agent has thrown, or nil
+	failure    scopeFailure    // the steps that have ended its agent
+	knowsCause bool            // the exception names these steps, so they are no guess
+	note       event.RetryNote // of the retry
+	plan       undoPlan        // what a normal retry undoes
+	cut        Cut             // what a retry from a chosen step drops
 }
 
 // readChainOfRetry is readChain for a retry that exists.
@@ -85,6 +86,7 @@ func readNote(log Log, retry *Run) (note event.RetryNote, err error) {
 func (history *chainHistory) undoFailures(r *Run, stalled bool) {
 	agent := agentScope(history.records, history.note) // the records as a tree of steps
 	causes := history.causesOfException(agent, stalled)
+	history.knowsCause = history.thrown != nil && len(agent.causes(*history.thrown)) > 0
 	history.failure = scopeFailure{}
 	agent.describeFailure(&history.failure, causes)
 

@@ -30,11 +30,12 @@ type retryRecord struct {
 	undoneAt, optionalAt int
 
 	// These are set for a begin record. seen is also set for the record of a cancel.
-	seen       int // how many outcomes the scope had got by then, or -1 if the record does not say
-	loss       raceLoss
-	afterThrow bool // the function of its scope had thrown already
-	isWait     bool // the step waits until a time
-	behindCut  bool // a retry has gone back before this record, so it only counts as an attempt
+	seen          int // how many outcomes the scope had got by then, or -1 if the record does not say
+	loss          raceLoss
+	afterThrow    bool // the function of its scope had thrown already
+	isWait        bool // the step waits until a time
+	mustNotRepeat bool // the step must not run again. Older hosts do not say that
+	behindCut     bool // a retry has gone back before this record, so it only counts as an attempt
 
 	// These are set for the record of an outcome.
 	hasNullValue  bool      // its value is null
@@ -69,6 +70,7 @@ func parseRetryRecord(run *Run, content []byte, at event.Offset) *retryRecord {
 	case begin:
 		rec.afterThrow = isTrue(content, "late")
 		rec.isWait = scan.Field(content, "until") != nil
+		rec.mustNotRepeat = isTrue(content, "once")
 	case success:
 		value := scan.Field(content, "value")
 		rec.hasNullValue = string(value) == "null"

@@ -24,9 +24,9 @@ type journal struct {
 	hasGraph  bool            // LangGraph has stored a record
 	madeCalls map[string]bool // the ids of the tool calls that the run has made
 
-	// kept_outcomes.go sets these. isReplayed says that the present run keeps outcomes as a retry of this run would. lendsKeys says
-	// that it only gets [lentRecords].
-	isReplayed, lendsKeys bool
+	input []byte // of its RUN_STARTED
+
+	isReplayed bool // the present run keeps outcomes as a retry of this run would: see kept_outcomes.go
 }
 
 // readJournal reads the records of a run. Like runlog's client libraries, it ignores records of unknown forms.
@@ -40,7 +40,7 @@ func readJournal(log Log, run *Run) (*journal, error) {
 		}
 		return true
 	})
-	j := &journal{run: run, noTools: map[string]bool{}, hasGraph: reader.hasGraph, madeCalls: reader.madeCalls}
+	j := &journal{run: run, noTools: map[string]bool{}, hasGraph: reader.hasGraph, madeCalls: reader.madeCalls, input: reader.input}
 	j.records = slices.DeleteFunc(reader.records, func(r *record) bool { return r.isForgotten(reader.lastRetry) })
 	j.markUndone()
 	return j, err
@@ -53,6 +53,7 @@ type journalReader struct {
 	results   map[string]event.Offset // of each call's last TOOL_CALL_RESULT
 	lastRetry map[string]event.Offset // of each step's last "retry" record
 	hasGraph  bool
+	input     []byte
 }
 
 func (jr *journalReader) addStepRecord(e event.Record) {
@@ -77,6 +78,8 @@ func (jr *journalReader) addEvent(e event.Record) {
 	switch textOf(e.Raw, "type") {
 	case "TOOL_CALL_START", "TOOL_CALL_CHUNK":
 		jr.madeCalls[textOf(e.Raw, "toolCallId")] = true
+	case "RUN_STARTED":
+		jr.input = slices.Clone(scan.Field(e.Raw, "input"))
 	case "TOOL_CALL_RESULT":
 		jr.results[textOf(e.Raw, "toolCallId")] = e.Offset
 	}

@@ -92,11 +92,11 @@ func Find(log Log, runs []*Run, present *Run) (event.EarlierSteps, error) {
 }
 
 // findOtherSteps returns the steps outside tools. No tool call identifies them, only their name. So it takes them only from runs with
-// the same decisions as the present run, because only there the same name means the same step. [lentRecords] is the exception.
+// the same decisions as the present run, because only there the same name means the same step.
 func findOtherSteps(history *interruptHistory, journals []*journal) (steps []*step) {
 	byName := map[string]*step{}
 	for _, j := range journals {
-		if !history.wasReopened(j.run) || !history.sameDecisions(j.run) && !j.lendsKeys {
+		if !history.wasReopened(j.run) || !history.sameDecisions(j.run) {
 			continue
 		}
 		ofRun := map[string][]*record{}
@@ -105,22 +105,15 @@ func findOtherSteps(history *interruptHistory, journals []*journal) (steps []*st
 			if r.kind == cancel || j.inTool(r.name) {
 				continue
 			}
-			ofRun[r.name] = append(ofRun[r.name], r)
-		}
-		if j.lendsKeys {
-			for name, records := range ofRun { // in any order
-				ofRun[name] = lentRecords(records)
-			}
-		}
-		for _, r := range j.records {
 			// Only a begin record creates a step, because LangGraph stores its state in records without a begin.
-			if r.kind == begin && byName[r.name] == nil && len(ofRun[r.name]) > 0 {
+			if byName[r.name] == nil && r.kind == begin {
 				byName[r.name] = &step{}
 				steps = append(steps, byName[r.name])
 			}
+			ofRun[r.name] = append(ofRun[r.name], r)
 		}
 		for name, records := range ofRun { // in any order: each name has its own step
-			if s := byName[name]; s != nil && len(records) > 0 {
+			if s := byName[name]; s != nil {
 				s.parts = append(s.parts, part{run: j.run, name: name, records: records, sameDecision: true})
 			}
 		}

@@ -77,6 +77,7 @@ type approval struct {
 	isOvertaken    bool // other runs have come after the interrupt, and may have replaced its call
 	mayBeOffBranch bool // the approving run may follow another branch
 	mayMeanFormer  bool // the sender may have seen an earlier interrupt with this id
+	isYes          bool // the decision is a clear yes, and no other input
 }
 
 // doubtfulApprovals returns the approvals that need a look at the thread's runs. It rejects a decision that names another run than
@@ -131,9 +132,8 @@ func (a *approval) addDoubts(decision event.Decision, parent event.RunID) {
 		return
 	}
 	a.mayBeOffBranch = parent != a.Asked && (parent != "" || a.isOvertaken)
-	// An agent that asks for input, such as a name and then an age, may use one id for all its questions.
-	isAboutEffect := approves || a.Call != "" || a.Terms.ExpectsApproval
-	a.mayMeanFormer = isAboutEffect && decision.AskedBy == "" && a.FormerAsker != stored.StreamID{}
+	a.isYes = approves
+	a.mayMeanFormer = (approves || a.Call != "") && decision.AskedBy == "" && a.FormerAsker != stored.StreamID{}
 }
 
 func replacedBy(i *stored.Interrupt) error {
@@ -149,7 +149,12 @@ func reviewInterrupts(ctx context.Context, thread questions, id, parent event.Ru
 		if !a.mayMeanFormer {
 			continue
 		}
-		if same, err := thread.askedOnlyThis(ctx, a.Interrupt); !same {
+		// An agent or a tool that asks for input, such as a name and then an age, may use one id for all its questions.
+		same := projection.Question.HasCallOf
+		if a.isYes {
+			same = projection.Question.Equals
+		}
+		if ok, err := thread.askedOnlyThis(ctx, a.Interrupt, same); !ok {
 			return cmp.Or(err, replacedBy(a.Interrupt))
 		}
 	}

@@ -21,7 +21,7 @@ type questions struct {
 
 // askedOnlyThis reports whether all runs that have raised the id of i have asked the same. That is unknown, and so false, if the last
 // of the former ones is deleted.
-func (qs questions) askedOnlyThis(ctx context.Context, i *stored.Interrupt) (bool, error) {
+func (qs questions) askedOnlyThis(ctx context.Context, i *stored.Interrupt, same func(a, b projection.Question) bool) (bool, error) {
 	runs := qs.runs
 	indexOf := func(sid stored.StreamID) int {
 		return slices.IndexFunc(runs, func(s *state.RunRead) bool { return s.Run.SID == sid })
@@ -42,7 +42,7 @@ func (qs questions) askedOnlyThis(ctx context.Context, i *stored.Interrupt) (boo
 		case err != nil:
 			return false, err
 		case former == nil:
-		case !former.Equals(*present):
+		case !same(*former, *present):
 			return false, nil
 		// A later approval has passed this check, and so has compared the older questions with this one.
 		case isOlder(s.Run.SID, i.ApprovedBy) && !i.Pinned:

@@ -53,19 +53,36 @@ func TestSameDecisionKeepsWhatARetryKeeps(t *testing.T) {
 	}
 }
 
-func TestMessageBesideTheSameDecisionGetsANewReply(t *testing.T) {
+func TestOtherInputBesideTheSameDecisionKeepsNothing(t *testing.T) {
 	t.Parallel()
 	h := start(t)
-	for thread, c := range map[string]struct{ messages, want string }{
-		"alone":  {``, "pay model"},
-		"beside": {`{"id":"m","role":"user","content":"And the other order?"}`, "pay"},
+	const user, reply = `{"id":"u","role":"user","content":"To Ann"}`, `{"id":"a","role":"assistant","content":"Paid"}`
+	for i, c := range []struct{ first, second, want string }{
+		{``, `"runId":"x","messages":[],"state":{},"tools":[],`, "pay"},
+		{`"messages":[` + user + `],`, `"messages":[` + user + `,` + reply + `],`, "pay"},
+		{``, `"messages":[` + user + `],`, ""},
+		{`"state":{"to":"Ann"},`, `"state":{"to":"Bob"},`, ""},
 	} {
-		h.play(thread, "a ask:ok\n b ok=1 +pay =pay +model =model fail")
-		const form = `{"runId":"%sr","threadId":%[1]q,"input":{"messages":[%s],"resume":[{"interruptId":"ok","status":"resolved","payload":1}]}}`
-		h.must(201, "POST", "/v1/runs", fmt.Sprintf(form, thread, c.messages))
+		thread := fmt.Sprint("t", i)
+		const form = `{"runId":"%s%s","threadId":%[1]q,"input":{%[3]s"resume":[{"interruptId":"ok","status":"resolved","payload":1}]}}`
+		h.play(thread, "a ask:ok")
+		h.must(201, "POST", "/v1/runs", fmt.Sprintf(form, thread, "b", c.first))
+		h.append(thread+"b", rawRecord(`{"begin":"pay#1"}`), rawRecord(`{"step":"pay#1","value":1}`), turnFails)
+		h.must(201, "POST", "/v1/runs", fmt.Sprintf(form, thread, "r", c.second))
 		if got := h.keptSteps(thread + "r"); got != c.want {
-			t.Errorf("%s: keeps %q, want %q", thread, got, c.want)
+			t.Errorf("after %s, %s keeps %q, want %q", c.first, c.second, got, c.want)
 		}
+	}
+}
+
+func TestStepAfterTheFirstFailureUndoesNothing(t *testing.T) {
+	t.Parallel()
+	h := start(t)
+	h.play("t", "a ask:ok\n b ok=1 +pay !pay +report =report")
+	h.append("tb", rawRecord(`{"failure":{"message":"declined","by":["pay#1"]}}`), `{"type":"RUN_ERROR","message":"no","code":"agent_failed"}`)
+	h.play("t", "r ok=1")
+	if got := h.keptSteps("tr"); got != "" {
+		t.Errorf("keeps %q", got)
 	}
 }
 
@@ -76,9 +93,7 @@ func TestStepsOfAnEarlierApproval(t *testing.T) {
 	for i, c := range []struct{ name, script, want string }{
 		{"a finished tool of the run itself", "b ok=1 +show call:d =show +@d =@d fail\n r ok=1", "b d answered +@d =@d; b +show =show"},
 		{"a tool that was cut off twice", "b ok=1 +show call:d =show +@d fail\n d ok=1 +@d fail\n r ok=1", "b d +@d +@d; b +show =show"},
-		{"another yes gets the keys of finished steps", "b " + ann + "+pay =pay +mail !mail fail\n r " + bob, "b +pay"},
-		{"that yes again gets its own results", "b " + ann + "+pay =pay fail\n d " + bob + "+pay =pay fail\n r " + bob, "b +pay +pay =pay"},
-		{"a no gets nothing", "b " + ann + "+pay =pay fail\n r ok=false", ""},
+		{"a yes with other values gets nothing", "b " + ann + "+pay =pay fail\n r " + bob, ""},
 	} {
 		thread := fmt.Sprint("t", i)
 		h.play(thread, "a ask:ok\n"+c.script)

@@ -32,6 +32,7 @@ func TestApprovalOfAReusedIDNeedsItsAsker(t *testing.T) {
 		"there and back":         {[]string{large, small, large}, `{"approved":true}`, false},
 		"the same call":          {[]string{small, asking("m", "c2", `{ "euros": 10.0 }`)}, `{"approved":true}`, true},
 		"the same message":       {[]string{asking("Go on?", "", ""), asking("Go on?", "", "")}, `{"approved":true}`, true},
+		"input for one call":     {[]string{asking("Name?", "c1", `{}`), asking("City?", "c1", `{}`)}, `"Oslo"`, true},
 		"a denial":               {[]string{small, large}, `{"approved":false}`, true},
 		"LangChain's denial":     {[]string{small, large}, `{"decisions":[{"type":"reject"}]}`, true},
 		"input instead of a yes": {[]string{asking("Name?", "", ""), asking("Age?", "", "")}, `42`, true},
