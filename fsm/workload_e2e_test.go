@@ -19,7 +19,8 @@ func TestWorkloadHasEveryKind(t *testing.T) {
 		missing := event.Kinds()
 		for seed := uint64(0); seed < 400 && len(missing) > 0; seed++ {
 			l := newLeader(t, seed)
-			for c := range l.lead([]event.Level{event.LevelCurrent}, slices.Repeat([]uint64{1}, 300)) {
+			level := []event.Level{event.LevelCurrent, event.LevelFloor}[seed%2] // only the floor still has the older kinds of CreateRun
+			for c := range l.lead([]event.Level{level}, slices.Repeat([]uint64{1}, 300)) {
 				for i, command := range must(event.DecodeEntry(c.Data)).Commands {
 					missing = slices.DeleteFunc(missing, func(k event.Kind) bool { return k == command.Kind() && c.results[i].Refusal == nil })
 				}

@@ -115,7 +115,7 @@ func (s *simulation) approveRefunds(thread event.ThreadID) {
 		}
 		err := s.sendRefundInput(d, thread, approvalOf(i.InterruptID, i.RunID, i.ToolCall.Arguments))
 		s.note(thread, fmt.Sprintf("staff approve %s of %s interrupt: %s", i.ToolCall.Arguments, age, verdict(err)), nil)
-		s.expect(thread, err, event.ErrInterruptNotPending, event.ErrInvalidEvent)
+		s.expect(thread, err, event.ErrInterruptNotPending, event.ErrInterruptOutdated, event.ErrInvalidEvent)
 		if replaced && err == nil {
 			s.locked(func() {
 				s.breaks("nobody approves what an edit has replaced", thread, "staff approve the call of %s", i.RunID)
