@@ -49,7 +49,7 @@ class Checked:
     left_out: int = dataclasses.field(default=0, compare=False)
     """The number of open runs that `agent`, `prefix` and `max` do not select."""
     reordered: list[Reordered] = dataclasses.field(default_factory=list, compare=False)
-    """The runs that a host would continue with a warning, and perhaps with swapped results."""
+    """The runs that a host would continue, perhaps with swapped results."""
     skipped: int = dataclasses.field(default=0, compare=False)
     """The number of selected runs with nothing to compare, such as those without a step."""
 

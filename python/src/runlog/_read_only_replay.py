@@ -21,7 +21,7 @@ from ._hosted_run_state import Host
 from ._hosting import Hosting, Outcome
 from ._lease._held_run import HeldRun
 from ._lease._leases import Leases
-from ._records._same_name_warning import REORDERED
+from ._records._early_calls import REORDERED
 from ._run import Agent, Run
 from ._steps._execution import Execution
 
@@ -162,7 +162,7 @@ def _not_reached(step: str, fatal_error: RunlogError | None, error: BaseExceptio
 
 
 def _reordering(execution: Execution) -> Problem | None:
-    step = execution.scopes.agent.same_name_warning.reordered
+    step = execution.scopes.agent.early_calls.reordered
     return Problem(step, REORDERED % step) if step else None
 
 

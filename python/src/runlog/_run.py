@@ -65,8 +65,8 @@ else:
 
 _REJECTION_PAUSE = 0.02  # seconds
 # Most steps have only defaults, so their options are built once.
-_DEFAULT_OPTIONS = StepOptions(keeps_types=True, is_exact=False)
-_DEFAULT_EXACT_OPTIONS = StepOptions(keeps_types=True, is_exact=True)
+_DEFAULT_OPTIONS = StepOptions(keeps_types=True, is_exact=False, is_matched_by_task=True)
+_DEFAULT_EXACT_OPTIONS = StepOptions(keeps_types=True, is_exact=True, is_matched_by_task=True)
 
 
 class _Attempts(TypedDict, total=False):
@@ -196,9 +196,10 @@ class Run(Generic[RunInput]):
         JSON, so tuples come back as lists, and keys as strings. An enum in it stays an enum only if the return
         annotation of `fn` names its class. A named tuple needs that, too, and JSON must change nothing outside it.
 
-        A step is found by its name, and by how often the run has used that name. A new host gets stored results in the
-        order of the log. If `fn` raises, this raises StepFailed. With `retry`, that happens only after the last
-        attempt. With `repeat=False`, a step that was cut off does not run again, and this raises StepInterrupted.
+        A step is found by its name, and by how often the caller's task has used that name. A new host gets stored
+        results in the order of the log. If `fn` raises, this raises StepFailed. With `retry`, that happens only after
+        the last attempt. With `repeat=False`, a step that was cut off does not run again, and this raises
+        StepInterrupted.
 
         `timeout` limits each attempt. `fn` is then cancelled, and the attempt fails with the code `step_timeout`, also
         if `fn` goes on. With `repeat=False`, no further attempt follows, and this raises StepInterrupted.
@@ -268,7 +269,7 @@ class Run(Generic[RunInput]):
         """
         seconds = seconds_left(wait, "wait")
         return await self._in_host_loop(
-            take_inbox(self._execution, escape_step_name(name), seconds, listens=keep_listening)
+            take_inbox(self._execution, escape_step_name(name), seconds, listens=keep_listening, by_task=True)
         )
 
     async def race(self, *branches: Awaitable[Any]) -> tuple[int, Any]:
@@ -369,7 +370,8 @@ class Run(Generic[RunInput]):
         async def read(_: Step) -> UsageSoFar:
             return await spent_so_far(self._execution)
 
-        return cast(UsageSoFar, await self._in_host_loop(run_step(self._execution, escape_step_name(name), read)))
+        step = run_step(self._execution, escape_step_name(name), read, StepOptions(is_matched_by_task=True))
+        return cast(UsageSoFar, await self._in_host_loop(step))
 
     def is_replaying(self) -> bool:
         """Returns whether an earlier host has got further than the caller is now, in the agent or in the caller's step.
@@ -415,7 +417,15 @@ class Run(Generic[RunInput]):
         if repeat is True and call_id is None and retry is None and timeout is None:
             return _DEFAULT_EXACT_OPTIONS if is_exact else _DEFAULT_OPTIONS
         backoff = Backoff.of(retry)
-        return StepOptions(repeat, call_id, backoff, timeout_of(timeout), keeps_types=True, is_exact=is_exact)
+        return StepOptions(
+            repeat,
+            call_id,
+            backoff,
+            timeout_of(timeout),
+            keeps_types=True,
+            is_exact=is_exact,
+            is_matched_by_task=call_id is None,
+        )
 
     async def _in_host_loop(self, work: Coroutine[Any, Any, T]) -> T:
         """Awaits work in the host's event loop, unless the caller may not use the run."""

@@ -5,7 +5,6 @@ import threading
 import uuid
 from collections.abc import Callable
 from dataclasses import dataclass
-from typing import Any
 
 import pydantic
 import pytest
@@ -18,23 +17,6 @@ from cluster import Cluster
 def warnings(caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch) -> Callable[[], list[str]]:
     monkeypatch.setattr("runlog._warnings._warned", set())
     return lambda: [one.getMessage() for one in caplog.records if one.module == "_warnings"]
-
-
-@pytest.mark.parametrize(("names", "as_tasks", "count"), [("aaa", False, 1), ("abc", False, 0), ("aaa", True, 0)])
-async def test_branches_without_an_order_share_a_name(
-    log: runlog.Client, warnings: Callable[[], list[str]], names: str, as_tasks: bool, count: int
-) -> None:
-    async def agent(run: runlog.Run) -> None:
-        async def branch(name: str) -> None:
-            for _ in range(2):
-                await run.step(name, lambda _: 1)
-
-        branches: list[Any] = [asyncio.create_task(branch(name)) if as_tasks else branch(name) for name in names]
-        for one in asyncio.as_completed(branches):
-            await one
-
-    assert (await log.record(agent)).status == "completed"
-    assert ["share the step name a." in text for text in warnings()] == [True] * count
 
 
 async def test_a_thread_outlasts_its_timeout(log: runlog.Client, warnings: Callable[[], list[str]]) -> None:
@@ -92,7 +74,7 @@ async def test_a_result_loses_attributes(log: runlog.Client, warnings: Callable[
     assert "step ask#1 loses these attributes, because only fields are stored: Reply.text, Report._text. " in warning
 
 
-async def test_a_shared_name_comes_earlier_than_its_record(cluster: Cluster, warnings: Callable[[], list[str]]) -> None:
+async def test_a_shared_name_comes_earlier_than_its_record(cluster: Cluster) -> None:
     async def in_row(run: runlog.Run) -> None:
         for _ in range(2):
             await run.step("search", lambda _: None)
@@ -107,6 +89,4 @@ async def test_a_shared_name_comes_earlier_than_its_record(cluster: Cluster, war
         recording = asyncio.create_task(log.record(in_row, run_id=run_id))
         await asyncio.wait([recording])
         assert [(one.run_id, one.step) for one in (await log.check(parallel)).reordered] == [(run_id, "search#2")]
-        assert warnings() == []
         assert (await log.record(parallel, run_id=run_id, wait=60)).status == "completed"
-    assert ["The step search#2 is called earlier" in text for text in warnings()] == [True]

@@ -26,6 +26,7 @@ from .._api_types import JsonObject
 from .._cluster._step_record_reads import StepRecords
 from ._failures import is_unstored
 from ._scope_history import TimedRecord, name_of, scope_of
+from ._step_callers import StepCallers
 from ._steps_of_earlier_resumes import EarlierStep, EarlierSteps, with_content
 
 # What comes from retried runs has no offset in this run. With these, it precedes all real offsets, and
@@ -55,6 +56,8 @@ class Journal:
     attempt_counts: Counter[str] = field(default_factory=Counter)
     begin_records: dict[str, JsonObject] = field(default_factory=dict)
     """The newest `begin` record of each step."""
+    callers: StepCallers = field(default_factory=StepCallers)
+    """The tasks that have called the steps of scopes with parallel tasks."""
     retry_counts: Counter[str] = field(default_factory=Counter)
     """The number of attempts of each step that have ended with a `retry` record."""
     retry_times: dict[str, int] = field(default_factory=dict)
@@ -117,6 +120,7 @@ class Journal:
         if "begin" in record:
             self.attempt_counts[name] = self.attempt_counts.get(name, 0) + 1
             self.begin_records[name] = record
+            self.callers.add([record])
             self.retry_times.pop(name, None)
             if offset is not None:
                 self._first_begin_offset_by_step.setdefault(name, offset)

@@ -50,6 +50,8 @@ def _index_records_of_other_runs(journal: Journal, held_run: HeldRun, read: Step
     for stored in (*read.retried, *earlier_records):
         held_run.clock.convert(stored["event"])
     journal.earlier_steps = EarlierSteps(read.earlier)
+    for step in journal.earlier_steps.function_steps.values():
+        journal.callers.add(step.records)
     journal.add_retried_runs(read)
 
 

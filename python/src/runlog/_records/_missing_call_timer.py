@@ -13,6 +13,7 @@ from ._event_loop_turns import after_turns
 from ._fatal_state import FatalState
 from ._remaining_history import RemainingHistory
 from ._scope_history import HistoryEntry, scope_of
+from ._step_callers import SHARED_NAME_ADVICE, StepCallers
 
 
 class MissingCallTimer:
@@ -22,11 +23,13 @@ class MissingCallTimer:
         self,
         history: RemainingHistory,
         replies: RecordedModelCalls,
+        callers: StepCallers,
         fatal: FatalState,
         blocked_steps: Sized,
     ) -> None:
         self._history = history
         self._replies = replies
+        self._callers = callers
         self._fatal = fatal
         self._blocked_steps = blocked_steps  # the replay keeps this collection up to date
         self._timer: asyncio.TimerHandle | None = None
@@ -59,6 +62,7 @@ class MissingCallTimer:
     def _advice_for(self, missing: str) -> str:
         """Returns the advice for a divergence. It blames the prompt if a new model request replaces a recorded one."""
         if not (self._replies.has_new_request and any(map(is_model_call, self._history.calls))):
-            return "If the code has changed, use run.changed."
+            advice = "If the code has changed, use run.changed."
+            return f"{advice} {SHARED_NAME_ADVICE}" if self._callers.of(missing) else advice
         why = "a later step may have used the old reply" if scope_of(missing) else "the request is not inside a step"
         return f"The prompt has changed, and {why}. Keep the old prompt for open runs with run.changed."

@@ -19,12 +19,13 @@ from collections.abc import Callable, Sequence
 
 from .._api_types import JsonObject
 from ._dropped_model_calls import RecordedModelCalls, is_model_call
+from ._early_calls import EarlyCalls
 from ._event_loop_turns import after_reactions, has_work, let_code_run
 from ._fatal_state import FatalState
 from ._missing_call_timer import MissingCallTimer
 from ._optional_result_order import OptionalResultOrder
-from ._same_name_warning import SameNameWarning
 from ._scope_history import HistoryEntry
+from ._step_callers import StepCallers
 from ._unordered_replay import UnorderedReplay
 
 GRACE = 10.0
@@ -49,16 +50,17 @@ class ReplayOrder(UnorderedReplay):
         entries: Sequence[HistoryEntry],
         replies: RecordedModelCalls,
         fatal: FatalState,
-        on_reordered: Callable[[str], None],
+        callers: StepCallers,
     ) -> None:
         super().__init__(entries)
         self.replies = replies
         """Knows the recorded model calls that the code need not repeat ("drops"), because their prompt has changed."""
-        # Calls `on_reordered` if steps with the same name may get each other's results.
-        self.same_name_warning = SameNameWarning(self.recorded, on_reordered)
+        self.early_calls = EarlyCalls(self.recorded)
+        """Knows whether steps with the same name may get each other's results."""
         self.on_replayed: Callable[[], None] = lambda: None
         """Is called when this host has caught up with the earlier ones."""
         self._fatal = fatal  # holds the error, if any, with which the run must fail. `check` raises it
+        self._callers = callers
         self._entered = time.monotonic()  # when this host entered the scope
 
         # The steps with a recorded cancel or result, whether it is replayed already or not.
@@ -75,14 +77,15 @@ class ReplayOrder(UnorderedReplay):
         self._replaying = bool(entries)
         self._pausing = False  # whether the replay pauses, so that the code can react to a stored result
         self._blocked: dict[object, asyncio.Future[None]] = {}  # by the `key` of `_block`
-        self._missing_call_timer = MissingCallTimer(self._history, replies, fatal, self._blocked)
+        self._missing_call_timer = MissingCallTimer(self._history, replies, callers, fatal, self._blocked)
         self._last_yielding_task: object = None  # in `_take_next`
 
     def call(self, name: str) -> JsonObject:
         """Records that the code calls a step, and returns extra fields for the step's first `begin` record."""
         self._history.mark_called(name)
-        # A call is early if the result that preceded it on the earlier host is still to come.
-        self.same_name_warning.call(name, is_early=self._history.is_call_early(name))
+        # A call is early if the result that preceded it on the earlier host is still to come. That does no harm if
+        # the step is found by its caller.
+        self.early_calls.call(name, is_early=self._history.is_call_early(name) and not self._callers.of(name))
         if is_model_call(name):
             self._drop_replaced_model_calls(name)
         # `seen` tells a later host how many results the code had got at this call. If no other step is open and the
@@ -260,6 +263,11 @@ class ReplayOrder(UnorderedReplay):
         name = self._history.pop_result()
         self._results_seen += 1
         return name
+
+
+def grace_of(fatal: FatalState) -> float:
+    """Returns how many seconds longer than an earlier host the code may take to repeat a call."""
+    return _SHORT_GRACE if fatal.has_short_grace else GRACE
 
 
 def _resolve(future: asyncio.Future[None] | None) -> None:

@@ -19,6 +19,8 @@ _PUBLIC_CODES = (
     "approval_not_allowed",
     "approved_call_skipped",
     "tool_not_bound",
+    "tool_not_durable",
+    "tool_call_skipped",
 )
 
 

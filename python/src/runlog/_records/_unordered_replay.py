@@ -23,6 +23,8 @@ class UnorderedReplay:
     def __init__(self, entries: Sequence[HistoryEntry]) -> None:
         self.recorded = {entry.name for entry in entries}
         """The steps that earlier hosts have called."""
+        self.recorded_seconds = max((entry.seconds for entry in entries), default=0.0)
+        """The longest time for which an earlier host has been in the scope."""
         self.replies = RecordedModelCalls()
         """The recorded model calls of this scope."""
         self.change_markers: dict[str, bool] = {}

@@ -3,58 +3,16 @@
 Each `check_*` function detects one mistake. They only warn, because an error would break programs that work today.
 """
 
-import asyncio
-import inspect
-from collections.abc import Collection, Iterator
-from contextlib import contextmanager
-from contextvars import ContextVar
+from collections.abc import Collection
 
 from .._api_types import JsonObject
 from .._cluster._nodes import logger
 from .._warnings import warn_once
 
-_MAX_FRAMES = 10  # how far up the call stack to search for `as_completed`
 _SLOW_REPLAY = 1.0  # seconds
 _MANY_STEPS = 100  # with fewer, a new run would not help
 _MAX_SLOW_RUNS = 10_000  # the size limit of `_slow_runs`
 _slow_runs: dict[str, None] = {}  # an ordered set: the ids of the runs that have got the warning, the oldest first
-# In a task that `asyncio.as_completed` has started: an object that identifies this task (a "branch").
-_unordered: ContextVar[object | None] = ContextVar("runlog_unordered_branch", default=None)
-
-
-@contextmanager
-def marking_unordered_task() -> Iterator[None]:
-    """Marks the task that the block creates for `asyncio.as_completed`, which starts tasks in no fixed order."""
-    token = _unordered.set(object()) if _is_in_as_completed() else None
-    try:
-        yield
-    finally:
-        if token:
-            _unordered.reset(token)
-
-
-def _is_in_as_completed() -> bool:
-    frame = inspect.currentframe()
-    for _ in range(_MAX_FRAMES):
-        if not (frame := frame and frame.f_back):
-            break
-        if frame.f_code is asyncio.as_completed.__code__:
-            return True
-    return False
-
-
-def check_name(name: str, branches: dict[str, object]) -> None:
-    """Warns if two branches of `as_completed` use the same step name. `branches` has the first user of each name."""
-    branch = _unordered.get()
-    if not branch:
-        return
-    first_branch = branches.setdefault(name, branch)
-    if first_branch is not branch:
-        warn_once(
-            "asyncio.as_completed starts coroutines in no fixed order, and they share the step name %s. They can "
-            "get each other's results on a new host. Use different names, or tasks from asyncio.create_task",
-            name,
-        )
 
 
 def check_replay(run_id: str, steps: int, seconds: float) -> None:

@@ -3,6 +3,7 @@
 One process hosts many runs, so the tasks of one agent must not harm the process. For each such task, the factory:
 
 - wraps the coroutine, so that `sys.exit()` fails only the task;
+- gives it a path (`_task_paths.py`), by which a new host finds the task's steps;
 - replaces `cancel` (`TaskCancel`), to count cancels. It also lets the process exit if a task ignores its cancel after
   its work is *given up*: its run has stopped, or nobody needs the outcome of its step;
 - lets `_lost_race_detection.py` observe whether anybody still awaits the task.
@@ -21,9 +22,9 @@ from typing import Any, NoReturn
 from .._errors import Exited
 from .._lease._held_run import HeldRun
 from .._step import Attempt, current_attempt
-from ._determinism_warnings import marking_unordered_task
 from ._exit_guard import disown, is_accident, keep_alive
 from ._lost_race_detection import watch_races
+from ._task_paths import TaskPath, current_task_path, path_for_task
 
 current_run: ContextVar[HeldRun | None] = ContextVar("runlog_run", default=None)
 """The run to whose agent the caller belongs."""
@@ -117,15 +118,12 @@ class _Factory:
         context = copy_context() if options.get("context") is None else options["context"]
         held_run = context.get(current_run)
         if held_run and asyncio.iscoroutine(work):
-            work = _ExitGuardedCoroutine(work)
-        # The tasks of `asyncio.as_completed` start in no fixed order. They are marked, for a warning if two of them use
-        # the same step name.
-        with marking_unordered_task() if held_run else contextlib.nullcontext():
-            task: Any = (
-                self._previous_factory(loop, work, **options)
-                if self._previous_factory
-                else asyncio.Task(work, loop=loop, **options)
-            )
+            work = _ExitGuardedCoroutine(work, path_for_task(held_run, work, options.get("context")))
+        task: Any = (
+            self._previous_factory(loop, work, **options)
+            if self._previous_factory
+            else asyncio.Task(work, loop=loop, **options)
+        )
         if held_run:
             watch_races(task)
             task.cancel = TaskCancel(task, held_run, context.get(current_attempt))
@@ -161,8 +159,9 @@ class TaskCancel:
 class _ExitGuardedCoroutine(Coroutine[Any, Any, Any]):
     """Wraps the coroutine of a task. It turns SystemExit into an ordinary exception, and supports `freeze`."""
 
-    def __init__(self, work: Any) -> None:
-        self._work, self.is_frozen = work, False
+    def __init__(self, work: Any, path: TaskPath | None) -> None:
+        self._work, self._path, self.is_frozen = work, path, False
+        self._has_begun = False
 
     def __getattr__(self, name: str) -> Any:
         """Debuggers and anyio read the attributes of a coroutine."""
@@ -172,22 +171,26 @@ class _ExitGuardedCoroutine(Coroutine[Any, Any, Any]):
         return self._work.__await__()
 
     def send(self, value: Any, /) -> Any:
-        return _resume(self._work.send, value)
+        if self._path and not self._has_begun:  # only now the task's own context is current
+            self._has_begun = True
+            current_task_path.set(self._path)
+        return self._resume(self._work.send, value)
 
     def throw(self, error: Any, /, *rest: Any) -> Any:
         if self.is_frozen:
             raise error  # without resuming the coroutine, which could catch it
-        return _resume(self._work.throw, error, *rest)
+        return self._resume(self._work.throw, error, *rest)
 
     def close(self) -> None:
         self._work.close()
 
-
-def _resume(method: Any, *arguments: Any) -> Any:
-    try:
-        return method(*arguments)
-    except SystemExit as error:
-        # A real request to stop the process passes. Any other exit only fails the task.
-        if not is_accident(error):
+    def _resume(self, method: Any, *arguments: Any) -> Any:
+        try:
+            return method(*arguments)
+        except BaseException as error:  # also the StopIteration with which the coroutine returns
+            if self._path:
+                self._path.end()
+            # A real request to stop the process passes. Any other exit only fails the task.
+            if isinstance(error, SystemExit) and is_accident(error):
+                raise Exited(error) from error
             raise
-        raise Exited(error) from error

@@ -18,6 +18,7 @@ from .._step import current_attempt
 from ._around_hook import hooked_in_thread
 from ._job_pools import submit_job
 from ._task_factory import current_run
+from ._task_paths import current_task_path, path_for_function
 
 T = TypeVar("T")
 
@@ -53,7 +54,8 @@ def watch_threads() -> None:
 
     @functools.wraps(start)
     def start_with_origin(thread: threading.Thread) -> None:
-        if (context := context_of_caller()).get(current_run):
+        if held_run := (context := context_of_caller()).get(current_run):
+            _set_path(context, held_run, getattr(thread, "_target", None) or thread.run)
             vars(thread)["run"] = _run_with_origin(thread, context)
         start(thread)
 
@@ -62,6 +64,7 @@ def watch_threads() -> None:
         context = context_of_caller()
         if not (held_run := context.get(current_run)):
             return submit(pool, fn, *arguments, **options)
+        _set_path(context, held_run, fn)
         work = functools.partial(fn, *arguments, **options)
         is_default_executor = pool._thread_name_prefix == "asyncio"
         if is_default_executor and not held_run.dropped.is_set():
@@ -72,6 +75,11 @@ def watch_threads() -> None:
 
     threading.Thread.start = start_with_origin  # type: ignore[method-assign, assignment]
     ThreadPoolExecutor.submit = submit_with_origin  # type: ignore[method-assign, assignment]
+
+
+def _set_path(context: Context, held_run: HeldRun, function: object) -> None:
+    """Makes the work of a thread a task of its own for the steps that it calls."""
+    context.run(current_task_path.set, context.run(path_for_function, held_run, function))
 
 
 def _submit_to_own_pool(held_run: HeldRun, context: Context, work: Callable[[], Any], pool_size: int) -> Future[Any]:
@@ -112,3 +120,5 @@ def _with_origin(context: Context, job: Callable[[], T]) -> T:
         return job()
     finally:
         _origin.reset(token)
+        if path := context.get(current_task_path):
+            path.end()

@@ -7,13 +7,13 @@ A pydantic model knows which of its fields were set, but its JSON has all of the
 list of their *unset* fields, and the receiver gets a model with the same `model_fields_set`.
 """
 
-import json
 from typing import Any, NamedTuple
 
 from .._api_types import JsonObject
-from .._events import to_text, without_none
+from .._events import without_none
 from .._step import key_of
 from ._execution import Execution
+from ._scope import StepName
 from ._wait import Wait
 from ._wait_step_call import WaitStepCall
 
@@ -29,9 +29,9 @@ class ChildResult(NamedTuple):
 class ChildStep(WaitStepCall):
     """One call or deferred child."""
 
-    def __init__(self, execution: Execution, escaped_name: str, fields: JsonObject) -> None:
-        self._fields = json.loads(to_text(fields))  # a copy, because the caller may change the input later
-        super().__init__(execution, escaped_name)
+    def __init__(self, execution: Execution, name: StepName, fields: JsonObject) -> None:
+        super().__init__(execution, name)
+        self._fields = fields
 
     async def _wait(self) -> JsonObject:
         # The key comes from the run and the name with which this step first began, so a retry of the run keeps it.

@@ -23,6 +23,7 @@ from .._values._step_results import ResultCodec
 from ._attempt_records import AttemptRecorder
 from ._execution import Execution
 from ._framework import current_framework
+from ._scope import StepName
 from ._step_call import StepCall
 from ._wait import Wait
 from ._wait_surroundings import surroundings_of_caller
@@ -46,6 +47,8 @@ class StepOptions:
     """Whether the result may contain types that JSON lacks, such as dataclasses."""
     is_exact: bool = False
     """Whether tuples and non-string keys in the result keep their types, although JSON could convert them."""
+    is_matched_by_task: bool = False
+    """Whether parallel tasks may share the name. The names of tools and of integrations say what the step is for."""
 
 
 async def run_step(
@@ -54,7 +57,12 @@ async def run_step(
     """Runs or replays a step, and returns its result."""
     if not callable(fn):
         raise TypeError(f"a step needs a function that takes the step, not {type(fn).__name__}")
-    return await _FunctionStep(execution, escaped_name, fn, options or StepOptions()).run()
+    scopes, options = execution.scopes, options or StepOptions()
+    if options.is_matched_by_task:
+        name = await scopes.name_in_task(escaped_name, fn)
+    else:
+        name = StepName(scopes.next_name(escaped_name))
+    return await _FunctionStep(execution, name, fn, options).run()
 
 
 class _AttemptEnd(NamedTuple):
@@ -65,11 +73,10 @@ class _AttemptEnd(NamedTuple):
 class _FunctionStep(StepCall):
     """Runs the function until an attempt has an outcome."""
 
-    def __init__(
-        self, execution: Execution, escaped_name: str, fn: Callable[[Step], Any], options: StepOptions
-    ) -> None:
-        super().__init__(execution, escaped_name, options.on_replay, repeat=options.repeat, call_id=options.call_id)
+    def __init__(self, execution: Execution, name: StepName, fn: Callable[[Step], Any], options: StepOptions) -> None:
+        super().__init__(execution, name, options.on_replay, repeat=options.repeat, call_id=options.call_id)
         self._fn, self._options = fn, options
+        self._is_name_shared = name.is_shared
         self._pause_exceptions = current_framework.get().pauses
         self._recorder: AttemptRecorder | None = None  # of the latest attempt
         outlasts_pause = options.call_id is not None or not options.repeat
@@ -135,16 +142,18 @@ class _FunctionStep(StepCall):
             return _AttemptEnd(await recorder.store_failure(unstored_fields(error)), error)
 
     async def _store_begin(self, attempt: Attempt, begin: JsonObject) -> None:
-        """Stores the `begin` record. Usually the function need not wait for that append. It must wait in three cases:
+        """Stores the `begin` record. Usually the function need not wait for that append. It must wait in four cases:
 
         - The step must not repeat. After a crash, only this record shows that it has begun.
         - The step runs inside a LangGraph graph (it has a `framework_scope`). Its idempotency key then depends on a
           checkpoint, which must be in the log first.
         - The step may use a stored model reply. A later host discards a reply that nothing seems to have used.
+        - Parallel tasks share the step's name. Only this record shows which of them has got this idempotency key.
         """
         if not self._repeat:
             begin = begin | {"once": True}
-        may_defer = self._repeat and not attempt.framework_scope and not self.order.replies.acts_on_reply(self.name)
+        must_wait = not self._repeat or attempt.framework_scope or self._is_name_shared
+        may_defer = not must_wait and not self.order.replies.acts_on_reply(self.name)
         await self.execution.begin(begin, self._call_id, may_defer=may_defer)
 
     async def _call_function(self, attempt: Attempt) -> Any:

@@ -21,6 +21,7 @@ from .._runtime._lost_race_detection import race_of_caller
 from .._runtime._task_factory import cancel_again
 from ._execution import Execution
 from ._race_inboxes import OpenInbox
+from ._scope import StepName
 from ._wait import Abandoned, Wait, warn_of_held_message
 from ._wait_step_call import WaitStepCall
 
@@ -30,12 +31,12 @@ _MAX_YIELDS = 10  # an inbox lets other results go first, but it must not starve
 class InboxStep(WaitStepCall):
     """One call of the inbox."""
 
-    def __init__(self, execution: Execution, escaped_name: str, until: int | None, listens: bool) -> None:
+    def __init__(self, execution: Execution, name: StepName, until: int | None, listens: bool) -> None:
         """`until` is the deadline, or None if it does not wait.
 
         With `listens`, the program promises to await the step even after a lost race.
         """
-        super().__init__(execution, escaped_name, until)
+        super().__init__(execution, name, until)
         self._has_lost_race: Callable[[], bool] = (lambda: False) if listens else race_of_caller()
         self._delayed_cancel: asyncio.CancelledError | None = None  # it arrived while the messages were being stored
         journal = execution.journal

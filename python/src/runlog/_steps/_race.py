@@ -15,6 +15,7 @@ from typing import Any
 from .._runtime._deferred_cancels import catch_cancel
 from .._runtime._lost_race_detection import unwatch
 from .._runtime._task_factory import cancel_again, this_task
+from .._runtime._task_paths import current_task_path, path_for_task
 from ._execution import Execution
 from ._race_inboxes import OpenInbox, Racer, racers_around
 from ._race_records import StoredWinner, WinnerStep, store_losses
@@ -130,10 +131,18 @@ class _Race:
 def _start(execution: Execution, branch: Awaitable[Any]) -> Racer:
     """Starts a task for a branch that is not a task yet."""
 
+    path = path_for_task(execution.held_run, branch)  # the task factory only sees `run`
+
     async def run(caller: Racer) -> Any:
+        if path:
+            current_task_path.set(path)
         # Each step that the branch calls reads this context variable, and so learns in which branches it runs.
         racers_around.set((*racers_around.get(), caller, this_task()))
-        return await branch
+        try:
+            return await branch
+        finally:
+            if path:
+                path.end()
 
     racer = asyncio.create_task(run(this_task()))
     execution.race_tasks.add(racer)  # the host cancels these tasks when it is done with the run

@@ -7,11 +7,15 @@
 
 The text before `pay` is the scope's *prefix*. A framework such as LangGraph runs only some of its parts (graph nodes)
 again on a new host, so the order of their steps cannot be replayed.
+
+If parallel tasks share a name, `_parallel_step_matching.py` finds the number that each of their calls had before.
 """
 
+import itertools
 import weakref
 from collections import Counter
 from collections.abc import Iterator
+from typing import NamedTuple
 
 from .._lease._held_run import HeldRun
 from .._lease._run_writer import RunWriter
@@ -19,14 +23,24 @@ from .._records._dropped_model_calls import RecordedModelCalls
 from .._records._fatal_state import FatalState
 from .._records._journal import Journal
 from .._records._replay_order import ReplayOrder
-from .._records._same_name_warning import REORDERED
 from .._records._scope_history import entries_of
+from .._records._step_callers import Caller
 from .._records._unordered_replay import UnorderedReplay
-from .._runtime._determinism_warnings import check_name
+from .._runtime._captured_values import digest_of
+from .._runtime._task_paths import ScopeTasks, tasks_of_scope
 from .._step import Attempt, current_attempt
-from .._warnings import warn_once
 from ._framework import NO_FRAMEWORK, current_framework
+from ._parallel_step_matching import NameRecords, ParallelSteps
 from ._race_inboxes import RaceInboxes
+
+
+class StepName(NamedTuple):
+    """The full name of a step, and what its record must say so that a new host finds it."""
+
+    full: str
+    caller: Caller | None = None
+    is_shared: bool = False
+    """Whether another task has used the name, so that the number depends on which was faster."""
 
 
 class Scopes:
@@ -40,8 +54,8 @@ class Scopes:
         self._unordered_scopes: dict[str, UnorderedReplay] = {}  # the scopes inside frameworks, by prefix
         self._uses: Counter[str] = Counter()  # how often each name was used outside steps
         self._inboxes = weakref.WeakKeyDictionary[UnorderedReplay, RaceInboxes]()
-        # The memory of `check_name`, which warns if several coroutines of an `as_completed` use one step name.
-        self._name_users: dict[str, object] = {}
+        self._parallel_steps = weakref.WeakKeyDictionary[ScopeTasks, ParallelSteps]()
+        self._name_records = weakref.WeakKeyDictionary[ScopeTasks, dict[str, NameRecords | None]]()
 
     def attempt(self) -> Attempt | None:
         """Returns the attempt of the step in whose function the caller runs, or None outside steps."""
@@ -66,21 +80,44 @@ class Scopes:
 
     def next_name(self, escaped_name: str) -> str:
         """Returns the name of the next step record with this name, such as `outer#1/inner#2`."""
-        outer, name = self.attempt(), self._prefix() + escaped_name
-        uses = outer.uses if outer else self._uses
-        uses[name] += 1
-        check_name(name, self._name_users)
+        name, uses = self._prefix() + escaped_name, self._uses_in_scope()
+        uses[name] = self._number_after(uses[name], name)
         return f"{name}#{uses[name]}"
+
+    async def name_in_task(self, escaped_name: str, subject: object) -> StepName:
+        """Like `next_name`, for a step of the program, whose parallel tasks can share names.
+
+        `subject` is the step's function or input. This waits only while it is unknown which record the call has.
+        """
+        name, tasks = self._prefix() + escaped_name, tasks_of_scope(self._held_run)
+        records = self._records_of(name, tasks)
+        if not tasks.functions and not records:  # the scope has only one task
+            return StepName(self.next_name(escaped_name))
+        task = tasks.of_caller()
+        caller = Caller(task.path, digest_of(subject, task.shared))
+        if records and not self._is_next_without_caller(escaped_name, records):
+            if tasks not in self._parallel_steps:
+                self._parallel_steps[tasks] = ParallelSteps(self.order(), self._journal.callers, self._fatal)
+            if number := await self._parallel_steps[tasks].take(records, caller, tasks):
+                return StepName(f"{name}#{number}", caller)
+        step = self.next_name(escaped_name)
+        if step in self._journal.attempt_counts:
+            return StepName(step)  # its records have no caller
+        is_shared = tasks.first_users.setdefault(name, task.path) != task.path
+        if self.attempt():  # for the next attempt of the outer step
+            self._journal.callers.add([{"begin": step, **caller._asdict()}])
+        return StepName(step, caller, is_shared or bool(records))
 
     def count_of(self, escaped_name: str) -> int:
         """Returns how often this host has used a name in the caller's scope."""
-        outer = self.attempt()
-        uses = outer.uses if outer else self._uses
-        return uses[self._prefix() + escaped_name]
+        return self._uses_in_scope()[self._prefix() + escaped_name]
 
     def upcoming_name(self, escaped_name: str, *, skip: int = 0) -> str:
         """Returns what `next_name` would return after `skip` further calls. It uses no name up."""
-        return f"{self._prefix()}{escaped_name}#{self.count_of(escaped_name) + skip + 1}"
+        name, number = self._prefix() + escaped_name, self.count_of(escaped_name)
+        for _ in range(skip + 1):
+            number = self._number_after(number, name)
+        return f"{name}#{number}"
 
     def is_next(self, escaped_name: str) -> bool:
         """Returns whether a call of this step fits the log: it is recorded, or the scope's replay is over."""
@@ -125,7 +162,7 @@ class Scopes:
     def new_order(self, prefix: str) -> ReplayOrder:
         """Returns the order for a scope that this host enters."""
         records = self._journal.records_by_scope.get(prefix, ())
-        return ReplayOrder(entries_of(records), RecordedModelCalls(prefix, records), self._fatal, self._warn_of_order)
+        return ReplayOrder(entries_of(records), RecordedModelCalls(prefix, records), self._fatal, self._journal.callers)
 
     def leave_to_framework(self, name: str) -> None:
         """Removes a step from the agent's replay order if a framework calls it.
@@ -135,6 +172,28 @@ class Scopes:
         """
         if current_framework.get() is not NO_FRAMEWORK:
             self.agent.forget(name)
+
+    def _uses_in_scope(self) -> Counter[str]:
+        outer = self.attempt()
+        return outer.uses if outer else self._uses
+
+    def _number_after(self, number: int, name: str) -> int:
+        """Returns the next number that is not reserved for a certain caller."""
+        reserved = self._journal.callers.by_name.get(name, ())
+        return next(later for later in itertools.count(number + 1) if later not in reserved)
+
+    def _records_of(self, name: str, tasks: ScopeTasks) -> NameRecords | None:
+        """Returns the records with callers that a name had when the caller's scope first used it."""
+        by_name = self._name_records.setdefault(tasks, {})
+        if name not in by_name:
+            callers = self._journal.callers.by_name.get(name)
+            by_name[name] = NameRecords(name, callers) if callers else None
+        return by_name[name]
+
+    def _is_next_without_caller(self, escaped_name: str, records: NameRecords) -> bool:
+        """Returns whether the next record of a name has no caller, because its scope had only one task then."""
+        step = self.upcoming_name(escaped_name)
+        return step in self._journal.attempt_counts and int(step.rpartition("#")[2]) < (records.first() or 0)
 
     def _prefix(self) -> str:
         """Returns what the names of the caller's steps begin with: the outer step, and the part of a framework."""
@@ -151,11 +210,6 @@ class Scopes:
             return None
         outer = self.attempt()
         return outer.order if outer else self.agent
-
-    def _warn_of_order(self, step: str) -> None:
-        if not self._held_run.is_read_only:
-            name = step.rpartition("/")[2].rpartition("#")[0]
-            warn_once(f"run %s: {REORDERED}", self._held_run.run_id, step, about=name)
 
 
 def escape_step_name(name: str) -> str:

@@ -26,6 +26,7 @@ from .._records._steps_of_earlier_resumes import EarlierStep, value_of
 from .._runtime._task_factory import this_task
 from ._execution import Execution
 from ._race_inboxes import racers_around
+from ._scope import StepName
 from ._wait import Abandoned
 
 _MAX_LATE_CALLS = 100  # an agent that calls more steps after a fatal error is catching it in a loop
@@ -37,7 +38,7 @@ class StepCall(ABC):
     def __init__(
         self,
         execution: Execution,
-        escaped_name: str,
+        name: StepName,
         on_replay: Callable[[JsonObject], None] = lambda _: None,
         *,
         repeat: bool = True,
@@ -46,7 +47,7 @@ class StepCall(ABC):
         """`StepOptions` describes `on_replay`, `repeat` and `call_id`."""
         scopes = execution.scopes
         self.execution = execution
-        self.name = scopes.next_name(escaped_name)
+        self.name, self._caller = name.full, name.caller
         self.order = scopes.order()
         """Hands results to the calling code one at a time, in the order of the log."""
         self._outer = scopes.attempt()
@@ -135,6 +136,8 @@ class StepCall(ABC):
     def _register_call(self) -> JsonObject:
         """Adds the call to the replay order, and returns the `begin` record that a first attempt would store."""
         begin = {"begin": self.name, **self.order.call(self.name)}
+        if self._caller:
+            begin |= self._caller._asdict()
         # `late` marks a step that another task calls after the function of its scope has raised.
         return begin | {"late": True} if self.execution.scopes.has_raised() else begin
 

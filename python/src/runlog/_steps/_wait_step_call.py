@@ -12,6 +12,7 @@ from .._errors import RunlogError, describe
 from .._events import step_record
 from .._records._exception_codec import cause_of
 from ._execution import Execution
+from ._scope import StepName
 from ._step_call import StepCall
 from ._wait_surroundings import surroundings_of_caller
 
@@ -19,8 +20,8 @@ from ._wait_surroundings import surroundings_of_caller
 class WaitStepCall(StepCall):
     """One call of a step that waits. `until` is its deadline, if it has one."""
 
-    def __init__(self, execution: Execution, escaped_name: str, until: int | None = None) -> None:
-        super().__init__(execution, escaped_name)
+    def __init__(self, execution: Execution, name: StepName, until: int | None = None) -> None:
+        super().__init__(execution, name)
         self._until = until
         # The steps and the parts of a framework, such as graph nodes, inside which this step is called. They decide
         # whether the host may release the run during the wait.

@@ -1,0 +1,132 @@
+"""Gives each task and thread of an agent a *path*, which is the same on each host, whichever of them is faster.
+
+For example, the agent gathers `invoice("ann")` and `invoice("bob")`, and the second gathers two calls of `page`. The
+paths are `invoice:1`, `invoice:2`, `invoice:2/page:1` and `invoice:2/page:2`. The count is per function, so the tasks
+of a library do not shift it.
+
+Paths begin anew in each scope (see `_steps/_scope.py`), because a new host skips the functions of finished steps. The
+code that has entered the scope has the path "".
+"""
+
+import asyncio
+import inspect
+import re
+import threading
+import weakref
+from collections import Counter
+from collections.abc import Collection
+from contextvars import Context, ContextVar
+from typing import Any, NamedTuple
+
+from .._lease._held_run import HeldRun
+from .._step import Attempt, current_attempt
+from .._steps._framework import current_framework
+from ._captured_values import arguments_of, digest_of
+
+_MAX_FRAMES = 10  # how far up the call stack to search for `as_completed`
+
+
+class ScopeTasks:
+    """The tasks and threads that the code of one scope has started on this host."""
+
+    def __init__(self) -> None:
+        self.running: set[str] = set()
+        self.functions: set[str] = set()
+        """The paths without their numbers."""
+        self.first_users: dict[str, str] = {}
+        """For each name of a step, the path of the task that has called it first."""
+        self._counts: Counter[str] = Counter()
+        self._lock = threading.Lock()  # threads can start threads
+
+    def add(self, label: str, shared: Collection[str] = ()) -> "TaskPath":
+        """Returns the path for a task that the caller starts."""
+        parent = self.of_caller().path
+        stem = f"{parent}/{label}" if parent else label
+        with self._lock:
+            self._counts[stem] += 1
+            path = f"{stem}:{self._counts[stem]}"
+        self.running.add(path)
+        self.functions.add(functions_in(path))
+        return TaskPath(self, path, shared)
+
+    def restart(self) -> None:
+        """Lets the paths begin again, because a framework runs the scope's code once more."""
+        self._counts.clear()
+
+    def of_caller(self) -> "TaskPath":
+        """Returns the path of the caller's task in this scope."""
+        task = current_task_path.get()
+        return task if task and task.scope is self else TaskPath(self, "", ())
+
+    def has_ended(self, path: str) -> bool:
+        """Returns whether a task with this path has been started, and is over."""
+        stem, _, number = path.rpartition(":")
+        return bool(path) and int(number) <= self._counts[stem] and path not in self.running
+
+
+class TaskPath(NamedTuple):
+    """A task or a thread of a scope."""
+
+    scope: ScopeTasks
+    path: str
+    shared: Collection[str]
+    """The names of the variables that the task's function captures, and so shares with other tasks."""
+
+    def end(self) -> None:
+        """Records that the task is over."""
+        self.scope.running.discard(self.path)
+
+
+current_task_path: ContextVar[TaskPath | None] = ContextVar("runlog_task_path", default=None)
+
+_scopes: "weakref.WeakKeyDictionary[Attempt | HeldRun, dict[str, ScopeTasks]]" = weakref.WeakKeyDictionary()
+
+
+def tasks_of_scope(held_run: HeldRun) -> ScopeTasks:
+    """Returns the tasks of the caller's scope."""
+    attempt = current_attempt.get()
+    owner = attempt if attempt and attempt.writer.held_run is held_run else held_run
+    by_part, part = _scopes.setdefault(owner, {}), current_framework.get().scope()
+    return by_part.get(part) or by_part.setdefault(part, ScopeTasks())
+
+
+def path_for_task(held_run: HeldRun, coroutine: Any, context: Context | None = None) -> TaskPath | None:
+    """Returns the path for a task that the caller creates, or None if it gets no path of its own.
+
+    `context` is the one that the caller has given to the task, if any.
+    """
+    tasks = context.copy().run(tasks_of_scope, held_run) if context else tasks_of_scope(held_run)
+    if context and tasks is not tasks_of_scope(held_run):  # with this task, a framework enters one of its parts
+        tasks.restart()
+        return None
+    frame = getattr(coroutine, "cr_frame", None)
+    label, shared = (frame.f_code.co_name, frame.f_code.co_freevars) if frame else ("task", ())
+    if _is_in_as_completed():  # it starts its coroutines in the order of a set, so only their arguments identify them
+        return tasks.add(f"{label}:{digest_of(arguments_of(coroutine))}", shared)
+    # A task for a method of the run calls its step at once, so in a fixed order. And this package's tasks for requests
+    # differ from host to host.
+    if frame and str(frame.f_globals.get("__name__")).startswith("runlog."):
+        return None
+    return tasks.add(label, shared)
+
+
+def path_for_function(held_run: HeldRun, function: Any) -> TaskPath:
+    """Returns the path for a function that the caller passes to a thread."""
+    code = getattr(function, "__code__", None)
+    label, shared = (code.co_name, code.co_freevars) if inspect.iscode(code) else ("thread", ())
+    return tasks_of_scope(held_run).add(label, shared)
+
+
+def functions_in(path: str) -> str:
+    """Returns `invoice/page` for `invoice:2/page:1`."""
+    return re.sub(r":[^/]*", "", path)
+
+
+def _is_in_as_completed() -> bool:
+    frame = inspect.currentframe()
+    for _ in range(_MAX_FRAMES):
+        if not (frame := frame and frame.f_back):
+            break
+        if frame.f_code is asyncio.as_completed.__code__:
+            return True
+    return False

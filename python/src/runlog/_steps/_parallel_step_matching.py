@@ -1,0 +1,135 @@
+"""Finds the record of a step whose name parallel tasks share, also if they are faster or slower than before.
+
+For example, two tasks each await a lookup, and then call the step `invoice`. Ann's task was first, so it has
+`invoice#1`. If Bob's task is first on a new host, it must still get `invoice#2`.
+
+The task alone does not always tell the item: the workers of a pool can take other items than before. So a record also
+has a digest of the values that the step's function has captured. `_choose` has the rules. A call that no record fits
+waits until the other tasks have taken theirs, and is then a new step. If they do not, the run fails.
+"""
+
+import asyncio
+import time
+from collections import Counter, defaultdict, deque
+from collections.abc import Mapping
+
+from .._errors import RunlogError
+from .._records._fatal_state import FatalState
+from .._records._replay_order import grace_of
+from .._records._step_callers import SHARED_NAME_ADVICE, Caller, StepCallers
+from .._records._unordered_replay import UnorderedReplay
+from .._runtime._task_paths import ScopeTasks, functions_in
+
+_FIRST_PAUSE, _MAX_PAUSE = 0.001, 0.05  # in seconds, between two looks at the records that other tasks have taken
+
+
+class NameRecords:
+    """The records with callers that one name has. Each is given by its number, and can be taken once."""
+
+    def __init__(self, name: str, callers: Mapping[int, Caller]) -> None:
+        self.name, self.callers = name, dict(callers)
+        self.uses_by_task = Counter(caller.task for caller in callers.values())
+        self.uses_by_values = Counter(caller.values for caller in callers.values())
+        self.has_other_order = False
+        """Whether a record was taken before one with a lower number."""
+        self._taken: set[int] = set()
+        self._queues: defaultdict[tuple[str | None, str | None], deque[int]] = defaultdict(deque)
+        for number, (task, values) in sorted(callers.items()):
+            for key in [(None, None), (task, None), (None, values)]:
+                self._queues[key].append(number)
+
+    def first(self, *, task: str | None = None, values: str | None = None) -> int | None:
+        """Returns the lowest number that is not taken: of all, of a task, or with some values."""
+        queue = self._queues.get((task, values))
+        while queue and queue[0] in self._taken:
+            queue.popleft()
+        return queue[0] if queue else None
+
+    def take(self, number: int) -> None:
+        """Gives a record to a call."""
+        self.has_other_order |= number != self.first()
+        self._taken.add(number)
+
+
+class ParallelSteps:
+    """Matches the calls of one scope with the records that name their callers."""
+
+    def __init__(self, order: UnorderedReplay, callers: StepCallers, fatal: FatalState) -> None:
+        self._order, self._fatal = order, fatal
+        # The steps that the scope must call again. Other records are from another run or attempt, and can stay unused.
+        self._due = {step: caller for step in order.recorded if (caller := callers.of(step))}
+        self._due_by_task = Counter(caller.task for caller in self._due.values())
+        self._functions = {functions_in(task) for task in self._due_by_task}
+        self._have_items_moved = False  # whether a task is known to work on another item than before
+
+    async def take(self, records: NameRecords, caller: Caller, tasks: ScopeTasks) -> int | None:
+        """Returns the number of the record that belongs to a call, or None if the call is new."""
+        began, pause = time.monotonic(), _FIRST_PAUSE
+        while records.first():
+            waited = time.monotonic() - began
+            # Half the time, so that the replay does not give up on this call first.
+            is_overdue = waited > grace_of(self._fatal) / 2
+            if number := self._choose(records, caller, tasks, is_overdue=is_overdue):
+                self._take(records, number, caller)
+                return number
+            due_step = self._due_step(records)
+            if not due_step and not records.first(values=caller.values):
+                break
+            if due_step and waited > self._order.recorded_seconds + grace_of(self._fatal):
+                detail = f"An earlier host has called the step {due_step}, and no call of this host fits its record."
+                self._fatal.fail(RunlogError("steps_diverged", f"{detail} {SHARED_NAME_ADVICE}"))
+            self._fatal.check()
+            await asyncio.sleep(pause)
+            pause = min(2 * pause, _MAX_PAUSE)
+        return None
+
+    def _choose(self, records: NameRecords, caller: Caller, tasks: ScopeTasks, *, is_overdue: bool) -> int | None:
+        """Returns the record for a call, if one fits by now."""
+        first, own, equal = records.first(), records.first(task=caller.task), records.first(values=caller.values)
+        assert first
+        if own and records.callers[own] == caller:
+            return own
+
+        # A task that has not repeated all its steps calls one of another task only if it has that task's item now.
+        has_moved = self._have_items_moved or self._due_by_task[caller.task] > 0
+        if equal and (not own or records.uses_by_values[caller.values] == 1):
+            # Equal values can also belong to another item, so the recorded task may come first.
+            is_free = own or has_moved or is_overdue or self._is_gone(records, equal, caller, tasks)
+            return equal if is_free else None
+
+        # No record has these values. The function may capture something that differs from host to host.
+        is_name_of_one_task = len(records.uses_by_task) == 1
+        if is_name_of_one_task:
+            is_free = own or has_moved or self._is_gone(records, first, caller, tasks)
+            return first if is_free else None
+        if self._is_renamed(records.callers[first].task, caller, tasks):
+            return first
+        # A task with several of these steps can be the worker of a pool. Then only the old order shows its item.
+        is_in_order = own == first and not records.has_other_order
+        is_only_use = records.uses_by_task[caller.task] == 1
+        return own if (is_in_order or is_only_use) and not self._have_items_moved else None
+
+    def _is_gone(self, records: NameRecords, number: int, caller: Caller, tasks: ScopeTasks) -> bool:
+        """Returns whether some task must call a step again, and its recorded task cannot."""
+        task = records.callers[number].task
+        is_due = f"{records.name}#{number}" in self._due
+        return is_due and (tasks.has_ended(task) or self._is_renamed(task, caller, tasks))
+
+    def _is_renamed(self, recorded_task: str, caller: Caller, tasks: ScopeTasks) -> bool:
+        """Returns whether a deploy has replaced the function of a recorded task by that of the caller."""
+        is_unknown = bool(recorded_task) and functions_in(recorded_task) not in tasks.functions
+        is_new = bool(caller.task) and functions_in(caller.task) not in self._functions
+        return is_unknown and is_new and recorded_task.count("/") == caller.task.count("/")
+
+    def _due_step(self, records: NameRecords) -> str | None:
+        """Returns a step with this name that the scope has yet to call again."""
+        steps = (f"{records.name}#{number}" for number in reversed(records.callers))
+        return next((step for step in steps if step in self._due), None)
+
+    def _take(self, records: NameRecords, number: int, caller: Caller) -> None:
+        records.take(number)
+        recorded = records.callers[number]
+        is_in_same_function = functions_in(recorded.task) == functions_in(caller.task)
+        self._have_items_moved |= recorded.task != caller.task and is_in_same_function
+        if self._due.pop(f"{records.name}#{number}", None):
+            self._due_by_task[recorded.task] -= 1
