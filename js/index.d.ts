@@ -146,7 +146,8 @@ type MemberOf<T> = T extends unknown ? keyof T : never;
  * A request that was rejected and that need not be repeated. `code` is from the table of problems in
  * docs/reference/errors.md, or `unreachable`, `cancelled`, `released`, `not_completed`, `run_timeout`,
  * `too_many_takeovers`, `steps_diverged`, `context_lost`, `interrupt_outdated`, `edit_not_supported`,
- * `unclear_decision`, `approved_call_skipped`, `no_first_input` or `callback_failed`.
+ * `unclear_decision`, `approved_call_skipped`, `tool_not_durable`, `tool_call_skipped`, `no_first_input` or
+ * `callback_failed`.
  */
 export declare class RunlogError extends Error {
   constructor(code: string, message: string, details?: { problem?: Record<string, any>; cause?: unknown });
@@ -242,8 +243,9 @@ export interface RecordOptions {
   /** Goes into RUN_STARTED. `{ messages }` is what the user said, and becomes part of the transcript. */
   input?: Record<string, any>;
   /**
-   * What the source sends if the run has events of an earlier host. `replay` (the default): the run from its beginning.
-   * `continue`: only what comes after `tail`. An agent that uses steps ignores it.
+   * What the source sends if the run has events of an earlier host. `replay`: the run from its beginning. `continue`:
+   * only what comes after `tail`. Without the option, it replays, but the run fails with `tool_not_durable` if the log
+   * has a tool call. An agent that uses steps ignores it.
    */
   onTakeover?: "replay" | "continue";
   /** Puts what the agent returns into RUN_FINISHED, as JSON. Everybody who may read the run sees it. */

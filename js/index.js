@@ -13,6 +13,7 @@ import { check } from "./src/hosting/check.js";
 import { recordRun } from "./src/hosting/agent-execution.js";
 import { startIfResuming } from "./src/hosting/resumed-run-start.js";
 import { ServeLoop } from "./src/hosting/serve.js";
+import { checkedSource, needsReplayCheck, rejectReplayOfTools } from "./src/hosting/source-replay-check.js";
 import { checkSummarize } from "./src/hosting/summarize-option.js";
 import { WakeError, WakeVerifier, respond, tooLateError } from "./src/hosting/wakes.js";
 import { checkCount, checkDuration, checkTakeover, flagOf, optionError } from "./src/options/value-checks.js";
@@ -189,13 +190,17 @@ export class Runlog extends PageClient {
       history,
       ...execution.context(),
     };
+    const checksReplay = needsReplayCheck(heldRun, source, options.onTakeover);
     const completeContext = async () => {
       const moreProperties = (await moreContext?.(execution)) ?? {};
+      if (checksReplay) await rejectReplayOfTools(this._nodes, heldRun, execution);
       // A getter may throw, so this copies the descriptors and reads no values.
       return Object.defineProperties(context, Object.getOwnPropertyDescriptors(moreProperties));
     };
-    const start = () =>
-      typeof source === "function" ? execution.call(execution.spans.around(source), completeContext) : source;
+    const start = () => {
+      if (typeof source === "function") return execution.call(execution.spans.around(source), completeContext);
+      return checksReplay ? checkedSource(this._nodes, heldRun, execution, source) : source;
+    };
     const recordOptions = { ...options, maxCutOffs, tenant: this._tenant };
     const done = recordRun(this._nodes, heldRun, execution, start, recordOptions).finally(() => {
       stopListening();

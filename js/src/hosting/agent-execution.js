@@ -66,7 +66,7 @@ function isPlainValue(result, execution, runNeedsResult) {
  * Closes the source that an agent may still return after its run has stopped.
  * @param {Promise<unknown>} agentResult
  */
-function closeUnreadSource(agentResult) {
+export function closeUnreadSource(agentResult) {
   agentResult.then((source) => iterate(source).return?.()).catch(() => {});
 }
 

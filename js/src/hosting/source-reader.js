@@ -4,11 +4,13 @@
 //
 //   "replay"     it emits "Take a coat." That is compared with the log, and only " coat." is appended
 //   "continue"   it emits only new events, which are fitted to those in the log
+//
+// Without the option, it replays, unless source-replay-check.js finds a tool call in the log.
+import { hasCode } from "../errors.js";
 import { asOneRun, iterate } from "../event-sources/source-iteration.js";
 import { afterEarlierHosts } from "../event-sources/takeover-continuation.js";
 import { serializeEvent } from "../lease/append-size-limits.js";
 import { tooManyCutOffsError } from "../lease/held-run-errors.js";
-import { warnOnce } from "../warnings.js";
 /** @import { HeldRun, Nodes, Tenant } from "../types.js" */
 /** @import { AsyncQueue } from "./async-queue.js" */
 
@@ -39,10 +41,10 @@ export class SourceReader {
    * @param {HeldRun} heldRun
    * @param {SourceOptions} options
    */
-  constructor(nodes, heldRun, { tenant, input, onTakeover = "replay", maxCutOffs = Infinity }) {
+  constructor(nodes, heldRun, { tenant, input, onTakeover, maxCutOffs = Infinity }) {
     this.#nodes = nodes;
     this.#heldRun = heldRun;
-    this.#options = { tenant, input, onTakeover, maxCutOffs };
+    this.#options = { tenant, input, onTakeover: onTakeover ?? "replay", maxCutOffs };
   }
 
   get hasEvents() {
@@ -65,7 +67,7 @@ export class SourceReader {
       }
     } catch (error) {
       this.failure = { error };
-      if (!this.hasEvents) this.#protectEarlierReply();
+      if (!this.hasEvents && !hasCode(error, "tool_not_durable")) this.#protectEarlierReply();
     }
     queue.end();
   }
@@ -124,11 +126,6 @@ export class SourceReader {
   #track(event) {
     if (!this.hasEvents && this.#replays) this.#heldRun.replay(); // begins the comparison with the log
     this.lastEvent = event;
-    if (event.type === "TOOL_CALL_RESULT" && this.#replays && this.#heldRun.served) {
-      warnOnce(
-        "an agent that returns events has run a tool. After a crash, the next host runs all its tools again. Use steps, or `invoke` of an adapter.",
-      );
-    }
   }
 
   /**
