@@ -13,9 +13,11 @@ export type Fetch = (input: string | URL | Request, init?: RequestInit) => Promi
  * request is stored. If a provider repeats the id of a call in a conversation, the library gets a new one, which later
  * histories have, too.
  *
- * If no durable tool gives a call its result, the next request does. The host warns of such a tool, because it
- * runs again after a crash. It also warns if a run completes and no `fetch` of it has had a model request, or its last
- * model call has failed. And it warns if the `fetch` of a run is used inside a step or a tool.
+ * If no durable tool gives a call its result, the next request does. A host that replays such a call would run its
+ * tool again, so the run then fails with `tool_not_durable`. Wrap the tool and retry the run, or list it in `mayRepeat`.
+ *
+ * The host warns if a run completes and no `fetch` of it has had a model request, or its last model call has failed.
+ * And it warns if the `fetch` of a run is used inside a step or a tool.
  *
  * @example
  * const openai = shared.withOptions({ fetch: fetchFor(run) });
@@ -39,16 +41,30 @@ export interface DurableFetchOptions {
    * Equal ones are stored once in a run.
    */
   storeInstructions?: boolean;
+  /** The names of the tools that are not durable, and that a new host may run again, such as handoffs. */
+  mayRepeat?: readonly string[];
 }
 
 /**
  * Returns a function that works in this run or step, wherever it is called. Use it for durable tools, and for the jobs
  * of a queue that call steps. If the owner ends while a step of the job waits, that step throws `run_ended`.
  *
+ * If the run's last reply calls a bound tool, and that call gets no step, no result and no interrupt, the run fails
+ * with `tool_call_skipped`. See `leaveCallsOpen`.
+ *
  * @example
  * await bindToRun(charge, run)(args, { toolCallId });
  */
 export declare function bindToRun<Job extends (...args: any[]) => any>(job: Job, owner: RecordContext | ToolStep): Job;
+
+/**
+ * Lets the run complete although its last reply calls a bound tool that has not run. Call it when your loop stops on
+ * purpose, as at a limit of steps. Otherwise the run fails with `tool_call_skipped`.
+ *
+ * @example
+ * if (++turns === 10) return leaveCallsOpen(run);
+ */
+export declare function leaveCallsOpen(run: RecordContext): void;
 
 /** What the function of a durable tool gets. Outside a run, it has only a random `key`, `attempt` and `signal`. */
 export type ToolStep = Pick<Step, "key" | "attempt" | "signal"> & Partial<Step>;
@@ -57,6 +73,7 @@ export type ToolStep = Pick<Step, "key" | "attempt" | "signal"> & Partial<Step>;
  * Makes each call of a function a step, whose result is also that of the model's call. `name` is the name that the
  * model knows. `fn` gets the library's further arguments after the step. The result passes through JSON, and an error
  * becomes a `StepFailed`. In a run, call it through `bindToRun`, or the run fails with `tool_not_bound`.
+ * If a call has got its result before its tool was wrapped, the tool returns that text and does not run.
  *
  * Pass the id of the call, as in `charge(args, { toolCallId })`, unless your library does. Otherwise the arguments must
  * identify the call. If different calls fit equally well, the tool is a step of its own. Its calls then get the results

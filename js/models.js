@@ -3,3 +3,4 @@ export { bindToRun } from "./src/models/run-binding.js";
 export { fetchFor } from "./src/models/durable-fetch.js";
 export { historyFor } from "./src/models/history.js";
 export { durableTool } from "./src/models/durable-tool.js";
+export { leaveCallsOpen } from "./src/models/tools/skipped-call-check.js";

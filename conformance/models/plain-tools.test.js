@@ -30,7 +30,7 @@ const split = (line) =>
     .slice(1)
     .map((word) => (word === "-" ? undefined : word));
 
-/** Sends prompts in one format. Its tool has a new name, because a process warns only once of each. */
+/** Sends prompts in one format. Its tool may repeat, and has a new name, because some tests make it durable. */
 class Requests {
   static #count = 0;
   /** By their calls. Each host must send a request to the same address. */
@@ -60,7 +60,8 @@ class Requests {
       turns: [{ text: "Reply {n}", calls: calls.map((line) => this.#callOf(line)) }],
     }));
     const body = JSON.stringify({ model: "m", [lists[this.format]]: prompt });
-    const response = await this.fetchFor(place, { silent })(`${url}/${paths[this.format]}`, { method: "POST", body });
+    const send = this.fetchFor(place, { silent, mayRepeat: [this.tool] });
+    const response = await send(`${url}/${paths[this.format]}`, { method: "POST", body });
     assert.equal(response.status, 200, await response.text());
   }
 
@@ -111,7 +112,7 @@ const resultsOf = ({ messages }) =>
 const resultEvents = ({ events }) => events.filter(({ type }) => type === "TOOL_CALL_RESULT");
 
 /** Returns a function that counts the warnings of a test that match. */
-function warningsOf(t, pattern = /is not durable/) {
+function warningsOf(t, pattern) {
   const { mock: warn } = t.mock.method(console, "warn", () => {});
   return () => warn.calls.filter((call) => pattern.test(call.arguments[0])).length;
 }
@@ -136,24 +137,19 @@ function newThread() {
 
 for (const [name, { only, requests, results }] of Object.entries(conversations)) {
   for (const format of only ? [only] : Object.keys(paths)) {
-    it(`${name}, in ${format}, with a new host after each request`, async (t) => {
+    it(`${name}, in ${format}, with a new host after each request`, async () => {
       const sender = new Requests(format);
-      const warnings = warningsOf(t);
       const run = await toEnd(async (run, stop) => {
         for (const [at, request] of requests.entries()) {
           await sender.send(run, request);
           if (at + 1 === run.epoch) await stop();
         }
       });
-      assert.deepEqual(
-        [resultsOf(run), resultEvents(run).length, warnings()],
-        [results, results.filter(Boolean).length, Number(results.some(Boolean))],
-      );
+      assert.deepEqual([resultsOf(run), resultEvents(run).length], [results, results.filter(Boolean).length]);
     });
   }
 
-  it(`${name}, and each new host skips the steps with the calls`, async (t) => {
-    warningsOf(t);
+  it(`${name}, and each new host skips the steps with the calls`, async () => {
     const sender = new Requests("gemini");
     const run = await toEnd(async (run, stop) => {
       for (const [at, request] of requests.entries()) {
@@ -166,8 +162,7 @@ for (const [name, { only, requests, results }] of Object.entries(conversations))
 }
 
 for (const { format, sent, content, failed } of forms) {
-  it(`a result in ${format} can be ${JSON.stringify(sent).slice(0, 60)}`, async (t) => {
-    warningsOf(t);
+  it(`a result in ${format} can be ${JSON.stringify(sent).slice(0, 60)}`, async () => {
     const sender = new Requests(format);
     const run = await toEnd(async (run) => {
       await sender.send(run, { prompt: ["user Go"], calls: ["c0 A"] });
@@ -180,9 +175,8 @@ for (const { format, sent, content, failed } of forms) {
   });
 }
 
-it("the first result stays if a tool runs again, beside a durable one", async (t) => {
+it("the first result stays if a listed tool runs again, beside a durable one", async () => {
   const sender = new Requests();
-  const warnings = warningsOf(t);
   const run = await toEnd(async (run, stop) => {
     await sender.send(run, { prompt: ["user Go"], calls: ["c0 A", "c1 B"] });
     await run.tool("c1", () => "b");
@@ -191,11 +185,10 @@ it("the first result stays if a tool runs again, beside a durable one", async (t
     });
     if (!run.takenOver) await stop();
   });
-  assert.deepEqual([resultsOf(run), resultEvents(run).length, warnings()], [["parcel 1", "b"], 2, 1]);
+  assert.deepEqual([resultsOf(run), resultEvents(run).length], [["parcel 1", "b"], 2]);
 });
 
-it("a plain tool gets the id of a call that a durable tool has handled", async (t) => {
-  warningsOf(t);
+it("a plain tool gets the id of a call that a durable tool has handled", async () => {
   const sender = new Requests();
   const ship = boundTool(sender.tool, () => "a");
   const run = await toEnd(async (run, stop) => {
@@ -212,10 +205,11 @@ it("this host and that of the last release continue each other's runs", async (t
   const dir = mkdtempSync(join(tmpdir(), "runlog-released-"));
   t.after(() => rmSync(dir, { recursive: true }));
   const load = releasedPackage(dir);
-  const released = { ...(await load("index")), ...(await load("models")) };
+  const { fetchFor: releasedFetchFor } = await load("models");
+  const released = { ...(await load("index")), fetchFor: (run) => releasedFetchFor(run) };
   const present = { runlog, fetchFor };
   const sender = new Requests();
-  const warnings = warningsOf(t);
+  t.mock.method(console, "warn", () => {}); // the last release warns of the tool
   const runId = crypto.randomUUID();
   for (const host of [released, present, released]) {
     const log = host.runlog(cluster.url);
@@ -235,11 +229,13 @@ it("this host and that of the last release continue each other's runs", async (t
     await log.close();
   }
   const { messages } = await (await fetch(`${cluster.url}/v1/runs/${runId}/transcript`)).json();
-  assert.deepEqual([messages.map(({ content }) => content), warnings()], [["Reply 1", "a", "Reply 1"], 2]); // one for each package
+  assert.deepEqual(
+    messages.map(({ content }) => content),
+    ["Reply 1", "a", "Reply 1"],
+  );
 });
 
-it("a run from before level 16 gets the result that only its requests have had", async (t) => {
-  const warnings = warningsOf(t);
+it("a run from before level 16 gets the result that only its requests have had", async () => {
   const old = oldThreads("plain-tools")["a result that only a request has"];
   // The names of the old steps depend on the address and the tool.
   const sender = new Requests("openai", (run) => {
@@ -252,12 +248,11 @@ it("a run from before level 16 gets the result that only its requests have had",
     await sender.send(run, { prompt: answered });
   };
   const run = await play(agent, { runId: await restoreThread({ urls: [cluster.url] }, old) });
-  assert.deepEqual([run.status, resultsOf(run), warnings()], ["completed", ["a"], 1]);
+  assert.deepEqual([run.status, resultsOf(run)], ["completed", ["a"]]);
 });
 
-it("the requests inside a tool give no results, and a tool that still works keeps its call", async (t) => {
+it("the requests inside a tool give no results, and a tool that still works keeps its call", async () => {
   const sender = new Requests();
-  const warnings = warningsOf(t);
   const prompt = ["user Go", "call c0 A", "call c1 B", "result c0 soon", "result c1 soon"];
   const run = await toEnd(async (run) => {
     await sender.send(run, { prompt: ["user Go"], calls: ["c0 A", "c1 B"] });
@@ -272,12 +267,11 @@ it("the requests inside a tool give no results, and a tool that still works keep
     mayEnd.resolve("b");
     await late;
   });
-  assert.deepEqual([resultsOf(run), warnings()], [["a", "b"], 0]);
+  assert.deepEqual(resultsOf(run), ["a", "b"]);
 });
 
-it("a declined call needs no warning, and the program can still change its mind", async (t) => {
+it("a program that has declined a call can still change its mind", async () => {
   const sender = new Requests();
-  const warnings = warningsOf(t);
   const ship = boundTool(sender.tool, () => "shipped");
   const run = await toEnd(async (run, stop) => {
     await sender.send(run, { prompt: ["user Go"], calls: ["c0 A"] });
@@ -285,13 +279,12 @@ it("a declined call needs no warning, and the program can still change its mind"
     assert.equal(await ship({ order: "A" }, { toolCallId: "c0" }), "shipped");
     if (!run.takenOver) await stop();
   });
-  assert.deepEqual([resultsOf(run), warnings()], [["declined"], 0]);
+  assert.deepEqual(resultsOf(run), ["declined"]);
 });
 
 for (const format of Object.keys(paths)) {
-  it(`only a decision gives a call with an interrupt its result, in ${format}`, async (t) => {
+  it(`only a decision gives a call with an interrupt its result, in ${format}`, async () => {
     const sender = new Requests(format);
-    const warnings = warningsOf(t);
     const next = newThread();
     const calls = ["c0 A", "c1 B", "c2 C"];
     const tell = (run, ...texts) =>
@@ -308,8 +301,8 @@ for (const format of Object.keys(paths)) {
     });
     const denying = await next((run) => tell(run, "refused", "waits", "waits"), decision("c0", false));
     assert.deepEqual(
-      [resultsOf(denying), resultEvents(denying)[0].metadata, warnings()],
-      [["refused", null, null], { denied: true }, 0],
+      [resultsOf(denying), resultEvents(denying)[0].metadata],
+      [["refused", null, null], { denied: true }],
     );
     const approving = await next(
       async (run) => {
@@ -318,7 +311,7 @@ for (const format of Object.keys(paths)) {
       },
       decision("c1", true),
     );
-    assert.deepEqual([resultsOf(approving), warnings()], [["refused", "b", null], 1]);
+    assert.deepEqual(resultsOf(approving), ["refused", "b", null]);
   });
 }
 

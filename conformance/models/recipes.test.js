@@ -121,15 +121,21 @@ const sale = (first, receipt, last = first + 3) => [
 ];
 
 const recipes = {
-  Mastra: { code: mastra, handoff: [], requestsBeforeSale: 0 },
+  Mastra: {
+    code: mastra,
+    withApproval: replaced(mastra, 'id: "charge",', 'id: "charge", requireApproval: true,'),
+    handoff: [],
+    requestsBeforeSale: 0,
+  },
   "OpenAI Agents": {
     code: openaiAgents,
+    withApproval: replaced(openaiAgents, "${key}`);", "${key}`, { needsApproval: true });"),
     handoff: ["call: transfer_to_billing{}", 'tool: {"assistant":"billing"}'],
     requestsBeforeSale: 1,
   },
 };
 
-for (const [name, { code, handoff, requestsBeforeSale }] of Object.entries(recipes)) {
+for (const [name, { code, withApproval, handoff, requestsBeforeSale }] of Object.entries(recipes)) {
   describe(`the recipe for ${name}`, () => {
     it("survives a kill, and replies again", limit, async (t) => {
       const first = requestsBeforeSale + 1;
@@ -159,6 +165,13 @@ for (const [name, { code, handoff, requestsBeforeSale }] of Object.entries(recip
       assert.equal(await shop.statusOf(runId), "failed");
       assert.equal(shop.model.requests.length, 1);
       assert.doesNotMatch((await shop.stop()).warnings.join(), /has completed/);
+    });
+
+    it("fails the run if the framework waits for an approval", limit, async (t) => {
+      const shop = new Shop(t, withApproval);
+      const runId = await shop.ask("Pay");
+      assert.equal(await shop.statusOf(runId), "failed");
+      assert.deepEqual([(await log.run(runId)).error.code, (await shop.stop()).receipts], ["tool_call_skipped", []]);
     });
 
     it("leaves the retries to runlog", limit, async (t) => {
@@ -290,7 +303,7 @@ it("each way to read Mastra's stream hides an error of the model, so the host wa
   );
 });
 
-it("the warnings about asTool and a plain handoff name their remedies, and silent is one", limit, async (t) => {
+it("silent keeps the reply of asTool out of the chat", limit, async (t) => {
   const usesAsTool = `async (run) => {
     const openAIClient = new OpenAI({ fetch: fetchFor(run, { silent: true }) });
     const isSecondTurn = run.messages.length > 1;
@@ -298,14 +311,9 @@ it("the warnings about asTool and a plain handoff name their remedies, and silen
     const parameters = z.object({ question: z.string() });
     billing.tools = [charge, expert.asTool({ toolName: "pricing", parameters, runConfig })];
   `;
-  let code = replaced(openaiAgents, /const transfer = .*\nconst toBilling = .*/, "const toBilling = billing;");
-  code = replaced(code, 'toolOf("pricing"', 'toolOf("unused"');
+  const code = replaced(openaiAgents, 'toolOf("pricing"', 'toolOf("unused"');
   const shop = new Shop(t, replaced(code, "async (run) => {", usesAsTool));
   for (const text of ["Pay", "Again"]) assert.equal(await shop.statusOf(await shop.ask(text)), "completed");
-  const { warnings } = await shop.stop();
-  assert.equal(warnings.length, 2);
-  assert.match(warnings[0], /transfer_to_billing is not durable.*handoff's callback/);
-  assert.match(warnings[1], /pricing is not durable.*fetchFor\(step\).*silent/);
   assert.deepEqual(
     (await shop.chat()).filter((line) => line.startsWith("assistant")),
     ["assistant: INTERNAL 3", "assistant: Reply 5", "assistant: Reply 9"],

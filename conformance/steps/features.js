@@ -192,6 +192,7 @@ export const features = [
   ["fetchFor", "transport_for", asksInSteps, { fetch: { python: "transport" } }],
   ["durableTool", "durable_tool", "steps.Tool"],
   ["bindToRun", "bind_to_run", instead("", "a job gets its context as an argument")],
+  ["leaveCallsOpen", "leave_calls_open", instead("", "no library runs the loop, so no call is skipped unnoticed")],
   [
     "historyFor",
     "history_for",

@@ -16,8 +16,9 @@ import { checkStepArguments, stepOptionsOf } from "../steps/argument-checks.js";
 import { StepInterrupted } from "../steps/errors.js";
 import { markSymbol } from "../steps/scope.js";
 import { failRun } from "./failure-reporting.js";
+import { outcomeOfCopy } from "./tools/copied-results.js";
 import { matchEarlierByArguments, matchEarlierById } from "./tools/earlier-tool-call-matching.js";
-import { durableToolNames, expectedCallsOf } from "./tools/expected-tool-calls.js";
+import { durableToolNames, expectedCallsOf, nameByDurableTool } from "./tools/expected-tool-calls.js";
 import { callerOf, endedText } from "./run-binding.js";
 import { matchCallOfThisRun } from "./tools/tool-call-matching.js";
 import { pairingOf } from "./tools/tool-result-pairing.js";
@@ -29,7 +30,7 @@ export const durableTool = (/** @type {string} */ name, /** @type {Function} */ 
   stepOptionsOf("tool", options); // throws if the options are invalid
   durableToolNames.add(name);
 
-  return async (/** @type {any} */ args, /** @type {any[]} */ ...context) => {
+  const tool = async (/** @type {any} */ args, /** @type {any[]} */ ...context) => {
     const caller = callerOf();
     const work = (/** @type {unknown} */ step) => fn(args, step, ...context);
     if (!caller) return work(stepOutsideRuns());
@@ -49,6 +50,7 @@ export const durableTool = (/** @type {string} */ name, /** @type {Function} */ 
     match ??= matchCallOfThisRun(caller, invocation);
     match ??= await matchEarlierByArguments(caller, invocation);
     match ??= { step: invocation.standaloneStep };
+    if ("copiedResult" in match) return outcomeOfCopy(match.copiedResult);
     if ("step" in match) return runner.step(match.step, work, options).catch(asToolResult);
 
     const { callId, isDenied } = match;
@@ -59,6 +61,8 @@ export const durableTool = (/** @type {string} */ name, /** @type {Function} */ 
       .tool(callId, work, toolOptions)
       .finally(() => pairingOf(caller.execution).callsWithoutResult.delete(callId));
   };
+  nameByDurableTool.set(tool, name);
+  return tool;
 };
 
 /** @param {string} name of the tool */

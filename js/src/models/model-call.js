@@ -32,6 +32,7 @@ import { resultsDigestOf, resultsIn } from "./tools/tool-results-in-requests.js"
  * @property {number} [timeoutMs]
  * @property {boolean} silent
  * @property {boolean} [storeInstructions]
+ * @property {readonly string[]} mayRepeat
  *
  * @typedef {Object} CallContext what all parts of one model call need
  * @property {Execution} execution
@@ -60,6 +61,11 @@ export class ModelCall {
    * @type {import("./failed-model-call.js").ChosenStep}
    */
   #step = { name: "", earlierDurationMs: 0 };
+  /**
+   * The outcome of that step, if an earlier host has stored one.
+   * @type {import("../types.js").Finished | undefined}
+   */
+  #earlierRecord;
 
   /**
    * @param {import("./run-binding.js").Caller} caller
@@ -83,14 +89,13 @@ export class ModelCall {
     const { request, library } = this.#context;
     const unfollow = abortWith(sharedSignal(request.signal), library.abortController);
     this.#run()
-      .then(
-        (stored) => {
-          // `liveReply` is set only if this host has fetched the reply.
-          const { liveReply } = this.#fetcher;
-          return deliverReply(this.#context, liveReply ?? stored, this.#digests, { isReplayed: !liveReply });
-        },
-        (error) => deliverFailure(this.#context, this.#step, error),
-      )
+      .then((stored) => {
+        // `liveReply` is set only if this host has fetched the reply.
+        const { liveReply } = this.#fetcher;
+        const origin = { isReplayed: !liveReply, record: this.#earlierRecord };
+        return deliverReply(this.#context, liveReply ?? stored, this.#digests, origin);
+      })
+      .catch((error) => deliverFailure(this.#context, this.#step, error))
       .catch((error) => library.fail(error))
       .finally(unfollow);
     return library.promise;
@@ -101,7 +106,7 @@ export class ModelCall {
    * @returns {Promise<Reply>}
    */
   async #run() {
-    const { scope, request } = this.#context;
+    const { execution, scope, request } = this.#context;
     const results = resultsIn(request.format.inputsOf(request.body));
     // The calls that have a result in this request no longer wait for a durable tool.
     expectedCallsOf(scope).close(results.map(({ id }) => id));
@@ -121,6 +126,7 @@ export class ModelCall {
     return matcherOf(scope).start(requestDigests, (name) => {
       const fullName = scope.nextName(name);
       this.#step = { name, earlierDurationMs: scope.past.recordOf(fullName)?.tookMs ?? 0 };
+      this.#earlierRecord = execution.past.recordOf(fullName);
       stopKeepingRun();
       const reply = this.#runStep(name);
       this.#noteOutcome(fullName, reply);

@@ -8,11 +8,13 @@
 // For Anthropic, this file also notes whether later requests may still repeat the reply's thinking.
 import { tryParseJson } from "../json.js";
 import { finishExtras } from "./built-in-tool-events.js";
+import { withCopiedResults } from "./tools/copied-results.js";
 import { expectedCallsOf } from "./tools/expected-tool-calls.js";
 import { rebuildBody } from "./reply-rebuilding.js";
 import { bodyOf, callsIn } from "./reply-record.js";
 import { continueThread } from "./providers/signed-thinking.js";
 import { markThinkingStale } from "./providers/stale-thinking.js";
+import { skippedCallFactsOf } from "./tools/skipped-call-check.js";
 import { pairingOf } from "./tools/tool-result-pairing.js";
 /** @import { ModelRequest } from "../types.js" */
 /** @import { CallContext, PromptDigests } from "./model-call.js" */
@@ -22,15 +24,17 @@ import { pairingOf } from "./tools/tool-result-pairing.js";
  * @param {CallContext} context
  * @param {Reply} reply
  * @param {PromptDigests} digests of the request's tool `results`, and of its `setup` (see `trackThinking`)
- * @param {{ isReplayed: boolean }} origin whether the reply comes from an earlier host
+ * @param {{ isReplayed: boolean, record?: { retried?: boolean } }} origin whether the reply comes from a step record,
+ *   and that record if an earlier host has stored it
  */
-export async function deliverReply(context, reply, digests, { isReplayed }) {
+export async function deliverReply(context, reply, digests, { isReplayed, record }) {
   const { execution, scope, request, library } = context;
   const isNew = isNewReply(request, reply);
   const calls = isNew ? toolCallsOf(context, reply) : [];
   if (isNew) pairingOf(execution).expect(request, reply, { resultsDigest: digests.results, isReplayed });
+  if (!isReplayed && reply.messageId !== undefined) skippedCallFactsOf(execution).lastReply = reply;
 
-  const preparing = prepareBody(context, reply, calls);
+  const preparing = prepareBody(context, reply, calls, record);
   const stopKeepingRun = scope.keepRun(); // the host must not release the run as one that only waits
   const body = await preparing.finally(stopKeepingRun);
   trackThinking(context, reply, digests.setup);
@@ -63,11 +67,15 @@ const toolCallsOf = ({ request, isSilent }, reply) =>
  * @param {CallContext} context
  * @param {Reply} reply
  * @param {import("./tools/expected-tool-calls.js").ToolCall[]} calls
+ * @param {{ retried?: boolean } | undefined} record of an earlier host
  */
-async function prepareBody({ execution, scope, request }, reply, calls) {
+async function prepareBody(context, reply, calls, record) {
+  const { execution, scope, request } = context;
+  const origin = { replyId: reply.messageId, isFromFailedRun: record?.retried === true };
+  const expected = record && reply.messageId !== undefined ? await withCopiedResults(context, calls, origin) : calls;
   await finishExtras(execution, request, reply); // the calls of built-in tools, sources and files that the log still lacks
   const body = await rebuildBody(request, reply);
-  await expectedCallsOf(scope).expect(calls);
+  await expectedCallsOf(scope).expect(expected);
   return body;
 }
 

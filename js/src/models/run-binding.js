@@ -10,6 +10,8 @@ import { optionError } from "../options/value-checks.js";
 import { boundTo, currentMarks, scopeAt } from "../runtime/async-context.js";
 import { markSymbol } from "../steps/scope.js";
 import { isOfSummary } from "../steps/summary-steps.js";
+import { nameByDurableTool } from "./tools/expected-tool-calls.js";
+import { skippedCallFactsOf } from "./tools/skipped-call-check.js";
 /** @import { Execution, Scope } from "../types.js" */
 
 /**
@@ -41,7 +43,11 @@ export function bindToRun(fn, owner) {
   if (typeof fn !== "function") throw optionError("the first argument of bindToRun", "a function", typeof fn);
   if (/Generator/.test(fn.constructor.name))
     throw new TypeError("runlog: bindToRun cannot bind a generator. Bind the function that reads it");
-  return boundTo(marksOf("the second argument of bindToRun", owner), fn);
+  const marks = marksOf("the second argument of bindToRun", owner);
+  const execution = marks[0]?.run.steps.deref();
+  const toolName = nameByDurableTool.get(fn);
+  if (execution && toolName !== undefined) skippedCallFactsOf(execution).boundNames.add(toolName);
+  return boundTo(marks, fn);
 }
 
 /**

@@ -155,7 +155,7 @@ export const optionNames = /** @type {const} */ ({
   tailChunks: ["signal"],
   runlogPersistence: [...client, "prefix"],
   durability: ["attach", "offset"],
-  fetchFor: ["fetch", "retry", "timeoutMs", "silent", "storeInstructions"],
+  fetchFor: ["fetch", "retry", "timeoutMs", "silent", "storeInstructions", "mayRepeat"],
   historyFor: ["maxChars", "thinking", "model"],
 });
 

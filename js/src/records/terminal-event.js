@@ -8,6 +8,7 @@ import { publicErrorIn, tooLargeMessageIn } from "./failures.js";
  * @property {{ id: string } & Record<string, unknown>} [interrupt]
  * @property {Usage} [usage] only in old records, which have no field `usage` themselves
  * @property {Record<string, unknown>} [metadata]
+ * @property {true} [leavesCallsOpen] the run may complete although its last reply has tool calls without a result
  */
 
 /**

@@ -21,7 +21,7 @@ export function* completionChecks({ execution, nodes, heldRun, journal }, agentS
   // Fail the run if it has approved a tool call, and has then skipped it.
   yield execution.approved.check((callId) => isExecutedOrInterrupted(execution, callId));
   const endsWithInterrupt = agentScope.notes.some(({ interrupt }) => interrupt);
-  for (const check of execution.lastChecks) check(endsWithInterrupt);
+  for (const check of execution.lastChecks) yield check(endsWithInterrupt);
 }
 
 /**

@@ -12,6 +12,8 @@ import { pause } from "../../platform/timers.js";
  * @property {string} name
  * @property {unknown} args
  * @property {boolean} isSilent whether its reply stays out of the conversation
+ * @property {import("../../types.js").Json} [copiedResult] the TOOL_CALL_RESULT that an earlier host has copied from a
+ *   request, because no step had stored one
  *
  * @typedef {Object} DeliveredReply
  * @property {number} deliveredAt the time at which the library has got the reply
@@ -31,6 +33,12 @@ const pollMs = 5;
  * @type {Set<string>}
  */
 export const durableToolNames = new Set();
+
+/**
+ * The name of each durable tool, by its function.
+ * @type {WeakMap<Function, string>}
+ */
+export const nameByDurableTool = new WeakMap();
 
 /**
  * Returns the expected calls of a scope, which is the agent or the function of one step. Scopes do not share them,

@@ -12,11 +12,12 @@
 import { RunlogError } from "../../errors.js";
 import { canonicalJson } from "../../json.js";
 import { warnOnce } from "../../warnings.js";
+import { failRun } from "../failure-reporting.js";
 import { expectedCallsOf } from "./expected-tool-calls.js";
 import { isInTool } from "../run-binding.js";
 import { closestCalls } from "./tool-argument-similarity.js";
 import { pairingOf } from "./tool-result-pairing.js";
-/** @import { Scope } from "../../types.js" */
+/** @import { Json, Scope } from "../../types.js" */
 /** @import { ExpectedCall, ToolCall } from "./expected-tool-calls.js" */
 /** @import { Caller } from "../run-binding.js" */
 
@@ -27,8 +28,9 @@ import { pairingOf } from "./tool-result-pairing.js";
  * @property {string} [id] of the tool call, if the library has passed it
  * @property {string} standaloneStep the name of its step if no tool call matches
  *
- * @typedef {{ callId: string, isDenied?: boolean } | { step: string }} Match how an invocation is stored: as the result
- *   of a tool call (which a person may have denied), or as a standalone step with this name
+ * @typedef {{ callId: string, isDenied?: boolean } | { step: string } | { copiedResult: Json }} Match how an invocation
+ *   is stored: as the result of a tool call (which a person may have denied), or as a standalone step with this name.
+ *   With `copiedResult`, its tool has run before it was durable
  *
  * @typedef {Object} Candidates
  * @property {ExpectedCall[]} calls those that fit an invocation best, and equally well
@@ -58,8 +60,24 @@ export function matchCallOfThisRun(caller, invocation) {
 
   const choice = choose(scope, call, invocation, isCertain);
   if (choice === "unmatched") return undefined;
-  if (choice === "ambiguous") return matchAsAmbiguous(call, invocation);
-  return assign(scope, call);
+  if (choice === "matched") return assign(scope, call);
+  rejectAmbiguousRepeat(scope, calls, invocation);
+  return matchAsAmbiguous(call, invocation);
+}
+
+/**
+ * Fails the run if a tool may have run for an invocation before it was durable, and its result cannot be identified.
+ * @param {Scope} scope
+ * @param {ExpectedCall[]} calls
+ * @param {Invocation} invocation
+ */
+function rejectAmbiguousRepeat(scope, calls, invocation) {
+  if (!calls.some(({ copiedResult }) => copiedResult) || isRecorded(scope, ambiguousStepOf(invocation))) return;
+  throw failRun(
+    scope,
+    "ambiguous_call",
+    `Several calls of ${invocation.name} fit these arguments, and an earlier host has run one. Pass { toolCallId } after the arguments.`,
+  );
 }
 
 /**
@@ -165,6 +183,7 @@ function choose(scope, call, invocation, isCertain) {
  */
 function assign(scope, call) {
   expectedCallsOf(scope).markBegun(call);
+  if (call.copiedResult) return { copiedResult: call.copiedResult };
   // The reply of a *silent* call is not in the conversation, so its result must stay out, too.
   return call.isSilent ? { step: stepNameOf(call) } : { callId: call.id };
 }

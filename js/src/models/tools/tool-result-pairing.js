@@ -105,6 +105,14 @@ class ResultPairing {
   }
 
   /**
+   * Reports whether a call of an earlier host had its result when this host began.
+   * @param {string} id
+   */
+  hadResultAtStart(id) {
+    return !this.#idsLeftWithoutResultByEarlierHosts.has(id);
+  }
+
+  /**
    * A request repeats the whole conversation. Only the results of its newest turn matter, and those of unpaired calls.
    * @param {SentResult[]} results
    */
@@ -162,7 +170,7 @@ class ResultPairing {
       nameAndArgs: nameAndArgsOf({ name, args }),
       replyId: reply.messageId,
       resultsDigest: reply.askedAt, // the stored name of that digest
-      hasResult: isReplayed && isInConversation && !this.#idsLeftWithoutResultByEarlierHosts.has(id),
+      hasResult: isReplayed && isInConversation && this.hadResultAtStart(id),
     }));
   }
 

@@ -8,7 +8,6 @@ import { resultEvent } from "../../events.js";
 import { escaped } from "../../steps/step-names.js";
 import { warnOnce } from "../../warnings.js";
 import { conversationOf, isDeniedOrCancelled } from "./earlier-tool-calls.js";
-import { durableToolNames } from "./expected-tool-calls.js";
 import { isSilentCall } from "./tool-result-matching.js";
 import { contentOf } from "./tool-results-in-requests.js";
 /** @import { Execution } from "../../types.js" */
@@ -16,10 +15,6 @@ import { contentOf } from "./tool-results-in-requests.js";
 
 /** Each text that a node puts into a history instead of a result has one of these. */
 const placeholderTexts = [effectWarning, "This call has no result yet. It waits for a person's decision."];
-
-/** A request does not show whether a tool is a function, an inner agent or a handoff. So this covers all three. */
-const durabilityAdvice =
-  "Wrap it in durableTool or run.tool. If it calls a model, also give that model fetchFor(step), or its reply is in the chat. Outside a step, the option silent keeps that reply out. If it is a handoff, call a durable tool of this name in the handoff's callback";
 
 /**
  * Stores a result, unless its call gets one in another way. It reports whether the call's result is this one.
@@ -40,13 +35,13 @@ export async function storeResult(execution, call, { id: sentId, result }) {
   const events = call.hasResult ? [] : [{ ...resultEvent(call.id, "", metadataOf(result, isDenied)), content }];
   call.hasResult = true;
   const outcome = await execution.storeOnce(resultKeyOf(call), events);
-  warnAbout(outcome, call.name, isDenied);
+  if (outcome === "too_large") warnOnce("the result of a tool is too large for the conversation, so its call has none");
   return true;
 }
 
 /**
  * Returns the deduplication key under which the result of a call is stored, so that only one host stores it.
- * @param {TrackedCall} [call]
+ * @param {Pick<TrackedCall, "replyId" | "id">} [call]
  */
 export const resultKeyOf = (call) => `result ${call?.replyId} ${call?.id}`;
 
@@ -95,17 +90,4 @@ function hasToolStep({ toolPlaces, executions, past }, { id, earlier, hasResult 
 function metadataOf(result, isDenied) {
   if (isDenied) return { denied: true };
   return result.failed ? { failed: true } : undefined;
-}
-
-/**
- * @param {unknown} outcome of storing a result
- * @param {string} name of the tool
- * @param {boolean} isDenied the tool of a denied call has not run at all
- */
-function warnAbout(outcome, name, isDenied) {
-  if (outcome === "too_large") warnOnce("the result of a tool is too large for the conversation, so its call has none");
-  const isNewResult = outcome === "stored" || outcome === "too_large";
-  if (isNewResult && !isDenied && !durableToolNames.has(name)) {
-    warnOnce(`the tool ${name} is not durable. Outside a step, it runs again after a crash. ${durabilityAdvice}`);
-  }
 }
