@@ -89,7 +89,7 @@ def assert_each_turn_has_paid_once(host: Host, messages: list[Any]) -> None:
     assert len(requests) == 5
     before, after = json.dumps(requests[3]["body"]).split("Reply 3")  # the history of the second turn
     assert (first in before, after.count("Again")) == (True, 1)
-    assert not re.search("is not durable|has had no model request", host.printed)
+    assert "has had no model request" not in host.printed
 
 
 @pytest.mark.parametrize("name", NAMES)
@@ -110,10 +110,11 @@ async def test_strands_with_a_durable_mcp_client(host: Host) -> None:
 
 
 async def test_strands_with_a_plain_mcp_client(host: Host) -> None:
-    messages = await two_turns(host, with_shop("MCPClient("))
-    first, _, third = ledger.entries()
-    assert receipts_in(messages[2::4]) == [first, third]
-    assert "the tool charge is not durable" in host.printed
+    run_id = await host.log.ask(user_input("Pay"), thread_id="chat")
+    host.start(with_shop("MCPClient("))
+    await host.replace_in_second_reply(run_id)
+    await host.thread_after(run_id)
+    assert ((await host.log.run(run_id))["error"]["code"], len(ledger.entries())) == ("tool_not_durable", 1)
 
 
 async def test_adk_with_a_handoff(host: Host, mock: httpx.Client) -> None:

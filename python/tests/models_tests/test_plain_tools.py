@@ -88,7 +88,7 @@ class Requests:
 
     async def send_as_it_is(self, place: Any, prompt: Any, calls: Sequence[str] = (), silent: bool = False) -> None:
         url = self._providers.model({"text": "Reply {n}", "calls": [*map(call_of, calls)]}).url
-        async with httpx.AsyncClient(transport=transport_for(place, silent=silent)) as http:
+        async with httpx.AsyncClient(transport=transport_for(place, silent=silent, may_repeat=["ship"])) as http:
             response = await http.post(f"{url}/{PATHS[self._format]}", json={"model": "m", LISTS[self._format]: prompt})
         response.raise_for_status()
 
@@ -99,19 +99,13 @@ async def results_of(stage: Stage) -> list[Any]:
     return [results.get(one["id"]) for message in messages for one in message.get("toolCalls", ())]
 
 
-def plain_tools_in(warned: pytest.LogCaptureFixture) -> list[str]:
-    return [text.split()[2] for text in warned.messages if "is not durable" in text]
-
-
 async def leave() -> None:
     ledger.note("left")
     await asyncio.Event().wait()
 
 
 @pytest.mark.parametrize(("case", "format"), CONVERSATIONS)
-async def test_a_new_host_after_each_request(
-    stage: Stage, providers: Providers, warned: pytest.LogCaptureFixture, case: Any, format: str
-) -> None:
+async def test_a_new_host_after_each_request(stage: Stage, providers: Providers, case: Any, format: str) -> None:
     async def agent(run: runlog.Run) -> None:
         for number, request in enumerate(case["requests"], 1):
             await Requests(providers, format).send(run, **request)
@@ -124,7 +118,6 @@ async def test_a_new_host_after_each_request(
     await stage.take(agent, run_id)
     assert await results_of(stage) == case["results"]
     assert len(await stage.events(run_id, "TOOL_CALL_RESULT")) == len([*filter(None, case["results"])])
-    assert plain_tools_in(warned) == ["ship"] * any(case["results"])
 
 
 @pytest.mark.parametrize(("case", "format"), [one for one in CONVERSATIONS if one.values[1] == "gemini"])
@@ -159,10 +152,10 @@ async def test_the_forms_of_a_result(stage: Stage, providers: Providers, form: A
 
 
 @pytest.mark.parametrize("format", FORMATS)
-async def test_the_first_result_stays_if_a_tool_runs_again(
-    stage: Stage, providers: Providers, warned: pytest.LogCaptureFixture, format: str
+async def test_the_first_result_stays_if_a_listed_tool_runs_again(
+    stage: Stage, providers: Providers, format: str
 ) -> None:
-    model = providers.model({"calls": [call("ship"), call("weigh")]}, {"text": "Done, {n}"})
+    model = providers.model({"calls": [call("ship"), call("weigh")]}, {"text": "Done, {n}"}, may_repeat=["ship"])
 
     async def ship() -> str:
         """Is not durable."""
@@ -177,7 +170,6 @@ async def test_the_first_result_stays_if_a_tool_runs_again(
 
     await stage.twice(model.agent(format, ship, weigh))
     assert (await results_of(stage), sorted(ledger.entries())) == (["parcel 1", "2 kg"], ["ship", "ship", "weigh"])
-    assert plain_tools_in(warned) == ["ship"]
 
 
 async def test_a_host_stores_what_an_older_one_has_left_out(
@@ -208,9 +200,7 @@ async def test_a_retry_stores_no_second_result(stage: Stage, providers: Provider
     assert (await results_of(stage), await stage.events(retry, "TOOL_CALL_RESULT")) == (["a"], [])
 
 
-async def test_the_requests_inside_a_tool_give_no_results(
-    stage: Stage, providers: Providers, warned: pytest.LogCaptureFixture
-) -> None:
+async def test_the_requests_inside_a_tool_give_no_results(stage: Stage, providers: Providers) -> None:
     requests = Requests(providers)
 
     async def delegate(step: runlog.Step) -> str:
@@ -225,12 +215,12 @@ async def test_the_requests_inside_a_tool_give_no_results(
         await requests.send(run, ["user Go", "call c0 A", "call c1 B", "result c0 changed", "result c1 changed"])
 
     await stage.twice(agent)
-    assert (await results_of(stage), plain_tools_in(warned)) == (["a", "b"], [])
+    assert await results_of(stage) == ["a", "b"]
 
 
 @pytest.mark.parametrize(("is_cancelled", "wanted"), [(False, "late"), (True, "a")])
 async def test_a_tool_that_still_works_keeps_its_call(
-    stage: Stage, providers: Providers, warned: pytest.LogCaptureFixture, is_cancelled: bool, wanted: str
+    stage: Stage, providers: Providers, is_cancelled: bool, wanted: str
 ) -> None:
     has_begun, may_end = asyncio.Event(), asyncio.Event()
 
@@ -251,13 +241,13 @@ async def test_a_tool_that_still_works_keeps_its_call(
         await asyncio.wait([tool])
 
     await stage.turn(agent)
-    assert (await results_of(stage), plain_tools_in(warned)) == ([wanted], [])
+    assert await results_of(stage) == [wanted]
 
 
-async def test_a_declined_call_needs_no_warning(
-    stage: Stage, providers: Providers, warned: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
+async def test_a_tool_can_still_run_after_its_call_was_declined(
+    stage: Stage, providers: Providers, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("runlog.models._tools._tool_result_storing.durable_tool_names", names := set())
+    monkeypatch.setattr("runlog.models._tools._copied_results.durable_tool_names", names := set())
     monkeypatch.setattr("runlog.models._durable_tool.durable_tool_names", names)
 
     @durable_tool
@@ -270,12 +260,12 @@ async def test_a_declined_call_needs_no_warning(
         return await bind_to_run(ship, run)("A", tool_call_id="c0")  # a program can still change its mind
 
     assert (await stage.twice(agent)).result == "shipped"
-    assert (await results_of(stage), plain_tools_in(warned)) == (["declined"], [])
+    assert await results_of(stage) == ["declined"]
 
 
 @pytest.mark.parametrize("format", FORMATS)
 async def test_only_a_decision_gives_a_call_with_an_interrupt_its_result(
-    stage: Stage, providers: Providers, warned: pytest.LogCaptureFixture, format: str
+    stage: Stage, providers: Providers, format: str
 ) -> None:
     requests, calls = Requests(providers, format), ["c0 A", "c1 B", "c2 C"]
 
@@ -295,10 +285,10 @@ async def test_only_a_decision_gives_a_call_with_an_interrupt_its_result(
 
     await stage.turn(asks, status="waiting")
     await stage.turn(lambda run: requests.send(run, prompt("refused", "waits", "waits")), decision(0))
-    assert (await results_of(stage), plain_tools_in(warned)) == (["refused", None, None], [])
+    assert await results_of(stage) == ["refused", None, None]
     assert (await stage.messages("tool"))[0]["metadata"]["denied"]
     await stage.turn(approves, decision(1))
-    assert (await results_of(stage), plain_tools_in(warned)) == (["refused", "b", None], ["ship"])
+    assert await results_of(stage) == ["refused", "b", None]
 
 
 async def test_a_tool_can_still_run_after_a_placeholder(stage: Stage, providers: Providers) -> None:

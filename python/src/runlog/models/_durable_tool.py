@@ -23,8 +23,9 @@ from .._values._signatures import signature_of
 from ._calling_run import reject_unbound_tool, run_for_tool, wait_for
 from ._context_switching import is_in_job
 from ._providers._provider_json import without
+from ._tools._copied_results import outcome_of_copy
 from ._tools._earlier_tool_calls import EarlierCalls
-from ._tools._expected_tool_calls import durable_tool_names
+from ._tools._expected_tool_calls import TOOL_NAME, durable_tool_names
 from ._tools._tool_invocation import CALL_ID, ToolInvocation
 from ._tools._tool_step_choice import choose_tool_step
 
@@ -77,7 +78,8 @@ def durable_tool(
     pass those, or the run fails with `edit_not_supported`. After both failures, the interrupt reopens.
 
     Each host gets the function's result or exception. Outside a run, the function is only called. Inside a run, a
-    function that is not async must be called in a thread.
+    function that is not async must be called in a thread. If a call has got its result before its tool was made
+    durable, the tool returns that text and does not run.
     """
     flag_of(repeat, "repeat")
     options = StepOptions(
@@ -127,7 +129,9 @@ def _decorated(fn: Any, name: str | None, options: StepOptions) -> Any:
         # This blocks the caller's thread. In the host's event loop, it fails the run instead, with these two texts.
         return wait_for(run, work, f"The synchronous tool {name}", "Make it async")
 
-    return asynchronous if inspect.iscoroutinefunction(fn) else blocking
+    decorated = asynchronous if inspect.iscoroutinefunction(fn) else blocking
+    setattr(decorated, TOOL_NAME, name)
+    return decorated
 
 
 class _Tool:
@@ -170,7 +174,9 @@ class _Tool:
         async def function(step: Step) -> Any:
             return await work(step)
 
-        step_name, call_id = await choose_tool_step(execution, invocation)
+        step_name, call_id, copied_result = await choose_tool_step(execution, invocation)
+        if copied_result:
+            return outcome_of_copy(copied_result)
         # If this run's decision denies a call whose tool an earlier run has begun, the tool must not run again.
         repeat = self._options.repeat and call_id not in execution.singleton(EarlierCalls).interrupts.denied_call_ids
         options = dataclasses.replace(self._options, call_id=call_id, repeat=repeat)

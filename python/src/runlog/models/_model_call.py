@@ -31,6 +31,8 @@ from ._reply_rebuilding import response_of
 from ._reply_record import StoredReply, calls_in
 from ._request_recognition import ModelRequest
 from ._scope_state import ScopeStates
+from ._tools._copied_results import CopiedResults
+from ._tools._skipped_call_check import SkippedCallCheck
 from ._tools._tool_call_registration import register_tool_calls
 from ._tools._tool_result_pairing import ResultPairing, position_of
 from ._tools._tool_results_in_requests import SentResult, results_in
@@ -47,6 +49,8 @@ class Settings:
     is_silent: bool
     """Whether replies are only stored in their steps, and kept out of the conversation."""
     stores_instructions: bool
+    may_repeat: frozenset[str]
+    """The tools that are not durable, and that a new host may run again."""
 
 
 async def respond(run: Run, request: ModelRequest, settings: Settings, send: Send) -> SdkResponse:
@@ -71,6 +75,7 @@ class _ModelCall:
         self._scope = self._scopes.current()
         self._extra_events = execution.singleton(ExtraEvents)  # for built-in tools, sources and files in replies
         self._tool_results: list[SentResult] = []  # those in the request
+        self._copied_results = execution.singleton(CopiedResults)
         self._last_call = execution.singleton(LastModelCall)
         self._attempted_step: str | None = None  # the step's full name, unless this host only replays its outcome
         if request.polled_response:
@@ -83,8 +88,18 @@ class _ModelCall:
     async def respond(self) -> SdkResponse:
         await self._store_tool_results()
         stored = await self._perform_step()
+        if "messageId" in stored:  # the reply is in the conversation
+            await self._guard_tool_calls(stored)
         await register_tool_calls(self._execution, self._request, self._tool_results, stored, is_silent=self._is_silent)
         return response_of(self._request, stored)
+
+    async def _guard_tool_calls(self, stored: StoredReply) -> None:
+        """Has the run fail if a tool of a replayed reply would run twice, or if one of the last reply never runs."""
+        if self._attempted_step:
+            self._execution.singleton(SkippedCallCheck).last_reply = (self._attempted_step, stored)
+        else:
+            calls = calls_in(self._request, stored)
+            await self._copied_results.check_calls(calls, self._request.body, self._settings.may_repeat)
 
     async def _store_tool_results(self) -> None:
         scope, request = self._scope, self._request

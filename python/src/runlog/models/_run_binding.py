@@ -6,7 +6,7 @@ has the context of A, even while it does a job of run B. So B binds its job, whi
 
 import functools
 import inspect
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from contextvars import Context
 from datetime import timedelta
 from typing import Any, NoReturn, TypeVar, cast
@@ -21,6 +21,8 @@ from .._step import Attempt, Step, current_attempt
 from .._steps._framework import current_framework
 from ._context_switching import in_context
 from ._failed_last_call_warning import LastModelCall
+from ._tools._expected_tool_calls import TOOL_NAME
+from ._tools._skipped_call_check import SkippedCallCheck
 from ._transport import DurableTransport, error_response
 from ._unused_transport_warning import TransportUse
 from ._wrong_owner_warning import warn_if_sent_from_inner_step
@@ -39,6 +41,7 @@ def transport_for(
     timeout: float | timedelta | None = None,
     silent: bool = False,
     store_instructions: bool = False,
+    may_repeat: Collection[str] = (),
 ) -> DurableTransport:
     """Returns a transport whose requests belong to a run or a step, whichever task or thread sends them.
 
@@ -57,9 +60,12 @@ def transport_for(
     With `silent`, the replies do not become part of the conversation. The transport of a tool's step is always silent.
     That of the run is not, even if a tool uses it, as an inner agent can. The host warns of such a use.
 
-    If a tool is not durable, its result is taken from the next request to the model. The host warns of such a tool,
-    because it runs again after a crash. It also warns if a run completes and none of its transports has had a model
-    request, or its last model call has failed.
+    If a tool is not durable, its result is taken from the next request to the model. A host that replays such a call
+    would run its tool again, so the run then fails with `tool_not_durable`. Make the tool durable, and retry the run.
+    Or list its name in `may_repeat`, if it may run twice, as a handoff may.
+
+    The host warns if a run completes and none of its transports has had a model request, or its last model call has
+    failed.
 
     With `store_instructions`, credentials with `write` can read the instructions, the names of the tools and the
     settings of each request. Equal ones are stored once in a run.
@@ -67,7 +73,12 @@ def transport_for(
     You need not close the result: all share their connections, or use those of `transport`, which they never close.
     """
     durable = DurableTransport(
-        transport, retry=retry, timeout=timeout, silent=silent, store_instructions=store_instructions
+        transport,
+        retry=retry,
+        timeout=timeout,
+        silent=silent,
+        store_instructions=store_instructions,
+        may_repeat=may_repeat,
     )
     context = _bound_context(place)
     if run := context.get(run_of_agent):
@@ -87,10 +98,17 @@ def bind_to_run(job: T, place: Run[Any] | Step | None, /) -> T:
 
     Inside a step, pass that step. If the run stops, the function raises a RunlogError with the code `run_ended`,
     so the worker of a queue is not cancelled.
+
+    If the run's last reply calls a bound tool, and that call gets no step, no result and no interrupt, the run fails
+    with `tool_call_skipped`. See `leave_calls_open`.
     """
     if not callable(job) or inspect.isgeneratorfunction(job) or inspect.isasyncgenfunction(job):
         raise TypeError("bind_to_run takes a function that is no generator")
-    return cast(T, in_context(job, _bound_context(place), on_stop=_reject_job))
+    context = _bound_context(place)
+    run, tool_name = context.get(run_of_agent), getattr(job, TOOL_NAME, None)
+    if run and tool_name:
+        run._execution.singleton(SkippedCallCheck).bound_names.add(tool_name)
+    return cast(T, in_context(job, context, on_stop=_reject_job))
 
 
 def _bound_context(scope: Run[Any] | Step | None) -> Context:

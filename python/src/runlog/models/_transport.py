@@ -7,7 +7,7 @@ The asynchronous and the synchronous handler do the same.
 
 import asyncio
 import copy
-from collections.abc import Awaitable
+from collections.abc import Awaitable, Collection
 from datetime import timedelta
 from typing import Any
 
@@ -51,6 +51,7 @@ class DurableTransport(_AnyTransport):  # type: ignore[misc]
         timeout: float | timedelta | None,
         silent: bool,
         store_instructions: bool,
+        may_repeat: Collection[str],
     ) -> None:
         """`transport_for` describes the options, and binds the result to a run."""
         can_send = hasattr(transport, "handle_request") or hasattr(transport, "handle_async_request")
@@ -58,7 +59,7 @@ class DurableTransport(_AnyTransport):  # type: ignore[misc]
             raise TypeError(f"transport_for takes a transport of httpx or httpx2, not {type(transport).__name__}")
         backoff = _backoff_of(retry)
         stores_instructions = flag_of(store_instructions, "store_instructions")
-        self._settings = Settings(backoff, timeout_of(timeout), silent, stores_instructions)
+        self._settings = Settings(backoff, timeout_of(timeout), silent, stores_instructions, _names_in(may_repeat))
         self._clients = _shared_clients if transport is None else HttpxClientCache(transport)
 
     async def handle_async_request(self, request: Any) -> Any:
@@ -149,6 +150,13 @@ def error_response(request: Any, error: Exception) -> Any:
 def _httpx_response(request: Any, response: SdkResponse) -> Any:
     http = package_of(request)
     return http.Response(response.status, headers=response.headers, stream=http.ByteStream(response.content))
+
+
+def _names_in(may_repeat: Collection[str]) -> frozenset[str]:
+    is_collection = isinstance(may_repeat, Collection) and not isinstance(may_repeat, str)
+    if not is_collection or not all(isinstance(name, str) for name in may_repeat):
+        raise TypeError(f"may_repeat must be a list with names of tools, not {may_repeat!r}")
+    return frozenset(may_repeat)
 
 
 def _backoff_of(retry: Retry | None) -> Backoff:

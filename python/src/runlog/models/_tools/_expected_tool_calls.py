@@ -19,6 +19,8 @@ _POLL_INTERVAL = 0.005
 
 durable_tool_names: set[str] = set()
 """The names of all tools in this process that `durable_tool` has wrapped."""
+TOOL_NAME = "_runlog_tool_name"
+"""The attribute of a durable tool's function that has its name. `functools.wraps` copies it to further wrappers."""
 
 
 @dataclass

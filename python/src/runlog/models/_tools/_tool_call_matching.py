@@ -18,10 +18,12 @@ In a replay, the choice of the earlier host stays.
 
 from typing import NamedTuple
 
+from ..._errors import RunlogError
 from ..._steps._execution import Execution
 from ..._steps._framework import current_framework
 from ..._warnings import warn_once
 from .._scope_state import ScopeStates
+from ._copied_results import CopiedResults
 from ._expected_tool_calls import ExpectedCall
 from ._tool_argument_similarity import Distance
 from ._tool_invocation import ID_ADVICE, ToolInvocation, ToolStep, are_interchangeable, not_approved_error
@@ -41,6 +43,7 @@ class ToolCallMatcher:
     def __init__(self, execution: Execution, invocation: ToolInvocation) -> None:
         self._execution = execution
         self._scopes = execution.singleton(ScopeStates)
+        self._copied_results = execution.singleton(CopiedResults).unclaimed
         self._invocation = invocation
         self._ambiguous_step = f"{invocation.standalone_step.name}:unsure"
 
@@ -55,11 +58,18 @@ class ToolCallMatcher:
         step = self._choose_step(call, is_certain=self._is_certain(best_calls))
         self._reject_if_interrupted(call)
         if step == self._ambiguous_step:
+            self._reject_ambiguous_repeat(best_calls)
             warn_once("the arguments of the tool %s do not show its call. %s", self._invocation.name, ID_ADVICE)
             call.may_have_run = True
         self._scopes.take(step)
         gives_result = step == call.step and not call.is_silent
-        return ToolStep(step, call.id if gives_result else None)
+        return ToolStep(step, call.id, self._copied_results.get(call.id)) if gives_result else ToolStep(step, None)
+
+    def _reject_ambiguous_repeat(self, calls: list[ExpectedCall]) -> None:
+        """Fails the run if the tool may have run for the invocation before it was durable, with an unknown result."""
+        if any(call.id in self._copied_results for call in calls) and not self._is_recorded(self._ambiguous_step):
+            cause = f"Several calls of {self._invocation.name} fit these arguments, and an earlier host has run one"
+            raise self._execution.fail(RunlogError("ambiguous_call", f"{cause}. {ID_ADVICE}"))
 
     def _candidates_with_id(self) -> list[ExpectedCall]:
         return [call for call in self._calls_in_enclosing_scopes() if self._has_same_id(call)]
@@ -166,6 +176,8 @@ class ToolCallMatcher:
 
     def _has_result_from_elsewhere(self, call: ExpectedCall) -> bool:
         """Returns whether the call has a result, and the invocation would not replay the step that has stored it."""
+        if call.id in self._copied_results:  # the invocation would return that result
+            return False
         return bool(self._execution.has_result_by_call_id.get(call.id)) and not self._is_recorded(call.step)
 
     def _is_recorded(self, step: str) -> bool:

@@ -9,6 +9,7 @@ from collections.abc import Iterable
 from contextlib import suppress
 from typing import Any, NamedTuple
 
+from ..._api_types import JsonObject
 from ..._errors import RunlogError
 from ..._steps._scope import escape_step_name
 from ..._values._typed_json_encoding import to_json
@@ -27,6 +28,8 @@ class ToolStep(NamedTuple):
     name: str
     call_id: str | None
     """The tool call that gets the step's result. None if the result is not part of the conversation."""
+    copied_result: JsonObject | None = None
+    """Set if the tool has run before it was durable. The invocation then gets this result, and begins no step."""
 
 
 class ToolInvocation:

@@ -1,8 +1,7 @@
 """Copies a tool result from a request to a model into the conversation, once its tool call has been found.
 
 The model makes the call `c1` of the tool `weather`, which is not durable: it has no step that would store its result.
-The next request to the model says that `c1` has returned "rain". So this module appends a TOOL_CALL_RESULT with "rain",
-and warns that the tool would run again after a crash.
+The next request to the model says that `c1` has returned "rain". So this module appends a TOOL_CALL_RESULT with "rain".
 """
 
 from collections.abc import Iterable
@@ -17,7 +16,7 @@ from ..._steps._execution import Execution
 from ..._steps._scope import escape_step_name
 from ..._warnings import warn_once
 from .._providers._provider_json import objects_in
-from ._expected_tool_calls import durable_tool_names
+from ._copied_results import CopiedResults, copy_key_of
 from ._tool_call_interrupt_states import UNDECIDED_STATES
 from ._tool_result_matching import TrackedCall
 from ._tool_results_in_requests import SentResult
@@ -34,18 +33,16 @@ async def store_result(execution: Execution, call: TrackedCall, sent: SentResult
     call.is_paired = True
     if call.is_silent:  # the conversation does not have the call either
         return
+    execution.singleton(CopiedResults).unclaimed.pop(call.id, None)  # a tool that runs from now on is a new effect
     if _has_undecided_interrupt(execution, call) or _step_will_store_result(execution, call):
         return
 
     # The key is stored with the copy, in the record's field `shown`. So `published_keys` has it on later hosts, too.
-    copy_key = f"result {call.id}"
+    copy_key = copy_key_of(call.id)
     has_result = execution.has_result_by_call_id.get(call.id)
     if not has_result and not execution.held_run.is_read_only:  # `Client.check` replays runs without writing
         execution.journal.published_keys.add(copy_key)
         await _append(execution, result_event(call.id, content, _metadata_for(call, sent)), copy_key)
-    was_copied_by_any_host = copy_key in execution.journal.published_keys
-    if was_copied_by_any_host:
-        _warn_if_not_durable(execution, call)
 
 
 def _only_repeats_earlier_run(execution: Execution, call: TrackedCall, sent: SentResult, content: object) -> bool:
@@ -105,20 +102,6 @@ async def _append(execution: Execution, event: JsonObject, copy_key: str) -> Non
             raise
         if error.code == "too_large":
             warn_once("the result of a tool is too large for the conversation, so its call has none")
-
-
-def _warn_if_not_durable(execution: Execution, call: TrackedCall) -> None:
-    """The call of a durable tool also gets a copied result if the program has declined to run it. That is fine."""
-    is_durable = call.name in durable_tool_names or call.id in execution.begun_calls
-    if not is_durable and not _is_denied(call):
-        # A request does not show whether a tool is a function, an inner agent or a handoff. So this covers all three.
-        advice = (
-            "Outside a step, it runs again after a crash. Wrap it in durable_tool or run.tool. If it calls a model, "
-            "also give that model transport_for(runlog.current_step()), or its reply is in the chat. Outside a step, "
-            "the option silent keeps that reply out. If it is a handoff, call a durable tool of this name in the "
-            "handoff's callback"
-        )
-        warn_once("the tool %s is not durable. %s", call.name, advice, about=call.name)
 
 
 def _is_denied(call: TrackedCall) -> bool:
