@@ -145,9 +145,9 @@ type MemberOf<T> = T extends unknown ? keyof T : never;
 /**
  * A request that was rejected and that need not be repeated. `code` is from the table of problems in
  * docs/reference/errors.md, or `unreachable`, `cancelled`, `released`, `not_completed`, `run_timeout`,
- * `too_many_takeovers`, `steps_diverged`, `context_lost`, `interrupt_outdated`, `edit_not_supported`,
- * `unclear_decision`, `approved_call_skipped`, `tool_not_durable`, `tool_call_skipped`, `no_first_input` or
- * `callback_failed`.
+ * `too_many_takeovers`, `steps_diverged`, `steps_unordered`, `context_lost`, `interrupt_outdated`,
+ * `edit_not_supported`, `unclear_decision`, `approved_call_skipped`, `tool_not_durable`, `tool_call_skipped`,
+ * `no_first_input` or `callback_failed`.
  */
 export declare class RunlogError extends Error {
   constructor(code: string, message: string, details?: { problem?: Record<string, any>; cause?: unknown });

@@ -115,7 +115,7 @@ function problemsOf(runId, run, { missing, reordered }, error) {
  * @param {unknown} error undefined if the agent has not thrown, and so its time has run out
  */
 function messageOf(step, error) {
-  if (hasCode(error, "steps_diverged", "context_lost")) return error.message;
+  if (hasCode(error, "steps_diverged", "steps_unordered", "context_lost")) return error.message;
   if (error === undefined) return `The agent has not called the step ${step} within ${maxReplayMs / 1000} s.`;
   return `The agent throws before it calls the step ${step}: ${textOf(error)}`;
 }

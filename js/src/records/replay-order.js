@@ -206,6 +206,15 @@ export class ReplayOrder {
     return this.#stepsByName.has(name);
   }
 
+  /**
+   * Reports whether the result of a step directly follows its call in the recorded order.
+   * @param {string} name
+   */
+  returnsDirectly(name) {
+    const step = this.#stepsByName.get(name);
+    return step !== undefined && this.#entries[step.callIndex + 1]?.step === step;
+  }
+
   /** Returns the advice for the error about a recorded call that this host does not make. */
   #adviceOnMissingCall() {
     const lacksRequest = this.#cursor.findRequired(({ step }) => !step.isCalled && isModelCall(step.name));

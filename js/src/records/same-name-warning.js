@@ -6,9 +6,7 @@
 // Bob now gets Ann's stored result. The host cannot prevent that, but it can see a sign of it, and warn: fetch#1 is
 // *early*, because it comes before a result that it followed on the first host, and its name is used more than once.
 import { isModelCall } from "./dropped-model-calls.js";
-
-/** @param {string} name such as "fetch#2", which gives "fetch" */
-export const withoutNumber = (name) => name.slice(0, name.lastIndexOf("#"));
+import { withoutNumber } from "./step-record.js";
 
 /** Detects the first early step whose name is used more than once. */
 export class SameNameWarning {

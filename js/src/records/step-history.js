@@ -7,7 +7,7 @@
 //
 // The field with the step's name tells the kind of a record: `begin` starts an attempt, `step` is the outcome, `retry`
 // ends a failed attempt that another one follows, and `cancelled` says that the agent has cancelled the step.
-import { attachEvents, nameIn, prefixOf, splitJoined } from "./step-record.js";
+import { attachEvents, nameIn, prefixOf, splitJoined, withoutNumber } from "./step-record.js";
 import { StepState } from "./step-state.js";
 /** @import { Clock } from "../types.js" */
 /** @import { Stored } from "./step-record.js" */
@@ -25,6 +25,11 @@ export class StepHistory {
    * @type {Set<string>}
    */
   #cancelled = new Set();
+  /**
+   * The names, without their numbers, of the steps that a host has marked as unordered.
+   * @type {Set<string>}
+   */
+  #unordered = new Set();
   /**
    * The start records and the outcomes, by the prefix of their scope.
    * @type {Map<string, Stored[]>}
@@ -49,6 +54,7 @@ export class StepHistory {
       this.#cancelled.add(name);
       return true;
     }
+    if (record.unordered === true) this.#unordered.add(withoutNumber(name));
     const step = this.#stateOf(name);
     if (record.retry === name) {
       step.addRetry(stored);
@@ -162,6 +168,14 @@ export class StepHistory {
   /** @param {string} name */
   isCancelled(name) {
     return this.#cancelled.has(name);
+  }
+
+  /**
+   * Reports whether a step shares its name with steps that have had no fixed order.
+   * @param {string} name
+   */
+  isUnordered(name) {
+    return this.#unordered.size > 0 && this.#unordered.has(withoutNumber(name));
   }
 
   /**

@@ -69,6 +69,9 @@ export const nameIn = (record) => record.cancelled ?? record.retry ?? record.ste
  */
 export const prefixOf = (name) => name.slice(0, name.lastIndexOf("/") + 1);
 
+/** @param {string} name such as "fetch#2", which gives "fetch" */
+export const withoutNumber = (name) => name.slice(0, name.lastIndexOf("#"));
+
 /**
  * Completes a record with the events that it refers to.
  * @param {Finished} record

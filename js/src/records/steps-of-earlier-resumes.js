@@ -6,7 +6,7 @@
 // results to a conversation.
 import { resultEvent, withheldResult } from "../events.js";
 import { escaped } from "../steps/step-names.js";
-import { prefixOf } from "./step-record.js";
+import { prefixOf, withoutNumber } from "./step-record.js";
 /** @import { Finished, Json } from "../types.js" */
 
 /**
@@ -29,6 +29,8 @@ export class EarlierRunSteps {
   /** @type {EarlierStep[]} */
   #tools;
   #others;
+  /** The names, without their numbers, of those others that a host has marked as unordered. */
+  #unordered;
   /** The TOOL_CALL_RESULTs of earlier tools that the conversation lacks. This run must store them. */
   results;
   /**
@@ -44,6 +46,8 @@ export class EarlierRunSteps {
     this.#tools = steps.filter(({ toolCallId }) => toolCallId !== undefined);
     this.callIds = new Set(this.#tools.map(({ toolCallId }) => toolCallId));
     this.#others = new Map(steps.filter(({ toolCallId }) => toolCallId === undefined).map((step) => [step.name, step]));
+    const marked = [...this.#others.values()].filter(({ records }) => records.some(({ event }) => event.unordered));
+    this.#unordered = new Set(marked.map(({ name }) => withoutNumber(name)));
     this.results = steps.flatMap((step) =>
       step.result ? [{ event: resultOf(step), toolCallId: step.toolCallId }] : [],
     );
@@ -72,6 +76,14 @@ export class EarlierRunSteps {
    */
   step(name) {
     return this.#others.get(name);
+  }
+
+  /**
+   * Reports whether a step shares its name with earlier steps that have had no fixed order.
+   * @param {string} name
+   */
+  isUnordered(name) {
+    return this.#unordered.size > 0 && this.#unordered.has(withoutNumber(name));
   }
 }
 

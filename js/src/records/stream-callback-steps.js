@@ -9,7 +9,7 @@
 //   call save#2      may be from a slow callback, because it has the name of such a step
 //   call charge#1    is not
 //   call model#2     the next stream with the same name ends the search
-import { withoutNumber } from "./same-name-warning.js";
+import { withoutNumber } from "./step-record.js";
 /** @import { Entry, Recorded } from "./recorded-order.js" */
 
 /**

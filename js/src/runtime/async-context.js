@@ -20,7 +20,7 @@ import { sharedByCopies } from "../platform/process-state.js";
  */
 
 const runtime = /** @type {any} */ (globalThis);
-const AsyncLocalStorage =
+export const AsyncLocalStorage =
   runtime.AsyncLocalStorage ?? runtime.process?.getBuiltinModule?.("node:async_hooks")?.AsyncLocalStorage;
 
 /** Whether the runtime knows the current step also after an `await`. Browsers do not. */

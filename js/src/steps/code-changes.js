@@ -47,9 +47,17 @@ export class CodeChanges {
     // An earlier host has called a step that this host has not called yet, such as "charge".
     const replayWaitsForCall = this.#scope.order.isCallDue;
     // A parallel branch may still make that call in this turn of the event loop, so check again after it.
-    if (replayWaitsForCall) return turn().then(() => (this.#fitsNewPath(marker) ? this.#storeMarker(marker) : false));
+    if (replayWaitsForCall) return this.#choosePathAfterTurn(marker);
     // The replay is about to return a stored result. During a wait, that would overtake the result of `changed`.
     return false;
+  }
+
+  /** @param {string} marker */
+  #choosePathAfterTurn(marker) {
+    return turn().then(() => {
+      this.#scope.unordered.forgetCalls();
+      return this.#fitsNewPath(marker) ? this.#storeMarker(marker) : false;
+    });
   }
 
   /** @param {string} marker */

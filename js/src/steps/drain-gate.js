@@ -40,7 +40,9 @@ export class DrainGate {
    * @param {() => Promise<T>} work
    */
   async admit(stepCall, work) {
-    if (this.#draining.aborted && !this.#isAwaited(stepCall)) {
+    // An unordered step must begin, because only its start record keeps the next host from a wrong replay.
+    const mustBegin = stepCall.racesWith !== undefined;
+    if (this.#draining.aborted && !mustBegin && !this.#isAwaited(stepCall)) {
       const { signal } = this.#heldRun;
       signal.throwIfAborted();
       this.#openSteps.blockByDrain(stepCall);

@@ -1,6 +1,7 @@
 // Creates the `ReplayOrder` of a scope, with its warnings and its exemptions for old records.
 import { ReplayOrder } from "../records/replay-order.js";
-import { reorderedText, withoutNumber } from "../records/same-name-warning.js";
+import { reorderedText } from "../records/same-name-warning.js";
+import { withoutNumber } from "../records/step-record.js";
 import { warnOnce } from "../warnings.js";
 import { warnIfReplayIsSlow } from "./slow-replay-warning.js";
 import { escaped } from "./step-names.js";

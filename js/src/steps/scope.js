@@ -14,6 +14,7 @@ import { CodeChanges } from "./code-changes.js";
 import { InboxRaceCheck } from "./inbox-race-check.js";
 import { stepMethodsOf } from "./run-methods.js";
 import { StepNumbers, escaped } from "./step-names.js";
+import { UnorderedSteps } from "./unordered-steps.js";
 import { WorkCounter } from "./work-counter.js";
 /** @import { ChangeTracker, Watch } from "../context/change-tracker.js" */
 /** @import { Attempt, Execution, Metadata, Note, PlainRunner, StepCall } from "../types.js" */
@@ -68,6 +69,8 @@ export class Scope {
   #running;
   /** @type {InboxRaceCheck | undefined} */
   #races;
+  /** @type {UnorderedSteps | undefined} */
+  #unordered;
   /**
    * What this scope adds to the terminal event, such as interrupts. A new host skips a finished step, so the step's
    * record keeps these.
@@ -295,6 +298,11 @@ export class Scope {
   /** Keeps an inbox that loses a `Promise.race` in this scope from taking a message that nobody would read. */
   get races() {
     return (this.#races ??= new InboxRaceCheck());
+  }
+
+  /** Finds the parallel steps of this scope that share a name and have no fixed order. */
+  get unordered() {
+    return (this.#unordered ??= new UnorderedSteps());
   }
 
   /**

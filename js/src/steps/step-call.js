@@ -20,6 +20,8 @@
  * @property {string} [callId] for the step of a tool, the id of its tool call
  * @property {(value: any) => Usage[]} [usageOf] finds the tokens in the result of an old record, which has no `usage`
  * @property {import("../context/change-tracker.js").Watch} [watch] tracks the changes of a framework's context object
+ * @property {import("../runtime/call-chains.js").Link} [link] its place among the calls of its branch
+ * @property {string} [racesWith] an open step with the same name, which another host could call after this one
  * @property {boolean} [mayHaveLost] a child has ended beside this inbox, which has no signal. So it takes no message
  * @property {boolean} [isDecided] the result of an inbox is on its way to the log, so an abort comes too late
  * @typedef {import("../records/step-outcome.js").Subject & Fields} StepCall

@@ -8,10 +8,10 @@
 import { RunlogError } from "../errors.js";
 import { outcomeOf } from "../records/step-outcome.js";
 import { isBound } from "../runtime/async-context.js";
-import { SharedNameWarning } from "../runtime/determinism-warnings.js";
 import { Abandoned } from "./errors.js";
 import { rejectAsAbortedEarlier } from "./inbox.js";
 import { startingPointOf, takeEarlierStep } from "./step-starting-point.js";
+import { mayGetOtherResult, unorderedError } from "./unordered-steps.js";
 /** @import { Execution, Finished, HeldRun, Journal, StepCall } from "../types.js" */
 /** @import { ConcurrencySlot } from "./concurrency-slot.js" */
 /** @import { OpenSteps } from "./open-steps.js" */
@@ -32,7 +32,6 @@ export class StepDispatcher {
   #replayer;
   #runner;
   #waitSteps;
-  #sharedNameWarning = new SharedNameWarning();
 
   /**
    * @param {Object} dependencies
@@ -75,6 +74,7 @@ export class StepDispatcher {
       return /** @type {Promise<never>} */ (this.#execution.refusal(scope));
     }
 
+    scope.unordered.begin(stepCall, this.#startup.isDone && scope.order.returnsDirectly(stepCall.name));
     const record = this.#recordForFastPath(stepCall);
     if (record) return this.#fastPath(stepCall, record);
 
@@ -82,7 +82,9 @@ export class StepDispatcher {
     const performed = this.#execution.ready().then(() => this.#replayOrPerform(stepCall, isAfterThrow));
     // The probe of a crash test finds the user's line in the stack trace, so it must be called synchronously.
     const outcome = this.#heldRun.probe?.step(stepCall, performed) ?? performed;
-    this.#sharedNameWarning.watch(stepCall, outcome);
+    // This reaction comes before those of the caller.
+    const ended = () => scope.unordered.end(stepCall);
+    outcome.then(ended, ended);
     void this.#execution.track(outcome, stepCall).then(() => scope.races.end(stepCall));
     return pendingIfAbandoned(stepCall, this.#waitSteps.abortable(stepCall, outcome));
   }
@@ -92,8 +94,9 @@ export class StepDispatcher {
    * agent's code against a run always takes the general path.
    * @param {StepCall} stepCall
    */
-  #recordForFastPath({ scope, name }) {
-    if (!this.#startup.isDone || this.#heldRun.test) return undefined;
+  #recordForFastPath(stepCall) {
+    const { scope, name } = stepCall;
+    if (!this.#startup.isDone || this.#heldRun.test || mayGetOtherResult(this.#journal, stepCall)) return undefined;
     const record = scope.past.recordOf(name);
     return record && !scope.past.isCancelled(name) ? record : undefined;
   }
@@ -113,7 +116,7 @@ export class StepDispatcher {
     const outcome = new Promise((resolve, reject) =>
       this.#replayer.replay(stepCall, record, (isFailure, value) => {
         if (isFailure) outcome.catch(() => {}); // the log has the failure of a step that nobody awaits
-        this.#sharedNameWarning.gotResult();
+        scope.unordered.end(stepCall);
         scope.races.end(stepCall);
         if (isFailure) reject(value);
         else resolve(value);
@@ -130,10 +133,19 @@ export class StepDispatcher {
    * @param {boolean} isAfterThrow whether the step was called after the code of its scope had thrown
    */
   #replayOrPerform(stepCall, isAfterThrow) {
-    const { scope, name, streams } = stepCall;
+    const { scope, name, streams, racesWith } = stepCall;
+    if (mayGetOtherResult(this.#journal, stepCall)) {
+      // The whole run fails, and no step of it gets a result any more.
+      this.#halt.abort(unorderedError(stepCall));
+      scope.throwIfStopped();
+    }
     // The start record says where the call stands among the results of its scope, so that a later host can repeat that.
     const positionInOrder = scope.order.call(name, streams);
-    const startFields = { late: isAfterThrow || undefined, ...positionInOrder };
+    const startFields = {
+      late: isAfterThrow || undefined,
+      unordered: racesWith ? true : undefined,
+      ...positionInOrder,
+    };
     const record = scope.past.recordOf(name);
     // The agent has cancelled this step on an earlier host. An inbox with a signal rejects again, and any other step
     // never returns.

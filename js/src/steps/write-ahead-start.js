@@ -13,9 +13,12 @@ export const longNameChars = 10_000;
  * @param {StepCall} stepCall
  * @param {number} attempt its number, from 1
  */
-export function mustStoreStartFirst(heldRun, journal, appendQueue, { scope, name, repeat, callId }, attempt) {
+export function mustStoreStartFirst(heldRun, journal, appendQueue, stepCall, attempt) {
+  const { scope, name, repeat, callId, racesWith } = stepCall;
   // A step that must not be repeated needs the proof that it has begun.
   if (!repeat) return true;
+  // The record marks the step as unordered. Without it, a new host could give its idempotency key to another step.
+  if (racesWith !== undefined) return true;
   // Without a recently confirmed lease, another host may have the run.
   if (!heldRun.isConfirmed) return true;
   // The log may reject this record, and that must show before the function has any effect.
