@@ -36,7 +36,7 @@ func (t stepCall) attempts(ctx context.Context, begin record, fn work) (record, 
 			}
 			if err == nil {
 				// A drain holds the next attempt back like a new step.
-				err = t.outer.admit()
+				err = t.outer.admit(begin)
 			}
 			if err != nil {
 				return record{}, err

@@ -2,12 +2,10 @@ package steps
 
 import (
 	"bytes"
-	"context"
 	"encoding/json"
 	"log/slog"
 	"reflect"
 	"slices"
-	"strings"
 	"sync"
 
 	"github.com/runlog/runlog/client"
@@ -16,8 +14,6 @@ import (
 // The warnings about mistakes that can make a new host behave differently. The mistakes do not always do harm, so an
 // error would break programs that work.
 const (
-	sharedNameWarning = "runlog: goroutines run steps with the same name at once, so they can get each other's results on a new host. " +
-		"Give the steps of each goroutine their own names"
 	unknownCallWarning = "runlog: an interrupt names a tool call that was not made, so the tool can have its effect twice if the interrupt opens again. " +
 		"Call Step.ToolCall before you ask"
 	noFieldsWarning = "runlog: the result of a step has only unexported fields, so the agent gets an empty value. Export the fields"
@@ -36,39 +32,6 @@ var warnings sync.Map
 func warnOnce(x *execution, mistake string, details ...any) {
 	if _, warned := warnings.LoadOrStore(warning{x.logger, mistake}, true); !warned {
 		x.logger.Warn(mistake, append([]any{"run", x.handle.Run().RunID}, details...)...)
-	}
-}
-
-// openNames has, for each name, the context of the newest step that has not returned. It belongs to one scope: the agent, or
-// the function of one step. It has pointers, so that a step can recognise its own entry also if another step has the same
-// context.
-type openNames struct {
-	mu       sync.Mutex
-	contexts map[string]*context.Context
-}
-
-// watchName warns if another open step of the same scope has the name of step. A step whose context has ended does not count: it
-// has lost a race, and its goroutine is about to end. The caller must call the result when step has ended.
-func watchName(ctx context.Context, step stepCall) (ended func()) {
-	// step.outer is the scope that calls the step. name is the step's name there without its number: "model" for "model#2".
-	// It is empty if the name has no number.
-	open, name := &step.outer.openNames, step.local[:max(strings.LastIndexByte(step.local, '#'), 0)]
-	open.mu.Lock()
-	if open.contexts == nil {
-		open.contexts = map[string]*context.Context{}
-	}
-	other := open.contexts[name]
-	open.contexts[name] = &ctx
-	open.mu.Unlock()
-	if other != nil && (*other).Err() == nil && ctx.Err() == nil && name != "" {
-		warnOnce(step.outer.execution, sharedNameWarning, "step", name)
-	}
-	return func() {
-		open.mu.Lock()
-		defer open.mu.Unlock()
-		if open.contexts[name] == &ctx {
-			delete(open.contexts, name)
-		}
 	}
 }
 

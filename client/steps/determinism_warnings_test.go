@@ -7,7 +7,6 @@ import (
 	"errors"
 	"log/slog"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -31,19 +30,6 @@ func (s *stage) warningsOf(thread event.ThreadID, agent steps.Agent) string {
 
 func TestAHostWarnsOnceOfAMistake(t *testing.T) {
 	tier.Long(t)
-	together := func(names ...string) steps.Agent {
-		return func(ctx context.Context, _ event.Run) error {
-			var all sync.WaitGroup
-			for _, name := range names {
-				all.Go(func() {
-					_ = steps.Sleep(ctx, name, time.Second)
-					_ = steps.Sleep(ctx, name, time.Second)
-				})
-			}
-			all.Wait()
-			return nil
-		}
-	}
 	asking := func(about string) steps.Agent {
 		return func(ctx context.Context, run event.Run) error {
 			if strings.HasSuffix(string(run.RunID), "-1") {
@@ -71,7 +57,6 @@ func TestAHostWarnsOnceOfAMistake(t *testing.T) {
 			agent steps.Agent
 			says  string
 		}{
-			"shared": {together("a", "a", "a"), "step=a"}, "own": {together("a", "b"), ""},
 			"unknown": {asking("other"), "toolCallId=other"}, "made": {asking("made"), ""},
 			"unexported": {giving(quote{euros: 1}), "type=steps_test.quote"}, "elements": {giving(map[int][]*quote{1: {{}}}), "step=give#1"},
 			"empty": {giving(nil, struct{}{}, optional{quote: quote{}}, tree{}, time.Now(), map[int]time.Time{}), ""},

@@ -20,8 +20,8 @@ const NoRepeat Option = 1
 // and does not call fn.
 //
 // A step is found by its name and by how often this name was used before. The name of a step inside another step counts
-// only there. Steps that run at the same time need different names. After a takeover, fn starts only when the code that
-// calls Do has again called all steps that it called on the earlier hosts; see [ErrDiverged].
+// only there. Steps that run at the same time need different names; see [ErrUnordered]. After a takeover, fn starts only when
+// the code that calls Do has again called all steps that it called on the earlier hosts; see [ErrDiverged].
 //
 // The result is stored with encoding/json, which drops unexported fields. The caller gets the decoded value, also the
 // first time. A number in an interface is a float64, unless that would change an integer. Then it is an int64, a uint64
@@ -73,8 +73,6 @@ func perform[T any](ctx context.Context, step stepCall, fn func(context.Context,
 // resultOf returns the decoded outcome of a step of any kind. It calls do only if no outcome is stored. do gets the record that
 // marks the start of the step, and returns the record with its outcome.
 func resultOf[T any](ctx context.Context, step stepCall, do body) (result T, err error) {
-	// Warn if a parallel step has the same name. The watch begins here, and ends on return.
-	defer watchName(ctx, step)()
 	r, err := step.finish(ctx, do)
 	if err != nil {
 		return result, err

@@ -52,8 +52,9 @@
 //
 // Steps may run in several goroutines at once. Stored results return at once and in any order, so follow these rules:
 //
-//   - Give the steps of each goroutine their own names, or an outer step. Goroutines that share a name can get each
-//     other's results on a new host. The host warns once if such steps overlap.
+//   - Give the steps of each goroutine their own names, or an outer step. If steps with one name overlap, a host that
+//     must replay them fails the run with [ErrUnordered]. If they do not overlap, no host sees the goroutines, and they can
+//     get each other's results.
 //   - Put a race inside one step. A select between the results of steps can have another winner on a new host.
 //   - Take a lock or a semaphore inside the step, or before you start the goroutine. If goroutines compete for it
 //     around their steps, a new step can hold it while it waits for a recorded one, and the run fails.
@@ -77,7 +78,7 @@
 //	one step     do.go, step.go, step_call.go, step_outcomes.go, attempt*.go, retry.go, step_timeout.go, scope.go, open_steps.go
 //	its output   live_message.go, reasoning.go, step_results.go, token_usage.go, tracing.go
 //	records      step_record.go, start_records.go, journal*.go, step_histor*.go, step_inheritance.go, steps_of_earlier_resumes.go
-//	replay       replay_order.go, replay_check.go, determinism_warnings.go, slow_replay_warning.go
+//	replay       replay_order.go, unordered_steps.go, replay_check.go, determinism_warnings.go, slow_replay_warning.go
 //	waits        sleep.go, inbox.go, child_*.go, deferred_child_run.go, wait.go, wait_*.go, clock.go
 //	errors       errors.go, failures.go, error_codec.go, public_error.go, panics.go, cancel_reasons.go
 //	model input  history.go, interrupt.go, prompt.go, summary_steps.go, run_inputs.go, approved_calls.go

@@ -82,9 +82,11 @@ func (c Config) draining() bool {
 // admit returns nil when a step in this scope may start. During a drain, only a step inside another step may, because
 // the outer one could not finish without it. Any other step waits here until the work has stopped. It does not return
 // earlier, because the agent would then go on without its result.
-func (s *scope) admit() error {
+//
+// An unordered step may start, too, because only its start record, begin, keeps the next host from a wrong replay.
+func (s *scope) admit(begin record) error {
 	x := s.execution
-	if s.parent != nil || !x.config.draining() {
+	if s.parent != nil || begin.Unordered || !x.config.draining() {
 		// The step may start. If the run has given up its concurrency slots during a wait, it first takes them back.
 		return x.slotYielder.reacquire()
 	}

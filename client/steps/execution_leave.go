@@ -35,6 +35,10 @@ func (x *execution) leave(why error) error {
 	if errors.Is(why, ErrDiverged) {
 		return x.leaveDiverged(ctx, why)
 	}
+	if errors.Is(why, ErrUnordered) {
+		// No other host could replay the steps either.
+		return x.failStopped(ctx, "steps_unordered", why)
+	}
 	if errors.Is(why, client.ErrCallInDoubt) {
 		// A proxy rejects the request for a child, but an earlier attempt may still create it. Only the end of the run
 		// prevents that.

@@ -50,6 +50,13 @@ func (j *journal) expected(prefix string) []expectedCall {
 	return j.histories.expected(prefix)
 }
 
+// unordered returns the names in one scope that records have marked as unordered.
+func (j *journal) unordered(prefix string) []string {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return j.histories.unordered[prefix]
+}
+
 // allNamesHavePrefix reports whether the names of all recorded steps begin with prefix.
 func (j *journal) allNamesHavePrefix(prefix string) bool {
 	j.mu.Lock()

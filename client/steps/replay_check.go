@@ -187,7 +187,7 @@ func replay(hostCtx context.Context, c *client.Client, config Config, agent Agen
 // cannot be read, because the agent may then have failed for that reason, and not because of its code.
 func (x *execution) explain(step string, ofAgent error) (string, error) {
 	why := x.writer.stopped()
-	if errors.Is(why, ErrDiverged) {
+	if errors.Is(why, ErrDiverged) || errors.Is(why, ErrUnordered) {
 		return why.Error(), nil
 	}
 	if _, err := readConversation(x.hostCtx, x.handle.Client(), x.handle.Run(), nil, nil); err != nil && !errors.Is(err, ErrInterruptOutdated) {

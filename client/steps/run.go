@@ -56,7 +56,8 @@ func Run(ctx context.Context, h *client.Handle, agent func(context.Context) erro
 //   - the agent's error: it has failed with the code agent_failed. Only writers get the text of the error; see
 //     [client.Client.Steps]. A panic or a runtime.Goexit in the agent's goroutine counts as an error.
 //     A [PublicError] gives readers its own text and code.
-//   - [ErrTooManyTakeovers], [ErrInterruptOutdated], [client.ErrCallInDoubt] or [ErrDiverged], without ErrReleased: it has failed.
+//   - [ErrTooManyTakeovers], [ErrInterruptOutdated], [client.ErrCallInDoubt], [ErrUnordered] or [ErrDiverged], without
+//     ErrReleased: it has failed.
 //   - [client.ErrCancelRequested]: somebody has requested its cancel. The cluster ends it, at the latest after the grace period.
 //   - [client.ErrRunTimeout]: it has failed, because its time was over. The agent's context ends as after a cancel.
 //   - [event.ErrFenced]: another host has it.

@@ -35,7 +35,8 @@ type scope struct {
 	returned  chan struct{} // closed when its function has returned
 	failed    atomic.Bool   // it has returned an error
 	loopGuard loopGuard
-	openNames openNames // for the warning about parallel steps with the same name
+	openNames openNames // finds parallel steps with the same name
+	unordered []string  // the names that were marked as unordered when the scope began
 
 	// The following are protected by the mutex of openSteps.
 	open     int  // steps directly inside it
@@ -77,8 +78,9 @@ func newScope(x *execution, parent *scope, name string, from origin) *scope {
 	prefix := innerPrefix(name)
 	// These are the steps that earlier hosts have called in this scope: first those in the origin's run, then those in this run.
 	expected := append(from.histories.expected(innerPrefix(from.name)), x.journal.expected(prefix)...)
+	unordered := slices.Concat(from.histories.unordered[innerPrefix(from.name)], x.earlier.unordered[prefix], x.journal.unordered(prefix))
 	return &scope{
-		execution: x, parent: parent, prefix: prefix, origin: from, began: time.Now(), continued: len(expected) > 0,
+		execution: x, parent: parent, prefix: prefix, origin: from, began: time.Now(), continued: len(expected) > 0, unordered: unordered,
 		order: newReplayOrder(expected), returned: make(chan struct{}), uses: map[string]int{}, changes: map[string]func() (bool, error){},
 	}
 }

@@ -75,7 +75,7 @@ func (t stepCall) start(begin record) error {
 	x := t.outer.execution
 	// If the lease was not confirmed recently, another host may have the run. The append then fails, so this host starts
 	// nothing new.
-	if t.needsStartRecord() || !x.handle.LeaseConfirmed() {
+	if t.needsStartRecord(begin) || !x.handle.LeaseConfirmed() {
 		return t.store(begin)
 	}
 	if begin = x.withHost(begin); !x.writer.startRecords.add(begin.event()) {
@@ -85,15 +85,16 @@ func (t stepCall) start(begin record) error {
 	return nil
 }
 
-// needsStartRecord reports whether the step must wait until its start record is stored. That is so in four cases:
+// needsStartRecord reports whether the step must wait until its start record is stored. That is so in five cases:
 //
 //   - The step has NoRepeat. Without the record, a new host would run it again.
+//   - The record marks the step as unordered. Without it, a new host could give its idempotency key to another step.
 //   - The run resumes an interrupt. If it fails, the next run learns from these records which steps have begun.
 //   - A crash test serves the run (x.probe).
 //   - The step is the tool for a call that this run is not known to have made, such as an approved call of an earlier run.
-func (t stepCall) needsStartRecord() bool {
+func (t stepCall) needsStartRecord(begin record) bool {
 	x := t.outer.execution
-	return !t.mayRepeat || x.resumesInterrupt || x.probe != nil || t.callID != "" && !x.journal.hasMade(t.callID)
+	return !t.mayRepeat || begin.Unordered || x.resumesInterrupt || x.probe != nil || t.callID != "" && !x.journal.hasMade(t.callID)
 }
 
 // withHost adds the name of the host to its first start record.

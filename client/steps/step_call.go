@@ -58,6 +58,13 @@ func (t stepCall) finish(ctx context.Context, do body) (record, error) {
 	x.uncountAgent() // the end of the run waits for the agent's own code only until its first step
 	begin := t.startRecord()
 	t.inherit()
+	unordered, ended, err := t.checkOrder(ctx)
+	defer ended()
+	if err != nil {
+		x.openSteps.exit(t.outer, t.name())
+		return record{}, err
+	}
+	begin.Unordered = unordered
 	t.resumed = func() {}
 	resumes := t.resumesWait()
 	if resumes {
@@ -120,7 +127,7 @@ func (t stepCall) beginWork(ctx context.Context, do body, begin record, resumes 
 	}
 	if !resumes {
 		// admit blocks while the host drains. If the run has given up its concurrency slots during a wait, admit takes them back.
-		if err := t.outer.admit(); err != nil {
+		if err := t.outer.admit(begin); err != nil {
 			return record{}, err
 		}
 	}

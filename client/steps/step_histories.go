@@ -14,10 +14,12 @@ type stepHistories struct {
 	scopes   map[string][]string // the names of the steps in the order of their first records, by the prefix of their scope
 	listed   map[string]bool     // the names in scopes
 	required map[string]bool     // those of them that a new host must call
+
+	unordered unorderedNames
 }
 
 func newStepHistories() stepHistories {
-	return stepHistories{map[string]stepHistory{}, map[string][]string{}, map[string]bool{}, map[string]bool{}}
+	return stepHistories{map[string]stepHistory{}, map[string][]string{}, map[string]bool{}, map[string]bool{}, unorderedNames{}}
 }
 
 // prefixOf returns the part of a step's name that names its scope: "outer#1/" for "outer#1/model#2", and "" for "model#2".
@@ -47,6 +49,9 @@ func (hs stepHistories) add(r *record, at recordPosition) {
 	if !hs.required[name] && r.Cancelled == "" && !r.optional {
 		hs.required[name] = true
 		p.reachedAfter = at.reachedAfter
+	}
+	if r.Unordered {
+		hs.unordered.add(name)
 	}
 	if r.Begin != "" {
 		// A host that has replayed the scope measures the time to the step itself, and stores it in r.Ms if it is a second or more.

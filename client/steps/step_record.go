@@ -25,6 +25,8 @@ type record struct {
 	Host  event.HolderID `json:"host,omitempty"` // in the first begin of each host
 	Late  bool           `json:"late,omitempty"` // the step's scope had already failed when the step was called
 	Once  bool           `json:"once,omitempty"` // the step must not run again
+	// Unordered says that another step with this name was open, and that the two have no fixed order.
+	Unordered bool `json:"unordered,omitempty"`
 
 	Retry string      `json:"retry,omitempty"` // with Until and Error
 	Until event.Time  `json:"until,omitempty"` // also in the begin of a wait

@@ -34,13 +34,15 @@ type earlierRuns struct {
 	tools []*earlierStep
 	steps map[string]*earlierStep // the steps outside tools, by their names
 
+	unordered unorderedNames // of the steps outside tools
+
 	mu sync.Mutex
 	// used has the tools that no step may continue any more. A step has taken them, or this run has made a new call with their id.
 	used map[*earlierStep]bool
 }
 
 func newEarlierRuns(steps []event.EarlierStep) (*earlierRuns, error) {
-	e := &earlierRuns{steps: map[string]*earlierStep{}, used: map[*earlierStep]bool{}}
+	e := &earlierRuns{steps: map[string]*earlierStep{}, unordered: unorderedNames{}, used: map[*earlierStep]bool{}}
 	for _, step := range steps {
 		earlier := &earlierStep{step, newStepHistories()}
 		for _, stored := range step.Records {
@@ -50,6 +52,9 @@ func newEarlierRuns(steps []event.EarlierStep) (*earlierRuns, error) {
 			}
 			if r.isAboutStep() {
 				earlier.histories.add(r, noPosition)
+			}
+			if r.Unordered && step.ToolCallID == "" {
+				e.unordered.add(r.name())
 			}
 		}
 		if step.ToolCallID == "" {
