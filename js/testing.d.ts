@@ -72,8 +72,8 @@ export interface CrashTestOptions {
  * A new host with a new agent from `create` continues. Sleeps are skipped. The agent needs a scripted model.
  *
  * Rejects with the first point after which the status, the result, the transcript or the effects differ. If the crash
- * interrupts a step with `repeat: false`, the run only has to end without repeating that step's effects. `points` is
- * the number of crashes.
+ * interrupts a step with `repeat: false`, the run only has to end without repeating an effect. It also rejects if
+ * parallel steps with one name have no fixed order. `points` is the number of crashes.
  */
 export declare function crashTest(
   create: (effect: Effect) => Agent | Promise<Agent>,

@@ -106,7 +106,7 @@ export class World {
       // A new host tries a failed model call again, as a new step. If that always fails, there is always a new point to
       // die at.
       assert.ok(this.deaths - before < 60, `no host survives. The last one died at ${[...this.#deadly].at(-1)}`);
-      const host = new CrashingHost((point) => this.#diesAt(`${runId} ${point.step}`, point.kind), since);
+      const host = new CrashingHost({ diesAt: (point) => this.#diesAt(`${runId} ${point.step}`, point.kind) }, since);
       const log = runlog(this.#url, { leaseMs: 600_000, takeoverMs: 600_000, maxTakeovers: Infinity });
       const { done } = await log.record(
         (run) => (host.attach(run, log.holder), agent(run, this.witness(host.signal))),

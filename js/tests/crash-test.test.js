@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { describe, it, mock } from "node:test";
+import { setImmediate, setTimeout } from "node:timers/promises";
 import { StepInterrupted } from "../index.js";
 import { crashTest } from "../testing.js";
 import { provideBinary } from "./stage.js";
@@ -115,6 +116,28 @@ describe("a mistake", { concurrency: 3 }, () => {
       await pay().catch((error) => (error instanceof StepInterrupted ? pay() : Promise.reject(error)));
     }));
 
+  it("the agent repeats a finished step after an interruption", () =>
+    finds(/"charge" .* happens 2 times[^]*repeated a step that had finished/, (effect) => async (run) => {
+      const order = async () => {
+        await run.step("charge", ({ key }) => effect("charge", key)); // here
+        await run.step("print", () => {}, { repeat: false });
+      };
+      await order().catch((error) => (error instanceof StepInterrupted ? order() : Promise.reject(error)));
+    }));
+
+  it("steps with one name overlap, and have no fixed order", () =>
+    finds(/The status is failed \(.*share the name invoice and have no fixed order/, () => async (run) => {
+      const second = setImmediate().then(() => run.step("invoice", () => "Bob")); // here
+      await run.step("invoice", () => second.then(() => "Ann")); // here
+    }));
+
+  it("steps with one name have no fixed order, and are too quick to overlap", () =>
+    finds(/share the name invoice and have no fixed order/, () => async (run) => {
+      // The pause stands for a lookup.
+      const second = setTimeout(300).then(() => run.step("invoice", () => "Bob")); // here
+      await Promise.all([run.step("invoice", () => "Ann"), second]);
+    }));
+
   it("a child has the mistake", () =>
     finds(
       /step book#1, before its result is stored in the child hotel/,
@@ -159,6 +182,22 @@ describe("a correct agent", { concurrency: 3 }, () => {
       points: 4,
     });
   });
+
+  it("may report an interruption with an effect that it has had before", () =>
+    crashTest((effect) => async (run) => {
+      const mail = (/** @type {string} */ name) => run.step(name, ({ key }) => effect("mail", key));
+      await mail("confirm");
+      await run.step("print", () => {}, { repeat: false }).catch(() => mail("apologize"));
+    }).then(({ points }) => assert.equal(points, 7)));
+
+  it("may share a name in a loop with lookups", () =>
+    crashTest(() => async (run) => {
+      const bill = async (/** @type {string} */ item) => {
+        await setImmediate();
+        return run.step("invoice", () => item);
+      };
+      return [await bill("Ann"), await bill("Bob")];
+    }).then(({ points }) => assert.equal(points, 7)));
 
   it("keeps the input of a declared agent after a decision", async () => {
     const orders = new Set();

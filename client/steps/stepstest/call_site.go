@@ -6,6 +6,7 @@ import (
 	"reflect"
 	"runtime"
 	"strings"
+	"time"
 
 	"github.com/runlog/runlog/client/steps"
 	"github.com/runlog/runlog/client/steps/internal/probe"
@@ -26,7 +27,9 @@ type site struct {
 // point is a moment at which a host can die.
 type point struct {
 	site
-	line line // of the call of the step
+	line        line // of the call of the step
+	at          time.Time
+	inGoroutine bool // a goroutine that the user's code has started has called the step
 }
 
 // moments has the words for each kind of point. NAME stands for the name of the step.

@@ -8,10 +8,12 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/runlog/runlog/client/steps"
 	"github.com/runlog/runlog/client/steps/internal/probe"
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/sleep"
 )
 
 // A trial is one execution of the agent in a crash test. This file has the hosts of a trial. Package steps calls a probe, which
@@ -125,6 +127,8 @@ type call struct {
 	number  int  // it grows with each call in the trial
 	open    bool // it has not returned
 	running int  // attempts whose function has not ended
+
+	inGoroutine bool // a goroutine that the user's code has started has called it
 }
 
 // work follows one run on one host. It implements [probe.Probe].
@@ -146,11 +150,11 @@ func (h *host) attach(run event.Run, state probe.Run) probe.Probe {
 func (w *work) Called(s probe.Step) {
 	from, t := findCaller(), w.host.trial
 	t.change(func() {
-		w.calls[s.Name] = &call{Step: s, line: from.line, number: t.changes, open: true}
+		c := &call{Step: s, line: from.line, number: t.changes, open: true, inGoroutine: !from.inAgent && !from.inStep}
+		w.calls[s.Name] = c
 		t.keys = append(t.keys, s.Key) // the trial masks these keys in its result, so that trials can be compared
-		// If neither the agent's goroutine nor that of a step has called it, the user's code has started a goroutine. The run's
-		// messages then have no fixed order.
-		t.parallel[w.run.RunID] = t.parallel[w.run.RunID] || !from.inAgent && !from.inStep
+		// With goroutines, the run's messages have no fixed order.
+		t.parallel[w.run.RunID] = t.parallel[w.run.RunID] || c.inGoroutine
 	})
 }
 
@@ -159,12 +163,15 @@ func (w *work) Returned(s probe.Step) { w.host.trial.change(func() { w.calls[s.N
 // Reached records a point, and lets the host die if the trial has chosen that point.
 func (w *work) Reached(kind probe.Point, s probe.Step) {
 	h, t := w.host, w.host.trial
+	// The site identifies the same point in another trial. A child run has another thread than the tested run.
+	p := point{site: site{kind: kind, step: s.Name, inChild: w.run.ThreadID != t.thread(), agent: w.run.Agent}, at: time.Now()}
+	if p.site == t.slow.site {
+		_ = sleep.For(h.life, t.slow.delay) // it ends early when the host dies
+	}
 	t.change(func() {
-		// The site identifies the same point in another trial. A child run has another thread than the tested run.
-		p := point{site: site{kind: kind, step: s.Name, inChild: w.run.ThreadID != t.thread(), agent: w.run.Agent}}
 		// The point gets the line of its step. Before and After enclose one attempt of the step's function.
 		if c := w.calls[s.Name]; c != nil {
-			switch p.line = c.line; kind {
+			switch p.line, p.inGoroutine = c.line, c.inGoroutine; kind {
 			case probe.Before:
 				c.running++
 			case probe.After:

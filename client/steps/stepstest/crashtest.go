@@ -50,8 +50,10 @@ type Options struct {
 // context ends.
 //
 // Each run must have the status, the result, the transcript and the effects of the undisturbed one, apart from ids and times.
-// If the crash interrupts a step with [steps.NoRepeat], the run must only end, and the effects of that step must not come twice.
+// If the crash interrupts a step with [steps.NoRepeat], the run must only end, and no effect must come twice.
 // The failure names the point, its line, and the first difference.
+//
+// If goroutines share the name of a step, a further run makes the first of these steps slow, to see whether they can overlap.
 //
 // The test sees only the path that this input takes, and only the effects that the agent reports. It finds a mistake that
 // depends on chance, such as the order of a map, only if that changes one of the runs.
@@ -86,7 +88,10 @@ func TryCrashes(t testing.TB, newAgent func(Effect) steps.Agent, o Options) (poi
 	if at := slices.IndexFunc(c.first.runs, unexpected); at >= 0 {
 		t.Logf("stepstest: %s fails even without a crash: %s", cmp.Or(c.first.runs[at].who, "the run"), c.first.runs[at].failure)
 	}
-	return c.tryPoints()
+	if points, err = c.tryPoints(); err != nil {
+		return points, err
+	}
+	return points, c.trySlowSteps()
 }
 
 // crashTest is the state of one call of TryCrashes.

@@ -88,6 +88,23 @@ func TestEachMistakeIsFound(t *testing.T) {
 			}
 			return nil
 		}, `happens 2 times(?s).*interrupted a step with NoRepeat`},
+		"a finished step is done again after an interruption": {func(ctx context.Context, effect stepstest.Effect) (err error) {
+			for range 2 {
+				charged := do(ctx, "charge", func(s *steps.Step) { effect("charge", s.Key) })
+				if err = errors.Join(charged, do(ctx, "print", nothing, steps.NoRepeat)); err == nil {
+					break
+				}
+			}
+			return err
+		}, `"charge"` + line + ` happens 2 times(?s).*repeated a step that had finished`},
+		"goroutines share a name": {func(ctx context.Context, _ stepstest.Effect) error {
+			other := make(chan error, 1)
+			go func() {
+				time.Sleep(300 * time.Millisecond) // a lookup, during which the first step ends
+				other <- do(ctx, "invoice", nothing)
+			}()
+			return errors.Join(do(ctx, "invoice", nothing), <-other)
+		}, line + `.\n.*share the name invoice and have no fixed order`},
 		"no scripted model": {func(ctx context.Context, _ stepstest.Effect) error {
 			return do(ctx, "model", func(s *steps.Step) { s.Text(fmt.Sprint(rand.Uint64())) })
 		}, `^Two runs without a crash differ.\nMessage 1 of the transcript`},

@@ -2,6 +2,7 @@ package stepstest
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 )
 
@@ -16,6 +17,24 @@ type effect struct {
 	// during has the steps whose functions ran at that time, the oldest first. One of them has probably made the effect.
 	during []*call
 }
+
+// hasSourceOf reports whether two effects have the same name, and come from the same line and from steps with the same name.
+func (e effect) hasSourceOf(other effect) bool {
+	if e.name != other.name || e.line != other.line {
+		return false
+	}
+	if len(e.during) == 0 || len(other.during) == 0 { // outside steps
+		return len(e.during) == len(other.during)
+	}
+	return slices.ContainsFunc(e.during, func(a *call) bool {
+		return slices.ContainsFunc(other.during, func(b *call) bool { return withoutNumbers(a.Name) == withoutNumbers(b.Name) })
+	})
+}
+
+var stepNumber = regexp.MustCompile(`#\d+`)
+
+// withoutNumbers returns "order/charge" for "order#1/charge#2".
+func withoutNumbers(step string) string { return stepNumber.ReplaceAllString(step, "") }
 
 // effects is what the hosts of one trial have done to the world.
 type effects []effect

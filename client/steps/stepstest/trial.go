@@ -21,6 +21,7 @@ type trial struct {
 	client *client.Client
 	prefix string           // of the ids of all its runs and threads
 	diesAt func(point) bool // says whether the host dies at a point, such as just before a step. It is called while mu is held
+	slow   slowStep         // the zero value delays no step
 
 	// Only the goroutine that executes [trial.run] uses the following.
 	host    *host

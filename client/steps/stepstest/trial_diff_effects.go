@@ -35,14 +35,23 @@ func (c comparison) inEffects() *difference {
 	return nil
 }
 
-// inEffectsOfCutOffSteps is for a crash that has cut off a step with NoRepeat. It only checks that the effects of that step have
-// not happened more often than in want.
+// inEffectsOfCutOffSteps is for a crash that has cut off a step with NoRepeat. It only checks that no effect of the dead host
+// has come again.
 func (c comparison) inEffectsOfCutOffSteps() *difference {
-	for _, e := range c.got.effects {
+	tooOften := slices.DeleteFunc(slices.Clone(c.got.effects), func(e effect) bool { return len(c.got.keysOf(e.name)) <= len(c.want.keysOf(e.name)) })
+	for _, e := range tooOften {
 		// e.during has the steps whose functions ran at the time of the effect.
-		if slices.ContainsFunc(e.during, c.got.isCutOffForGood) && len(c.got.keysOf(e.name)) > len(c.want.keysOf(e.name)) {
+		if slices.ContainsFunc(e.during, c.got.isCutOffForGood) {
 			return &difference{c.counts(e.name, e.line), "The crash has interrupted a step with NoRepeat, and the agent has done " +
 				"its work again. Nobody knows whether such a step had its effect."}
+		}
+	}
+	for _, e := range tooOften {
+		// The agent may handle the interruption with effects of its own, such as a mail. Those come from other code.
+		if slices.ContainsFunc(tooOften, func(other effect) bool { return other.host != e.host && other.hasSourceOf(e) }) {
+			_, advice := c.got.explainRepeat(e.name)
+			return &difference{c.counts(e.name, e.line), cmp.Or(advice, "The crash has interrupted a step with NoRepeat, and the agent "+
+				"has then repeated a step that had finished.")}
 		}
 	}
 	return nil

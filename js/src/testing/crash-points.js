@@ -2,7 +2,7 @@
 // the function of a step. The code that performs steps calls the hooks of a `CrashPointProbe`, which turns them into
 // these points.
 import { RunlogError } from "../errors.js";
-import { unlessAborted } from "../platform/timers.js";
+import { pause, unlessAborted } from "../platform/timers.js";
 import { StepFailed } from "../steps/errors.js";
 import { CallSite } from "./call-site.js";
 /** @import { Attempt, Execution, HeldRun, StepCall } from "../types.js" */
@@ -13,6 +13,8 @@ import { CallSite } from "./call-site.js";
  *   streamed its first text, or has ended. Or a step's outcome is stored, a step begins to wait, or the run is ending
  * @property {string} step the numbered name. It is empty at the end of a run
  * @property {CallSite} [line] of the call of the step
+ * @property {number} at when the host has reached it, as `performance.now` gives it
+ * @property {import("../runtime/call-chains.js").Burst} [burst] in which the step was called. A stream has none
  * @typedef {{ step: string, line: CallSite, value?: string }} Called `value` is the result as JSON
  */
 
@@ -46,7 +48,8 @@ export class CrashPointProbe {
   /**
    * @param {HeldRun} heldRun
    * @param {Execution} execution
-   * @param {(point: Point) => void} reached is called at each point, and may call `crash`
+   * @param {(point: Point) => number} reached is called at each point, and may call `crash`. It returns how many
+   *   milliseconds the step waits there
    */
   constructor(heldRun, execution, reached) {
     this.#heldRun = heldRun;
@@ -143,7 +146,8 @@ export class CrashPointProbe {
    * @param {CallSite} [line]
    */
   async #pass(kind, stepCall, line) {
-    this.#report(kind, stepCall, line);
+    const waitMs = this.#report(kind, stepCall, line);
+    if (waitMs > 0) await pause(waitMs, this.#heldRun.signal);
     if (this.#crashed) await unlessAborted(new Promise(() => {}), this.#heldRun.signal);
   }
 
@@ -153,6 +157,8 @@ export class CrashPointProbe {
    * @param {CallSite} [line]
    */
   #report(kind, stepCall, line = stepCall && this.open.get(stepCall)) {
-    if (!this.#crashed && !this.#heldRun.signal.aborted) this.#reached({ kind, step: stepCall?.name ?? "", line });
+    if (this.#crashed || this.#heldRun.signal.aborted) return 0;
+    const burst = stepCall?.streams ? undefined : stepCall?.link?.burst;
+    return this.#reached({ kind, step: stepCall?.name ?? "", line, at: performance.now(), burst });
   }
 }

@@ -3,16 +3,16 @@
 import { isDeepStrictEqual } from "node:util";
 import { checkSummarize } from "../hosting/summarize-option.js";
 import { checkCount, checkDuration, optionError } from "../options/value-checks.js";
+import { isSamePoint, stepsToSlowDown } from "./slow-steps.js";
 import { TrialScheduler } from "./trial-scheduler.js";
 import { advanceClock, testCluster } from "./test-cluster.js";
 import { differenceOf, keysIn } from "./trial-diff.js";
 import { Trial } from "./trial.js";
-/** @import { Point } from "./crashing-host.js" */
+/** @import { Plan, Point } from "./crashing-host.js" */
 
 /**
  * @typedef {{ trial: Trial, report: import("./trial-report.js").Report }} Outcome
- * @typedef {(diesAt?: (point: Point) => boolean) => Promise<Outcome>} RunTrial runs one trial to its end. Its first
- *   host dies at the point for which `diesAt` returns true
+ * @typedef {(plan?: Plan) => Promise<Outcome>} RunTrial runs one trial to its end. The plan is that of its first host
  */
 
 const optionNames = [
@@ -59,8 +59,8 @@ export async function crashTest(create, options = {}) {
   // Advancing the cluster's clock by 0 only reads its time.
   const scheduler = new TrialScheduler(cluster.url, await advanceClock(cluster.url, 0), timeoutMs);
   /** @type {RunTrial} */
-  const runTrial = async (diesAt) => {
-    const trial = new Trial(cluster.url, { ...options, create }, diesAt);
+  const runTrial = async (plan) => {
+    const trial = new Trial(cluster.url, { ...options, create }, plan);
     const ending = await scheduler.run(trial);
     if (ending.obstacle !== undefined) throw new Error(`The run does not end${afterCrash(trial)}.\n${ending.obstacle}`);
     return { trial, report: ending.report };
@@ -96,7 +96,7 @@ async function tryPoints(runTrial, concurrency, status) {
   let points = 0;
   await forEachConcurrently(pointNames, concurrency, async (crashPointName) => {
     const nameOf = newPointNamer();
-    const { trial, report } = await runTrial((point) => nameOf(point) === crashPointName);
+    const { trial, report } = await runTrial({ diesAt: (point) => nameOf(point) === crashPointName });
     // `crash` is undefined if this trial has never reached the point.
     const { crash } = trial.hosts;
     const difference = differenceOf(report, first.report, crash ? "without a crash" : "in the first run", hasFixedKeys);
@@ -105,7 +105,26 @@ async function tryPoints(runTrial, concurrency, status) {
       throw new Error(`The run differs${afterCrash(trial)}.\n${difference.text}\n${difference.advice ?? rulesAdvice}`);
     if (crash) points++;
   });
+  await forEachConcurrently(stepsToSlowDown(first.trial.hosts.points), concurrency, (step) =>
+    trySlowStep(runTrial, step),
+  );
   return { points };
+}
+
+/**
+ * Throws if a slow step turns out to have no fixed order with the next one of its name.
+ * @param {RunTrial} runTrial
+ * @param {import("./slow-steps.js").SlowStep} slowStep
+ */
+async function trySlowStep(runTrial, { slow, ms, next }) {
+  // The delay can change the outcome of a correct agent, as by a timeout, or keep it from ending. So only one error counts.
+  const outcome = await runTrial({
+    diesAt: (point) => isSamePoint(point, next),
+    waitMsAt: (point) => (isSamePoint(point, slow) ? ms : 0),
+  }).catch(() => undefined);
+  const failed = outcome?.report.runs.find(({ code }) => code === "steps_unordered");
+  if (outcome && failed)
+    throw new Error(`If the step ${slow.step} is slow, the run fails${afterCrash(outcome.trial)}.\n${failed.error}`);
 }
 
 /**

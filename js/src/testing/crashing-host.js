@@ -7,10 +7,15 @@ import { CrashPointProbe } from "./crash-points.js";
 /** @import { RecordContext, StepCall } from "../types.js" */
 
 /** @typedef {import("./crash-points.js").Point & { agent?: string }} Point `agent` is the name of a child */
+/**
+ * @typedef {Object} Plan what happens to a host. Both functions are called for each point that it reaches
+ * @property {(point: Point) => boolean} diesAt
+ * @property {(point: Point) => number} [waitMsAt] how long the step waits there
+ */
 
 /** Stands for one process that works on runs, until it dies with all of them. */
 export class CrashingHost {
-  #diesAt;
+  #plan;
   #since;
   #death = new AbortController();
   /**
@@ -25,13 +30,13 @@ export class CrashingHost {
   interrupted = [];
 
   /**
-   * @param {(point: Point) => boolean} diesAt is called for each point that the host reaches
+   * @param {Plan} plan
    * @param {number} since when the first host began, as `performance.now` gives it. The times in step records cannot
    *   tell that, because the test moves the clock of the log forward
    */
-  constructor(diesAt, since) {
+  constructor(plan, since) {
     this.#since = since;
-    this.#diesAt = diesAt;
+    this.#plan = plan;
   }
 
   /** Aborts when the host dies. Its code may still run, but nothing that it does from then on counts. */
@@ -53,8 +58,10 @@ export class CrashingHost {
     // `test` shortens the wait for a recorded step that the agent does not call. A replay then waits only as long as
     // the earlier hosts have existed, and a short grace period.
     heldRun.test = { earlierMs: performance.now() - this.#since };
-    const probe = new CrashPointProbe(heldRun, execution, (point) => {
-      if (this.#diesAt({ ...point, agent })) this.#die();
+    const probe = new CrashPointProbe(heldRun, execution, (reached) => {
+      const point = { ...reached, agent };
+      if (this.#plan.diesAt(point)) this.#die();
+      return this.#plan.waitMsAt?.(point) ?? 0;
     });
     this.probes.set(run.runId, probe);
     if (this.signal.aborted) probe.crash();

@@ -66,6 +66,14 @@ export class Effects {
       .map(({ name }) => name);
   }
 
+  /** The names of the effects that the dead host and the new one have reported from the same line and step name. */
+  get ofBothHosts() {
+    const sourceOf = (/** @type {Reported} */ one) =>
+      JSON.stringify([one.name, String(one.line), stepOf(one)?.replace(/#\d+/g, "")]);
+    const ofDeadHost = new Set(this.#all.filter(({ host }) => host.signal.aborted).map(sourceOf));
+    return this.#all.filter((one) => !one.host.signal.aborted && ofDeadHost.has(sourceOf(one))).map(({ name }) => name);
+  }
+
   /**
    * Explains why the new host has repeated an effect of the dead one, if it has.
    * @param {string} name

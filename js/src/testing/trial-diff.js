@@ -20,16 +20,7 @@ import { cut, firstDifference, printed, without } from "./value-diff.js";
  * @returns {Difference | undefined}
  */
 export function differenceOf(got, wanted, baseline, hasFixedKeys) {
-  // A step with `repeat: false` that a crash has interrupted may change the outcome. Only a repeated effect is a
-  // mistake.
-  if (got.interrupted) {
-    const name = got.effects.ofInterruptedSteps.find(
-      (name) => got.effects.keysOf(name).length > wanted.effects.keysOf(name).length,
-    );
-    const advice =
-      "The crash has interrupted a step with repeat: false, and the agent has done its work again. Nobody knows whether such a step had its effect.";
-    return name === undefined ? undefined : { text: countDifference(name, got, wanted, baseline), advice };
-  }
+  if (got.interrupted) return repeatAfterInterruption(got, wanted, baseline);
   const text = differenceInRuns(got.runs, wanted.runs, baseline);
   const difference = text ? { text } : differenceInEffects(got, wanted, baseline, hasFixedKeys);
   if (!difference || difference.advice) return difference;
@@ -37,6 +28,31 @@ export function differenceOf(got, wanted, baseline, hasFixedKeys) {
   const counterpartOf = (/** @type {RunReport} */ run) => got.runs.find(({ label }) => label === run.label) ?? run;
   const divergence = wanted.runs.map((run) => divergenceOf(counterpartOf(run), run, baseline)).find(Boolean);
   return divergence ? { text: `${difference.text}\n${divergence}` } : difference;
+}
+
+/**
+ * A step with `repeat: false` that a crash has interrupted may change the outcome. Only a repeated effect is a mistake.
+ * @param {Report} got
+ * @param {Report} wanted
+ * @param {string} baseline
+ * @returns {Difference | undefined}
+ */
+function repeatAfterInterruption(got, wanted, baseline) {
+  const isTooOften = (/** @type {string} */ name) =>
+    got.effects.keysOf(name).length > wanted.effects.keysOf(name).length;
+  const interrupted = got.effects.ofInterruptedSteps.find(isTooOften);
+  if (interrupted !== undefined) {
+    const advice =
+      "The crash has interrupted a step with repeat: false, and the agent has done its work again. Nobody knows whether such a step had its effect.";
+    return { text: countDifference(interrupted, got, wanted, baseline), advice };
+  }
+  // The agent may handle the interruption with effects of its own, such as a mail. Those come from other code.
+  const other = got.effects.ofBothHosts.find(isTooOften);
+  if (other === undefined) return undefined;
+  const advice =
+    got.effects.explainRepeat(other)?.advice ??
+    "The crash has interrupted a step with repeat: false, and the agent has then repeated a step that had finished.";
+  return { text: countDifference(other, got, wanted, baseline), advice };
 }
 
 /**

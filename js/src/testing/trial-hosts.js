@@ -12,7 +12,7 @@ import { CrashingHost } from "./crashing-host.js";
 import { Effects } from "./effects.js";
 /** @import { Agent, Effect } from "../../testing.js" */
 /** @import { ServeContext } from "../types.js" */
-/** @import { Point } from "./crashing-host.js" */
+/** @import { Plan, Point } from "./crashing-host.js" */
 /** @import { Subject } from "./trial.js" */
 
 /**
@@ -31,7 +31,7 @@ const usage = "crashTest: the first argument must return the agent, as in (effec
 
 export class TrialHosts {
   #subject;
-  #diesAt;
+  #plan;
   #onPoint;
   #began = performance.now();
   /** @type {Promise<LivingHost> | undefined} */
@@ -47,12 +47,12 @@ export class TrialHosts {
 
   /**
    * @param {Subject} subject
-   * @param {(point: Point) => boolean} diesAt whether the first host dies at a point
+   * @param {Plan} plan of the first host
    * @param {() => void} onPoint is called when any host reaches a point
    */
-  constructor(subject, diesAt, onPoint) {
+  constructor(subject, plan, onPoint) {
     this.#subject = subject;
-    this.#diesAt = diesAt;
+    this.#plan = plan;
     this.#onPoint = onPoint;
   }
 
@@ -107,12 +107,13 @@ export class TrialHosts {
   /** Only the first host can die. */
   #addHost() {
     const isFirst = this.all.length === 0;
-    const host = new CrashingHost((point) => {
+    const diesAt = (/** @type {Point} */ point) => {
       this.#onPoint();
       if (!isFirst) return false;
       this.points.push(point);
-      return this.#diesAt(point);
-    }, this.#began);
+      return this.#plan.diesAt(point);
+    };
+    const host = new CrashingHost({ diesAt, waitMsAt: isFirst ? this.#plan.waitMsAt : undefined }, this.#began);
     this.all.push(host);
     host.signal.addEventListener("abort", () => (this.#living = undefined));
     return host;

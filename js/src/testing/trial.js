@@ -14,7 +14,7 @@ import { msUntilDue, isAboutToWork, obstacleOf, onlyWaits } from "./trial-waits.
 import { directFetch } from "./unmocked-fetch.js";
 /** @import { Agent, CrashTestOptions, Effect } from "../../testing.js" */
 /** @import { Client, Execution, RunInfo, ServeContext } from "../types.js" */
-/** @import { Point } from "./crashing-host.js" */
+/** @import { Plan } from "./crashing-host.js" */
 
 /**
  * What is tested: the options of `crashTest`, and its first argument as `create`, which returns the agent.
@@ -58,11 +58,11 @@ export class Trial {
   /**
    * @param {string} url
    * @param {Subject} subject
-   * @param {(point: Point) => boolean} [diesAt]
+   * @param {Plan} [plan] of the first host
    */
-  constructor(url, subject, diesAt = () => false) {
+  constructor(url, subject, plan = { diesAt: () => false }) {
     this.#subject = subject;
-    this.hosts = new TrialHosts(subject, diesAt, () => this.changes++);
+    this.hosts = new TrialHosts(subject, plan, () => this.changes++);
     this.log = /** @type {Client} */ (
       /** @type {unknown} */ (new Runlog(url, { fetch: directFetch, leaseMs, takeoverMs: leaseMs }))
     );
