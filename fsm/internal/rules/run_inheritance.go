@@ -64,7 +64,7 @@ func inheritFromResumed(tx *transaction, r *stored.Run, events []event.Event, se
 	if inherited == nil {
 		return err
 	}
-	overrides := mayOverride(sender)
+	overrides, ownMetadata, ownRetention := mayOverride(sender), r.Metadata, r.RetainMs
 	setMetadata(tx, r, event.InheritMetadata(r.Metadata, inherited.metadata, overrides))
 	if inherited.retainMs != nil && (r.RetainMs == nil || !overrides) {
 		retainRun(tx, r, inherited.retainMs)
@@ -76,6 +76,10 @@ func inheritFromResumed(tx *transaction, r *stored.Run, events []event.Event, se
 		beginTimeout(tx, r)
 	}
 	runChanged(tx, r)
+	// If an earlier entry has created the run, readers of the change feed have seen it without these values.
+	if r.SID.Index() != tx.index && (!sameMetadata(ownMetadata, r.Metadata) || !sameRetention(ownRetention, r.RetainMs)) {
+		tx.announce(event.ChangeUpdated, r)
+	}
 	return nil
 }
 

@@ -61,6 +61,7 @@ func TestResumeByAppendInherits(t *testing.T) {
 		h.must(200, "POST", "/v1/runs/"+thread+"-resumes/events", turnIn(thread, approved, turnEnds))
 		h.has(h.must(200, "GET", "/v1/runs/"+thread+"-resumes", ""), "metadata", `{"dryRun":true}`, "retainMs", "3600000")
 	}
+	h.has(h.get("/v1/changes?from=0"), `changes.#(change=="updated")#.runId`, `["empty-resumes"]`)
 }
 
 func TestResumeOfSeveralRunsInheritsFromEach(t *testing.T) {
