@@ -25,6 +25,8 @@ type leaseItem struct {
 	leaseEnd  time.Duration // valid while the lease is held
 	windowEnd time.Duration // valid while the lease is not held and windowMs is not nil
 	cancelEnd time.Duration // valid while cancelRequested is set
+	// standbyEnd is the time until which a host waits for this lease: see [Lessor.StandBy].
+	standbyEnd time.Duration
 
 	offer  *offer       // the run as it is offered to the claims of hosts. nil: no claim can get it
 	parked *windowPause // the pause whose end the window waits for, or nil

@@ -44,6 +44,7 @@ type step struct {
 	stall    time.Duration // time that does not count
 	changed  []event.LeaseView
 	renew    int64 // ms; 0: no renewal
+	standBy  int64 // ms; 0: no standby
 	finished event.Command
 	want     []event.Command
 }
@@ -69,6 +70,12 @@ func TestVerdicts(t *testing.T) {
 			sees(with(r, windowOf(window(5000)))), pass(10*second - 1), pass(1, lapse),
 			{changed: views(with(with(r, windowOf(window(5000))), lapsed)), finished: lapse}, pass(5*second - 1), pass(1, expire),
 		},
+		"window 0 and a standby: lapses, and ends when the standby is gone": {
+			sees(r), pass(9 * second), {standBy: 2000}, pass(second, lapse),
+			{changed: views(with(r, lapsed)), finished: lapse}, pass(second - 1), pass(1, expire),
+		},
+		"window 0 and a standby that has left: ends with the lease": {sees(r), pass(8 * second), {standBy: 2000}, pass(2*second, expire)},
+		"a standby does not renew the lease or hold a release":      {sees(r), {standBy: 2000}, sees(with(r, released), expire)},
 		"no window: lapses and never ends": {
 			sees(with(r, windowOf(nil))), pass(10*second, lapse),
 			{changed: views(with(with(r, windowOf(nil)), lapsed)), finished: lapse}, pass(time.Hour),
@@ -123,6 +130,9 @@ func TestVerdicts(t *testing.T) {
 					if _, err := l.Renew("r", 1, s.renew); err != nil {
 						t.Fatalf("step %d: %v", i, err)
 					}
+				}
+				if s.standBy != 0 {
+					l.StandBy("r", s.standBy)
 				}
 				if got := l.Due(100); !reflect.DeepEqual(got, s.want) {
 					t.Fatalf("step %d: due %v, want %v", i, got, s.want)

@@ -3,7 +3,7 @@ package lease
 import "github.com/runlog/runlog/event"
 
 // When the takeover window of a run reaches its deadline, the cluster normally ends the run. This file decides whether the run gets
-// more time instead, because a [windowPause] applies to it.
+// more time instead, because a [windowPause] applies to it, or a host waits for its lease.
 
 // postpone is called at the deadline of a run's window. It extends the window or parks the run, or else returns false.
 func (l *Lessor) postpone(it *leaseItem) bool {
@@ -17,6 +17,10 @@ func (l *Lessor) postpone(it *leaseItem) bool {
 		}
 	}
 	switch {
+	// The standby learns of the expiry only now. Give its acquisition time to be applied.
+	case it.state == event.LeaseStateLapsed && it.standbyEnd > l.now:
+		it.windowEnd = it.standbyEnd
+		return true
 	// A pause helps only a run that waits for a host. This run has a host, or no claim can get it.
 	case it.state == event.LeaseStateHeld, o != nil && !o.claimable():
 		return false
@@ -58,4 +62,14 @@ func (l *Lessor) pauseOf(it *leaseItem) *windowPause {
 }
 
 // wouldPause reports whether the window of a held run would be paused if its lease expired now.
-func (l *Lessor) wouldPause(it *leaseItem) bool { return l.pauseOf(it).until > l.now }
+func (l *Lessor) wouldPause(it *leaseItem) bool {
+	return it.standbyEnd > l.now || l.pauseOf(it).until > l.now
+}
+
+// StandBy records that a host waits for the run's lease, for the given time from now. Until then, an expired lease does not end
+// the run, however short its window is. A run that is not known is ignored.
+func (l *Lessor) StandBy(run event.RunID, waitMs int64) {
+	if it := l.items[name{id: run}]; it != nil {
+		it.standbyEnd = max(it.standbyEnd, l.start()+ms(waitMs))
+	}
+}

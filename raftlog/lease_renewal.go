@@ -24,6 +24,9 @@ type Renewal struct {
 	Epoch event.Epoch
 	// LeaseMs is the lease time. 0: unchanged.
 	LeaseMs int64
+	// StandbyMs is set by a host that waits for the run's lease, and says for how long. That renews no lease, and needs no
+	// epoch. See [lease.Lessor.StandBy].
+	StandbyMs int64
 }
 
 // RenewResult is the result of a [Renewal].

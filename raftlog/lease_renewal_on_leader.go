@@ -138,7 +138,11 @@ func (l *lessor) extend(ctx context.Context, lt *leaderTerm, renewals []Renewal,
 }
 
 func (l *lessor) extendOne(r *Renewal) (lease.Renewal, error) {
-	if r.Lock {
+	switch {
+	case r.StandbyMs > 0:
+		l.core.StandBy(r.Run, r.StandbyMs)
+		return lease.Renewal{}, nil
+	case r.Lock:
 		return l.core.RenewLock(event.LockName(r.Run), r.Epoch, r.LeaseMs)
 	}
 	return l.core.Renew(r.Run, r.Epoch, r.LeaseMs)

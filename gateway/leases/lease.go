@@ -75,6 +75,10 @@ func (api *leaseAPI) acquireLease(c *gin.Context) error {
 	}
 	watch := api.runs.Watch(id)
 	defer watch.Close()
+	if wait > 0 {
+		stop := api.standBy(c.Request.Context(), id, wait)
+		defer stop()
+	}
 	// While somebody else has the lease, acquire waits. It proposes the command again when a change wakes it and isFree says so.
 	res, err := api.acquire(c, cmd, wait, watch, isFree)
 	if err != nil {
