@@ -28,6 +28,7 @@ var fields = map[string]struct {
 	event.CodeOffsetConflict:   {map[string]any{"expected": 3, "tail": 4}, &event.OffsetConflict{Expected: 3, Tail: 4}, event.ErrOffsetConflict},
 	event.CodeProducerGap:      {map[string]any{"expectedSeq": 3, "receivedSeq": 5}, &event.ProducerGap{ExpectedSeq: 3, ReceivedSeq: 5}, event.ErrProducerGap},
 	event.CodeProducerFenced:   {map[string]any{"producerEpoch": 1, "currentProducerEpoch": 2}, &event.ProducerFenced{ProducerEpoch: 1, CurrentProducerEpoch: 2}, event.ErrProducerFenced},
+	event.CodeKeyConflict:      {map[string]any{"runId": "r"}, &event.KeyConflict{RunID: "r"}, event.ErrKeyConflict},
 	event.CodeProducerConflict: {map[string]any{"seq": 6}, &event.ProducerConflict{Seq: 6}, event.ErrProducerConflict},
 	event.CodeTooManyProducers: {map[string]any{"limit": 1024}, &event.TooManyProducers{Limit: 1024}, event.ErrTooManyProducers},
 	event.CodeInvalidEvent:     {map[string]any{"index": 2, "reason": "why"}, &event.InvalidEvent{Index: 2, Reason: "why"}, event.ErrInvalidEvent},

@@ -72,7 +72,13 @@ type Producer struct {
 	ID    ProducerID
 	Epoch uint64
 	Seq   uint64
+	// Key replaces the other fields for an append that has only an Idempotency-Key, from [LevelSafeDefaults] on. The log numbers
+	// such appends itself, as those of the producer without an id.
+	Key IdempotencyKey
 }
+
+// Numbered reports whether the writer has numbered its append. p can be nil.
+func (p *Producer) Numbered() bool { return p != nil && p.ID != "" }
 
 // Batch is the content of one append. It is used from the HTTP body to Apply.
 type Batch struct {

@@ -17,6 +17,7 @@ import (
 // In the comments of the encoders, a field without a type is a str. Several bodies share these parts:
 //
 //	idempotency key  fp of the operation, the run's id and the header, or 16 zeros
+//	producer         flag [id; epoch uvarint; seq uvarint]. If the id is empty, an idempotency key replaces the two numbers
 //	sender           flag [key; sub; has write flag]
 //	statuses         the bits of a u8, from the lowest: completed, waiting, cancelled, failed, lost
 //	body hash        xxHash64 over the length (u64) and the bytes of each event
@@ -91,6 +92,9 @@ func appendProducer(dst []byte, p *Producer) []byte {
 		return dst
 	}
 	dst = encoding.AppendBytes(dst, p.ID)
+	if !p.Numbered() {
+		return append(dst, p.Key[:]...)
+	}
 	dst = binary.AppendUvarint(dst, p.Epoch)
 	return binary.AppendUvarint(dst, p.Seq)
 }
@@ -99,13 +103,19 @@ func (w *wireDecoder) producer() *Producer {
 	if w.Byte() == 0 {
 		return nil
 	}
-	return &Producer{ID: ProducerID(w.Text()), Epoch: w.Uvarint(), Seq: w.Uvarint()}
+	p := &Producer{ID: ProducerID(w.Text())}
+	if p.Numbered() {
+		p.Epoch, p.Seq = w.Uvarint(), w.Uvarint()
+	} else {
+		copy(p.Key[:], w.Take(16))
+	}
+	return p
 }
 
 // encode writes one of these kinds:
 //
-//   - Append: run; epoch flag [uvarint]; expected offset flag [uvarint]; producer flag [id, epoch uvarint, seq uvarint,
-//     body hash u64]; count uvarint; events
+//   - Append: run; epoch flag [uvarint]; expected offset flag [uvarint]; producer, and if there is one, the body hash u64;
+//     count uvarint; events
 //   - SignedAppend: as Append; sender
 func (a *Append) encode(dst []byte) []byte {
 	dst = appendBatch(dst, &a.Batch)

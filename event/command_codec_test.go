@@ -142,7 +142,7 @@ func TestEntryGolden(t *testing.T) {
 	golden := map[string]Command{
 		"leader_start": LeaderStart{Term: 7, ClusterID: "c-1"},
 		"append":       &Append{Batch{Run: "r1", Events: []Event{e(`{"type":"RUN_STARTED","runId":"r1","threadId":"t1"}`), e(`{"type":"TEXT_MESSAGE_START","messageId":"m1"}`)}}},
-		"append_fenced_producer": &Append{Batch{Run: "r1", Epoch: ptr(Epoch(3)), Expect: ptr(Offset(300)), Producer: &Producer{"p", 1, 2}, BodyHash: 99,
+		"append_fenced_producer": &Append{Batch{Run: "r1", Epoch: ptr(Epoch(3)), Expect: ptr(Offset(300)), Producer: &Producer{ID: "p", Epoch: 1, Seq: 2}, BodyHash: 99,
 			Events: []Event{e(`{"type":"TOOL_CALL_RESULT","toolCallId":"c","messageId":"m","content":"ok","subagentRunId":"s"}`)}}},
 		"create_run": CreateRun{Run: "r1", Thread: "t1", Parent: "p1", Grammar: GrammarStrict, Started: ptr(e(`{"type":"RUN_STARTED"}`)), Holder: "h",
 			LeaseMs: 1500, TakeoverMs: ptr(int64(0)), RejectBusy: true, Metadata: []byte(`{}`), Key: IdempotencyKey{1, 2}},
@@ -300,6 +300,7 @@ func TestRefusalsRoundTrip(t *testing.T) {
 	full := []Refusal{
 		&RunNotFound{}, &RunDeleted{Purged: true}, &ThreadPurged{After: ThreadCursor{1, 2}, Next: ThreadCursor{3, 0}}, &EpochRequired{CurrentEpoch: 3}, &Fenced{Epoch: 1, CurrentEpoch: 2}, &RunEnded{TerminalOffset: 9},
 		&OffsetConflict{Expected: 4, Tail: 5}, &ProducerGap{ExpectedSeq: 1, ReceivedSeq: 3}, &ProducerFenced{ProducerEpoch: 1, CurrentProducerEpoch: 2},
+		&KeyConflict{RunID: "r"},
 		&ProducerConflict{Seq: 8}, &TooManyProducers{Limit: 1024}, &InvalidEvent{Index: 2, Reason: "because"}, &RunExists{Run: &Run{RunID: "r", ThreadID: "t"}},
 		&ThreadBusy{ActiveRunID: "r"}, &LeaseHeld{Holder: "h", ExpiresInMs: ptr(int64(5))}, &RunActive{}, &StaleVerdict{}, &StaleReview{},
 		&Diverged{Offset: 3, Stored: []byte(`{"a":1}`), Replayed: []byte(`{"a":2}`), Field: "a", Hint: "why"}, &TooLarge{What: "w", Limit: 1}, &OffsetOutOfRange{Offset: 9, Tail: 3},

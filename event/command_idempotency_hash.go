@@ -11,13 +11,26 @@ import (
 // retry or has another body. The result is persisted, so it must stay stable.
 func HashBody(events []Event) uint64 {
 	d := xxhash.New()
-	var n [8]byte
 	for _, e := range events {
-		binary.BigEndian.PutUint64(n[:], uint64(len(e.Raw)))
-		d.Write(n[:])
-		d.Write(e.Raw)
+		hashMessage(d, e.Raw)
 	}
 	return d.Sum64()
+}
+
+// HashMessages is [HashBody] for the messages of a plain stream.
+func HashMessages(messages [][]byte) uint64 {
+	d := xxhash.New()
+	for _, m := range messages {
+		hashMessage(d, m)
+	}
+	return d.Sum64()
+}
+
+func hashMessage(d *xxhash.Digest, message []byte) {
+	var n [8]byte
+	binary.BigEndian.PutUint64(n[:], uint64(len(message)))
+	d.Write(n[:])
+	d.Write(message)
 }
 
 // HashKey returns a hash of an Idempotency-Key for one operation ("create", …).

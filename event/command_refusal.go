@@ -32,6 +32,7 @@ var (
 	ErrProducerGap      error = &ProducerGap{}
 	ErrProducerFenced   error = &ProducerFenced{}
 	ErrProducerConflict error = &ProducerConflict{}
+	ErrKeyConflict      error = &KeyConflict{}
 	ErrTooManyProducers error = &TooManyProducers{}
 	ErrInvalidEvent     error = &InvalidEvent{}
 )
@@ -107,6 +108,12 @@ type ProducerConflict struct {
 	Seq uint64 `json:"seq"`
 }
 
+// KeyConflict: the Idempotency-Key was already used for another request. For a creation, RunID is the run that the first
+// request has created. For an append, it is empty.
+type KeyConflict struct {
+	RunID RunID `json:"runId,omitempty"`
+}
+
 // TooManyProducers: the run or plain stream stores the maximum number of producers, and none of them is old enough to be
 // forgotten.
 type TooManyProducers struct {
@@ -179,6 +186,7 @@ const (
 	CodeProducerGap      = "producer_gap"
 	CodeProducerFenced   = "producer_fenced"
 	CodeProducerConflict = "producer_conflict"
+	CodeKeyConflict      = "key_conflict"
 	CodeTooManyProducers = "too_many_producers"
 	CodeInvalidEvent     = "invalid_event"
 	CodeRunExists        = "run_exists"
@@ -201,6 +209,7 @@ func (*OffsetConflict) Code() string   { return CodeOffsetConflict }
 func (*ProducerGap) Code() string      { return CodeProducerGap }
 func (*ProducerFenced) Code() string   { return CodeProducerFenced }
 func (*ProducerConflict) Code() string { return CodeProducerConflict }
+func (*KeyConflict) Code() string      { return CodeKeyConflict }
 func (*TooManyProducers) Code() string { return CodeTooManyProducers }
 func (*InvalidEvent) Code() string     { return CodeInvalidEvent }
 func (*RunExists) Code() string        { return CodeRunExists }
@@ -243,6 +252,12 @@ func (e *ProducerFenced) Error() string {
 }
 func (e *ProducerConflict) Error() string {
 	return fmt.Sprintf("sequence number %d was used for another body", e.Seq)
+}
+func (e *KeyConflict) Error() string {
+	if e.RunID == "" {
+		return "the Idempotency-Key was used for an append with another body; give each append its own key"
+	}
+	return fmt.Sprintf("the idempotency key has created run %s, with another input or agent; give each new run its own key", e.RunID)
 }
 func (e *TooManyProducers) Error() string {
 	return fmt.Sprintf("the run remembers %d producers, which is the limit; each is kept for at least 24 hours", e.Limit)
@@ -293,6 +308,7 @@ func (e *OffsetConflict) Is(t error) bool   { return sameCode(e, t) }
 func (e *ProducerGap) Is(t error) bool      { return sameCode(e, t) }
 func (e *ProducerFenced) Is(t error) bool   { return sameCode(e, t) }
 func (e *ProducerConflict) Is(t error) bool { return sameCode(e, t) }
+func (e *KeyConflict) Is(t error) bool      { return sameCode(e, t) }
 func (e *TooManyProducers) Is(t error) bool { return sameCode(e, t) }
 func (e *InvalidEvent) Is(t error) bool     { return sameCode(e, t) }
 func (e *RunExists) Is(t error) bool        { return sameCode(e, t) }
@@ -315,6 +331,7 @@ var refusals = map[string]func() Refusal{
 	CodeProducerGap:      func() Refusal { return new(ProducerGap) },
 	CodeProducerFenced:   func() Refusal { return new(ProducerFenced) },
 	CodeProducerConflict: func() Refusal { return new(ProducerConflict) },
+	CodeKeyConflict:      func() Refusal { return new(KeyConflict) },
 	CodeTooManyProducers: func() Refusal { return new(TooManyProducers) },
 	CodeInvalidEvent:     func() Refusal { return new(InvalidEvent) },
 	CodeRunExists:        func() Refusal { return new(RunExists) },

@@ -3,7 +3,7 @@ package event
 // Repeatable reports whether a command is safe to retry after an unknown outcome. The earlier proposal can still take effect,
 // before or after the second one. These commands are safe:
 //
-//   - an append with producer headers: a repeated sequence number gets the same result as the first;
+//   - an append with producer headers or an idempotency key: a repetition gets the same result as the first;
 //   - an append with an expected offset and events: at most one of the two is written;
 //   - a creation, a subscription, a claim, or the acquisition of a lease or lock with an idempotency key, likewise. A
 //     creation without a key and without a holder changes nothing the second time;

@@ -16,7 +16,7 @@ func genRunStreamCommand(t *rapid.T, run RunID) Command {
 		&OpenRunStream{Run: run, Thread: "thread", Records: true, Closed: rapid.Bool().Draw(t, "closed")},
 		&OpenRunStream{Run: run, Epoch: ptr(Epoch(3)), Closed: true, Messages: RunMessages{Events: []Event{e, e}, Seqs: []uint64{0, 1 << 52}}},
 		&AppendRunStream{Run: run, Epoch: ptr(Epoch(3)), Holder: "h", LeaseMs: 1, Messages: RunMessages{Events: []Event{e}, Seqs: []uint64{7}}, Seq: "x",
-			Producer: &Producer{"p", 1, 2}},
+			Producer: &Producer{ID: "p", Epoch: 1, Seq: 2}},
 		&AppendRunStream{Run: run, Close: true},
 	}).Draw(t, "run stream command")
 }
@@ -30,7 +30,7 @@ func goldenRunStreamCommands() map[string]Command {
 		"open_empty_run_stream":     &OpenRunStream{Run: "r1", Holder: "h", LeaseMs: 1500, Records: true},
 		"open_run_stream_of_thread": &OpenRunStream{Run: "r1", Thread: "t1", Holder: "h", LeaseMs: 1500},
 		"append_run_stream": &AppendRunStream{Run: "r1", Epoch: ptr(Epoch(2)), Holder: "h", LeaseMs: 1500, Messages: m, Close: true, Seq: "007",
-			Producer: &Producer{"p", 1, 2}},
+			Producer: &Producer{ID: "p", Epoch: 1, Seq: 2}},
 	}
 }
 

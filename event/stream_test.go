@@ -13,7 +13,7 @@ func genStreamCommand(t *rapid.T) Command {
 		&CreateStream{Name: "s/a", ContentType: "text/plain", TTLSeconds: ptr(int64(60)), Closed: true, Messages: messages, Key: IdempotencyKey{4}},
 		&CreateStream{Name: "s", ExpiresAt: ptr(Time(1)), Fork: &Fork{Source: "r", OfRun: true, Generation: "g", At: ptr(Offset(3)), Requested: ptr(Offset(2)), Sub: 1}},
 		&CreateStream{Name: "s", Fork: &Fork{Source: "o"}},
-		&AppendStream{Name: "s", ContentType: JSONContentType, Messages: messages, Close: true, Seq: "\x00a", Producer: &Producer{"p", 1, 2}},
+		&AppendStream{Name: "s", ContentType: JSONContentType, Messages: messages, Close: true, Seq: "\x00a", Producer: &Producer{ID: "p", Epoch: 1, Seq: 2}},
 		&AppendStream{Name: "s", Close: true}, DeleteStream{"s"}, TouchStream{"s", "g"}, ExpireStream{"s", "g"},
 	}).Draw(t, "stream command")
 }
@@ -25,7 +25,7 @@ func goldenStreamCommands() map[string]Command {
 		"create_fork": &CreateStream{Name: "chat/2", ExpiresAt: ptr(Time(1_700_000_000_000)),
 			Fork: &Fork{Source: "r1", OfRun: true, Generation: "g1", At: ptr(Offset(300)), Requested: ptr(Offset(299)), Sub: 1}},
 		"append_stream": &AppendStream{Name: "chat/1", ContentType: JSONContentType, Messages: [][]byte{[]byte(`{"a":1}`)}, Close: true, Seq: "007",
-			Producer: &Producer{"p", 1, 2}},
+			Producer: &Producer{ID: "p", Epoch: 1, Seq: 2}},
 		"delete_stream": DeleteStream{"chat/1"},
 		"touch_stream":  TouchStream{"chat/1", "g1"},
 		"expire_stream": ExpireStream{"chat/1", "g1"},

@@ -70,7 +70,8 @@ func resources(cfg *Config, m *metrics, live *flow.Live) ([]resource, error) {
 		&agents.API{Reader: cfg.Reader, State: state, Log: log},
 		tails,
 		appends.New(&appends.Config{
-			Log: log, NeedsReview: reviewed.Needed, Appender: cfg.Appender, Leases: clock, Live: live, Logger: cfg.Logger, Sizes: m.appendEvents, Problems: m.problems,
+			Log: log, State: state, NeedsReview: reviewed.Needed, Appender: cfg.Appender, Leases: clock, Live: live, Logger: cfg.Logger,
+			Sizes: m.appendEvents, Problems: m.problems,
 		}),
 		replay.New(&replay.Config{
 			Runs: cfg.Reader, State: state, Log: log, Live: live, Logger: cfg.Logger, Sizes: m.appendEvents, Problems: m.problems,

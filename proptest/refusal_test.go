@@ -60,6 +60,7 @@ func TestRefusalsCrossTheWire(t *testing.T) {
 		event.CodeEpochRequired: &event.EpochRequired{CurrentEpoch: 3}, event.CodeFenced: &event.Fenced{Epoch: 1, CurrentEpoch: 2},
 		event.CodeRunEnded: &event.RunEnded{TerminalOffset: 9}, event.CodeOffsetConflict: &event.OffsetConflict{Expected: 4, Tail: 5},
 		event.CodeProducerGap: &event.ProducerGap{ExpectedSeq: 1, ReceivedSeq: 3}, event.CodeProducerFenced: &event.ProducerFenced{ProducerEpoch: 1, CurrentProducerEpoch: 2},
+		event.CodeKeyConflict:      &event.KeyConflict{RunID: "r"},
 		event.CodeProducerConflict: &event.ProducerConflict{Seq: 8}, event.CodeTooManyProducers: &event.TooManyProducers{Limit: 1024},
 		event.CodeInvalidEvent: &event.InvalidEvent{Index: 2, Reason: "because"}, event.CodeRunExists: &event.RunExists{Run: &event.Run{RunID: "r", ThreadID: "t"}},
 		event.CodeThreadBusy: &event.ThreadBusy{ActiveRunID: "r"}, event.CodeLeaseHeld: &event.LeaseHeld{Holder: "h", ExpiresInMs: ptr(int64(5))},

@@ -2,6 +2,7 @@ package stored
 
 import (
 	"fmt"
+	"slices"
 	"sort"
 
 	"github.com/runlog/runlog/event"
@@ -9,7 +10,7 @@ import (
 )
 
 // A producer is a writer that numbers its appends, so that a retry is written only once. For that, each log (a run or a stream)
-// stores the last appends of each of its producers.
+// stores the last appends of each of its producers. All appends with an idempotency key belong to the producer without an id.
 
 const (
 	// MaxProducers bounds the producers that a run stores.
@@ -38,7 +39,8 @@ type Producer struct {
 type Remembered struct {
 	First event.Offset
 	Tail  event.Offset
-	Body  uint64 // see [event.HashBody]
+	Body  uint64               // see [event.HashBody]
+	Key   event.IdempotencyKey // only for the producer without an id
 }
 
 // Next returns the producer after one more append. ref has the producer's id, epoch and sequence number from the request. p is
@@ -65,10 +67,24 @@ func (p *Producer) Lookup(seq uint64) (Remembered, bool) {
 	return Remembered{}, false
 }
 
+// SeqOf returns the sequence number for an append with an idempotency key: that of the stored append with this key, or else
+// the next one. p is the producer without an id, or nil if the log has had no such append.
+func (p *Producer) SeqOf(key event.IdempotencyKey) uint64 {
+	if p == nil {
+		return 0
+	}
+	next := p.LastSeq + 1
+	if i := slices.IndexFunc(p.recent, func(r Remembered) bool { return r.Key == key }); i >= 0 {
+		return next - uint64(len(p.recent)-i)
+	}
+	return next
+}
+
 // encode returns the stored form.
 //
 // Layout: id str; forgotten flag; epoch uvarint; last sequence number uvarint; time of the last append varint; count
-// uvarint, at most 32; per stored append, oldest first: first offset uvarint; number of events uvarint; body hash u64.
+// uvarint, at most 32; per stored append, oldest first: first offset uvarint; number of events uvarint; body hash u64;
+// and if the id is empty, the idempotency key.
 func (p *Producer) encode() []byte {
 	e := Encoder{encoding.Writer{B: make([]byte, 0, 64+16*len(p.recent))}}
 	e.Text(string(p.ID))
@@ -81,6 +97,9 @@ func (p *Producer) encode() []byte {
 		e.Uvarint(uint64(r.First))
 		e.Uvarint(uint64(r.Tail - r.First))
 		e.Uint64(r.Body)
+		if p.ID == "" {
+			e.B = append(e.B, r.Key[:]...)
+		}
 	}
 	return e.B
 }
@@ -96,6 +115,9 @@ func decodeProducer(b []byte) (*Producer, error) {
 		r := Remembered{First: event.Offset(d.Uvarint())}
 		r.Tail = r.First + event.Offset(d.Uvarint())
 		r.Body = d.Uint64()
+		if p.ID == "" {
+			copy(r.Key[:], d.Take(16))
+		}
 		p.recent = append(p.recent, r)
 	}
 	return p, d.done("producer")

@@ -27,6 +27,7 @@ type Appender interface {
 // A stream is one long request, POST /v1/append, with one append in each line.
 type Config struct {
 	Log      replica.Log
+	State    *replica.State
 	Appender Appender // nil: the node does not serve streams
 	Leases   leases.Clock
 	Live     *flow.Live

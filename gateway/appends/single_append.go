@@ -19,7 +19,7 @@ func (api *API) postEvents(c *gin.Context) error {
 	// returned function undoes that.
 	defer request.AnswersSoon(c)()
 	cmd := new(event.Append)
-	if err := batchHeaders(c, &cmd.Batch); err != nil {
+	if err := api.batchHeaders(c, &cmd.Batch); err != nil {
 		return err
 	}
 	buf, err := request.ReadEvents(c)
@@ -45,7 +45,7 @@ func (api *API) postEvents(c *gin.Context) error {
 }
 
 // batchHeaders reads the fields of a batch that come from the path and the headers.
-func batchHeaders(c *gin.Context, b *event.Batch) error {
+func (api *API) batchHeaders(c *gin.Context, b *event.Batch) error {
 	var err error
 	if b.Run, err = request.RunID(c); err != nil {
 		return err
@@ -60,7 +60,7 @@ func batchHeaders(c *gin.Context, b *event.Batch) error {
 		return err
 	}
 	b.Epoch, b.Expect = (*event.Epoch)(epoch), (*event.Offset)(expect)
-	b.Producer, err = request.ProducerHeaders(h)
+	b.Producer, err = request.Producer(h, api.State.Level())
 	return err
 }
 

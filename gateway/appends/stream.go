@@ -99,6 +99,9 @@ func (api *API) postStream(c *gin.Context) error {
 			return response.Invalid("header", name, "is for single appends; here it is a field of each line")
 		}
 	}
+	if c.Request.Header["Idempotency-Key"] != nil {
+		return response.Invalid("header", "Idempotency-Key", "is for single appends; here each line needs producerId, producerEpoch and producerSeq")
+	}
 	if api.Live.Drain.Begun() {
 		return response.ErrUnavailable
 	}

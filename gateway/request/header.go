@@ -34,8 +34,30 @@ func NumberHeader(h http.Header, name string) (*uint64, error) {
 	return &n, nil
 }
 
-// ProducerHeaders reads the three producer headers of Durable Streams. A request has all three or none.
-func ProducerHeaders(h http.Header) (*event.Producer, error) {
+// IdempotencyKey returns the header Idempotency-Key, or "" if it was not sent.
+func IdempotencyKey(h http.Header) (string, error) {
+	key, sent, err := Header(h, "Idempotency-Key")
+	if err != nil || !sent {
+		return "", err
+	}
+	return key, CheckID("header", "Idempotency-Key", key)
+}
+
+// Producer reads what makes an append safe to repeat: the producer headers, or else its Idempotency-Key. It returns nil if the
+// request has neither. Below [event.LevelSafeDefaults], other nodes could not apply a key, so it is ignored.
+func Producer(h http.Header, level event.Level) (*event.Producer, error) {
+	if numbered, err := producerHeaders(h); numbered != nil || err != nil || level < event.LevelSafeDefaults {
+		return numbered, err
+	}
+	key, err := IdempotencyKey(h)
+	if key == "" || err != nil {
+		return nil, err
+	}
+	return &event.Producer{Key: event.HashKey("append", key)}, nil
+}
+
+// producerHeaders reads the three producer headers of Durable Streams. A request has all three or none.
+func producerHeaders(h http.Header) (*event.Producer, error) {
 	id, hasID, err := Header(h, "Producer-Id")
 	if err != nil {
 		return nil, err

@@ -24,14 +24,11 @@ const (
 // so that the log can safely repeat the request if its outcome is unknown. scope, such as "lease <run id>", is hashed with the
 // header, so that the same header gives different keys for different requests.
 func LeaseKey(c *gin.Context, scope string) (event.IdempotencyKey, error) {
-	key, has, err := Header(c.Request.Header, "Idempotency-Key")
-	if err != nil {
-		return event.IdempotencyKey{}, err
+	key, err := IdempotencyKey(c.Request.Header)
+	if key == "" {
+		key = rand.Text()
 	}
-	if !has {
-		return event.HashKey(scope, rand.Text()), nil
-	}
-	return event.HashKey(scope, key), CheckID("header", "Idempotency-Key", key)
+	return event.HashKey(scope, key), err
 }
 
 // RequiredEpoch reads the Run-Epoch header. It is an error if the header is missing.

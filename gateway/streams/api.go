@@ -205,7 +205,7 @@ func (api *API) append(c *gin.Context, s stream) error {
 	if r.seq, err = h.seq(); err != nil {
 		return err
 	}
-	if r.producer, err = request.ProducerHeaders(h.Header); err != nil {
+	if r.producer, err = request.Producer(h.Header, api.replica.Level()); err != nil {
 		return err
 	}
 	b, err := request.ReadBodyUpTo(c, maxBody)
@@ -231,13 +231,13 @@ func (api *API) append(c *gin.Context, s stream) error {
 	if res.Stream.Closed {
 		out["Stream-Closed"] = isTrue
 	}
-	if r.producer != nil {
+	if r.producer.Numbered() {
 		out["Producer-Epoch"] = []string{strconv.FormatUint(res.ProducerEpoch, 10)}
 		out["Producer-Seq"] = []string{strconv.FormatUint(res.ProducerSeq, 10)}
 	}
 	// In the protocol, 200 tells a producer that its messages were written. A duplicate, a mere close and an append without
 	// producer headers get 204.
-	if r.producer != nil && !res.Duplicate && len(r.body) > 0 {
+	if r.producer.Numbered() && !res.Duplicate && len(r.body) > 0 {
 		c.Writer.WriteHeader(http.StatusOK)
 		return nil
 	}
@@ -255,7 +255,7 @@ func refusalHeaders(h http.Header, r *appendRequest, err error) {
 	case errors.As(err, &closed):
 		h["Stream-Closed"] = isTrue
 		h["Stream-Next-Offset"] = []string{formatOffset(closed.Tail)}
-		if r.producer != nil {
+		if r.producer.Numbered() {
 			// Without these headers, the published producer thinks that the conflict is temporary and retries
 			// for ever. If the expected number is the one that it sent, it gives up.
 			number("Producer-Expected-Seq", r.producer.Seq)

@@ -8,6 +8,8 @@ import (
 // A producer is a client that numbers its appends, so that a retry is written only once. Each append has the producer's id,
 // its epoch, and a sequence number, which begins with 0 in each epoch. This file recognises repeated and missing numbers, for
 // runs and for plain streams. "Log" means either of the two. The producer's epoch is unrelated to the epoch of a lease.
+//
+// An append can have an idempotency key instead. It then gets a number here, and follows the same rules.
 
 // producerCheck is the result of checking a request's producer headers against a log. It is nil if the request has none.
 type producerCheck struct {
@@ -15,6 +17,8 @@ type producerCheck struct {
 	known  *stored.Producer // nil if the log does not know the producer
 	forget event.ProducerID // the producer that the log drops to make room for a new one
 	full   bool             // the log has no room for a new producer
+	// streamBody is set by [producerCheck.checkStreamBody].
+	streamBody uint64
 }
 
 // checkProducer checks a request's producer headers against a log. It refuses an outdated producer epoch.
@@ -27,6 +31,9 @@ func checkProducer(tx *transaction, l *stored.LogHead, ref *event.Producer) (*pr
 		return nil, nil, err
 	}
 	p := &producerCheck{ref: ref, known: all[ref.ID]}
+	if !ref.Numbered() {
+		p.ref = &event.Producer{Key: ref.Key, Seq: p.known.SeqOf(ref.Key)}
+	}
 	switch {
 	// A log stores a limited number of producers. At the limit, a new one replaces one that has been idle for long.
 	case p.known == nil:
@@ -50,11 +57,32 @@ func (p *producerCheck) duplicate(r *stored.Run, b *event.Batch) event.Result {
 	// Only the last appends of a producer are stored. This one is older, so its offsets are no longer known.
 	case !ok:
 		return event.Result{Appended: event.Appended{Tail: r.Tail, Duplicate: true, Forgotten: true, CancelRequested: r.CancelRequested}}
-	// The same sequence number came with other events, so this is no retry.
+	// The same key or sequence number came with other events, so this is no retry.
+	case was.Body != b.BodyHash && p.keyed():
+		return refuse(&event.KeyConflict{})
 	case was.Body != b.BodyHash:
 		return refuse(&event.ProducerConflict{Seq: p.ref.Seq})
 	}
 	return event.Result{Appended: event.Appended{FirstOffset: was.First, Tail: was.Tail, Duplicate: true, CancelRequested: r.CancelRequested}}
+}
+
+// keyed reports whether the request has an idempotency key instead of a producer's numbers.
+func (p *producerCheck) keyed() bool { return p != nil && !p.ref.Numbered() }
+
+// checkStreamBody refuses an append of Durable Streams that repeats an idempotency key with other messages. The protocol compares
+// no bodies for producers, so hash is called only for a key.
+func (p *producerCheck) checkStreamBody(hash func() uint64) event.Refusal {
+	if !p.keyed() {
+		return nil
+	}
+	p.streamBody = hash()
+	if !p.repeated() {
+		return nil
+	}
+	if was, _ := p.known.Lookup(p.ref.Seq); was.Body != p.streamBody {
+		return &event.KeyConflict{}
+	}
+	return nil
 }
 
 // checkGap refuses a sequence number that is not the producer's next one, and a new producer for which the log has no room.
@@ -100,6 +128,7 @@ func storeProducer(tx *transaction, l *stored.LogHead, p *producerCheck, done st
 	if err != nil {
 		return err
 	}
+	done.Key = p.ref.Key
 	// Next also works for a new producer, for which p.known is nil.
 	next := p.known.Next(p.ref, tx.now, done)
 	if p.known == nil {

@@ -199,12 +199,15 @@ func appendStream(tx *transaction, c *event.AppendStream) (event.Result, error) 
 	if refusal != nil || err != nil {
 		return event.Result{Refusal: refusal}, err
 	}
+	if refusal := p.checkStreamBody(func() uint64 { return event.HashMessages(c.Messages) }); refusal != nil {
+		return refuse(refusal), nil
+	}
 	if p.repeated() {
 		return appendResult(tx, s, p), nil
 	}
 	if s.Closed {
 		// Closing a closed stream again is no error.
-		if c.Close && len(c.Messages) == 0 && c.Producer == nil {
+		if c.Close && len(c.Messages) == 0 && !c.Producer.Numbered() {
 			return streamResult(tx, s), nil
 		}
 		return refuse(&event.StreamClosed{Tail: s.Tail}), nil
@@ -235,7 +238,7 @@ func writeStream(tx *transaction, s *stored.Stream, c *event.AppendStream, p *pr
 	}
 	s.Touched = tx.clocks().Uptime
 	if p != nil {
-		if err := storeProducer(tx, &s.LogHead, p, stored.Remembered{First: first, Tail: s.Tail}); err != nil {
+		if err := storeProducer(tx, &s.LogHead, p, stored.Remembered{First: first, Tail: s.Tail, Body: p.streamBody}); err != nil {
 			return event.Result{}, err
 		}
 	}

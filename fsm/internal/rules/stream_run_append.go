@@ -18,10 +18,13 @@ func appendRunStream(tx *transaction, c *event.AppendRunStream) (event.Result, e
 	if refusal != nil || err != nil {
 		return event.Result{Refusal: refusal}, err
 	}
-	// producer is nil unless the request names an idempotent producer, which numbers its appends.
+	// producer is nil unless the request has a producer's numbers or an idempotency key.
 	producer, refusal, err := checkProducer(tx, &r.LogHead, c.Producer)
 	if refusal != nil || err != nil {
 		return event.Result{Refusal: refusal}, err
+	}
+	if refusal := producer.checkStreamBody(func() uint64 { return event.HashBody(c.Messages.Events) }); refusal != nil {
+		return refuse(refusal), nil
 	}
 	if producer.repeated() {
 		return event.Result{Run: r.View(), Stream: producer.streamResult()}, nil
@@ -99,7 +102,7 @@ func writeMessages(tx *transaction, r *stored.Run, c *event.AppendRunStream, pro
 		}
 	}
 	if producer != nil {
-		if err := storeProducer(tx, &r.LogHead, producer, stored.Remembered{First: first, Tail: r.Tail}); err != nil {
+		if err := storeProducer(tx, &r.LogHead, producer, stored.Remembered{First: first, Tail: r.Tail, Body: producer.streamBody}); err != nil {
 			return event.Result{}, err
 		}
 	}

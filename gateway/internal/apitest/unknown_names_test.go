@@ -184,26 +184,6 @@ func TestFormsOfTheStrictPreference(t *testing.T) {
 	}
 }
 
-func TestAppendsListTheirIdempotencyKey(t *testing.T) {
-	t.Parallel()
-	h := start(t)
-	key := []string{"Idempotency-Key", "k", "Content-Type", "application/json"}
-	h.ignores(h.must(201, "POST", "/v1/runs", `{"runId":"r"}`, key...), "")
-	h.must(201, "PUT", "/v1/stream/s", "", "Content-Type", "application/json")
-	for _, c := range []struct {
-		status             int
-		path, body, remedy string
-	}{
-		{200, "/v1/runs/r/events", custom(1), "Producer-Seq"},
-		{200, "/v1/append", appendLine("1", "r", custom(2)), "producerSeq"},
-		{204, "/v1/stream/s", "1", "Producer-Seq"},
-	} {
-		h.mentions(h.problem(400, "bad_request", "POST", c.path, c.body, slices.Concat(key, strictly)...), c.remedy)
-		h.ignores(h.must(c.status, "POST", c.path, c.body, key...), "Idempotency-Key")
-	}
-	h.has(h.get("/v1/runs/r"), "tail", "3")
-}
-
 func TestUnknownNamesAcrossOrigins(t *testing.T) {
 	t.Parallel()
 	h := start(t)

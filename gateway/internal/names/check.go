@@ -53,11 +53,6 @@ func CheckFields(c *gin.Context, sent iter.Seq[string]) ([]string, error) {
 
 func (r *Route) check(c *gin.Context, unknownFields []string) error {
 	var found list
-	// An append (only its route has Producer) ignores Idempotency-Key. A client that sends that header wrongly believes that a
-	// retry is safe, so it is reported.
-	if r.Producer != "" && c.Request.Header[idempotencyKey] != nil {
-		found.add(inHeader, idempotencyKey)
-	}
 	if c.Request.URL.RawQuery != "" && !r.FreeQuery {
 		r.checkQuery(c.Request, &found)
 	}

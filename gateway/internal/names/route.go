@@ -18,9 +18,6 @@ type Route struct {
 	FreeQuery bool
 	// Resumes says that the route reads Last-Event-ID, and so also knows [LastEventIDs].
 	Resumes bool
-	// Producer is set for an append, which ignores the header Idempotency-Key. It is the text with which an error says
-	// what to send instead, such as "the headers Producer-Id, Producer-Epoch and Producer-Seq".
-	Producer string
 }
 
 // Label is the filter for metadata, as in metadata=user=ana. It also stands for the other form, metadata.user=ana.

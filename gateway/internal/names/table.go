@@ -30,16 +30,13 @@ const (
 	agentSettings = "paused concurrency keepWaiting"
 	streamRead    = "offset live cursor"
 	wake          = "wake_id generation"
-
-	producerHeaders = "the headers Producer-Id, Producer-Epoch and Producer-Seq"
-	producerFields  = "producerId, producerEpoch and producerSeq in each line"
 )
 
 // routes has each route with a query or a body. A test of package gateway compares it with docs/openapi.yaml.
 var routes = map[string]Route{
 	// Events
-	"POST /v1/runs/:runId/events": {FreeBody: true, Producer: producerHeaders},
-	"POST /v1/append":             {FreeBody: true, Producer: producerFields},
+	"POST /v1/runs/:runId/events": {FreeBody: true},
+	"POST /v1/append":             {FreeBody: true},
 	"POST /v1/runs/:runId/replay": {FreeBody: true},
 	"GET /v1/runs/:runId/events":  {Query: words("from after limit live waitMs records envelope join scope attachmentMark", freshRun), Resumes: true},
 	"GET /v1/runs/:runId/records": {Query: words("from after limit earlier rows joined retried", freshRun)},
@@ -120,10 +117,10 @@ var routes = map[string]Route{
 	"GET /v1/streams":       {Query: words("prefix", paged)},
 	"GET /v1/stream/*name":  {Query: words(streamRead)},
 	"PUT /v1/stream/*name":  {FreeBody: true},
-	"POST /v1/stream/*name": {FreeBody: true, Producer: producerHeaders},
+	"POST /v1/stream/*name": {FreeBody: true},
 	"GET /streams/*name":    {Query: words(streamRead)},
 	"PUT /streams/*name":    {FreeBody: true},
-	"POST /streams/*name":   {FreeBody: true, Producer: producerHeaders},
+	"POST /streams/*name":   {FreeBody: true},
 
 	// Access
 	"POST /v1/tickets":         {Fields: words("grants expiresInMs sub")},

@@ -12,13 +12,10 @@ import (
 // that the route does not have.
 const Header = "Runlog-Ignored"
 
-const idempotencyKey = "Idempotency-Key"
-
 // The parts of a request, as problems name them.
 const (
-	inHeader = "header"
-	inQuery  = "query"
-	inBody   = "body"
+	inQuery = "query"
+	inBody  = "body"
 )
 
 // Limits of the escaped names. By default, nginx has 4 KiB for all headers of a response.
@@ -85,12 +82,7 @@ type Unknown struct {
 
 // Error lists the unknown names, and those that the route has.
 func (e *Unknown) Error() string {
-	text := "this route does not know " + e.found.String() + ". " + e.route.describe()
-	// The only header that is ever reported is Idempotency-Key, which an append ignores.
-	if e.found.firstIn == inHeader {
-		text += " To make an append safe to repeat, send " + e.route.Producer + "."
-	}
-	return text
+	return "this route does not know " + e.found.String() + ". " + e.route.describe()
 }
 
 // Problem returns the code and the fields of the problem. They point to the first unknown name.

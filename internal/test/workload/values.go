@@ -42,6 +42,9 @@ func (w *Workload) soon() event.Time {
 }
 
 func (w *Workload) producer() *event.Producer {
+	if w.uses(appendKeys, 3) {
+		return &event.Producer{Key: event.HashKey("append", of(w, "a", "b", "c"))}
+	}
 	if !w.uses(producers, 2) {
 		return nil
 	}

@@ -73,6 +73,7 @@ var (
 	schedules     = &feature{event.LevelJobs}
 	conditions    = &feature{event.LevelChanges}
 	forgetting    = &feature{event.LevelChanges}
+	appendKeys    = &feature{event.LevelSafeDefaults}
 )
 
 // features says in how many of ten logs a feature occurs, and which moves it adds. Other moves ask [Workload.uses].
@@ -107,6 +108,7 @@ var features = []struct {
 	{schedules, 3, []move{changeSchedule, fire, fire, changeKeys, changeClock}},
 	{conditions, 5, nil},
 	{forgetting, 3, []move{setForgetting, deleteRun, deleteRun, forget, forget}},
+	{appendKeys, 3, nil},
 }
 
 // New returns a workload whose seed chooses the features.
