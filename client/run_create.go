@@ -39,9 +39,10 @@ type NewRun struct {
 	// Started says whether the cluster writes RUN_STARTED at offset 0. If false, the host must write its own
 	// there. nil means true.
 	Started *bool `json:"started,omitempty"`
-	// OnBusy says what happens if the thread already has an open run: "allow", "reject", "enqueue" or "interrupt". Empty
-	// means "allow". With "enqueue", the run waits until all older runs of its thread have ended. "interrupt" also
-	// cancels those runs. Neither goes together with Holder.
+	// OnBusy says what happens if the thread already has an open run: "allow", "reject", "enqueue" or "interrupt". With
+	// "enqueue", the run waits until all older runs of its thread have ended. "interrupt" also cancels those runs. Neither
+	// goes together with Holder. Empty means "enqueue" if Input has messages, and the run has no Holder, NewBranch,
+	// ParentRunID or StartAt. Otherwise it means "allow".
 	OnBusy  string        `json:"onBusy,omitempty"`
 	Grammar event.Grammar `json:"grammar,omitempty"` // empty: strict
 	// RetainMs is how long the run is kept after its end. [event.RetainForever] keeps it for ever. nil applies
@@ -59,11 +60,12 @@ type NewRun struct {
 	// KeepWaiting overrides TakeoverMs: the run never ends as lost, however long no host is alive. Priority orders the ready
 	// runs of one tenant, and needs the same permission as Limit. Children, resuming runs and retries inherit both. Neither goes
 	// together with Holder.
-	KeepWaiting bool           `json:"keepWaiting,omitempty"`
+	KeepWaiting bool           `json:"keepWaiting"` // also false shows the node that a host will claim the run
 	Priority    event.Priority `json:"priority,omitempty"`
 	// Retries says that Holder can continue the retry of a failed run: see [Takeover]. It matters only if the run exists.
 	Retries bool `json:"retries,omitempty"`
 	// IdempotencyKey identifies the request. A later CreateRun with the same key does not create another run.
+	// With another Input or Agent, it fails with [event.KeyConflict].
 	// If it is empty, CreateRun uses a random key, so that its own retries are safe.
 	IdempotencyKey string `json:"-"`
 }
@@ -92,7 +94,7 @@ type CreatedRun struct {
 
 // CreateRun creates a run. If the run already exists in the same thread, CreateRun returns it, and acquires its
 // lease if Holder is set. Refusals: [event.ErrRunExists], [event.ErrThreadBusy], [event.ErrLeaseHeld],
-// [event.ErrRunEnded], [event.ErrRunDeleted], [event.ErrQueueFull], [event.ErrNotReady].
+// [event.ErrRunEnded], [event.ErrRunDeleted], [event.ErrQueueFull], [event.ErrNotReady], [event.ErrKeyConflict].
 func (c *Client) CreateRun(ctx context.Context, n NewRun) (CreatedRun, error) {
 	key := n.IdempotencyKey
 	if key == "" {

@@ -23,7 +23,7 @@ func TestCreateRun(t *testing.T) {
 			hangUp(w, r)
 		}
 		body, _ := io.ReadAll(r.Body)
-		if want := `{"runId":"r","holder":"h","leaseMs":5000,"input":{"n":12345678901234567890,"s":"<&>"}}`; string(body) != want {
+		if want := `{"runId":"r","holder":"h","leaseMs":5000,"input":{"n":12345678901234567890,"s":"<&>"},"keepWaiting":false}`; string(body) != want {
 			t.Errorf("body %s", body)
 		}
 		w.WriteHeader(http.StatusCreated)

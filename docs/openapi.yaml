@@ -58,7 +58,7 @@ paths:
         which, not the content type. A batch has at most 1,000 events. One event can have up
         to 16 MiB, and all others together up to 1 MiB. If the run does not exist and the
         first event is RUN_STARTED, the run is created.
-        The first failed check is the response: the body, the run exists, the epoch, a repeated Producer-Seq, the run is
+        The first failed check is the response: the body, the run exists, the epoch, a repeated Producer-Seq or Idempotency-Key, the run is
         open, Expected-Offset, a skipped Producer-Seq, the grammar. An append renews the lease, but a repeated one does
         not. A run that an append creates is strict and has no lease.
       parameters:
@@ -68,6 +68,7 @@ paths:
         - {name: Producer-Id, in: header, description: A request has all three producer headers or none., schema: {$ref: "#/components/schemas/Id"}}
         - {name: Producer-Epoch, in: header, schema: {$ref: "#/components/schemas/Number"}}
         - {name: Producer-Seq, in: header, description: "The number of the producer's request, counted from 0.", schema: {$ref: "#/components/schemas/Number"}}
+        - $ref: "#/components/parameters/IdempotencyKey"
       requestBody:
         required: true
         content:
@@ -364,10 +365,12 @@ paths:
       description: >-
         An existing run gets 200. With a holder, the default takeoverMs is 0. Without one, the window counts while the
         run is ready and no host for it is alive, and a run without takeoverMs never ends by itself. onBusy decides what
-        happens if the thread has an open run: allow (default), reject, enqueue (wait until all older runs have ended),
-        or interrupt (the same, and cancel them). agent, startAt, limit, enqueue and interrupt do not go with holder or
+        happens if the thread has an open run: allow, reject, enqueue (wait until all older runs have ended),
+        or interrupt (the same, and cancel them). The default is enqueue if the input has messages, and the request names
+        agent, takeoverMs or keepWaiting, but no holder, newBranch, parentRunId or startAt. Otherwise it is allow. agent, startAt, limit, enqueue and interrupt do not go with holder or
         started false. Without a runId, a request with an
         Idempotency-Key gets an id that is computed from the key, and that does not sort by time. The key belongs to the tenant, or to the thread for a ticket without write.
+        With another input or agent, it gets 409 key_conflict.
       parameters:
         - $ref: "#/components/parameters/IdempotencyKey"
         - $ref: "#/components/parameters/IfAbsent"
@@ -1249,6 +1252,7 @@ paths:
         - {name: Producer-Id, in: header, description: A request has all three producer headers or none., schema: {$ref: "#/components/schemas/Id"}}
         - {name: Producer-Epoch, in: header, schema: {$ref: "#/components/schemas/Number"}}
         - {name: Producer-Seq, in: header, description: "The number of the producer's request, counted from 0.", schema: {$ref: "#/components/schemas/Number"}}
+        - $ref: "#/components/parameters/IdempotencyKey"
         - $ref: "#/components/parameters/StreamRunEpoch"
         - $ref: "#/components/parameters/RunHolder"
         - $ref: "#/components/parameters/RunLeaseMs"
@@ -1540,7 +1544,7 @@ paths:
       summary: Acquire the run's lease. The run's epoch goes up by one.
       description: >-
         leaseMs is 1000 to 600000, default 15000. If another host has a live lease, the response is 409 lease_held, and
-        waitMs waits for its end. steal takes it at once, and needs ifEpoch: if the run has another epoch by then, the
+        waitMs waits for its end. A request that waits then gets the run, also with takeoverMs 0. steal takes it at once, and needs ifEpoch: if the run has another epoch by then, the
         response is 409 fenced. A run that is not ready, or has another agent, gives 409 not_ready.
       parameters:
         - $ref: "#/components/parameters/IdempotencyKey"
@@ -3474,7 +3478,7 @@ components:
         A problem as in RFC 9457. Some codes have more fields: run_deleted has purged if retention removed it.
         thread_purged has after, next. epoch_required has currentEpoch. fenced has epoch, currentEpoch. run_ended has
         terminalOffset. offset_conflict has expected, tail. producer_gap has expectedSeq, receivedSeq. producer_fenced
-        has producerEpoch, currentProducerEpoch. producer_conflict has seq. too_many_producers has limit. invalid_event
+        has producerEpoch, currentProducerEpoch. producer_conflict has seq. key_conflict has runId for a creation. too_many_producers has limit. invalid_event
         has index, reason. run_exists has run. thread_busy and run_active have activeRunId. queue_full has limit. not_ready has wait,
         agent, retryOf. not_retryable has reason, step, childRunId, limit. diverged has offset, stored, replayed, field, hint for common mistakes. lease_held has holder,
         expiresInMs if known. interrupt_not_pending has interruptId, interruptStatus, byRunId, toolCallId. Its interruptStatus is replaced
@@ -3497,7 +3501,7 @@ components:
         code:
           type: string
           enum: [run_not_found, run_deleted, epoch_required, fenced, run_ended, offset_conflict, producer_gap,
-            producer_fenced, producer_conflict, too_many_producers, invalid_event, run_exists, thread_busy, not_ready, queue_full,
+            producer_fenced, producer_conflict, key_conflict, too_many_producers, invalid_event, run_exists, thread_busy, not_ready, queue_full,
             precondition_failed, not_retryable, thread_not_found, schedule_not_found,
             lease_held, diverged, stale_verdict, run_active, too_large, offset_out_of_range, interrupt_not_pending, interrupt_outdated, changes_gone, origin_refused, thread_purged, bad_request, not_found,
             method_not_allowed, unsupported_media_type, overloaded, no_space, unavailable, outcome_unknown, internal,

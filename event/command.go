@@ -176,7 +176,7 @@ const (
 type Result struct {
 	// Refusal is set if nothing was written.
 	Refusal Refusal
-	// Appended is the result of an Append.
+	// Appended is the result of an Append. Its Duplicate is also set for a CreateRun that repeats the key of the run's creation.
 	Appended Appended
 	// Created reports that a CreateRun created the run. It is also set if that request is repeated.
 	Created bool

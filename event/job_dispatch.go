@@ -71,6 +71,8 @@ type Dispatch struct {
 	Await Await
 	Slot  SlotState // the state of its concurrency slot
 	Turn  Turn
+	// HoldsQueue is set for an enqueued run with a start time. While it waits for that time, later enqueued runs wait for it.
+	HoldsQueue bool
 	// TakenBy is the run whose inbox has taken the messages of this one.
 	TakenBy RunID
 	// Caller is the run that has called this one, or that has called the run whose interrupt this one resumes.

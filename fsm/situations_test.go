@@ -112,6 +112,17 @@ func situations(t tb) []situation {
 		commands: commands{ask("asker", "q"), event.CreateRun{Run: "root", Thread: "t", Parent: "root", Started: begins}, approval},
 		want:     event.CodeInterruptOutdated, since: event.LevelSafeDefaults, before: "waits for host",
 	}, {
+		name: "a message is enqueued while a run that was not enqueued waits for its start",
+		commands: commands{
+			event.CreateRun{Run: "reminder", Thread: "t", Started: begins, StartAt: 1 << 50},
+			event.CreateRun{Run: "message", Thread: "t", Started: begins, Enqueue: true},
+		},
+		want: "waits for host", since: event.LevelSafeDefaults, before: "waits for thread",
+	}, {
+		name:     "a creation is repeated with its key",
+		commands: slices.Repeat(commands{event.CreateRun{Run: "r", Thread: "t", Started: begins, Key: event.HashKey("create", "k")}}, 2),
+		want:     "duplicate", since: event.LevelSafeDefaults, before: "waits for host",
+	}, {
 		name: "a resumed run would inherit too much metadata",
 		commands: commands{
 			event.CreateRun{Run: "asker", Thread: "t", Started: begins, Metadata: large("a")}, batch(t, "asker", interruptedEnd("q")),
@@ -433,6 +444,8 @@ func outcome(r event.Result) string {
 		return r.Refusal.Code()
 	case r.Run == nil:
 		return "done"
+	case r.Appended.Duplicate:
+		return "duplicate"
 	case r.Run.Wait != nil:
 		return "waits for " + string(r.Run.Wait.For)
 	}

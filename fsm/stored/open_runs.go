@@ -71,6 +71,13 @@ type OpenRun struct {
 // Queued reports whether the run waits for its thread.
 func (e *OpenRun) Queued() bool { return e.dispatch != nil && e.dispatch.Turn == event.TurnQueued }
 
+// WaitsOutsideQueue reports whether the run waits for its start time, and was not enqueued. A head below
+// [event.LevelSafeDefaults] does not say how its run was created, and counts as not enqueued.
+func (e *OpenRun) WaitsOutsideQueue() bool {
+	d := e.dispatch
+	return d != nil && !d.HoldsQueue && d.StartAt != 0 && d.Await == event.Await{Until: d.StartAt} && e.holder == ""
+}
+
 // Await returns what the run waits for, apart from its thread and its limit.
 func (e *OpenRun) Await() event.Await {
 	if e.dispatch == nil {

@@ -59,6 +59,7 @@ func (h *flatHead) fields(t *encoding.Tagged) {
 	takeoverFields(t, &h.dispatch)
 	endingFields(t, &h.dispatch.Ending)
 	t.Flag(89, &h.Independent)
+	t.Flag(90, &h.dispatch.HoldsQueue)
 }
 
 func (h *Head) logFields(t *encoding.Tagged) {

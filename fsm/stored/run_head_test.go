@@ -21,6 +21,7 @@ func TestHeadRoundTrip(t *testing.T) {
 			if d.TakenOver = d.TakenOver || d.Streak != (event.Streak{}); d.Streak == (event.Streak{}) { // these come with a takeover
 				d.LateDeaths, d.Owed = 0, 0
 			}
+			d.HoldsQueue = d.HoldsQueue && h.Tagged
 			if d.GivenBack.By == "" {
 				d.GivenBack = event.GivenBack{}
 			}

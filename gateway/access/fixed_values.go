@@ -37,14 +37,14 @@ type fixedValues struct {
 }
 
 // FixRun gives a new run the values that the caller's grants fix, or returns a [*Forbidden]. onBusy is as in the request, or
-// empty. It also stores the values in the request's [Caller] for later checks. A caller with such grants can create a run only
-// after this call.
-func FixRun(c *gin.Context, cmd *event.CreateRun, onBusy string, findInterrupted Asker) error {
+// empty. The result is the onBusy that holds, which is empty if no grant fixes one either. FixRun also stores the values in the
+// request's [Caller] for later checks. A caller with such grants can create a run only after this call.
+func FixRun(c *gin.Context, cmd *event.CreateRun, onBusy string, findInterrupted Asker) (string, error) {
 	ctx := c.Request.Context()
 	who := creatorOf(c.Request)
 	choices := fixedRuns(who, event.MayCreate, cmd.Thread)
 	if choices == nil {
-		return nil
+		return onBusy, nil
 	}
 	// A run that resumes an interrupt continues the work of the interrupted run. It keeps that run's values, also if the
 	// grants of this caller fix others. Answers lists the decisions in the run's input.
@@ -53,7 +53,7 @@ func FixRun(c *gin.Context, cmd *event.CreateRun, onBusy string, findInterrupted
 	if resumes {
 		var err error
 		if interrupted, err = findInterrupted(ctx, cmd.Thread, cmd.Started.Header.Dialogue.Decisions[0].InterruptID); err != nil {
-			return err
+			return "", err
 		}
 		clearInherited(cmd, interrupted)
 	}
@@ -62,14 +62,14 @@ func FixRun(c *gin.Context, cmd *event.CreateRun, onBusy string, findInterrupted
 		err = f.checkStart(cmd)
 	}
 	if err != nil {
-		return forbiddenByFixedValues(cmd.Thread, err)
+		return "", forbiddenByFixedValues(cmd.Thread, err)
 	}
 	if resumes {
 		f.inherit(interrupted)
 	}
 	f.write(cmd)
 	who.fixed = f
-	return nil
+	return f.values.OnBusy, nil
 }
 
 // fixChild applies fixed values to a child run. They come from the grants with write on the thread of the calling run,

@@ -45,6 +45,8 @@ type Reader interface {
 	Run(ctx context.Context, id event.RunID) (event.Run, error)
 	// RunHead is Run without the values from the terminal event. It never waits for the archive.
 	RunHead(ctx context.Context, id event.RunID) (event.Run, error)
+	// Records reads at most maxRecords events from the offset from. The first one can exceed maxBytes.
+	Records(ctx context.Context, id event.RunID, from event.Offset, maxRecords, maxBytes int) (event.Page, error)
 	// Asker returns the run that has raised an interrupt in a thread, or nil.
 	Asker(ctx context.Context, thread event.ThreadID, interruptID string) (*event.Run, error)
 	// EndOfJob is for a thread that has several independent branches ("jobs"). It returns the newest run of the job to which the

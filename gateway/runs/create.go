@@ -30,14 +30,9 @@ type createdRun struct {
 
 // createRun is POST /v1/runs. It creates a run, or finds the existing run with that id, or acquires it.
 func (api *API) createRun(c *gin.Context) error {
-	key, hasKey, err := request.Header(c.Request.Header, "Idempotency-Key")
+	key, err := request.IdempotencyKey(c.Request.Header)
 	if err != nil {
 		return err
-	}
-	if hasKey {
-		if err := request.CheckID("header", "Idempotency-Key", key); err != nil {
-			return err
-		}
 	}
 	body, err := request.ReadEvents(c) // with the size limit for events, because the input becomes one
 	// The body is too large to be read. Attachments are the usual cause, so their package words the error.
@@ -70,12 +65,19 @@ func (api *API) create(c *gin.Context, o *request.Object, key string) (res event
 	if err != nil {
 		return res, err
 	}
-	onBusy, _ := o.Get("onBusy")
+	requested, _ := o.Get("onBusy")
 	// A credential can fix values of a new run, such as its agent. FixRun sets them in cmd, or rejects the request.
-	if err := access.FixRun(c, cmd, onBusy.Str, api.interruptedRun); err != nil {
+	onBusy, err := access.FixRun(c, cmd, requested.Str, api.interruptedRun)
+	if err != nil {
 		return res, err
 	}
+	if onBusy == "" && api.State.Level() >= event.LevelSafeDefaults {
+		cmd.Enqueue = isNextTurn(o, cmd)
+	}
 	res, err = api.Log.Write(c, *cmd)
+	if err == nil && res.Appended.Duplicate {
+		return res, api.checkRepeated(ctx, cmd, res)
+	}
 	// A run in another thread has this id. The check uses res.Refusal and not err, because an error with an unknown outcome can
 	// wrap the same refusal, and must stay as it is.
 	if exists, ok := res.Refusal.(*event.RunExists); ok {

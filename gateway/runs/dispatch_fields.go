@@ -8,8 +8,8 @@ import (
 // parseDispatch reads the fields that say which hosts get a new run, and when. started says whether the run gets its
 // RUN_STARTED. now is the log's time.
 func parseDispatch(o *request.Object, cmd *event.CreateRun, started bool, now event.Time) {
-	// The first "allow" is the default, and the allowed values follow.
-	busy := o.OneOf("onBusy", "allow", "allow", "reject", "enqueue", "interrupt")
+	// The default depends on the credential, too: see [isNextTurn].
+	busy := o.OneOf("onBusy", "", "allow", "reject", "enqueue", "interrupt")
 	cmd.RejectBusy, cmd.Enqueue, cmd.Interrupt = busy == "reject", busy == "enqueue", busy == "interrupt"
 	cmd.Agent = event.AgentName(o.ID("agent"))
 	cmd.StartAt, cmd.Limit, cmd.TimeoutMs = o.Time("startAt", now), LimitOf(o), TimeoutOf(o)
@@ -28,6 +28,25 @@ func parseDispatch(o *request.Object, cmd *event.CreateRun, started bool, now ev
 			o.Fail(name, "cannot be used with started: false, because claims get only runs with RUN_STARTED")
 		}
 	}
+}
+
+// isNextTurn reports whether a new run continues its thread's conversation. Without onBusy, such a run is enqueued, because a second
+// agent beside the first would repeat its work.
+//
+// The run must be meant for a host that claims it. Otherwise its creator appends the events, which a queued run would refuse. The
+// packages always name one of the fields that show this. A run with a parent has chosen its place in the conversation, and one
+// with a start time would hold up the queue until then.
+func isNextTurn(o *request.Object, cmd *event.CreateRun) bool {
+	if cmd.Holder != "" || cmd.Parent != "" || cmd.StartAt != 0 {
+		return false
+	}
+	names := func(field string) bool {
+		_, sent := o.Get(field)
+		return sent
+	}
+	isForClaims := cmd.Agent != "" || names("agent") || names("takeoverMs") || names("keepWaiting")
+	input, _ := o.Get("input")
+	return isForClaims && input.Get("messages.0").Exists()
 }
 
 // JobOf reads the fields keepWaiting and priority of a new run.

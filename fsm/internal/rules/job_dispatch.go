@@ -22,7 +22,9 @@ func planRun(tx *transaction, r *stored.Run, c *event.CreateRun, events []event.
 		return err
 	}
 	// With either option, the run starts only after the older runs of its thread have ended.
-	if (c.Enqueue || c.Interrupt) && len(tx.state.OpenRuns.InThread(r.Thread)) > 0 {
+	isEnqueued := c.Enqueue || c.Interrupt
+	d.HoldsQueue = r.Tagged && isEnqueued && d.StartAt != 0
+	if isEnqueued && len(runsInLine(tx, r.Thread)) > 0 {
 		newest, err := newestInterruptedRun(tx, r.Thread, &events[0])
 		if err != nil {
 			return err

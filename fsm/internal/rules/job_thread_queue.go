@@ -8,8 +8,18 @@ import (
 )
 
 // The rules for the queue of a thread. A new run can wait until the older runs of its thread have ended. It is then queued
-// ([event.TurnQueued]), and "gets its turn" when it is the oldest open run. The command that ends the run before it also gives it its
-// turn, so the oldest open run is never queued.
+// ([event.TurnQueued]), and "gets its turn" when it is the oldest run in line. The command that ends the run before it also gives it its
+// turn, so the oldest run in line is never queued.
+
+// runsInLine returns the open runs of a thread for which a later enqueued run waits, the oldest first. A reminder for next week is
+// not among them, unless it was enqueued itself.
+func runsInLine(tx *transaction, thread event.ThreadID) []*stored.OpenRun {
+	open := tx.state.OpenRuns.InThread(thread)
+	if !slices.ContainsFunc(open, (*stored.OpenRun).WaitsOutsideQueue) || tx.level < event.LevelSafeDefaults {
+		return open
+	}
+	return slices.DeleteFunc(slices.Clone(open), (*stored.OpenRun).WaitsOutsideQueue)
+}
 
 // checkQueue refuses a run for which the queue of its thread has no room. The option Interrupt makes room: see [interruptThread].
 func checkQueue(tx *transaction, c *event.CreateRun) event.Refusal {
@@ -35,12 +45,12 @@ func interruptThread(tx *transaction, r *stored.Run) error {
 	return nil
 }
 
-// passTurnOn is called after a run of the thread has ended. It gives the oldest open run its turn, if that run is queued.
+// passTurnOn is called after a run of the thread has ended. It gives the oldest run in line its turn, if that run is queued.
 //
 // A retry adds a second case. Run A fails, the queued run B gets its turn, and the user retries A as run C. C goes before B,
 // although it is newer. So B has had its turn, and waits again, for the end of C (Await.Retry). When C ends, B continues here.
 func passTurnOn(tx *transaction, thread event.ThreadID) error {
-	open := tx.state.OpenRuns.InThread(thread)
+	open := runsInLine(tx, thread)
 	if len(open) == 0 || !open[0].Queued() && !awaitedRetryHasEnded(tx, open) {
 		return nil
 	}

@@ -33,6 +33,7 @@ func createRun(tx *transaction, position int, c *event.CreateRun) (event.Result,
 	case c.Key != event.IdempotencyKey{} && c.Key == r.CreateKey:
 		result := repeatedResult(r, r.CreateEpoch)
 		result.Created = result.Refusal == nil
+		result.Appended.Duplicate = result.Created && tx.level >= event.LevelSafeDefaults // the gateway then compares the inputs
 		return result, nil
 	case c.Holder == "":
 		return event.Result{Run: r.View()}, nil

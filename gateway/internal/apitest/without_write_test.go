@@ -364,7 +364,7 @@ func TestFrontendCannotBringAnotherAgentToAChild(t *testing.T) {
 	h.must(200, "POST", "/v1/runs/acme:a/calls", `{"calls":[{"key":"k","agent":"reviewer"}]}`, append([]string{"Run-Epoch", "1"}, backend...)...)
 	child := string(event.CallOf("k").Thread("acme:t"))
 	h.problem(403, "forbidden", "POST", "/v1/runs", `{"threadId":"`+child+`","agent":"echo"}`, page...)
-	h.enqueue("acme:own", child, `,"agent":"echo"`, backend...)
+	h.enqueue("acme:own", child, `,"agent":"echo","onBusy":"allow"`, backend...)
 	h.claim(`,"agent":"echo"`, backend...)
 	h.write("acme:own", raisesInterrupt, backend)
 
@@ -373,7 +373,7 @@ func TestFrontendCannotBringAnotherAgentToAChild(t *testing.T) {
 		h.problem(403, "forbidden", "POST", "/v1/runs", `{"onBusy":"`+onBusy+`",`+answer[1:], page...)
 	}
 
-	h.enqueue("acme:failed", child, `,"agent":"echo"`, backend...)
+	h.enqueue("acme:failed", child, `,"agent":"echo","onBusy":"allow"`, backend...)
 	h.claim(`,"agent":"echo"`, backend...)
 	h.write("acme:failed", agentFailed, backend)
 	h.problem(403, "forbidden", "POST", "/v1/runs/acme:failed/retry", "", page...)

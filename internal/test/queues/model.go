@@ -27,6 +27,7 @@ type run struct {
 	held, placed     bool // placed: it counts in its limit
 	cancelled, ended bool
 	interrupted      bool // a newer run of its thread must cancel it
+	mayHaveTurn      bool // at some moment, no older run has certainly blocked it
 	created          client.PlacedChange
 }
 
@@ -58,6 +59,9 @@ func (m *model) apply(c client.PlacedChange) {
 		r.ended, m.open = true, slices.DeleteFunc(m.open, func(o *run) bool { return o == r })
 		m.counts[string(c.Status)]++
 	}
+	for _, o := range m.open {
+		o.mayHaveTurn = o.mayHaveTurn || o.ThreadID == r.ThreadID && !slices.ContainsFunc(m.older(o), (*run).blocks)
+	}
 }
 
 func (m *model) create(c client.PlacedChange) {
@@ -76,6 +80,9 @@ func (m *model) create(c client.PlacedChange) {
 
 func (r *run) queues() bool { return r.OnBusy == "enqueue" || r.OnBusy == "interrupt" }
 
+// blocks reports whether it is certain that later runs wait for r. They pass one that only waits for its start time.
+func (r *run) blocks() bool { return r.queues() || r.StartAt == 0 || len(r.holders) > 0 }
+
 // older returns the open runs that were created before r in its thread.
 func (m *model) older(r *run) []*run {
 	return slices.DeleteFunc(slices.Clone(m.open[:slices.Index(m.open, r)]), func(o *run) bool { return o.ThreadID != r.ThreadID })
@@ -86,8 +93,8 @@ func (m *model) checkAcquired(r *run, c client.PlacedChange) {
 		r.fail(m, "has two hosts")
 		return
 	}
-	if older := m.older(r); r.queues() && len(older) > 0 {
-		r.fail(m, "got a host before its turn: %s is open", older[0].RunID)
+	if r.queues() && !r.mayHaveTurn {
+		r.fail(m, "got a host before its turn: %s is open", m.older(r)[0].RunID)
 	}
 	if c.Time < r.StartAt {
 		r.fail(m, "got a host before its start time")
