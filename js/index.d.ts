@@ -798,15 +798,21 @@ export declare function currentRun(): RecordContext | undefined;
 export type Priority = "high" | "normal" | "low";
 
 export interface AskOptions<Name = string> {
-  /** Requests with the same key make one run. So a frontend can repeat a request whose response was lost. */
+  /**
+   * Requests with the same key make one run. So a frontend can repeat a request whose response was lost. With another
+   * input or agent, `ask` fails with `key_conflict`.
+   */
   key?: string;
-  /** The default is a new id. */
+  /** The default is a new id. Without a `key`, the id also serves as one. */
   runId?: string;
   threadId?: string;
   /**
-   * What happens if another run of the thread is open. `allow` (the default): both go on. `reject`: fail with
-   * `thread_busy`. `enqueue`: wait until all older runs have ended, or fail with `queue_full` if 100 runs wait.
-   * `interrupt`: the same, and cancel the older runs.
+   * What happens if another run of the thread is open. `allow`: both go on. `reject`: fail with `thread_busy`.
+   * `enqueue`: wait until all older runs have ended, or fail with `queue_full` if 100 runs wait. `interrupt`: the same,
+   * and cancel the older runs.
+   *
+   * The default is `enqueue` if the input has messages, and the run has no `newBranch`, `parentRunId` or `startAt`.
+   * Otherwise it is `allow`.
    */
   onBusy?: "allow" | "reject" | "enqueue" | "interrupt";
   /** Only a `serve` with this `agent` gets the run. */

@@ -94,6 +94,33 @@ describe("ask", () => {
     assert.deepEqual([run?.agent, run?.limit, run?.wait], ["later", limit, { for: "time", until: startAt.getTime() }]);
   });
 
+  it("queues a second message by default, but no second job", async () => {
+    const options = { agent: "nobody", threadId: "by-default" };
+    const waits = [];
+    for (const input of [question("a"), question("b"), { order: 7 }])
+      waits.push((await log.run((await log.ask(input, options)).runId))?.wait?.for);
+    assert.deepEqual(waits, ["host", "thread", "host"]);
+  });
+
+  it("fails if a key or an id comes again with another input", async () => {
+    for (const once of [{ key: "customer-7" }, { runId: "Bestellung für 7" }]) {
+      const order = (/** @type {string} */ item) => log.ask({ item }, { agent: "nobody", ...once });
+      const first = await order("lamp");
+      assert.deepEqual(await order("lamp"), first);
+      await assert.rejects(order("desk"), (/** @type {any} */ { code, problem }) => {
+        assert.deepEqual([code, problem.runId], ["key_conflict", first.runId]);
+        return true;
+      });
+    }
+  });
+
+  it("gives a chat the first run of its key, also if the input has changed", async () => {
+    const acme = runlog(cluster.urls, { tenant: "acme" });
+    const options = { agent: "nobody", threadId: "same-key", key: "request-1" };
+    const first = await acme.submit(question("a"), options);
+    assert.deepEqual(await acme.submit({ ...question("b"), state: { page: 2 } }, options), first);
+  });
+
   it("queues messages with the ids of its tenant, and each reply knows the one before", async () => {
     const acme = runlog(cluster.urls, { tenant: "acme" });
     for (const runId of ["a", "b", "c"])

@@ -2,6 +2,7 @@
 // replaces the HTTP request of an HttpAgent with two calls of runlog's client: `submit` creates a run from the posted
 // messages, and `connect` streams the thread's events.
 import { HttpAgent } from "@ag-ui/client";
+import { askInChat } from "../client/ask.js";
 import { askingRunOf, withAskedBy } from "../conversation/interrupts-and-decisions.js";
 import { optionError } from "../options/value-checks.js";
 import { waitForTurn } from "./wait-for-turn.js";
@@ -101,7 +102,8 @@ export class ThreadAgent extends HttpAgent {
    * @param {Partial<RunAgentInput>} [input]
    */
   enqueue(message, input) {
-    return this.log.ask(
+    return askInChat(
+      this.log,
       { ...input, messages: [message] },
       { key: message.id, threadId: this.threadId, onBusy: "enqueue" },
     );

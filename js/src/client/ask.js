@@ -49,7 +49,7 @@ export async function ask(log, input, { key: given, signal, ...options }) {
   const independent = independenceOf(input, options);
 
   const fields = tenant.sent({ ...options, ...waitOptions, timeoutMs, retainMs, keepWaiting, priority, independent });
-  const key = chosenKey ?? (hasSecureRandom() ? randomUUID() : await weakKey(fields.threadId ?? input));
+  const key = chosenKey ?? (await defaultKey(fields, input));
   // Usually the cluster chooses the id. `newRun` returns one only if the client must add the tenant's prefix itself.
   fields.runId ??= await tenant.newRun(options.threadId, key, signal);
   // Cache the attachments, so that this client need not download them when it reads the thread.
@@ -71,16 +71,32 @@ export async function ask(log, input, { key: given, signal, ...options }) {
 }
 
 /**
- * Calls `ask` for a frontend. Its ticket (a short-lived credential) can allow only one value of `onBusy`. If the node
+ * Calls `ask` for a chat, whose key stands for one request of the user. The chat computes the input from the thread,
+ * which the first attempt has changed. So a repeated request gets the first run, also if its input differs.
+ * @param {Pick<Client, "ask" | "_tenant">} log
+ * @param {object} input
+ * @param {import("../types.js").AskOptions} options
+ * @returns {ReturnType<Client["ask"]>}
+ */
+export function askInChat(log, input, options) {
+  return log.ask(input, options).catch((error) => {
+    if (!hasCode(error, "key_conflict")) throw error;
+    const { _tenant: tenant } = log;
+    return tenant.received({ runId: error.problem.runId, threadId: tenant.inCluster(options.threadId) });
+  });
+}
+
+/**
+ * Calls `askInChat` for a frontend. Its ticket (a short-lived credential) can allow only one value of `onBusy`. If the node
  * rejects the given value, this sends the request again without it, so that the ticket's value applies.
  * @param {Client} log
  * @param {object} input
  * @param {import("../types.js").AskOptions} options
  */
 export function askAsAllowed(log, input, options) {
-  return log.ask(input, options).catch((error) => {
+  return askInChat(log, input, options).catch((error) => {
     if (hasCode(error, "forbidden") && error.problem?.member === "onBusy")
-      return log.ask(input, { ...options, onBusy: undefined });
+      return askInChat(log, input, { ...options, onBusy: undefined });
     throw error;
   });
 }
@@ -110,6 +126,17 @@ function keyOf(key) {
   if (Number.isNaN(key) || typeof key === "function" || /^\[object \w+\]$/.test(String(key)))
     throw optionError("key", "a string", key);
   return String(key);
+}
+
+/**
+ * Returns the idempotency key of a call that has none.
+ * @param {{ runId?: string, threadId?: string }} fields
+ * @param {object} input
+ */
+function defaultKey({ runId, threadId }, input) {
+  // A key counts only together with the run's id. So calls with one id repeat each other, and must have one input.
+  if (runId) return "runId";
+  return hasSecureRandom() ? randomUUID() : weakKey(threadId ?? input);
 }
 
 /**

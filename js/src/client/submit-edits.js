@@ -6,6 +6,7 @@
 // that says where a new run begins: `{ parentRunId }`, or `conversationStart`.
 import { branchPointAfter, branchPointFor } from "../cluster/branch-point.js";
 import { hasMessage, isUser } from "../conversation/turns.js";
+import { askInChat } from "./ask.js";
 import { cancellingResume, cancelReplacedInQueue } from "./replaced-run-cancels.js";
 import { createRun } from "./submit-request.js";
 /** @import { Plan } from "../conversation/posted-messages-plan.js" */
@@ -32,7 +33,7 @@ export function editQueued({ log, list: { earlier, sending }, input, options }, 
   return cancelReplacedInQueue(thread, queuedToCancel, {
     async ask(point) {
       const editedInput = { ...input, messages: [...kept, sending.at(-1)], resume: undefined };
-      const { runId } = await log.ask(editedInput, { ...options, ...point });
+      const { runId } = await askInChat(log, editedInput, { ...options, ...point });
       return runId;
     },
     cancel: (runId) => log.cancel(runId, { signal: options.signal }),

@@ -437,6 +437,7 @@ class Client:
     ) -> str:
         """Creates a run for `serve` to execute, and returns its id. The same `key` gives the same run.
 
+        - A `key` or `run_id` that comes again with another input or agent raises `key_conflict`.
         - `agent` is a name or a TypedAgent. Only a `serve` with this name gets the run.
         - `on_busy` says what happens if the thread has open runs. `reject` raises, `enqueue` waits for their end,
           `interrupt` also cancels them, and `allow` begins beside them. The default is `reject`, unless the credential
@@ -469,6 +470,8 @@ class Client:
         fields["startAt"] = start_time(start_at)
         fields["retainMs"] = retain_ms(retain)
         fields["runId"] = await self._new_run_id(thread_id, key) if run_id is None else run_id
+        if run_id is not None and key in (None, ""):
+            key = "runId"  # a key counts only together with the run's id, so calls with one id repeat each other
         created = await self._session.run_creator.ask(self._tenant.sent(fields), key)
         return typed_id(self._tenant.in_program(created), agent)
 

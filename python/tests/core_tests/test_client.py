@@ -87,6 +87,14 @@ async def test_the_same_key_gives_the_same_run(stage: Stage) -> None:
     assert await code_of(stage.ask()) == "thread_busy"
 
 
+@pytest.mark.parametrize("option", ["key", "run_id"])
+async def test_a_key_or_an_id_fails_with_another_input(stage: Stage, option: str) -> None:
+    once: dict[str, Any] = {"thread_id": stage.thread_id, option: f"test:{uuid.uuid4()}"}
+    first = await stage.log.ask({"item": "lamp"}, **once)
+    assert await stage.log.ask({"item": "lamp"}, **once) == first
+    assert await code_of(stage.log.ask({"item": "desk"}, **once)) == "key_conflict"
+
+
 async def test_record_names_why_it_cannot_have_a_run(stage: Stage) -> None:
     run_id, go_on = f"test:{uuid.uuid4()}", asyncio.Event()
 
