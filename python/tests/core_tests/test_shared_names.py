@@ -118,11 +118,48 @@ def pool(shares: list[str], name: str, *, captures_time: bool = False) -> Any:
 
 @pytest.mark.parametrize("shares", [["bd", "ac"], ["ad", "bc"], ["a", "bcd"]])
 @pytest.mark.parametrize(("name", "captures_time"), [("invoice", False), ("invoice {}", False), ("invoice {}", True)])
-async def test_workers_take_other_items(stage: Stage, shares: list[str], name: str, captures_time: bool) -> None:
+async def test_workers_take_other_items(
+    stage: Stage, shares: list[str], name: str, captures_time: bool, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(_replay_order, "GRACE", 2 if captures_time else 600)
     run_id = await stage.ask()
     await stage.release_at(pool(["ac", "bd"], name, captures_time=captures_time), run_id, "done")
     outcome = await stage.take(pool(shares, name, captures_time=captures_time), run_id)
     assert (outcome.result, effects()) == ({item: f"of {item}" for item in "abcd"}, [*"abcd"])
+
+
+@pytest.mark.parametrize(("order", "captures_time"), [("cba", False), ("abc", True)])
+async def test_workers_of_a_queue_get_a_new_item_first(
+    stage: Stage, order: str, captures_time: bool, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(_replay_order, "GRACE", 1 if captures_time else 600)
+
+    async def agent(run: runlog.Run) -> dict[str, str]:
+        items, results = asyncio.Queue[str](), {}
+
+        async def worker() -> None:
+            item, now = await items.get(), time.monotonic() if captures_time else 0
+            results[item] = await run.step("invoice", lambda _: (now, ledger.note(item), f"of {item}")[-1])
+            ledger.note("done")
+
+        for item in order if run.taken_over else "a":
+            items.put_nowait(item)
+        await asyncio.gather(*(worker() for _ in ITEMS))
+        return results
+
+    await stage.release_at(agent, run_id := await stage.ask(), "done")
+    outcome = await stage.take(agent, run_id)
+    assert (outcome.result, effects()) == ({item: f"of {item}" for item in ITEMS}, [*ITEMS])
+
+
+async def test_steps_that_another_language_has_marked_are_not_replayed(stage: Stage) -> None:
+    async def marks(run: runlog.Run) -> None:
+        await run._execution.commit([], {"begin": "invoice#2", "unordered": True})
+        ledger.note("done")
+        await asyncio.Event().wait()
+
+    await stage.release_at(marks, run_id := await stage.ask(), "done")
+    assert ((await stage.take(in_order, run_id, "failed")).error.code, effects()) == ("steps_unordered", [])
 
 
 async def test_a_host_that_cannot_tell_the_items_apart_fails(stage: Stage, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -173,7 +210,7 @@ async def test_a_deploy_renames_the_function_of_the_tasks(stage: Stage) -> None:
             return await run.step("invoice", lambda _: f"of {item}")
 
         async def after(item: str) -> str:
-            return await run.step("invoice", lambda _: "of nobody")
+            return await run.step("invoice", lambda _: f"not for {item}")
 
         return await asyncio.gather(*map(after if run.taken_over else before, ITEMS))
 

@@ -12,7 +12,7 @@ import ledger
 import runlog
 from old_chat import load_old_chat
 from runlog.langgraph import invoke
-from stage import CANCELLED, Stage
+from stage import CANCELLED, INTERRUPTED, NOT_ANSWERED, WARNING, Stage
 
 BLOCKS = [
     {"type": "text", "text": "The scan"},
@@ -52,8 +52,11 @@ async def test_a_stop(stage: Stage, *, is_subgraph: bool) -> None:
     await stage.stop_at(chatting, await stage.ask("!scan !pay"), "pay", shown="The scan")
     for text in ("Is it paid?", "Really?"):
         state = (await stage.turn(chatting, text)).result
-        assert heard() == [BLOCKS, CANCELLED]
-        assert [message.content for message in state["messages"] if message.type == "tool"] == [BLOCKS, CANCELLED]
+        assert heard() == [BLOCKS, CANCELLED + WARNING]
+        assert [message.content for message in state["messages"] if message.type == "tool"] == [
+            BLOCKS,
+            CANCELLED + WARNING,
+        ]
     assert (await stage.contents("tool"))[1:] == [CANCELLED]
 
 
@@ -85,4 +88,28 @@ async def test_a_chat_of_level_17_goes_on(own_stage: Stage) -> None:
     await load_old_chat(own_stage, "17-turn-after-a-stop")
     await own_stage.stop_at(agent, await own_stage.ask("!scan !pay"), "pay", shown="The scan")
     await own_stage.turn(agent, "!weather")
-    assert heard() == [CANCELLED, BLOCKS, CANCELLED, "sunny"]
+    assert heard() == [CANCELLED, BLOCKS, CANCELLED + WARNING, "sunny"]
+
+
+async def test_a_tool_that_must_not_repeat(stage: Stage) -> None:
+    with ledger.holding(["pay"]):
+        await stage.release_at(agent, run_id := await stage.ask("!pay"), "pay")
+    await stage.take(agent, run_id)
+    assert (heard(), await stage.contents("tool")) == ([INTERRUPTED + WARNING], [INTERRUPTED])
+    assert [result["metadata"] for result in await stage.events(run_id, "TOOL_CALL_RESULT")] == [{"interrupted": True}]
+
+
+async def test_a_call_that_a_failure_has_left_open(stage: Stage) -> None:
+    def pays(_: object) -> None:
+        raise ConnectionError
+
+    chatting = runs(chat(Listener(), pays))
+    await stage.turn(chatting, "!pay", "failed")
+    await stage.turn(chatting, "Is it paid?")
+    assert (heard(), await stage.contents("tool")) == ([NOT_ANSWERED + WARNING], [NOT_ANSWERED])
+
+
+async def test_a_call_without_an_approval_gets_no_warning(stage: Stage) -> None:
+    await stage.turn(agent, "!refund", "waiting")
+    await stage.turn(agent, "Forget it.")
+    assert heard() == [NOT_ANSWERED]

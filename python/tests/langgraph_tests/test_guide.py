@@ -28,7 +28,7 @@ import ledger
 import runlog
 from cluster import REPOSITORY
 from runlog.langgraph import durable_tools, invoke
-from stage import INTERRUPTED, Stage, resume_input, until
+from stage import INTERRUPTED, WARNING, Stage, resume_input, until
 
 PROVIDERS: dict[str, dict[str, Any]] = {
     "openai": {"model_provider": "openai"},
@@ -246,16 +246,16 @@ class TestSupervisor:
         assert await stage.contents("assistant") == texts
         results = await stage.contents("tool")
         assert results[::2] == [INTERRUPTED, "refunded"]
-        assert [one["content"] for one in mock.prompts()[-1]["messages"] if one["role"] == "tool"] == results
+        in_prompt = [one["content"] for one in mock.prompts()[-1]["messages"] if one["role"] == "tool"]
+        assert in_prompt == [INTERRUPTED + WARNING, *results[1:]]
 
-    async def test_it_drops_durable_tools_without_the_handoff_tools(
+    async def test_its_tool_does_not_run_without_the_handoff_tools(
         self, stage: Stage, mock: Mock, monkeypatch: pytest.MonkeyPatch
     ) -> None:
         monkeypatch.setenv("LEAVE_OUT", ', create_handoff_tool(agent_name="desk")')
         mock.script(EMAIL, REPLY)
-        await stage.kill_at(supervisor, run_id := await stage.ask(), "email")
-        await stage.take(supervisor, run_id)
-        assert ledger.entries() == ["email", "email"]
+        outcome = await stage.turn(supervisor, status="failed")
+        assert ("send_email was given durable_tools" in str(outcome.error), ledger.entries()) == (True, [])
 
     async def test_a_stop_inside_an_agent_loses_its_calls(self, stage: Stage, mock: Mock) -> None:
         mock.script(HANDOFF, REFUND, REPLY, faults=[None, None, {"hang": 2}])

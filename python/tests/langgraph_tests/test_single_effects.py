@@ -5,10 +5,9 @@ from typing import Any
 import pytest
 from graphs import chat, runs, sequence, tool_node
 from langchain_core.tools import tool
-from langgraph.types import RetryPolicy, interrupt
+from langgraph.types import RetryPolicy
 
 import ledger
-import runlog
 from stage import Stage
 
 
@@ -31,29 +30,3 @@ async def test_no_retry_repeats_a_tool_whose_result_cannot_be_stored(stage: Stag
     assert ledger.entries("mail") == ["mail"]
     assert "its result could not be stored" in (await stage.contents("tool"))[0]
     assert "result_not_stored" in [record.get("code") for record in stage.cluster.step_records(first)]
-
-
-@pytest.mark.parametrize("place", ["node", "tool", "earlier node"])
-async def test_a_step_before_an_interrupt_gets_a_warning(
-    stage: Stage, place: str, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr("runlog._warnings._warned", set())
-
-    async def agent(run: runlog.Run) -> None:
-        async def charge(_: object) -> None:
-            await run.step("charge", lambda _: 1)
-
-        async def both(_: object = None) -> None:
-            """Charges, and asks."""
-            await charge(_)
-            interrupt("Right?")
-
-        graphs = {
-            "node": sequence(both),
-            "tool": chat(tools=tool_node([tool(both)])),
-            "earlier node": sequence(charge, lambda _: interrupt("Right?")),
-        }
-        await runs(graphs[place])(run)
-
-    await stage.turn(agent, "!both", "waiting")
-    assert ("the step charge#1 stands before an interrupt()" in caplog.text) == (place != "earlier node")

@@ -1,7 +1,6 @@
-"""A node runs from its start after each decision. Its tools, and its steps that must not repeat, run once."""
+"""A node runs from its start after each decision. Its steps, its waits and its tools run once."""
 
 import asyncio
-import logging
 from typing import Any
 
 import pytest
@@ -15,7 +14,8 @@ from langgraph.types import interrupt
 
 import ledger
 import runlog
-from stage import Stage, resume_input, until
+from last_release import LastRelease
+from stage import DAY, Stage, resume_input, until
 
 YES = {"approved": True}
 
@@ -73,11 +73,129 @@ GRAPHS = {
 
 
 @pytest.mark.parametrize("place", GRAPHS)
-async def test_only_plain_steps_run_again(stage: Stage, place: str, caplog: pytest.LogCaptureFixture) -> None:
+async def test_no_step_runs_again(stage: Stage, place: str) -> None:
     outcome = await approve_all(stage, GRAPHS[place]())
-    assert effects() == "plain first plain second plain plain"
-    assert "{'first': 2} {'second': 4}" in [message.text for message in outcome.result["messages"]]
-    assert not [record for record in caplog.records if record.levelno >= logging.WARNING and "first" in record.message]
+    assert effects() == "plain first second"
+    assert "{'first': 2} {'second': 3}" in [message.text for message in outcome.result["messages"]]
+
+
+async def in_place(run: runlog.Run) -> Any:
+    return await runs(GRAPHS[run.messages[0]["content"]]())(run)
+
+
+@pytest.mark.parametrize("place", ["node", "tool"])
+async def test_a_pause_of_the_last_release(stage: Stage, last_release: LastRelease, place: str) -> None:
+    assert await last_release.take(in_place, await stage.ask(place)) == "waiting"
+    for status in ("waiting", "waiting", "completed"):
+        await stage.turn(in_place, await stage.as_shown(resume_input(*await stage.interrupts(), YES)), status)
+    assert effects() == "plain first second"
+
+
+def graph_with(place: str, work: Any) -> Any:
+    async def in_node(_: MessagesState) -> None:
+        await work(runlog.current_run())
+
+    @tool
+    async def order() -> str:
+        """Works."""
+        await work(runlog.current_run())
+        return "Done."
+
+    return chain(in_node).compile() if place == "node" else loop(Script(rounds=[[("order", {})]]), order)
+
+
+@pytest.mark.parametrize("place", ["node", "tool"])
+async def test_waits_and_children_outlast_a_pause(stage: Stage, place: str) -> None:
+    seen, may_end = [], asyncio.Event()
+
+    async def child(run: runlog.Run) -> Any:
+        if run.input["name"] == "unfinished":
+            await may_end.wait()
+        ledger.note(f"effect {run.input['name']}")
+        return run.run_id
+
+    async def work(run: runlog.Run) -> None:
+        is_first = not seen
+        if is_first:
+            await stage.ask("Also this.", on_busy="enqueue")
+        called = await run.call("call", {"name": "called"}, agent="child")
+        await run.defer("at each end", {"name": "deferred"}, agent="child")
+        await run.defer("at the last end", {"name": "last"}, agent="child", on=["completed"])
+        await run.sleep("nap", 0 if is_first else DAY)
+        seen.append((called, await run.inbox("more")))
+        unfinished = asyncio.create_task(run.call("later", {"name": "unfinished"}, agent="child"))
+        await until(lambda: "later#1" in str(stage.cluster.step_records(run.run_id)))
+        interrupt("Go on?")
+        may_end.set()
+        await unfinished
+
+    async with stage.serving(child, agent="child"):
+        await approve_all(stage, graph_with(place, work))
+        await until(lambda: {"last", "deferred"} <= {*effects().split()})
+    assert sorted(effects().split()) == ["called", "deferred", "last", "unfinished"]
+    assert (seen[1], len(seen[0][1])) == (seen[0], 1)
+
+
+@pytest.mark.parametrize("place", ["node", "tool"])
+async def test_a_step_that_pauses_keeps_its_key(stage: Stage, place: str) -> None:
+    keys = []
+
+    async def asks(step: runlog.Step) -> None:
+        keys.append(step.key)
+        await runlog.current_run().step("inner", lambda _: effect("inner"))
+        interrupt("One?")
+        interrupt("Two?")
+
+    await approve_all(stage, graph_with(place, lambda run: run.step("outer", asks)))
+    assert (len(keys), len({*keys}), effects()) == (3, 1, "inner")
+
+
+@pytest.mark.parametrize("place", ["node", "tool"])
+async def test_parallel_tasks_keep_their_results_and_a_race_its_winner(stage: Stage, place: str) -> None:
+    seen: list[Any] = []
+
+    async def work(run: runlog.Run) -> None:
+        order, done = "ba" if seen else "ab", []
+
+        async def bill(item: str) -> Any:
+            await until(lambda: order[len(done)] == item)
+            invoice = await run.step("invoice", lambda _: effect(item))
+            done.append(item)
+            return invoice
+
+        tasks = [asyncio.create_task(bill(item)) for item in "ab"]
+        seen.append((await run.race(*tasks), await asyncio.gather(*tasks)))
+        interrupt("Send them?")
+
+    await approve_all(stage, graph_with(place, work))
+    assert seen == [((0, {"a": 1}), [{"a": 1}, {"b": 2}])] * 2
+
+
+async def test_a_paused_node_keeps_its_old_path_after_a_deploy(stage: Stage) -> None:
+    async def work(run: runlog.Run) -> None:
+        is_deployed = bool(effects())
+        name = "new" if is_deployed and await run.changed("provider") else "old"
+        await run.step(name, lambda _: effect(name))
+        interrupt("Go on?")
+
+    await approve_all(stage, graph_with("node", work))
+    assert effects() == "old"
+
+
+@pytest.mark.parametrize(("first", "expected"), [(YES, "before None"), ({**YES, "note": "x"}, "before x None")])
+async def test_a_plain_step_follows_a_changed_decision(stage: Stage, first: Any, expected: str) -> None:
+    async def work(run: runlog.Run) -> None:
+        await run.step("before", lambda _: effect("before"))
+        decision = interrupt("Pay?")
+        await run.step("after", lambda _: effect(str(decision.get("note"))))
+        ledger.note("end")
+        if len(ledger.entries("end")) == 1:
+            raise ConnectionError
+
+    await stage.turn(agent := runs(graph_with("node", work)), "Hello", "waiting")
+    await stage.turn(agent, resume_input(*await stage.interrupts(), first), "failed")
+    await stage.turn(agent, resume_input(*await stage.interrupts(), YES))
+    assert effects() == expected
 
 
 async def test_a_new_host_gets_the_same_results(stage: Stage, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -92,14 +210,14 @@ async def test_a_new_host_gets_the_same_results(stage: Stage, monkeypatch: pytes
 
     for _ in range(2):
         await to_end(stage, mortal, await stage.ask(resume_input(*await stage.interrupts(), YES)))
-    assert await stage.contents("assistant") == ["{'first': 2} {'second': 4}"]
-    assert (effects().count("first"), effects().count("second"), len(deaths.points) > 3) == (1, 1, True)
+    assert await stage.contents("assistant") == ["{'first': 2} {'second': 3}"]
+    assert (effects(), len(deaths.points) > 3) == ("plain first second", True)
 
 
 async def test_a_loop_is_new_work(stage: Stage) -> None:
     graph = chain(node).add_conditional_edges("n0", lambda state: "n0" if len(state["messages"]) < 3 else END)
     await approve_all(stage, graph.compile())
-    assert effects().replace("plain", "").split() == ["first", "second"] * 2
+    assert effects().split() == ["plain", "first", "second"] * 2
 
 
 async def test_a_reused_call_id_is_new_work(stage: Stage) -> None:
@@ -110,7 +228,7 @@ async def test_a_reused_call_id_is_new_work(stage: Stage) -> None:
 @tool("order")
 async def order_with_a_step() -> Any:
     """Pays, and then asks."""
-    paid = await runlog.current_run().step("pay", lambda _: effect("pay"), repeat=False)
+    paid = await runlog.current_run().step("pay", lambda _: effect("pay"))
     interrupt("Fine?")
     return paid
 

@@ -171,11 +171,8 @@ async def test_each_item_gets_its_own_result_or_check_has_said_why_not(stage: St
     assert {*seen} >= {"each item has its result", "check has found the divergence"}
 
 
-async def test_check_finds_the_swap_in_a_recursive_loop_that_has_become_parallel(
-    stage: Stage, warned: pytest.LogCaptureFixture
-) -> None:
-    """Few drawn jobs swap results. Here, the old code searches a, ax and ay, and the new code begins with a, b, c."""
+async def test_a_recursive_loop_that_has_become_parallel_swaps_no_results(stage: Stage) -> None:
+    """The old code searches a, ax and ay, and the new code begins with a, b, c."""
     edit, job = "a parallel loop", Job("abc", ["search"], is_recursive=True, limit=1, shares_names=True)
     checked, outcome = await deploy(stage, random.Random(0), job, EDITS[edit](job), stop_at=7)
-    assert judge(edit, job, checked, outcome) == "check has found the swap"
-    assert re.search(r"The step \w+#\d+ is called earlier", warned.text)
+    assert judge(edit, job, checked, outcome) == "check has found the divergence"

@@ -28,10 +28,14 @@ class StepCallers:
 
     def __init__(self) -> None:
         self.by_name: dict[str, dict[int, Caller]] = {}
+        self.unordered: set[str] = set()
+        """The names whose steps a host in JavaScript or Go has marked, because it cannot name their callers."""
 
     def add(self, records: Iterable[JsonObject]) -> None:
         """Adds the callers that some step records have."""
         for record in records:
+            if record.get("unordered") and "begin" in record:
+                self.unordered.add(record["begin"].rpartition("#")[0])
             if "task" in record and "begin" in record:
                 name, _, number = record["begin"].rpartition("#")
                 self.by_name.setdefault(name, {})[int(number)] = Caller(record["task"], record["values"])

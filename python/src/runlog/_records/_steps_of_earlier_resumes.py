@@ -19,6 +19,7 @@ from ._text_deduplication import with_texts
 
 # The fields of a record that `copy_of_outcome` copies.
 _OUTCOME = ("value", "error", "interrupted", "notes", "context", "shape", "code", "cause", "stack", "runId")
+_OUTCOME_OF_WAITS = ("unset", "dismissed")  # of a child, and of a race
 
 
 class StepOrigin(NamedTuple):
@@ -138,7 +139,7 @@ def _without_held_outcome(result: JsonObject | None, record: JsonObject | None) 
 
 
 def _copy_of(outcome: JsonObject, name: str) -> JsonObject:
-    copied = {"step": name} | {field: outcome[field] for field in _OUTCOME if field in outcome}
+    copied = {"step": name} | {field: outcome[field] for field in (*_OUTCOME, *_OUTCOME_OF_WAITS) if field in outcome}
     return copied | {"value": value_of(outcome)} if "result" in outcome else copied
 
 

@@ -30,7 +30,7 @@ def digest_of(subject: object, shared: Collection[str] = ()) -> str:
     level = [subject]
     for depth in range(_MAX_DEPTH):
         texts += map(_text_of, level)
-        parts = (part for value in level for part in _parts_of(value, shared if depth == 0 else ()))
+        parts = (part for value in level for part in parts_of(value, shared if depth == 0 else ()))
         level = [*itertools.islice(parts, _MAX_VALUES - len(texts))]
         if not level:
             break
@@ -56,7 +56,8 @@ def _text_of(value: Any) -> str:
     return str(value) if is_standard_scalar else ""
 
 
-def _parts_of(value: Any, shared: Collection[str]) -> Iterable[object]:
+def parts_of(value: Any, shared: Collection[str] = ()) -> Iterable[object]:
+    """Returns the first values to which a value refers, such as the variables that a function captures."""
     kind = type(value)  # isinstance reads `__class__`, which would initialize a lazy proxy
     if issubclass(kind, _SCALARS) or issubclass(kind, type | types.ModuleType):
         return ()

@@ -31,20 +31,6 @@ def check_replay(run_id: str, steps: int, seconds: float) -> None:
     )
 
 
-def check_pause(scope: str, begun: Collection[str]) -> None:
-    """Warns if a node or a tool of a graph pauses for an interrupt after it has called a step.
-
-    `scope` is the step name of that node or tool. `begun` has the full names of the run's steps that have begun.
-    """
-    inside = (name.removeprefix(f"{scope}/") for name in begun if name.startswith(f"{scope}/"))
-    # Leave out nested steps, runlog's own steps (their names begin with `%`), and tool calls.
-    steps = (name for name in inside if "/" not in name and not name.startswith(("%", "tool:")))
-    if step := next(steps, None):
-        warn_once(
-            "the step %s stands before an interrupt(), so the run with the decision calls its function again", step
-        )
-
-
 def check_interrupts(notes: list[JsonObject], calls: Collection[str], messages: list[JsonObject]) -> None:
     """Warns if an interrupt names a call that neither the run nor the conversation before it has.
 

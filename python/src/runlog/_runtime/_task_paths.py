@@ -10,20 +10,22 @@ code that has entered the scope has the path "".
 
 import asyncio
 import inspect
+import queue
 import re
 import threading
 import weakref
 from collections import Counter
-from collections.abc import Collection
+from collections.abc import Collection, Iterable
 from contextvars import Context, ContextVar
 from typing import Any, NamedTuple
 
 from .._lease._held_run import HeldRun
 from .._step import Attempt, current_attempt
 from .._steps._framework import current_framework
-from ._captured_values import arguments_of, digest_of
+from ._captured_values import arguments_of, digest_of, parts_of
 
 _MAX_FRAMES = 10  # how far up the call stack to search for `as_completed`
+_QUEUES = (asyncio.Queue, queue.Queue, queue.SimpleQueue)
 
 
 class ScopeTasks:
@@ -38,8 +40,8 @@ class ScopeTasks:
         self._counts: Counter[str] = Counter()
         self._lock = threading.Lock()  # threads can start threads
 
-    def add(self, label: str, shared: Collection[str] = ()) -> "TaskPath":
-        """Returns the path for a task that the caller starts."""
+    def add(self, label: str, shared: Collection[str], given: Iterable[object]) -> "TaskPath":
+        """Returns the path for a task that the caller starts. `given` has its arguments, and what it captures."""
         parent = self.of_caller().path
         stem = f"{parent}/{label}" if parent else label
         with self._lock:
@@ -47,7 +49,7 @@ class ScopeTasks:
             path = f"{stem}:{self._counts[stem]}"
         self.running.add(path)
         self.functions.add(functions_in(path))
-        return TaskPath(self, path, shared)
+        return TaskPath(self, path, shared, any(issubclass(type(value), _QUEUES) for value in given))
 
     def restart(self) -> None:
         """Lets the paths begin again, because a framework runs the scope's code once more."""
@@ -71,6 +73,8 @@ class TaskPath(NamedTuple):
     path: str
     shared: Collection[str]
     """The names of the variables that the task's function captures, and so shares with other tasks."""
+    is_worker: bool = False
+    """Whether the task has a queue, from which it can take other items on each host."""
 
     def end(self) -> None:
         """Records that the task is over."""
@@ -101,20 +105,21 @@ def path_for_task(held_run: HeldRun, coroutine: Any, context: Context | None = N
         return None
     frame = getattr(coroutine, "cr_frame", None)
     label, shared = (frame.f_code.co_name, frame.f_code.co_freevars) if frame else ("task", ())
+    given = frame.f_locals.values() if frame else ()
     if _is_in_as_completed():  # it starts its coroutines in the order of a set, so only their arguments identify them
-        return tasks.add(f"{label}:{digest_of(arguments_of(coroutine))}", shared)
+        return tasks.add(f"{label}:{digest_of(arguments_of(coroutine))}", shared, given)
     # A task for a method of the run calls its step at once, so in a fixed order. And this package's tasks for requests
     # differ from host to host.
     if frame and str(frame.f_globals.get("__name__")).startswith("runlog."):
         return None
-    return tasks.add(label, shared)
+    return tasks.add(label, shared, given)
 
 
-def path_for_function(held_run: HeldRun, function: Any) -> TaskPath:
+def path_for_function(held_run: HeldRun, function: Any, arguments: Iterable[object]) -> TaskPath:
     """Returns the path for a function that the caller passes to a thread."""
     code = getattr(function, "__code__", None)
     label, shared = (code.co_name, code.co_freevars) if inspect.iscode(code) else ("thread", ())
-    return tasks_of_scope(held_run).add(label, shared)
+    return tasks_of_scope(held_run).add(label, shared, [*arguments, *parts_of(function)])
 
 
 def functions_in(path: str) -> str:

@@ -8,7 +8,7 @@ agent calls them, the thread gets the agent's context as its "origin". Other cal
 import functools
 import threading
 import types
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from concurrent.futures import Future, ThreadPoolExecutor
 from contextvars import Context, ContextVar, copy_context
 from typing import Any, TypeVar
@@ -55,7 +55,7 @@ def watch_threads() -> None:
     @functools.wraps(start)
     def start_with_origin(thread: threading.Thread) -> None:
         if held_run := (context := context_of_caller()).get(current_run):
-            _set_path(context, held_run, getattr(thread, "_target", None) or thread.run)
+            _set_path(context, held_run, getattr(thread, "_target", None) or thread.run, getattr(thread, "_args", ()))
             vars(thread)["run"] = _run_with_origin(thread, context)
         start(thread)
 
@@ -64,7 +64,7 @@ def watch_threads() -> None:
         context = context_of_caller()
         if not (held_run := context.get(current_run)):
             return submit(pool, fn, *arguments, **options)
-        _set_path(context, held_run, fn)
+        _set_path(context, held_run, fn, arguments)
         work = functools.partial(fn, *arguments, **options)
         is_default_executor = pool._thread_name_prefix == "asyncio"
         if is_default_executor and not held_run.dropped.is_set():
@@ -77,9 +77,9 @@ def watch_threads() -> None:
     ThreadPoolExecutor.submit = submit_with_origin  # type: ignore[method-assign, assignment]
 
 
-def _set_path(context: Context, held_run: HeldRun, function: object) -> None:
+def _set_path(context: Context, held_run: HeldRun, function: object, arguments: Iterable[object]) -> None:
     """Makes the work of a thread a task of its own for the steps that it calls."""
-    context.run(current_task_path.set, context.run(path_for_function, held_run, function))
+    context.run(current_task_path.set, context.run(path_for_function, held_run, function, arguments))
 
 
 def _submit_to_own_pool(held_run: HeldRun, context: Context, work: Callable[[], Any], pool_size: int) -> Future[Any]:

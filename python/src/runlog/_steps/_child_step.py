@@ -13,6 +13,7 @@ from .._api_types import JsonObject
 from .._events import without_none
 from .._step import key_of
 from ._execution import Execution
+from ._framework import Reuse
 from ._scope import StepName
 from ._wait import Wait
 from ._wait_step_call import WaitStepCall
@@ -32,6 +33,13 @@ class ChildStep(WaitStepCall):
     def __init__(self, execution: Execution, name: StepName, fields: JsonObject) -> None:
         super().__init__(execution, name)
         self._fields = fields
+
+    def _reuse(self) -> Reuse | None:
+        if "defer" not in self._fields:
+            return super()._reuse()
+        # A deferred child belongs to the end of one run. If the pause has not started it, this run needs its own.
+        has_started_at_pause = "waiting" in self._fields["defer"].get("on", ["waiting"])
+        return Reuse.NEVER if has_started_at_pause else None
 
     async def _wait(self) -> JsonObject:
         # The key comes from the run and the name with which this step first began, so a retry of the run keeps it.

@@ -11,6 +11,7 @@ For example, a deploy adds `if await run.changed("tax"): ...` between the steps 
 from .._records._event_loop_turns import let_code_run
 from .._step import Step
 from ._execution import Execution
+from ._framework import current_framework
 from ._function_step import run_step
 
 
@@ -30,6 +31,8 @@ async def changed(execution: Execution, escaped_name: str) -> bool:
         return choices[marker]
 
     has_old_code_passed = order.has_unrepeated_calls and not scopes.is_recorded(marker)
+    if before_pause := current_framework.get().before_pause:
+        has_old_code_passed |= before_pause.has_passed_without(scopes.upcoming_name(marker))
     choices[marker] = not has_old_code_passed
     if choices[marker]:
         await run_step(execution, marker, _true)

@@ -28,7 +28,7 @@ from .._records._fatal_state import FatalState
 from .._records._journal import Journal
 from .._records._model_instructions import instructions_record
 from .._records._steps_of_earlier_resumes import StepOrigin
-from .._runtime._determinism_warnings import check_pause, check_replay
+from .._runtime._determinism_warnings import check_replay
 from .._runtime._open_steps import OpenSteps
 from .._step import Attempt
 from .._tracing import Spans
@@ -99,8 +99,8 @@ class Execution:
         """The streamed texts that must be withdrawn if the run fails."""
         self.drain_gate = DrainGate(held_run)
         self.spans = Spans(held_run.run_id, held_run.epoch, held_run.metadata)
-        self.steps_that_outlast_pauses: set[str] = set()
-        """The steps inside a framework that do not run again after an interrupt."""
+        self.origins_before_pause: dict[str, StepOrigin] = {}
+        """By name: the steps inside a framework that have begun before an interrupt, and have not finished there."""
         self._has_named_host = False
 
         # The waits and the races.
@@ -151,7 +151,8 @@ class Execution:
 
     def origin_of(self, name: str) -> StepOrigin:
         """Returns the run and the name with which a step first began."""
-        return self.journal.earlier_steps.origin_of(name) or StepOrigin(self.held_run.first_run_id, name)
+        earlier = self.origins_before_pause.get(name) or self.journal.earlier_steps.origin_of(name)
+        return earlier or StepOrigin(self.held_run.first_run_id, name)
 
     def with_host_name_once(self, begin: JsonObject) -> JsonObject:
         """Adds the host's name to the first `begin` record that this host stores. Later ones stay as they are."""
@@ -287,10 +288,6 @@ class Execution:
         self.notes.append(note)
         for attempt in self.scopes.enclosing():
             attempt.notes.append(note)
-
-    def warn_of_steps_before_pause(self, scope: str) -> None:
-        """Warns if a node or a tool of a graph pauses after a step that will then run again."""
-        check_pause(scope, [name for name in self.journal.attempt_counts if name not in self.steps_that_outlast_pauses])
 
     def _warn_if_replay_was_slow(self) -> None:
         if not self.held_run.is_read_only and not self.held_run.probe.is_crash_test:

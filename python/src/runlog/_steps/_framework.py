@@ -4,12 +4,33 @@ A framework such as LangGraph does not run the agent again from its start. A new
 such as the nodes of a graph. The adapter sets `current_framework` while the framework runs.
 """
 
+import enum
 from collections.abc import Callable
 from contextvars import ContextVar
 from dataclasses import dataclass
-from typing import Protocol
+from typing import NamedTuple, Protocol
 
 from .._api_types import JsonObject
+from .._records._steps_of_earlier_resumes import StepOrigin
+
+
+class Reuse(enum.Enum):
+    """When a step counts whose run has failed after a decision. The step of a run that has paused always does."""
+
+    ALWAYS = enum.auto()
+    SAME_DECISIONS = enum.auto()
+    NEVER = enum.auto()
+
+
+class PausedStep(NamedTuple):
+    """What a step has done before a pause."""
+
+    outcome: JsonObject | None = None
+    """A copy of its outcome."""
+    origin: StepOrigin | None = None
+    """For a step that has begun and not finished: where it first began."""
+    begin: JsonObject | None = None
+    """For such a step: the fields of its `begin` records."""
 
 
 class StepsBeforePause(Protocol):
@@ -21,8 +42,14 @@ class StepsBeforePause(Protocol):
     def is_later_call(self, call_id: str) -> bool:
         """Reports whether a call was made after the pause, so that it can only share its id with an approved call."""
 
-    async def take_outcome(self, name: str, call_id: str | None) -> JsonObject | None:
-        """Returns a copy of the outcome that the caller's step has had before, if any."""
+    def begins_of(self, name: str) -> list[JsonObject]:
+        """Returns the `begin` records that the caller's steps have had before. The name lacks its number."""
+
+    def has_passed_without(self, name: str) -> bool:
+        """Reports whether the caller's part has got further before than it is now, and has not called this step."""
+
+    async def take(self, name: str, call_id: str | None, reuse: Reuse) -> PausedStep:
+        """Returns what the caller's step has done before."""
 
 
 @dataclass(frozen=True)
@@ -40,7 +67,7 @@ class Framework:
     can_release: Callable[[], bool] = lambda: False
     """Returns whether the host may forget the caller's part while it waits. The next host then runs it again."""
     before_pause: StepsBeforePause | None = None
-    """Is asked about each tool, and about each step that must not repeat."""
+    """Is asked about each step."""
 
 
 NO_FRAMEWORK = Framework(encloses=lambda _: False, can_release=lambda: True)

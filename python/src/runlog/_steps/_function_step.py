@@ -79,10 +79,6 @@ class _FunctionStep(StepCall):
         self._is_name_shared = name.is_shared
         self._pause_exceptions = current_framework.get().pauses
         self._recorder: AttemptRecorder | None = None  # of the latest attempt
-        outlasts_pause = options.call_id is not None or not options.repeat
-        self._before_pause = current_framework.get().before_pause if outlasts_pause else None
-        if self._before_pause:
-            execution.steps_that_outlast_pauses.add(self.name)
 
     @functools.cached_property
     def _codec(self) -> ResultCodec:
@@ -92,11 +88,6 @@ class _FunctionStep(StepCall):
     def _earlier_step(self) -> EarlierStep | None:
         is_later_call = self._before_pause and self._call_id and self._before_pause.is_later_call(self._call_id)
         return None if is_later_call else super()._earlier_step()
-
-    async def _outcome_before_pause(self) -> JsonObject | None:
-        outcome = await self._before_pause.take_outcome(self.name, self._call_id) if self._before_pause else None
-        # An old run can have its own `begin` record for the step, and later records can build on that.
-        return None if self.execution.journal.attempt_counts[self.name] else outcome
 
     async def _produce_outcome(self, begin: JsonObject) -> Any:
         """Runs attempts until one stores an outcome. `StepCall` calls this with the first `begin` record."""

@@ -20,6 +20,7 @@ from .._events import step_record
 from .._runtime._lost_race_detection import race_of_caller
 from .._runtime._task_factory import cancel_again
 from ._execution import Execution
+from ._framework import Reuse
 from ._race_inboxes import OpenInbox
 from ._scope import StepName
 from ._wait import Abandoned, Wait, warn_of_held_message
@@ -43,6 +44,10 @@ class InboxStep(WaitStepCall):
         has_stored_result = self.name in journal.finished and self.name not in journal.cancelled
         # What `Run.race` sees of this step.
         self._race_entry = OpenInbox(is_taking=has_stored_result)
+
+    def _reuse(self) -> Reuse | None:
+        is_of_program = not self.name.rpartition("/")[2].startswith("%steer")
+        return super()._reuse() if is_of_program else None  # a graph's state has the steering messages already
 
     async def finish(self) -> Any:
         inboxes = self.execution.scopes.inboxes()

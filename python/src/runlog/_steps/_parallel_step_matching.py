@@ -18,7 +18,7 @@ from .._records._fatal_state import FatalState
 from .._records._replay_order import grace_of
 from .._records._step_callers import SHARED_NAME_ADVICE, Caller, StepCallers
 from .._records._unordered_replay import UnorderedReplay
-from .._runtime._task_paths import ScopeTasks, functions_in
+from .._runtime._task_paths import ScopeTasks, TaskPath, functions_in
 
 _FIRST_PAUSE, _MAX_PAUSE = 0.001, 0.05  # in seconds, between two looks at the records that other tasks have taken
 
@@ -61,32 +61,33 @@ class ParallelSteps:
         self._due_by_task = Counter(caller.task for caller in self._due.values())
         self._functions = {functions_in(task) for task in self._due_by_task}
         self._have_items_moved = False  # whether a task is known to work on another item than before
+        self._do_values_vary = False  # whether a call has taken a record with other values
 
-    async def take(self, records: NameRecords, caller: Caller, tasks: ScopeTasks) -> int | None:
+    async def take(self, records: NameRecords, caller: Caller, task: TaskPath) -> int | None:
         """Returns the number of the record that belongs to a call, or None if the call is new."""
         began, pause = time.monotonic(), _FIRST_PAUSE
         while records.first():
             waited = time.monotonic() - began
             # Half the time, so that the replay does not give up on this call first.
             is_overdue = waited > grace_of(self._fatal) / 2
-            if number := self._choose(records, caller, tasks, is_overdue=is_overdue):
+            if number := self._choose(records, caller, task, is_overdue=is_overdue):
                 self._take(records, number, caller)
                 return number
-            due_step = self._due_step(records)
-            if not due_step and not records.first(values=caller.values):
+            # The call must not run as a new step while one of these records can be its own.
+            doubtful = self._due_number(records) or records.first(task=caller.task)
+            if not doubtful and not records.first(values=caller.values):
                 break
-            if due_step and waited > self._order.recorded_seconds + grace_of(self._fatal):
-                detail = f"An earlier host has called the step {due_step}, and no call of this host fits its record."
+            if doubtful and waited > self._order.recorded_seconds + grace_of(self._fatal):
+                detail = f"No call of this host fits the record of the step {records.name}#{doubtful}."
                 self._fatal.fail(RunlogError("steps_diverged", f"{detail} {SHARED_NAME_ADVICE}"))
             self._fatal.check()
             await asyncio.sleep(pause)
             pause = min(2 * pause, _MAX_PAUSE)
         return None
 
-    def _choose(self, records: NameRecords, caller: Caller, tasks: ScopeTasks, *, is_overdue: bool) -> int | None:
+    def _choose(self, records: NameRecords, caller: Caller, task: TaskPath, *, is_overdue: bool) -> int | None:
         """Returns the record for a call, if one fits by now."""
-        first, own, equal = records.first(), records.first(task=caller.task), records.first(values=caller.values)
-        assert first
+        own, equal = records.first(task=caller.task), records.first(values=caller.values)
         if own and records.callers[own] == caller:
             return own
 
@@ -94,20 +95,31 @@ class ParallelSteps:
         has_moved = self._have_items_moved or self._due_by_task[caller.task] > 0
         if equal and (not own or records.uses_by_values[caller.values] == 1):
             # Equal values can also belong to another item, so the recorded task may come first.
-            is_free = own or has_moved or is_overdue or self._is_gone(records, equal, caller, tasks)
-            return equal if is_free else None
+            is_free = own or has_moved or task.is_worker or is_overdue
+            return equal if is_free or self._is_gone(records, equal, caller, task.scope) else None
 
-        # No record has these values. The function may capture something that differs from host to host.
+        # No record has these values. If the caller can have a new item, another task may still bring the recorded ones.
+        can_have_new_item = task.is_worker or self._have_items_moved or not own
+        if can_have_new_item and not (is_overdue or self._do_values_vary):
+            return None
+        return self._choose_despite_values(records, caller, task, has_moved=has_moved)
+
+    def _choose_despite_values(
+        self, records: NameRecords, caller: Caller, task: TaskPath, *, has_moved: bool
+    ) -> int | None:
+        """Returns the record for a function that may capture something which differs from host to host."""
+        first, own = records.first(), records.first(task=caller.task)
+        assert first
         is_name_of_one_task = len(records.uses_by_task) == 1
         if is_name_of_one_task:
-            is_free = own or has_moved or self._is_gone(records, first, caller, tasks)
+            is_free = own or has_moved or self._is_gone(records, first, caller, task.scope)
             return first if is_free else None
-        if self._is_renamed(records.callers[first].task, caller, tasks):
+        if self._is_renamed(records.callers[first].task, caller, task.scope):
             return first
-        # A task with several of these steps can be the worker of a pool. Then only the old order shows its item.
+        # A task with several of these steps can be the worker of a pool, too. Then only the old order shows its item.
         is_in_order = own == first and not records.has_other_order
-        is_only_use = records.uses_by_task[caller.task] == 1
-        return own if (is_in_order or is_only_use) and not self._have_items_moved else None
+        has_one_item = records.uses_by_task[caller.task] == 1 and not task.is_worker
+        return own if (is_in_order or has_one_item) and not self._have_items_moved else None
 
     def _is_gone(self, records: NameRecords, number: int, caller: Caller, tasks: ScopeTasks) -> bool:
         """Returns whether some task must call a step again, and its recorded task cannot."""
@@ -121,15 +133,15 @@ class ParallelSteps:
         is_new = bool(caller.task) and functions_in(caller.task) not in self._functions
         return is_unknown and is_new and recorded_task.count("/") == caller.task.count("/")
 
-    def _due_step(self, records: NameRecords) -> str | None:
-        """Returns a step with this name that the scope has yet to call again."""
-        steps = (f"{records.name}#{number}" for number in reversed(records.callers))
-        return next((step for step in steps if step in self._due), None)
+    def _due_number(self, records: NameRecords) -> int | None:
+        """Returns the number of a step with this name that the scope has yet to call again."""
+        return next((number for number in reversed(records.callers) if f"{records.name}#{number}" in self._due), None)
 
     def _take(self, records: NameRecords, number: int, caller: Caller) -> None:
         records.take(number)
         recorded = records.callers[number]
         is_in_same_function = functions_in(recorded.task) == functions_in(caller.task)
         self._have_items_moved |= recorded.task != caller.task and is_in_same_function
+        self._do_values_vary |= recorded.values != caller.values
         if self._due.pop(f"{records.name}#{number}", None):
             self._due_by_task[recorded.task] -= 1

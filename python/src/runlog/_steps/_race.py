@@ -28,16 +28,18 @@ _ITERATIONS_TO_RETURN = 10
 
 async def race(execution: Execution, branches: Sequence[Awaitable[Any]]) -> tuple[int, Any]:
     """Returns the index and the result of the winner, when the inboxes of the others have ended."""
-    return await _Race(execution, branches).run()
+    winner_step = WinnerStep(execution)
+    stored_winner = await winner_step.read()  # only a race in a framework has one
+    return await _Race(execution, branches, winner_step).run(stored_winner)
 
 
 class _Race:
     """One call of `Run.race`. A "racer" is the task or the future of a branch."""
 
-    def __init__(self, execution: Execution, branches: Sequence[Awaitable[Any]]) -> None:
+    def __init__(self, execution: Execution, branches: Sequence[Awaitable[Any]], winner_step: WinnerStep) -> None:
         self._execution = execution
         self._inboxes = execution.scopes.inboxes()
-        self._winner_step = WinnerStep(execution)
+        self._winner_step = winner_step
         self._racers = [branch if asyncio.isfuture(branch) else _start(execution, branch) for branch in branches]
         # A branch that the program has passed as a coroutine belongs to the race, which may cancel it. One that it has
         # passed as a task or a future still belongs to the program, which may await it after the race.
@@ -46,8 +48,7 @@ class _Race:
         for racer in self._racers:
             unwatch(racer)  # an inbox in this branch need not guess whether it has lost, because the race tells it
 
-    async def run(self) -> tuple[int, Any]:
-        stored_winner = self._winner_step.read()  # from an earlier host. Only a race in a framework has one
+    async def run(self, stored_winner: StoredWinner | None) -> tuple[int, Any]:
         candidates = [self._replay_winner(stored_winner)] if stored_winner else self._racers
         await self._wait_for_first(candidates)
 

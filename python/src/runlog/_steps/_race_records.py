@@ -14,6 +14,7 @@ from .._events import step_record
 from .._records._replay_order import ReplayOrder
 from .._records._scope_history import scope_of
 from ._execution import Execution
+from ._framework import Reuse, current_framework
 from ._race_inboxes import Racer
 
 
@@ -31,6 +32,7 @@ class WinnerStep:
     def __init__(self, execution: Execution) -> None:
         self._execution = execution
         self._name = ""
+        self._before_pause = current_framework.get().before_pause
         scopes = execution.scopes
         order = scopes.order()
         is_in_framework = not isinstance(order, ReplayOrder)
@@ -41,9 +43,11 @@ class WinnerStep:
             order.forget(self._name)
             scopes.leave_to_framework(self._name)
 
-    def read(self) -> StoredWinner | None:
-        """Returns the winner, if it is stored already."""
+    async def read(self) -> StoredWinner | None:
+        """Returns the winner, if an earlier host or a run before a pause has stored it."""
         record = self._execution.journal.finished.get(self._name)
+        if not record and self._before_pause:
+            record = (await self._before_pause.take(self._name, None, Reuse.SAME_DECISIONS)).outcome
         return StoredWinner(record["value"], record["dismissed"]) if record else None
 
     def store(self, winner: StoredWinner) -> None:
@@ -51,7 +55,8 @@ class WinnerStep:
         if not self._name:
             return
         writer = self._execution.writer
-        writer.stream(step_record({"begin": self._name}))
+        marks = self._before_pause.marks_for(None) if self._before_pause else {}
+        writer.stream(step_record({"begin": self._name, **marks}))
         record = {"step": self._name, "value": winner.branch, "dismissed": winner.dismissed_branches}
         writer.stream(step_record(record))
         # If the step around this race runs again on this host, it must find the same winner.

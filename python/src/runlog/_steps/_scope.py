@@ -17,6 +17,7 @@ from collections import Counter
 from collections.abc import Iterator
 from typing import NamedTuple
 
+from .._errors import RunlogError
 from .._lease._held_run import HeldRun
 from .._lease._run_writer import RunWriter
 from .._records._dropped_model_calls import RecordedModelCalls
@@ -90,6 +91,9 @@ class Scopes:
         `subject` is the step's function or input. This waits only while it is unknown which record the call has.
         """
         name, tasks = self._prefix() + escaped_name, tasks_of_scope(self._held_run)
+        if name in self._journal.callers.unordered:
+            detail = f"Parallel steps of a host in another language share the name {name}, and have no fixed order."
+            raise self._fatal.fail(RunlogError("steps_unordered", f"{detail} Name each step after its item."))
         records = self._records_of(name, tasks)
         if not tasks.functions and not records:  # the scope has only one task
             return StepName(self.next_name(escaped_name))
@@ -98,7 +102,7 @@ class Scopes:
         if records and not self._is_next_without_caller(escaped_name, records):
             if tasks not in self._parallel_steps:
                 self._parallel_steps[tasks] = ParallelSteps(self.order(), self._journal.callers, self._fatal)
-            if number := await self._parallel_steps[tasks].take(records, caller, tasks):
+            if number := await self._parallel_steps[tasks].take(records, caller, task):
                 return StepName(f"{name}#{number}", caller)
         step = self.next_name(escaped_name)
         if step in self._journal.attempt_counts:
@@ -186,6 +190,9 @@ class Scopes:
         """Returns the records with callers that a name had when the caller's scope first used it."""
         by_name = self._name_records.setdefault(tasks, {})
         if name not in by_name:
+            if before_pause := current_framework.get().before_pause:
+                begins = before_pause.begins_of(name)
+                self._journal.callers.add(one for one in begins if one["begin"] not in self._journal.attempt_counts)
             callers = self._journal.callers.by_name.get(name)
             by_name[name] = NameRecords(name, callers) if callers else None
         return by_name[name]

@@ -25,6 +25,7 @@ from .._records._replay_order import ReplayOrder
 from .._records._steps_of_earlier_resumes import EarlierStep, value_of
 from .._runtime._task_factory import this_task
 from ._execution import Execution
+from ._framework import PausedStep, Reuse, current_framework
 from ._race_inboxes import racers_around
 from ._scope import StepName
 from ._wait import Abandoned
@@ -54,6 +55,8 @@ class StepCall(ABC):
         self._on_replay = on_replay
         self._repeat = repeat
         self._call_id = call_id
+        self._before_pause = current_framework.get().before_pause
+        self._paused = PausedStep()
 
     async def run(self) -> Any:
         """Returns the step's result. Meanwhile the step is registered as open."""
@@ -90,25 +93,42 @@ class StepCall(ABC):
         begin = self._register_call()
         stored = journal.finished.get(self.name)
         await self._wait_for_turn(is_stored=stored is not None)
-        before_pause = await self._outcome_before_pause()
+        await self._read_step_before_pause()
         self.execution.fatal.check()
 
         if stored:
             return self._replay_outcome(stored)
-        earlier_outcome = earlier.copy_of_outcome(self.name) if earlier else before_pause
+        earlier_outcome = earlier.copy_of_outcome(self.name) if earlier else self._paused.outcome
         if earlier_outcome:
             return await self._store_earlier_outcome(begin, earlier_outcome)
         if not self._repeat and self._may_have_had_effect(earlier):
             return await self._store_interruption(begin, earlier)
-        return await self._produce_outcome(begin)
+        return await self._produce_outcome(begin | self._origin_field())
 
     @abstractmethod
     async def _produce_outcome(self, begin: JsonObject) -> Any:
         """Stores the outcome of a step that has none, and returns its result when it is its turn."""
 
-    async def _outcome_before_pause(self) -> JsonObject | None:
-        """Returns the outcome from a run that has paused, if the step must not run again after that."""
-        return None
+    def _reuse(self) -> Reuse | None:
+        """Returns which steps of earlier runs count for this one inside a framework. With None, it runs again."""
+        return Reuse.ALWAYS if self._call_id is not None or not self._repeat else Reuse.SAME_DECISIONS
+
+    async def _read_step_before_pause(self) -> None:
+        """Looks up what the step has done in a run that has paused."""
+        if not self._before_pause or not (reuse := self._reuse()):
+            return
+        paused = await self._before_pause.take(self.name, self._call_id, reuse)
+        # An old run can have its own `begin` record for a finished step, and later records can build on that.
+        self._paused = paused._replace(outcome=None) if self.execution.journal.attempt_counts[self.name] else paused
+        if paused.origin:
+            self.execution.origins_before_pause[self.name] = paused.origin
+
+    def _origin_field(self) -> JsonObject:
+        """Returns the field with which a step keeps its idempotency key after a pause, if it has begun elsewhere."""
+        if not self._before_pause:
+            return {}
+        origin = self.execution.origin_of(self.name)
+        return {} if origin == (self.execution.held_run.run_id, self.name) else {"origin": origin}
 
     def _earlier_step(self) -> EarlierStep | None:
         """Returns the step of an earlier run whose outcome also counts for this one."""
@@ -138,6 +158,8 @@ class StepCall(ABC):
         begin = {"begin": self.name, **self.order.call(self.name)}
         if self._caller:
             begin |= self._caller._asdict()
+        if self._before_pause:
+            begin |= self._before_pause.marks_for(self._call_id)
         # `late` marks a step that another task calls after the function of its scope has raised.
         return begin | {"late": True} if self.execution.scopes.has_raised() else begin
 

@@ -40,12 +40,19 @@ class WaitStepCall(StepCall):
         if earlier_begin := self.execution.journal.begin_records.get(self.name):
             self._until = earlier_begin.get("until", self._until)
         else:
+            self._continue_wait_before_pause()
             await self._store_begin(begin)
         try:
             record = await self._wait()
         except (RunlogError, ValueError) as error:  # for example, the log does not take the value
             record = await self._store(error=describe(error), cause=cause_of(error))
         return await self._return_in_order(record)
+
+    def _continue_wait_before_pause(self) -> None:
+        """A wait that was not over when its framework paused keeps its deadline."""
+        if self._paused.begin and "until" in (begin := {**self._paused.begin}):
+            self.execution.held_run.clock.convert(begin)
+            self._until = begin["until"]
 
     async def _store_begin(self, begin: JsonObject) -> None:
         execution = self.execution

@@ -49,7 +49,7 @@ The other files share these helpers:
       the node runs again, the call has ended  _tools/_tool_steps.py                 the result under the call key
         and has written to the state           _tools/_tool_state_writes.py          these writes, too
       a call of `no_repeat` was cut off        _tools/_tool_steps.py                 the error "interrupted"
-      a `run.tool` came before the interrupt   _resume/_steps_before_interrupt.py    the outcome of the earlier run
+      a step came before the interrupt         _resume/_steps_before_interrupt.py    the outcome of the earlier run
 
     A run has failed after a decision, and another decision rolls the state back to the interrupt:
       the graph reaches the call again         _resume/_tool_call_recovery.py        the old result or error (1)

@@ -35,6 +35,7 @@ from ._model_usage_records import UsageRecorder
 from ._namespaces import OUTERMOST, Graph, graphs_down_to
 from ._private_api import streaming_handler
 from ._resume._decision_consent import Decisions
+from ._resume._earlier_node_steps import ids_of_taken_messages
 from ._resume._pending_resume_values import unused_decisions
 from ._resume._reopened_interrupts import ReopenedInterrupts
 from ._resume._stale_decisions import check_decisions
@@ -42,7 +43,9 @@ from ._resume._tool_call_recovery import ToolCallRecovery
 from ._resume._untrusted_edits import check_senders_of_edits
 from ._state._invocation_checkpointer import InvocationCheckpointer
 from ._state._state_store import StateStore
+from ._tool_node_wrapper import no_repeat_names
 from ._tools._durable_tools import ToolCalls
+from ._tools._no_repeat_checks import UnwrappedTools
 from ._transcript._live_events import LiveEvents
 from ._transcript._subgraph_visibility import SubgraphVisibility
 from ._transcript._unsaved_replies import UnsavedReplies
@@ -180,7 +183,9 @@ class Invocation:
         command: Command[Any] | None = Command(resume=dict(decisions)) if decisions else None
         if "messages" in self._graph.channels and (invoke_input is None or has_messages(invoke_input)):
             # User messages can come together with the decisions. They wait until it is the model's turn.
-            new_messages = self._turn_input.new_messages()
+            # Those that the inbox of a node has taken are not among them: the node gets them again.
+            taken = ids_of_taken_messages(self._store.lineage.inner_records if self._store.lineage else ())
+            new_messages = (message for message in self._turn_input.new_messages() if message["id"] not in taken)
             self._steering.waiting = [message for message in new_messages if message["role"] == "user"]
         return _Start(command, decisions=decisions)
 
@@ -233,6 +238,7 @@ class Invocation:
             recovery,
             start.decisions,
             self._options.tool_timeout,
+            UnwrappedTools(no_repeat_names(self._graph)),
         )
         is_paused = await self._stream(start.input, calls, context)
         if self._steering.waiting and not is_paused:
@@ -268,9 +274,12 @@ class Invocation:
             durability="sync",  # no graph node begins before its checkpoint is stored
             version="v2",
         )
+        stopped = self._execution.held_run.stopped
+        stopped.add_done_callback(self._live_events.keep_provider_calls)
         try:
             return await GraphStream(self._execution, calls, self._options.interrupt_metadata).consume(parts)
         finally:
+            stopped.remove_done_callback(self._live_events.keep_provider_calls)
             self._drain.end_all_nodes()
             self._live_events.withdraw()  # the texts of the graph nodes that have not finished
 

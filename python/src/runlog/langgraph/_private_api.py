@@ -162,6 +162,11 @@ def set_blocking_wrapper(node: ToolNode, wrapper: Any) -> None:
     node._wrap_tool_call = wrapper
 
 
+def set_tools_by_name(node: ToolNode, tools: dict[str, Any]) -> None:
+    """Replaces the `tools_by_name` of a node."""
+    node._tools_by_name = tools
+
+
 # LangChain's chat models.
 
 

@@ -3,8 +3,8 @@
 A user writes `ToolNode(tools, awrap_tool_call=durable_tools())`. That leaves two problems, and LangGraph has no hook
 for either. The wrapper does not learn which tools the node has, so it cannot notice a typo in `no_repeat`. And the
 node's synchronous path ignores async wrappers. So this module monkey-patches the constructor of ToolNode. The patch
-changes only nodes that have `durable_tools`, and these behave as before outside a run. Below, `invoke` always means
-`runlog.langgraph.invoke`.
+changes only nodes that have `durable_tools` or have lost it, and these behave as before outside a run. Below, `invoke`
+always means `runlog.langgraph.invoke`.
 
 The interrupts of parallel tool calls are raised together, so that a person sees them at once. The limits for users:
 
@@ -38,8 +38,10 @@ from .._runtime._task_factory import current_run
 from .._runtime._threads import in_thread
 from .._warnings import warn_once
 from ._event_loop_bridge import require_thread, wait_for
-from ._private_api import checkpointer_of, set_blocking_wrapper, wrappers_of
+from ._namespaces import with_subgraphs
+from ._private_api import checkpointer_of, set_blocking_wrapper, set_tools_by_name, wrappers_of
 from ._state._checkpointer import Saver
+from ._tools._dropped_wrappers import DurableToolsByName, names_of_taken
 from ._tools._durable_tools import calls_of
 from ._tools._tool_call import Execute, Result
 
@@ -84,6 +86,12 @@ def check_names(graph: Pregel[Any, Any, Any, Any]) -> None:
             options.check()
 
 
+def no_repeat_names(graph: Pregel[Any, Any, Any, Any]) -> set[str]:
+    """Returns the `no_repeat` of all ToolNodes of the graph and of its subgraphs."""
+    nodes = (node.bound for one in with_subgraphs(graph) for node in one.nodes.values())
+    return {name for node in nodes for options in getattr(node, _OPTIONS_ATTRIBUTE, ()) for name in options.no_repeat}
+
+
 def check_durable(graph: Pregel[Any, Any, Any, Any]) -> None:
     """Raises ValueError if a ToolNode of the graph has no async wrapper, because `tool_timeout` needs one."""
     for name, node in graph.nodes.items():
@@ -116,7 +124,10 @@ def _patch_node(node: Any) -> None:
     _, async_wrapper = wrappers_of(node)
     all_options = [*_find_options(async_wrapper)]
     if not all_options:
+        _watch_if_wrapper_was_dropped(node)
         return
+    if not _is_from_create_agent(wrappers_of(node)[0]):  # that reads its node's tools for the model
+        set_tools_by_name(node, DurableToolsByName(node.tools_by_name))
     for options in all_options:
         options.tools = {*(options.tools or ()), *node.tools_by_name}
     # This is a partial, because LangGraph searches the closure of a node's function for subgraphs. A closure would lead
@@ -124,6 +135,23 @@ def _patch_node(node: Any) -> None:
     node.func = functools.partial(_run_sync_node, node.func)
     set_blocking_wrapper(node, _make_sync_wrapper(node))
     setattr(node, _OPTIONS_ATTRIBUTE, all_options)
+
+
+def _watch_if_wrapper_was_dropped(node: Any) -> None:
+    """Makes a node without `durable_tools` report the tools that it has got from a node with it."""
+    if names := names_of_taken(node.tools_by_name.values()):
+        node.func = functools.partial(_run_without_wrapper, node.func, names)
+        node.afunc = functools.partial(_run_without_wrapper, node.afunc, names)
+
+
+def _run_without_wrapper(run: Any, names: set[str], input: Any, config: RunnableConfig, **arguments: Any) -> Any:
+    if tool_calls := calls_of(config):
+        tool_calls.unwrapped_tools.dropped[config["configurable"].get("checkpoint_ns", "")] = names
+    return run(input, config, **arguments)
+
+
+def _is_from_create_agent(sync_wrapper: object) -> bool:
+    return str(getattr(sync_wrapper, "__module__", "")).startswith("langchain.agents.")
 
 
 def _make_sync_wrapper(node: ToolNode) -> Callable[..., Any]:
@@ -135,7 +163,7 @@ def _make_sync_wrapper(node: ToolNode) -> Callable[..., Any]:
     original_sync_wrapper, async_wrapper = wrappers_of(node)
     # create_agent puts each middleware into both wrappers. Its synchronous wrapper is skipped, or the middleware would
     # run twice. A synchronous wrapper that the user has written must still run.
-    is_from_create_agent = str(getattr(original_sync_wrapper, "__module__", "")).startswith("langchain.agents.")
+    is_from_create_agent = _is_from_create_agent(original_sync_wrapper)
 
     def sync_wrapper(request: ToolCallRequest, execute: Callable[[ToolCallRequest], Result]) -> Any:
         def execute_as_unpatched(tool_request: ToolCallRequest) -> Any:

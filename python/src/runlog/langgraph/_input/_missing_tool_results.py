@@ -13,8 +13,9 @@ from typing import Any
 from langchain_core.messages import ToolMessage
 
 from ..._api_types import JsonObject
+from ..._cluster._run_reads import find_run
 from ..._events import CANCELLED, INTERRUPTED, TIMED_OUT, result_event
-from ..._prompt_sanitizing import MISSING_RESULT
+from ..._prompt_sanitizing import MISSING_RESULT, with_effect_warning
 from ..._steps._execution import Execution
 from ..._tool_call_ids import logged_id
 from .._namespaces import OUTERMOST
@@ -32,7 +33,7 @@ async def publish_missing_results(saver: Saver, results: list[ToolMessage]) -> N
     """Publishes those of the results for open calls that readers lack.
 
     It also changes `results` in place. An outdated result (see `_is_outdated`) becomes the error "interrupted". One
-    with files gets the blocks that its tool has returned.
+    with files gets the blocks that its tool has returned. One for a call that a failure has left open gets a warning.
     """
     execution = saver.store.execution
     # A run can resume an interrupt, start tools, and fail. These are the calls of such runs that the graph has no
@@ -53,6 +54,10 @@ async def publish_missing_results(saver: Saver, results: list[ToolMessage]) -> N
             events.append(result_event(call_id, result.text, {"interrupted": True}))
     if events:
         await execution.commit(events)
+    missing = [result for result in results if result.content == MISSING_RESULT]
+    if missing and await _has_failed_without_interrupt(saver.store):
+        for result in missing:
+            result.content = with_effect_warning(MISSING_RESULT)
 
 
 async def close_calls_of_subgraphs(saver: Saver, closed_call_ids: set[str]) -> None:
@@ -114,6 +119,15 @@ def _is_outdated(result: ToolMessage, started: StartedCall | None) -> bool:
     """
     was_cut_off = started is not None and not (started.result or started.error)
     return was_cut_off and result.content not in (INTERRUPTED, CANCELLED, TIMED_OUT)
+
+
+async def _has_failed_without_interrupt(store: StateStore) -> bool:
+    """Reports whether the last run can have begun the tools of its open calls. After a pause, they lack an approval."""
+    execution, run_id = store.execution, _run_before_retries(store)
+    if not run_id or await store.failed_resumes().decisions_of(run_id):  # `_is_outdated` knows what that has begun
+        return False
+    run = await find_run(execution.nodes, run_id, retry_timeout=execution.held_run.retry_timeout)
+    return bool(run and run["status"] in ("failed", "lost", "cancelled"))
 
 
 def _published_calls(execution: Execution) -> list[JsonObject]:

@@ -24,6 +24,7 @@ from .._namespaces import Graph
 from .._state._invocation_checkpointer import InvocationCheckpointer
 from .._state._whole_channel_values import replaces_by_id, stores_its_value
 from ._conversation_tool_results import missing_results
+from ._effect_warnings import with_warning
 from ._finished_tool_writes import keep_writes
 from ._graph_input import from_conversation, is_from_subagent, new_for_graph, without_known
 from ._missing_tool_results import close_calls_of_subgraphs, publish_missing_results
@@ -95,7 +96,8 @@ class TurnInput:
             messages = from_conversation(lacking, conversation)
         else:
             messages = self._filter_passed_messages(input["messages"], conversation, in_state)
-        chat_input = {**input, "messages": [*unfinished, *self._without_rejected_attachments(messages)]}
+        messages = [*unfinished, *self._without_rejected_attachments(messages)]
+        chat_input = {**input, "messages": [*map(with_warning, messages)]}
         # A subgraph that paused in the last run and gets no decision has open calls, too. They get error results.
         await close_calls_of_subgraphs(self._saver, {*results_by_id})
         if stores_its_value(self._graph.channels.get("messages")):

@@ -1,5 +1,13 @@
-"""Gives a node that runs again after an interrupt the results of its tools, and of its steps that must not repeat."""
+"""Gives a node that runs again after an interrupt the results of its steps, its waits and its tools.
 
+For example, the run `r1` charges in a step, and pauses. `r2` brings the decision, and runs the node from its start. The
+step copies its outcome from `r1`. A step that has not finished in `r1` continues with its old idempotency key.
+
+A *failed resume* is a run that has brought decisions, and has not completed. Its steps can depend on these decisions,
+so each kind of step says by a `Reuse` whether they count.
+"""
+
+import functools
 from collections.abc import Collection
 from typing import Any
 
@@ -7,15 +15,16 @@ from langchain_core.callbacks import BaseCallbackHandler
 from langchain_core.outputs import LLMResult
 
 from ..._api_types import JsonObject
-from ..._cluster._step_record_reads import record_content
-from ..._records._scope_history import name_of
-from ..._records._steps_of_earlier_resumes import read_outcome
+from ..._records._steps_of_earlier_resumes import StepOrigin, read_outcome
+from ..._steps._framework import PausedStep, Reuse
+from ..._steps._scope import escape_step_name
 from ..._tool_call_ids import logged_id
 from .._state._state_store import StateStore
 from .._steps_in_nodes import current_namespace
 from .._tools._enclosing_tool_calls import innermost_call
 from .._tools._tool_call import checksum_of
-from ._decision_consent import Decisions, consent_in
+from ._decision_consent import Decisions, are_equal, consent_in
+from ._earlier_node_steps import EarlierNodeSteps, NodeStep, lasting_name
 
 
 class StepsBeforeInterrupt(BaseCallbackHandler):
@@ -27,6 +36,8 @@ class StepsBeforeInterrupt(BaseCallbackHandler):
         """`later_call_ids` has the calls that failed runs have made since the interrupt that this run resumes."""
         self._store, self._later_call_ids = store, later_call_ids
         self._checksums: dict[tuple[str, str], str] = {}  # by the namespace of the node, and the id of the call
+        self._failed_decisions: dict[str, Decisions] = {}  # by run
+        self._repeated: set[tuple[str | None, str]] = set()  # the key of the enclosing tool call, and a step's name
 
     def on_llm_end(self, response: LLMResult, **_: Any) -> None:
         replies = (getattr(generation, "message", None) for choices in response.generations for generation in choices)
@@ -42,28 +53,80 @@ class StepsBeforeInterrupt(BaseCallbackHandler):
     def is_later_call(self, call_id: str) -> bool:
         return logged_id(call_id) in self._later_call_ids or "checksum" in self.marks_for(call_id)
 
-    async def take_outcome(self, name: str, call_id: str | None) -> JsonObject | None:
-        store = self._store
-        if not store.decisions() or not current_namespace(store):
-            return None
-        marks = self.marks_for(call_id)
-        if call_id and (effect := store.state.effects.pop(logged_id(call_id), None)):
-            store.deferred_operations.append(["settle", logged_id(call_id)])
-            for record in effect["records"]:  # after a rollback, the tool's node can have another namespace
-                if record.get("step") == effect["name"] and not self.is_later_call(call_id):
-                    return {**record, "step": name}
-        for stored in reversed(store.lineage.inner_records if store.lineage else ()):
-            record, run_id = record_content(stored), stored["runId"]
-            if run_id not in store.run_ids or run_id in store.own_runs or not _is_same_step(record, name, marks):
+    def begins_of(self, name: str) -> list[JsonObject]:
+        steps = self._of_caller(self._steps.with_any_number(name)) if self._is_resuming() else []
+        return [step.begin | {"begin": f"{name}#{step.name.rpartition('#')[2]}"} for step in steps]
+
+    def has_passed_without(self, name: str) -> bool:
+        if not self._is_resuming() or self._of_caller(self._steps.named(name)):
+            return False
+        call_key = self.marks_for(None).get("inCall")
+        beside = self._of_caller(self._steps.beside(name))
+        return any((call_key, lasting_name(step.name)) not in self._repeated for step in beside)
+
+    async def take(self, name: str, call_id: str | None, reuse: Reuse) -> PausedStep:
+        if not self._is_resuming():
+            return PausedStep()
+        self._repeated.add((self.marks_for(None).get("inCall"), lasting_name(name)))
+        if call_id and (outcome := self._take_effect(name, call_id)):
+            return PausedStep(outcome)
+        for step in reversed(self._of_caller(self._steps.named(name), call_id)):
+            failed_decisions = await self._decisions_if_failed(step.run_id)
+            if failed_decisions and not self._counts_after_failure(failed_decisions, reuse):
                 continue
-            failed_decisions = await store.failed_resumes().decisions_of(run_id)  # a run that has paused has none
-            if self._withdraws_denial(failed_decisions):
-                continue  # what the caller did after a denial must not stand in for an approved effect
-            if "begin" in record:  # the step has paused, or was cut off
-                return {"step": name, "interrupted": True} if failed_decisions and record.get("once") else None
-            has_failed_its_run = failed_decisions and "error" in record
-            return None if has_failed_its_run else await read_outcome(store.execution.nodes, stored, name)
-        return None
+            if failed_decisions and not step.outcome:  # the step was cut off
+                return PausedStep({"step": name, "interrupted": True} if step.begin.get("once") else None)
+            if not step.outcome:  # the step has paused, or has still waited at the pause
+                return PausedStep(None, StepOrigin(*step.begin.get("origin", (step.run_id, step.name))), step.begin)
+            if failed_decisions and "error" in step.fields:  # it has failed its run
+                break
+            return PausedStep(await read_outcome(self._store.execution.nodes, step.outcome, name))
+        return PausedStep()
+
+    @functools.cached_property
+    def _steps(self) -> EarlierNodeSteps:
+        return EarlierNodeSteps(self._store.lineage.inner_records if self._store.lineage else ())
+
+    def _is_resuming(self) -> bool:
+        return bool(self._store.decisions() and current_namespace(self._store))
+
+    def _take_effect(self, name: str, call_id: str) -> JsonObject | None:
+        """Returns the outcome that a call has had before a rollback. Its node can have another namespace now."""
+        if not (effect := self._store.state.effects.pop(logged_id(call_id), None)):
+            return None
+        self._store.deferred_operations.append(["settle", logged_id(call_id)])
+        outcome = next((record for record in effect["records"] if record.get("step") == effect["name"]), None)
+        return {**outcome, "step": name} if outcome and not self.is_later_call(call_id) else None
+
+    def _of_caller(self, steps: list[NodeStep], call_id: str | None = None) -> list[NodeStep]:
+        """Selects the steps that the caller's node or tool call has made in the earlier runs of this branch."""
+        store, marks = self._store, self.marks_for(call_id)
+        earlier = (step for step in steps if step.run_id in store.run_ids and step.run_id not in store.own_runs)
+        return [step for step in earlier if marks.items() <= (self._missing_marks(step) | step.fields).items()]
+
+    def _missing_marks(self, step: NodeStep) -> JsonObject:
+        """Old records of plain steps and of waits lack `inCall`. Those inside the caller's paused tool call get it."""
+        store, outer = self._store, innermost_call()
+        if not outer or not store.lineage:
+            return {}
+        pausing_runs = {store.state.last_raising_run.get(id) for id in store.state.tool_interrupts.get(outer.key, ())}
+        tool_step = step.name.partition("/")[0]
+        is_in_call = step.run_id in pausing_runs and tool_step.startswith(f"tool:{escape_step_name(outer.id)}#")
+        return {"inCall": outer.key} if is_in_call and not store.lineage.has_finished(step.run_id, tool_step) else {}
+
+    async def _decisions_if_failed(self, run_id: str) -> Decisions:
+        """Returns the decisions of a failed resume. A run that has paused has none."""
+        if run_id not in self._failed_decisions:
+            self._failed_decisions[run_id] = await self._store.failed_resumes().decisions_of(run_id)
+        return self._failed_decisions[run_id]
+
+    def _counts_after_failure(self, old: Decisions, reuse: Reuse) -> bool:
+        """Reports whether the caller's step in a failed resume with these decisions counts for this run."""
+        if reuse is Reuse.ALWAYS:
+            # What the caller did after a denial must not stand in for an approved effect.
+            return not self._withdraws_denial(old)
+        new = self._store.decisions()
+        return reuse is Reuse.SAME_DECISIONS and all(are_equal(old[id], new[id]) for id in old.keys() & new.keys())
 
     def _withdraws_denial(self, old: Decisions) -> bool:
         """Reports whether a decision for the caller's node or tool was a denial, and is none now."""
@@ -75,8 +138,3 @@ class StepsBeforeInterrupt(BaseCallbackHandler):
 
 def _denies(decisions: Decisions, interrupt_id: str) -> bool:
     return interrupt_id in decisions and consent_in(decisions[interrupt_id]) is False
-
-
-def _is_same_step(record: JsonObject, name: str, marks: JsonObject) -> bool:
-    start = 1 if "inCall" in marks else 0  # the step of the outer call can have another number in each run
-    return name_of(record).split("/")[start:] == name.split("/")[start:] and marks.items() <= record.items()

@@ -21,6 +21,7 @@ from langgraph.checkpoint.base import (
 )
 
 from .._drain import DrainHandler
+from .._input._effect_warnings import add_warnings
 from .._input._open_provider_calls import OpenProviderCalls
 from .._input._steering import SteeringMessages
 from .._message_lookup import field_of, messages_in
@@ -147,6 +148,7 @@ class InvocationCheckpointer(Saver):
         changed_channels = {*new_versions, *restored}
         if steering_ids or has_removed_calls or namespace in self._edited:
             changed_channels.add("messages")
+        add_warnings(checkpoint["channel_values"], changed_channels)
         self._edited.discard(namespace)
         reused = self._reusable_values(config, changed_channels)
         is_after_nodes = metadata.get("source") == "loop"  # and not after an input or `update_state`

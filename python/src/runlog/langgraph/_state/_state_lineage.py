@@ -111,6 +111,10 @@ class StateLineage:
             link = RunLink(*first["after"]) if "after" in first and not whole_state_texts(first) else None
         return dict(reversed(chain.items()))
 
+    def has_finished(self, run_id: str, tool_step: str) -> bool:
+        """Returns whether a run has stored the outcome of a tool's step."""
+        return any(record.get("step") == tool_step for record in self._runs.get(run_id, ()))
+
     def whole_state_run_of(self, run_id: str) -> str | None:
         """Returns the run with the newest whole state on which a run builds. That can be the run itself."""
         return _whole_state_run_in(_first_with_operations(self._runs[run_id]), run_id)

@@ -26,7 +26,6 @@ from ..._api_types import JsonObject
 from ..._records._failures import has_failed_a_step
 from ..._runtime._task_factory import this_task
 from ..._steps._framework import current_framework
-from ..._steps._scope import escape_step_name
 from ..._tool_call_ids import logged_id
 from .._callback_handler_group import handlers_in
 from .._drain import DrainHandler
@@ -41,7 +40,7 @@ from .._state._runtime_context import RuntimeContexts
 from .._steps_in_nodes import framework_for_nodes
 from .._transcript._live_events import LiveEvents
 from ._enclosing_tool_calls import is_no_repeat_in_outer_agent
-from ._no_repeat_checks import check_has_checkpoints, unwrapped_tool_error
+from ._no_repeat_checks import UnwrappedTools, check_has_checkpoints
 from ._tool_call import CallKeys, DurableCall, Execute, Result
 from ._tool_interrupts import ToolInterrupts
 from ._tool_steps import ToolSteps
@@ -62,6 +61,7 @@ class ToolCalls(BaseCallbackHandler):
         recovery: ToolCallRecovery,
         decisions: Decisions,
         timeout: float | None,
+        unwrapped_tools: UnwrappedTools,
     ) -> None:
         self._saver = saver
         self._store = saver.store
@@ -69,12 +69,14 @@ class ToolCalls(BaseCallbackHandler):
         self._live_events = live_events
         self._recovery = recovery  # the calls that failed runs have begun since the interrupt that this run resumes
         self._keys = CallKeys()
+        self.unwrapped_tools = unwrapped_tools
         self._interrupts = ToolInterrupts(saver, decisions)
         self._steps = ToolSteps(saver, live_events, contexts, drain, recovery, self._interrupts, timeout)
         # The run's event loop. The wrapper of a ToolNode passes its calls from other threads to it.
         self.loop = self._execution.held_run.loop
         self.steps_before_interrupt = StepsBeforeInterrupt(saver.store, recovery.made_since_interrupt)
         self._framework = framework_for_nodes(saver.store, drain, self.steps_before_interrupt)
+        self._step_around_graph = self._execution.scopes.attempt()
         self._fatal: Exception | None = None  # ends this `invoke`. The run goes on if the agent catches it
         # By the namespace of a node, and the id of a tool call. A running call holds its lock.
         self._locks: defaultdict[str, defaultdict[str, asyncio.Lock]] = defaultdict(lambda: defaultdict(asyncio.Lock))
@@ -191,11 +193,11 @@ class ToolCalls(BaseCallbackHandler):
             self._recovery.remove_edit_notices(outputs)
 
     def on_chain_error(self, error: BaseException, *, run_id: uuid.UUID, **_: Any) -> None:
-        if (namespace := self._nodes.pop(run_id, None)) and isinstance(error, GraphInterrupt):
-            self._execution.warn_of_steps_before_pause(scope=f"{escape_step_name(namespace)}#1")
+        self._nodes.pop(run_id, None)
 
     def on_tool_start(self, serialized: JsonObject, input_str: str, **details: Any) -> None:
-        if error := unwrapped_tool_error(serialized.get("name", ""), details):
+        is_in_step = self._execution.scopes.attempt() is not self._step_around_graph
+        if error := self.unwrapped_tools.error_for(serialized.get("name", ""), details, is_in_step=is_in_step):
             with self.fatal():
                 raise error
 

@@ -1,9 +1,10 @@
-"""Finds the setups in which a tool of `no_repeat` could still run twice, so that they fail before the tool runs.
+"""Finds the setups in which a tool lacks the protection that it was given, so that they fail before the tool runs.
 
 `no_repeat` lists the tools that must not run again after a crash. For that, a new host must recognize the tool's call.
 A call inside another such tool is always safe, because the outer tool does not run again.
 """
 
+from collections.abc import Collection
 from typing import Any
 
 from langchain_core.runnables import RunnableConfig
@@ -30,21 +31,35 @@ def _has_checkpoints(config: RunnableConfig, saver: Saver) -> bool:
     return isinstance(checkpointer_of(config), Saver) and (is_task or graph in saver.opened)
 
 
-def unwrapped_tool_error(name: str, details: dict[str, Any]) -> ValueError | None:
-    """Returns an error if an inner agent starts a tool of `no_repeat` without the wrapper `durable_tools`.
+class UnwrappedTools:
+    """Finds the calls of one invocation that lack the `durable_tools` which their tool was given."""
 
-    An agent inside a tool can have the tools of the outer agent without its middleware, as in Deep Agents. `details`
-    are the arguments of the callback `on_tool_start`.
-    """
-    enclosing = innermost_call()
-    if not enclosing or not is_outside_no_repeat_tools() or not is_no_repeat_in_outer_agent(name):
+    def __init__(self, no_repeat: Collection[str]) -> None:
+        """`no_repeat` has the names in that option of all the graph's ToolNodes."""
+        self._no_repeat = no_repeat
+        self.dropped: dict[str, set[str]] = {}
+        """By the namespace of a node: its tools whose wrapper a builder has dropped (see `_dropped_wrappers.py`)."""
+
+    def error_for(self, name: str, details: dict[str, Any], *, is_in_step: bool) -> ValueError | None:
+        """Returns an error if a tool must not begin. `details` are the arguments of the callback `on_tool_start`."""
+        enclosing = innermost_call()
+        namespace = (details.get("metadata") or {}).get("langgraph_checkpoint_ns", enclosing and enclosing.namespace)
+        is_called_by_model = bool(details.get("tool_call_id"))
+        # With `durable_tools`, the innermost enclosing call is this tool's own call, so it has the same namespace.
+        is_wrapped = enclosing is not None and namespace == enclosing.namespace
+        if not is_called_by_model or is_wrapped or not is_outside_no_repeat_tools():
+            return None
+        # An agent inside a tool can have the tools of the outer agent without its middleware, as in Deep Agents.
+        if enclosing and is_no_repeat_in_outer_agent(name):
+            return ValueError(
+                f"no_repeat cannot protect the tool {name} in the agent inside the tool "
+                f"{enclosing.request.tool_call['name']}. Give that agent durable_tools, too"
+            )
+        if name in self.dropped.get(str(namespace), ()):
+            return ValueError(
+                f"the tool {name} was given durable_tools, but the graph runs it in a new ToolNode without that. "
+                "With create_supervisor, add the handoff tools to your ToolNode"
+            )
+        if name in self._no_repeat and not is_in_step:
+            return ValueError(f"no_repeat cannot protect the tool {name} in a node without durable_tools")
         return None
-    # With `durable_tools`, the innermost enclosing call is this tool's own call, so it has the same namespace.
-    namespace = (details.get("metadata") or {}).get("langgraph_checkpoint_ns", enclosing.namespace)
-    is_called_by_model = bool(details.get("tool_call_id"))
-    if not is_called_by_model or namespace == enclosing.namespace:
-        return None
-    return ValueError(
-        f"no_repeat cannot protect the tool {name} in the agent inside the tool "
-        f"{enclosing.request.tool_call['name']}. Give that agent durable_tools, too"
-    )

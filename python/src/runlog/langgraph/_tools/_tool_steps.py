@@ -144,7 +144,6 @@ class ToolSteps:
             # Withdraw the messages that the attempt has streamed.
             attempt.abandon()
             if isinstance(error, GraphInterrupt):
-                self._execution.warn_of_steps_before_pause(attempt.name)
                 await self._interrupts.store(call, error, resumption)
             elif isinstance(error, Exception) and not isinstance(error, GraphBubbleUp):
                 # A GraphBubbleUp, such as a command for the parent graph, is control flow and not a failure.

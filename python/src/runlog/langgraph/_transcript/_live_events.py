@@ -15,6 +15,7 @@ Each `run_id` is LangChain's id of a model call, a tool or a node, and not that 
 path of a running node, such as `outer:TASK_ID|agent:TASK_ID`. A graph *has a chat* if its state has `messages`.
 """
 
+import asyncio
 import threading
 import uuid
 from typing import Any
@@ -25,6 +26,7 @@ from langchain_core.outputs import ChatGeneration, LLMResult
 from langgraph.constants import TAG_NOSTREAM
 from langgraph.errors import ParentCommand
 
+from ..._errors import RunlogError
 from ..._steps._execution import Execution
 from .._namespaces import graph_of, node_namespace
 from ._hidden_messages import HiddenMessages
@@ -106,12 +108,14 @@ class LiveEvents(BaseCallbackHandler):
         subagent = self._subgraphs.subagent_at(graph_of(namespace))
         # In a chat, the text of a subagent or of a model inside a tool is not the reply to the user.
         is_internal = self._subgraphs.has_chat and (bool(subagent) or details.get("parent_run_id") in self._in_tools)
-        self._replies.begin(run_id, namespace, subagent, is_internal=is_internal)
+        self._replies.begin(run_id, namespace, subagent, messages[0], is_internal=is_internal)
 
     def on_llm_new_token(self, token: Any, *, chunk: Any = None, run_id: uuid.UUID, **_: Any) -> None:
         if reply := self._replies.get(run_id):
             delta = str(chunk.message.text if isinstance(chunk, ChatGeneration) else token)
             self._replies.write(reply, delta)
+            if isinstance(chunk, ChatGeneration):
+                reply.provider_calls.add(chunk.message)
 
     def on_llm_end(self, response: LLMResult, *, run_id: uuid.UUID, **_: Any) -> None:
         generation = next((generation for choices in response.generations for generation in choices), None)
@@ -120,6 +124,7 @@ class LiveEvents(BaseCallbackHandler):
         ensure_call_ids(generation.message)  # changes the message: each tool call gets an id of its own
         if reply := self._replies.get(run_id):
             reply.id_in_graph = generation.message.id
+            reply.provider_calls.finish(generation.message)
         elif self._subgraphs.has_chat:  # the reply has not streamed to readers
             # Keep it out of the transcript, together with the results of its tool calls.
             self.updates.hide(self._hidden_calls.pop(run_id, ""), generation.message)
@@ -139,6 +144,11 @@ class LiveEvents(BaseCallbackHandler):
         namespace = self._running_nodes.pop(run_id, None)
         if namespace and not isinstance(error, ParentCommand):
             self.withdraw(namespace)
+
+    def keep_provider_calls(self, stopped: asyncio.Future[RunlogError]) -> None:
+        """Is called when the run stops. After any other stop than a cancel, its replies are withdrawn as a whole."""
+        if not stopped.cancelled() and stopped.result().code == "cancelled":
+            self._replies.keep_provider_calls()
 
     def restart(self, run_id: uuid.UUID) -> None:
         """Withdraws the text of a model call that begins again."""

@@ -14,6 +14,7 @@ from ..._api_types import JsonObject
 from ..._events import as_text, call_events, dicts_in, to_text
 from ..._result_parts import is_block, result_content
 from ..._tool_call_ids import id_metadata, logged_id
+from .._input._effect_warnings import without_warning
 
 
 class Call(NamedTuple):
@@ -65,7 +66,9 @@ def result_for_readers(content: Any) -> str | list[JsonObject]:
 
     Texts, as from MCP, are joined with line breaks. A result with an image or a file stays a list of parts.
     """
-    return result_content(_as_json(content)) if any(map(is_block, dicts_in(content))) else text_of(content)
+    if any(map(is_block, dicts_in(content))):
+        return result_content(_as_json(content))
+    return text_of(without_warning(content))
 
 
 def ensure_call_ids(message: BaseMessage) -> None:

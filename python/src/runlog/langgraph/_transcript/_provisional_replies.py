@@ -14,11 +14,16 @@ A graph is a chat if its state has the key `messages`. A *namespace* is the path
 
 import threading
 import uuid
+from contextlib import suppress
 from dataclasses import dataclass, field
 
+from langchain_core.messages import BaseMessage
+
+from ..._errors import RunlogError
 from ..._lease._live_message import LiveMessage
 from ..._steps._execution import Execution
 from .._namespaces import node_names
+from ._stopped_provider_calls import ProviderCalls
 
 
 @dataclass
@@ -29,6 +34,7 @@ class StreamedReply:
     message: LiveMessage
     is_internal: bool
     """Whether it counts as intermediate work, and not as the reply to the user."""
+    provider_calls: ProviderCalls
     deltas: list[str] = field(default_factory=list)
     id_in_graph: str | None = None
     """The id of LangChain's message. It is set when the model has finished."""
@@ -47,9 +53,13 @@ class StreamedReplies:
         self._execution, self._lock, self._has_chat = execution, lock, has_chat
         self._replies: dict[uuid.UUID, StreamedReply] = {}
 
-    def begin(self, run_id: uuid.UUID, namespace: str, subagent: str | None, *, is_internal: bool) -> None:
+    def begin(
+        self, run_id: uuid.UUID, namespace: str, subagent: str | None, prompt: list[BaseMessage], *, is_internal: bool
+    ) -> None:
         """Adds the empty reply of a model call."""
-        reply = StreamedReply(namespace, new_reply_message(self._execution, subagent), is_internal)
+        reply = StreamedReply(
+            namespace, new_reply_message(self._execution, subagent), is_internal, ProviderCalls(prompt)
+        )
         with self._lock:
             self._mark_internal_replies(reply)
             self._replies[run_id] = reply
@@ -72,7 +82,8 @@ class StreamedReplies:
             if reply := self._replies.get(run_id):
                 reply.message.withdraw()
                 message = new_reply_message(self._execution, reply.message.subagent)
-                self._replies[run_id] = StreamedReply(reply.namespace, message, reply.is_internal)
+                reply.provider_calls.restart()
+                self._replies[run_id] = StreamedReply(reply.namespace, message, reply.is_internal, reply.provider_calls)
 
     def withdraw(self, run_id: uuid.UUID) -> None:
         """Withdraws the text of a model call that has failed."""
@@ -85,6 +96,18 @@ class StreamedReplies:
         """Withdraws the texts of the nodes that `take` selects."""
         for reply in self.take(part_of_namespace):
             reply.message.withdraw()
+
+    def keep_provider_calls(self) -> None:
+        """After a Stop, stores what the provider's own tools have finished in the replies to the user."""
+        for reply in [*self._replies.values()]:
+            if reply.is_internal:
+                continue
+            # A provisional text is withdrawn, so its calls need a message of their own.
+            is_provisional = reply.message.id in self._execution.provisional_texts.ids
+            message_id = self._execution.next_message_id() if is_provisional else reply.message.id
+            with suppress(RunlogError):  # an event is too large, so the cluster marks its call as interrupted
+                for event in reply.provider_calls.events(message_id, reply.message.subagent):
+                    self._execution.writer.add_after_stop(event)
 
     def mark_as_node_output(self, namespace: str) -> None:
         """Records that a node has returned nothing. `_message_events.py` then ends its texts as real replies."""

@@ -72,7 +72,7 @@ class ToolResultEvents:
 def _metadata_of(result: ToolMessage, *, is_denied: bool) -> JsonObject | None:
     """Returns the mark from which the node learns the outcome of the call. A success has none."""
     has_failed = result.status == "error"
-    if has_failed and result.content in (INTERRUPTED, CANCELLED, TIMED_OUT):
+    if has_failed and result_for_readers(result.content) in (INTERRUPTED, CANCELLED, TIMED_OUT):
         return {"interrupted": True}
     if is_denied:
         return {"denied": True}
