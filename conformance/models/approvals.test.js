@@ -4,7 +4,7 @@ import { hash } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { it } from "node:test";
 import { cluster, mock, play } from "./stage.js";
-import { fetchFor, historyFor } from "@runlog/client/models";
+import { fetchFor, historyFor, leaveCallsOpen } from "@runlog/client/models";
 import { boundTool } from "./bound-tool.js";
 import { crashTest } from "@runlog/client/testing";
 import { libraries } from "./libraries.js";
@@ -332,6 +332,7 @@ it("an id names the earlier call beside an equal new one, and only once", async 
       await apis.openai.ask({ url, fetch: fetchFor(run) }, true, []);
       await charge({ euros: 5 }, { toolCallId: "a" });
       await assert.rejects(charge({ euros: 5 }, { toolCallId: "a" }), /already/);
+      leaveCallsOpen(run);
     },
     answers({ a: true }),
   );

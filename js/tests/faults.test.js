@@ -99,7 +99,10 @@ describe("faults", () => {
         );
         if (place > 0) await until("the log has the events", async () => ((await log.run(runId))?.tail ?? 0) > 0);
         await first.close();
-        const second = await runlog(cluster.urls).record(turns({ runId, cut: 1 + (place % 11) }), { runId });
+        const second = await runlog(cluster.urls).record(turns({ runId, cut: 1 + (place % 11) }), {
+          runId,
+          onTakeover: "replay",
+        });
         assert.equal((await second.done).status, "completed", `place ${place}`);
         assert.deepEqual(joined(await eventsOf(runId)), expected(runId), `place ${place}`);
       }),
@@ -113,7 +116,11 @@ describe("faults", () => {
     const child = await host({ runId, client, stopAfter: 20 });
     await until("the host has written", async () => ((await log.run(runId))?.tail ?? 0) > 10);
     child.kill("SIGKILL");
-    const run = await runlog(cluster.urls).record(turns({ runId, cut: 3 }), { runId, waitMs: 30_000 });
+    const run = await runlog(cluster.urls).record(turns({ runId, cut: 3 }), {
+      runId,
+      waitMs: 30_000,
+      onTakeover: "replay",
+    });
     assert.deepEqual([run.takenOver, run.epoch], [true, 2]);
     assert.equal((await run.done).status, "completed");
     assert.deepEqual(joined(await reading), expected(runId));
@@ -124,7 +131,7 @@ describe("faults", () => {
     const child = await host({ runId, client: { leaseMs: 1000 }, stopAfter: 20 });
     await until("the host has written", async () => ((await log.run(runId))?.tail ?? 0) > 10);
     child.kill("SIGSTOP");
-    const run = await runlog(cluster.urls).record(turns({ runId }), { runId, waitMs: 30_000 });
+    const run = await runlog(cluster.urls).record(turns({ runId }), { runId, waitMs: 30_000, onTakeover: "replay" });
     assert.equal((await run.done).status, "completed");
     const outcome = once(child.stdout, "data");
     child.kill("SIGCONT");
@@ -184,7 +191,9 @@ describe("faults", () => {
     );
     await until("the log has the events", async () => ((await log.run(runId))?.tail ?? 0) >= 10);
     await first.close();
-    const { status, error, tail } = await (await log.record(turns({ runId: "another" }), { runId })).done;
+    const { status, error, tail } = await (
+      await log.record(turns({ runId: "another" }), { runId, onTakeover: "replay" })
+    ).done;
     assert.deepEqual([status, /** @type {any} */ (error).code, tail], ["released", "diverged", 10]);
     assert.equal((await log.run(runId))?.status, "running");
   });
