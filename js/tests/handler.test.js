@@ -161,7 +161,8 @@ describe("a handler", { concurrency: true }, () => {
   });
 
   it("fails a run whose step or events outlast each invocation", async (t) => {
-    const client = runlog(cluster.urls, { leaseMs: 600_000, maxTakeovers: 1 });
+    // An invocation waits only 2 s for its last requests. On a busy machine, the end of a lease must replace a release.
+    const client = runlog(cluster.urls, { leaseMs: 10_000, maxTakeovers: 1 });
     const agents = {
       steps: (/** @type {Run} */ run) => run.step("endless", never),
       events: async function* () {
