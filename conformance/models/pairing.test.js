@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { it } from "node:test";
 import { mock, play, said } from "./stage.js";
-import { fetchFor } from "@runlog/client/models";
+import { fetchFor, leaveCallsOpen } from "@runlog/client/models";
 import { boundTool } from "./bound-tool.js";
 import { crashTest } from "@runlog/client/testing";
 import { apis } from "./loops.js";
@@ -36,6 +36,7 @@ for (const [name, { calls, uses, id, results }] of Object.entries(cases)) {
     const run = await onTwoHosts(async (run) => {
       await ask(run, where);
       for (const [at, args] of uses.entries()) assert.equal(await refund(args, { toolCallId: id }), `use ${at}`);
+      leaveCallsOpen(run);
     });
     assert.deepEqual([resultsOf(run), count], [results, uses.length]);
   });

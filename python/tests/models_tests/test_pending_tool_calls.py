@@ -14,7 +14,7 @@ from test_originals import ask, user_message_for
 import ledger
 import runlog
 from callers_scope import callers_tool
-from runlog.models import history_for, tool_key
+from runlog.models import history_for, leave_calls_open, tool_key
 from stage import ANSWERS, TWO_INTERRUPTS, Stage, decisions, resume_input
 
 
@@ -223,6 +223,7 @@ async def test_an_id_names_the_earlier_call_and_only_once(stage: Stage, provider
 
     async def agent(run: runlog.Run) -> None:
         await asking(providers, {"b": 5}, "")(run)
+        leave_calls_open(run)
         await charge(5, tool_call_id="a")
         with pytest.raises(runlog.RunlogError, match="already"):
             await charge(5, tool_call_id="a")

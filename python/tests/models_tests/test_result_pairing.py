@@ -11,6 +11,7 @@ from libraries import FORMATS, Model, Providers, call
 import ledger
 import runlog
 from callers_scope import CallersTransport, callers_tool
+from runlog.models import leave_calls_open
 from stage import Stage
 
 CASES = json.loads((Path(__file__).parents[3] / "conformance/models/pairing.json").read_text())
@@ -42,6 +43,7 @@ async def test_without_a_next_request(stage: Stage, providers: Providers, case: 
 
     async def agent(run: runlog.Run) -> list[str]:
         await model.of(run).say()
+        leave_calls_open(run)
         return [await refund(**arguments, **id) for arguments in case["uses"]]
 
     await stage.twice(agent)
@@ -118,6 +120,7 @@ async def test_an_id_names_a_call_of_another_step(stage: Stage, providers: Provi
 
     async def agent(run: runlog.Run) -> str:
         await run.step("ask", lambda _: model.say())
+        leave_calls_open(run)
         return await refund("B", tool_call_id="c1")
 
     await stage.twice(agent)

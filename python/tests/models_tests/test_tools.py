@@ -14,7 +14,7 @@ from libraries import Providers, call, openai_httpx
 import ledger
 import runlog
 from callers_scope import CallersTransport, callers_tool
-from runlog.models import durable_tool, tool_key
+from runlog.models import durable_tool, leave_calls_open, tool_key
 from stage import INTERRUPTED, Stage, until
 
 
@@ -73,10 +73,11 @@ async def test_each_use_finds_its_call(stage: Stage, providers: Providers) -> No
     async def look(context: Any) -> str:
         return context.tool_call_id
 
-    async def agent(_: runlog.Run) -> list[Any]:
+    async def agent(run: runlog.Run) -> list[Any]:
         await model.say()
         orders = [Order("jam", date(2030, 1, 1)), Order("tea", date(2030, 1, 2)), Order("tea", date(2030, 1, 1))]
         results = await asyncio.gather(*(asyncio.to_thread(Shop().place, one, express=True) for one in orders))
+        leave_calls_open(run)  # the first call of `look`
         return [*results, await look(SimpleNamespace(tool_call_id="call_1_4"))]
 
     assert (await stage.twice(agent)).result[0] == ("jam", date(2030, 1, 1))
