@@ -17,7 +17,7 @@ from payments import EDIT, NO, YES, Cashier, in_a_node, in_a_subgraph, in_an_inn
 import ledger
 import runlog
 from runlog.langgraph import durable_tools, invoke
-from stage import ANSWERS, INTERRUPTED, Stage, resume_input, until, user_input
+from stage import ANSWERS, INTERRUPTED, WARNING, Stage, resume_input, until, user_input
 
 CANCELLED = '{"status":"interrupted","reason":"cancelled"}'
 DOWN = "ConnectionError: down"
@@ -83,6 +83,8 @@ class Chat:
     async def assert_results(self, *results: str) -> None:
         """The model's last call and the frontend have these results."""
         assert ledger.entries("model reads")[-1] == f"model reads {' + '.join(results)}"
+        if results[-1] in (INTERRUPTED, CANCELLED):  # the ledger has the sentence as a line of its own
+            assert results[-1] + WARNING in "\n".join(ledger.entries()).rpartition("model reads")[2]
         assert set(await self.results()) == set(results)
         assert len(await self.results()) == len(results) * (2 if ledger.entries("outer") else 1)
 
@@ -210,7 +212,8 @@ async def test_a_message_instead_of_a_decision(user: Chat, graph: Any, point: st
     await user.fail(user.answers(NO), "model 2")
     await user.fail(user.answers(YES), point, "lost")
     state = await user.send(user_input("Forget it"))
-    assert [message.text for message in state["messages"] if message.type == "tool"] == await user.results() == [result]
+    in_state = [message.text for message in state["messages"] if message.type == "tool"]
+    assert (in_state, await user.results()) == ([result + WARNING * (result == INTERRUPTED)], [result])
     assert keys() == (1, 1)
 
 

@@ -19,7 +19,7 @@ from payments import NO, YES, Cashier, trouble
 import ledger
 import runlog
 from runlog.langgraph import durable_tools, invoke
-from stage import INTERRUPTED, Stage, resume_input
+from stage import INTERRUPTED, WARNING, Stage, resume_input
 
 CONVERSATION = ["user", "assistant", "tool", "assistant"]
 
@@ -72,7 +72,7 @@ async def test_a_lost_run(stage: Stage, point: str) -> None:
     await stage.kill_at(graphs.agent, run_id, point, shown=point if "model" in point else "")
     await stage.lose(run_id)
     state = (await stage.take(graphs.agent, await stage.log.retry(run_id))).result
-    assert [message.text for message in state["messages"]] == await stage.contents()
+    assert [message.text.removesuffix(WARNING) for message in state["messages"]] == await stage.contents()
     assert await stage.roles() == CONVERSATION
     assert await stage.contents("tool") == [INTERRUPTED if point == "pay" else "booked"]
     again = [entry for entry in set(ledger.entries()) if ledger.entries().count(entry) > 1 and "key" not in entry]

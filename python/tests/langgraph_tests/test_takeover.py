@@ -9,14 +9,14 @@ import pytest
 import ledger
 import runlog
 from runlog.langgraph import invoke
-from stage import INTERRUPTED, Stage, resume_input
+from stage import INTERRUPTED, WARNING, Stage, resume_input
 
 
 async def assert_log_is_state(stage: Stage, outcome: runlog.Outcome) -> None:
     """Parallel results are in the order of their calls in the state, and in the order of their arrival in the log."""
     state = outcome.result["messages"]
     assert await stage.contents("assistant") == [message.text for message in state if message.type == "ai"]
-    assert sorted(await stage.contents()) == sorted(message.text for message in state)
+    assert sorted(await stage.contents()) == sorted(message.text.removesuffix(WARNING) for message in state)
 
 
 @pytest.mark.parametrize(
@@ -84,7 +84,8 @@ async def test_after_a_lost_run_the_model_sees_a_result_for_each_call(stage: Sta
     await stage.lose(run_id)
     outcome = await stage.turn(graphs.agent, "And now?")
     await assert_log_is_state(stage, outcome)
-    assert [message.text for message in outcome.result["messages"][2:5]] == ["sunny", INTERRUPTED, "And now?"]
+    texts = [message.text for message in outcome.result["messages"][2:5]]
+    assert texts == ["sunny", INTERRUPTED + WARNING, "And now?"]
 
 
 async def test_a_second_approval_does_not_repeat_a_lost_call(stage: Stage) -> None:
