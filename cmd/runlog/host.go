@@ -31,7 +31,8 @@ type hostCmd struct {
 	Listen string `help:"Where clients of the agent connect. Default: ${default}." type:"word" default:"127.0.0.1:2468" placeholder:"HOST:PORT"`
 	cli.Connection
 	Agent       string  `help:"The agent's name for clients. Default: the command's name." type:"word" placeholder:"NAME"`
-	Workspace   *string `help:"The name of this sandbox. Only hosts with the same name serve or take over its sessions. Default: all hosts of the agent without this flag share their sessions." placeholder:"NAME"`
+	Workspace   *string `help:"The name of this sandbox. Only hosts with the same name serve or take over its sessions." placeholder:"NAME"`
+	SharedFiles bool    `help:"Instead of --workspace: all hosts of the agent with this flag work on the same files, and share their sessions."`
 	Name        string  `help:"This host's name. It must stay the same after a restart. Default: the machine's name and the agent's." type:"word" placeholder:"ID"`
 	Interrupted string  `help:"What happens to a prompt whose host died: continue or fail." enum:"continue,fail" default:"continue"`
 	LeaseMs     int64   `help:"How long a host that does not respond keeps its runs, in ms. Default: ${default}." default:"15000" placeholder:"MS"`
@@ -84,10 +85,6 @@ func (c *hostCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	lockClient, err := c.Client()
 	if err != nil {
 		return err
-	}
-	if c.Workspace == nil {
-		log.Warn("this host shares its sessions with all hosts that have the same agent and prefix, and no --workspace. "+
-			"Give each sandbox its own --workspace", "agent", c.Agent, "prefix", prefix)
 	}
 	// Standard output often is the same pipe as the log, so it gets a queue, too. The empty function ignores dropped lines.
 	stdout := logqueue.New(t.Out, func(io.Writer, uint64) {})
@@ -155,6 +152,10 @@ func (c *hostCmd) complete() error {
 	if c.TakeoverMs < 0 || c.TakeoverMs > request.MaxTakeoverMs {
 		return cli.UsageError(fmt.Sprintf("--takeover-ms %d must be between 0 and %d", c.TakeoverMs, request.MaxTakeoverMs))
 	}
+	if (c.Workspace != nil) == c.SharedFiles {
+		return cli.UsageError("another host can finish a prompt of this one, so say which hosts have its files: " +
+			"either those with the same --workspace NAME, or all hosts of this agent with --shared-files")
+	}
 	return nil
 }
 
@@ -173,6 +174,8 @@ func (c *hostCmd) workerArgs(servers []string, private bool) []string {
 		"--interrupted", c.Interrupted, "--lease-ms", strconv.FormatInt(c.LeaseMs, 10), "--takeover-ms", strconv.FormatInt(c.TakeoverMs, 10)}
 	if c.Workspace != nil {
 		args = append(args, "--workspace="+c.workspace())
+	} else {
+		args = append(args, "--shared-files")
 	}
 	if c.Access != "" {
 		args = append(args, "--access", c.Access)

@@ -24,7 +24,9 @@ func TestHostFlags(t *testing.T) {
 		{"host --interrupted maybe -- cat", "continue"},
 		{"host --lease-ms 5 -- cat", "--lease-ms 5"},
 		{"host --takeover-ms 99999999999 -- cat", "--takeover-ms"},
-		{"host --server ftp://x -- cat", "http://"},
+		{"host -- cat", "say which hosts have its files"},
+		{"host --workspace a --shared-files -- cat", "say which hosts have its files"},
+		{"host --shared-files --server ftp://x -- cat", "http://"},
 	} {
 		var out, err strings.Builder
 		code := run(t.Context(), strings.Fields(c.args), &cli.Terminal{In: strings.NewReader(""), Out: &out, Err: &err})

@@ -168,7 +168,7 @@ export class Host {
         agent,
         "--name",
         name,
-        ...flags,
+        ...(flags.includes("--workspace") ? flags : [...flags, "--shared-files"]),
         "--",
         ...command,
       ],

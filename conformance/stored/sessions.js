@@ -19,7 +19,7 @@ const secret = "token-of-the-mcp-server";
 async function startHost(node, agent, dir) {
   const agentDir = mkdtempSync(join(dir, "agent-"));
   const address = `127.0.0.1:${await freePorts()}`;
-  const flags = ["--listen", address, "--server", node.url, "--agent", "coder", "--name", "box"];
+  const flags = ["--listen", address, "--server", node.url, "--agent", "coder", "--name", "box", "--shared-files"];
   const times = ["--lease-ms", "3000", "--takeover-ms", "86400000"];
   const host = spawn(node.binary, ["host", ...flags, ...times, "--", agent], {
     env: { ...process.env, SCRIPTED_AGENT_DIR: agentDir, SCRIPTED_AGENT_CAN: "load" },

@@ -44,7 +44,7 @@ func TestHostWithBlockedLog(t *testing.T) {
 		t.Fatal(err)
 	}
 	host := exec.Command(localnode.Binary(t), "host", "--server", c.Servers(), "--listen", addr, "--name", "blocked-"+addr,
-		"--", "sh", "-c", `seq 500000 >&2; touch "$0"; cat >/dev/null`, logged)
+		"--workspace", "blocked", "--", "sh", "-c", `seq 500000 >&2; touch "$0"; cat >/dev/null`, logged)
 	host.Stdout, host.Stderr, host.SysProcAttr = log.Input, log.Input, localnode.DieWithParent()
 	if err := host.Start(); err != nil {
 		t.Fatal(err)
