@@ -30,8 +30,26 @@ type restoreCmd struct {
 	Bootstrap []string `help:"All members of the new cluster, with the same list on each node: n1=RAFT@HTTP,…" type:"word" required:"" placeholder:"MEMBER"`
 	LogStore  string   `help:"Raft log store: wal or bolt." enum:"wal,bolt" default:"wal"`
 
-	ForgetKeys bool `help:"Remove all access keys with their subscriptions and schedules. Use it on all members if the original cluster continues."`
-	Paused     bool `help:"Begin with all agents, webhooks and schedules paused, until you run: runlog agents resume --all. Use it on all members."`
+	KeepKeys   bool `help:"Accept the access keys of the backup, also those that were revoked since. Choose this or --forget-keys, the same on all members."`
+	ForgetKeys bool `help:"Remove all access keys with their subscriptions and schedules. Use it if the original cluster continues."`
+	Paused     bool `help:"Begin with all agents, webhooks and schedules paused, until you run: runlog agents resume --all. Choose this or --resume, the same on all members."`
+	Resume     bool `help:"Let open runs, webhooks and schedules go on at once, unless they were paused in the backup. Their effects since the backup happen again."`
+}
+
+// checkChoices demands the two decisions for which no default is safe. A backup knows neither which keys were revoked after it,
+// nor which work was done.
+func (c *restoreCmd) checkChoices() error {
+	var open []string
+	if c.KeepKeys == c.ForgetKeys {
+		open = append(open, "either --keep-keys, with which keys that were revoked since the backup work again, or --forget-keys")
+	}
+	if c.Paused == c.Resume {
+		open = append(open, "either --resume, with which open runs repeat their effects since the backup at once, or --paused")
+	}
+	if open == nil {
+		return nil
+	}
+	return cli.UsageError("choose " + strings.Join(open, "; and "))
 }
 
 // Run checks the backup before it writes anything, and checks the restored state afterwards.
@@ -42,6 +60,9 @@ func (c *restoreCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	}
 	if !slices.ContainsFunc(members, func(m raftlog.Member) bool { return m.ID == c.ID }) {
 		return cli.UsageError(fmt.Sprintf("node %s is not in --bootstrap", c.ID))
+	}
+	if err := c.checkChoices(); err != nil {
+		return err
 	}
 	if name, err := occupied(c.Data); err != nil || name != "" {
 		return errors.Join(err, fmt.Errorf("%s contains %s: a backup can only be restored into an empty directory", cli.OneLine(c.Data), cli.OneLine(name)))
@@ -122,7 +143,7 @@ func (c *restoreCmd) printOpenRuns(w io.Writer, info *stored.BackupInfo) {
 	if c.Paused || info.Paused {
 		fmt.Fprintf(w, "The cluster is paused, with %s. It gives no run to a host, sends no webhook and fires no schedule until \"runlog agents resume --all\".\n", open)
 	} else {
-		fmt.Fprintf(w, "%s will go on when the cluster starts, and so will webhooks and schedules. To check the cluster first, restore each member with --paused.\n", open)
+		fmt.Fprintf(w, "%s will go on when the cluster starts, and so will webhooks and schedules.\n", open)
 	}
 	if info.OpenRuns > 0 {
 		fmt.Fprintln(w, "The steps of open runs since the backup run again, also those with repeat: false.")

@@ -38,7 +38,7 @@ func TestSignalEndsTheRestoreFromAnOpenPipe(t *testing.T) {
 		signal()
 	}()
 	data, stderr := filepath.Join(t.TempDir(), "n1"), &strings.Builder{}
-	args := []string{"restore", "-", "--id", "n1", "--data", data, "--bootstrap", "n1=127.0.0.1:2@127.0.0.1:1"}
+	args := []string{"restore", "-", "--keep-keys", "--resume", "--id", "n1", "--data", data, "--bootstrap", "n1=127.0.0.1:2@127.0.0.1:1"}
 	if code := run(ctx, args, &cli.Terminal{In: in, Out: io.Discard, Err: stderr}); code != exitFailed || stderr.String() != "runlog: interrupted\n" {
 		t.Errorf("exit code %d: %s", code, stderr)
 	}

@@ -43,7 +43,7 @@ func testWholeWay(t *testing.T, b *testBucket) {
 	runlog(t, true, []string{"backup", "--from-archive", b.url(), "--archive-endpoint", b.endpoint, "-o", file})
 	restored := newCluster(t, 1, b.flags()...)
 	n := restored.Nodes[0]
-	runlog(t, true, []string{"restore", file, "--id", n.ID, "--data", n.Dir, "--bootstrap", restored.Members()})
+	runlog(t, true, []string{"restore", file, "--keep-keys", "--resume", "--id", n.ID, "--data", n.Dir, "--bootstrap", restored.Members()})
 	restored.restart().expectAnswers(answers)
 
 	restored.archiveAll(len(ids) + 3)

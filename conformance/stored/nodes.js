@@ -86,7 +86,7 @@ export class Node {
    * Creates the node's data from a backup.
    * @param {string} file
    */
-  restore = (file) => this.run("restore", file, ...this.#flags.identity);
+  restore = (file) => this.run("restore", file, "--keep-keys", "--resume", ...this.#flags.identity);
 
   /**
    * Sends a request that must succeed, and returns the text of the response.

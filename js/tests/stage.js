@@ -228,7 +228,18 @@ export async function startCluster({
       await Promise.all(nodes.map((node) => node.stop()));
       for (const { id } of members) {
         rmSync(join(dir, id), { recursive: true });
-        run(["restore", join(dir, backup), "--id", id, "--data", join(dir, id), "--bootstrap", bootstrap]);
+        run([
+          "restore",
+          join(dir, backup),
+          "--keep-keys",
+          "--resume",
+          "--id",
+          id,
+          "--data",
+          join(dir, id),
+          "--bootstrap",
+          bootstrap,
+        ]);
       }
       nodes = startNodes();
     },

@@ -35,7 +35,7 @@ func TestRestoreWaitingRuns(t *testing.T) {
 	old.Nodes[0].Kill()
 
 	g := prepareGroup(t, t.TempDir(), 1)
-	g.Run("restore", backup, "--id", "n1", "--data", g.Nodes[0].Dir, "--bootstrap", g.Members())
+	g.Run("restore", backup, "--keep-keys", "--resume", "--id", "n1", "--data", g.Nodes[0].Dir, "--bootstrap", g.Members())
 	g.Start()
 	for id, want := range map[string]string{"second": "thread", "third": "thread", "limited": "limit", "named": "host", "tomorrow": "time"} {
 		if got := g.member(id, "wait.for"); got != want {

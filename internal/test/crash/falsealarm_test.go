@@ -33,7 +33,7 @@ func TestFalseAlarm(t *testing.T) {
 			g.Nodes = append(g.Nodes, localnode.New(t, g.Dir, fmt.Sprintf("m%d", i+1)))
 		}
 		for _, n := range g.Nodes {
-			g.Run("restore", backup, "--id", n.ID, "--data", n.Dir, "--bootstrap", g.Members())
+			g.Run("restore", backup, "--keep-keys", "--resume", "--id", n.ID, "--data", n.Dir, "--bootstrap", g.Members())
 		}
 		g.Restart(g.Nodes...)
 		g.Connect()

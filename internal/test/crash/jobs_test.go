@@ -49,9 +49,9 @@ func TestRestorePaused(t *testing.T) {
 	old.Nodes[0].Kill()
 
 	g := prepareGroup(t, t.TempDir(), 1, allow...)
-	restore := []string{"restore", backup, "--id", "n1", "--bootstrap", g.Members(), "--data"}
-	if said := g.Run(append(restore, t.TempDir())...); !strings.Contains(said, "1 open run will go on") || !strings.Contains(said, "run again") {
-		t.Errorf("without --paused, restore says: %s", said)
+	restore := []string{"restore", backup, "--keep-keys", "--id", "n1", "--bootstrap", g.Members(), "--data"}
+	if said := g.Run(append(restore, t.TempDir(), "--resume")...); !strings.Contains(said, "1 open run will go on") || !strings.Contains(said, "run again") {
+		t.Errorf("with --resume, restore says: %s", said)
 	}
 	g.Run(append(restore, g.Nodes[0].Dir, "--paused")...)
 	for len(wakes) > 0 { // the old node can have repeated one

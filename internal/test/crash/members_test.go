@@ -176,7 +176,7 @@ func TestBackup(t *testing.T) {
 				t.Fatal(err)
 			}
 			g.refused("damaged", "verify", bad)
-			g.refused("damaged", "restore", bad, "--id", "n1", "--data", dir, "--bootstrap", "n1=127.0.0.1:1@127.0.0.1:2")
+			g.refused("damaged", "restore", bad, "--keep-keys", "--resume", "--id", "n1", "--data", dir, "--bootstrap", "n1=127.0.0.1:1@127.0.0.1:2")
 			if _, err := os.Stat(dir); !os.IsNotExist(err) {
 				t.Fatalf("a damaged backup (%d of %d) left something behind: %v", at, len(whole), err)
 			}
@@ -188,11 +188,11 @@ func TestBackup(t *testing.T) {
 		r.Nodes = append(r.Nodes, localnode.New(t, r.Dir, fmt.Sprintf("m%d", i+1)))
 	}
 	for _, n := range r.Nodes {
-		out := r.Run("restore", file, "--id", n.ID, "--data", n.Dir, "--bootstrap", r.Members())
+		out := r.Run("restore", file, "--keep-keys", "--resume", "--id", n.ID, "--data", n.Dir, "--bootstrap", r.Members())
 		if !strings.Contains(out, hash) {
 			t.Errorf("restored: %s; the backup's hash is %s", out, hash)
 		}
-		r.refused("an empty directory", "restore", file, "--id", n.ID, "--data", n.Dir, "--bootstrap", r.Members())
+		r.refused("an empty directory", "restore", file, "--keep-keys", "--resume", "--id", n.ID, "--data", n.Dir, "--bootstrap", r.Members())
 		if out := r.Run("verify", n.Dir); !strings.Contains(out, hash) {
 			t.Errorf("verified: %s; the backup's hash is %s", out, hash)
 		}

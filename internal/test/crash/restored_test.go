@@ -25,7 +25,7 @@ func TestRestoreUnderTheSameIDs(t *testing.T) {
 		g.Nodes = append(g.Nodes, localnode.New(t, g.Dir, n.ID))
 	}
 	for _, n := range g.Nodes {
-		g.Run("restore", backup, "--id", n.ID, "--data", n.Dir, "--bootstrap", g.Members())
+		g.Run("restore", backup, "--keep-keys", "--resume", "--id", n.ID, "--data", n.Dir, "--bootstrap", g.Members())
 	}
 	g.Restart(g.Nodes[:2]...)
 	g.Connect()

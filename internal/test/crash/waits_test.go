@@ -40,7 +40,7 @@ func TestRestoreSleepingRuns(t *testing.T) {
 	old.Nodes[0].Kill()
 
 	g := prepareGroup(t, t.TempDir(), 1)
-	g.Run("restore", backup, "--id", "n1", "--data", g.Nodes[0].Dir, "--bootstrap", g.Members())
+	g.Run("restore", backup, "--keep-keys", "--resume", "--id", "n1", "--data", g.Nodes[0].Dir, "--bootstrap", g.Members())
 	g.Start()
 	await.Equal(t, "what the timer's run waits for", "host", func() string { return g.member("timer", "wait.for") })
 	claimGets(g, "timer", "timer")

@@ -95,7 +95,7 @@ func (c *cluster) restoreFromArchive() (index uint64) {
 		c.t.Fatal(err)
 	}
 	for _, n := range c.nodes {
-		c.Run("restore", file, "--id", n.ID, "--data", n.Dir, "--bootstrap", c.Members())
+		c.Run("restore", file, "--keep-keys", "--resume", "--id", n.ID, "--data", n.Dir, "--bootstrap", c.Members())
 	}
 	c.bootstrap()
 	return index

@@ -76,7 +76,7 @@ var procedures = map[string]func(*site) []step{
 		n := []*machine{s.install("n1"), s.install("n2"), s.install("n3")}
 		for _, m := range n {
 			steps = append(steps, step{name: "restore " + m.name, do: func() {
-				s.command(append([]string{"restore", file, "--id", m.ID, "--data", m.Dir}, bootstrap(n...)...)...)
+				s.command(append([]string{"restore", file, "--keep-keys", "--resume", "--id", m.ID, "--data", m.Dir}, bootstrap(n...)...)...)
 			}})
 		}
 		return append(steps, s.startWithList(n...)...)
