@@ -18,14 +18,15 @@ import (
 	"github.com/runlog/runlog/internal/forwardedport"
 )
 
-// originGuard protects a node that listens on loopback from web pages of other sites. The browser runs on this
-// machine, so any visited site could otherwise read from the node and write to it.
+// originGuard protects a node without access control from web pages of other sites. A browser that can reach the node
+// would otherwise let any visited site read from the node and write to it.
 //
 // Other programs are not affected. They send neither Origin nor Sec-Fetch-Site, and they use an address or a
 // name of this machine.
 //
-// It also guards a published port, which is one that a container or a similar system forwards to the node. There, programs
-// and the web UI may also use the host names of the node's network.
+// It checks most on loopback and on a published port, which is one that a container or a similar system forwards to the
+// node. There, programs and the web UI may also use the host names of the node's network. On other addresses, the node cannot
+// know its names, so it checks only requests with an Origin.
 type originGuard struct {
 	next    http.Handler
 	origins []Origin // allowed in addition to those of this machine
@@ -56,14 +57,17 @@ var varyOrigin = []string{"Origin"}
 
 // ServeHTTP implements http.Handler.
 func (g *originGuard) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	// Only a listener on loopback and a published port are guarded. All other requests pass.
+	check := g.check
 	if _, isPublished := forwardedport.Address(r.Context()); !isPublished && r.Context().Value(onLoopback{}) == nil {
-		g.next.ServeHTTP(w, r)
-		return
+		if r.Header["Origin"] == nil {
+			g.next.ServeHTTP(w, r)
+			return
+		}
+		check = g.checkUnderAnyName
 	}
 	h := w.Header()
 	h["Vary"] = varyOrigin
-	if rejection := g.check(r); rejection != nil {
+	if rejection := check(r); rejection != nil {
 		g.log(r, rejection)
 		p := response.ProblemOf(rejection)
 		p.Send(w, r)
@@ -104,9 +108,7 @@ func (g *originGuard) check(r *http.Request) *originRefused {
 	// Second, Origin names a page that is not the node's own web UI, not from this machine, and not allowed by --origins.
 	origins := r.Header["Origin"]
 	for _, o := range origins {
-		_, site, _ := strings.Cut(o, "://")
-		ownPage := isPublished && strings.EqualFold(site, r.Host)
-		if !ownPage && !isLoopbackOrigin(o) && !isOneOf(o, g.origins) {
+		if ownPage := isPublished && isOriginOf(r.Host, o); !ownPage && !g.allows(o) {
 			return &originRefused{"Origin"}
 		}
 	}
@@ -115,6 +117,31 @@ func (g *originGuard) check(r *http.Request) *originRefused {
 		return &originRefused{"Sec-Fetch-Site"}
 	}
 	return nil
+}
+
+// checkUnderAnyName is [originGuard.check] for a node that can have any host name, as behind a proxy.
+func (g *originGuard) checkUnderAnyName(r *http.Request) *originRefused {
+	// Only the browser sets this header. It recognises the node's own page also if a proxy has changed Host.
+	if r.Header.Get("Sec-Fetch-Site") == "same-origin" {
+		return nil
+	}
+	for _, o := range r.Header["Origin"] {
+		if !isOriginOf(r.Host, o) && !g.allows(o) {
+			return &originRefused{"Origin"}
+		}
+	}
+	return nil
+}
+
+// allows reports whether the pages of another origin than the node's may use it.
+func (g *originGuard) allows(origin string) bool {
+	return isLoopbackOrigin(origin) || isOneOf(origin, g.origins)
+}
+
+// isOriginOf reports whether an origin has this host and port.
+func isOriginOf(host, origin string) bool {
+	_, site, _ := strings.Cut(origin, "://")
+	return strings.EqualFold(site, host)
 }
 
 // navigates reports whether the request comes from a link that somebody follows. The page with the link cannot

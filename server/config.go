@@ -51,7 +51,7 @@ type Config struct {
 
 	Security     Security
 	Origins      []gateway.Origin // of web pages that may use the node
-	CheckOrigins bool             // without access control, reject other web pages on every address, not only on loopback
+	CheckOrigins bool             // without access control, check the host names of requests on every address, not only on loopback
 	WebhookAllow []netip.Prefix   // private or loopback networks to which webhooks may be sent
 
 	// Archive has the bucket to which ended runs and the continuous backup go. It is optional. All nodes need the same

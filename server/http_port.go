@@ -33,8 +33,8 @@ func (c *Config) ports(h http.Handler) (_ []port, err error) {
 		serve = gateway.NewSecureServer
 	}
 	api := serve(h, c.log, c.Origins...)
-	// A node without access control rejects the requests of web pages of other origins, but only on a loopback address. With
-	// CheckOrigins, a mark in each request's context turns that check on for any address.
+	// A node without access control checks Host and Sec-Fetch-Site only on a loopback address. With CheckOrigins, a mark in each
+	// request's context turns these checks on for any address.
 	if c.CheckOrigins {
 		api.BaseContext = func(net.Listener) context.Context { return forwardedport.Mark(context.Background(), c.AdvertiseHTTP) }
 	}

@@ -12,7 +12,7 @@ type onAllAddresses struct{ net.Listener }
 
 func (onAllAddresses) Addr() net.Addr { return &net.TCPAddr{IP: net.IPv4zero, Port: 4437} }
 
-// Beyond loopback, only CheckOrigins keeps the pages of other sites out.
+// Beyond loopback, only CheckOrigins keeps out a site that has pointed its own name at the node.
 func TestCheckOrigins(t *testing.T) {
 	t.Parallel()
 	for check, want := range map[bool]int{false: http.StatusNotFound, true: http.StatusForbidden} {
@@ -23,8 +23,8 @@ func TestCheckOrigins(t *testing.T) {
 		}
 		ports[0].listener.Close()
 		ctx := ports[0].BaseContext(onAllAddresses{})
-		w, r := httptest.NewRecorder(), httptest.NewRequestWithContext(ctx, http.MethodPost, "http://n1:4437/v1/runs", http.NoBody)
-		r.Header.Set("Origin", "https://evil.example")
+		w, r := httptest.NewRecorder(), httptest.NewRequestWithContext(ctx, http.MethodPost, "http://evil.example:4437/v1/runs", http.NoBody)
+		r.Header.Set("Origin", "http://evil.example:4437")
 		if ports[0].Handler.ServeHTTP(w, r); w.Code != want {
 			t.Errorf("CheckOrigins is %t: %d, want %d", check, w.Code, want)
 		}

@@ -53,8 +53,8 @@ type serveCmd struct {
 
 	cli.CredentialFile // for --join through a proxy
 
-	Origins      []gateway.Origin `help:"Origins of frontends that may use a node on a loopback address, in addition to localhost: https://app.example.com. With --secure, only these origins may use the node." placeholder:"ORIGIN"`
-	CheckOrigins bool             `help:"Reject web pages other than those of localhost and --origins on every address, not only on loopback. Use it in a container with a published or forwarded port. With --secure, only --origins counts."`
+	Origins      []gateway.Origin `help:"Origins of frontends that may use the node, in addition to localhost: https://app.example.com. With --secure, only these origins may use the node." placeholder:"ORIGIN"`
+	CheckOrigins bool             `help:"Reject requests for public host names other than the advertised one and those of --origins on every address, not only on loopback. That stops DNS rebinding. Use it in a container with a published or forwarded port. With --secure, only --origins counts."`
 
 	WebhookAllow []netip.Prefix `help:"Private or loopback networks to which webhooks of subscriptions may be sent, also over http and by the name of a service." placeholder:"CIDR"`
 

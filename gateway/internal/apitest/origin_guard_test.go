@@ -100,16 +100,33 @@ func TestOriginsAreAllowedByName(t *testing.T) {
 	}
 }
 
-// If the node does not listen on loopback, the operator decides who can reach it.
+// Beyond loopback, the node can have any name. It still keeps the pages of other sites out.
 func TestPagesBeyondLoopback(t *testing.T) {
 	t.Parallel()
-	h := start(t)
-	w := httptest.NewRecorder()
-	r := httptest.NewRequest(http.MethodGet, "http://runlog.example.com/v1/runs", http.NoBody)
-	r.Header.Set("Origin", "https://app.example.com")
-	gateway.NewServer(h.gw, nil).Handler.ServeHTTP(w, r)
-	if w.Code != 200 || w.Header().Get("Access-Control-Allow-Origin") != "" {
-		t.Errorf("%d %v", w.Code, w.Header())
+	var listed gateway.Origin
+	if err := listed.UnmarshalText([]byte("https://app.example.com")); err != nil {
+		t.Fatal(err)
+	}
+	s := gateway.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}), nil, listed)
+	for want, requests := range map[int][]struct{ origin, site string }{
+		200: {
+			{"", ""}, {"https://runlog.example.com", ""}, {"https://before-the-proxy.example.com", "same-origin"},
+			{"https://app.example.com", "same-site"}, {"http://localhost:5173", "cross-site"},
+		},
+		403: {{"https://evil.example", "cross-site"}, {"https://evil.example", ""}, {"null", ""}, {"https://runlog.example.com:8443", "same-site"}},
+	} {
+		for _, c := range requests {
+			w, r := httptest.NewRecorder(), httptest.NewRequest(http.MethodPost, "http://runlog.example.com/v1/runs", http.NoBody)
+			for name, value := range map[string]string{"Origin": c.origin, "Sec-Fetch-Site": c.site} {
+				if value != "" {
+					r.Header.Set(name, value)
+				}
+			}
+			s.Handler.ServeHTTP(w, r)
+			if shared := w.Header().Get("Access-Control-Allow-Origin") != ""; w.Code != want || shared != (want == 200 && c.origin != "") {
+				t.Errorf("%+v: %d, %v", c, w.Code, w.Header())
+			}
+		}
 	}
 }
 
