@@ -51,7 +51,16 @@ type Forbidden struct {
 	Needs any `json:"needs"` // what is missing: an event.Grant, or "key" if a ticket cannot do this at all
 	// A grant can prescribe the values of some fields of a request. If the request has another value, Member names that field.
 	Member string `json:"member,omitempty"`
-	reason string // only with Member
+	reason string // replaces the usual text
+}
+
+// WithRemedy adds to a [*Forbidden] what the caller can do instead. It returns other errors as they are.
+func WithRemedy(err error, remedy string) error {
+	e, ok := errors.AsType[*Forbidden](err)
+	if !ok {
+		return err
+	}
+	return &Forbidden{Needs: e.Needs, Member: e.Member, reason: e.Error() + "; " + remedy}
 }
 
 // Error returns what is missing.

@@ -42,6 +42,9 @@ type fixedValues struct {
 func FixRun(c *gin.Context, cmd *event.CreateRun, onBusy string, findInterrupted Asker) (string, error) {
 	ctx := c.Request.Context()
 	who := creatorOf(c.Request)
+	if err := checkChosenAgent(who, cmd); err != nil {
+		return "", err
+	}
 	choices := fixedRuns(who, event.MayCreate, cmd.Thread)
 	if choices == nil {
 		return onBusy, nil
@@ -49,7 +52,7 @@ func FixRun(c *gin.Context, cmd *event.CreateRun, onBusy string, findInterrupted
 	// A run that resumes an interrupt continues the work of the interrupted run. It keeps that run's values, also if the
 	// grants of this caller fix others. Answers lists the decisions in the run's input.
 	var interrupted *event.Run
-	resumes := cmd.Started != nil && hasDecisions([]event.Event{*cmd.Started})
+	resumes := resumesInterrupt(cmd)
 	if resumes {
 		var err error
 		if interrupted, err = findInterrupted(ctx, cmd.Thread, cmd.Started.Header.Dialogue.Decisions[0].InterruptID); err != nil {
@@ -70,6 +73,31 @@ func FixRun(c *gin.Context, cmd *event.CreateRun, onBusy string, findInterrupted
 	f.write(cmd)
 	who.fixed = f
 	return f.values.OnBusy, nil
+}
+
+func resumesInterrupt(cmd *event.CreateRun) bool {
+	return cmd.Started != nil && hasDecisions([]event.Event{*cmd.Started})
+}
+
+// checkChosenAgent lets a ticket without write start only an agent that one of its grants names. Such a ticket is that of a browser,
+// which must not reach an agent that is meant for servers or for other agents. Apply checks that a resumed run keeps its agent.
+func checkChosenAgent(who *Caller, cmd *event.CreateRun) error {
+	if !who.Ticket || cmd.Agent == "" || resumesInterrupt(cmd) || who.Thread(event.MayWrite, cmd.Thread) == nil {
+		return nil
+	}
+	for _, p := range who.permissions {
+		for i, grant := range p {
+			namesAgent := grant.Runs != nil && grant.Runs.Agent != nil && *grant.Runs.Agent == cmd.Agent
+			if namesAgent && p[i:i+1].thread(event.MayCreate, cmd.Thread) {
+				return nil
+			}
+		}
+	}
+	return &Forbidden{
+		Needs:  event.Grant{May: []event.Verb{event.MayCreate}, Thread: cmd.Thread, Runs: &event.FixedRuns{Agent: new(cmd.Agent)}},
+		Member: "agent",
+		reason: "a ticket without write starts only an agent that it names; give its grant runs with this agent",
+	}
 }
 
 // fixChild applies fixed values to a child run. They come from the grants with write on the thread of the calling run,

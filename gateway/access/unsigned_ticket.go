@@ -33,7 +33,7 @@ func holderOfOpenTicket(r *http.Request) *Caller {
 	if content, ok := strings.CutPrefix(ticket, OpenTicket+"."); ok && len(content) <= maxCredentialBytes {
 		raw, _ := base64.RawURLEncoding.DecodeString(content) // after an error, ParseGrants fails, too
 		if grants, err := event.ParseGrants(raw); err == nil {
-			who.permissions = []permission{grants}
+			who.Ticket, who.permissions = true, []permission{grants}
 		}
 	}
 	return who
