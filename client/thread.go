@@ -172,7 +172,8 @@ func (c *threads) PatchThread(ctx context.Context, id event.ThreadID, metadata j
 }
 
 // DeleteThread deletes all runs of a thread. Their ids stay in use until they are forgotten. While one of the runs is open,
-// the error is [event.ErrRunActive]. It is no error if the thread is unknown.
+// the error is [event.ErrRunActive]. It is no error if the thread is unknown. A thread with children needs
+// [Client.DeleteThreadWith].
 func (c *threads) DeleteThread(ctx context.Context, id event.ThreadID) error {
 	return c.DeleteThreadWith(ctx, id, DeleteThreadOptions{})
 }
@@ -184,6 +185,9 @@ type DeleteThreadOptions struct {
 	// Children also deletes the threads of all descendants. With Cancel, deferred children are dropped: they do not run. A
 	// deferred child is one that would start when its parent ends (steps.Defer).
 	Children bool
+	// KeepChildren keeps those threads, with what the agent has told them. If the thread has children, the deletion fails
+	// with the code has_children, unless one of the two is set.
+	KeepChildren bool
 }
 
 // deletionTimeout limits one attempt of a deletion with options, which can need many commands.
@@ -191,9 +195,17 @@ const deletionTimeout = 10 * time.Second
 
 // DeleteThreadWith is [Client.DeleteThread] with options. After an error, a part can be deleted. Call it again to finish the work.
 func (c *threads) DeleteThreadWith(ctx context.Context, id event.ThreadID, o DeleteThreadOptions) error {
-	r := &call{method: http.MethodDelete, path: threadPath(id, ""), repeatable: true}
+	if o.Children && o.KeepChildren {
+		return fmt.Errorf("delete thread %s: Children and KeepChildren exclude each other", id)
+	}
+	r := &call{method: http.MethodDelete, path: threadPath(id, ""), query: url.Values{}, repeatable: true}
+	if o.Cancel {
+		r.query.Set("cancel", "true")
+	}
+	if o.Children || o.KeepChildren {
+		r.query.Set("children", strconv.FormatBool(o.Children))
+	}
 	if o.Cancel || o.Children {
-		r.query = url.Values{"cancel": {strconv.FormatBool(o.Cancel)}, "children": {strconv.FormatBool(o.Children)}}
 		r.timeout = max(c.defaultAttemptTimeout, deletionTimeout)
 	}
 	if _, err := c.do(ctx, r); err != nil {

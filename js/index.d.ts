@@ -1387,8 +1387,9 @@ export declare class Runlog {
   ): Promise<{ threadId: string; metadata: Record<string, any> }>;
   /**
    * Deletes all runs of a thread. Rejects if one of them is open, unless `cancel` ends them first. `children` also
-   * deletes the threads of all descendants. With both, deferred children are dropped: they do not run. After an error,
-   * call it again.
+   * deletes the threads of all descendants. With both, deferred children are dropped: they do not run. If the thread
+   * has children, `children` must be `true` or `false`, or the call rejects with `has_children`. After an error, call it
+   * again.
    */
   deleteThread(
     threadId: string,

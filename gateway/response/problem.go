@@ -28,6 +28,7 @@ const (
 	codeOutcomeUnknown   = "outcome_unknown"
 	CodeInternal         = "internal"
 	CodeChangesGone      = "changes_gone"
+	CodeHasChildren      = "has_children"
 	CodeOriginRefused    = "origin_refused"
 	CodePackageOutdated  = "package_outdated"
 	CodeUnauthenticated  = "unauthenticated"
@@ -72,6 +73,7 @@ var problems = map[string]problemKind{
 	event.CodeQueueFull:           {status: 429, title: "The queue of the thread is full"},
 	event.CodeNotReady:            {status: 409, title: "The run is not ready for this host"},
 	event.CodeLeaseHeld:           {status: 409, title: "The lease is held"},
+	CodeHasChildren:               {status: 409, title: "The deletion must say what happens to the thread's children"},
 	event.CodeRunActive:           {status: 409, title: "The run has not ended"},
 	event.CodeDiverged:            {status: 409, title: "The replay differs from the log"},
 	event.CodeStaleVerdict:        {status: 409, title: "The run has changed"}, // only for the leader's own proposals, never for a client

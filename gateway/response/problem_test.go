@@ -67,6 +67,7 @@ func TestOtherProblems(t *testing.T) {
 		CodeBadRequest:      Invalid("query", "from", "is odd"),
 		CodeInternal:        errors.New("anything"),
 		CodeChangesGone:     coding(CodeChangesGone),
+		CodeHasChildren:     coding(CodeHasChildren),
 		CodeOriginRefused:   coding(CodeOriginRefused),
 		CodePackageOutdated: coding(CodePackageOutdated),
 		CodeUnauthenticated: coding(CodeUnauthenticated), CodeForbidden: coding(CodeForbidden),

@@ -13,6 +13,7 @@ import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/gateway/access"
 	"github.com/runlog/runlog/gateway/replica"
+	"github.com/runlog/runlog/gateway/response"
 	"github.com/runlog/runlog/internal/sleep"
 )
 
@@ -34,12 +35,13 @@ func (api *API) deleteThread(c *gin.Context) error {
 		return err
 	}
 	d := deletion{api: api, root: r.id, cancel: r.q.Flag("cancel", false), children: r.q.Flag("children", false)}
+	d.undecided = !r.q.Has("children")
 	if r.q.Err != nil {
 		return r.q.Err
 	}
 	// The audit log records this request, also if it succeeds.
 	access.Audited(c, string(r.id))
-	if d.cancel || d.children {
+	if d.cancel || d.children || d.undecided {
 		err = d.run(c)
 	} else {
 		_, err = api.Log.Write(c, event.DeleteThread{Thread: r.id})
@@ -50,12 +52,26 @@ func (api *API) deleteThread(c *gin.Context) error {
 	return err
 }
 
-// deletion is a deletion with options. It needs many commands, and stores no progress: a repeated request finds what is left.
+// deletion is a deletion that concerns more than one thread's ended runs. It needs many commands, and stores no progress: a repeated request finds what is left.
 type deletion struct {
 	api              *API
 	root             event.ThreadID
 	cancel, children bool
+	// undecided says that the request leaves open what happens to children, so there must be none. Their threads often repeat the
+	// conversation, so keeping them would leak it. Deleting them could drop a deferred refund.
+	undecided bool
 }
+
+// hasChildren is the error for an undecided deletion that finds children.
+type hasChildren struct{}
+
+func (hasChildren) Error() string {
+	return "runs of this thread have called other agents, whose threads can repeat the conversation; " +
+		"set children to true to delete these too, or to false to keep them"
+}
+
+// Problem returns the problem's code and fields.
+func (hasChildren) Problem() (code string, fields any) { return response.CodeHasChildren, nil }
 
 // run works in rounds, because a host can start children until its run has ended. Each round finds what is left. If there
 // are open runs, it cancels them. Otherwise it deletes the threads.
@@ -101,7 +117,7 @@ func (d deletion) find(ctx context.Context) (*threadTree, error) {
 	}
 	tree := &threadTree{runs: d.api.Runs, generations: [][]event.ThreadID{{d.root}}, open: map[event.ThreadID][]event.Run{}}
 	err := tree.addOpenRuns(ctx, d.root)
-	if err == nil && d.children {
+	if err == nil && (d.children || d.undecided) {
 		err = tree.addDescendants(ctx, d.api.Threads, d.root)
 	}
 	return tree, err
@@ -109,6 +125,9 @@ func (d deletion) find(ctx context.Context) (*threadTree, error) {
 
 // check returns the error that a part of the work would meet, so that the request fails before it has an effect.
 func (d deletion) check(ctx context.Context, tree *threadTree) error {
+	if d.undecided && len(tree.generations) > 1 {
+		return hasChildren{}
+	}
 	who := access.Of(ctx)
 	for _, thread := range slices.Concat(tree.generations...) {
 		needs := []event.Verb{event.MayDelete}

@@ -119,10 +119,10 @@ func TestEachOptionOfADeletionAlone(t *testing.T) {
 	h := start(t)
 	h.busyFamily()
 	all := h.threadIDs()
-	h.problem(409, "run_active", "DELETE", "/v1/threads/t", "")
+	h.problem(409, "run_active", "DELETE", "/v1/threads/t?children=false", "")
 	h.must(400, "DELETE", "/v1/threads/t?cancel=yes", "")
 	status := make(chan int, 1)
-	go func() { status <- h.do("DELETE", "/v1/threads/t?cancel=true", "").status }()
+	go func() { status <- h.do("DELETE", "/v1/threads/t?cancel=true&children=false", "").status }()
 	await.Until(t, "the cancel", func() bool { return decodeResponse[event.Run](t, h.get("/v1/runs/a")).CancelRequested })
 	h.has(h.claim(`,"agent":"save"`), "runs", "[]") // it waits for the host's work
 	h.end("a", `{"type":"RUN_FINISHED","outcome":{"type":"cancelled"}}`)

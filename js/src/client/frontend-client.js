@@ -282,10 +282,10 @@ export class PageClient {
   async deleteThread(threadId, options) {
     const { cancel, children, signal } = checkOptions("deleteThread", options);
     checkName("the thread of deleteThread", threadId ?? null);
-    const setFlags = Object.entries({ cancel, children })
-      .filter(([name, value]) => flagOf(name, value))
-      .map(([name]) => name);
-    const query = setFlags.map((name) => `${name}=true`).join("&");
+    const query = Object.entries({ cancel, children })
+      .filter(([name, value]) => flagOf(name, value) || value === false)
+      .map(([name, value]) => `${name}=${value}`)
+      .join("&");
     const path = threadPath(this._tenant.inCluster(threadId), query && `?${query}`);
     await this._nodes.json(path, { method: "DELETE", signal });
   }

@@ -798,18 +798,16 @@ class Client:
         """Merges fields into the metadata of a thread, and returns `threadId` and `metadata`. None removes one."""
         return self._received(await self._nodes.send("PATCH", self._thread_path(thread_id), {"metadata": metadata}))
 
-    async def delete_thread(self, thread_id: str, *, cancel: bool = False, children: bool = False) -> None:
+    async def delete_thread(self, thread_id: str, *, cancel: bool = False, children: bool | None = None) -> None:
         """Deletes all runs of a thread. It raises RunlogError if one of them is open, unless `cancel` ends them first.
 
         `children` also deletes the threads of all descendants. With both, deferred children are dropped: they do not
-        run. After an error, call it again.
+        run. If the thread has children, `children` must be True or False, or the call raises `has_children`. After an
+        error, call it again.
         """
-        path = self._thread_path(thread_id)
-        options = {"cancel": cancel, "children": children}
-        chosen = [name for name, value in options.items() if flag_of(value, name)]
-        if chosen:
-            path += "?" + "&".join(f"{name}=true" for name in chosen)
-        await self._nodes.send("DELETE", path)
+        options = {"cancel": cancel} if children is None else {"cancel": cancel, "children": children}
+        query = "&".join(f"{name}={str(flag_of(value, name)).lower()}" for name, value in options.items())
+        await self._nodes.send("DELETE", f"{self._thread_path(thread_id)}?{query}")
 
     async def search(
         self,

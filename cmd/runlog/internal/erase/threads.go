@@ -125,7 +125,8 @@ func (j *Job) delete(ctx context.Context, t event.ThreadSummary) error {
 	if err := j.cancel(ctx, t); err != nil {
 		return err
 	}
-	return j.Client.DeleteThread(ctx, t.ThreadID)
+	// The threads of children begin with the same prefix, so they are in the job's list themselves.
+	return j.Client.DeleteThreadWith(ctx, t.ThreadID, client.DeleteThreadOptions{KeepChildren: true})
 }
 
 // cancel cancels the open runs of a thread, the newest first. Otherwise a queued run would get its turn, and a host would
