@@ -227,8 +227,8 @@ type State struct {
 	DeletedRuns uint64 `json:"deletedRuns,omitempty"`
 }
 
-// State reads a run's shared state. By default, it begins as {} and lacks what earlier runs have set. With [event.ScopeBranch], it is
-// the state that the frontend has.
+// State reads a run's shared state. By default, it is the state that the frontend has. With [event.ScopeRun], it begins as {}, and
+// lacks what earlier runs have set.
 func (c *Client) State(ctx context.Context, id event.RunID, v View) (State, error) {
 	var s State
 	if err := c.get(ctx, runPath(id, "/state"), v.scopedQuery(), &s); err != nil {
@@ -240,6 +240,8 @@ func (c *Client) State(ctx context.Context, id event.RunID, v View) (State, erro
 func (v View) scopedQuery() url.Values {
 	q := v.query()
 	switch v.Scope {
+	case event.ScopeRun:
+		q.Set("scope", "run")
 	case event.ScopeBranch:
 		q.Set("scope", "branch")
 	case event.ScopeThread:

@@ -49,8 +49,8 @@ func (r Read) query() url.Values {
 type View struct {
 	// At includes only the events before this offset. nil means all events.
 	At *event.Offset
-	// Scope says which earlier runs [Client.Tools] and [Client.State] include. The zero value is the run alone. The other scopes need
-	// the verb read on the thread.
+	// Scope says which earlier runs [Client.Tools] and [Client.State] include. The default is the run alone for tools, and
+	// its branch for the state. Earlier runs need the verb read on the thread.
 	Scope event.Scope
 	// Related makes [Client.Tools] fill [ToolHistory.RelatedCalls]. It needs the scope of a run.
 	Related bool

@@ -241,8 +241,8 @@ paths:
       tags: [projections]
       summary: "AG-UI's shared state, computed from STATE_SNAPSHOT and STATE_DELTA events."
       description: >-
-        By default, the state begins as {}, so it lacks what earlier runs have set. With scope=branch, it is the state that
-        the frontend has.
+        The default scope is branch, which gives the state that the frontend has. After the first run of a branch, that needs
+        read on the thread. With scope=run, the state begins as {}, so it lacks what earlier runs have set.
       responses:
         "200":
           description: The state.
@@ -759,7 +759,7 @@ paths:
         an error, repeat the request to finish the work.
       parameters:
         - {name: cancel, in: query, description: "End the open runs first, without waiting for their hosts.", schema: {type: boolean, default: false}}
-        - {name: children, in: query, description: "Also delete the threads of all descendants. With cancel, deferred children are dropped.", schema: {type: boolean, default: false}}
+        - {name: children, in: query, description: "Also delete the threads of all descendants. With cancel, deferred children are dropped. If the thread has children, a request without this parameter gets 409 has_children.", schema: {type: boolean}}
       responses:
         "204":
           description: Deleted.
@@ -3501,7 +3501,7 @@ components:
         code:
           type: string
           enum: [run_not_found, run_deleted, epoch_required, fenced, run_ended, offset_conflict, producer_gap,
-            producer_fenced, producer_conflict, key_conflict, too_many_producers, invalid_event, run_exists, thread_busy, not_ready, queue_full,
+            producer_fenced, producer_conflict, key_conflict, too_many_producers, invalid_event, run_exists, has_children, thread_busy, not_ready, queue_full,
             precondition_failed, not_retryable, thread_not_found, schedule_not_found,
             lease_held, diverged, stale_verdict, run_active, too_large, offset_out_of_range, interrupt_not_pending, interrupt_outdated, changes_gone, origin_refused, thread_purged, bad_request, not_found,
             method_not_allowed, unsupported_media_type, overloaded, no_space, unavailable, outcome_unknown, internal,

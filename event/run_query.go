@@ -26,18 +26,18 @@ type StepRecordPage struct {
 	Tail    Offset
 }
 
-// Scope says which runs a transcript includes.
+// Scope says which runs a projection includes. In a request, the zero value stands for the projection's default.
 type Scope uint8
 
 // The scopes.
 const (
 	// ScopeRun includes only the run.
-	ScopeRun Scope = 0
+	ScopeRun Scope = iota + 1
 	// ScopeThread also includes the thread's earlier runs, in order of creation, before it.
-	ScopeThread Scope = 1
+	ScopeThread
 	// ScopeBranch includes the runs that lead to the run. A run follows its parent. A run without a parent follows the run
 	// before it in the thread. A run that is its own parent begins the branch.
-	ScopeBranch Scope = 2
+	ScopeBranch
 )
 
 // RunQuery selects runs for a list, page by page. The zero value lists all runs, the newest first, in pages of

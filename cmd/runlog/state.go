@@ -26,16 +26,15 @@ func (c *stateCmd) Run(ctx context.Context, t *cli.Terminal) error {
 		return err
 	}
 	view := c.view.view()
-	if c.Scope == "branch" {
-		view.Scope = event.ScopeBranch
-	}
+	view.Scope = map[string]event.Scope{"branch": event.ScopeBranch, "run": event.ScopeRun}[c.Scope]
 	s, err := cl.State(ctx, c.RunID, view)
 	if view.Scope == event.ScopeBranch && err != nil {
+		view.Scope = event.ScopeRun
 		cause := cli.OneLine(err.Error())
 		if mayNotReadThread(err) {
 			cause = "the credential may not read the run's thread"
 		}
-		if s, err = cl.State(ctx, c.RunID, c.view.view()); err == nil {
+		if s, err = cl.State(ctx, c.RunID, view); err == nil {
 			fmt.Fprintf(t.Err, "This state lacks what earlier runs have set: %s\n", cause)
 		}
 	}

@@ -45,6 +45,8 @@ type Reader interface {
 	Run(ctx context.Context, id event.RunID) (event.Run, error)
 	// RunHead is Run without the values from the terminal event. It never waits for the archive.
 	RunHead(ctx context.Context, id event.RunID) (event.Run, error)
+	// BeginsBranch reports whether it is certain that a run follows no other run.
+	BeginsBranch(ctx context.Context, id event.RunID) (bool, error)
 	// Records reads at most maxRecords events from the offset from. The first one can exceed maxBytes.
 	Records(ctx context.Context, id event.RunID, from event.Offset, maxRecords, maxBytes int) (event.Page, error)
 	// Asker returns the run that has raised an interrupt in a thread, or nil.

@@ -35,6 +35,8 @@ func (api *API) selectionOf(c *gin.Context, kind projection.Kind) (selection, er
 	part, q := selection{messages: -1}, request.NewQuery(c.Request)
 	part.scope = q.Scope(event.ScopeRun)
 	switch kind {
+	case projection.KindState:
+		part.scope = q.Scope(0) // the default depends on the run: see [API.defaultScopeOfState]
 	case projection.KindTranscript:
 		part.messages = q.Count("messages", -1, 0, maxMessages)
 		part.history = part.scope != event.ScopeRun

@@ -43,12 +43,15 @@ func (api *API) project(kind projection.Kind, appendIDs func([]byte, *event.Run)
 			return err
 		}
 		ctx := c.Request.Context()
-		if part.scope != event.ScopeRun {
+		if part.scope == event.ScopeThread || part.scope == event.ScopeBranch {
 			if err := access.Of(ctx).ThreadOf(ctx, event.MayRead, id); err != nil {
 				return err
 			}
 		}
 		run, offset, err := api.runAndOffset(c, id, at)
+		if err == nil && part.scope == 0 {
+			part.scope, err = api.defaultScopeOfState(ctx, &run)
+		}
 		if err != nil {
 			return err
 		}
@@ -78,6 +81,18 @@ func (api *API) project(kind projection.Kind, appendIDs func([]byte, *event.Run)
 		}
 		return response.JSON(c, http.StatusOK, b)
 	}
+}
+
+// defaultScopeOfState returns the scope with the state that the frontend has, which continues from turn to turn. The first run of a
+// branch has all of that state. So its reader needs no grant for the thread, and gets an ETag.
+func (api *API) defaultScopeOfState(ctx context.Context, run *event.Run) (event.Scope, error) {
+	if isFirst, err := api.Reader.BeginsBranch(ctx, run.RunID); isFirst || err != nil {
+		return event.ScopeRun, err
+	}
+	if err := access.Of(ctx).Thread(event.MayRead, run.ThreadID); err != nil {
+		return 0, access.WithRemedy(err, "the state includes earlier runs, so add scope=run to get only the changes of this one")
+	}
+	return event.ScopeBranch, nil
 }
 
 // runAndOffset returns the run and the number of its events to use: those before at, or all current ones.

@@ -55,7 +55,7 @@ async function stateAt(path, offset) {
     return { text: fieldText(response, "state"), note: gapNote(JSON.parse(response)) };
   } catch (e) {
     if (!lacksThread(e)) throw e;
-    const text = fieldText(await getText(`${path}/state?at=${offset}`), "state");
+    const text = fieldText(await getText(`${path}/state?scope=run&at=${offset}`), "state");
     return { text, note: "Your key or ticket may not read the thread." };
   }
 }

@@ -19,6 +19,16 @@ func (rd *RunReader) RunHead(_ context.Context, id event.RunID) (event.Run, erro
 	return *viewOf(rd.state, s.Run), nil
 }
 
+// BeginsBranch reports whether it is certain that a run follows no other run.
+func (rd *RunReader) BeginsBranch(_ context.Context, id event.RunID) (bool, error) {
+	s, err := rd.state.ReadRun(id)
+	if err != nil {
+		return false, err
+	}
+	defer s.Close()
+	return s.Run.Parent == id || s.Run.Parent == "" && s.Run.Ordinal == 0, nil
+}
+
 // ThreadEnd returns the cursor from which a reader follows a thread's new events, as [ThreadReader.Thread] does. It reads no
 // event, so it never waits for the archive.
 func (rd *ThreadReader) ThreadEnd(_ context.Context, id event.ThreadID) (event.ThreadCursor, error) {

@@ -85,7 +85,7 @@ func TestTheStateCountsDeletedRunsOfItsBranch(t *testing.T) {
 	check(map[string]string{"a": "", "b": "", "d": "1", "d2": "", "e": "", "f": ""})
 	h.must(204, "DELETE", "/v1/runs/a", "")
 	check(map[string]string{"b": "1", "d": "2", "e": "1", "fresh": "", "f": ""})
-	h.has(h.get("/v1/runs/d/state"), "deletedRuns", "")
+	h.has(h.get("/v1/runs/d/state?scope=run"), "deletedRuns", "")
 	// Hosts read the transcript, and go on without the deleted turns.
 	h.has(h.get("/v1/runs/d/transcript?scope=branch"), "runIds", `["b","d"]`, "deletedRuns", "", "missingRunId", "")
 }

@@ -278,7 +278,7 @@ func (c *conformance) events() {
 	c.check(200, "GET", events+"?live=false&join=snapshot&scope=run", "", "Accept", "text/event-stream")
 	for _, p := range []string{"transcript", "tools", "state", "outline"} {
 		c.check(200, "GET", "/v1/runs/r/"+p+"?at=8", "")
-		c.check(304, "GET", "/v1/runs/r/"+p+"?at=8", "", "If-None-Match", "*")
+		c.check(304, "GET", "/v1/runs/r/"+p+"?at=8&scope=run", "", "If-None-Match", "*")
 	}
 	c.check(200, "POST", events, `{"type":"RUN_FINISHED","outcome":{"type":"success"},"usage":[],"result":7}`, "Run-Epoch", "1")
 	c.check(204, "GET", events+"?from=10", "", "Accept", "text/event-stream")

@@ -44,6 +44,9 @@ func TestFirstReleaseResponses(t *testing.T) {
 	}
 	for _, want := range answers.Files {
 		status, path, _ := strings.Cut(want.Name, " ")
+		if strings.HasSuffix(path, "/state") {
+			path += "?scope=run" // the default of the first release
+		}
 		r := h.get(path)
 		got := strings.TrimSuffix(string(r.body), "\n")
 		// Thread cursors now begin with a mark that the first release does not know.
