@@ -103,7 +103,7 @@ export class ThreadAgent extends HttpAgent {
    */
   enqueue(message, input) {
     return askInChat(
-      this.log,
+      /** @type {import("../types.js").Client} */ (this.log),
       { ...input, messages: [message] },
       { key: message.id, threadId: this.threadId, onBusy: "enqueue" },
     );

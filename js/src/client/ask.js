@@ -73,7 +73,7 @@ export async function ask(log, input, { key: given, signal, ...options }) {
 /**
  * Calls `ask` for a chat, whose key stands for one request of the user. The chat computes the input from the thread,
  * which the first attempt has changed. So a repeated request gets the first run, also if its input differs.
- * @param {Pick<Client, "ask" | "_tenant">} log
+ * @param {Client} log
  * @param {object} input
  * @param {import("../types.js").AskOptions} options
  * @returns {ReturnType<Client["ask"]>}
@@ -82,7 +82,9 @@ export function askInChat(log, input, options) {
   return log.ask(input, options).catch((error) => {
     if (!hasCode(error, "key_conflict")) throw error;
     const { _tenant: tenant } = log;
-    return tenant.received({ runId: error.problem.runId, threadId: tenant.inCluster(options.threadId) });
+    const runId = error.problem?.runId;
+    // A run without a thread begins one with its own id.
+    return tenant.received({ runId, threadId: tenant.inCluster(options.threadId) ?? runId });
   });
 }
 
