@@ -60,7 +60,8 @@ func TestSecondMessageFollowsItsTicket(t *testing.T) {
 func TestSecondMessageWaitsForItsLevel(t *testing.T) {
 	t.Parallel()
 	h := serve(t, newNode(t, event.LevelSafeDefaults-1))
-	if h.isQueued(withMessage+`,"agent":"a"`) || h.isQueued(withMessage+`,"agent":"a"`) {
+	h.must(201, "POST", "/v1/runs", `{"threadId":"t"}`)
+	if h.isQueued(withMessage + `,"agent":"a"`) {
 		t.Error("a cluster of the last release's level has queued a run")
 	}
 }
