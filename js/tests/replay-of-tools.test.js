@@ -39,7 +39,23 @@ async function leftAfter(events) {
 /** @param {string} runId */
 const endOf = async (runId) => (await log.run(runId))?.error?.code ?? (await log.run(runId))?.status;
 
+const asks = { id: "u1", role: "user", content: "Mail Ann." };
+const mails = {
+  id: "a1",
+  role: "assistant",
+  toolCalls: [{ id: "c1", type: "function", function: { name: "mail", arguments: "{}" } }],
+};
+
+it("replays if only an earlier turn in a snapshot has a call", async () => {
+  const events = [{ type: "MESSAGES_SNAPSHOT", messages: [asks, mails, { ...asks, id: "u2" }] }, ...text];
+  const runId = await leftAfter(events);
+  const { done } = await log.record(() => events, { runId });
+  await done;
+  assert.equal(await endOf(runId), "completed");
+});
+
 const logs = {
+  "a call in a snapshot": [{ type: "MESSAGES_SNAPSHOT", messages: [asks, mails] }],
   "a call and its result": [...text, ...call, result],
   "the start of a call": call.slice(0, 1),
   "a call in a chunk": [{ type: "TOOL_CALL_CHUNK", toolCallId: "c1", toolCallName: "mail", delta: "{}" }],

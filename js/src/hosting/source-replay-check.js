@@ -2,6 +2,7 @@
 // that tool would have its effect twice. Only the program knows whether this is safe, and says so with `onTakeover`.
 // Without that option, the run fails before the agent is called, because the call alone can start its tools.
 import { runPath } from "../cluster/api-paths.js";
+import { isUser } from "../conversation/turns.js";
 import { RunlogError } from "../errors.js";
 import { isStepRecord } from "../events.js";
 import { closeUnreadSource } from "./agent-execution.js";
@@ -32,13 +33,26 @@ export async function rejectReplayOfTools(nodes, heldRun, execution) {
   let hasToolCall = false;
   for await (const event of eventsOf(nodes, heldRun)) {
     if (isStepRecord(event)) return;
-    hasToolCall ||= event.type.startsWith("TOOL_CALL_") && !inheritedIds.has(event.toolCallId);
+    hasToolCall ||= callIdsIn(event).some((id) => !inheritedIds.has(id));
   }
   if (!hasToolCall) return;
   throw new RunlogError(
     "tool_not_durable",
     'An earlier host has called a tool, and an agent that returns events would run it again. Use steps, or `invoke` of an adapter. If the tools may run twice, set onTakeover to "replay".',
   );
+}
+
+/**
+ * Returns the calls that an event reports. A snapshot also has earlier turns, whose tools the agent does not run again.
+ * @param {any} event
+ * @returns {Array<string | undefined>}
+ */
+function callIdsIn(event) {
+  if (event.type.startsWith("TOOL_CALL_")) return [event.toolCallId];
+  if (event.type !== "MESSAGES_SNAPSHOT") return [];
+  /** @type {Array<{ toolCalls?: Array<{ id: string }> }>} */
+  const reply = event.messages.slice(event.messages.findLastIndex(isUser) + 1);
+  return reply.flatMap(({ toolCalls }) => toolCalls?.map(({ id }) => id) ?? []);
 }
 
 /**
