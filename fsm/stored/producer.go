@@ -31,7 +31,9 @@ type Producer struct {
 	LastSeq  uint64
 	lastTime event.Time
 	// recent holds the last appends, oldest first; the last one is LastSeq's.
-	recent    []Remembered
+	recent []Remembered
+	// keys has the idempotency key of each of these, and is empty if the producer has an id.
+	keys      []event.IdempotencyKey
 	Forgotten bool // see [Admit]. Its key is not deleted, because Badger's compaction can bring a deleted key back
 }
 
@@ -39,8 +41,7 @@ type Producer struct {
 type Remembered struct {
 	First event.Offset
 	Tail  event.Offset
-	Body  uint64               // see [event.HashBody]
-	Key   event.IdempotencyKey // only for the producer without an id
+	Body  uint64 // see [event.HashBody]
 }
 
 // Next returns the producer after one more append. ref has the producer's id, epoch and sequence number from the request. p is
@@ -55,6 +56,12 @@ func (p *Producer) Next(ref *event.Producer, now event.Time, r Remembered) *Prod
 		n.recent = append(make([]Remembered, 0, len(keep)+1), keep...)
 	}
 	n.recent = append(n.recent, r)
+	if !ref.Numbered() {
+		if p != nil {
+			n.keys = slices.Clone(p.keys[len(p.keys)-len(n.recent)+1:])
+		}
+		n.keys = append(n.keys, ref.Key)
+	}
 	return n
 }
 
@@ -74,8 +81,8 @@ func (p *Producer) SeqOf(key event.IdempotencyKey) uint64 {
 		return 0
 	}
 	next := p.LastSeq + 1
-	if i := slices.IndexFunc(p.recent, func(r Remembered) bool { return r.Key == key }); i >= 0 {
-		return next - uint64(len(p.recent)-i)
+	if i := slices.Index(p.keys, key); i >= 0 {
+		return next - uint64(len(p.keys)-i)
 	}
 	return next
 }
@@ -93,12 +100,12 @@ func (p *Producer) encode() []byte {
 	e.Uvarint(p.LastSeq)
 	e.Varint(int64(p.lastTime))
 	e.Uvarint(uint64(len(p.recent)))
-	for _, r := range p.recent {
+	for i, r := range p.recent {
 		e.Uvarint(uint64(r.First))
 		e.Uvarint(uint64(r.Tail - r.First))
 		e.Uint64(r.Body)
 		if p.ID == "" {
-			e.B = append(e.B, r.Key[:]...)
+			e.B = append(e.B, p.keys[i][:]...)
 		}
 	}
 	return e.B
@@ -116,7 +123,9 @@ func decodeProducer(b []byte) (*Producer, error) {
 		r.Tail = r.First + event.Offset(d.Uvarint())
 		r.Body = d.Uint64()
 		if p.ID == "" {
-			copy(r.Key[:], d.Take(16))
+			var key event.IdempotencyKey
+			copy(key[:], d.Take(16))
+			p.keys = append(p.keys, key)
 		}
 		p.recent = append(p.recent, r)
 	}

@@ -14,11 +14,8 @@ func TestProducerRoundTrip(t *testing.T) {
 		var p *Producer
 		ref := event.Producer{ID: draw[event.ProducerID](t, "id"), Epoch: draw[uint64](t, "epoch")}
 		for ref.Seq = range rapid.Uint64Range(1, 2*maxRemembered).Draw(t, "appends") {
-			done := draw[Remembered](t, "append")
-			if ref.Numbered() {
-				done.Key = event.IdempotencyKey{}
-			}
-			p = p.Next(&ref, draw[event.Time](t, "time"), done)
+			ref.Key = draw[event.IdempotencyKey](t, "key")
+			p = p.Next(&ref, draw[event.Time](t, "time"), draw[Remembered](t, "append"))
 		}
 		return p
 	}, (*Producer).encode, decodeProducer)

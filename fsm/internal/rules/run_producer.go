@@ -128,7 +128,6 @@ func storeProducer(tx *transaction, l *stored.LogHead, p *producerCheck, done st
 	if err != nil {
 		return err
 	}
-	done.Key = p.ref.Key
 	// Next also works for a new producer, for which p.known is nil.
 	next := p.known.Next(p.ref, tx.now, done)
 	if p.known == nil {
