@@ -217,6 +217,80 @@ async def test_a_deploy_renames_the_function_of_the_tasks(stage: Stage) -> None:
     assert (await stage.twice(agent)).result == ["of a", "of b", "of c"]
 
 
+@pytest.mark.parametrize("parallel", [gather, as_completed])
+async def test_a_deploy_moves_steps_into_subtasks(stage: Stage, parallel: Any) -> None:
+    async def agent(run: runlog.Run) -> dict[str, str]:
+        results = {}
+
+        async def bill(page: str, now: float) -> None:
+            results[page] = await run.step("invoice", lambda _: (now, ledger.note(page), f"of {page}")[-1])
+
+        async def work(item: str) -> None:
+            for page in item + "1", item + "2":
+                billing = bill(page, time.monotonic())
+                await (asyncio.create_task(billing) if run.taken_over else billing)
+
+        await parallel(work)
+        return results
+
+    pages = [item + number for item in ITEMS for number in "12"]
+    assert ((await stage.twice(agent)).result, effects()) == ({page: f"of {page}" for page in pages}, pages)
+
+
+async def test_a_subtask_that_is_now_faster_does_not_get_the_result_of_its_parent(stage: Stage) -> None:
+    async def agent(run: runlog.Run) -> list[str]:
+        may_begin, has_begun = asyncio.Event(), asyncio.Event()
+
+        async def bill_bob() -> str:
+            await may_begin.wait()
+            has_begun.set()
+            return await run.step("invoice", lambda _: "of bob")
+
+        bob = asyncio.create_task(bill_bob())
+        if run.taken_over:
+            may_begin.set()
+            await has_begun.wait()
+        ann = await run.step("invoice", lambda _: "of ann")
+        ledger.note("done")
+        return [ann, await bob]
+
+    await stage.release_at(agent, run_id := await stage.ask(), "done")
+    assert (await stage.take(agent, run_id)).result == ["of ann", "of bob"]
+
+
+async def test_a_deploy_moves_parallel_steps_into_a_task(stage: Stage, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(_replay_order, "GRACE", 1)
+
+    async def agent(run: runlog.Run) -> list[str]:
+        async def bill(item: str, now: float) -> str:
+            return await run.step("invoice", lambda _: (now, ledger.note(item), f"of {item}")[-1])
+
+        async def bill_all() -> list[str]:
+            return await asyncio.gather(*(bill(item, time.monotonic()) for item in ITEMS))
+
+        return await (asyncio.create_task(bill_all()) if run.taken_over else bill_all())
+
+    assert ((await stage.twice(agent)).result, effects()) == (["of a", "of b", "of c"], [*ITEMS])
+
+
+@pytest.mark.parametrize("given", ["a queue", "the time"])
+async def test_steps_with_own_names_can_capture_the_time(
+    stage: Stage, given: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(_replay_order, "GRACE", 600)  # so the test ends only if no call waits for other values
+
+    async def agent(run: runlog.Run) -> list[str]:
+        async def work(item: str, _: object) -> str:
+            now = time.monotonic()
+            return await run.step(f"invoice {item}", lambda _: (now, ledger.note(item), f"of {item}")[-1])
+
+        if given == "a queue":
+            return await asyncio.gather(*(work(item, asyncio.Queue()) for item in ITEMS))
+        return sorted([await done for done in asyncio.as_completed([work(item, time.monotonic()) for item in ITEMS])])
+
+    assert ((await stage.twice(agent)).result, effects()) == (["of a", "of b", "of c"], [*ITEMS])
+
+
 async def in_order(run: runlog.Run) -> None:
     async def work(item: str) -> str:
         return await run.step("invoice", lambda _: ledger.note(item) or f"of {item}")

@@ -3,6 +3,7 @@
     {"begin": "invoice#2", "task": "bill:1", "values": "0a1b2c3d"}
 
 `task` is a path (see `_runtime/_task_paths.py`), and `values` a digest (see `_runtime/_captured_values.py`).
+`"forked": true` says that a task which the caller had started was still running.
 """
 
 from collections.abc import Iterable
@@ -21,6 +22,12 @@ class Caller(NamedTuple):
 
     task: str
     values: str
+    forked: bool = False
+
+    def fields(self) -> JsonObject:
+        """Returns what the record gets."""
+        fields: JsonObject = {"task": self.task, "values": self.values}
+        return fields | {"forked": True} if self.forked else fields
 
 
 class StepCallers:
@@ -38,7 +45,8 @@ class StepCallers:
                 self.unordered.add(record["begin"].rpartition("#")[0])
             if "task" in record and "begin" in record:
                 name, _, number = record["begin"].rpartition("#")
-                self.by_name.setdefault(name, {})[int(number)] = Caller(record["task"], record["values"])
+                caller = Caller(record["task"], record["values"], bool(record.get("forked")))
+                self.by_name.setdefault(name, {})[int(number)] = caller
 
     def of(self, step: str) -> Caller | None:
         """Returns the caller of a step with this full name."""

@@ -48,8 +48,10 @@ def arguments_of(coroutine: Any) -> list[object]:
 def _text_of(value: Any) -> str:
     """Returns a value as text if it has no parts. No code of the program runs here, because it could have effects."""
     kind = type(value)
-    if issubclass(kind, str | bytes):
-        return str(zlib.crc32(ascii(value[:_MAX_TEXT]).encode()))
+    if issubclass(kind, str):
+        return str(zlib.crc32(value[:_MAX_TEXT].encode(errors="surrogatepass")))
+    if issubclass(kind, bytes):
+        return str(zlib.crc32(value[:_MAX_TEXT]))
     if issubclass(kind, int):
         return hex(value)
     is_standard_scalar = kind in _SCALARS or kind.__module__.partition(".")[0] in ("datetime", "decimal", "pathlib")

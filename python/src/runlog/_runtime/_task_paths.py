@@ -32,24 +32,39 @@ class ScopeTasks:
     """The tasks and threads that the code of one scope has started on this host."""
 
     def __init__(self) -> None:
-        self.running: set[str] = set()
+        self.running: dict[str, bool] = {}
+        """The paths of the tasks that are not over, and whether each is a worker."""
         self.functions: set[str] = set()
         """The paths without their numbers."""
         self.first_users: dict[str, str] = {}
         """For each name of a step, the path of the task that has called it first."""
         self._counts: Counter[str] = Counter()
+        self._subtasks: Counter[str] = Counter()  # how many tasks are running below a path
         self._lock = threading.Lock()  # threads can start threads
 
     def add(self, label: str, shared: Collection[str], given: Iterable[object]) -> "TaskPath":
         """Returns the path for a task that the caller starts. `given` has its arguments, and what it captures."""
         parent = self.of_caller().path
         stem = f"{parent}/{label}" if parent else label
+        is_worker = any(issubclass(type(value), _QUEUES) for value in given)
         with self._lock:
             self._counts[stem] += 1
             path = f"{stem}:{self._counts[stem]}"
-        self.running.add(path)
+            if path not in self.running:  # after `restart`, an older task can have this path
+                self._subtasks.update(ancestors_of(path))
+            self.running[path] = is_worker
         self.functions.add(functions_in(path))
-        return TaskPath(self, path, shared, any(issubclass(type(value), _QUEUES) for value in given))
+        return TaskPath(self, path, shared, is_worker)
+
+    def end(self, path: str) -> None:
+        """Records that a task is over."""
+        with self._lock:
+            if self.running.pop(path, None) is not None:
+                self._subtasks.subtract(ancestors_of(path))
+
+    def has_subtasks(self, path: str) -> bool:
+        """Returns whether a task below this path is running."""
+        return self._subtasks[path] > 0
 
     def restart(self) -> None:
         """Lets the paths begin again, because a framework runs the scope's code once more."""
@@ -65,6 +80,13 @@ class ScopeTasks:
         stem, _, number = path.rpartition(":")
         return bool(path) and int(number) <= self._counts[stem] and path not in self.running
 
+    def has_other_arguments(self, path: str) -> bool:
+        """Returns whether `as_completed` has started the function of a path, but never with that path's arguments."""
+        if functions_in(path) not in self.functions:
+            return False
+        stems = (task.rpartition(":")[0] for task in [path, *ancestors_of(path)])
+        return any(":" in stem.rpartition("/")[2] and not self._counts[stem] for stem in stems)
+
 
 class TaskPath(NamedTuple):
     """A task or a thread of a scope."""
@@ -78,7 +100,7 @@ class TaskPath(NamedTuple):
 
     def end(self) -> None:
         """Records that the task is over."""
-        self.scope.running.discard(self.path)
+        self.scope.end(self.path)
 
 
 current_task_path: ContextVar[TaskPath | None] = ContextVar("runlog_task_path", default=None)
@@ -125,6 +147,15 @@ def path_for_function(held_run: HeldRun, function: Any, arguments: Iterable[obje
 def functions_in(path: str) -> str:
     """Returns `invoice/page` for `invoice:2/page:1`."""
     return re.sub(r":[^/]*", "", path)
+
+
+def ancestors_of(path: str) -> list[str]:
+    """Returns `invoice:2` and "" for `invoice:2/page:1`."""
+    ancestors = []
+    while path:
+        path = path.rpartition("/")[0]
+        ancestors.append(path)
+    return ancestors
 
 
 def _is_in_as_completed() -> bool:

@@ -18,7 +18,7 @@ from .._records._fatal_state import FatalState
 from .._records._replay_order import grace_of
 from .._records._step_callers import SHARED_NAME_ADVICE, Caller, StepCallers
 from .._records._unordered_replay import UnorderedReplay
-from .._runtime._task_paths import ScopeTasks, TaskPath, functions_in
+from .._runtime._task_paths import ScopeTasks, TaskPath, ancestors_of, functions_in
 
 _FIRST_PAUSE, _MAX_PAUSE = 0.001, 0.05  # in seconds, between two looks at the records that other tasks have taken
 
@@ -29,12 +29,15 @@ class NameRecords:
     def __init__(self, name: str, callers: Mapping[int, Caller]) -> None:
         self.name, self.callers = name, dict(callers)
         self.uses_by_task = Counter(caller.task for caller in callers.values())
+        self.functions = {functions_in(task) for task in self.uses_by_task}
         self.uses_by_values = Counter(caller.values for caller in callers.values())
         self.has_other_order = False
         """Whether a record was taken before one with a lower number."""
+        self.waiting_calls = 0
+        """The number of calls that no record has fitted so far."""
         self._taken: set[int] = set()
         self._queues: defaultdict[tuple[str | None, str | None], deque[int]] = defaultdict(deque)
-        for number, (task, values) in sorted(callers.items()):
+        for number, (task, values, _) in sorted(callers.items()):
             for key in [(None, None), (task, None), (None, values)]:
                 self._queues[key].append(number)
 
@@ -62,6 +65,7 @@ class ParallelSteps:
         self._functions = {functions_in(task) for task in self._due_by_task}
         self._have_items_moved = False  # whether a task is known to work on another item than before
         self._do_values_vary = False  # whether a call has taken a record with other values
+        self._waiting: Counter[str] = Counter()  # the calls that no record has fitted so far, by task
 
     async def take(self, records: NameRecords, caller: Caller, task: TaskPath) -> int | None:
         """Returns the number of the record that belongs to a call, or None if the call is new."""
@@ -70,6 +74,8 @@ class ParallelSteps:
             waited = time.monotonic() - began
             # Half the time, so that the replay does not give up on this call first.
             is_overdue = waited > grace_of(self._fatal) / 2
+            # The first pause lets the other calls of this turn of the event loop arrive.
+            is_overdue = is_overdue or (pause > _FIRST_PAUSE and self._is_stalled(records, caller, task.scope))
             if number := self._choose(records, caller, task, is_overdue=is_overdue):
                 self._take(records, number, caller)
                 return number
@@ -81,15 +87,43 @@ class ParallelSteps:
                 detail = f"No call of this host fits the record of the step {records.name}#{doubtful}."
                 self._fatal.fail(RunlogError("steps_diverged", f"{detail} {SHARED_NAME_ADVICE}"))
             self._fatal.check()
-            await asyncio.sleep(pause)
+            await self._wait(records, caller, pause)
             pause = min(2 * pause, _MAX_PAUSE)
         return None
+
+    async def _wait(self, records: NameRecords, caller: Caller, seconds: float) -> None:
+        records.waiting_calls += 1
+        self._waiting[caller.task] += 1
+        try:
+            await asyncio.sleep(seconds)
+        finally:
+            records.waiting_calls -= 1
+            self._waiting[caller.task] -= 1
+
+    def _is_stalled(self, records: NameRecords, caller: Caller, tasks: ScopeTasks) -> bool:
+        """Returns whether waiting is useless, because each task that could bring the recorded values waits, too."""
+        if not caller.task:
+            return not tasks.running
+        if not records.first(task=caller.task) and not self._is_only_heir(records, caller, tasks):
+            return False
+        function = functions_in(caller.task)
+        others = (one for one in tasks.running.copy().items() if one[0] != caller.task and not self._waiting[one[0]])
+        return not any(is_worker or functions_in(path) == function for path, is_worker in others)
+
+    def _is_only_heir(self, records: NameRecords, caller: Caller, tasks: ScopeTasks) -> bool:
+        """Returns whether no other call wants the records of a task of `as_completed` whose arguments have changed."""
+        if len(records.uses_by_task) > 1 or records.waiting_calls:
+            return False
+        (task,) = records.uses_by_task
+        return functions_in(task) == functions_in(caller.task) and tasks.has_other_arguments(task)
 
     def _choose(self, records: NameRecords, caller: Caller, task: TaskPath, *, is_overdue: bool) -> int | None:
         """Returns the record for a call, if one fits by now."""
         own, equal = records.first(task=caller.task), records.first(values=caller.values)
-        if own and records.callers[own] == caller:
+        if own and records.callers[own].values == caller.values:
             return own
+        if not own and (inherited := self._of_parent(records, caller, task)):
+            return equal if equal and records.uses_by_values[caller.values] == 1 else inherited
 
         # A task that has not repeated all its steps calls one of another task only if it has that task's item now.
         has_moved = self._have_items_moved or self._due_by_task[caller.task] > 0
@@ -102,7 +136,22 @@ class ParallelSteps:
         can_have_new_item = task.is_worker or self._have_items_moved or not own
         if can_have_new_item and not (is_overdue or self._do_values_vary):
             return None
+        has_moved = has_moved or (is_overdue and self._is_only_heir(records, caller, task.scope))
         return self._choose_despite_values(records, caller, task, has_moved=has_moved)
+
+    def _of_parent(self, records: NameRecords, caller: Caller, task: TaskPath) -> int | None:
+        """Returns the record of a step that a deploy has moved from a task into a subtask, as `wait_for` can.
+
+        The parent had no subtask when it called that step. So the caller is not a rival that was slower then.
+        """
+        if task.is_worker or self._have_items_moved or functions_in(caller.task) in records.functions:
+            return None
+        for parent in ancestors_of(caller.task):
+            if number := records.first(task=parent):
+                is_due = f"{records.name}#{number}" in self._due
+                may_be_rival = records.callers[number].forked or self._waiting[parent] or task.scope.running.get(parent)
+                return number if is_due and not may_be_rival else None
+        return None
 
     def _choose_despite_values(
         self, records: NameRecords, caller: Caller, task: TaskPath, *, has_moved: bool
@@ -128,10 +177,11 @@ class ParallelSteps:
         return is_due and (tasks.has_ended(task) or self._is_renamed(task, caller, tasks))
 
     def _is_renamed(self, recorded_task: str, caller: Caller, tasks: ScopeTasks) -> bool:
-        """Returns whether a deploy has replaced the function of a recorded task by that of the caller."""
+        """Returns whether a deploy has replaced the function of a recorded task by the caller's, or its parents."""
         is_unknown = bool(recorded_task) and functions_in(recorded_task) not in tasks.functions
         is_new = bool(caller.task) and functions_in(caller.task) not in self._functions
-        return is_unknown and is_new and recorded_task.count("/") == caller.task.count("/")
+        is_wrapped = caller.task.endswith(f"/{recorded_task}") or recorded_task.endswith(f"/{caller.task}")
+        return is_unknown and is_new and (is_wrapped or recorded_task.count("/") == caller.task.count("/"))
 
     def _due_number(self, records: NameRecords) -> int | None:
         """Returns the number of a step with this name that the scope has yet to call again."""

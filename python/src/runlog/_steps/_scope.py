@@ -98,7 +98,7 @@ class Scopes:
         if not tasks.functions and not records:  # the scope has only one task
             return StepName(self.next_name(escaped_name))
         task = tasks.of_caller()
-        caller = Caller(task.path, digest_of(subject, task.shared))
+        caller = Caller(task.path, digest_of(subject, task.shared), tasks.has_subtasks(task.path))
         if records and not self._is_next_without_caller(escaped_name, records):
             if tasks not in self._parallel_steps:
                 self._parallel_steps[tasks] = ParallelSteps(self.order(), self._journal.callers, self._fatal)
@@ -109,7 +109,7 @@ class Scopes:
             return StepName(step)  # its records have no caller
         is_shared = tasks.first_users.setdefault(name, task.path) != task.path
         if self.attempt():  # for the next attempt of the outer step
-            self._journal.callers.add([{"begin": step, **caller._asdict()}])
+            self._journal.callers.add([{"begin": step, **caller.fields()}])
         return StepName(step, caller, is_shared or bool(records))
 
     def count_of(self, escaped_name: str) -> int:

@@ -157,7 +157,7 @@ class StepCall(ABC):
         """Adds the call to the replay order, and returns the `begin` record that a first attempt would store."""
         begin = {"begin": self.name, **self.order.call(self.name)}
         if self._caller:
-            begin |= self._caller._asdict()
+            begin |= self._caller.fields()
         if self._before_pause:
             begin |= self._before_pause.marks_for(self._call_id)
         # `late` marks a step that another task calls after the function of its scope has raised.
