@@ -161,6 +161,11 @@ def has_failed_a_step(error: BaseException) -> bool:
     return _STEP_TAG in vars(error)
 
 
+def failed_steps_in(error: BaseException) -> list[str]:
+    """Returns the names of the steps that have failed with an exception, or with one in its chain."""
+    return [vars(linked)[_STEP_TAG][1] for linked in _tree_of(error) if has_failed_a_step(linked)]
+
+
 def _with_public(cause: JsonObject, error: BaseException) -> JsonObject:
     """Returns a stored cause whose field `public` describes the PublicError in `error`, or is absent without one."""
     private = {name: value for name, value in cause.items() if name != "public"}

@@ -118,6 +118,8 @@ class Journal:
         """
         name = name_of(record)
         if "begin" in record:
+            if offset is not None and _is_repeated_by_retry(self.finished.get(name, {})):
+                self._forget_failure(name)  # a framework has retried the part around the step
             self.attempt_counts[name] = self.attempt_counts.get(name, 0) + 1
             self.begin_records[name] = record
             self.callers.add([record])
@@ -153,6 +155,13 @@ class Journal:
             self._failed_here.add(record["step"])
         else:
             self.finished[record["step"]] = record
+
+    def repeat_if_failed_here(self, name: str) -> bool:
+        """Lets a step run again whose failure the code has got on this host. It returns whether the step is one."""
+        if name not in self._failed_here:
+            return False
+        self._forget_failure(name)
+        return True
 
     def add_retried_runs(self, read: StepRecords) -> None:
         """Records what the failed runs before a retry have done, as if they had been earlier hosts of this run."""
@@ -240,6 +249,14 @@ class Journal:
         start = self._first_start_offset_by_call_id.get(call_id)
         begin = self._first_begin_offset_by_step.get(name)
         return start is not None and (begin is None or start < begin)
+
+    def _forget_failure(self, name: str) -> None:
+        self._failed_here.discard(name)
+        # A failure that was copied from the run before a pause has no attempt in this one.
+        self._last_failed_attempts[name] = self.attempt_counts[name] = max(self.attempt_counts[name], 1)
+        for by_step in (self.finished, self.begin_records, self.retry_counts):
+            by_step.pop(name, None)
+        self._reset_inside(f"{name}/")
 
     def _reset_inside(self, prefix: str) -> None:
         """Resets the state of the steps below a scope prefix, for the next attempt of their outer step.

@@ -126,7 +126,8 @@ class AttemptRecorder:
             # The outer step can have ended its attempt early, as after a timeout. The append continues, so the
             # next attempt of that outer step must find this step's outcome in the journal.
             is_outer_cut_off = attempt.outer is not None and attempt.outer.is_cut_off
-            if is_outer_cut_off and "step" in record:  # a `retry` record has no field `step`
+            # So must the next attempt of a framework's part. A `retry` record has no field `step`.
+            if (is_outer_cut_off or attempt.framework_scope) and "step" in record:
                 self._execution.journal.add_inner_outcome(record)
             raise
         return record

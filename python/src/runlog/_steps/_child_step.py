@@ -11,6 +11,7 @@ from typing import Any, NamedTuple
 
 from .._api_types import JsonObject
 from .._events import without_none
+from .._records._steps_of_earlier_resumes import StepOrigin
 from .._step import key_of
 from ._execution import Execution
 from ._framework import Reuse
@@ -41,9 +42,18 @@ class ChildStep(WaitStepCall):
         has_started_at_pause = "waiting" in self._fields["defer"].get("on", ["waiting"])
         return Reuse.NEVER if has_started_at_pause else None
 
+    def _origin_field(self) -> JsonObject:
+        if not self._repeats_failure:
+            return super()._origin_field()
+        # The old key would find the child that has failed.
+        attempts = self.execution.journal.attempt_counts[self.name]
+        return {"origin": StepOrigin(self.execution.held_run.run_id, f"{self.name}/{attempts}")}
+
     async def _wait(self) -> JsonObject:
         # The key comes from the run and the name with which this step first began, so a retry of the run keeps it.
-        request = {"key": key_of(self.execution.origin_of(self.name)), **self._fields}
+        stored = self.execution.journal.begin_records.get(self.name, {}).get("origin")
+        origin = StepOrigin(*stored) if stored else self.execution.origin_of(self.name)
+        request = {"key": key_of(origin), **self._fields}
         if "defer" in request:
             state = await self._create_deferred(request)
         else:

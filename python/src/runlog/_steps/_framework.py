@@ -5,7 +5,7 @@ such as the nodes of a graph. The adapter sets `current_framework` while the fra
 """
 
 import enum
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from contextvars import ContextVar
 from dataclasses import dataclass
 from typing import NamedTuple, Protocol
@@ -52,6 +52,18 @@ class StepsBeforePause(Protocol):
         """Returns what the caller's step has done before."""
 
 
+@dataclass(eq=False)
+class PartAttempt:
+    """One of the times that a framework runs a part on this host."""
+
+    error: BaseException | None = None
+    """What has ended it."""
+    is_superseded: bool = False
+    """Whether the next attempt has begun."""
+    finished_before: Sequence[str] = ()
+    """For a retry: the steps of the run that had their results when it began."""
+
+
 @dataclass(frozen=True)
 class Framework:
     """How steps behave inside a framework that does not run the agent again from its start."""
@@ -68,6 +80,10 @@ class Framework:
     """Returns whether the host may forget the caller's part while it waits. The next host then runs it again."""
     before_pause: StepsBeforePause | None = None
     """Is asked about each step."""
+    attempt: Callable[[], PartAttempt | None] = lambda: None
+    """Returns the attempt of the caller's part, if it is known."""
+    check_new_step: Callable[[str], None] = lambda _: None
+    """Gets the full name of a step before it first begins, and raises if it must not."""
 
 
 NO_FRAMEWORK = Framework(encloses=lambda _: False, can_release=lambda: True)

@@ -30,8 +30,9 @@ from .._records._unordered_replay import UnorderedReplay
 from .._runtime._captured_values import digest_of
 from .._runtime._task_paths import ScopeTasks, tasks_of_scope
 from .._step import Attempt, current_attempt
-from ._framework import NO_FRAMEWORK, current_framework
+from ._framework import NO_FRAMEWORK, PartAttempt, current_framework
 from ._parallel_step_matching import NameRecords, ParallelSteps
+from ._part_retries import PartRetries
 from ._race_inboxes import RaceInboxes
 
 
@@ -57,6 +58,7 @@ class Scopes:
         self._inboxes = weakref.WeakKeyDictionary[UnorderedReplay, RaceInboxes]()
         self._parallel_steps = weakref.WeakKeyDictionary[ScopeTasks, ParallelSteps]()
         self._name_records = weakref.WeakKeyDictionary[ScopeTasks, dict[str, NameRecords | None]]()
+        self._part_retries = PartRetries(journal)
 
     def attempt(self) -> Attempt | None:
         """Returns the attempt of the step in whose function the caller runs, or None outside steps."""
@@ -66,6 +68,11 @@ class Scopes:
     def is_in_agent(self) -> bool:
         """Returns whether the caller is outside all steps and frameworks."""
         return current_framework.get() is NO_FRAMEWORK and self.attempt() is None
+
+    def part_attempt(self) -> PartAttempt | None:
+        """Returns the attempt of the framework's part whose own code is the caller, and not a step inside it."""
+        outer, framework = self.attempt(), current_framework.get()
+        return None if outer and outer.framework_scope == framework.scope() else framework.attempt()
 
     def enclosing(self) -> Iterator[Attempt]:
         """Yields the steps around the caller, the innermost first."""
@@ -81,6 +88,7 @@ class Scopes:
 
     def next_name(self, escaped_name: str) -> str:
         """Returns the name of the next step record with this name, such as `outer#1/inner#2`."""
+        self._restart_retried_part()
         name, uses = self._prefix() + escaped_name, self._uses_in_scope()
         uses[name] = self._number_after(uses[name], name)
         return f"{name}#{uses[name]}"
@@ -90,6 +98,7 @@ class Scopes:
 
         `subject` is the step's function or input. This waits only while it is unknown which record the call has.
         """
+        self._restart_retried_part()
         name, tasks = self._prefix() + escaped_name, tasks_of_scope(self._held_run)
         if name in self._journal.callers.unordered:
             detail = f"Parallel steps of a host in another language share the name {name}, and have no fixed order."
@@ -108,7 +117,7 @@ class Scopes:
         if step in self._journal.attempt_counts:
             return StepName(step)  # its records have no caller
         is_shared = tasks.first_users.setdefault(name, task.path) != task.path
-        if self.attempt():  # for the next attempt of the outer step
+        if self.attempt() or self.part_attempt():  # for the next attempt of the outer step or the part
             self._journal.callers.add([{"begin": step, **caller.fields()}])
         return StepName(step, caller, is_shared or bool(records))
 
@@ -176,6 +185,13 @@ class Scopes:
         """
         if current_framework.get() is not NO_FRAMEWORK:
             self.agent.forget(name)
+
+    def _restart_retried_part(self) -> None:
+        attempt = self.part_attempt()
+        if attempt and self._part_retries.restart_if_new(attempt, self._prefix(), self._uses_in_scope()):
+            tasks = tasks_of_scope(self._held_run)
+            self._name_records.pop(tasks, None)
+            self._parallel_steps.pop(tasks, None)
 
     def _uses_in_scope(self) -> Counter[str]:
         outer = self.attempt()

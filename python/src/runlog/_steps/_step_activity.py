@@ -57,6 +57,10 @@ class StepActivity:
             self._working.add(name)
         self._notify()
 
+    def is_open(self, name: str) -> bool:
+        """Returns whether a step has been called, and has not returned or raised."""
+        return name in self._open
+
     def is_working(self, name: str) -> bool:
         """Returns whether a step is open and does not wait."""
         return name in self._working

@@ -57,10 +57,16 @@ class StepCall(ABC):
         self._call_id = call_id
         self._before_pause = current_framework.get().before_pause
         self._paused = PausedStep()
+        self._is_in_part = scopes.part_attempt() is not None
+        self._repeats_failure = False  # whether the step has failed in an earlier attempt of its part
 
     async def run(self) -> Any:
         """Returns the step's result. Meanwhile the step is registered as open."""
         execution, open_steps = self.execution, self.execution.open_steps
+        if self._is_in_part:
+            # An earlier attempt of the part can have called this step, and left it running.
+            await open_steps.wait_until(lambda: not execution.wait_scheduler.activity.is_open(self.name))
+            self._repeats_failure = execution.journal.repeat_if_failed_here(self.name)
         await self._reject_if_too_late()
 
         # Register the step: for the end of the run, for the decision to release the run, and for races.
@@ -103,6 +109,8 @@ class StepCall(ABC):
             return await self._store_earlier_outcome(begin, earlier_outcome)
         if not self._repeat and self._may_have_had_effect(earlier):
             return await self._store_interruption(begin, earlier)
+        if not journal.attempt_counts[self.name]:
+            current_framework.get().check_new_step(self.name)
         return await self._produce_outcome(begin | self._origin_field())
 
     @abstractmethod
@@ -196,7 +204,7 @@ class StepCall(ABC):
 
     async def _return_in_order(self, record: JsonObject, raised: Exception | None = None) -> Any:
         """Returns the result of a record that this host has just stored."""
-        if self._outer:  # a retry or a framework can run the outer step again on this host
+        if self._outer or self._before_pause:  # the outer step or the framework's part can run again on this host
             self.execution.journal.add_inner_outcome(record)
         await self.order.new_result(self.name)
         self.execution.fatal.check()
@@ -204,6 +212,8 @@ class StepCall(ABC):
 
     def _replay_outcome(self, record: JsonObject) -> Any:
         """Returns the result of a record from another host or run, and restores its `notes` for RUN_FINISHED."""
+        if self._before_pause:
+            self.execution.journal.add_inner_outcome(record)
         for note in record.get("notes") or ():
             self.execution.add_note(note)
         self._on_replay(record)

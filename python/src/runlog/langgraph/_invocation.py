@@ -33,6 +33,7 @@ from ._input._steering import SteeringMessages
 from ._input._turn_input import TurnInput, has_messages, state_at
 from ._model_usage_records import UsageRecorder
 from ._namespaces import OUTERMOST, Graph, graphs_down_to
+from ._node_attempts import NodeAttempts
 from ._private_api import streaming_handler
 from ._resume._decision_consent import Decisions
 from ._resume._earlier_node_steps import ids_of_taken_messages
@@ -253,6 +254,7 @@ class Invocation:
         """Runs the graph, and returns whether it has paused."""
         others = (
             self._live_events,
+            NodeAttempts(self._execution.journal),
             calls,
             calls.steps_before_interrupt,
             self._contexts,

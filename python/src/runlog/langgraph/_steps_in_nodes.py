@@ -9,6 +9,8 @@ from langgraph.errors import GraphBubbleUp
 
 from .._steps._framework import Framework, StepsBeforePause
 from ._drain import DrainHandler
+from ._node_attempts import attempts_of_caller
+from ._renamed_steps import check_is_no_repeat
 from ._state._state_store import StateStore
 
 
@@ -23,6 +25,8 @@ def framework_for_nodes(store: StateStore, drain: DrainHandler, steps: StepsBefo
         # On the same condition, the host may release the run while the caller waits.
         can_release=lambda: drain.can_cut_off(current_namespace(store)),
         before_pause=steps,
+        attempt=lambda: attempts_of_caller().get(current_namespace(store)),
+        check_new_step=lambda step: check_is_no_repeat(store.execution, step),
     )
 
 

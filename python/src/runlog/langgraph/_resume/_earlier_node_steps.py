@@ -40,6 +40,8 @@ class EarlierNodeSteps:
             step = steps.setdefault((stored["runId"], name_of(record)), NodeStep(stored["runId"], name_of(record)))
             if "begin" in record:
                 step.begin |= record
+                if "error" in step.fields:  # the next attempt of the node has repeated the step
+                    step.outcome = None
             else:
                 step.outcome = stored
         self._by_name: defaultdict[str, list[NodeStep]] = defaultdict(list)
