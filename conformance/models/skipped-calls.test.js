@@ -53,6 +53,30 @@ for (const [wanted, byName] of Object.entries(agents)) {
   }
 }
 
+const hold = (run) => run.step("hold", (step) => (bindToRun(pay, step), ask(step)));
+const bind = (run) => run.step("bind", (step) => void bindToRun(pay, step));
+
+for (const [wanted, name, agent] of [
+  ["tool_call_skipped", "gets the reply there", hold],
+  ["tool_call_skipped", "has got the reply before", async (run) => (await ask(run), bind(run))],
+  ["tool_call_skipped", "gets the reply afterwards", async (run) => (await bind(run), ask(run))],
+  ["completed", "gets a later reply", async (run) => (await hold(run), ask(run, { model: talking }))],
+  ["completed", "leaves the calls open", async (run) => (await hold(run), leaveCallsOpen(run))],
+]) {
+  it(`${wanted} on a new host if the agent binds the tool only in a step, and ${name}`, async (t) => {
+    t.mock.method(console, "warn", () => {});
+    const { runId } = await play((run, stop) => agent(run).then(stop));
+    const run = await play(agent, { runId });
+    assert.equal(run.events.at(-1).code ?? run.status, wanted);
+  });
+}
+
+it("the record of a step that has run its tools does not name them", async () => {
+  const loop = async (step, tool) => (await ask(step), payBoth(tool));
+  const { status, records } = await play((run) => run.step("loop", (step) => loop(step, bindToRun(pay, step))));
+  assert.deepEqual([status, records.filter(({ notes }) => notes)], ["completed", []]);
+});
+
 it("a tool that the run has not bound is left to the frontend", async () => {
   const other = durableTool("other", () => {});
   assert.equal((await play((run) => (bindToRun(other, run), ask(run)))).status, "completed");

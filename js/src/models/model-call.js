@@ -20,6 +20,7 @@ import { ReplyFetcher } from "./reply-fetcher.js";
 import { isInTool } from "./run-binding.js";
 import { setupDigestIn } from "./providers/signed-thinking.js";
 import { digestsOf } from "./step-names.js";
+import { noteOpenCalls } from "./tools/skipped-call-check.js";
 import { pairingOf } from "./tools/tool-result-pairing.js";
 import { resultsDigestOf, resultsIn } from "./tools/tool-results-in-requests.js";
 /** @import { Cause, Execution, ModelRequest, Scope } from "../types.js" */
@@ -175,7 +176,7 @@ export class ModelCall {
    * @returns {Promise<Reply>}
    */
   #runStep(name) {
-    const { scope, request, settings, library } = this.#context;
+    const { execution, scope, request, settings, library } = this.#context;
     const { attempts, delayMs } = settings;
     return new Promise((resolve, reject) => {
       const options = {
@@ -190,6 +191,8 @@ export class ModelCall {
       };
       const work = (/** @type {import("../types.js").Attempt} */ attempt) => {
         this.#hasAttempted = true;
+        const innerScope = execution.scope();
+        innerScope.onEnd.push(() => noteOpenCalls(execution, innerScope, this.#fetcher.liveReply, { isNew: true }));
         return this.#fetcher.fetch(attempt, this.#digests);
       };
       scope.step(name, work, options).then(resolve, reject);

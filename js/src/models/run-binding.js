@@ -11,7 +11,7 @@ import { boundTo, currentMarks, scopeAt } from "../runtime/async-context.js";
 import { markSymbol } from "../steps/scope.js";
 import { isOfSummary } from "../steps/summary-steps.js";
 import { nameByDurableTool } from "./tools/expected-tool-calls.js";
-import { skippedCallFactsOf } from "./tools/skipped-call-check.js";
+import { trackBinding } from "./tools/skipped-call-check.js";
 /** @import { Execution, Scope } from "../types.js" */
 
 /**
@@ -46,7 +46,7 @@ export function bindToRun(fn, owner) {
   const marks = marksOf("the second argument of bindToRun", owner);
   const execution = marks[0]?.run.steps.deref();
   const toolName = nameByDurableTool.get(fn);
-  if (execution && toolName !== undefined) skippedCallFactsOf(execution).boundNames.add(toolName);
+  if (execution && toolName !== undefined) trackBinding(execution, toolName);
   return boundTo(marks, fn);
 }
 

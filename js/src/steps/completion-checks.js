@@ -4,6 +4,12 @@ import { warnOfUnknownCalls } from "../runtime/determinism-warnings.js";
 /** @import { Execution, HeldRun, Journal, Nodes, Scope } from "../types.js" */
 
 /**
+ * By the field of a note: registers the check that reads it. A host may skip all other code that would do so.
+ * @type {Map<string, (execution: Execution) => unknown>}
+ */
+export const noteReaders = new Map();
+
+/**
  * Starts the checks one by one. The caller awaits each promise before it takes the next. This is a generator, because
  * an async function would delay the end of the run by further microtasks.
  * @param {Object} dependencies
@@ -21,6 +27,7 @@ export function* completionChecks({ execution, nodes, heldRun, journal }, agentS
   // Fail the run if it has approved a tool call, and has then skipped it.
   yield execution.approved.check((callId) => isExecutedOrInterrupted(execution, callId));
   const endsWithInterrupt = agentScope.notes.some(({ interrupt }) => interrupt);
+  for (const field of agentScope.notes.flatMap(Object.keys)) noteReaders.get(field)?.(execution);
   for (const check of execution.lastChecks) yield check(endsWithInterrupt);
 }
 

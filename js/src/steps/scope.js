@@ -78,6 +78,11 @@ export class Scope {
    */
   notes = [];
   /**
+   * Callbacks that run when the function of this scope's step has ended. They can still add to `notes`.
+   * @type {Array<() => void>}
+   */
+  onEnd = [];
+  /**
    * How the code of this scope has ended, or undefined while it runs. `retried`: its step runs again in another scope.
    * @type {"returned" | "failed" | "retried" | undefined}
    */

@@ -187,6 +187,7 @@ export class StepRunner {
     } finally {
       timeout?.stop();
       if (!innerScope.ended) this.#execution.end(innerScope, "failed");
+      for (const callback of innerScope.onEnd) callback();
       this.#functions.endAttempt(stepCall, attempt);
       attempt.close();
       this.#journal.addUsage(attempt.cost.usage);

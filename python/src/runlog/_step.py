@@ -13,7 +13,7 @@ import hashlib
 import json
 import time
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager, nullcontext
 from contextvars import Context, ContextVar, copy_context
 from typing import Any
@@ -115,6 +115,8 @@ class Attempt:
         """The events that are stored with the record."""
         self.notes: list[JsonObject] = []
         """What the agent has added to RUN_FINISHED during the step, such as interrupts. A retry removes these again."""
+        self.on_end: list[Callable[[], None]] = []
+        """Callbacks that run when the function has ended. They can still add to `notes`."""
         self.record_fields: JsonObject = {}
         """What an integration adds to the record with which the step ends."""
         self.run_usage: list[JsonObject] = []

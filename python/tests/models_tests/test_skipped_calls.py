@@ -22,7 +22,7 @@ async def pay(euros: int) -> str:
 
 
 class Agent:
-    """Binds the tool, and then calls the methods with the given names. "in_step" puts the rest into a step."""
+    """Calls the methods with the given names. It binds the tool unless they do. "in_step" puts the rest into a step."""
 
     def __init__(self, providers: Providers, actions: str) -> None:
         self._calling, self._talking = providers.model({"calls": CALLS}), providers.model({"text": "Reply {n}"})
@@ -30,7 +30,8 @@ class Agent:
 
     async def work(self, run: runlog.Run) -> None:
         self._run = run
-        bind_to_run(pay, run)
+        if not any("bind" in action for action in self._actions):
+            bind_to_run(pay, run)
         await self._perform(run, self._actions)
 
     async def _perform(self, place: Any, actions: Sequence[str]) -> None:
@@ -43,6 +44,15 @@ class Agent:
         async with httpx.AsyncClient(transport=transport_for(place, silent=silent)) as http:
             body = {"model": "m", "messages": [{"role": "user", "content": text}]}
             (await http.post(f"{url}/chat/completions", json=body)).raise_for_status()
+
+    async def bind(self, place: Any) -> None:
+        bind_to_run(pay, place)
+
+    async def bind_in_step(self, _: Any) -> None:
+        await self._run.step("bind", self.bind)
+
+    async def bind_and_ask_in_step(self, _: Any) -> None:
+        await self._run.step("hold", lambda step: self._perform(step, ["bind", "ask"]))
 
     async def ask(self, place: Any) -> None:
         await self._send(place, self._calling.url, "Pay")
@@ -79,10 +89,14 @@ class Agent:
         self._run.interrupt("ok", tool_call_id="c5")
 
 
-SKIPPING = ["ask", "ask pay_one", "in_step ask", "ask write_title", "pay_one ask"]
+SKIPPING = [
+    *("ask", "ask pay_one", "in_step ask", "ask write_title", "pay_one ask"),
+    *("in_step bind ask", "ask bind_in_step", "bind_in_step ask"),
+]
 COMPLETING = [
     *("ask pay_both", "ask in_step pay_both", "ask pay_unclear", "ask in_step emit_results"),
     *("ask in_step talk", "ask_silently", "ask leave_open", "in_step ask leave_open"),
+    *("bind_and_ask_in_step talk", "bind_and_ask_in_step pay_both", "bind_and_ask_in_step leave_open"),
 ]
 STATUSES = dict.fromkeys(SKIPPING, "failed") | dict.fromkeys(COMPLETING, "completed") | {"ask interrupt": "waiting"}
 
@@ -102,6 +116,17 @@ async def test_the_end_of_a_run(stage: Stage, providers: Providers, actions: str
     await stage.take(agent.work, run_id, STATUSES[actions])
     codes = [event["code"] for event in await stage.events(run_id, "RUN_ERROR")]
     assert codes == ["tool_call_skipped"] * (actions in SKIPPING)
+
+
+@pytest.mark.parametrize("actions", ["in_step ask", "in_step bind ask pay_both talk", "ask in_step bind pay_both"])
+async def test_records_name_no_tool_that_a_new_host_does_not_need(
+    stage: Stage, providers: Providers, actions: str
+) -> None:
+    run_id = await stage.ask()
+    await stage.take(Agent(providers, f"{actions} leave_open").work, run_id)
+    records = str(stage.cluster.step_records(run_id))
+    assert "inner#1" in records
+    assert "boundTool" not in records
 
 
 async def test_a_tool_that_the_run_has_not_bound_is_left_to_the_frontend(stage: Stage, providers: Providers) -> None:

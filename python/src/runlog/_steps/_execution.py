@@ -40,6 +40,9 @@ from ._wait_scheduler import WaitScheduler
 
 T = TypeVar("T")
 
+note_readers: dict[str, Callable[["Execution"], object]] = {}
+"""By the field of a note: the singleton that reads it. A host may skip all other code that would create it."""
+
 
 class Execution:
     """Begins attempts and stores their records."""
@@ -286,6 +289,8 @@ class Execution:
         if outer and outer.is_cut_off:  # the function keeps running after its attempt has ended, as after a timeout
             return
         self.notes.append(note)
+        for field in note.keys() & note_readers.keys():
+            self.singleton(note_readers[field])
         for attempt in self.scopes.enclosing():
             attempt.notes.append(note)
 

@@ -174,6 +174,9 @@ class _FunctionStep(StepCall):
                 raise asyncio.CancelledError from None
             self._raise_fatal_error_of_inner_step(attempt)
             raise
+        finally:
+            while attempt.on_end:
+                attempt.on_end.pop()()
 
         if attempt.order:
             await attempt.order.caught_up()

@@ -156,6 +156,8 @@ class _ModelCall:
         reply = await fetch_reply(self._execution, request, attempt, self._send, is_silent=self._is_silent)
         stored = reply | attempt.prompt_mark  # the fields that `_record_prompt` has set
         is_in_conversation = "messageId" in stored
+        if is_in_conversation:
+            self._execution.singleton(SkippedCallCheck).note_open_calls(attempt, stored)
         if self._tool_results and is_in_conversation and calls_in(request, stored):
             # This tells a later host that "rain" is older than the call of `order`, and so cannot be its result.
             stored["askedAt"] = position_of(self._tool_results)

@@ -107,7 +107,9 @@ def bind_to_run(job: T, place: Run[Any] | Step | None, /) -> T:
     context = _bound_context(place)
     run, tool_name = context.get(run_of_agent), getattr(job, TOOL_NAME, None)
     if run and tool_name:
-        run._execution.singleton(SkippedCallCheck).bound_names.add(tool_name)
+        run._execution.singleton(SkippedCallCheck).bind(
+            tool_name, context_of_caller().run(run._execution.scopes.attempt)
+        )
     return cast(T, in_context(job, context, on_stop=_reject_job))
 
 
