@@ -291,6 +291,33 @@ async def test_steps_with_own_names_can_capture_the_time(
     assert ((await stage.twice(agent)).result, effects()) == (["of a", "of b", "of c"], [*ITEMS])
 
 
+@pytest.mark.parametrize("in_tasks", [False, True])
+async def test_lookups_that_complete_in_another_order_swap_no_result(
+    stage: Stage, monkeypatch: pytest.MonkeyPatch, in_tasks: bool
+) -> None:
+    monkeypatch.setattr(_replay_order, "GRACE", 0.2)
+    results = {}
+
+    async def agent(run: runlog.Run) -> None:
+        async def look_up(item: str) -> str:
+            if item != ("b" if run.taken_over else "a"):
+                await asyncio.Event().wait()
+            return item
+
+        async def bill(item: str) -> None:
+            results[item] = await run.step("invoice", lambda _: f"of {item}")
+            ledger.note("done")
+
+        for done in asyncio.as_completed([*map(look_up, ITEMS)]):
+            billing = bill(await done)
+            await (asyncio.create_task(billing) if in_tasks else billing)
+
+    run_id = await stage.ask()
+    await stage.release_at(agent, run_id, "done")
+    outcome = await stage.take(agent, run_id, "failed")
+    assert (outcome.error.code, results) == ("steps_diverged", {"a": "of a"})
+
+
 async def in_order(run: runlog.Run) -> None:
     async def work(item: str) -> str:
         return await run.step("invoice", lambda _: ledger.note(item) or f"of {item}")

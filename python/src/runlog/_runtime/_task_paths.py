@@ -80,6 +80,10 @@ class ScopeTasks:
         stem, _, number = path.rpartition(":")
         return bool(path) and int(number) <= self._counts[stem] and path not in self.running
 
+    def of_as_completed(self) -> set[str]:
+        """Returns the paths, without their numbers, of the running tasks that `as_completed` has started."""
+        return {functions_in(path) for path in self.running.copy() if path.rpartition("/")[2].count(":") > 1}
+
     def has_other_arguments(self, path: str) -> bool:
         """Returns whether `as_completed` has started the function of a path, but never with that path's arguments."""
         if functions_in(path) not in self.functions:

@@ -70,13 +70,15 @@ class ParallelSteps:
     async def take(self, records: NameRecords, caller: Caller, task: TaskPath) -> int | None:
         """Returns the number of the record that belongs to a call, or None if the call is new."""
         began, pause = time.monotonic(), _FIRST_PAUSE
+        needs_equal_values = self._follows_race(caller, task.scope)
         while records.first():
             waited = time.monotonic() - began
             # Half the time, so that the replay does not give up on this call first.
             is_overdue = waited > grace_of(self._fatal) / 2
             # The first pause lets the other calls of this turn of the event loop arrive.
             is_overdue = is_overdue or (pause > _FIRST_PAUSE and self._is_stalled(records, caller, task.scope))
-            if number := self._choose(records, caller, task, is_overdue=is_overdue):
+            number = self._choose(records, caller, task, is_overdue=is_overdue)
+            if number and not (needs_equal_values and records.callers[number].values != caller.values):
                 self._take(records, number, caller)
                 return number
             # The call must not run as a new step while one of these records can be its own.
@@ -90,6 +92,15 @@ class ParallelSteps:
             await self._wait(records, caller, pause)
             pause = min(2 * pause, _MAX_PAUSE)
         return None
+
+    def _follows_race(self, caller: Caller, tasks: ScopeTasks) -> bool:
+        """Returns whether `as_completed` can have chosen the caller's item, among tasks that call no steps.
+
+        A replay does not repeat the order in which those end. So only the values tell the item, and not the task.
+        """
+        with_steps = {functions_in(caller.task), *self._functions}
+        with_steps_below = {parent for function in with_steps for parent in ancestors_of(function)}
+        return bool(tasks.of_as_completed() - with_steps - with_steps_below)
 
     async def _wait(self, records: NameRecords, caller: Caller, seconds: float) -> None:
         records.waiting_calls += 1
