@@ -70,7 +70,9 @@ const server = http.createServer(async (request, response) => {
 server.listen(process.env.PORT ?? 3000, "127.0.0.1", () => console.log(`http://127.0.0.1:${server.address().port}`));
 
 // Other processes with the same agent can serve, too. If one dies, another one finishes its replies.
-log.serve(agent, { onEnd: ({ runId, status, error }) => console.log(runId, status, error ?? "") }).catch((error) => {
+// It calls the agent from its start, which is safe for these tools.
+const onEnd = ({ runId, status, error }) => console.log(runId, status, error ?? "");
+log.serve(agent, { onTakeover: "replay", onEnd }).catch((error) => {
   console.error(error.message);
   problem = error;
 });
