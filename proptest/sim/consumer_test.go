@@ -134,7 +134,7 @@ func (s *simulation) edit(d dice, deletes bool) {
 	case r == nil:
 		return
 	case deletes && d.chance(0.2):
-		err = s.client.DeleteThread(s.ctx, r.thread)
+		err = s.client.DeleteThreadWith(s.ctx, r.thread, client.DeleteThreadOptions{KeepChildren: true})
 	case deletes && d.chance(0.3):
 		err = s.client.DeleteRun(s.ctx, r.id)
 	case d.chance(0.5):
