@@ -148,7 +148,10 @@ function charging() {
 
 test("a failed run shows its cause and its steps, and a retry continues it", async () => {
   const { outage, agent } = charging();
-  const id = await ended(await ask("outage", agent, { access: await ticket("customer-7", "create") }));
+  const access = await host.ticket([{ may: ["create"], prefix: "", runs: { agent: "support" } }], {
+    sub: "customer-7",
+  });
+  const id = await ended(await ask("outage", agent, { access }));
   const { page, errors } = await visit("/ui/runs?threadId=outage");
   await page.locator("td.error", { hasText: `429 PRIVATE ${markup}` }).waitFor();
   await page.getByText("768 cached").waitFor();
