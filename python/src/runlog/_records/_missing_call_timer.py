@@ -63,6 +63,7 @@ class MissingCallTimer:
         """Returns the advice for a divergence. It blames the prompt if a new model request replaces a recorded one."""
         if not (self._replies.has_new_request and any(map(is_model_call, self._history.calls))):
             advice = "If the code has changed, use run.changed."
-            return f"{advice} {SHARED_NAME_ADVICE}" if self._callers.of(missing) else advice
+            second_use = f"{missing.rpartition('#')[0]}#2"
+            return f"{advice} {SHARED_NAME_ADVICE}" if self._callers.of(second_use) else advice
         why = "a later step may have used the old reply" if scope_of(missing) else "the request is not inside a step"
         return f"The prompt has changed, and {why}. Keep the old prompt for open runs with run.changed."

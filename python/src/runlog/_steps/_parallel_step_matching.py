@@ -136,6 +136,9 @@ class ParallelSteps:
         if not own and (inherited := self._of_parent(records, caller, task)):
             return equal if equal and records.uses_by_values[caller.values] == 1 else inherited
 
+        if not own and self._has_left_subtask(records, caller, task.scope):
+            return equal or records.first()
+
         # A task that has not repeated all its steps calls one of another task only if it has that task's item now.
         has_moved = self._have_items_moved or self._due_by_task[caller.task] > 0
         if equal and (not own or records.uses_by_values[caller.values] == 1):
@@ -163,6 +166,16 @@ class ParallelSteps:
                 may_be_rival = records.callers[number].forked or self._waiting[parent] or task.scope.running.get(parent)
                 return number if is_due and not may_be_rival else None
         return None
+
+    def _has_left_subtask(self, records: NameRecords, caller: Caller, tasks: ScopeTasks) -> bool:
+        """Returns whether a deploy has moved a step from the only task that has used its name into a parent.
+
+        The parent has no subtask now, so the recorded one cannot come before this call.
+        """
+        if len(records.uses_by_task) > 1 or tasks.has_subtasks(caller.task):
+            return False
+        (recorded_task,) = records.uses_by_task
+        return caller.task in ancestors_of(recorded_task)
 
     def _choose_despite_values(
         self, records: NameRecords, caller: Caller, task: TaskPath, *, has_moved: bool

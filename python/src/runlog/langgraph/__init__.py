@@ -22,6 +22,8 @@ These files take part in running a graph:
     _graph_stream.py          consumes the graph's stream, and ends its tool calls
     _tool_node_wrapper.py     `durable_tools`, and the patch of ToolNode
     _steps_in_nodes.py        how `run.step` and the waits behave inside a node
+    _node_attempts.py         counts the attempts of a node with a `retry_policy`
+    _renamed_steps.py         stops a retried subgraph before it repeats a finished step
     _model_usage_records.py   the tokens of each model call
     _broken_stream_retry.py   repeats a model call whose stream has broken
     _stream_end_detection.py  notices that a model's stream has ended too early
