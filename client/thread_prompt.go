@@ -24,6 +24,8 @@ type PromptQuery struct {
 	// If SummarizedAt is not 0, the prompt ends at this offset of Head, and has the newest summary instead of the messages
 	// that it covers; see [SummaryQuery].
 	SummarizedAt event.Offset
+	// ToolErrors gives failed tools their original error instead of [event.ToolFailedText], if the credential has write.
+	ToolErrors bool
 	Read
 }
 
@@ -51,6 +53,9 @@ func (c *threads) Prompt(ctx context.Context, id event.ThreadID, q PromptQuery) 
 	if q.SummarizedAt != 0 {
 		v.Set("summarized", "true")
 		v.Set("at", q.SummarizedAt.String())
+	}
+	if q.ToolErrors {
+		v.Set("toolErrors", "true")
 	}
 	var p Prompt
 	if err := c.get(ctx, threadPath(id, "/prompt"), v, &p); err != nil {

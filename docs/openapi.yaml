@@ -574,6 +574,30 @@ paths:
                   names: {type: array, items: {type: string}}
                   omitted: {type: integer, format: int64}
         default: {$ref: "#/components/responses/Problem"}
+  /v1/runs/{runId}/tool-errors:
+    parameters:
+      - $ref: "#/components/parameters/RunId"
+    get:
+      operationId: getToolErrors
+      tags: [runs]
+      summary: The original errors of the tools whose result is "The tool failed.", in the branch that ends with this run.
+      description: >-
+        Needs write. It is for a host that builds a prompt. The errors of earlier runs need write on those runs, or are left out.
+      parameters:
+        - $ref: "#/components/parameters/MinToken"
+        - $ref: "#/components/parameters/MinOffset"
+        - $ref: "#/components/parameters/Consistency"
+      responses:
+        "200":
+          description: The errors, by the id of their call.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [errors]
+                properties:
+                  errors: {type: object, additionalProperties: {type: string}}
+        default: {$ref: "#/components/responses/Problem"}
   /v1/changes:
     get:
       operationId: getChanges
@@ -2572,6 +2596,7 @@ paths:
         - {name: resultsHead, in: query, description: "The default is head.", schema: {$ref: "#/components/schemas/Id"}}
         - {name: leftOut, in: query, description: "The attachments that a note replaces, separated by commas. Each is the first 8 hex digits of the SHA-256 of a message's id, a dot, and the index of the part. That is 0 for a picture.", schema: {type: string}}
         - {name: allFiles, in: query, description: "With false, `responses` and `gemini` have only the files that `openai` has. The default is true. If you send both `known` and `attachmentMark`, also send `allFiles=true`: otherwise `responses` has the default false.", schema: {type: boolean}}
+        - {name: toolErrors, in: query, description: "With true, a failed tool has its original error instead of \"The tool failed.\", if the credential has write on its run.", schema: {type: boolean}}
         - {name: known, in: query, description: "The field known of an earlier prompt. The response leaves out the messages with which both begin.", schema: {type: string}}
         - $ref: "#/components/parameters/AttachmentMark"
         - $ref: "#/components/parameters/MinToken"

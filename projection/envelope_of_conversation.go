@@ -100,6 +100,8 @@ type Packing struct {
 	// NamesWaitingCalls says of a call that waits for a decision that it does so. Otherwise it gets the warning of any call without
 	// a result, as a run from before [event.LevelOutcomes] needs it.
 	NamesWaitingCalls bool
+	// ToolErrors has the errors that a prompt shows instead of [event.ToolFailedText], as JSON strings, by the id of their call.
+	ToolErrors map[string]json.RawMessage
 }
 
 // Envelope does the work of the function [Envelope].

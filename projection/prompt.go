@@ -33,7 +33,7 @@ func (p Packing) ForPrompt(transcript, later Fold) Rehydration {
 // ForPromptWith is ForPrompt for a host that has stored the model's original replies, which the conversion will put in. Here they
 // matter only for the size: if [Packing.Weighed] is set, their reasoning counts for the limit, as far as the transcript has it.
 func (p Packing) ForPromptWith(transcript, later Fold, replies []export.Answer) Rehydration {
-	msgs := transcript.(*transcriptFold).history()
+	msgs := p.withToolErrors(transcript.(*transcriptFold).history())
 	groups := p.markWaitingCalls(transcript, groupsWith(msgs, activityGroup))
 	if p.rolesAlternate() {
 		reserveAlternationNotes(groups)
@@ -52,7 +52,7 @@ func (p Packing) ForPromptWith(transcript, later Fold, replies []export.Answer) 
 	}
 	if later != nil {
 		// The same calls count as waiting in both, so that only a result is a change.
-		laterGroups := p.markWaitingCalls(transcript, groupsOf(later.(*transcriptFold).history()))
+		laterGroups := p.markWaitingCalls(transcript, groupsOf(p.withToolErrors(later.(*transcriptFold).history())))
 		kept = withLaterResults(kept, resultsOf(groups), resultsOf(laterGroups))
 	}
 	r.Messages = messagesOf(kept)

@@ -37,7 +37,8 @@ func Do[T any](ctx context.Context, name string, fn func(context.Context, *Step)
 // Tool is like [Do] for a step whose result is also the TOOL_CALL_RESULT of a call; see [Step.ToolCall]. Readers get a
 // string as it is, and any other result as JSON. A result may have up to 16 MiB.
 //
-// If the step fails or is interrupted, the call gets the text of the [*Error] as its result. Give the model that text.
+// If the step fails or is interrupted, give the model the text of the [*Error]. [Prompt] does that in later turns. Readers get
+// only "The tool failed." for an error of the program, unless it is a [PublicError].
 //
 // A tool's effect belongs to its call, also across runs. Suppose that a user approves a call, and the run begins the tool and
 // then fails. The user is asked again, and a new run reaches the same call. If the tool had finished, Tool returns its result

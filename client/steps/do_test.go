@@ -44,7 +44,7 @@ func TestStoredForm(t *testing.T) {
 			`{"begin":"tool:a%2F1#1"}`, `{"step":"tool:a%2F1#1","result":"text"}`,
 			`{"begin":"tool:b#1"}`, `{"step":"tool:b#1","result":"json"}`,
 			`{"begin":"tool:c#1"}`, `{"step":"tool:c#1","error":"[\"<\"]`+"\uFFFD"+`"}`)
-		s.wantTranscript("assistant:  → f({}) → f({}) → f({})", `tool: ["<"]`, `tool: {"N":12345678901234567890}`, "tool: [\"<\"]\uFFFD")
+		s.wantTranscript("assistant:  → f({}) → f({}) → f({})", `tool: ["<"]`, `tool: {"N":12345678901234567890}`, "tool: The tool failed.")
 	})
 }
 

@@ -50,7 +50,7 @@ func Prompt(ctx context.Context, format string, o PromptOptions) (client.Prompt,
 	}
 	// Head is the run with the user's message. For a retry, that is the first of the failed runs.
 	q := client.PromptQuery{
-		Head: firstRun(run), Format: format, Model: o.Model, MaxChars: o.MaxChars,
+		Head: firstRun(run), Format: format, Model: o.Model, MaxChars: o.MaxChars, ToolErrors: true,
 		ResultsHead: resultsEnd.RunID, ResultsAt: resultsEnd.At, Read: client.Read{Linearizable: true},
 	}
 	if x.summarized != nil {

@@ -7,7 +7,7 @@ import (
 )
 
 // PublicError is an error for the readers of a run. If it ends the agent, RUN_ERROR has its Message and its Code. Readers
-// get only "The agent failed." for any other error of the program.
+// get only "The agent failed." for any other error of the program. If a [Tool] fails with it, its Message is the result.
 //
 // It also counts if another error wraps it, or if a step or a child has failed with it and the agent returns that [Error].
 // The outermost one wins.

@@ -1,6 +1,12 @@
 package steps
 
-import "github.com/runlog/runlog/event"
+import (
+	"cmp"
+
+	"github.com/tidwall/gjson"
+
+	"github.com/runlog/runlog/event"
+)
 
 // This file stores the records with which a step ends. Each function that returns a record returns the step's outcome.
 // A parameter named begin is the step's start record.
@@ -36,13 +42,24 @@ func (t stepCall) storeFailure(r record, before []event.Event) (record, error) {
 		if r.Interrupted {
 			mark = "interrupted"
 		}
-		result := r.failed(true).Text // true: worded for the model, as the result of a tool
-		err := t.store(r, append(before, resultEvent(t.callID, result, mark))...)
+		err := t.store(r, append(before, resultEvent(t.callID, r.resultForReaders(), mark))...)
 		if !isRejected(err) { // it is rejected if the call has a result already, or was never made
 			return r, err
 		}
 	}
 	return r, t.store(r, before...)
+}
+
+// resultForReaders returns the result of a tool that has failed. The program's error can contain secrets, so it stays in the
+// record. Readers get only the texts that runlog has written, and that of a [PublicError].
+func (r record) resultForReaders() string {
+	isOwnFailure := len(r.By) == 0 // the program can have added to the text of an inner step
+	if r.Interrupted || isOwnFailure && (r.Code == event.CodeStepTimeout || r.Code == event.CodeResultNotStored) {
+		const asToolResult = true
+		return r.failed(asToolResult).Text
+	}
+	cause := gjson.ParseBytes(r.Cause)
+	return cmp.Or(cause.Get("public.message").Str, cause.Get("refusal").Str, event.ToolFailedText)
 }
 
 // storeCutOff stores that a step with [NoRepeat] has begun and never ended, and so must not run again.

@@ -36,7 +36,7 @@ type API struct {
 // Reader is the part of a node's own state that has runs and their projections.
 type Reader interface {
 	RetryPlanner
-	hosthistory.Branches
+	hosthistory.BranchRecords
 	// FoldThread computes projections from a thread's runs in order. The caller owns the folds.
 	FoldThread(ctx context.Context, id event.ThreadID, head event.RunID, kinds ...projection.Kind) (projection.ThreadFold, error)
 	// Clock estimates the log's clock at this moment.
@@ -78,6 +78,7 @@ func (api *API) Routes(route request.Router) {
 	route(http.MethodDelete, "/v1/runs/:runId", access.Run(event.MayDelete), api.deleteRun)
 	route(http.MethodPost, "/v1/runs/:runId/retry", access.Run(event.MayCreate), api.retryRun)
 	route(http.MethodGet, "/v1/runs/:runId/kept-failures", access.Run(event.MayRead), api.getKeptFailures)
+	route(http.MethodGet, "/v1/runs/:runId/tool-errors", access.Run(event.MayWrite), api.getToolErrors)
 	route(http.MethodGet, "/v1/runs/:runId/usage", access.Run(event.MayRead), api.getUsage)
 	api.projectionRoutes(route)
 }

@@ -92,10 +92,9 @@ type Reader interface {
 
 // Records reads the events of a run; see [tail.Reader].
 type Records interface {
-	hosthistory.Branches
+	hosthistory.BranchRecords
 	Runs(ctx context.Context, q event.RunQuery) (runs []event.Run, next string, err error)
 	RunHead(ctx context.Context, id event.RunID) (event.Run, error)
-	StepRecords(ctx context.Context, id event.RunID, from event.Offset, maxRecords, maxBytes int) (event.StepRecordPage, error)
 	Records(ctx context.Context, id event.RunID, from event.Offset, maxRecords, maxBytes int) (event.Page, error)
 	Fold(ctx context.Context, id event.RunID, kind projection.Kind, at *event.Offset, scope event.Scope) (projection.Fold, event.Offset, error)
 }

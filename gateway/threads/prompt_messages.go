@@ -73,7 +73,25 @@ func (q *promptQuery) read(ctx context.Context, runs Records) (*promptRead, erro
 			return nil, err
 		}
 	}
-	return read, q.selectMessages(ctx, runs, read, nil)
+	if err := q.selectMessages(ctx, runs, read, nil); err != nil {
+		return nil, err
+	}
+	return read, q.showToolErrors(ctx, runs, read)
+}
+
+// showToolErrors selects the messages again with the original errors of tools, because these count for maxChars.
+func (q *promptQuery) showToolErrors(ctx context.Context, runs Records, read *promptRead) (err error) {
+	if !q.toolErrors || !slices.ContainsFunc(read.Messages, projection.HidesError) {
+		return nil
+	}
+	head, at := q.head, &q.at
+	if read.later != nil {
+		head, at = cmp.Or(q.resultsHead, q.head), q.resultsAt
+	}
+	if read.packing.ToolErrors, err = hosthistory.ToolErrors(ctx, runs, head, at); err != nil {
+		return err
+	}
+	return q.selectMessages(ctx, runs, read, nil)
 }
 
 // runWithInput returns a run that the request names. It must be in the thread, and have its first event, with the user message.

@@ -25,6 +25,7 @@ type promptQuery struct {
 	resultsAt   *event.Offset   // if set, tool calls get the results that resultsHead has before this offset
 	leftOut     map[string]bool // the attachments that a short text replaces, because a model has rejected them
 	allFiles    bool            // false: only the kinds of files that OpenAI's Chat Completions takes
+	toolErrors  bool            // whether the results of failed tools have the original errors
 	mark        attachment.Mark // if set, this placeholder and a digest replace each attached file
 	known       string          // a token that says which messages the reader has from an earlier response
 	roster      func() *event.Roster
@@ -61,5 +62,6 @@ func promptQueryOf(r *threadRequest, roster func() *event.Roster) *promptQuery {
 		}
 	}
 	q.allFiles = r.q.Flag("allFiles", true)
+	q.toolErrors = r.q.Flag("toolErrors", false)
 	return q
 }

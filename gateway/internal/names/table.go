@@ -43,13 +43,14 @@ var routes = map[string]Route{
 	"GET /v1/changes":             {Query: words("from after limit live waitMs prefix threadPrefix partial", fresh), Resumes: true},
 
 	// Projections
-	"GET /v1/runs/:runId/transcript": {Query: words("at scope messages turns before from known attachmentMark atSummary", summarized, freshRun)},
-	"GET /v1/runs/:runId/tools":      {Query: words("at scope brief related fromRun", freshRun)},
-	"GET /v1/runs/:runId/state":      {Query: words("at scope", freshRun)},
-	"GET /v1/runs/:runId/outline":    {Query: words("at scope", freshRun)},
-	"GET /v1/runs/:runId/markdown":   {Query: words("at", freshRun)},
-	"GET /v1/runs/:runId/steps":      {Query: words(freshRun)},
-	"GET /v1/runs/:runId/usage":      {Query: words(freshRun)},
+	"GET /v1/runs/:runId/transcript":  {Query: words("at scope messages turns before from known attachmentMark atSummary", summarized, freshRun)},
+	"GET /v1/runs/:runId/tools":       {Query: words("at scope brief related fromRun", freshRun)},
+	"GET /v1/runs/:runId/state":       {Query: words("at scope", freshRun)},
+	"GET /v1/runs/:runId/outline":     {Query: words("at scope", freshRun)},
+	"GET /v1/runs/:runId/markdown":    {Query: words("at", freshRun)},
+	"GET /v1/runs/:runId/steps":       {Query: words(freshRun)},
+	"GET /v1/runs/:runId/tool-errors": {Query: words(freshRun)},
+	"GET /v1/runs/:runId/usage":       {Query: words(freshRun)},
 
 	// Runs
 	"POST /v1/runs": {Fields: words(
@@ -82,7 +83,7 @@ var routes = map[string]Route{
 	"GET /v1/threads/:threadId/attachments": {Query: words("digests", fresh)},
 	"POST /v1/threads/:threadId/connect":    {Query: words("attachmentMark", fresh), FreeBody: true}, // a RunAgentInput of AG-UI
 	"GET /v1/threads/:threadId/prompt": {Query: words(
-		"head at format model maxChars summarized resultsAt resultsHead leftOut allFiles known attachmentMark", fresh,
+		"head at format model maxChars summarized resultsAt resultsHead leftOut allFiles toolErrors known attachmentMark", fresh,
 	)},
 	"GET /v1/interrupts": {Query: words("prefix threadId status agent outcomes", paged, fresh)},
 

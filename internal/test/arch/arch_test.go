@@ -103,7 +103,7 @@ var parts = map[string][]string{
 	"gateway/internal/manual":      {"docs", "js", "python"},
 	"gateway/internal/review":      {"event", "gateway/flow", "gateway/replica"},
 	"gateway/internal/names":       {"gateway/internal/prefer", "gateway/response"},
-	"gateway/internal/hosthistory": {"event", "projection"},
+	"gateway/internal/hosthistory": {"event", "projection", "gateway/access", "internal/memory"},
 	"gateway/internal/summary":     {"event", "projection", "gateway/response", "gateway/request", "internal/memory"},
 
 	"gateway/response": {"event", "raftlog", "internal/rawjson"},
