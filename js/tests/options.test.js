@@ -81,6 +81,45 @@ it("each method of the client refuses a wrong option before its first request", 
   assert.throws(() => runlog(cluster.urls, /** @type {any} */ ({ apiKey: "k" })), /Use access/);
 });
 
+it("a list, a search, a deletion or a ticket sends nothing if it would ignore a restriction", async () => {
+  /** @type {any} */
+  const silent = runlog(cluster.urls, { fetch: () => assert.fail("a request") });
+  /** @type {Record<string, (options: unknown) => any>} */
+  const calls = {
+    search: (options) => silent.search("word", options),
+    stats: (options) => silent.stats(options),
+    deleteThread: (options) => silent.deleteThread("chat", options),
+    unschedule: (options) => silent.unschedule("daily", options),
+    ticket: (options) => silent.ticket([], options),
+    "a grant": (options) => silent.ticket([options]),
+  };
+  for (const list of ["threads", "runs", "interrupts", "schedules", "changes", "sync"])
+    calls[list] = (options) => silent[list](options).next();
+  for (const [owner, call] of Object.entries(calls)) {
+    await assert.rejects(call({ customer: "ana" }), /TypeError.* has no option "customer"/, owner);
+    await assert.rejects(call({ customer: undefined }), /TypeError.* has no option "customer"/, owner);
+    await assert.rejects(call("ana:"), /TypeError.* must be an object/, owner);
+    for (const name of ["prefix", "threadPrefix", "threadId", "thread", "run", "stream"])
+      for (const value of [undefined, null])
+        await assert.rejects(
+          call({ [name]: value }),
+          new RegExp(`TypeError.* option "?${name}`),
+          `${name} of ${owner}`,
+        );
+  }
+});
+
+it("a list accepts other options without a value, and ask sends no unknown option", async (t) => {
+  t.mock.method(console, "warn", () => {});
+  const fetch = t.mock.fn(globalThis.fetch);
+  /** @type {any} */
+  const watched = runlog(cluster.urls, { fetch });
+  const { runId } = await watched.ask({}, { agent: "nobody", threadId: "spread", address: "Kiel" });
+  assert.doesNotMatch(String(fetch.mock.calls.map((call) => call.arguments[1]?.body)), /Kiel/);
+  const listed = watched.runs({ threadId: "spread", status: undefined, since: undefined, signal: undefined });
+  assert.equal((await listed.next()).value?.runId, runId);
+});
+
 it("a step with a wrong option does not run", async () => {
   const effect = () => assert.fail("the effect");
   /** @type {Array<[(run: any) => unknown, RegExp]>} */
@@ -99,7 +138,6 @@ it("a step with a wrong option does not run", async () => {
 it("other unknown options, and results that JSON empties, get one warning", async (t) => {
   const warn = t.mock.method(console, "warn", () => {});
   for (let i = 0; i < 2; i++) {
-    cluster.expectIgnored("POST /v1/runs", "name"); // ask passes the options of its caller on
     await log.ask({}, /** @type {any} */ ({ agent: "nobody", name: "Ana", unset: undefined }));
     await outcomeOf((run) => run.step("read", () => ({ seen: new Map([[1, 2]]), at: new Date() }), { colour: "red" }));
   }

@@ -25,7 +25,7 @@ import {
   timeoutOf,
   optionError,
 } from "../options/value-checks.js";
-import { checkOptions, rejectMistakes } from "../options/option-checks.js";
+import { checkOptions, checkSelection, rejectMistakes, withoutUnknown } from "../options/option-checks.js";
 import { warnOfJsonLoss } from "../value-codec.js";
 import { agentOf } from "./typed-agent.js";
 import { ask } from "./ask.js";
@@ -63,7 +63,7 @@ export class PageClient {
   async ask(input, rawOptions = {}) {
     if (typeof rawOptions === "string")
       throw optionError("the second argument of ask", "an object with options such as agent", rawOptions);
-    const { takeoverMs = this._takeoverMs, ...options } = checkOptions("ask", rawOptions);
+    const { takeoverMs = this._takeoverMs, ...options } = withoutUnknown("ask", checkOptions("ask", rawOptions));
     return ask(this.#client, input, { ...options, takeoverMs, keepWaiting: options.keepWaiting ?? this.#keepWaiting });
   }
 
@@ -112,14 +112,12 @@ export class PageClient {
 
   /** @type {Client["schedules"]} */
   async *schedules(options = {}) {
-    if (typeof options !== "object") throw optionError("the argument of schedules", "an object with prefix", options);
-    checkOptions("schedules", options);
-    yield* list(this.#client, "schedules", options);
+    yield* list(this.#client, "schedules", checkSelection("schedules", options));
   }
 
   /** @type {Client["unschedule"]} */
   async unschedule(id, options) {
-    const { signal } = checkOptions("unschedule", options);
+    const { signal } = checkSelection("unschedule", options);
     const path = this.#schedulePath(id);
     await this._nodes.json(path, { method: "DELETE", signal });
   }
@@ -218,7 +216,7 @@ export class PageClient {
 
   /** @type {Client["search"]} */
   async search(words, options) {
-    const { limit, cursor, ...filter } = checkOptions("search", options);
+    const { limit, cursor, ...filter } = checkSelection("search", options);
     const query = filterQuery(this.#client, filter, { q: words, limit, cursor });
     const page = await this._nodes.json(`/v1/search?${query}`, { signal: filter.signal });
     return { ...page, hits: page.hits.map((/** @type {Hit} */ hit) => this._tenant.received(hit)) };
@@ -226,7 +224,7 @@ export class PageClient {
 
   /** @type {Client["stats"]} */
   async stats(options = {}) {
-    const { interval, timeZone, by, inheritMetadata: inherits, ...filter } = checkOptions("stats", options);
+    const { interval, timeZone, by, inheritMetadata: inherits, ...filter } = checkSelection("stats", options);
     const inheritMetadata = flagOf("inheritMetadata", inherits) || undefined;
     const query = filterQuery(this.#client, filter, { interval, timeZone, by, inheritMetadata });
     return this._tenant.received(await this._nodes.json(`/v1/stats?${query}`, { signal: filter.signal }));
@@ -234,30 +232,30 @@ export class PageClient {
 
   /** @type {Client["threads"]} */
   async *threads(options) {
-    const { children, ...filter } = checkOptions("threads", options);
+    const { children, ...filter } = checkSelection("threads", options);
     const includesChildren = flagOf("children", children ?? true);
     yield* list(this.#client, "threads", filter, includesChildren ? {} : { children: "none" });
   }
 
   /** @type {Client["runs"]} */
   async *runs(options) {
-    yield* list(this.#client, "runs", checkOptions("runs", options));
+    yield* list(this.#client, "runs", checkSelection("runs", options));
   }
 
   /** @type {Client["interrupts"]} */
   async *interrupts(options = {}) {
-    checkOptions("interrupts", options);
+    checkSelection("interrupts", options);
     yield* list(this.#client, "interrupts", options, flagOf("outcomes", options.outcomes) ? { outcomes: "true" } : {});
   }
 
   /** @param {import("../../index.js").ChangesOptions & { edits?: boolean }} [options] */
   async *changes(options) {
-    yield* changes(this.#client, checkOptions("changes", options));
+    yield* changes(this.#client, checkSelection("changes", options));
   }
 
   /** @type {Client["sync"]} */
   async *sync(options) {
-    yield* sync(this.#client, checkOptions("sync", options));
+    yield* sync(this.#client, checkSelection("sync", options));
   }
 
   /** @type {Client["patchRun"]} */
@@ -280,7 +278,7 @@ export class PageClient {
 
   /** @type {Client["deleteThread"]} */
   async deleteThread(threadId, options) {
-    const { cancel, children, signal } = checkOptions("deleteThread", options);
+    const { cancel, children, signal } = checkSelection("deleteThread", options);
     checkName("the thread of deleteThread", threadId ?? null);
     const query = Object.entries({ cancel, children })
       .filter(([name, value]) => flagOf(name, value) || value === false)
@@ -300,9 +298,9 @@ export class PageClient {
 
   /** @type {Client["ticket"]} */
   async ticket(grants, options) {
-    const { expiresInMs, sub, signal } = checkOptions("ticket", options);
+    const { expiresInMs, sub, signal } = checkSelection("ticket", options);
     // `runs` has the values that the ticket fixes for new runs. `checkFixed` throws for undefined, which JSON drops.
-    for (const grant of grants) checkFixed("runs", checkOptions("a grant", grant).runs ?? {});
+    for (const grant of grants) checkFixed("runs", checkSelection("a grant", grant).runs ?? {});
     const { ticket } = await this._nodes.json("/v1/tickets", {
       method: "POST",
       json: { grants: grants.map((grant) => this._tenant.grant(grant)), expiresInMs, sub },

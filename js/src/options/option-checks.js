@@ -1,6 +1,7 @@
 // Checks the options that a program passes against the table in option-names.js. No other name is silently ignored: a
-// certain mistake is rejected, and any other unknown name gets a warning. The *owner* of an option is the function or
-// object that takes it, such as "ask".
+// certain mistake is rejected, and any other unknown name gets a warning, because programs spread their own objects into
+// options. Only `checkSelection` rejects all. The *owner* of an option is the function or object that takes it, such as
+// "ask".
 import { warnOnce } from "../warnings.js";
 import { warnOfValues } from "./value-warnings.js";
 import { adviceFor, suggestedOptionIn } from "./option-mistakes.js";
@@ -31,6 +32,43 @@ export function checkOptions(owner, options) {
   warnOfUnknown(owner, options);
   warnOfValues(owner, optionNames[owner], options);
   return options;
+}
+
+/** The options that restrict a call or a grant to some ids. */
+const idRestrictions = ["prefix", "threadPrefix", "threadId", "thread", "run", "stream"];
+
+/**
+ * Checks the options of a list, a search, a deletion or a ticket. If such a call ignored an option, it would reach more
+ * data than the program means. So this throws for every unknown name, and for a restriction that has no value.
+ * @template T
+ * @param {OptionsOwner} owner
+ * @param {T} options
+ * @returns {NonNullable<T>} `{}` if there are none
+ */
+export function checkSelection(owner, options) {
+  if (options === undefined || options === null) return /** @type {any} */ ({});
+  const names = /** @type {readonly string[]} */ (optionNames[owner]);
+  if (typeof options !== "object" || Symbol.iterator in options || options instanceof AbortSignal)
+    throw new TypeError(`runlog: the options of ${owner} must be an object with ${listOf(names, "or")}`);
+  for (const [name, value] of Object.entries(options)) {
+    if (!names.includes(name)) throw new TypeError(`runlog: ${unknownOptionMessage(owner, name)}`);
+    if (idRestrictions.includes(name) && (value === undefined || value === null))
+      throw new TypeError(`runlog: the option ${name} of ${owner} is ${value}. Give it a value, or leave it out`);
+  }
+  warnOfValues(owner, names, options);
+  return options;
+}
+
+/**
+ * Returns a copy of the options without the unknown ones, for a request. A node rejects fields that it does not know.
+ * @template {object} T
+ * @param {OptionsOwner} owner
+ * @param {T} options
+ * @returns {T}
+ */
+export function withoutUnknown(owner, options) {
+  const unknown = unknownIn(owner, options);
+  return /** @type {T} */ (Object.fromEntries(Object.entries(options).filter(([name]) => !unknown.includes(name))));
 }
 
 /**

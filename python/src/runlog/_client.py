@@ -26,6 +26,7 @@ from ._check import Checked, check
 from ._client_arguments import (
     check_drain_time,
     check_lease_options,
+    check_restrictions,
     check_serve_options,
     checked_grant,
     checked_headers,
@@ -574,9 +575,9 @@ class Client:
             await self._nodes.send("PUT", schedule_path(self._tenant.in_cluster(schedule_id)), fields)
         )
 
-    async def schedules(self, *, prefix: str | None = None) -> AsyncIterator[dict[str, Any]]:
+    async def schedules(self, *, prefix: str = "") -> AsyncIterator[dict[str, Any]]:
         """Yields the schedules whose id begins with `prefix`, in order of their ids."""
-        async for schedule in self._list("schedules", RunFilter(), self._tenant.selection(prefix)):
+        async for schedule in self._list("schedules", RunFilter(), self._selection(prefix)):
             yield schedule
 
     async def unschedule(self, schedule_id: str) -> None:
@@ -682,7 +683,7 @@ class Client:
     def threads(
         self,
         *,
-        prefix: str | None = None,
+        prefix: str = "",
         metadata: Metadata | None = None,
         since: datetime | None = None,
         until: datetime | None = None,
@@ -695,16 +696,16 @@ class Client:
         `since` and `until` apply to the last activity, and `agent` to the newest run. All of `metadata` must match.
         `children=False` leaves out the threads of child runs.
         """
-        query = self._tenant.selection(prefix) | {"summary": summary or None}
+        query = self._selection(prefix) | {"summary": summary or None}
         filter = RunFilter(metadata, since, until, name_of_agent(agent), children=flag_of(children, "children"))
         return self._list("threads", filter, query)
 
     def runs(
         self,
         *,
-        prefix: str | None = None,
-        thread_prefix: str | None = None,
-        thread_id: str | None = None,
+        prefix: str = "",
+        thread_prefix: str = "",
+        thread_id: str | EllipsisType = ...,
         status: str | None = None,
         metadata: Metadata | None = None,
         since: datetime | None = None,
@@ -718,16 +719,16 @@ class Client:
         `min_duration` selects the runs whose last event came at least so long after their creation.
         """
         min_ms = None if min_duration is None else milliseconds(seconds_of(min_duration, "min_duration"))
-        query = self._tenant.selection(prefix, thread_id, thread_prefix)
+        query = self._selection(prefix, thread_id, thread_prefix)
         query |= {"status": status, "summary": summary or None}
         return self._list("runs", RunFilter(metadata, since, until, name_of_agent(agent), min_ms), query)
 
     async def interrupts(
         self,
         *,
-        prefix: str | None = None,
+        prefix: str = "",
         status: str = "pending",
-        thread_id: str | None = None,
+        thread_id: str | EllipsisType = ...,
         agent: AnyAgent | None = None,
         outcomes: bool = False,
     ) -> AsyncIterator[dict[str, Any]]:
@@ -738,7 +739,7 @@ class Client:
         `outcomes` adds what has become of each tool call on the newest branch: `callOutcome`, and the `resultRunId` of
         the run that gave the result. They are absent if they are unknown or may not be read.
         """
-        query = self._tenant.selection(prefix, thread_id) | {"status": status, "agent": name_of_agent(agent)}
+        query = self._selection(prefix, thread_id) | {"status": status, "agent": name_of_agent(agent)}
         query["outcomes"] = flag_of(outcomes, "outcomes") or None
         async for interrupt in self._list("interrupts", RunFilter(), query):
             yield interrupt
@@ -747,21 +748,21 @@ class Client:
         self,
         *,
         after: int | None = None,
-        prefix: str | None = None,
-        thread_prefix: str | None = None,
+        prefix: str = "",
+        thread_prefix: str = "",
         edits: bool = False,
     ) -> AsyncIterator[dict[str, Any]]:
         """Yields the changes of runs, for ever: the new ones, or those after the `offset` that `after` names.
 
         `edits` adds `deleted`, `purged`, `updated` and `threadUpdated`, which have no `status`.
         """
-        selection = self._tenant.selection(prefix, None, thread_prefix) if prefix or thread_prefix else {}
-        async for change in follow_changes(self._nodes, selection, after):
+        selection = self._selection(prefix, ..., thread_prefix)
+        async for change in follow_changes(self._nodes, selection if prefix or thread_prefix else {}, after):
             if change["threadId"].startswith(self._tenant.prefix) and (edits or change["change"] not in EDITS):
                 yield self._received(change)
 
     async def sync(
-        self, *, offset: int | None = None, prefix: str | None = None, thread_prefix: str | None = None
+        self, *, offset: int | None = None, prefix: str = "", thread_prefix: str = ""
     ) -> AsyncIterator[dict[str, Any]]:
         """Keeps your own copy of the runs up to date, for ever. The `change` of each item says what to do.
 
@@ -773,7 +774,7 @@ class Client:
 
         If an item has `next`, save it in one transaction with your rows, and pass it as `offset` after a restart.
         """
-        selection = self._tenant.selection(prefix, None, thread_prefix)
+        selection = self._selection(prefix, ..., thread_prefix)
         async for item in sync_runs(self._nodes, selection, None if offset is None else int(offset)):
             yield self._received(item)
 
@@ -813,9 +814,9 @@ class Client:
         self,
         words: str,
         *,
-        prefix: str | None = None,
-        thread_prefix: str | None = None,
-        thread_id: str | None = None,
+        prefix: str = "",
+        thread_prefix: str = "",
+        thread_id: str | EllipsisType = ...,
         status: str | None = None,
         tool: str | None = None,
         since: datetime | None = None,
@@ -830,16 +831,16 @@ class Client:
         Words in double quotes must stand together. The other arguments select runs, as in `stats`. A page can have a
         `cursor` although it has no hits. Repeat the call with that cursor until there is none.
         """
-        runs = self._tenant.selection(prefix, thread_id, thread_prefix)
+        runs = self._selection(prefix, thread_id, thread_prefix)
         runs |= {"status": status, "tool": tool} | query_of(RunFilter(metadata, since, until, name_of_agent(agent)))
         return self._received(await self._nodes.read("/v1/search", runs, q=words, limit=limit, cursor=cursor))
 
     async def stats(
         self,
         *,
-        prefix: str | None = None,
-        thread_prefix: str | None = None,
-        thread_id: str | None = None,
+        prefix: str = "",
+        thread_prefix: str = "",
+        thread_id: str | EllipsisType = ...,
         status: str | None = None,
         tool: str | None = None,
         since: datetime | None = None,
@@ -861,7 +862,7 @@ class Client:
         `interval` adds `intervals`, in a `time_zone` such as "Europe/Berlin", or in UTC. `by` adds `groups`. It is
         "tenant", "agent", "cause" or "metadata.NAME".
         """
-        runs = self._tenant.selection(prefix, thread_id, thread_prefix)
+        runs = self._selection(prefix, thread_id, thread_prefix)
         runs |= {"status": status, "tool": tool} | query_of(RunFilter(metadata, since, until, name_of_agent(agent)))
         runs["inheritMetadata"] = flag_of(inherit_metadata, "inherit_metadata") or None
         return self._received(await self._nodes.read("/v1/stats", runs, interval=interval, timeZone=time_zone, by=by))
@@ -918,6 +919,10 @@ class Client:
             if has_access_control:
                 return None
         return str(uuid.uuid5(uuid.NAMESPACE_OID, f"{thread_id or ''} {key}") if key else uuid.uuid4())
+
+    def _selection(self, prefix: str, thread_id: str | EllipsisType = ..., thread_prefix: str = "") -> Query:
+        check_restrictions(prefix=prefix, thread_id=thread_id, thread_prefix=thread_prefix)
+        return self._tenant.selection(prefix or None, None if thread_id is ... else thread_id, thread_prefix or None)
 
     async def _list(self, name: str, filter: RunFilter, query: Query) -> AsyncIterator[Any]:
         async for row in read_rows(self._nodes, name, query | query_of(filter)):

@@ -83,6 +83,13 @@ def checked_grant(grant: Grant) -> dict[str, Any]:
     return dict(grant)
 
 
+def check_restrictions(**restrictions: object) -> None:
+    """Rejects None for an option that restricts a list to some ids. The list would have the items of all users."""
+    for name, value in restrictions.items():
+        if value is None:
+            raise TypeError(f"the option {name} is None. Give it a value, or leave it out")
+
+
 def function_and_name(fn: Agent, agent: AnyAgent | None) -> tuple[Agent, str | None]:
     """Returns the agent's function and its name."""
     if not callable(fn):

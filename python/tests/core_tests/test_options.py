@@ -43,6 +43,19 @@ async def test_an_error_names_the_option_that_was_meant(stage: Stage) -> None:
     await stage.turn(agent)
 
 
+@pytest.mark.parametrize("name", ["prefix", "thread_prefix", "thread_id"])
+async def test_none_does_not_select_everything(stage: Stage, name: str) -> None:
+    log, options = stage.log, {name: None}
+
+    async def first(method: Any) -> None:
+        await anext(method(**options))
+
+    for method in (log.threads, log.runs, log.interrupts, log.schedules, log.changes, log.sync):
+        await refused(f"{name} is None|has no option", first, method)
+    await refused(f"{name} is None", log.search, "word", **options)
+    await refused(f"{name} is None", log.stats, **options)
+
+
 async def test_a_value_that_counts_as_another_one_gets_a_warning(
     stage: Stage, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
