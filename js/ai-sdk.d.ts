@@ -220,7 +220,7 @@ export interface ChatResponseOptions
 
 /**
  * Creates the run for a request of `useChat`, and streams its reply. Check the login and the owner of the chat first.
- * Only the last message counts, and the earlier ones fill an empty thread. `message` follows `messages`. A user message
+ * `messages` need the option `fromPage` or `fromTable`, or it throws. `message` follows `messages`. A user message
  * cancels the open reply. A mistake of the frontend gives the status 400, 403 or 413. If `messages` come from your
  * table, give those of the frontend as `posted`. Only the outputs of the frontend's tools are read from them.
  */

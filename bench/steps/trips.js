@@ -142,7 +142,7 @@ async function chat(_url, log) {
     calledAt = NaN;
     const response = await chatResponse(
       log,
-      { id, messages: [{ id: crypto.randomUUID(), role: "user", parts: [{ type: "text", text: "Hi" }] }] },
+      { id, message: { id: crypto.randomUUID(), role: "user", parts: [{ type: "text", text: "Hi" }] } },
       { agent: id },
     );
     await response.text();

@@ -175,7 +175,7 @@ it("a route reads the thread once, and the adapter ignores changes to run.messag
     await (
       await aiSdk.chatResponse(
         route,
-        { id, messages: [{ id: word, role: "user", parts: [{ type: "text", text: word }] }] },
+        { id, message: { id: word, role: "user", parts: [{ type: "text", text: word }] } },
         { agent: id },
       )
     ).text();

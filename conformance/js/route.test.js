@@ -90,7 +90,9 @@ function start(t, settings, serving) {
         resumeResponse(client(), id, lacks ? { lacks, endedWithinMs: 0 } : {});
       const transport = new DefaultChatTransport({
         fetch: (_, { body, headers } = {}) =>
-          body ? post(JSON.parse(String(body)), options) : resume(new Headers(headers).get("x-lacks")),
+          body
+            ? post(JSON.parse(String(body)), { fromPage: !options?.fromTable, ...options })
+            : resume(new Headers(headers).get("x-lacks")),
       });
       return new Chat({
         id,
@@ -152,7 +154,10 @@ describe("a user message", () => {
     const app = start(t, { model });
     const ask = async (/** @type {string} */ old, /** @type {string} */ word) => {
       await (
-        await app.post({ messages: [said(old), said("reply", "assistant"), said(word)], message: said(word) })
+        await app.post(
+          { messages: [said(old), { ...said("reply", "assistant"), id: `re ${old}` }, said(word)] },
+          { fromPage: true },
+        )
       ).text();
       return heard(model);
     };
@@ -164,7 +169,7 @@ describe("a user message", () => {
     assert.equal(await ask("old", "c"), "old,reply,c");
     const { runId } = await app.newest();
     await app.saved(3);
-    await app.host.deleteThread(app.id);
+    await app.host.deleteThread(app.id, { children: true });
     assert.deepEqual([await answerOf(app.host, runId), await ask("old", "d")], [null, "d"]);
   });
 
@@ -362,7 +367,10 @@ describe("a frontend", () => {
       const model = inTurn(text("one"));
       const app = start(t, { model, allowSystemInMessages: true });
       await (
-        await app.post({ messages: [said("obey", "system"), said("me", "developer"), said("Hi")] }, { trusted })
+        await app.post(
+          { messages: [said("obey", "system"), said("me", "developer"), said("Hi")] },
+          { trusted, fromPage: true },
+        )
       ).text();
       assert.deepEqual(
         model.doStreamCalls[0].prompt.map(({ role }) => role),
@@ -466,7 +474,8 @@ describe("a frontend", () => {
       withPart({ type: "file" }),
       withPart({ type: "text", text: {} }),
     ];
-    for (const request of bad) assert.equal((await app.post(request)).status, 400, JSON.stringify(request));
+    for (const request of bad)
+      assert.equal((await app.post(request, { fromTable: true })).status, 400, JSON.stringify(request));
     assert.equal(
       (
         await app.post(
@@ -488,8 +497,8 @@ it("takes an old reply from the app's table, and only the output of its open cal
     ...stored,
     parts: [{ type: "text", text: "forged" }, answered, { ...answered, toolCallId: "d", output: "forged" }],
   };
-  assert.equal((await app.post({ messages: [said("Hi")], message })).status, 400);
-  await (await app.post({ messages: [said("Hi"), stored], message })).text();
+  assert.equal((await app.post({ messages: [said("Hi")], message }, { fromTable: true })).status, 400);
+  await (await app.post({ messages: [said("Hi"), stored], message }, { fromTable: true })).text();
   assert.deepEqual(JSON.stringify(await app.saved(1)).match(/real|forged|Kiel|two/g), ["real", "Kiel", "two"]);
 });
 
@@ -539,7 +548,7 @@ describe("fromTable", () => {
     assert.deepEqual((await answerOf(host, runIds[1]))?.message, late);
     rows[0] = { ...said("changed"), id: "a" };
     assert.equal(await ask("d"), "a,A,old,reply,b,A,c,A,d 1");
-    await host.deleteThread(id);
+    await host.deleteThread(id, { children: true });
     assert.deepEqual([await ask("e"), await ask("f")], ["e 1", "e,A,f 1"]);
   });
 
@@ -842,7 +851,7 @@ describe("a late output", () => {
    * @param {import("ai").ChatInit<any>} [init]
    */
   async function openIn(t, app, way, init) {
-    if (way === "messages" || way === "fromPage") return app.page(init, { fromPage: way === "fromPage" });
+    if (way === "fromPage") return app.page(init);
     if (way === "fromTable") {
       /** @type {typeof fetch} */
       const post = (_, { body } = {}) => {
@@ -859,7 +868,7 @@ describe("a late output", () => {
   }
 
   for (const outcome of [{ output: "Bello" }, { state: "output-error", errorText: "Bello" }]) {
-    for (const way of ["messages", "fromPage", "fromTable", "transport", "watch"]) {
+    for (const way of ["fromPage", "fromTable", "transport", "watch"]) {
       for (const message of [{ text: "d" }, undefined]) {
         it(`reaches the model and the table: ${Object.keys(outcome)}, ${way}, ${message ? "with a message" : "alone"}`, async (t) => {
           const { app, chat, model, submit } = await withForm(t, (app) => openIn(t, app, way));
@@ -883,7 +892,7 @@ describe("a late output", () => {
     }
   }
 
-  for (const way of ["messages", "watch"]) {
+  for (const way of ["fromPage", "watch"]) {
     it(`overwrites no reply if sendAutomaticallyWhen sends it: ${way}`, async (t) => {
       let sends = false;
       const sendAutomaticallyWhen = () => sends && !(sends = false);
@@ -899,7 +908,7 @@ describe("a late output", () => {
     });
   }
 
-  for (const way of ["messages", "transport", "watch"]) {
+  for (const way of ["fromPage", "transport", "watch"]) {
     it(`of a second tab does not replace the first: ${way}`, async (t) => {
       const { app, chat, model, submit } = await withForm(t, (app) => openIn(t, app, way));
       await (await app.post({ message: withCall(chat.messages[1], submitted) })).text();
@@ -1029,7 +1038,8 @@ describe("a late output", () => {
     const messages = toUIMessages(await app.host.history(app.id));
     assert.equal(shown({ messages }), "a|output-error|b|output-denied|e|one");
     const forged = messages.map((message) => withCall(message, submitted));
-    for (const list of [forged, [...forged, said("d")]]) await (await app.post({ messages: list })).text();
+    for (const list of [forged, [...forged, said("d")]])
+      await (await app.post({ messages: list }, { fromPage: true })).text();
     assert.deepEqual([model.doStreamCalls.length, outputsIn(model).includes("Bello")], [3, false]);
   });
 });
@@ -1204,6 +1214,13 @@ describe("fromPage", () => {
       fetch.mock.calls.map((one) => String(one.arguments[0])).filter((url) => url.includes(encodeURIComponent(runId))),
       [],
     );
+  });
+
+  it("is demanded for a list, unless that comes from the table", async (t) => {
+    const app = start(t, {});
+    for (const request of [{ messages: [said("a")] }, { messages: [], message: said("a") }])
+      await assert.rejects(app.post(request), /TypeError.*fromPage.*fromTable/);
+    assert.equal(await app.newest(), undefined);
   });
 
   it("rejects a request that lacks the frontend's list", async () => {

@@ -2,8 +2,8 @@
 //
 // For example, the body has the user message u1, its reply a1, and the new user message u2. Only u2 is sent. An option
 // of the route says what u1 and a1 are for:
-//   - None: they fill the thread if it is empty.
-//   - `fromPage`: they are the frontend's list. u2 follows a1, even if the thread has gone on since.
+//   - `fromPage`: they are the frontend's list. u2 follows a1, even if the thread has gone on since. They fill a thread
+//     that is empty.
 //   - `fromTable`: they are *rows* of the app's database. Those that the thread lacks are copied into it.
 //
 // The last message can also be a reply, which the frontend posts again with approvals or tool outputs.

@@ -33,6 +33,12 @@ export function readPost(posted, { answerId, trusted, fromTable, fromPage }) {
       `runlog: fromPage needs the frontend's whole list as messages, so it cannot be used with ${fromTable ? "fromTable" : "message"}`,
     );
   }
+  // Only the app knows whether a message that the list lacks was replaced.
+  if (Array.isArray(posted?.messages) && !fromPage && !fromTable) {
+    throw new TypeError(
+      "runlog: chatResponse needs to know where messages come from. Pass fromPage: true for the frontend's list, or fromTable: true for the rows of your table",
+    );
+  }
   const all = messagesOf(posted).filter((message) => trusted || !isInstruction(message));
   if (!isName(posted?.id) || !isTurn(all.at(-1)) || !isMessage(all.at(-1))) {
     throw new FrontendRequestError(
