@@ -1,6 +1,7 @@
 """Rows of databases, URLs and secrets in a context object."""
 
 import dataclasses
+import functools
 import json
 from collections.abc import Callable, Iterator
 from types import SimpleNamespace
@@ -10,8 +11,8 @@ import pydantic
 import pytest
 
 import runlog
-from runlog import _warnings
 from runlog._context._diff_application import apply_changes, carry_changes
+from runlog._context._row_checks import check_rows
 from runlog._context._snapshot import snapshot
 from runlog._context._snapshot_diff import changes_between
 from runlog._context._values import Unstorable
@@ -55,17 +56,20 @@ class Letter(Document):
 @pytest.fixture(scope="module")
 def django_model() -> Any:
     from django.conf import settings
-    from django.db import models
+    from django.db import connection, models
 
-    settings.configure()
+    settings.configure(DATABASES={"default": {"ENGINE": "django.db.backends.sqlite3", "NAME": ":memory:"}})
     django.setup()
 
     class Account(models.Model):
         email = models.TextField()
+        settings = models.JSONField(default=dict)
 
         class Meta:
             app_label = "shop"
 
+    with connection.schema_editor() as editor:
+        editor.create_model(Account)
     return Account
 
 
@@ -87,18 +91,13 @@ def row(request: pytest.FixtureRequest, session: Any, django_model: Any) -> Any:
     return rows[request.param_index]
 
 
-@pytest.fixture(autouse=True)
-def _fresh_warnings(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(_warnings, "_warned", set())
-
-
 def stored(context: Any, tool: Callable[[], object]) -> list[Any]:
     before = snapshot(context)
     tool()
     return json.loads(json.dumps(changes_between([before], snapshot(context))))
 
 
-def test_what_sqlalchemy_does_to_a_row_is_no_change(session: Any, caplog: pytest.LogCaptureFixture) -> None:
+def test_what_sqlalchemy_does_to_a_row_is_no_change(session: Any) -> None:
     context = SimpleNamespace(customer=session.get(Customer, 1), member=session.get(Member, 1))
 
     def saves() -> None:
@@ -107,12 +106,66 @@ def test_what_sqlalchemy_does_to_a_row_is_no_change(session: Any, caplog: pytest
 
     for tool in (session.commit, lambda: context.customer.email, lambda: context.customer.orders, saves):
         assert stored(context, tool) == []
-    assert not caplog.records
 
 
-def test_a_change_of_a_row_causes_only_a_warning(row: Any, caplog: pytest.LogCaptureFixture) -> None:
-    assert stored({"user": row}, lambda: setattr(row, "email", "new")) == []
-    assert f"has changed a row of {type(row).__name__}" in caplog.text
+def test_a_host_that_lacks_an_unsaved_change_notices_it(row: Any) -> None:
+    context = {"user": row}
+    changes = stored(context, lambda: setattr(row, "email", "new"))
+    assert "new" not in json.dumps(changes)
+    check_rows(context, changes)
+    row.email = "old"
+    apply_changes(context, changes)
+    with pytest.raises(Unstorable, match=f"email of a row of {type(row).__name__} differs"):
+        check_rows(context, changes)
+
+
+def test_only_the_newest_change_of_a_field_counts(row: Any) -> None:
+    context = {"user": row}
+    first, second = (stored(context, functools.partial(setattr, row, "email", email)) for email in "ab")
+    check_rows(context, first, second)
+    with pytest.raises(Unstorable):
+        check_rows(context, first)
+
+
+@pytest.mark.parametrize("change", [lambda row: setattr(row, "email", "new"), lambda row: row.orders.append(Order())])
+def test_a_flush_and_a_savepoint_save_nothing(session: Any, change: Callable[[Any], None]) -> None:
+    context = {"user": session.get(Customer, 1)}
+
+    def tool() -> None:
+        change(context["user"])
+        session.flush()
+        session.begin_nested().commit()
+
+    changes = stored(context, tool)
+    session.rollback()
+    with pytest.raises(Unstorable):
+        check_rows(context, changes)
+
+
+def test_a_commit_ends_the_check(session: Any) -> None:
+    session.expire_on_commit = False
+    context = {"user": session.get(Customer, 1)}
+    changes = stored(context, lambda: setattr(context["user"], "email", "new")) + stored(context, session.commit)
+    context["user"].email = "changed by somebody else"
+    check_rows(context, changes)
+
+
+def test_only_what_django_has_committed_needs_no_check(django_model: Any) -> None:
+    from django.db import transaction
+
+    row = django_model.objects.create(email="old")
+
+    def checked_fields(email: str, save: Callable[[], object]) -> list[str]:
+        def tool() -> None:
+            row.email = row.settings["copy"] = email
+            save()
+
+        return [path[-1][1] for _, path, expected in stored({"user": row}, tool) if expected]
+
+    assert checked_fields("a", row.save) == []
+    assert checked_fields("b", lambda: row.save(update_fields=["email"])) == ["settings"]
+    with transaction.atomic():
+        assert checked_fields("c", row.save) == ["email", "settings"]
 
 
 @pytest.mark.parametrize("apply", [apply_changes, carry_changes])

@@ -26,6 +26,7 @@ class Shop:
     cart: list[str] = field(default_factory=list)
     secret: str = "s3cret"
     lock: Any = field(default_factory=threading.Lock)
+    customer: Any = None
 
 
 @tool
@@ -115,6 +116,30 @@ async def test_a_change_that_cannot_be_restored_fails_the_run(stage: Stage, text
     assert (error["code"], cause in error["message"]) == ("context_lost", True)
     assert (ledger.entries(point), ledger.entries("checkout")) == ([point], [])
     await stage.turn(agent, text)
+
+
+@runlog.stored_elsewhere
+@dataclass
+class Customer:
+    visits: int
+
+
+@pytest.mark.parametrize(("saves", "status"), [(True, "completed"), (False, "failed")])
+async def test_a_new_host_compares_a_row_that_nodes_have_changed(stage: Stage, saves: bool, status: str) -> None:
+    table = [0]
+
+    async def visits(_: MessagesState, runtime: Runtime[Shop]) -> None:
+        runtime.context.customer.visits += 1
+        if saves:
+            table[0] = runtime.context.customer.visits
+
+    def agent(run: runlog.Run) -> Any:
+        nodes = [("first", visits), ("second", visits), checks_out]
+        graph = StateGraph(MessagesState).add_sequence(nodes).add_edge(START, "first").compile()
+        return invoke(run, graph, context=Shop(customer=Customer(table[0])))
+
+    outcome = await take_over(stage, agent, "Hi", "checkout", status)
+    assert saves or outcome.error.code == "context_lost"
 
 
 @pytest.mark.parametrize("second", [YES, NO])

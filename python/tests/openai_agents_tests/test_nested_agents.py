@@ -242,6 +242,30 @@ async def test_the_context_of_an_inner_agent_that_was_cut_off(stage: Stage) -> N
     )
 
 
+@runlog.stored_elsewhere
+class Customer:
+    def __init__(self, visits: int) -> None:
+        self.visits = visits
+
+
+@pytest.mark.parametrize(("saves", "status"), [(True, "completed"), (False, "failed")])
+async def test_a_new_host_compares_a_row_that_tools_have_changed(stage: Stage, saves: bool, status: str) -> None:
+    table = [0]
+
+    @function_tool
+    async def visit(context: RunContextWrapper[Customer]) -> None:
+        context.context.visits += 1
+        if saves:
+            table[0] = context.context.visits
+
+    async def agent(run: runlog.Run) -> None:
+        await invoke(run, assistant(tools=[visit]), context=Customer(table[0]))
+        await stall(run, "order")
+
+    outcome = await two_hosts(stage, agent, "!visit !visit", "order", status)
+    assert saves or outcome.error.code == "context_lost"
+
+
 @pytest.mark.parametrize(("text", "point", "tool"), [("!lock", "order", "lock"), ("!desk !slow", "slow", "desk")])
 async def test_a_lost_change_fails_the_run_before_an_effect(stage: Stage, text: str, point: str, tool: str) -> None:
     began = asyncio.Event()

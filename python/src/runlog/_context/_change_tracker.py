@@ -14,10 +14,11 @@ from contextlib import contextmanager
 
 from .._api_types import JsonObject
 from .._errors import RunlogError
-from .._events import to_bytes
+from .._events import object_in, to_bytes
 from .._step import Attempt
 from .._steps._execution import Execution
 from ._diff_application import apply_changes
+from ._row_checks import check_rows
 from ._snapshot import Node, snapshot
 from ._snapshot_diff import Change, changes_between
 from ._values import Unstorable
@@ -79,6 +80,7 @@ class ChangeTracker:
             return
         try:
             self._apply(stored)
+            check_rows(self._context, stored["changes"], self._changes_after(record))
         except Exception as error:
             raise self._execution.fail(context_lost(f"tool {stored.get('tool')}", error)) from error
         self._restored[record.get("step", "")] = stored
@@ -118,6 +120,12 @@ class ChangeTracker:
             all_baselines = list(dict.fromkeys(itertools.chain(baselines, *others.values())))
             changes = changes_between(all_baselines, now, whole_lists=self.persists_across_runs)
         return check_size(changes)
+
+    def _changes_after(self, record: JsonObject) -> Iterator[Change]:
+        """Yields the changes of the tools that have ended after this one."""
+        finished = self._execution.journal.finished
+        for name in [*itertools.dropwhile(lambda name: name != record.get("step"), finished)][1:]:
+            yield from object_in(finished[name], "context").get("changes", ())
 
     def _apply(self, stored: JsonObject) -> None:
         if "changes" not in stored:

@@ -4,7 +4,7 @@ The changes come from `_snapshot_diff.py`, on the host that has run the tool (th
 path from the root object to a part, and for "set" the new value. The "holder" is the object that contains that part.
 
 The actions are "set", "remove", and "last", which moves a key to the end of its dict. A `Key` is the pair of a part's
-kind and its name, such as `("attribute", "total")`.
+kind and its name, such as `("attribute", "total")`. A "check" changes nothing: `_row_checks.py` reads it.
 """
 
 from contextlib import suppress
@@ -20,7 +20,7 @@ def apply_changes(root: object, changes: list[Change]) -> None:
     """Changes an object in place. It can raise any exception if the object differs from that of the writer."""
     decoder = Decoder(root)
     for action, path, *encoded in changes:
-        if _skip_if_in_row(decoder, path, encoded):
+        if action == "check" or _skip_if_in_row(decoder, path, encoded):
             continue
         holder = decoder.at(path[:-1])
         key = decode_key(path[-1])
@@ -35,7 +35,7 @@ def carry_changes(root: object, changes: list[Change]) -> bool:
     """
     decoder = _LenientDecoder(root)
     for action, path, *encoded in changes:
-        if _skip_if_in_row(decoder, path, encoded):
+        if action == "check" or _skip_if_in_row(decoder, path, encoded):
             continue
         holder = decoder.at(path[:-1])
         key = decode_key(path[-1])

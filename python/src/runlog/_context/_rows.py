@@ -4,12 +4,9 @@ SQLAlchemy empties a row at each commit, and loads its fields again when they ar
 would replace what the database has. The ORMs are looked up among the loaded modules, so this imports none.
 """
 
-import enum
 import sys
 import weakref
 from typing import Any, TypeVar
-
-from ._scalar_texts import text_codec_of
 
 _Class = TypeVar("_Class", bound=type)
 _declared = weakref.WeakSet[type]()
@@ -29,24 +26,15 @@ def stored_elsewhere(cls: _Class) -> _Class:
 
 def is_row(cls: type) -> bool:
     """Reports whether the fields of a class belong to a database, or to something else outside the context."""
-    is_of_django = issubclass(cls, getattr(sys.modules.get("django.db.models"), "Model", ()))
-    return is_of_django or _inspect(cls) is not None or any(base in _declared for base in cls.__mro__)
+    return is_of_django(cls) or sqlalchemy_state(cls) is not None or any(base in _declared for base in cls.__mro__)
 
 
-def unsaved_fields(row: object) -> dict[str, Any]:
-    """Returns the simple fields of a row, unless its ORM knows that they are saved. It loads nothing."""
-    if (state := _inspect(row)) is not None and not state.modified:
-        return {}
-    fields = [*getattr(row, "__dict__", {}).items()]
-    return {name: value for name, value in fields if not name.startswith("_") and _is_simple(value)}
+def is_of_django(cls: type) -> bool:
+    """Reports whether a class is a model of Django."""
+    return issubclass(cls, getattr(sys.modules.get("django.db.models"), "Model", ()))
 
 
-def _inspect(subject: object) -> Any:
+def sqlalchemy_state(subject: object) -> Any:
     """Returns what SQLAlchemy knows of a mapped class or its object, or None."""
     inspect = getattr(sys.modules.get("sqlalchemy"), "inspect", None)
     return inspect and inspect(subject, raiseerr=False)
-
-
-def _is_simple(value: object) -> bool:
-    cls: type = type(value)
-    return value is None or isinstance(value, str | int | enum.Enum) or text_codec_of(cls) is not None

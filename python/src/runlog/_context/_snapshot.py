@@ -19,7 +19,8 @@ from collections.abc import Iterator
 from contextlib import suppress
 from typing import Any, Literal
 
-from ._rows import is_row, unsaved_fields
+from ._rows import is_row
+from ._unsaved_fields import Fingerprints, unsaved_fields
 
 Key = tuple[Literal["item", "key", "member", "attribute", "slot"], Any]
 """The kind and the name of a part: an index of a sequence, a key of a dict, a member of a set, or the name of an
@@ -38,8 +39,8 @@ class Node:
     value: Any
     parts: "dict[Key, Node] | None" = None
     """None for a value whose content is not tracked: a number, a text, a client, a lock, a function."""
-    unsaved: dict[str, Any] | None = None
-    """For a row, the fields that may differ from its database. They serve only for a warning."""
+    unsaved: Fingerprints | None = None
+    """For a row, the fields that may differ from its database."""
 
 
 def snapshot(root: object) -> Node:

@@ -13,16 +13,17 @@ from collections import deque
 from collections.abc import Iterator, Sequence
 from typing import Any, NamedTuple
 
-from .._warnings import warn_once
+from ._row_checks import checks_of_row
 from ._snapshot import Key, Node
 from ._values import Encoder, Path, decode_key, encode_path, is_scalar
 
 Change = list[Any]
-"""A change as JSON. It has one of three forms:
+"""A change as JSON. It has one of four forms:
 
 - `["set", path, value]` adds or replaces a part.
 - `["remove", path]` removes a part. In a sequence, it also removes all later items.
 - `["last", path]` moves a key to the end of its dict.
+- `["check", path, hash]` stands for an unsaved field of a row. See `_row_checks.py`.
 """
 
 _Parts = dict[Key, Node]
@@ -66,6 +67,7 @@ def changes_between(olds: Sequence[Node], now: Node, *, whole_lists: bool = Fals
     """
     unmoved: dict[int, Path] = {}  # by the id of each object
     edits: list[_Edit] = []
+    checks: list[Change] = []
     # The walk is breadth-first. An object that can be reached by several paths is compared only at the first one.
     queue = deque([_Comparison((), olds, now)])
     while queue:
@@ -73,7 +75,8 @@ def changes_between(olds: Sequence[Node], now: Node, *, whole_lists: bool = Fals
         if is_scalar(node.value) or id(node.value) in unmoved:
             continue
         unmoved[id(node.value)] = path
-        _warn_if_row_has_changed(old_nodes, node)
+        if node.unsaved is not None:
+            checks += checks_of_row(path, old_nodes, node)
         parts = _PartsDiff(old_nodes, node)
         if whole_lists:
             parts.widen_to_whole_list()
@@ -81,7 +84,7 @@ def changes_between(olds: Sequence[Node], now: Node, *, whole_lists: bool = Fals
         queue += parts.inner_comparisons(path)
     # Encode only now, because a new value can refer to any unmoved object.
     encoder = Encoder(unmoved)
-    return [_encode(edit, encoder) for edit in edits]
+    return [_encode(edit, encoder) for edit in edits] + checks
 
 
 def mark_as_changed(old: Node, changes: list[Change]) -> None:
@@ -140,16 +143,6 @@ class _PartsDiff:
 
     def _is_same_in_all(self, key: Key) -> bool:
         return all(key in old and _same(old[key], self._parts[key]) for old in self._old_parts)
-
-
-def _warn_if_row_has_changed(old_nodes: Sequence[Node], node: Node) -> None:
-    if node.unsaved and not all(node.unsaved.items() <= (old.unsaved or {}).items() for old in old_nodes):
-        name = type(node.value).__name__
-        warn_once(
-            "a tool or a node has changed a row of %s in the context. runlog does not store that, so save it",
-            name,
-            about=name,
-        )
 
 
 def _needs_removal(key: Key, parts: _Parts) -> bool:

@@ -8,6 +8,7 @@ from typing import Any
 
 from .._api_types import JsonObject
 from .._context._diff_application import apply_changes
+from .._context._row_checks import check_rows
 from .._context._snapshot import snapshot
 from .._context._snapshot_diff import changes_between
 from .._context._values import Unstorable
@@ -34,6 +35,7 @@ class ContextChanges:
             if "lost" in value:
                 raise Unstorable(value["lost"])
             apply_changes(self._context, value["changes"])
+            check_rows(self._context, value["changes"])
         except Exception as error:
             reason = str(error) if isinstance(error, Unstorable) else "it does not fit the context of this run"
             detail = f"The context has changed before the approval, and this run cannot restore the change: {reason}."

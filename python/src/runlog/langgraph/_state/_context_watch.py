@@ -17,6 +17,7 @@ from dataclasses import dataclass, field
 from ..._api_types import JsonObject
 from ..._context._change_tracker import context_lost
 from ..._context._diff_application import apply_changes
+from ..._context._row_checks import check_rows
 from ..._context._snapshot import snapshot
 from ..._context._snapshot_diff import changes_between
 from ..._context._values import Unstorable
@@ -78,12 +79,15 @@ def apply_entries(execution: Execution, context: object, entries: Iterable[JsonO
     """Makes the stored changes again. If that is impossible, the run fails."""
     last_change: JsonObject = {}  # the last entry that has changed something. An error names its node or tool
     try:
-        for entry in entries:
+        stored = [*entries]
+        for index, entry in enumerate(stored):
             is_empty = entry.get("changes") == []  # like the entry of `b`, it only updates who else may have written
             last_change = (last_change | {"beside": entry["beside"]}) if is_empty else entry
             if "lost" in entry:
                 raise Unstorable(entry["lost"])
             apply_changes(context, entry["changes"])
+            later = (change for one in stored[index + 1 :] for change in one.get("changes", ()))
+            check_rows(context, entry["changes"], later)
         if beside := last_change.get("beside"):
             raise Unstorable(f"the {beside[0]} ran at the same time, was cut off, and may have made a part of it")
     except Exception as error:
