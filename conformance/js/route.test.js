@@ -169,7 +169,7 @@ describe("a user message", () => {
     assert.equal(await ask("old", "c"), "old,reply,c");
     const { runId } = await app.newest();
     await app.saved(3);
-    await app.host.deleteThread(app.id, { children: true });
+    await app.host.deleteThread(app.id, { children: false });
     assert.deepEqual([await answerOf(app.host, runId), await ask("old", "d")], [null, "d"]);
   });
 
@@ -548,7 +548,7 @@ describe("fromTable", () => {
     assert.deepEqual((await answerOf(host, runIds[1]))?.message, late);
     rows[0] = { ...said("changed"), id: "a" };
     assert.equal(await ask("d"), "a,A,old,reply,b,A,c,A,d 1");
-    await host.deleteThread(id, { children: true });
+    await host.deleteThread(id, { children: false });
     assert.deepEqual([await ask("e"), await ask("f")], ["e 1", "e,A,f 1"]);
   });
 
