@@ -4,9 +4,7 @@ info:
   version: "1"
   description: >-
     A Raft-replicated, append-only log of AG-UI runs. Any node accepts any request. Event JSON is
-    stored and returned byte for byte. Unknown query parameters and top-level fields are ignored, and the response lists them
-    in the header Runlog-Ignored. With the header "Prefer: handling=strict", such a request gets 400 and has no effect.
-    The response to a strict request has "Preference-Applied: handling=strict".
+    stored and returned byte for byte. A request with an unknown query parameter or top-level field gets 400, and has no effect.
     Failures are application/problem+json (RFC 9457), with a type that begins with urn:runlog:problem:. Any
     other failure is not from runlog, and does not say whether the request was carried out. Some proxies decode the %2F
     of an id. So a client can repeat its percent-encoded path, from /v1/ on and without the query, in the header Runlog-Path.

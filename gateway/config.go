@@ -57,10 +57,8 @@ type Config struct {
 	Registry *prometheus.Registry
 	// OnAnswer is called after each response, with the pattern of the request's route or "". It can be nil.
 	OnAnswer func(r *http.Request, route string, status int)
-	// OnIgnored is called at the end of a successful request with parameters or fields that the node does not know. It gets the
-	// route, and the names as the header Runlog-Ignored lists them. They come from the client, so they can be user data. It can
-	// be nil.
-	OnIgnored func(route, names string)
+	// AllowedNames are the query parameters and fields that pass although no route knows them, such as those that a proxy adds.
+	AllowedNames []string
 	// Heartbeat is the interval of comments in an idle server-sent event stream. Default 15 s.
 	Heartbeat time.Duration
 	// FlushTimeout is the time limit for one write to a reader. A slower reader is disconnected, and can

@@ -17,13 +17,13 @@ import (
 // Gateway is the HTTP API of one node, as an http.Handler. It routes requests to the resources of the API, each of which is a
 // group of routes. It turns their errors into problems, which are error responses in JSON (RFC 9457).
 type Gateway struct {
-	resources  []resource
-	log        Log
-	logger     *slog.Logger
-	metrics    *metrics
-	onResponse func(r *http.Request, route string, status int)
-	onIgnored  func(route, names string) // see Config.OnIgnored
-	access     *access.Checker           // nil: everybody may do everything
+	resources    []resource
+	log          Log
+	logger       *slog.Logger
+	metrics      *metrics
+	onResponse   func(r *http.Request, route string, status int)
+	allowedNames []string        // see Config.AllowedNames
+	access       *access.Checker // nil: everybody may do everything
 
 	plain      http.Handler // Gin
 	compressed http.Handler // Gin behind gzip and zstd
@@ -39,7 +39,7 @@ func New(cfg Config) (*Gateway, error) {
 	if err != nil {
 		return nil, fmt.Errorf("gateway: %w", err)
 	}
-	g := &Gateway{log: cfg.Log, logger: cfg.Logger, access: cfg.Access, onResponse: cfg.OnAnswer, onIgnored: cfg.OnIgnored, draining: make(chan struct{})}
+	g := &Gateway{log: cfg.Log, logger: cfg.Logger, access: cfg.Access, onResponse: cfg.OnAnswer, allowedNames: cfg.AllowedNames, draining: make(chan struct{})}
 	if g.metrics, err = newMetrics(cfg.Registry); err != nil {
 		return nil, fmt.Errorf("gateway: %w", err)
 	}

@@ -15,7 +15,6 @@ import (
 type metrics struct {
 	requests     *prometheus.HistogramVec // by route and class of status
 	problems     *prometheus.CounterVec   // by code
-	ignored      *prometheus.CounterVec   // by route
 	appendEvents prometheus.Histogram
 }
 
@@ -30,10 +29,6 @@ func newMetrics(r prometheus.Registerer) (*metrics, error) {
 		problems: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: name("problems_total"), Help: "Error responses, by code.",
 		}, []string{"code"}),
-		ignored: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: name("requests_with_ignored_names_total"),
-			Help: "Requests with names that their route does not know, including rejected ones. The header Runlog-Ignored of each response lists the names.",
-		}, []string{"route"}),
 		appendEvents: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Name: name("append_events"), Help: "Events per append.",
 			Buckets: []float64{1, 2, 5, 10, 20, 50, 100, 200, 500, 1000},
@@ -43,7 +38,7 @@ func newMetrics(r prometheus.Registerer) (*metrics, error) {
 		m.problems.WithLabelValues(code) // an alarm can only see the first increase of a counter that existed before
 	}
 	var errs []error
-	for _, c := range []prometheus.Collector{m.requests, m.problems, m.ignored, m.appendEvents} {
+	for _, c := range []prometheus.Collector{m.requests, m.problems, m.appendEvents} {
 		errs = append(errs, r.Register(c))
 	}
 	return m, errors.Join(errs...)

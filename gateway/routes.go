@@ -36,8 +36,8 @@ func (g *Gateway) routes() (all []route) {
 
 // guarded returns the handler of a route. On a secure node it first checks what the route needs.
 func (g *Gateway) guarded(r *route) request.Handler {
-	// The wrappers run from the outside in. They check the levels, unknown names, conditional headers, and filters that the route lacks.
-	handler := withLevelCheck(r, g.log, nameChecked(r, conditioned(r, withFilterCheck(r))))
+	// The wrappers run from the outside in. They check the levels, unknown names and conditional headers.
+	handler := withLevelCheck(r, g.log, withNameCheck(r, g.allowedNames, conditioned(r, r.handler)))
 	if g.access == nil {
 		return handler
 	}
@@ -58,16 +58,14 @@ func (g *Gateway) handle(name string, h request.Handler) gin.HandlerFunc {
 			}
 			request.ReleaseBody(c)
 			observe(c.Writer.Status(), time.Since(start))
-			g.reportIgnored(c, name) // if the request had unknown parameters or fields
 			if g.onResponse != nil {
 				g.onResponse(c.Request, c.FullPath(), c.Writer.Status())
 			}
 		}()
 		if c.Request.Header["Prefer"] != nil {
 			// With "Prefer: wait=N", the client waits only N seconds. LimitDetours ends long polls and reads of the archive before
-			// that. With "Prefer: handling=strict", it wants unknown names to be rejected. The response confirms that preference.
+			// that.
 			request.LimitDetours(c)
-			confirmStrict(c)
 		}
 		client := c.Request.Context() // saved, because access control swaps in a context that ends with the handler
 		err := h(c)

@@ -1,25 +1,33 @@
 package gateway
 
 import (
+	"net/http"
+	"strings"
+
 	"github.com/gin-gonic/gin"
 
+	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/gateway/internal/names"
-	"github.com/runlog/runlog/gateway/internal/prefer"
 	"github.com/runlog/runlog/gateway/request"
 	"github.com/runlog/runlog/gateway/streams"
 )
 
-// A node normally ignores the query parameters and body fields that it does not know, and lists them in the response header
-// Runlog-Ignored. With "Prefer: handling=strict", it rejects the request instead. This file connects both to the routes.
-
-// nameChecked wraps a handler, so that it first checks for query parameters and body fields that the route does not know
-// (see package names). Streams check in their own handlers, because one pattern covers them and their control routes.
-func nameChecked(r *route, handler request.Handler) request.Handler {
-	if streams.IsPath(r.path) {
+// withNameCheck wraps a handler of the API, so that it first rejects the query parameters and fields that the route does not
+// know. allowed has the names that pass anyway. Durable Streams are not checked, because their clients send the parameters of
+// their applications.
+func withNameCheck(r *route, allowed []string, handler request.Handler) request.Handler {
+	if !strings.HasPrefix(r.path, "/v1/") || streams.IsPath(r.path) {
 		return handler
 	}
 	known := names.Of(r.method, r.path)
+	known.Allowed = allowed
+	isCreation := r.method == http.MethodPost && r.path == "/v1/runs"
 	return func(c *gin.Context) error {
+		known := known
+		if isCreation && sendsAllOptions(c.Request) {
+			known = new(*known)
+			known.OpenFields, known.Instead = true, nil
+		}
 		if err := known.Check(c); err != nil {
 			return err
 		}
@@ -27,23 +35,9 @@ func nameChecked(r *route, handler request.Handler) request.Handler {
 	}
 }
 
-var strictHandling = []string{"handling=strict"}
-
-// confirmStrict tells a client that sent "Prefer: handling=strict" that this node follows it.
-func confirmStrict(c *gin.Context) {
-	if prefer.Strict(c.Request.Header) {
-		c.Writer.Header()["Preference-Applied"] = strictHandling
-	}
-}
-
-// reportIgnored counts a request whose response lists unknown names. After a success, it also calls [Config.OnIgnored].
-func (g *Gateway) reportIgnored(c *gin.Context, route string) {
-	ignored := c.Writer.Header()[names.Header]
-	if ignored == nil {
-		return
-	}
-	g.metrics.ignored.WithLabelValues(route).Inc()
-	if succeeded := c.Writer.Status()/100 == 2; succeeded && g.onIgnored != nil {
-		g.onIgnored(route, ignored[0])
-	}
+// sendsAllOptions reports whether a creation is from a package of the last release. Its JavaScript warns of an unknown option of
+// ask, and then sends it. Nodes upgrade before the packages, so that must pass.
+func sendsAllOptions(r *http.Request) bool {
+	level := packageLevel(r)
+	return level != 0 && level < event.LevelSafeDefaults
 }

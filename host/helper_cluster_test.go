@@ -47,7 +47,7 @@ type stage struct {
 
 // onStage runs a test in virtual time.
 func onStage(t *testing.T, test func(*testing.T, *stage)) {
-	testcluster.Run(t, func(t *testing.T, c *testcluster.Cluster) { test(t, newStage(t, c)) }, testcluster.OnlyKnownNames(t))
+	testcluster.Run(t, func(t *testing.T, c *testcluster.Cluster) { test(t, newStage(t, c)) })
 }
 
 func newStage(t *testing.T, cluster *testcluster.Cluster) *stage {

@@ -51,6 +51,7 @@ type Config struct {
 
 	Security     Security
 	Origins      []gateway.Origin // of web pages that may use the node
+	AllowedNames []string         // unknown query parameters and fields that pass
 	CheckOrigins bool             // without access control, check the host names of requests on every address, not only on loopback
 	WebhookAllow []netip.Prefix   // private or loopback networks to which webhooks may be sent
 

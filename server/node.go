@@ -171,6 +171,7 @@ func (n *Node) openLog(registry *prometheus.Registry) (err error) {
 // openAPI returns the handler of the HTTP API.
 func (n *Node) openAPI(registry *prometheus.Registry) (_ http.Handler, err error) {
 	c, api := n.cfg, apiConfig(n.raft, n.state, n.archive, n.cfg.Security)
+	api.AllowedNames = c.AllowedNames
 	api.WebhookTargets = gateway.WebhookTargets{Allow: c.WebhookAllow}
 	api.LongPoll, api.StreamWindow, api.MinLease = c.LongPoll, c.StreamWindow, c.MinLease
 	api.Logger, api.Registry, api.Access = c.log, registry, c.access

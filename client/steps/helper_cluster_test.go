@@ -38,7 +38,7 @@ func onStage(t *testing.T, test func(*stage)) {
 		s := &stage{T: t, cluster: c, run: "r", transport: c.Transport()}
 		s.client = c.Client(client.Config{HTTPClient: &http.Client{Transport: s}})
 		test(s)
-	}, testcluster.OnlyKnownNames(t))
+	})
 }
 
 func isAppend(r *http.Request) bool {

@@ -56,7 +56,7 @@ func (c *devCmd) Run(ctx context.Context, t *cli.Terminal, given *kong.Context) 
 	}
 	group, err := supervise.Local{
 		Data: data, HTTPPort: c.HTTPPort, RaftPort: c.RaftPort, ExactPorts: true, Origins: c.Origins, Archive: supervise.ArchiveIn(data),
-		Prices: c.Prices, WarnIgnored: true,
+		Prices: c.Prices,
 		Report: func(line string) { fmt.Fprintln(t.Err, line) },
 	}.Start()
 	if err != nil {

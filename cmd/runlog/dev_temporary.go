@@ -78,9 +78,8 @@ func (c *devCmd) temporaryConfig(dir string, l net.Listener, t *cli.Terminal) se
 		HeartbeatTimeout: 20 * time.Millisecond, ElectionTimeout: time.Second, // the first election begins after one or two heartbeats
 		DiskLowBytes: 64 << 20, DiskFullBytes: 32 << 20,
 		Origins: c.Origins, WebhookAllow: []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8"), netip.MustParsePrefix("::1/128")},
-		Version:   web.Version(),
-		AdjustAPI: warnOfIgnored(textLogger(t.Err)), // logs the unknown names in requests, which the node ignores
-		Logger:    slog.New(slog.NewTextHandler(t.Err, &slog.HandlerOptions{Level: slog.LevelError})),
+		Version: web.Version(),
+		Logger:  slog.New(slog.NewTextHandler(t.Err, &slog.HandlerOptions{Level: slog.LevelError})),
 	}
 }
 

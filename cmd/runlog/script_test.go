@@ -31,8 +31,7 @@ func TestScript(t *testing.T) {
 	// it.
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGHUP)
 	testscript.Run(t, testscript.Params{
-		Dir:   "testdata/script",
-		Setup: onlyKnownNames,
+		Dir: "testdata/script",
 		Cmds: map[string]func(*testscript.TestScript, bool, []string){
 			"freeports": freePorts,
 			"ready":     waitReady,
@@ -45,7 +44,6 @@ func TestScript(t *testing.T) {
 			"backedup":    backedUp,
 			"archived":    archived,
 			"conflict":    conflict,
-			"post":        postJSON,
 
 			"conversation": conversation,
 			"supervisor":   supervisor,

@@ -54,6 +54,7 @@ type serveCmd struct {
 	cli.CredentialFile // for --join through a proxy
 
 	Origins      []gateway.Origin `help:"Origins of frontends that may use the node, in addition to localhost: https://app.example.com. With --secure, only these origins may use the node." placeholder:"ORIGIN"`
+	AllowNames   []string         `help:"Query parameters and body fields that the node ignores instead of rejecting the request, such as those that a proxy adds." placeholder:"NAME"`
 	CheckOrigins bool             `help:"Reject requests for public host names other than the advertised one and those of --origins on every address, not only on loopback. That stops DNS rebinding. Use it in a container with a published or forwarded port. With --secure, only --origins counts."`
 
 	WebhookAllow []netip.Prefix `help:"Private or loopback networks to which webhooks of subscriptions may be sent, also over http and by the name of a service." placeholder:"CIDR"`
@@ -89,7 +90,6 @@ type serveCmd struct {
 
 	LogLevel    string `help:"debug, info, warn or error." enum:"debug,info,warn,error" default:"info"`
 	LogFormat   string `help:"text or json." enum:"text,json" default:"text"`
-	WarnIgnored bool   `help:"Log the unknown names that requests send, as runlog dev does. A name can contain user data."`
 	MemoryLimit *int64 `help:"Soft memory limit of the Go runtime, in MiB. GOMEMLIMIT has priority. Default: 90 % of the container's limit." placeholder:"MIB"`
 	Traces      string `help:"Send OpenTelemetry traces to this collector, with OTLP over HTTP: http://127.0.0.1:4318. OTEL_EXPORTER_OTLP_TRACES_ENDPOINT can name another path than /v1/traces." type:"word" placeholder:"URL"`
 	TraceRuns   bool   `help:"Also send a trace of each run that ends, with its steps, tools and children. Needs --traces."`
@@ -115,9 +115,6 @@ func (c *serveCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	queue := queueLog(t, c.logger)
 	cfg.Logger, cfg.DroppedLogLines = c.logger(queue), queue.Dropped
 	log := cfg.Logger.With("node", c.ID)
-	if c.WarnIgnored {
-		cfg.AdjustAPI = warnOfIgnored(log)
-	}
 	cfg.Security.Folder, err = c.folder(log)
 	if err == nil && len(c.Join) > 0 {
 		cfg.JoinAccess, err = c.ReadAccess()
@@ -224,7 +221,7 @@ func (c *serveCmd) config(ctx context.Context) (cfg server.Config, err error) {
 		ID: c.ID, Dir: c.Data, HTTPAddr: c.HTTP, RaftAddr: c.Raft, AdvertiseHTTP: c.AdvertiseHTTP, AdvertiseRaft: c.AdvertiseRaft,
 		MetricsAddr: c.MetricsAddr, DebugAddr: c.DebugAddr, Bootstrap: members, Join: c.Join, NonVoter: !c.Voter,
 		Security: server.Security{Transition: c.Transition, PlainHTTP: c.PlainHTTP, Insecure: c.Insecure},
-		Origins:  c.Origins, CheckOrigins: c.CheckOrigins, WebhookAllow: c.WebhookAllow,
+		Origins:  c.Origins, CheckOrigins: c.CheckOrigins, AllowedNames: c.AllowNames, WebhookAllow: c.WebhookAllow,
 		LogStore: c.LogStore, Level: event.Level(c.Level), HoldLevel: c.HoldLevel,
 		HeartbeatTimeout: c.HeartbeatTimeout, ElectionTimeout: c.ElectionTimeout, CommitTimeout: c.CommitTimeout,
 		ScrubInterval: c.ScrubInterval, MinLease: c.MinLease, LongPoll: c.LongPoll, StreamWindow: c.StreamWindow,

@@ -59,10 +59,8 @@ func (api *API) setArchive(c *gin.Context) error {
 	return api.getArchive(c)
 }
 
-// archiveChangeOf reads the body of PUT /v1/cluster/archive. It rejects unknown fields: if "keepLocal" were ignored,
-// nodes would drop copies that the operator wants to keep.
+// archiveChangeOf reads the body of PUT /v1/cluster/archive.
 func archiveChangeOf(o *request.Object) event.ArchiveChange {
-	o.OnlyKnown()
 	// keepLocalMs is in milliseconds, or -1 for ever. takeOver makes this cluster the owner of its folder in the archive again,
 	// after another cluster with the same id has written there.
 	change := event.ArchiveChange{KeepLocalMs: o.Term("keepLocalMs"), TakeOver: o.Flag("takeOver", false)}

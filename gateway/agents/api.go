@@ -46,7 +46,6 @@ func (api *API) pauseAll(c *gin.Context) error {
 	if err != nil {
 		return err
 	}
-	o.OnlyKnown()
 	if !o.Sent("paused") {
 		o.Fail("paused", "is missing")
 	}
@@ -90,7 +89,6 @@ func readPatch(c *gin.Context) (p event.AgentPatch, err error) {
 	if err != nil {
 		return p, err
 	}
-	o.OnlyKnown()
 	if o.Sent("paused") {
 		p.Paused = new(o.Flag("paused", false))
 	}

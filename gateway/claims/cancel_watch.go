@@ -29,7 +29,6 @@ func (api *API) awaitCancels(c *gin.Context) error {
 	}
 	holder, known := event.HolderID(o.Required("holder")), knownRuns(o)
 	wait := time.Duration(o.NumberOr("waitMs", 0, 0, request.MaxWaitMs)) * time.Millisecond // default, minimum, maximum
-	o.OnlyKnown()
 	if o.Err != nil {
 		return o.Err
 	}

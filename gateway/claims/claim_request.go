@@ -45,7 +45,6 @@ func (api *API) parse(c *gin.Context) (*claimRequest, error) {
 	}
 	prefix, most := o.Text("prefix", event.MaxIDBytes), o.NumberOr("max", 1, 0, event.MaxClaimedRuns)
 	wait := time.Duration(o.NumberOr("waitMs", 0, 0, request.MaxWaitMs)) * time.Millisecond
-	o.OnlyKnown()
 	if o.Err != nil {
 		return nil, o.Err
 	}

@@ -30,7 +30,6 @@ func (api *API) giveBack(c *gin.Context) error {
 		return err
 	}
 	instance, message := o.Required("instance"), o.Text("message", maxMessageBytes)
-	o.OnlyKnown()
 	if message == "" {
 		o.Fail("message", "is missing")
 	}

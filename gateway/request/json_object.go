@@ -2,7 +2,6 @@ package request
 
 import (
 	"bytes"
-	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -23,14 +22,11 @@ import (
 const maxDepth = 2 * event.MaxDepth
 
 // Object reads the fields of a request's JSON object. It keeps the first error, so that a handler checks only
-// once. Unknown fields are ignored, unless the name nearly matches that of a known field. null means that the
-// field is absent.
+// once. null means that the field is absent.
 type Object struct {
-	fields       map[string]gjson.Result
-	known        []string // the fields of the route, if this is the whole body
-	repeated     string   // a field that is there more than once; the last one counts
-	namesChecked bool     // [Object.Only] has checked all names, so no search for misspelled ones is needed
-	Err          error
+	fields   map[string]gjson.Result
+	repeated string // a field that is there more than once; the last one counts
+	Err      error
 }
 
 // Errors of [ParseObject] for a body of another form.
@@ -67,7 +63,7 @@ func ParseObject(b []byte) (*Object, error) {
 	return o, nil
 }
 
-// ParseBody is [ParseObject] for the whole body of a request. It also reports the names that the route does not know.
+// ParseBody is [ParseObject] for the whole body of a request. It also rejects the fields that the route does not know.
 // null is an empty body, because some generated clients send it for an absent one.
 func ParseBody(c *gin.Context, b []byte) (*Object, error) {
 	if string(bytes.TrimSpace(b)) == "null" {
@@ -77,8 +73,10 @@ func ParseBody(c *gin.Context, b []byte) (*Object, error) {
 	if err != nil {
 		return nil, err
 	}
-	if o.known, err = names.CheckFields(c, maps.Keys(o.fields)); err != nil {
-		return nil, err
+	if route := names.Pending(c); route != nil {
+		if err := o.checkFields(route); err != nil {
+			return nil, err
+		}
 	}
 	return o, nil
 }
@@ -90,11 +88,10 @@ func (o *Object) Fail(name, reason string) {
 	}
 }
 
-// Only rejects fields with other names, and fields that are there more than once.
+// Only rejects fields with other names, and fields that are there more than once. It is for an object inside a body.
 func (o *Object) Only(names []string) {
-	o.namesChecked = true
 	if o.repeated != "" {
-		o.Fail(o.repeated, "is there more than once")
+		o.Fail(o.repeated, repeatedReason)
 	}
 	for sent := range o.fields {
 		if !slices.Contains(names, sent) {
@@ -103,51 +100,16 @@ func (o *Object) Only(names []string) {
 	}
 }
 
-// OnlyKnown is [Object.Only] with the fields of the route, for an object from [ParseBody]. It also tolerates the given names.
-// The router of package gateway supplies the route's fields. Under another router, OnlyKnown checks nothing. The tests of
-// package gateway fail if a route with a body has no list of fields.
-func (o *Object) OnlyKnown(tolerated ...string) {
-	if o.known != nil {
-		o.Only(slices.Concat(o.known, tolerated))
-	}
-}
-
 // Get returns a field if it is present and not null.
 func (o *Object) Get(name string) (gjson.Result, bool) {
-	v, ok := o.field(name)
+	v, ok := o.fields[name]
 	return v, ok && v.Type != gjson.Null
 }
 
 // Sent reports whether a field is present, even if it is null.
 func (o *Object) Sent(name string) bool {
-	_, sent := o.field(name)
+	_, sent := o.fields[name]
 	return sent
-}
-
-// field returns a field. A misspelled name is an error, because its value would be ignored.
-func (o *Object) field(name string) (gjson.Result, bool) {
-	v, ok := o.fields[name]
-	if o.namesChecked {
-		return v, ok
-	}
-	for sent, value := range o.fields {
-		// Another case or separator, as in run_id, is always an error. A typing error or another unit, as in timeout for timeoutMs,
-		// is one only if the right field is absent.
-		if Misspelled(sent, name) || !ok && resembles(sent, value, name) {
-			o.Fail(sent, "is not known; the field is called "+name)
-		}
-	}
-	return v, ok
-}
-
-// Foreign rejects fields that other systems use for a feature, unless they are null. The parameter instead is the advice in the
-// error: it says what to send to runlog.
-func (o *Object) Foreign(instead string, names ...string) {
-	for sent, value := range o.fields {
-		if value.Type != gjson.Null && slices.ContainsFunc(names, func(name string) bool { return sent == name || Misspelled(sent, name) }) {
-			o.Fail(sent, "is not known; use "+instead)
-		}
-	}
 }
 
 // ID returns a field that is an id, or "".

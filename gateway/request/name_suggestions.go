@@ -8,8 +8,7 @@ import (
 	"github.com/tidwall/gjson"
 )
 
-// A misspelled field would be ignored silently. This file recognises names that nearly match a known one, so that the
-// request can be rejected with the right name.
+// This file recognises names that nearly match a known one, so that a request can be rejected with the right name.
 
 // Misspelled reports whether a name differs from a known one only in upper and lower case, "_" or "-".
 func Misspelled(sent, known string) bool {

@@ -9,8 +9,8 @@ var (
 	pageSends   = []string{"Accept, Authorization, Cache-Control, Content-Type, Expected-Offset, Idempotency-Key, If-Match, If-None-Match, Last-Event-ID, " +
 		"Prefer, Producer-Epoch, Producer-Id, Producer-Seq, Run-Epoch, Run-Holder, Run-Lease-Ms, Run-Takeover-Ms, Run-Thread, Runlog-Client-Level, " +
 		"Runlog-Now, Runlog-Path, Stream-Closed, Stream-Expires-At, Stream-Fork-Offset, Stream-Fork-Sub-Offset, Stream-Forked-From, Stream-Seq, Stream-TTL"}
-	pageSees = []string{"Allow, Content-Encoding, Content-Type, ETag, Location, Preference-Applied, Producer-Epoch, Producer-Expected-Seq, Producer-Received-Seq, " +
-		"Producer-Seq, Retry-After, Run-Epoch, Runlog-Ignored, Runlog-Token, Stream-Closed, Stream-Cursor, Stream-Expires-At, Stream-Next-Offset, " +
+	pageSees = []string{"Allow, Content-Encoding, Content-Type, ETag, Location, Producer-Epoch, Producer-Expected-Seq, Producer-Received-Seq, " +
+		"Producer-Seq, Retry-After, Run-Epoch, Runlog-Token, Stream-Closed, Stream-Cursor, Stream-Expires-At, Stream-Next-Offset, " +
 		"Stream-SSE-Data-Encoding, Stream-TTL, Stream-Up-To-Date, Vary"}
 )
 

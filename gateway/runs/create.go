@@ -136,10 +136,6 @@ func (api *API) parseCreate(r *http.Request, o *request.Object, key string) (_ *
 	parseDispatch(o, cmd, started, api.Reader.Clock().Now)
 	isRoot := newBranch || cmd.Parent != "" && cmd.Parent == cmd.Run
 	independent := o.Flag("independent", isRoot && !looksLikeEdit(cmd, input))
-	if key == "" {
-		// A key in the body would be ignored silently, so point the client to the header.
-		o.Foreign("the header Idempotency-Key", "idempotencyKey")
-	}
 	switch {
 	case lease != nil && cmd.Holder == "":
 		o.Fail("leaseMs", "needs a holder")

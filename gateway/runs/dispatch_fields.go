@@ -14,8 +14,6 @@ func parseDispatch(o *request.Object, cmd *event.CreateRun, started bool, now ev
 	cmd.Agent = event.AgentName(o.ID("agent"))
 	cmd.StartAt, cmd.Limit, cmd.TimeoutMs = o.Time("startAt", now), LimitOf(o), TimeoutOf(o)
 	cmd.Job = JobOf(o)
-	// Other job queues have these fields. Ignoring one would start the run at once, so they are rejected with advice.
-	o.Foreign("startAt, with a time in milliseconds since 1970", "delay", "delayMs", "delaySeconds", "startDelay", "runAt", "notBefore")
 	// These fields make the run wait until a host claims it. So they conflict with a holder, which gets the run at once, and
 	// with a run that no claim can get.
 	for _, name := range []string{"agent", "startAt", "limit", "onBusy", "keepWaiting", "priority"} {

@@ -15,10 +15,6 @@ import (
 
 // This file reads and checks the body of PUT /v1/schedules/{scheduleId}.
 
-// readOnly are the fields that only a response has. They are ignored, so that a client can send a schedule back as it has read
-// it. Other unknown fields are rejected: with an ignored "timezone", the runs would come at the wrong hour.
-var readOnly = []string{"scheduleId", "next", "lastRunId", "expiresAt", "skipped"}
-
 // maxTextBytes limits an expression and a zone. Lists of all minutes, hours and days fit.
 const maxTextBytes = 512
 
@@ -37,7 +33,6 @@ func parseSchedule(id event.ScheduleID, o *request.Object) (*event.PutSchedule, 
 	if _, sent := o.Get("paused"); sent {
 		cmd.Paused = new(o.Flag("paused", false))
 	}
-	o.OnlyKnown(readOnly...)
 	if cmd.Plan.Cron == "" {
 		o.Fail("cron", "is missing")
 	}

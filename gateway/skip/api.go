@@ -61,7 +61,6 @@ func (api *API) skip(c *gin.Context) error {
 		return err
 	}
 	ms := o.Number("ms", 0, event.MaxStartMs)
-	o.OnlyKnown()
 	if ms == nil {
 		o.Fail("ms", "is missing")
 	}
@@ -123,7 +122,6 @@ func (api *API) clock(c *gin.Context) error {
 	}
 	knownRound, waiting := o.NumberOr("round", 0, 0, int64(request.MaxNumber)), waitingOf(o)
 	wait := time.Duration(o.NumberOr("waitMs", 0, 0, request.MaxWaitMs)) * time.Millisecond
-	o.OnlyKnown()
 	if o.Err != nil {
 		return o.Err
 	}

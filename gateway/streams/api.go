@@ -13,7 +13,6 @@ import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/gateway/access"
 	"github.com/runlog/runlog/gateway/internal/createhint"
-	"github.com/runlog/runlog/gateway/internal/names"
 	"github.com/runlog/runlog/gateway/replica"
 	"github.com/runlog/runlog/gateway/request"
 	"github.com/runlog/runlog/gateway/response"
@@ -38,7 +37,7 @@ func (api *API) Routes(route request.Router) {
 	for _, prefix := range prefixes {
 		path := prefix + "*name"
 		serve := func(method string, h func(*gin.Context, stream) error) {
-			route(method, path, access.InHandler, api.onStream(names.Of(method, path), h))
+			route(method, path, access.InHandler, api.onStream(h))
 		}
 		serve(http.MethodPut, api.create)
 		serve(http.MethodPost, api.append)
@@ -53,8 +52,8 @@ func (api *API) Routes(route request.Router) {
 const maxBody = event.MaxEventBytes + 2<<20
 
 // onStream returns the handler of an operation on the stream in the path. It finds the stream, and checks the caller, the
-// parameters and the conditional headers. known has the parameters that the route accepts.
-func (api *API) onStream(known *names.Route, h func(*gin.Context, stream) error) request.Handler {
+// parameters and the conditional headers.
+func (api *API) onStream(h func(*gin.Context, stream) error) request.Handler {
 	return func(c *gin.Context) error {
 		BrowserHeaders(c.Writer.Header())
 		name, err := nameOf(c)
@@ -78,7 +77,7 @@ func (api *API) onStream(known *names.Route, h func(*gin.Context, stream) error)
 		if err := allow(c, s); err != nil {
 			return err
 		}
-		if err := known.Check(c); err != nil {
+		if err := refuseFeedFilters(c); err != nil {
 			return err
 		}
 		if err := api.setCondition(c, s); err != nil {

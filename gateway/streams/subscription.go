@@ -111,9 +111,7 @@ func (api *subscriptionAPI) subscription(c *gin.Context, id event.SubscriptionID
 			return err
 		}
 	}
-	if err := names.OfSubscription(method, action).Check(c); err != nil {
-		return badControl(err.Error())
-	}
+	names.OfSubscription(method, action).CheckFieldsLater(c)
 	if len(path) == 2 && path[0] == "streams" && method == http.MethodDelete {
 		return api.removeStream(c, id, path[1])
 	}

@@ -80,7 +80,6 @@ func parseCalls(c *gin.Context, body []byte, caller *event.Run) ([]callRequest, 
 		return nil, err
 	}
 	list := gjson.ParseBytes(o.Raw("calls", gjson.Result.IsArray, "an array of calls")).Array()
-	o.OnlyKnown()
 	if len(list) == 0 || len(list) > event.MaxCallsAtOnce {
 		o.Fail("calls", "must have 1 to "+strconv.Itoa(event.MaxCallsAtOnce)+" calls")
 	}

@@ -28,7 +28,6 @@ func (api *API) wait(c *gin.Context) error {
 	}
 	until, message, keys := o.Time("until", api.State.Runs.Clock().Now), o.Flag("message", false), callKeysOf(o)
 	waitMs := o.Number("waitMs", 0, request.MaxWaitMs)
-	o.OnlyKnown()
 	switch {
 	case until != 0 && waitMs != nil:
 		o.Fail("until", "cannot be used with waitMs, because a host that keeps the run has its own timer")

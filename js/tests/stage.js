@@ -113,7 +113,6 @@ export function provideBinary() {
 /**
  * Starts three nodes on free ports, and waits until they are ready. A node that is killed starts again.
  * A process that has stopped all its clusters must end, or start another one, within 30 s.
- * `stop` fails if a node has ignored a name in a request.
  * @param {object} [options]
  * @param {boolean} [options.secure] with HTTPS and access control
  * @param {boolean} [options.archive] with the folder "archive" in `dir` as its archive. It is off at first
@@ -166,7 +165,6 @@ export async function startCluster({
   const startNodes = () => members.map((member) => startNode(member));
   let nodes = startNodes();
   /** @type {Array<{ route: string, names: string }>} */
-  const expectedIgnored = [];
   const cluster = {
     urls,
     binary,
@@ -243,19 +241,10 @@ export async function startCluster({
       }
       nodes = startNodes();
     },
-    /**
-     * Lets a test send an unknown name on purpose.
-     * @param {string} route
-     * @param {string} names
-     */
-    expectIgnored: (route, names) => void expectedIgnored.push({ route, names }),
     async stop() {
       await Promise.all(nodes.map((node) => node.stop()));
-      const warnings = nodes.flatMap((node) => warningsOfIgnoredNames(node.log, expectedIgnored));
       rmSync(dir, { recursive: true, force: true });
       if (clusters.delete(dir) && clusters.size === 0) leftoversTimer = setTimeout(endLeftovers, 30_000).unref();
-      if (warnings.length > 0)
-        throw new Error(`Requests had names that their routes do not know:\n${warnings.join("\n")}`);
     },
   };
   /** @type {(url: string) => Promise<boolean>} */
@@ -278,17 +267,6 @@ export async function startCluster({
   return cluster;
 }
 
-/**
- * @param {string} log the file with the output of a node
- * @param {Array<{ route: string, names: string }>} expected
- */
-function warningsOfIgnoredNames(log, expected) {
-  const lines = existsSync(log) ? readFileSync(log, "utf8").split("\n") : [];
-  return lines
-    .filter((line) => line.includes("unknown names in a request"))
-    .filter((line) => !expected.some(({ route, names }) => line.includes(`route="${route}" names=${names} `)));
-}
-
 /** A process that starts again half a second after its end, until it is stopped or the tests end. */
 class Node {
   #stopped = false;
@@ -301,10 +279,9 @@ class Node {
    */
   constructor(binary, log, command) {
     this.log = log;
-    const env = { ...process.env, RUNLOG_WARN_IGNORED: "true" };
     const start = () => {
       const output = openSync(log, "a");
-      const child = spawn(binary, command, { stdio: ["ignore", output, output], env });
+      const child = spawn(binary, command, { stdio: ["ignore", output, output] });
       closeSync(output);
       return child.once("exit", () => setTimeout(() => this.#stopped || (this.process = start()), 500).unref());
     };

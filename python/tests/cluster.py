@@ -50,9 +50,6 @@ class Cluster:
         for node in self.processes:
             self.kill(node)
         self.http.close()
-        lines = [line for log in self.folder.glob("n?.log") for line in log.read_text(errors="replace").splitlines()]
-        warnings = [line for line in lines if "unknown names in a request" in line]
-        assert not warnings, "\n".join(warnings)
 
     def command(self, *arguments: object) -> str:
         env = {**os.environ, "RUNLOG_ACCESS": str(self.operator)} if self.secure else None
@@ -62,7 +59,7 @@ class Cluster:
 
     def start(self, node: int, *extra_flags: str) -> None:
         members = ",".join(f"n{i}={self._raft[i]}@{self._http[i]}" for i in range(len(self.urls)))
-        flags = [f"--id=n{node}", f"--data={self.folder}/n{node}", f"--bootstrap={members}", "--warn-ignored"]
+        flags = [f"--id=n{node}", f"--data={self.folder}/n{node}", f"--bootstrap={members}"]
         flags += [f"--http={self._http[node]}", f"--raft={self._raft[node]}", "--webhook-allow=127.0.0.1/32"]
         flags += [f"--secure={self.folder}/pki/n{node}"] if self.secure else []
         with open(self.folder / f"n{node}.log", "ab") as output:

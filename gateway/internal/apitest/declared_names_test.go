@@ -20,14 +20,14 @@ import (
 // A test of package names finds the parameters that no route declares.
 func TestHandlersReadNoParametersOfOtherRoutes(t *testing.T) {
 	t.Parallel()
-	routes := start(t).routes()
+	routes := start(t).checkedRoutes()
 	var all []string
 	for _, r := range routes {
 		all = append(all, names.Of(r.method, r.path).Query...)
 	}
 	for _, r := range routes {
 		own := names.Of(r.method, r.path).Query
-		if !strings.HasPrefix(r.path, "/v1/") || own == nil && r.method != http.MethodGet {
+		if own == nil && r.method != http.MethodGet {
 			continue
 		}
 		foreign := slices.DeleteFunc(slices.Clone(all), func(name string) bool {
@@ -49,7 +49,7 @@ func TestHandlersReadNoParametersOfOtherRoutes(t *testing.T) {
 var readWith = map[string]string{"minOffset": "minToken", "atSummary": "aboveChars"}
 
 // callWithRepeated calls a handler with a request that is valid but for the repeated parameters. It leaves out the gateway's
-// checks, which would refuse an undeclared filter first. The client has left, so that no handler waits.
+// checks, which would refuse an undeclared parameter first. The client has left, so that no handler waits.
 func callWithRepeated(t *testing.T, r route, repeated []string) error {
 	query := url.Values{"q": {"word"}, "head": {"x"}, "digests": {strings.Repeat("0", attachment.DigestBytes)}}
 	for _, name := range repeated {
@@ -62,9 +62,6 @@ func callWithRepeated(t *testing.T, r route, repeated []string) error {
 	c.Request.Header.Set("Run-Epoch", "1")
 	for _, match := range pathParameter.FindAllStringSubmatch(r.path, -1) {
 		c.AddParam(match[1], "x")
-	}
-	if err := names.Of(r.method, r.path).Check(c); err != nil { // it tells the handler the fields of the body
-		return err
 	}
 	return r.handler(c)
 }

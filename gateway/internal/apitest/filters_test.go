@@ -3,15 +3,12 @@ package apitest
 import (
 	"fmt"
 	"net/url"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/gateway/internal/names"
-	"github.com/runlog/runlog/gateway/request"
-	"github.com/runlog/runlog/internal/test/tier"
 )
 
 // Each filter that a route accepts can leave out the data of Bob, alone and together with each other filter.
@@ -100,53 +97,11 @@ func TestThreadsWithoutChildren(t *testing.T) {
 	}
 }
 
-// appliedFilters returns the filters that a route declares.
+// appliedFilters returns the parameters of a route that select what it returns.
 func appliedFilters(method, path string) []string {
-	return request.Filters(names.Of(method, path).Query)
-}
-
-// Each route refuses the filters that its description lacks, in each spelling, and no parameter that it has.
-func TestOtherFiltersAreRejected(t *testing.T) {
-	tier.Large(t)
-	t.Parallel()
-	h := start(t)
-	doc, param := loadOpenAPI(t), regexp.MustCompile(`[:*](\w+)`)
-	filters := slices.Concat(appliedFilters("GET", "/v1/runs"), appliedFilters("GET", "/v1/search"), []string{
-		"metadata[user]", "Metadata.user", "metadata.user", "metadata_user", "meta.user", "status[]", "statuses", "thread_id", "threadID", "thread", "threadIds",
-		"agentName", "filter[agent]", "filter.agent", "tenant", "userId", "runId", "type",
-	})
-	for _, r := range h.routes() {
-		if !strings.HasPrefix(r.path, "/v1/") || strings.HasSuffix(r.path, "name") {
-			continue
-		}
-		item := doc.Paths.Find(param.ReplaceAllString(r.path, "{$1}"))
-		described := []string{"_", "cacheBuster"}
-		for _, p := range slices.Concat(item.Parameters, item.GetOperation(r.method).Parameters) {
-			if p.Value.In == "query" {
-				described = append(described, p.Value.Name)
-			}
-		}
-		if slices.Contains(described, "metadata") {
-			described = append(described, "metadata.user")
-		}
-		if strings.Contains(r.path, ":runId") {
-			described = append(described, "threadId")
-		}
-		for _, name := range slices.Concat(filters, described) {
-			if r.path == "/v1/backup" && slices.Contains(described, name) {
-				continue // the node has none
-			}
-			path := param.ReplaceAllString(r.path, "x") + "?live=false&" + url.QueryEscape(name) + "=ana"
-			got := h.do(r.method, path, "")
-			if refused := got.status == 400 && strings.Contains(string(got.body), "filter"); refused == slices.Contains(described, name) {
-				t.Errorf("%s %s: %s", r.method, path, got)
-			}
-		}
-	}
-	h.problem(400, "bad_request", "GET", "/v1/stream/_runs?prefix=acme:", "")
-	h.problem(400, "bad_request", "GET", "/v1/stats?tool=", "")
-	h.must(201, "PUT", "/v1/stream/s?userId=7", "")
-	h.must(200, "GET", "/v1/threads/t?threadId=t", "")
+	filters := strings.Fields("q prefix threadPrefix threadId status tool agent since until metadata lease holder wait " +
+		"parentRunId callerRunId expiresWithinMs minDurationMs children")
+	return slices.DeleteFunc(slices.Clone(names.Of(method, path).Query), func(name string) bool { return !slices.Contains(filters, name) })
 }
 
 func TestInterruptsOfAThread(t *testing.T) {

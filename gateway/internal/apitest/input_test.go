@@ -29,11 +29,10 @@ func TestBodiesMayBeginWithAByteOrderMark(t *testing.T) {
 	}
 }
 
-// Without this error, a misspelled field would be ignored silently.
 func TestMisspelledFieldsAreNamed(t *testing.T) {
 	t.Parallel()
 	h := start(t)
-	h.must(201, "POST", "/v1/runs", `{"runId":"r","holder":"h","unknown":1,"lease":{},"timeout":null,"startedAt":1,"status":"running"}`)
+	h.must(201, "POST", "/v1/runs", `{"runId":"r","holder":"h"}`)
 	for _, c := range [][4]string{
 		{"POST", "/v1/runs", "leaseMS", "leaseMs"},
 		{"POST", "/v1/runs", "threadid", "threadId"},

@@ -39,7 +39,7 @@ func TestMetadataFilterAsPairs(t *testing.T) {
 	h.labelled("a", `{"user":7,"rule":"x=1, y&z","note":""}`)
 	h.labelled("b", `{"user":7}`)
 	h.labelled("c", `{"user":8}`)
-	h.has(h.get("/v1/runs?metadata=user=7", strictly...), "runs.#.runId", `["b","a"]`)
+	h.has(h.get("/v1/runs?metadata=user=7"), "runs.#.runId", `["b","a"]`)
 	for _, filter := range []string{"metadata=user%3D7&metadata=rule%3Dx%3D1%2C+y%26z", "metadata.user=7&metadata=note="} {
 		h.has(h.get("/v1/runs?"+filter), "runs.#.runId", `["a"]`)
 		h.has(h.get("/v1/threads?"+filter), "threads.#.threadId", `["a"]`)

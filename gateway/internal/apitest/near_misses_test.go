@@ -28,7 +28,6 @@ func TestNearMissesAreRejected(t *testing.T) {
 		}
 	}
 	h.has(h.get("/v1/runs"), "runs.#.runId", `["r"]`)
-	h.must(201, "POST", "/v1/runs", `{"threadName":"Holidays","runName":"First draft"}`)
 }
 
 func TestTimesThatCannotBeMeantAreRejected(t *testing.T) {

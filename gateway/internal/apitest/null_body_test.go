@@ -13,7 +13,7 @@ func TestNullIsAnEmptyBody(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	doc, root := loadOpenAPI(t), event.NewAccessKey()
-	headers := append(bearer(root.Text()), "Run-Epoch", "1", "Content-Type", "application/json", "Prefer", "handling=strict")
+	headers := append(bearer(root.Text()), "Run-Epoch", "1", "Content-Type", "application/json")
 	for path, item := range doc.Paths.Map() {
 		for method, op := range item.Operations() {
 			if op.RequestBody == nil || op.RequestBody.Value.Required || op.RequestBody.Value.Content["application/json"] == nil {

@@ -15,7 +15,7 @@ import (
 func TestCreateRun(t *testing.T) {
 	t.Parallel()
 	h := start(t)
-	r := h.must(201, "POST", "/v1/runs", `{"runId":"r","threadId":"t","parentRunId":"p","metadata":{"n":12345678901234567890},"input":{"x": "\ud83d"},"unknown":[1]}`)
+	r := h.must(201, "POST", "/v1/runs", `{"runId":"r","threadId":"t","parentRunId":"p","metadata":{"n":12345678901234567890},"input":{"x": "\ud83d"}}`)
 	for name, want := range map[string]any{
 		"runId": "r", "threadId": "t", "parentRunId": "p", "created": true, "tail": 1.0, "epoch": 0.0, "status": "running",
 		"ended": false, "lease": nil, "takeoverMs": nil, "grammar": "strict",

@@ -72,8 +72,8 @@ func TestAccessToSchedules(t *testing.T) {
 		t.Errorf("with delete: %s", r)
 	}
 	h.must(201, "PUT", "/v1/schedules/acme:3", daily, as(writer.Text())...)
-	for _, method := range []string{"PUT", "GET", "DELETE"} {
-		h.problem(403, "forbidden", method, "/v1/schedules/globex:1", daily, as(writer.Text())...)
+	for method, body := range map[string]string{"PUT": daily, "GET": "", "DELETE": ""} {
+		h.problem(403, "forbidden", method, "/v1/schedules/globex:1", body, as(writer.Text())...)
 	}
 	reader := key(`[{"may":["create"],"prefix":"acme:"}]`)
 	h.problem(403, "forbidden", "DELETE", "/v1/schedules/acme:1", "", reader...)

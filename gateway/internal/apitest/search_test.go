@@ -93,7 +93,7 @@ func TestWrongSearches(t *testing.T) {
 	secured(t, func(s *secure) {
 		for path, want := range map[string]string{
 			"/v1/search": "must contain a word", "/v1/search?q=%ff": "UTF-8", "/v1/search?q=a&limit=1001": "between 1 and 1000",
-			"/v1/search?q=a&cursor=00-1": "did not come from a search", "/v1/search?q=a&minOffset=1": "needs a run",
+			"/v1/search?q=a&cursor=00-1": "did not come from a search", "/v1/search?q=a&minOffset=1": "is not known",
 			"/v1/stats?since=yesterday": "decimal number", "/v1/stats?status=done": "must be one of", "/v1/runs?summary=1": "must be one of",
 		} {
 			if a := s.do(s.root.Text(), "GET", path, ""); a.status != 400 || !strings.Contains(a.body, want) {

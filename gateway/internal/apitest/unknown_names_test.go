@@ -12,21 +12,9 @@ import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/gateway"
 	"github.com/runlog/runlog/gateway/internal/names"
-	"github.com/runlog/runlog/internal/test/await"
 )
 
-var (
-	strictly      = []string{"Prefer", "handling=strict"}
-	pathParameter = regexp.MustCompile(`[:*](\w+)`)
-)
-
-// ignores requires the value of Runlog-Ignored.
-func (h *harness) ignores(r httpResponse, want string) {
-	h.t.Helper()
-	if got := r.header.Get("Runlog-Ignored"); got != want {
-		h.t.Errorf("ignored %q, want %q: %s", got, want, r)
-	}
-}
+var pathParameter = regexp.MustCompile(`[:*](\w+)`)
 
 // mentions requires texts in the body of a response.
 func (h *harness) mentions(r httpResponse, texts ...string) {
@@ -44,7 +32,7 @@ func TestOpenAPIHasTheKnownNames(t *testing.T) {
 	text := func(r *names.Route) string {
 		return fmt.Sprintf("query %v, fields %v, Last-Event-ID %v", slices.Sorted(slices.Values(r.Query)), slices.Sorted(slices.Values(r.Fields)), r.Resumes)
 	}
-	for _, r := range start(t, withSkips).routes() {
+	for _, r := range start(t, withSkips).checkedRoutes() {
 		item := doc.Paths.Find(pathParameter.ReplaceAllString(r.path, "{$1}"))
 		known, described := names.Of(r.method, r.path), describedNames(item, r.method)
 		if text(known) != text(described) || known.FreeBody != described.FreeBody {
@@ -84,130 +72,93 @@ func describedNames(item *openapi3.PathItem, method string) *names.Route {
 	return r
 }
 
+// checkedRoutes returns the routes of the API, without those of Durable Streams.
+func (h *harness) checkedRoutes() []route {
+	return slices.DeleteFunc(h.routes(), func(r route) bool {
+		return !strings.HasPrefix(r.path, "/v1/") || strings.HasPrefix(r.path, "/v1/stream/")
+	})
+}
+
 // This test also covers the routes that are added later.
-func TestEveryRouteRejectsUnknownNamesIfStrict(t *testing.T) {
+func TestEveryRouteRejectsUnknownNames(t *testing.T) {
 	t.Parallel()
 	root := event.NewAccessKey()
 	h := start(t, withSkips, secured(root))
-	as := bearer(root.Text())
-	h.must(201, "POST", "/v1/runs", `{"runId":"x","holder":"h","leaseMs":600000}`, as...)
-	key := h.must(201, "POST", "/v1/keys", `{"grants":[{"may":["observe"]}]}`, as...).json(t, "id").(string)
-	for _, r := range h.routes() {
+	as := append(bearer(root.Text()), "Run-Epoch", "1")
+	h.must(201, "POST", "/v1/runs", `{"runId":"x","holder":"h","leaseMs":600000}`, as[:2]...)
+	key := h.must(201, "POST", "/v1/keys", `{"grants":[{"may":["observe"]}]}`, as[:2]...).json(t, "id").(string)
+	for _, r := range h.checkedRoutes() {
 		known := names.Of(r.method, r.path)
-		if known.FreeQuery || r.method == "OPTIONS" {
-			continue
-		}
-		want := "bogus, unheard"
-		if known.FreeBody {
-			want = "bogus"
-		}
 		path := pathParameter.ReplaceAllString(strings.Replace(r.path, "keys/:id", "keys/"+key, 1), "x")
-		got := h.problem(400, "bad_request", r.method, path+"?bogus=1", `{"unheard":1}`, slices.Concat(as, strictly, []string{"Run-Epoch", "1"})...)
-		h.ignores(got, want)
-		h.mentions(got, slices.Concat(known.Query, known.Fields, []string{want})...)
-		if got.header.Get("Runlog-Token") != "" || got.header.Get("Preference-Applied") != "handling=strict" {
-			t.Errorf("%s %s: %v", r.method, path, got.header)
+		rejects := func(name, path, body string, listed []string) {
+			got := h.problem(400, "bad_request", r.method, path, body, as...)
+			h.has(got, "name", `"`+name+`"`)
+			if h.mentions(got, listed...); got.header.Get("Runlog-Token") != "" {
+				t.Errorf("%s %s has written", r.method, path)
+			}
+		}
+		rejects("bogus", path+"?bogus=1", "", known.Query)
+		if !known.FreeBody {
+			rejects("unheard", path, `{"unheard":1}`, known.Fields)
 		}
 	}
-	h.has(h.get("/v1/runs", as...), "runs.#.lease.state", `["held"]`)
+	h.has(h.get("/v1/runs", as[:2]...), "runs.#.lease.state", `["held"]`)
 }
 
-func TestUnknownNamesAreListed(t *testing.T) {
+func TestUnknownNamesHaveNoEffect(t *testing.T) {
+	t.Parallel()
+	h := start(t)
+	h.run("r", finished())
+	for _, c := range [][4]string{
+		{"POST", "/v1/runs", `{"runId":"new","messages":[]}`, "messages is not known; use it as a field of input"},
+		{"POST", "/v1/runs", `{"aaa":1,"run_id":"new"}`, "the field is called runId"},
+		{"POST", "/v1/runs", `{"runId":"new","input":{},"input":{}}`, "input is there more than once"},
+		{"GET", "/v1/runs/r/events?%6cimit=1&&offset=5", "", "offset is not known; the parameters are from, after"},
+		{"GET", "/v1/runs?=2", "", "is not known"},
+		{"GET", "/v1/runs?" + strings.Repeat("ü", 500), "", "ü… is not known"},
+		{"GET", "/v1/threads/t?threadId=other", "", "threadId is not known"},
+		{"DELETE", "/v1/runs/r?dryRun=true;now", "", "dryRun is not known; this route has no parameters"},
+		{"DELETE", "/v1/runs/r", `{"dryRun":true}`, "dryRun is not known; this route has no fields"},
+		{"DELETE", "/v1/runs/r", "dryRun=true", "the body must be empty"},
+	} {
+		h.mentions(h.problem(400, "bad_request", c[0], c[1], c[2]), c[3])
+	}
+	h.has(h.get("/v1/runs"), "runs.#.runId", `["r"]`)
+}
+
+func TestFreeDataAndAllowedNamesPass(t *testing.T) {
 	t.Parallel()
 	n := newNode(t, event.LevelCurrent)
-	h := serve(t, n, func(c *gateway.Config) { c.Subscriptions = subscribing{n} })
-	h.run("r")
-	for _, id := range []string{"a", "b", "c"} {
-		h.run(id, finished())
-	}
-	const subscription = "/v1/stream/__ds/subscriptions/s"
-	for _, c := range []struct {
-		status                      int
-		method, path, body, ignored string
-	}{
-		{201, "POST", "/v1/runs?sync", `{"runId":"new","model":null,"messages":[]}`, "sync, messages, model"},
-		{200, "GET", "/v1/runs/r/events?offset=4&&offset=5&%6cimit=1", "", "offset"},
-		{200, "HEAD", "/v1/runs/r?scope=thread", "", "scope"},
-		{204, "DELETE", "/v1/runs/a?dryRun=true;now", "", "dryRun"},
-		{204, "DELETE", "/v1/runs/b", `{"dryRun":true}`, "dryRun"},
-		{204, "DELETE", "/v1/runs/c", "dryRun=true", "body"},
-		{200, "GET", "/v1/runs?a%0D%0Ab,%20%C3%BC=1&=2", "", `a%0D%0Ab%2C%20%C3%BC, ""`},
-		{201, "PUT", "/v1/schedules/s", `{"cron":"@daily","expiresAt":1}`, "expiresAt"},
-		{201, "PUT", "/v1/stream/s?ttl=1", "", "ttl"},
-		{201, "PUT", subscription, `{"type":"pull-wake","pattern":"x/*","wake_stream":"s","secret":"1"}`, "secret"},
-		{204, "DELETE", subscription + "?dryRun", "", "dryRun"},
-	} {
-		// If the strict request had an effect, the second one would get another status.
-		h.ignores(h.must(400, c.method, c.path, c.body, strictly...), c.ignored)
-		h.ignores(h.must(c.status, c.method, c.path, c.body), c.ignored)
-	}
-	if got := h.sse("/v1/runs/r/events?offset=4").resp.Header; got.Get("Runlog-Ignored") != "offset" || !slices.Contains(got["Vary"], "Prefer") {
-		t.Errorf("a tail has the headers %v", got)
-	}
-}
-
-func TestKnownNamesAndFreeDataPassIfStrict(t *testing.T) {
-	t.Parallel()
-	h := start(t)
+	h := serve(t, n, func(c *gateway.Config) { c.Subscriptions, c.AllowedNames = subscribing{n}, []string{"tenant"} })
 	for _, c := range [][3]string{
-		{"POST", "/v1/runs", `{"runId":"r","input":{"mine":1},"metadata":{"mine":1}}`},
+		{"POST", "/v1/runs?_=1", `{"runId":"r","input":{"mine":1},"metadata":{"mine":1},"tenant":1,"_":1}`},
 		{"POST", "/v1/runs/r/events", `{"type":"RUN_FINISHED","mine":1}`},
-		{"GET", "/v1/runs?metadata.mine=1&ticket=open"},
-		{"GET", "/v1/runs/r/events?lastEventId=0"},
+		{"POST", "/v1/claims", `{"holder":"h","tenant":1}`},
+		{"GET", "/v1/runs?metadata.mine=1&ticket=open&tenant=acme"},
+		{"GET", "/v1/runs/r/events?lastEventId=0&threadId=t&runId=r"},
 		{"POST", "/v1/threads/r/connect", `{"tools":[],"forwardedProps":{}}`},
-		{"PUT", "/v1/stream/s", `{"mine":1}`},
-		{"OPTIONS", "/v1/stream/s?offset=-1"},
+		{"PUT", "/v1/schedules/s", `{"cron":"@daily","expiresAt":1}`},
+		{"PUT", "/v1/stream/s?userId=7", `{"mine":1}`},
+		{"PUT", "/v1/stream/__ds/subscriptions/s?mine", `{"type":"pull-wake","pattern":"x/*","wake_stream":"s","mine":"1"}`},
 		{"GET", "/ui/runs?status=failed"},
-		{"DELETE", "/v1/runs/r", "{}"},
+		{"GET", "/healthz?verbose"},
+		{"DELETE", "/v1/runs/r", `{"tenant":1}`},
 	} {
-		r := h.do(c[0], c[1], c[2], strictly...)
-		if h.ignores(r, ""); r.status >= 300 || r.header.Get("Preference-Applied") != "handling=strict" {
-			t.Errorf("%s: %s, %v", c, r, r.header)
+		if r := h.do(c[0], c[1], c[2]); r.status >= 300 {
+			t.Errorf("%s: %s", c, r)
 		}
 	}
+	h.problem(400, "bad_request", "GET", "/v1/stream/_runs?thread_id=t", "")
 }
 
-func TestFormsOfTheStrictPreference(t *testing.T) {
+func TestAskOfTheLastReleaseMaySendAnyOption(t *testing.T) {
 	t.Parallel()
 	h := start(t)
-	for preference, strict := range map[string]bool{
-		`wait=5, Handling = "strict"; x=1`:  true,
-		"handling=strict, handling=lenient": true,
-		"handling=lenient, handling=strict": false,
-		"wait=5; handling=strict":           false,
-		"handling":                          false,
-	} {
-		r := h.get("/v1/runs?bogus", "Prefer", "respond-async", "Prefer", preference)
-		if (r.status == 400) != strict || (r.header["Preference-Applied"] != nil) != strict {
-			t.Errorf("%s: %s, %v", preference, r, r.header)
-		}
-	}
-}
-
-func TestUnknownNamesAcrossOrigins(t *testing.T) {
-	t.Parallel()
-	h := start(t)
-	for _, path := range []string{"/v1/runs?bogus", "/v1/stream/s?bogus"} {
-		allowed := h.must(204, "OPTIONS", path, "", "Origin", "http://localhost:3000").header.Get("Access-Control-Allow-Headers")
-		exposed := h.must(400, "GET", path, "", "Origin", "http://localhost:3000", "Prefer", "handling=strict").header.Get("Access-Control-Expose-Headers")
-		if !strings.Contains(allowed, "Prefer,") || !strings.Contains(exposed, "Runlog-Ignored") || !strings.Contains(exposed, "Preference-Applied") {
-			t.Errorf("%s allows %q, and exposes %q", path, allowed, exposed)
-		}
-	}
-}
-
-func TestUnknownNamesAreCountedAndReported(t *testing.T) {
-	t.Parallel()
-	reports := make(chan string, 3)
-	h := start(t, func(c *gateway.Config) { c.OnIgnored = func(route, names string) { reports <- route + " " + names } })
-	h.get("/v1/runs?limit=1")
-	h.get("/v1/runs?rejected", strictly...)
-	h.get("/v1/runs?a&b")
-	await.Until(t, "a report", func() bool { return len(reports) > 0 })
-	if got := <-reports; got != "GET /v1/runs a, b" {
-		t.Errorf("reported %q", got)
-	}
-	h.mentions(h.get("/metrics"), `runlog_gateway_requests_with_ignored_names_total{route="GET /v1/runs"} 2`)
+	const spread = `{"input":{},"colour":"red","context":1}`
+	h.must(201, "POST", "/v1/runs", spread, "Runlog-Client-Level", "18")
+	h.must(400, "POST", "/v1/runs", spread, "Runlog-Client-Level", "19")
+	h.must(400, "POST", "/v1/runs", spread)
+	h.must(400, "POST", "/v1/runs", `{"run_id":"r"}`, "Runlog-Client-Level", "18")
 }
 
 func TestNotFoundSaysWhatToDo(t *testing.T) {

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"encoding/json"
 	"io"
-	"iter"
 	"maps"
 	"net/http"
 	"net/url"
@@ -13,88 +12,105 @@ import (
 
 	"github.com/gin-gonic/gin"
 
-	"github.com/runlog/runlog/gateway/internal/prefer"
+	"github.com/runlog/runlog/gateway/response"
 )
 
-// pendingKey is the context key of a check that waits for the fields of the body.
+// pendingKey is the context key of a route whose fields are still to be checked.
 type pendingKey struct{}
 
-// Check looks for names that the route does not know, such as a misspelled query parameter or field of the body. It lists them
-// in a header of the response. A request with "Prefer: handling=strict" also fails with an [*Unknown]. If the route has fields,
-// [CheckFields] does all this instead, when the handler parses the body. So the body is parsed only once.
+// Check rejects a request with a query parameter that the route does not know, or with a body that it does not read. If the
+// route has fields, the handler checks them when it parses the body, so that it is parsed only once.
 func (r *Route) Check(c *gin.Context) error {
-	switch {
-	case r.Fields != nil:
+	if err := r.checkQuery(c); err != nil {
+		return err
+	}
+	if r.Fields != nil || r.FreeBody || c.Request.ContentLength == 0 {
+		r.CheckFieldsLater(c)
+		return nil
+	}
+	return r.checkUnreadBody(c.Request)
+}
+
+// CheckFieldsLater makes this the route that [Pending] returns, if it has fields.
+func (r *Route) CheckFieldsLater(c *gin.Context) {
+	if r.Fields != nil {
 		c.Set(pendingKey{}, r)
-		return nil
-	// A free body has the user's data, such as events, whose names are not checked.
-	case r.FreeBody || c.Request.ContentLength == 0:
-		return r.check(c, nil)
 	}
-	return r.check(c, unreadFields(c.Request))
 }
 
-// CheckFields completes [Route.Check] with the fields that the request has sent. It returns the fields of the route.
-func CheckFields(c *gin.Context, sent iter.Seq[string]) ([]string, error) {
-	pending, ok := c.Get(pendingKey{})
-	if !ok {
-		return nil, nil
-	}
-	r := pending.(*Route)
-	var unknown []string
-	for name := range sent {
-		if !slices.Contains(r.Fields, name) {
-			unknown = append(unknown, name)
+// Pending returns the route whose fields the handler must check, or nil.
+func Pending(c *gin.Context) *Route {
+	pending, _ := c.Get(pendingKey{})
+	r, _ := pending.(*Route)
+	return r
+}
+
+// checkQuery does not use url.ParseQuery, which allocates, and which drops the pairs that it cannot decode.
+func (r *Route) checkQuery(c *gin.Context) error {
+	for pair := range strings.SplitSeq(c.Request.URL.RawQuery, "&") {
+		name, value, _ := strings.Cut(pair, "=")
+		if name = decoded(name); pair != "" && !r.hasParameter(c.Request.Method, name) && !repeatsPath(c, name, decoded(value)) {
+			return unknown("query", name, "parameters", r.Query)
 		}
-	}
-	slices.Sort(unknown)
-	return r.Fields, r.check(c, unknown)
-}
-
-func (r *Route) check(c *gin.Context, unknownFields []string) error {
-	var found list
-	if c.Request.URL.RawQuery != "" && !r.FreeQuery {
-		r.checkQuery(c.Request, &found)
-	}
-	for _, name := range unknownFields {
-		found.add(inBody, name)
-	}
-	if found.names == nil {
-		return nil
-	}
-	h := c.Writer.Header()
-	h.Set(Header, found.String())
-	h.Add("Vary", "Prefer") // a cache must not give this response to a strict request
-	if prefer.Strict(c.Request.Header) {
-		return &Unknown{r, found}
 	}
 	return nil
 }
 
-// checkQuery does not use url.ParseQuery, which allocates, and which drops the pairs that it cannot decode.
-func (r *Route) checkQuery(req *http.Request, found *list) {
-	for pair := range strings.SplitSeq(req.URL.RawQuery, "&") {
-		name, _, _ := strings.Cut(pair, "=")
-		if decoded, err := url.QueryUnescape(name); err == nil {
-			name = decoded
-		}
-		if pair != "" && !r.hasParameter(req.Method, name) {
-			found.add(inQuery, name)
-		}
+func decoded(text string) string {
+	if plain, err := url.QueryUnescape(text); err == nil {
+		return plain
 	}
+	return text
+}
+
+// repeatsPath reports whether a parameter only tells about the one object in the path, as some clients of AG-UI do. It then
+// selects nothing.
+func repeatsPath(c *gin.Context, name, value string) bool {
+	if name == "threadId" && c.Param("runId") != "" {
+		return true
+	}
+	id, isInPath := c.Params.Get(name)
+	inPath, err := url.PathUnescape(id)
+	return isInPath && err == nil && inPath == value
 }
 
 // maxUnreadBytes is how much of a body is read only for its names. It is small, because it has no share in the node's
 // budget for bodies, and some routes need no credential.
 const maxUnreadBytes = 16 << 10
 
-// unreadFields returns the fields of a body that no handler reads. Unless it is a small JSON object, its name is "body".
-func unreadFields(req *http.Request) []string {
+// checkUnreadBody checks a body that no handler reads.
+func (r *Route) checkUnreadBody(req *http.Request) error {
 	body, err := io.ReadAll(io.LimitReader(req.Body, maxUnreadBytes))
 	body = bytes.TrimSpace(bytes.TrimPrefix(body, []byte("\ufeff")))
 	var fields map[string]json.RawMessage
 	if err != nil || len(body) > 0 && json.Unmarshal(body, &fields) != nil {
-		return []string{"body"}
+		return response.Invalid("body", "", "must be empty for this route")
 	}
-	return slices.Sorted(maps.Keys(fields))
+	for _, name := range slices.Sorted(maps.Keys(fields)) {
+		if !r.HasField(name) {
+			return r.UnknownField(name)
+		}
+	}
+	return nil
+}
+
+// UnknownField returns the error for a field that the route does not have.
+func (r *Route) UnknownField(name string) error { return unknown("body", name, "fields", r.Fields) }
+
+// maxNameBytes limits an unknown name in an error.
+const maxNameBytes = 96
+
+// unknown returns the error for a name in a part of a request. kind is the word for the known names.
+func unknown(in, name, kind string, known []string) error {
+	if len(name) > maxNameBytes {
+		name = name[:maxNameBytes] + "…"
+	}
+	if name == "" {
+		name = `""`
+	}
+	reason := "is not known; this route has no " + kind
+	if known != nil {
+		reason = "is not known; the " + kind + " are " + strings.Join(known, ", ")
+	}
+	return response.Invalid(in, strings.ToValidUTF8(name, "\uFFFD"), reason)
 }

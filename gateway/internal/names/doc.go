@@ -1,5 +1,4 @@
-// Package names has the query parameters and the top-level fields of each route, and finds the other names in a request.
+// Package names has the query parameters and the top-level fields of each route, and rejects a request with other names.
 //
-// Old programs may send unknown names, so a node carries such a request out, and lists the names in the header
-// Runlog-Ignored. With "Prefer: handling=strict", it rejects the request before any effect.
+// An ignored name is a silent mistake: DELETE …?dryRun=true would delete, and an ignored filter would select too much.
 package names

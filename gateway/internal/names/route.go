@@ -10,14 +10,20 @@ import (
 type Route struct {
 	// Query has the query parameters.
 	Query []string
-	// Fields has the top-level fields of the body. The handler must call [CheckFields] before it has any effect.
+	// Fields has the top-level fields of the body. The handler must check them before it has any effect: see [Pending].
 	Fields []string
+	// ReadOnly has the fields that only the response has. They are ignored, so that a client can send back what it has read.
+	ReadOnly []string
+	// Instead says what to send for a field that users of other systems try.
+	Instead map[string]string
 	// FreeBody says that the body has events or other data of the user, which is not checked.
 	FreeBody bool
-	// FreeQuery says that the query is not meant for this route, and is not checked.
-	FreeQuery bool
+	// OpenFields lets an unknown field pass, unless it nearly matches a known one.
+	OpenFields bool
 	// Resumes says that the route reads Last-Event-ID, and so also knows [LastEventIDs].
 	Resumes bool
+	// Allowed has the parameters and fields that the operator lets pass on all routes.
+	Allowed []string
 }
 
 // Label is the filter for metadata, as in metadata=user=ana. It also stands for the other form, metadata.user=ana.
@@ -27,9 +33,19 @@ const Label = "metadata"
 // they cannot set headers, or to avoid a preflight request.
 var LastEventIDs = []string{"lastEventId", "last-event-id", "last_event_id", "evs_last_event_id"}
 
-// hasParameter reports whether the route knows a query parameter.
+// allows reports whether a name passes although no route reads it. Libraries send "_" to get past caches.
+func (r *Route) allows(name string) bool { return name == "_" || slices.Contains(r.Allowed, name) }
+
+// HasField reports whether a top-level field of the body passes.
+func (r *Route) HasField(name string) bool {
+	return slices.Contains(r.Fields, name) || slices.Contains(r.ReadOnly, name) || r.allows(name)
+}
+
+// hasParameter reports whether a query parameter passes.
 func (r *Route) hasParameter(method, name string) bool {
 	switch {
+	case r.allows(name):
+		return true
 	case name == "ticket": // the credential of a read
 		return method == http.MethodGet || method == http.MethodHead
 	case name == "clientLevel": // the level of the client's package; any route accepts it instead of the header
@@ -38,19 +54,4 @@ func (r *Route) hasParameter(method, name string) bool {
 		return slices.Contains(r.Query, Label)
 	}
 	return slices.Contains(r.Query, name) || r.Resumes && slices.Contains(LastEventIDs, name)
-}
-
-// describe lists the names of the route, for an error.
-func (r *Route) describe() string {
-	text := "It has no query parameters."
-	if r.Query != nil {
-		text = "Its query parameters are " + strings.Join(r.Query, ", ") + "."
-	}
-	switch {
-	case r.Fields != nil:
-		text += " Its fields are " + strings.Join(r.Fields, ", ") + "."
-	case !r.FreeBody:
-		text += " It has no fields."
-	}
-	return text
 }

@@ -2,8 +2,8 @@ package names
 
 import "strings"
 
-// This file lists the query parameters and the body fields of each route, so that a node can report or reject unknown names in a
-// request, such as typos. [Route] explains the other fields of an entry. FreeBody and FreeQuery turn the check off.
+// This file lists the query parameters and the body fields of each route, so that a node can reject unknown names in a
+// request, such as typos. [Route] explains the other fields of an entry.
 
 // Of returns the names of a route. The path is in Gin's form.
 func Of(method, path string) *Route {
@@ -14,6 +14,7 @@ func Of(method, path string) *Route {
 // OfSubscription returns the names of a control route of Durable Streams. action is the path after the subscription's id.
 func OfSubscription(method, action string) *Route {
 	r := subscriptionRoutes[method+" /"+action]
+	r.OpenFields = true // the protocol can gain fields
 	return &r
 }
 
@@ -28,11 +29,23 @@ const (
 	summarized    = "summarized aboveChars keepChars"
 	searchFilters = "prefix threadPrefix threadId status tool agent since until " + Label
 	agentSettings = "paused concurrency keepWaiting"
-	streamRead    = "offset live cursor"
 	wake          = "wake_id generation"
 )
 
-// routes has each route with a query or a body. A test of package gateway compares it with docs/openapi.yaml.
+const (
+	useStartAt = "startAt, with a time in milliseconds since 1970"
+	useInput   = "it as a field of input"
+)
+
+var insteadInCreations = map[string]string{
+	"idempotencyKey": "the header Idempotency-Key",
+
+	"delay": useStartAt, "delayMs": useStartAt, "delaySeconds": useStartAt, "startDelay": useStartAt, "runAt": useStartAt, "notBefore": useStartAt,
+
+	"messages": useInput, "state": useInput, "tools": useInput, "context": useInput, "forwardedProps": useInput, "resume": useInput,
+}
+
+// routes has each route of the API with a query or a body. A test of package gateway compares it with docs/openapi.yaml.
 var routes = map[string]Route{
 	// Events
 	"POST /v1/runs/:runId/events": {FreeBody: true},
@@ -56,7 +69,7 @@ var routes = map[string]Route{
 	"POST /v1/runs": {Fields: words(
 		"runId threadId parentRunId newBranch independent input metadata started grammar retainMs holder leaseMs takeoverMs retries",
 		"agent onBusy startAt limit timeoutMs priority keepWaiting",
-	)},
+	), Instead: insteadInCreations},
 	"GET /v1/runs": {Query: words(
 		"prefix threadPrefix threadId status agent since until", Label,
 		"lease holder wait parentRunId callerRunId expiresWithinMs minDurationMs children order summary", paged, fresh,
@@ -94,10 +107,13 @@ var routes = map[string]Route{
 	// Schedules and agents
 	"GET /v1/schedules":             {Query: words("prefix", paged, fresh)},
 	"GET /v1/schedules/:scheduleId": {Query: words(fresh)},
-	"PUT /v1/schedules/:scheduleId": {Fields: words("cron zone input paused agent limit priority timeoutMs metadata retainMs")},
-	"PATCH /v1/agents":              {Fields: words("paused")},
-	"PATCH /v1/agents/":             {Fields: words(agentSettings)},
-	"PATCH /v1/agents/:name":        {Fields: words(agentSettings)},
+	"PUT /v1/schedules/:scheduleId": {
+		Fields:   words("cron zone input paused agent limit priority timeoutMs metadata retainMs"),
+		ReadOnly: words("scheduleId next lastRunId expiresAt skipped"),
+	},
+	"PATCH /v1/agents":       {Fields: words("paused")},
+	"PATCH /v1/agents/":      {Fields: words(agentSettings)},
+	"PATCH /v1/agents/:name": {Fields: words(agentSettings)},
 
 	// Claims, leases and locks
 	"POST /v1/claims": {
@@ -115,13 +131,7 @@ var routes = map[string]Route{
 	"PUT /v1/locks/:name":            {Fields: words("leaseMs")},
 
 	// Durable Streams
-	"GET /v1/streams":       {Query: words("prefix", paged)},
-	"GET /v1/stream/*name":  {Query: words(streamRead)},
-	"PUT /v1/stream/*name":  {FreeBody: true},
-	"POST /v1/stream/*name": {FreeBody: true},
-	"GET /streams/*name":    {Query: words(streamRead)},
-	"PUT /streams/*name":    {FreeBody: true},
-	"POST /streams/*name":   {FreeBody: true},
+	"GET /v1/streams": {Query: words("prefix", paged)},
 
 	// Access
 	"POST /v1/tickets":         {Fields: words("grants expiresInMs sub")},
@@ -134,15 +144,7 @@ var routes = map[string]Route{
 	"PUT /v1/cluster/archive":   {Fields: words("enabled keepLocalMs takeOver")},
 	"GET /v1/cluster/erasure":   {Query: words("index")},
 	"POST /v1/cluster/erasure":  {Query: words("index")},
-	"GET /metrics":              {Query: words("name[]")},
 	"GET /v1/backup":            {Query: words("consistency")},
-
-	// The script of the web UI reads its query.
-	"GET /ui":       {FreeQuery: true},
-	"GET /ui/*path": {FreeQuery: true},
-
-	// The manual
-	"GET /docs/*page": {Query: words("q")},
 
 	// Test kits
 	"POST /v1/test/skip":  {Fields: words("ms")},

@@ -99,16 +99,15 @@ var parts = map[string][]string{
 
 	"gateway/internal/createhint":  {"event"},
 	"gateway/internal/inspect":     {"gateway/request"},
-	"gateway/internal/prefer":      {},
 	"gateway/internal/manual":      {"docs", "js", "python"},
 	"gateway/internal/review":      {"event", "gateway/flow", "gateway/replica"},
-	"gateway/internal/names":       {"gateway/internal/prefer", "gateway/response"},
+	"gateway/internal/names":       {"gateway/response"},
 	"gateway/internal/hosthistory": {"event", "projection", "gateway/access", "internal/memory"},
 	"gateway/internal/summary":     {"event", "projection", "gateway/response", "gateway/request", "internal/memory"},
 
 	"gateway/response": {"event", "raftlog", "internal/rawjson"},
 	"gateway/flow":     {"gateway/response", "internal/remotewait", "internal/memory", "internal/socket", "internal/sse", "event", "internal/rawjson"},
-	"gateway/request":  {"event", "event/scan", "gateway/internal/names", "gateway/internal/prefer", "gateway/response", "gateway/flow", "internal/remotewait", "internal/socket"},
+	"gateway/request":  {"event", "event/scan", "gateway/internal/names", "gateway/response", "gateway/flow", "internal/remotewait", "internal/socket"},
 	"gateway/access":   {"event", "internal/rawjson", "event/scan", "projection", "raftlog", "gateway/response", "gateway/flow", "gateway/request"},
 	"gateway/replica":  {"event", "gateway/access", "gateway/response", "gateway/flow", "gateway/request"},
 	"gateway/agents":   {"event", "gateway/access", "gateway/response", "gateway/request", "gateway/replica"},

@@ -1,7 +1,6 @@
 package testcluster
 
 import (
-	"testing"
 
 	"github.com/runlog/runlog/gateway"
 	"github.com/runlog/runlog/raftlog"
@@ -19,13 +18,6 @@ func Log(adjust func(*raftlog.Config)) Option {
 // API returns an option that changes the configuration of each node's HTTP API.
 func API(adjust func(*gateway.Config)) Option {
 	return func(_ int, cfg *server.Config) { cfg.AdjustAPI = both(cfg.AdjustAPI, adjust) }
-}
-
-// OnlyKnownNames returns an option with which a test fails if a node ignores a name in a request. It is for tests of our own clients.
-func OnlyKnownNames(t testing.TB) Option {
-	return API(func(cfg *gateway.Config) {
-		cfg.OnIgnored = func(route, names string) { t.Errorf("%s does not know %s", route, names) }
-	})
 }
 
 // ShortLog is an option with which a node that was away needs a snapshot.

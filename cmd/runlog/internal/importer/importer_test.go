@@ -39,7 +39,7 @@ type stage struct {
 func staged(t *testing.T, test func(*stage)) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		cluster := testcluster.Start(t, testcluster.OnlyKnownNames(t))
+		cluster := testcluster.Start(t)
 		s := &stage{T: t, dir: t.TempDir(), transport: cluster.Transport()}
 		s.cl = must(client.New(client.Config{Servers: cluster.URLs(), HTTPClient: &http.Client{Transport: s}, RetryFor: time.Second}))
 		test(s)

@@ -36,8 +36,6 @@ type Local struct {
 	Archive string
 	Traces  string            // the collector to which the nodes export their runs, or ""
 	Report  func(line string) // as in [Config]
-	// WarnIgnored makes the nodes report the unknown names that requests send.
-	WarnIgnored bool
 }
 
 // Cluster is a running local cluster.
@@ -87,9 +85,6 @@ func (l Local) flags(dir string) (flags []string) {
 	}
 	if _, statErr := os.Stat(ArchiveIn(dir)); l.Archive != "" || statErr == nil {
 		flags = append(flags, "--archive", cmp.Or(l.Archive, ArchiveIn(dir)))
-	}
-	if l.WarnIgnored {
-		flags = append(flags, "--warn-ignored")
 	}
 	if l.Traces != "" {
 		flags = append(flags, "--traces", l.Traces, "--trace-runs")

@@ -13,10 +13,6 @@ const (
 	maxLineBytes = 4096
 )
 
-// IgnoredWarning is the message that a node logs when a request has fields or parameters that it does not know. It is the only
-// warning that a nodeLog reports.
-const IgnoredWarning = "unknown names in a request were ignored"
-
 // nodeLog receives the output of a child and writes all of it to the log file. It also reports lines with an
 // error, and keeps the last lines in case the child does not start. Errors of the Raft library only go to the
 // file, because it logs several per second while a peer is down.
@@ -52,7 +48,7 @@ func (l *nodeLog) line(s string) {
 	l.lastLines = append(l.lastLines, s)
 	isError := strings.Contains(s, "level=ERROR") || strings.Contains(s, `"level":"ERROR"`)
 	raft := strings.Contains(s, "component=raft") || strings.Contains(s, `"component":"raft`)
-	if isError && !raft || strings.Contains(s, IgnoredWarning) || strings.HasPrefix(s, "panic:") || strings.HasPrefix(s, "fatal error:") {
+	if isError && !raft || strings.HasPrefix(s, "panic:") || strings.HasPrefix(s, "fatal error:") {
 		l.report(s)
 	}
 }
