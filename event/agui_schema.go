@@ -244,7 +244,7 @@ var patchOperation = &union{tag: "op", kinds: map[string][]attribute{
 	"remove": {pPath}, "move": {pFrom, pPath}, "copy": {pFrom, pPath},
 }}
 
-// openAIAdvice names all changes at once, because tool_calls causes no flaw: the client ignores it, and the calls are lost.
+// openAIAdvice names all changes at once, because only the first flaw of an event is reported.
 const openAIAdvice = "; for a list in OpenAI's form, give each message an id, rename tool_call_id to toolCallId, and rename tool_calls to toolCalls"
 
 // Attributes of messages that a list in OpenAI's form lacks.

@@ -31,6 +31,11 @@ func CallOfEvent(transcript Fold, id string) Call {
 	return CallWithID(transcript, transcript.(*transcriptFold).ids.call(id))
 }
 
+// HasMessage reports whether a transcript has a message with this id.
+func HasMessage(transcript Fold, id string) bool {
+	return transcript.(*transcriptFold).conv.byID[id] != nil
+}
+
 // CallWithID looks up a call by its unique id. transcript must come from [New] with KindTranscript.
 func CallWithID(transcript Fold, id string) Call {
 	t := transcript.(*transcriptFold)

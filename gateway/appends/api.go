@@ -68,8 +68,7 @@ func (api *API) parseEvents(b *event.Batch, events []byte) (err error) {
 	if err := request.CheckBatch(b.Events); err != nil {
 		return err
 	}
-	// Reject an interrupt with an invalid expiry. 0 is the index of the first event, for the error.
-	if err := request.CheckExpiries(b.Events, 0); err != nil {
+	if err := request.CheckNewEvents(b.Events, 0); err != nil {
 		return err
 	}
 	if b.Producer != nil {

@@ -48,12 +48,12 @@ func (s *eventStream) readPiece() piece {
 			p.err = s.invalid(err.Error())
 			return p
 		}
-		// Reject an interrupt whose expiresAt is misspelled or is no valid time.
-		if p.err = request.CheckExpiries([]event.Event{e}, s.index); p.err != nil {
+		checked := []event.Event{e}
+		if p.err = request.CheckNewEvents(checked, s.index); p.err != nil {
 			return p
 		}
 		size += len(e.Raw)
-		p.events = append(p.events, e)
+		p.events = append(p.events, checked...)
 		s.index++
 	}
 	return p

@@ -30,18 +30,13 @@ func misreadReason(n int64) string {
 	return "looks like a duration or a date; it must be a time in milliseconds since 1970"
 }
 
-// CheckExpiries rejects an interrupt that should expire, but never would, because its expiresAt is misspelled or is no valid time.
-// first is the index of the first event in its request.
-func CheckExpiries(events []event.Event, first int) error {
-	for i := range events {
-		if events[i].Header.Type != event.TypeRunFinished {
-			continue
-		}
-		interrupts := scan.Elements(event.InterruptsOf(events[i].Raw))
-		for q, ok := interrupts.Next(); ok; q, ok = interrupts.Next() {
-			if reason := expiryFault(gjson.ParseBytes(q)); reason != "" {
-				return &event.InvalidEvent{Index: first + i, Reason: reason}
-			}
+// checkExpiries rejects an interrupt that should expire, but never would, because its expiresAt is misspelled or is no valid time.
+// index is that of the RUN_FINISHED in its request.
+func checkExpiries(finished []byte, index int) error {
+	interrupts := scan.Elements(event.InterruptsOf(finished))
+	for q, ok := interrupts.Next(); ok; q, ok = interrupts.Next() {
+		if reason := expiryFault(gjson.ParseBytes(q)); reason != "" {
+			return &event.InvalidEvent{Index: index, Reason: reason}
 		}
 	}
 	return nil

@@ -161,6 +161,9 @@ func (api *API) parseCreate(r *http.Request, o *request.Object, key string) (_ *
 		// Marks are facts about the request, which go into the metadata of RUN_STARTED.
 		cmd.Started, err = api.start(r.Context(), cmd, input, marksOf(r, cmd, input, independent))
 	}
+	if started && err == nil {
+		err = api.flagLostCalls(r.Context(), cmd)
+	}
 	return cmd, err
 }
 

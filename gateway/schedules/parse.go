@@ -62,6 +62,7 @@ func checkRun(id event.ScheduleID, p *event.SchedulePlan) error {
 		return response.Invalid("body", "input", "cannot be part of an event: "+err.Error())
 	}
 	walk := event.NewWalk(event.Progress{}, event.Rules{Strict: true, Run: run.Run, Thread: run.Thread})
+	run.Started.FlagLostCalls(nil)
 	if reason := walk.Take(&run.Started.Header); reason != "" {
 		return response.Invalid("body", "input", "cannot begin a run: "+reason)
 	}

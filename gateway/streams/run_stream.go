@@ -169,7 +169,7 @@ func runMessages(contentType string, body []byte) (m event.RunMessages, err erro
 	if m.Events, m.Seqs, err = event.ParseMessages(messages); err != nil {
 		return m, err
 	}
-	return m, request.CheckExpiries(m.Events, 0)
+	return m, request.CheckNewEvents(m.Events, 0)
 }
 
 // propose submits a command, and puts the run's epoch into the response's header Run-Epoch.

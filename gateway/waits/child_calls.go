@@ -142,7 +142,9 @@ func childOf(caller *event.Run) event.CreateRun {
 func (c *callRequest) setThread(thread event.ThreadID) {
 	c.child.Run, c.child.Thread, c.child.Key = event.RunID(thread), thread, event.HashKey("call", string(thread))
 	if len(thread) <= event.MaxIDBytes {
-		c.child.Started, c.refused = c.start.Event(&c.child)
+		if c.child.Started, c.refused = c.start.Event(&c.child); c.refused == nil {
+			c.child.Started.FlagLostCalls(nil)
+		}
 		return
 	}
 	c.refused = fmt.Errorf("calls are nested too deeply, or the id of the first thread is too long: each call adds %d bytes to that id, and %d are allowed",

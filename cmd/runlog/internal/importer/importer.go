@@ -237,9 +237,6 @@ func (p *planner) plan(file string, r *recording) *runImport {
 		l.result.Grammar = event.GrammarLenient
 		l.addNote("it is lenient, because it breaks the strict grammar: %v", r.violation)
 	}
-	if line := r.lineWithIgnoredCalls(); line > 0 {
-		l.addNote("its transcript lacks the tool_calls of line %d: rename this field to toolCalls, and import the file with another --prefix", line)
-	}
 	// The run began in the file while another one was open, and some events do not show to which of the two they belong.
 	if r.inside != nil {
 		l.addNote("it is inside run %q, so it got all events between its start and its end", r.inside.id)

@@ -331,20 +331,39 @@ func TestListInTheFormOfOpenAI(t *testing.T) {
 			{s.file("bare", list("", "tool_calls", "tool_call_id"))},
 			chat("without-id", list("", "tool_calls", "tool_call_id")),
 			chat("without-call-id", list(`"id":"a",`, "tool_calls", "tool_call_id")),
+			chat("half", list(`"id":"a",`, "tool_calls", "toolCallId")),
 		} {
 			result := must(s.try(s.Context(), "", files...))[0]
-			said := fmt.Sprint(result.Err, result.Notes)
+			said := fmt.Sprint(result.Err)
 			for _, change := range []string{"each message an id", "tool_call_id to toolCallId", "tool_calls to toolCalls"} {
 				if !strings.Contains(said, change) {
 					s.Errorf("%s: %q lacks %q", result.File, said, change)
 				}
 			}
 		}
-		s.load("", chat("half", list(`"id":"a",`, "tool_calls", "toolCallId")), "2 half t [its transcript lacks the tool_calls of line 1:")
 		s.load("new-", chat("half", list(`"id":"a",`, "toolCalls", "toolCallId")), "2 new-half new-t []")
 
 		form := regexp.MustCompile(`\[\{.*\}\]`).FindString(chatHint)
 		hinted := s.file("hinted", strings.Replace(form, "[…]", list(`"id":"a",`, "toolCalls", "toolCallId"), 1))
 		s.load("", []string{hinted}, "2 hinted hinted []")
+	})
+}
+
+func TestPartsInTheFormOfAProviderAreRefused(t *testing.T) {
+	staged(t, func(s *stage) {
+		chat := func(run, role, part string) string {
+			return s.file(run, started(run, `,"input":{"messages":[{"id":"a","toolCallId":"c","role":"`+role+`","content":[`+part+`]}]}`), finished)
+		}
+		for _, part := range []string{
+			`{"type":"image_url","image_url":{"url":"https://example.org/a.png"}}`,
+			`{"type":"input_image","image_url":"https://example.org/a.png"}`,
+			`{"type":"image","source":{"type":"base64","media_type":"image/png","data":"AA=="}}`,
+		} {
+			if result := must(s.try(s.Context(), "", chat("foreign", "user", part)))[0]; !strings.Contains(fmt.Sprint(result.Err), "write a picture as") {
+				s.Errorf("%s: %v", part, result.Err)
+			}
+		}
+		s.load("", []string{chat("own", "user", `{"type":"image","source":{"type":"url","value":"https://example.org/a.png"}}`)}, "2 own t []")
+		s.load("", []string{chat("rows", "tool", `{"type":"row","n":1}`)}, "2 rows t []")
 	})
 }

@@ -7,7 +7,6 @@ import (
 
 	"github.com/runlog/runlog/client/eventfile"
 	"github.com/runlog/runlog/event"
-	"github.com/runlog/runlog/event/scan"
 )
 
 // recording is one run in a file.
@@ -43,6 +42,9 @@ func (r *recording) add(e eventfile.Entry) {
 // check sets r.violation. A recording with a violation can still be imported as a lenient run, for which fewer rules hold. check
 // returns an error if not even a lenient run would accept the events.
 func (r *recording) check() error {
+	if err := r.checkContent(); err != nil {
+		return err
+	}
 	if r.violation = r.walk(true); r.violation == nil {
 		return nil
 	}
@@ -69,31 +71,16 @@ func (r *recording) walk(strict bool) error {
 	return nil
 }
 
-// lineWithIgnoredCalls returns the first line that lists a message with its calls under OpenAI's name, or 0. Such a message is valid
-// AG-UI, but it has no calls.
-func (r *recording) lineWithIgnoredCalls() int {
+// checkContent returns an error if a message would lose its calls or a part, because they are in a provider's form.
+func (r *recording) checkContent() error {
 	for _, e := range r.events {
-		var list []byte
-		switch e.Header.Type {
-		case event.TypeRunStarted:
-			list = field(field(e.Raw, "input"), "messages")
-		case event.TypeMessagesSnapshot:
-			list = field(e.Raw, "messages")
-		}
-		messages := scan.Elements(list)
-		for message, ok := messages.Next(); ok; message, ok = messages.Next() {
-			if hasElements(field(message, "tool_calls")) && !hasElements(field(message, "toolCalls")) {
-				return e.Line
-			}
+		listing := event.Event{Raw: e.Raw, Header: event.Header{Type: e.Header.Type}} // without the flaws that a lenient run accepts
+		listing.FlagLostCalls(nil)
+		if reason := cmp.Or(listing.Header.Flaw, listing.LostPart()); reason != "" {
+			return &eventfile.LineError{Line: e.Line, Err: errors.New(reason)}
 		}
 	}
-	return 0
-}
-
-func hasElements(list []byte) bool {
-	elements := scan.Elements(list)
-	_, ok := elements.Next()
-	return ok
+	return nil
 }
 
 // size returns the number of bytes in the events.
