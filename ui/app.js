@@ -3,6 +3,7 @@
 import { render, html, nothing } from "./libraries/lit-html/lit-html.js";
 import { listenForSlash, searchBox } from "./search/search-box.js";
 import { authorization, signIn, signOut } from "./api/credential.js";
+import { watchCredential } from "./api/credential-watch.js";
 import { loadPermissions } from "./api/permissions.js";
 import { isArchiveError, isTemporary, Problem } from "./api/request.js";
 
@@ -17,7 +18,8 @@ const noticeMs = 6000;
 /**
  * What the page shows. `view` draws the main content, and `drawn` is called after each drawing. `live` says whether the
  * view's live data is connected. An `error` replaces the view, and a `notice` is shown beside it for a few seconds.
- * @type {{view?: () => Drawn, drawn?: () => void, live?: boolean, error?: unknown, notice?: string}}
+ * `rejected` says why the cluster no longer accepts the credential. It replaces all of these for good.
+ * @type {{view?: () => Drawn, drawn?: () => void, live?: boolean, error?: unknown, notice?: string, rejected?: Problem}}
  */
 const state = {};
 
@@ -26,6 +28,7 @@ const frame = {
   id: decode(id),
   query: new URLSearchParams(location.search),
   show(title, view, drawn) {
+    if (state.rejected) return;
     document.title = `${title} · runlog`;
     Object.assign(state, { view, drawn, error: undefined });
     frame.draw();
@@ -78,11 +81,12 @@ function drawNow() {
 }
 
 function connectionText() {
-  if (state.live === undefined) return "";
+  if (state.live === undefined || state.rejected) return "";
   return state.live ? "live" : "reconnecting…";
 }
 
 function mainContent() {
+  if (state.rejected) return signIn(state.rejected);
   if (state.error) return failure(state.error);
   return state.view ? state.view() : html`<h1 class="empty">Loading…</h1>`;
 }
@@ -161,6 +165,11 @@ const views = {
 };
 
 listenForSlash();
+watchCredential(root, (problem) => {
+  Object.assign(state, { rejected: problem, drawn: undefined, notice: undefined });
+  document.title = "Sign in · runlog";
+  drawNow();
+});
 frame.draw();
 // The cluster view uses no permissions, so it does not wait for them.
 if (Object.hasOwn(views, section))

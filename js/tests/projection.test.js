@@ -155,7 +155,7 @@ it("a list in OpenAI's form keeps its tool calls after the changes of the manual
   const { fromOpenAI } = await import(`data:text/javascript,${encodeURIComponent(`export ${code}`)}`);
   const call = { id: "c1", type: "function", function: { name: "weather", arguments: "{}" } };
   const list = [
-    { role: "user", content: "A coat?" },
+    { role: "user", content: [{ type: "image_url", image_url: { url: "https://example.org/sky.png" } }] },
     { role: "assistant", content: null, tool_calls: [call] },
     { role: "tool", tool_call_id: "c1", content: "rain" },
     { role: "assistant", content: "Yes." },

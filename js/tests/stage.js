@@ -164,7 +164,6 @@ export async function startCluster({
     ]);
   const startNodes = () => members.map((member) => startNode(member));
   let nodes = startNodes();
-  /** @type {Array<{ route: string, names: string }>} */
   const cluster = {
     urls,
     binary,

@@ -7,13 +7,18 @@ import { html, nothing } from "../libraries/lit-html/lit-html.js";
 
 const storageKey = "runlog.credential";
 
+/** The credential with which this page was loaded. A page never uses another one, so that it cannot mix their data. */
+const ofPage = sessionStorage.getItem(storageKey);
+
+/** Reports whether the user has signed in or out since this page was loaded. */
+export const hasCredentialChanged = () => sessionStorage.getItem(storageKey) !== ofPage;
+
 /**
  * Returns the headers that authorize a request.
  * @returns {{authorization?: string}}
  */
 export function authorization() {
-  const credential = sessionStorage.getItem(storageKey);
-  return credential ? { authorization: `Bearer ${credential}` } : {};
+  return ofPage ? { authorization: `Bearer ${ofPage}` } : {};
 }
 
 const reasons = /** @type {{[reason: string]: string}} */ ({
@@ -26,7 +31,7 @@ const reasons = /** @type {{[reason: string]: string}} */ ({
  * @param {Problem} problem
  */
 export function signIn(problem) {
-  const why = sessionStorage.getItem(storageKey) ? (reasons[problem.body?.reason] ?? problem.message) : undefined;
+  const why = ofPage ? (reasons[problem.body?.reason] ?? problem.message) : undefined;
   return html`<form class="sign-in" @submit=${storeCredential}>
     <h1>Sign in</h1>
     <p>This cluster has access control. Enter a key, or a ticket that somebody made for you.</p>

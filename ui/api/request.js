@@ -67,6 +67,8 @@ export const nodeTime = () => Date.now() + clockLeadMs;
  */
 export async function send(path, init = {}) {
   const response = await fetch(path, {
+    // After Back, a browser may answer from its cache without asking the node whether the credential is still valid.
+    cache: authorization().authorization ? "no-store" : "default",
     ...init,
     headers: { accept: "application/json", ...authorization(), .../** @type {{}} */ (init.headers) },
   });
