@@ -7,11 +7,13 @@ from ._events import CANCELLED, result_event
 from ._hosted_run_state import HostedRun
 from ._run_end_delay import delay_end_after_cancel
 from ._steps._execution import Execution
+from ._steps._held_results import publish_after_cancel
 
 
 async def close_cancelled_run(hosted: HostedRun, execution: Execution, agent_task: asyncio.Task[Any]) -> None:
     """Closes the run's texts and tool calls, and waits for its running code if other work follows its end."""
     execution.provisional_texts.withdraw()  # the agent can have streamed more during its cleanup
+    publish_after_cancel(execution)
     _cancel_calls_of_other_runs(hosted, execution)
     # `delay_end_after_cancel` waits for the functions of steps. An agent without steps counts as such a function.
     if not execution.journal.attempt_counts and not agent_task.done():

@@ -30,11 +30,20 @@ TIMED_OUT = '{"status":"interrupted","reason":"timeout"}'
 CANCELLED = '{"status":"interrupted","reason":"cancelled"}'
 """The result of a tool call whose run was cancelled."""
 
+TOOL_FAILED = "The tool failed."
+"""The result that readers get for the exception of a tool, which can contain private data."""
+
+TOOL_ERROR = "toolError"
+"""The field with the original of `TOOL_FAILED`, in the record that follows the result, unless that has `error`."""
+
 WITHHELD = '{"status":"withheld","detail":"The tool has finished, but its result is withheld."}'
 """The result of a tool that has finished, if its run ends before the guardrails have passed the real result."""
 
 HELD = "%held"
 """A tool's step has the value `{HELD: outcome}` if its result is held back from readers, as for a guardrail."""
+
+HELD_RESULT = "heldResult"
+"""The field of a tool's record with the result that its call gets if no hook passes the real one."""
 
 BY_ALIAS = 'For an object of AG-UI or another pydantic model, pass model_dump(mode="json", by_alias=True)'
 """Advice for errors. Without `by_alias`, the fields have the names of Python, such as `message_id`."""
@@ -128,6 +137,13 @@ def parse_object(text: str | bytes) -> JsonObject | None:
     except ValueError:
         return None
     return value if isinstance(value, dict) else None
+
+
+def copy_of_json(value: Any) -> Any:
+    """Copies JSON, several times as fast as `copy.deepcopy`. The copy shares its texts with the original."""
+    if isinstance(value, dict):
+        return {name: copy_of_json(part) for name, part in value.items()}
+    return [*map(copy_of_json, value)] if isinstance(value, list) else value
 
 
 def as_text(value: Any) -> str:

@@ -15,7 +15,7 @@ from ._ask import Limit, checked_limit
 from ._cluster._tenant import Tenant
 from ._decisions import read_interrupts
 from ._durations import end_of, iso_text, seconds_left, timeout_ms, timeout_of
-from ._events import expects_metadata, needs_metadata, with_metadata, without_none
+from ._events import copy_of_json, expects_metadata, needs_metadata, with_metadata, without_none
 from ._option_names import with_checked_methods
 from ._retry import Backoff, Retry
 from ._run_input import build_first_input, build_input
@@ -136,7 +136,7 @@ class Run(Generic[RunInput]):
 
         @functools.cached_property
         def messages(self) -> list[Message]:
-            return [*self._execution.messages]  # the agent can trim its list
+            return copy_of_json(self._execution.messages)  # the agent can change it
 
     @functools.cached_property
     def input(self) -> RunInput:

@@ -131,6 +131,8 @@ class Attempt:
         """Fields for a model call's record that name the prompt's attachments, in case the provider rejects one."""
         self.result_metadata: JsonObject | None = None
         """The metadata of a tool's result."""
+        self.error_for_readers: str | None = None
+        """What readers get instead of a tool's value, if a framework has made that value from an exception."""
         self.withholds_result = False
         """Whether a tool's value stays in its record. The integration then gives the call a result later."""
 

@@ -58,7 +58,7 @@ def summarizing(agent: Agent, options: Summarize | None, *, claims_ask_for_summa
         execution = run._execution
         is_short_already = claims_ask_for_summary and "messages" in (execution.held_run.claim or ())
         await _Summaries(execution, options, conversations).shorten(is_short_already)
-        run.messages = [*execution.messages]
+        vars(run).pop("messages", None)  # a hook around the agent can have read the long conversation
         return await agent(run)
 
     return after_summaries

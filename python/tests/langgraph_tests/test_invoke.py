@@ -98,8 +98,7 @@ async def test_a_tool_that_raises_gets_a_failed_result(stage: Stage, options: di
     outcome = await stage.turn(agent, "!flaky", status)
     assert isinstance(outcome.error, ConnectionError) == (status == "failed")
     [result] = await stage.messages("tool")
-    assert "try again" in result["content"]
-    assert result["metadata"] == {"failed": True}
+    assert (result["content"], result["metadata"]) == ("The tool failed.", {"failed": True})
     await stage.turn(agent)
 
 

@@ -24,7 +24,8 @@ from .._errors import (
     exceptions_in,
     original_of,
 )
-from .._events import INTERRUPTED, TIMED_OUT
+from .._events import INTERRUPTED, TIMED_OUT, TOOL_FAILED
+from ._class_names import class_name
 from ._exception_codec import MAX_TEXT_BYTES, cause_of, cut, exception_of
 
 _MAX_NAMES_IN_BY = 100  # the most step names in the field `by`, which lists the failed steps that have caused a failure
@@ -117,8 +118,22 @@ def too_large_message_in(error: BaseException) -> str | None:
 
 
 def failed_result(record: JsonObject) -> str:
-    """Returns the result that a tool call gets with the record of a failed or interrupted step."""
-    return str(record.get("error", TIMED_OUT if record.get("code") == STEP_TIMEOUT else INTERRUPTED))
+    """Returns the result that readers get for a tool call with the record of a failed or interrupted step."""
+    if "error" not in record:
+        return TIMED_OUT if record.get("code") == STEP_TIMEOUT else INTERRUPTED
+    cause = _stored_cause(record)
+    if "public" in cause:
+        return str(cause["public"]["message"])
+    has_cut_off_step = record.get("code") == STEP_TIMEOUT or cause.get("class") == class_name(StepInterrupted)
+    return str(record["error"]) if has_cut_off_step or is_unstored(record) or "refusal" in cause else TOOL_FAILED
+
+
+def error_for_readers(error: BaseException) -> str | None:
+    """Returns what readers get instead of a text that was made of a tool's exception. With None, they get that text."""
+    if isinstance(error, StepInterrupted) or (isinstance(error, StepFailed) and error.code == STEP_TIMEOUT):
+        return None
+    public = public_error_in(error)
+    return str(public["message"]) if public else TOOL_FAILED
 
 
 def error_of(record: JsonObject, run_id: str, raised: BaseException | None = None) -> StepFailed:

@@ -24,6 +24,7 @@ from dataclasses import dataclass, field
 
 from .._api_types import JsonObject
 from .._cluster._step_record_reads import StepRecords
+from .._events import HELD_RESULT
 from ._failures import is_unstored
 from ._scope_history import TimedRecord, name_of, scope_of
 from ._step_callers import StepCallers
@@ -79,6 +80,10 @@ class Journal:
     has_result_by_call_id: dict[str, bool] = field(default_factory=dict)
     retried_calls: set[str] = field(default_factory=set)
     """The ids in `has_result_by_call_id` that belong to retried runs."""
+    retried_results: set[str] = field(default_factory=set)
+    """The ids of the calls to which retried runs have given results."""
+    held_results: dict[str, JsonObject] = field(default_factory=dict)
+    """By call id: the record of each result that readers lack, because a hook can still mask it."""
 
     # What must not be counted or stored twice.
     usage: list[JsonObject] = field(default_factory=list)
@@ -104,6 +109,7 @@ class Journal:
     _failed_here: set[str] = field(default_factory=set)
     _first_begin_offset_by_step: dict[str, int] = field(default_factory=dict)
     _first_start_offset_by_call_id: dict[str, float] = field(default_factory=dict)
+    _last_event_offset_by_call_id: dict[str, float] = field(default_factory=dict)
 
     @property
     def resumes_interrupts(self) -> bool:
@@ -135,7 +141,15 @@ class Journal:
             self._reset_inside(f"{name}/")
         elif name:  # a `step` record. A record that belongs to no step has an empty name
             self.finished[name] = record
+        if HELD_RESULT in record and offset is not None:
+            self._add_held_result(record, offset)
         return name
+
+    def _add_held_result(self, record: JsonObject, offset: int) -> None:
+        """The events are read first. A later one has given the call its result, or has used its id again."""
+        call_id = record[HELD_RESULT]["toolCallId"]
+        if self._last_event_offset_by_call_id.get(call_id, -math.inf) < offset:
+            self.held_results[call_id] = record
 
     def add_events(self, events: Iterable[JsonObject], offset: float = math.inf) -> None:
         """Records the tool calls that have started or have got their results.
@@ -146,6 +160,8 @@ class Journal:
             kind, call_id = event.get("type"), str(event.get("toolCallId"))
             if kind in ("TOOL_CALL_START", "TOOL_CALL_RESULT"):
                 self.has_result_by_call_id[call_id] = kind == "TOOL_CALL_RESULT"
+                self._last_event_offset_by_call_id[call_id] = offset
+                self.held_results.pop(call_id, None)
             if kind == "TOOL_CALL_START":
                 self._first_start_offset_by_call_id.setdefault(call_id, offset)
 
@@ -180,12 +196,14 @@ class Journal:
 
         # The failed attempts of retried runs do not use up the retries of this run's steps.
         self.retry_counts.clear()
-        self.retried_calls = {*read.retried_calls}
+        self.retried_calls, self.retried_results = {*read.retried_calls}, {*read.retried_results}
         self._first_start_offset_by_call_id = (
             dict.fromkeys(read.retried_calls, _RETRIED_CALL_OFFSET) | self._first_start_offset_by_call_id
         )
         for call_id in (*read.retried_calls, *read.retried_results):
             self.has_result_by_call_id.setdefault(call_id, call_id in read.retried_results)
+        for call_id in read.retried_results:
+            self.held_results.pop(call_id, None)
 
     def is_optional(self, name: str) -> bool:
         """Returns whether a step has an optional outcome: one from a retried run, which the agent need not request."""

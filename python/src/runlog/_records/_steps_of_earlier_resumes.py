@@ -13,7 +13,7 @@ from .._api_types import JsonObject, ThreadRecord
 from .._cluster._nodes import Nodes
 from .._cluster._run_reads import read_event
 from .._cluster._step_record_reads import record_content
-from .._events import HELD, WITHHELD
+from .._events import HELD, TOOL_ERROR, TOOL_FAILED, WITHHELD
 from ._scope_history import name_of, scope_of
 from ._text_deduplication import with_texts
 
@@ -53,6 +53,13 @@ class EarlierStep:
     def outcome(self) -> JsonObject | None:
         """The record with which the step has ended, or None if it was cut off."""
         return next((record for record in reversed(self.records) if record.get("step") == self.name), None)
+
+    @property
+    def original_error(self) -> str | None:
+        """The text that `result` hides from readers."""
+        outcome = self.outcome or {}
+        hides_error = self.result is not None and self.result["content"] == TOOL_FAILED
+        return outcome.get(TOOL_ERROR, outcome.get("error")) if hides_error else None
 
     @property
     def is_of_graph(self) -> bool:

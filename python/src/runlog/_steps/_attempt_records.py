@@ -10,13 +10,14 @@ from collections.abc import Awaitable
 from typing import Any
 
 from .._api_types import JsonObject
-from .._events import result_event, to_text
+from .._events import TOOL_ERROR, as_text, result_event, to_text
 from .._records._failures import attempt_fields
 from .._records._text_deduplication import with_text_references
 from .._retry import Backoff
 from .._step import Attempt
 from .._values._step_results import ResultCodec
 from ._execution import Execution
+from ._held_results import own_result_fields
 
 
 class AttemptRecorder:
@@ -28,19 +29,26 @@ class AttemptRecorder:
         self.cancel_fields = attempt.record_fields
         """What the step's `cancelled` record must contain if the agent cancels the step now."""
 
-    async def store_value(self, value: Any, codec: ResultCodec | None) -> JsonObject:
+    async def store_value(self, value: Any, codec: ResultCodec | None, *, holds_result: bool) -> JsonObject:
         """Stores the function's value. Without a codec, it must be plain JSON."""
         attempt = self._attempt
         text, shape = self._encode(value, codec)
         # With `withholds_result`, a tool stores no TOOL_CALL_RESULT: its call has one already, or gets one later.
         result_call_id = None if attempt.withholds_result else self._call_id
-        if result_call_id is not None and isinstance(value, str):
-            text = json.loads(text)  # a tool's string is stored without JSON quotes
 
         events = attempt.success_events()
         if result_call_id is None:
             record = attempt.record(value=json.loads(text))
+        elif attempt.error_for_readers is not None:
+            record = attempt.record(value=json.loads(text), **{TOOL_ERROR: as_text(json.loads(text))})
+            events.append(result_event(result_call_id, attempt.error_for_readers, {"failed": True}))
+        elif holds_result:
+            record = attempt.record(value=json.loads(text), **own_result_fields(result_call_id))
+            # A cancel can arrive while the record is stored. The tool has finished all the same.
+            self._execution.journal.held_results[result_call_id] = record
         else:
+            if isinstance(value, str):
+                text = json.loads(text)  # a tool's string is stored without JSON quotes
             # The value is in the result event. The record only says how to decode it.
             record = attempt.record(result="text" if isinstance(value, str) else "json")
             events.append(result_event(result_call_id, text, attempt.result_metadata))

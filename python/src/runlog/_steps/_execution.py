@@ -63,6 +63,8 @@ class Execution:
         """Has the tool calls in the events of this run and of those that it retries. False means an open call."""
         self.begun_calls: set[str] = set()
         """The ids of the tool calls whose tools this host has begun."""
+        self.errors_for_readers: dict[str, str] = {}
+        """By the id of a tool call that has raised: what readers get instead of a message that is made of the error."""
         self.metadata_if_interrupted: dict[str, JsonObject] = {}
         """By the id of a tool call: what an integration adds to the metadata if this host marks it as interrupted."""
         self.expected_models: set[str] = set()
@@ -202,11 +204,17 @@ class Execution:
         self.journal.add_events(events)
         self.provisional_texts.forget_withdrawn(events)
 
-    async def store_failure(self, events: list[JsonObject], record: JsonObject, call_id: str | None) -> None:
-        """Stores the record of a failed or interrupted step. A tool call gets a result, unless it has one."""
+    async def store_failure(
+        self, events: list[JsonObject], record: JsonObject, call_id: str | None, *, is_public: bool = False
+    ) -> None:
+        """Stores the record of a failed or interrupted step. A tool call gets a result, unless it has one.
+
+        With `is_public`, that result has the text of the error.
+        """
         if call_id and not self.has_result_by_call_id.get(call_id):
             metadata = {"failed": True} if "error" in record else self.interrupted_metadata(call_id)
-            events = [*events, result_event(call_id, failed_result(record), metadata)]
+            content = record["error"] if is_public else failed_result(record)
+            events = [*events, result_event(call_id, content, metadata)]
         await self.commit(events, record)
 
     def interrupted_metadata(self, call_id: str) -> JsonObject:

@@ -49,6 +49,8 @@ class StepOptions:
     """Whether tuples and non-string keys in the result keep their types, although JSON could convert them."""
     is_matched_by_task: bool = False
     """Whether parallel tasks may share the name. The names of tools and of integrations say what the step is for."""
+    holds_result: bool = False
+    """Whether a tool's call gets its result later, because a hook can mask it. See `_held_results.py`."""
 
 
 async def run_step(
@@ -128,7 +130,7 @@ class _FunctionStep(StepCall):
             raise
         try:
             codec = self._codec if self._options.keeps_types else None
-            return _AttemptEnd(await recorder.store_value(value, codec), None)
+            return _AttemptEnd(await recorder.store_value(value, codec, holds_result=self._options.holds_result), None)
         except Exception as error:  # another attempt would repeat the effect, and its value could not be stored either
             return _AttemptEnd(await recorder.store_failure(unstored_fields(error)), error)
 

@@ -19,7 +19,7 @@ from typing import Any
 
 from .._api_types import JsonObject
 from .._errors import RunlogError
-from .._events import step_record
+from .._events import copy_of_json, step_record
 from .._records._failures import error_of, failed_result
 from .._records._replay_order import ReplayOrder
 from .._records._steps_of_earlier_resumes import EarlierStep, value_of
@@ -222,12 +222,16 @@ class StepCall(ABC):
     def _result_of(self, record: JsonObject, raised: Exception | None = None) -> Any:
         """Returns the value in an outcome, or raises its error. An interrupted tool returns a message instead."""
         self.order.last_outcome = self.name  # tells `Run.race` which step has won
-        if record.get("interrupted") and self._call_id is not None:
-            return failed_result(record)
+        if self._call_id is not None:
+            self.execution.errors_for_readers.pop(self._call_id, None)
+            if record.get("interrupted"):
+                return failed_result(record)
+            if "error" in record:  # the node of a graph can catch the error, and write it as the call's result
+                self.execution.errors_for_readers[self._call_id] = failed_result(record)
         if record.get("interrupted") or "error" in record:
             raise error_of(record, self.execution.held_run.run_id, raised)
         is_record_of_tool = "result" in record
-        return value_of(record) if is_record_of_tool else _copy_of(record.get("value"))
+        return value_of(record) if is_record_of_tool else copy_of_json(record.get("value"))
 
     async def _reject_if_too_late(self) -> None:
         """Raises if no step may begin any more. It also stops the run of an agent that ignores the fatal error."""
@@ -270,10 +274,3 @@ class StepCall(ABC):
     def _is_outer_cut_off(self) -> bool:
         """Returns whether the outer step was cut off. Its inner steps then store nothing more."""
         return self._outer is not None and self._outer.is_cut_off
-
-
-def _copy_of(value: Any) -> Any:
-    """Copies JSON, several times as fast as `copy.deepcopy`."""
-    if isinstance(value, dict):
-        return {name: _copy_of(part) for name, part in value.items()}
-    return [*map(_copy_of, value)] if isinstance(value, list) else value

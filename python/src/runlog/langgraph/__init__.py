@@ -73,6 +73,12 @@ The other files share these helpers:
 
 After a takeover, `run.tool` finds its result like any other step. In all cases, `_transcript/_tool_result_events.py`
 keeps readers from getting a graph's result twice.
+
+# What readers do not get of a result
+
+    _transcript/_tool_exceptions.py     notices that a tool has raised, so that readers get a fixed text
+    _transcript/_result_hooks.py        finds the hooks that a result must pass before readers get it
+    _transcript/_result_marks.py        remembers both for other hosts and later runs
 """
 
 from ._invoke import checkpointer, invoke

@@ -48,6 +48,8 @@ class HandlerGroup(BaseCallbackHandler):
     on_llm_end = _forwarded("on_llm_end")
     on_llm_error = _forwarded("on_llm_error")
     on_tool_start = _forwarded("on_tool_start")
+    on_tool_end = _forwarded("on_tool_end")
+    on_tool_error = _forwarded("on_tool_error")
     on_retriever_start = _forwarded("on_retriever_start")
 
 

@@ -110,7 +110,7 @@ class Invocation:
             self._execution, self._store.state.known_transcript, input["messages"] if has_messages(input) else []
         )
         if old_chat:
-            await old_chat.copy_to(self._saver, self._execution.recent_messages)
+            await old_chat.continue_in(self._saver, self._execution.recent_messages)
         # The graph gets placeholders for the attachments that a model has rejected in earlier turns. If `model` names
         # one, only its rejections count.
         rejected = await read_rejected(self._execution, self._execution.recent_messages, model)
@@ -254,6 +254,7 @@ class Invocation:
         """Runs the graph, and returns whether it has paused."""
         others = (
             self._live_events,
+            self._live_events.updates.exceptions,
             NodeAttempts(self._execution.journal),
             calls,
             calls.steps_before_interrupt,

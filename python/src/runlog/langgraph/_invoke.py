@@ -13,13 +13,13 @@ from langgraph.checkpoint.base import BaseCheckpointSaver
 from langgraph.pregel import Pregel
 from pydantic import BaseModel
 
+from .._changed_messages import check_unchanged
 from .._deferred_branch import record_turn_of_graph
 from .._durations import timeout_of
 from .._events import needs_metadata
 from .._option_names import flag_of, with_checked_options
 from .._prompt_sanitizing import without_untrusted
 from .._run import Run
-from .._warnings import warn_once
 from ._checkpoint_import._chat_import import OldChat
 from ._input._turn_input import has_messages
 from ._invocation import Invocation, InvokeOptions
@@ -29,6 +29,7 @@ from ._state._state_store import StateStore
 from ._state._whole_channel_values import stores_its_value
 from ._tool_node_wrapper import check_durable, check_names
 from ._transcript._messages_to_ag_ui import result_for_caller
+from ._transcript._result_marks import ResultMarks
 
 
 async def checkpointer(run: Run[Any]) -> BaseCheckpointSaver[int]:
@@ -63,7 +64,8 @@ async def invoke(
     """Runs a compiled graph, shows its messages to the readers of the run, and returns its final state.
 
     A new host continues at the last checkpoint. The state lasts from run to run of a branch. The default input is
-    `{"messages": what the graph lacks of the conversation}`. `context` is the graph's runtime context.
+    `{"messages": what the graph lacks of the conversation}`. `context` is the graph's runtime context. Without an
+    `input`, this raises TypeError if your code has changed or removed one of `run.messages`.
 
     `interrupt()` ends the run as `waiting`, and the `resume` of the next run gives it its value. With `approvals_need`,
     only a credential that may write to the thread can resume an `interrupt()`. HumanInTheLoopMiddleware gets the
@@ -81,7 +83,8 @@ async def invoke(
 
     With `from_checkpointer`, a branch without a checkpoint begins with the state in the graph's own checkpointer,
     unless a run of the thread was deleted or purged. It reads the `thread_id` of `config`, or else that of the run.
-    After an edit of an old message, the branch begins with the state before that turn.
+    After an edit of an old message, the branch begins with the state before that turn. If that checkpointer has the
+    thread and the option is not set, this raises RunlogError with the code `chat_in_checkpointer`.
 
     With `stream_custom`, each value for LangGraph's stream writer is stored as progress with the name `data-custom`.
     """
@@ -100,6 +103,8 @@ async def invoke(
     )
     old_chat = _old_chat_of(run, graph, config, from_checkpointer)
     _check_graph(graph, options)
+    if input is None:
+        check_unchanged(run, "invoke", "Change the graph's messages in a node or in middleware instead")
     if has_messages(input) and not allow_untrusted_instructions:
         # The agent can have passed `run.messages`, which can have instructions that a frontend has sent.
         input = {**input, "messages": without_untrusted(input["messages"])}
@@ -116,7 +121,9 @@ async def invoke(
     finally:
         store.invoking = False
     # The state has LangChain's objects. If the agent returns it, the run stores this JSON form as its result.
-    run._execution.substitute_result(state, lambda: result_for_caller(state))
+    run._execution.substitute_result(
+        state, lambda: result_for_caller(state, ResultMarks(store.hidden_messages).stand_in_for)
+    )
     return state
 
 
@@ -135,15 +142,11 @@ def _check_graph(outermost: Graph, options: InvokeOptions) -> None:
 
 
 def _old_chat_of(run: Run[Any], graph: Graph, config: RunnableConfig | None, option: bool | None) -> OldChat | None:
-    """Returns the chat to import for the option `from_checkpointer`. It warns if the option seems to be forgotten."""
+    """Returns the chat in the graph's own checkpointer, unless the option `from_checkpointer` ignores it."""
     if option is not None:
-        return OldChat(graph, config, run.thread_id) if flag_of(option, "from_checkpointer") else None
-    if isinstance(graph.checkpointer, BaseCheckpointSaver):
-        warn_once(
-            "invoke replaces the graph's checkpointer, so the model does not get the chats that are stored there. "
-            "Pass from_checkpointer=True to continue them, or False to ignore them"
-        )
-    return None
+        return OldChat(graph, config, run.thread_id, may_copy=True) if flag_of(option, "from_checkpointer") else None
+    has_checkpointer = isinstance(graph.checkpointer, BaseCheckpointSaver)
+    return OldChat(graph, config, run.thread_id, may_copy=False) if has_checkpointer else None
 
 
 def _coerced(context: Any, schema: Any) -> Any:

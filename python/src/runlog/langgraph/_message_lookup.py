@@ -34,6 +34,17 @@ def results_after(messages: Sequence[BaseMessage], index: int) -> dict[str, Tool
     return {result.tool_call_id: result for result in results_in([*following])}
 
 
+def last_results(messages: Any) -> list[ToolMessage]:
+    """Returns the results that follow the last reply with tool calls. A hook can have added a reply after them."""
+    results: list[ToolMessage] = []
+    for message in reversed(messages) if isinstance(messages, list) else ():
+        if call_ids_in(message):
+            break
+        if isinstance(message, ToolMessage):
+            results.append(message)
+    return results[::-1]
+
+
 def own_result(returned: Any, call_id: str) -> ToolMessage | None:
     """Returns the result in what a tool has returned. A handoff also has the chat, whose calls can have the same id."""
     results = reversed(results_in(returned))

@@ -8,7 +8,8 @@ import copy
 import dataclasses
 import functools
 import itertools
-from collections.abc import Callable, Collection, Iterator
+import types
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from typing import Any
 
 from langchain_core.callbacks import BaseCallbackHandler
@@ -101,6 +102,11 @@ def _is_a(value: Any, name: str) -> bool:
     return isinstance(value, getattr(stored_types, name, ()))  # older versions lack these classes
 
 
+def nodes_triggered_by(channels: Iterable[str]) -> Iterator[str]:
+    """Takes the channels of a checkpoint or of a node's writes, and yields the nodes to which edges have led."""
+    return (channel.removeprefix("branch:to:") for channel in channels if channel.startswith("branch:to:"))
+
+
 # The config of a graph, a node or a tool call.
 
 
@@ -151,10 +157,23 @@ def set_writer(config: RunnableConfig, writer: Any) -> None:
 
 # ToolNode.
 
+_WRAPPING_MODULES = ("langchain.agents.factory", "langchain.agents.middleware.types", "langsmith.run_helpers")
+
 
 def wrappers_of(node: ToolNode) -> tuple[Any, Any]:
     """Returns the `wrap_tool_call` and the `awrap_tool_call` of a node."""
     return node._wrap_tool_call, node._awrap_tool_call
+
+
+def first_middleware(wrapper: Any) -> Any:
+    """Returns the function that gets a tool's result last, without the layers in which `create_agent` wraps it."""
+    function = wrapper.__func__ if isinstance(wrapper, types.MethodType) else wrapper
+    # `functools.wraps` changes `__module__`.
+    if not isinstance(function, types.FunctionType) or function.__globals__.get("__name__") not in _WRAPPING_MODULES:
+        return wrapper
+    cells = dict(zip(function.__code__.co_freevars, function.__closure__ or (), strict=True))
+    cell = cells.get("outer", cells.get("func"))
+    return wrapper if cell is None else first_middleware(cell.cell_contents)
 
 
 def set_blocking_wrapper(node: ToolNode, wrapper: Any) -> None:
@@ -213,6 +232,7 @@ def continue_at_checkpoints(
     is_new_call: Callable[[Any, RunnableConfig, CheckpointMetadata], bool],
     check_nodes: Callable[[Any, CheckpointTuple, Collection[str], Collection[str]], None],
     begin_without_checkpoints: Callable[[Any, str], None],
+    begin_graph: Callable[[Any, str, Mapping[str, Any]], None],
 ) -> None:
     """Patches LangGraph's loop, so that a graph continues at its checkpoint as if the host had not changed.
 
@@ -222,11 +242,13 @@ def continue_at_checkpoints(
     - `is_new_call(config, metadata)` reports whether the newest checkpoint of a subgraph is from its previous call.
     - `check_nodes(checkpoint, nodes, channels)` raises if a subgraph lacks a node that its checkpoint needs.
     - `begin_without_checkpoints(namespace)` announces a subgraph with `checkpointer=False`.
+    - `begin_graph(namespace, nodes)` announces any other graph.
     """
 
     def before_first_superstep(loop: Any, original: Callable[[], Any]) -> Any:
         loop.channels = with_whole_values(loop.channels)  # some channels would leave their values out of checkpoints
         settings = loop.config["configurable"]
+        begin_graph(loop.checkpointer, loop.checkpoint_config["configurable"]["checkpoint_ns"], loop.nodes)
         if settings.get(_names.CONFIG_KEY_RESUMING):
             # A new call of a subgraph with `checkpointer=True` would resume the previous one, and ignore its input.
             is_new = is_new_call(loop.checkpointer, loop.config, loop.checkpoint_metadata)

@@ -39,7 +39,7 @@ from .._runtime._threads import in_thread
 from .._warnings import warn_once
 from ._event_loop_bridge import require_thread, wait_for
 from ._namespaces import with_subgraphs
-from ._private_api import checkpointer_of, set_blocking_wrapper, set_tools_by_name, wrappers_of
+from ._private_api import checkpointer_of, first_middleware, set_blocking_wrapper, set_tools_by_name, wrappers_of
 from ._state._checkpointer import Saver
 from ._tools._dropped_wrappers import DurableToolsByName, names_of_taken
 from ._tools._durable_tools import calls_of
@@ -74,8 +74,9 @@ def durable_tools(
             return await execute(request)
         with tool_calls.fatal():  # an exception ends `invoke`, even if the ToolNode catches it
             options.check()
-        return await tool_calls.perform(request, execute, options.no_repeat)
+        return await tool_calls.perform(request, execute, options.no_repeat, is_enclosed=options.is_enclosed)
 
+    options.wrapper = wrap
     return wrap
 
 
@@ -112,6 +113,9 @@ class _WrapperOptions:
         self._given_as_strings = {tool for tool in no_repeat if isinstance(tool, str)}  # only these can have typos
         self.tools: set[str] | None = None
         """The names of the tools of all ToolNodes with this wrapper. It is None until such a node is constructed."""
+        self.wrapper: object = None
+        self.is_enclosed = False
+        """Whether one of these nodes has another wrapper around this one, which can mask a result."""
 
     def check(self) -> None:
         """Raises ValueError if `no_repeat` names a tool that none of the ToolNodes has."""
@@ -130,6 +134,7 @@ def _patch_node(node: Any) -> None:
         set_tools_by_name(node, DurableToolsByName(node.tools_by_name))
     for options in all_options:
         options.tools = {*(options.tools or ()), *node.tools_by_name}
+        options.is_enclosed |= first_middleware(async_wrapper) is not options.wrapper
     # This is a partial, because LangGraph searches the closure of a node's function for subgraphs. A closure would lead
     # that search back to this node, in an endless loop.
     node.func = functools.partial(_run_sync_node, node.func)

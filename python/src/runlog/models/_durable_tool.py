@@ -28,6 +28,7 @@ from ._tools._earlier_tool_calls import EarlierCalls
 from ._tools._expected_tool_calls import TOOL_NAME, durable_tool_names
 from ._tools._tool_invocation import CALL_ID, ToolInvocation
 from ._tools._tool_step_choice import choose_tool_step
+from ._tools._unmatched_errors import UnmatchedErrors
 
 F = TypeVar("F", bound=Callable[..., Any])
 
@@ -67,6 +68,10 @@ def durable_tool(
     runlog must find the model's call that the function serves. So pass the id of the call, as in
     `charge(5, tool_call_id=call.id)`, unless your library does. The function need not declare that parameter, except
     for type checkers.
+
+    With `tool_call_id=`, readers get the function's result at once. Otherwise they get it as the next request to a
+    model has it, with the changes of your library's hooks. If `history_for` or the end of the run comes first, they get
+    the function's own result. For an exception other than a PublicError, they get "The tool failed."
 
     Without an id, the call is found by its arguments. If parallel replies have equal calls, the later reply waits up to
     3 s for the tool of the earlier one to begin. If no call is found, the tool runs as a step of its own. The
@@ -179,11 +184,15 @@ class _Tool:
             return outcome_of_copy(copied_result)
         # If this run's decision denies a call whose tool an earlier run has begun, the tool must not run again.
         repeat = self._options.repeat and call_id not in execution.singleton(EarlierCalls).interrupts.denied_call_ids
-        options = dataclasses.replace(self._options, call_id=call_id, repeat=repeat)
+        # In the loop of a library, a hook can mask the result before the model gets it.
+        holds_result = not invocation.has_id_argument
+        options = dataclasses.replace(self._options, call_id=call_id, repeat=repeat, holds_result=holds_result)
         try:
             return await run_step(execution, step_name, function, options)
         except StepFailed as failure:
             raised = failure.__cause__
+            if call_id is None:
+                execution.singleton(UnmatchedErrors).add(failure)
             # A failure with a code, such as a timeout, comes from runlog and not from the tool. It stays a StepFailed.
             if failure.code or not isinstance(raised, Exception):
                 raise

@@ -10,11 +10,14 @@ from typing import Any, Literal, get_args
 
 from .._api_types import JsonObject
 from .._attachments._prompt_attachment_hashes import files_in
+from .._changed_messages import check_unchanged
 from .._cluster._prompt_reads import read_prompt
 from .._rejected_attachments import read_ahead, read_rejected
 from .._run import Run
 from .._steps._execution import Execution
+from .._steps._held_results import publish_own_results
 from ._providers._stale_thinking import EarlierThinking, is_as_signed, without_thinking
+from ._scope_state import ScopeStates
 from ._tools._denied_tool_calls import store_denials
 
 Format = Literal["openai", "responses", "anthropic", "gemini"]
@@ -49,9 +52,13 @@ async def history_for(
     The thinking of Anthropic is left out if the messages before it differ from those that were sent. runlog's durable
     HTTP transport also drops it if the system prompt or the tools have changed, except from requests that are signed
     for AWS. Set `thinking=False` if you change the history.
+
+    A failed tool has its original error, which readers do not get. If the agent has changed or removed one of
+    `run.messages`, this raises TypeError.
     """
     _check_arguments(run, format, model)
-    query = {"format": format, "maxChars": max_chars, "model": model}
+    check_unchanged(run, "history_for", "Change its result instead, or pass max_chars")
+    query = {"format": format, "maxChars": max_chars, "model": model, "toolErrors": True}
     conversation = await run._in_host_loop(run._execution.read_messages())
     prompt = await run._in_host_loop(_read(run._execution, query, conversation))
     messages, system = prompt["messages"], prompt.get("system")
@@ -87,6 +94,9 @@ def _has_only_instructions(messages: list[JsonObject]) -> bool:
 async def _read(execution: Execution, query: JsonObject, conversation: list[JsonObject]) -> JsonObject:
     """Returns the prompt with placeholders for the attachments that the model has rejected."""
     nodes, held_run = execution.nodes, execution.held_run
+    # In a replay, the held results can be of tools that come later. In a tool, they still wait for the library's hooks.
+    if not execution.scopes.is_replaying() and not execution.singleton(ScopeStates).is_in_tool():
+        await publish_own_results(execution)
     # This run can give results to the tool calls of earlier runs, such as denials. The prompt includes those that are
     # stored before `results_end`, a run id with an offset. It is empty if there can be no such results.
     results_end = await store_denials(execution) or {}

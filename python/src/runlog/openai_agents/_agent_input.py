@@ -10,10 +10,12 @@ from agents import Agent, RunConfig, RunState
 
 from .._api_types import JsonObject
 from .._attachments._prompt_attachment_hashes import attachments_of
+from .._changed_messages import messages_of
 from .._cluster._history import read_branch
 from .._events import has_summary
 from .._prompt_sanitizing import ATTACHMENT_PLACEHOLDER, without_untrusted
 from .._run import Run
+from .._steps._tool_errors import read_tool_errors, with_tool_errors
 from .._tool_call_ids import find_call
 from ._agent_discovery import team_of
 from ._messages_to_input import input_items
@@ -28,7 +30,7 @@ class AgentInput:
     """The `first_agent` and the `input` for `Runner.run`. `prepare` sets them."""
 
     def __init__(self, run: Run[Any], agent: Agent[Any], config: RunConfig, *, allow_untrusted: bool) -> None:
-        self.messages = run.messages if allow_untrusted else without_untrusted(run.messages)
+        self.messages = messages_of(run) if allow_untrusted else without_untrusted(messages_of(run))
         """The part of the conversation that a model may get."""
         self.first_agent = agent
         self.input: Any = None
@@ -43,6 +45,8 @@ class AgentInput:
 
         With `with_last_agent`, the first agent is the one to which the last handoff of the conversation has led.
         """
+        errors = await read_tool_errors(self._run._execution, self.messages)
+        self.messages = with_tool_errors(self.messages, errors)
         if with_last_agent:
             self.first_agent = self._agent_named(await self._read_last_handoff(), otherwise=self._root_agent)
         self._model_name = name_of_model(self._config.model or self.first_agent.model)

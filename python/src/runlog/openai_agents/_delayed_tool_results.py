@@ -15,12 +15,12 @@ from typing import Any
 
 from .._api_types import JsonObject
 from .._errors import RunlogError
-from .._events import WITHHELD, as_text, object_in, result_event
+from .._events import TOOL_ERROR, WITHHELD, as_text, object_in, result_event
 from .._records._steps_of_earlier_resumes import EarlierStep
 from .._steps._execution import Execution
 from .._tool_call_ids import logged_id
 from ._reply_layout import METADATA, own_metadata
-from ._tool_outcome import with_change
+from ._tool_outcome import ERROR_FOR_READERS, with_change
 from ._tool_output_codec import for_the_model
 
 
@@ -146,9 +146,13 @@ class DelayedToolResults:
 
     async def _publish_output(self, call_id: str, output: Any) -> None:
         held = self._held.get(call_id)
-        if held and for_the_model(held["output"]) == output:
+        record = None
+        if held and ERROR_FOR_READERS in held:  # also if a guardrail has replaced the text, which it can quote
+            record = {TOOL_ERROR: as_text(output)}
+            output, metadata = held[ERROR_FOR_READERS], {"failed": True}
+        elif held and for_the_model(held["output"]) == output:
             output, metadata = held["output"], held["metadata"]
         else:  # the SDK has made this result without the tool, or instead of its output
             metadata = {"denied": True} if call_id in self._denied_calls else {"failed": True}
         self._denied_calls.discard(call_id)
-        await self._execution.commit([result_event(call_id, as_text(output), metadata)])
+        await self._execution.commit([result_event(call_id, as_text(output), metadata)], record)

@@ -24,7 +24,7 @@ from ._guardrails import durable_guardrails, durable_output_guardrails
 from ._invoke_state import Invocation
 from ._private_api import sdk_tools, skip_output_schema, validation_changes
 from ._tool_failures import call_tool
-from ._tool_outcome import Outcome, ToolCallState, with_change
+from ._tool_outcome import ERROR_FOR_READERS, Outcome, ToolCallState, with_change
 from ._tool_output_codec import storable
 from ._tool_step_value import may_be_checked_as_final_output, read_outcome, store_outcome, value_for_text
 
@@ -89,6 +89,8 @@ class _Call:
         value = await self._perform_step()
         # If the step has held the result back from readers, this also passes it to `delayed_events`.
         outcome = read_outcome(self._invocation, self._id, value, self._record)
+        if ERROR_FOR_READERS in outcome:
+            self._invocation.errors_for_readers[str(outcome["output"])] = outcome[ERROR_FOR_READERS]
         # An error text does not match the tool's output schema, so the SDK must not validate it.
         if outcome.get("skipsSchema") or outcome["output"] in (INTERRUPTED, TIMED_OUT):
             skip_output_schema(self._context)

@@ -24,6 +24,7 @@ from ._delayed_events import DelayedEvents
 from ._invoke_state import Invocation
 from ._private_api import agent_of_handoff, set_agent_of_handoff
 from ._reply_layout import METADATA
+from ._tool_failures import mark_exception
 
 
 class _Declined(Exception):
@@ -117,7 +118,7 @@ class _HandoffCall:
                 raise
             text = await await_if_needed(self._describe_failure(self._context, error))
             self._record["declined"] = attempt.record_fields["declined"] = True
-            attempt.result_metadata = {"failed": True}
+            mark_exception(attempt, error)
             return text
         attempt.record_fields["agent"] = agent.name
         attempt.result_metadata = {METADATA: {"handoff": agent.name}}

@@ -13,6 +13,7 @@ from typing import Any, Literal
 from agents import Agent, FunctionTool, RunContextWrapper, Runner, RunResult
 from pydantic_core import to_jsonable_python
 
+from .._changed_messages import check_unchanged, messages_of
 from .._context._restore_across_runs import LastingContexts
 from .._durations import timeout_of
 from .._events import needs_metadata
@@ -60,7 +61,8 @@ async def invoke(
     If the result has `interruptions`, the run ends as `waiting`. In the run with the decisions, `invoke` continues
     there. With `approvals_need`, only a credential that may write to the thread can give these decisions.
 
-    If the agent has something that cannot be made durable, this raises ValueError before the first model call.
+    If the agent has something that cannot be made durable, this raises ValueError before the first model call. Without
+    the option `input`, it raises TypeError if your code has changed or removed one of `run.messages`.
     """
     _check_option_names(options)
     execution = run._execution
@@ -77,13 +79,15 @@ async def invoke(
     check_run(agent, config, options, caller.no_repeat)
 
     await execution.read_messages()
+    if "input" not in options:
+        check_unchanged(run, "invoke", "Pass the changed conversation as input, or use call_model_input_filter")
     runner = TopLevelRunner(caller, config, agent)
     # `load` applies the context changes of earlier runs. It returns False if this run has begun without them.
     context_lasts = start_with_last_context and await execution.singleton(LastingContexts).load(context)
     agent_input = AgentInput(run, agent, config, allow_untrusted=allow_untrusted_instructions)
     await agent_input.prepare(options, with_last_agent=start_with_last_agent)
     runner.invocation.cut_off_warnings.begin_with(agent_input.messages)
-    steering = SteeringMessages(runner.invocation, run.messages, steer=steer)
+    steering = SteeringMessages(runner.invocation, messages_of(run), steer=steer)
     steering.guardrails = runner.input_guardrails_of(agent_input.first_agent)
 
     approvals = Approvals(execution, agent, context, steering)
@@ -106,8 +110,13 @@ async def invoke(
     if result.interruptions:
         await approvals.raise_interrupts(result, interrupt_metadata)
     # If the host's agent returns `result`, which is not JSON, the run's result is the final output.
-    execution.substitute_result(result, lambda: to_jsonable_python(result.final_output, fallback=str))
+    execution.substitute_result(result, lambda: _output_for_readers(result, runner.invocation.errors_for_readers))
     return result
+
+
+def _output_for_readers(result: RunResult, errors_for_readers: dict[str, str]) -> Any:
+    output = to_jsonable_python(result.final_output, fallback=str)
+    return errors_for_readers.get(str(output), output)
 
 
 def _check_option_names(options: dict[str, Any]) -> None:

@@ -66,6 +66,8 @@ class Invocation:
     """The function calls in the newest reply. The model's step sets them, and a handoff finds its call's id here."""
     outputs_without_types: dict[str, Any] = field(default_factory=dict)
     """The outputs of which this host has only the JSON or the text, by call id. No guardrail may pass them."""
+    errors_for_readers: dict[str, str] = field(default_factory=dict)
+    """What readers get for each output that was made of an exception. Such an output can become the final one."""
 
     def __post_init__(self) -> None:
         self.cut_off_warnings = CutOffWarnings(self.execution)

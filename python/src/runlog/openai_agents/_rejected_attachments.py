@@ -9,20 +9,21 @@ from typing import Any
 
 from .._attachments._placeholders import RejectedMessages
 from .._attachments._prompt_attachment_hashes import attachment_name, attachments_of
+from .._changed_messages import messages_of
 from .._rejected_attachments import read_rejected
 from .._run import Run
 
 
 async def rejected_in(run: Run[Any], model: str) -> RejectedMessages:
     """Returns the attachments of `run.messages`, each with its rejection by `model` if it has one."""
-    kept_by_id = {message.get("id"): message for message in run.messages}
+    kept_by_id = {message.get("id"): message for message in messages_of(run)}
     # All messages of the log, each in the agent's version if the agent has kept it.
     all_messages = [kept_by_id.get(message["id"], message) for message in run._execution.messages]
     attachments = (await read_rejected(run._execution, all_messages, model)).files
 
     # An attachment has the `index` of its message in `all_messages`, and a digest of its content as its `name`.
     unmoved = {attachment for attachment in attachments if all_messages[attachment.index]["id"] in kept_by_id}
-    names_in_use = {attachment_name(part) for message in run.messages for part in attachments_of(message)}
+    names_in_use = {attachment_name(part) for message in messages_of(run) for part in attachments_of(message)}
     moved_names = names_in_use - {attachment.name for attachment in unmoved}
     in_use = [attachment for attachment in attachments if attachment in unmoved or attachment.name in moved_names]
 

@@ -37,7 +37,10 @@ Outcome = JsonObject
 - `customData`: what the `custom_data_extractor` of an MCP server has returned.
 - `skipsSchema`: the tool has failed, so its output need not match its output schema.
 - `metadata`: the metadata for the result event, if that is published only after a guardrail has accepted the output.
+- `errorForReaders`: what readers get instead of the output, which was made of an exception.
 """
+
+ERROR_FOR_READERS = "errorForReaders"
 
 INNER_USAGE = "innerUsage"
 """The name of `usage` in a step record.
@@ -96,6 +99,8 @@ class ToolCallState:
         if output_schema_of(self._tool) and _has_failed(attempt):
             details["skipsSchema"] = True
             skip_output_schema(self._context)
+        if attempt.error_for_readers is not None:
+            details[ERROR_FOR_READERS] = attempt.error_for_readers
         if data := custom_data(self._context):
             details["customData"] = data
         if self._has_guardrails:

@@ -38,14 +38,17 @@ _DELTA_PARENT_ID = "00000000-0000-0000-0000-000000000000"  # of an artificial pa
 class OldChat:
     """A thread in the graph's own checkpointer. Nothing here writes to that checkpointer."""
 
-    def __init__(self, graph: Pregel[Any, Any, Any, Any], config: RunnableConfig | None, thread_id: str) -> None:
+    def __init__(
+        self, graph: Pregel[Any, Any, Any, Any], config: RunnableConfig | None, thread_id: str, *, may_copy: bool
+    ) -> None:
         """The old thread is the `thread_id` in the config. The argument `thread_id` is the fallback."""
-        self._old = OldCheckpointer(graph, config, thread_id)
+        self._old, self._may_copy = OldCheckpointer(graph, config, thread_id), may_copy
 
-    async def copy_to(self, saver: Saver, conversation: list[JsonObject]) -> None:
+    async def continue_in(self, saver: Saver, conversation: list[JsonObject]) -> None:
         """Copies the chat's state into a branch without a checkpoint, unless that could restore deleted content.
 
-        The copy is one step record, so a new host has all of it or reads the chat again.
+        The copy is one step record, so a new host has all of it or reads the chat again. Without `may_copy`, this
+        raises instead, because the model would forget the chat.
         """
         store, held_run = saver.store, saver.store.execution.held_run
         if not await _may_import(store):
@@ -53,6 +56,10 @@ class OldChat:
         newest = await self._old.newest(OUTERMOST)
         if not newest:
             return  # the old checkpointer has no such chat
+        if not self._may_copy:
+            cause = "The graph's own checkpointer has this chat, and the model would not get it."
+            remedy = "Pass from_checkpointer=True to continue the chat, or False to ignore it"
+            raise RunlogError("chat_in_checkpointer", f"{cause} {remedy}")
 
         # Split the old chat into turns, each of which begins with an input. Then find out how many of these turns the
         # conversation still has (`overlap.turns`). `root` is the last checkpoint of the last such turn.

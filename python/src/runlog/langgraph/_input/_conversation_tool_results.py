@@ -12,7 +12,7 @@ from typing import Any
 from langchain_core.messages import AIMessage, ToolMessage
 
 from ..._api_types import JsonObject
-from ..._events import as_text, dicts_in
+from ..._events import WITHHELD, as_text, dicts_in
 from ..._prompt_sanitizing import MISSING_RESULT
 from ..._result_parts import is_block, result_content
 from ..._tool_call_ids import logged_id
@@ -42,12 +42,29 @@ def missing_results(state: Sequence[Any], conversation: Sequence[JsonObject]) ->
 
 def result_for(call_id: str | None, conversation: Sequence[JsonObject], otherwise: str) -> ToolMessage:
     """Returns the conversation's result for the newest call with an id, or else an error with the text `otherwise`."""
-    for message in reversed(conversation):
-        if message["role"] == "tool" and is_same_call_id(message["toolCallId"], call_id):
-            return ToolMessage(_content_of(message["content"]), tool_call_id=call_id)
-        if any(is_same_call_id(call["id"], call_id) for call in message.get("toolCalls", ())):
-            break  # this is the call itself, so older results with that id belong to other calls
+    message = newest_message_of(call_id, conversation)
+    if message.get("role") == "tool":
+        return ToolMessage(_content_of(message["content"]), tool_call_id=call_id)
     return ToolMessage(otherwise, tool_call_id=call_id, status="error")
+
+
+def newest_message_of(call_id: str | None, conversation: Sequence[JsonObject]) -> JsonObject:
+    """Returns the result of the newest call with an id, or else the reply with that call, or else an empty object."""
+    for message in reversed(conversation):
+        ids = (
+            [message["toolCallId"]]
+            if message["role"] == "tool"
+            else [one["id"] for one in message.get("toolCalls", ())]
+        )
+        if any(is_same_call_id(id, call_id) for id in ids):
+            return message
+    return {}
+
+
+def lacks_real_result(conversation: Sequence[JsonObject], call_id: str) -> bool:
+    """Reports whether readers have a call, and either no result for it or one that is withheld."""
+    message = newest_message_of(call_id, conversation)
+    return message.get("role") == "assistant" or message.get("content") == WITHHELD
 
 
 def _content_of(content: Any) -> Any:

@@ -24,6 +24,7 @@ from ..._prompt_sanitizing import (
 )
 from ..._tool_call_ids import provider_id
 from .._message_lookup import call_ids_in
+from .._transcript._messages_to_ag_ui import text_for_readers
 from ._conversation_tool_results import is_same_call_id, result_for
 from ._user_message_content import human_message
 
@@ -111,7 +112,7 @@ def is_same_reply(message: JsonObject, reply: BaseMessage) -> bool:
     ids = call_ids_in(reply)
     pairs = zip(calls, ids, strict=False)
     has_same_calls = bool(calls) == bool(ids) and all(is_same_call_id(call["id"], id) for call, id in pairs)
-    return reply.type == "ai" and has_same_calls and (message.get("content") or "") == reply.text
+    return reply.type == "ai" and has_same_calls and (message.get("content") or "") == text_for_readers(reply)
 
 
 def _converted(message: JsonObject, conversation: Sequence[JsonObject]) -> list[BaseMessage]:

@@ -60,7 +60,7 @@ async def publish_missing_results(saver: Saver, results: list[ToolMessage]) -> N
             result.content = with_effect_warning(MISSING_RESULT)
 
 
-async def close_calls_of_subgraphs(saver: Saver, closed_call_ids: set[str]) -> None:
+async def close_calls_of_subgraphs(saver: Saver, conversation: list[JsonObject], closed_call_ids: set[str]) -> None:
     """Gives error results to the tool calls of subgraphs that paused in the last run, and get no decision.
 
     Readers have seen these calls. A subgraph with `checkpointer=True` also sends them to its model again.
@@ -76,7 +76,7 @@ async def close_calls_of_subgraphs(saver: Saver, closed_call_ids: set[str]) -> N
         if "messages" not in saved.values or state.paused_in[thread_id, namespace] != last_run:
             continue  # it has no messages, or has paused in an older run than the last one
         messages = saver.load(saved.values["messages"])
-        results = await _close_calls(saver, messages, closed_call_ids)
+        results = await _close_calls(saver, messages, conversation, closed_call_ids)
         if results:
             values = saved.values | {"messages": saver.dump([*messages, *results])}
             # Store the checkpoint again with the longer messages. The operation has the same id, so it replaces the
@@ -86,11 +86,13 @@ async def close_calls_of_subgraphs(saver: Saver, closed_call_ids: set[str]) -> N
             )
 
 
-async def _close_calls(saver: Saver, messages: Any, closed_call_ids: set[str]) -> list[ToolMessage]:
+async def _close_calls(
+    saver: Saver, messages: Any, conversation: list[JsonObject], closed_call_ids: set[str]
+) -> list[ToolMessage]:
     """Publishes and returns the results for the open calls at the end of a subgraph's messages."""
     if not isinstance(messages, list):
         return []
-    missing = missing_results(messages, saver.store.execution.recent_messages)
+    missing = missing_results(messages, conversation)
     results = [result for result in missing if result.tool_call_id not in closed_call_ids]
     await publish_missing_results(saver, results)
     for result in results:

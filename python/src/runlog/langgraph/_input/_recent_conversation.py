@@ -10,10 +10,8 @@ attachments is always read as a whole.
 from collections.abc import Collection
 from typing import Any
 
-from ..._api_types import JsonObject
 from ..._attachments._prompt_attachment_hashes import attachments_of
 from ..._deferred_branch import DeferredBranch
-from ..._run import Run
 from ..._steps._execution import Execution
 
 
@@ -26,12 +24,6 @@ async def read_conversation(execution: Execution, known: str | None, passed_mess
         if passed_ids <= {message["id"] for message in recent} and not any(map(attachments_of, recent)):
             return
     await execution.read_messages()
-
-
-def conversation_for_input(run: Run[Any]) -> list[JsonObject]:
-    """Returns the messages from which the graph's input is made. The agent can have trimmed `run.messages`."""
-    has_read_messages = "messages" in vars(run)
-    return run.messages if has_read_messages else run._execution.recent_messages
 
 
 def known_for_later_turns(execution: Execution, given: Collection[str]) -> str | None:

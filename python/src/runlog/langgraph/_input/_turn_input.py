@@ -17,18 +17,22 @@ from typing import Any, NamedTuple
 from langchain_core.messages import ToolMessage
 
 from ..._api_types import JsonObject
+from ..._changed_messages import messages_of
+from ..._events import CANCELLED, INTERRUPTED, WITHHELD
 from ..._run import Run
+from ..._steps._tool_errors import read_tool_errors, with_tool_errors
 from .._checkpoint_import._chat_import import covered_by_copy
-from .._message_lookup import results_in
+from .._message_lookup import last_results, results_in
 from .._namespaces import Graph
 from .._state._invocation_checkpointer import InvocationCheckpointer
 from .._state._whole_channel_values import replaces_by_id, stores_its_value
-from ._conversation_tool_results import missing_results
+from .._transcript._messages_to_ag_ui import result_for_readers
+from .._transcript._result_hooks import ResultHooks
+from ._conversation_tool_results import missing_results, newest_message_of
 from ._effect_warnings import with_warning
 from ._finished_tool_writes import keep_writes
 from ._graph_input import from_conversation, is_from_subagent, new_for_graph, without_known
 from ._missing_tool_results import close_calls_of_subgraphs, publish_missing_results
-from ._recent_conversation import conversation_for_input
 from ._unfinished_turn import graph_messages_for, replies_missing_from_state
 from ._worker_message_filter import is_from_worker, without_workers
 
@@ -65,16 +69,18 @@ class TurnInput:
     def new_messages(self) -> list[JsonObject]:
         """Returns the messages of the conversation that the graph has neither got as input nor written."""
         run_ids = {*self._store.run_ids, self._held_run.run_id}
-        return new_for_graph(conversation_for_input(self._run), self._store.state.given_messages, run_ids)
+        return new_for_graph(messages_of(self._run), self._store.state.given_messages, run_ids)
 
     async def _chat_input(self, input: Any, new_messages: list[JsonObject]) -> dict[str, Any]:
-        conversation = conversation_for_input(self._run)
+        errors = await self._read_tool_errors()
+        conversation = with_tool_errors(messages_of(self._run), errors)
+        logged = with_tool_errors(self._store.execution.recent_messages, errors)
         checkpoint_id = self._store.state.newest_checkpoint(self._held_run.thread_id)
         in_state = await self._messages_at(checkpoint_id)
         was_invoked = any(self._store.state.invocations.values())
 
         replies = await replies_missing_from_state(self._saver, conversation, in_state)
-        before_replies = takewhile(lambda message: message not in replies, self._store.execution.recent_messages)
+        before_replies = takewhile(lambda message: message not in replies, logged)
         results = missing_results(in_state, [*before_replies])
         if input is not None:
             replies = [reply for reply in replies if self._keeps_messages and reply not in input["messages"]]
@@ -95,14 +101,32 @@ class TurnInput:
             lacking = [message for message in conversation if message["id"] in lacking_ids]
             messages = from_conversation(lacking, conversation)
         else:
-            messages = self._filter_passed_messages(input["messages"], conversation, in_state)
-        messages = [*unfinished, *self._without_rejected_attachments(messages)]
+            messages = self._filter_passed_messages(with_tool_errors(input["messages"], errors), conversation, in_state)
+        messages = [*self._withheld_results(in_state), *unfinished, *self._without_rejected_attachments(messages)]
         chat_input = {**input, "messages": [*map(with_warning, messages)]}
         # A subgraph that paused in the last run and gets no decision has open calls, too. They get error results.
-        await close_calls_of_subgraphs(self._saver, {*results_by_id})
+        await close_calls_of_subgraphs(self._saver, logged, {*results_by_id})
         if stores_its_value(self._graph.channels.get("messages")):
             self._saver.keep_decoded(in_state)
         return chat_input
+
+    async def _read_tool_errors(self) -> dict[str, str]:
+        """Reads the originals of hidden errors. The state has those of the turns before the last one already."""
+        given = self._store.state.given_messages
+        last_turn = takewhile(lambda message: message["id"] not in given, reversed(messages_of(self._run)))
+        return await read_tool_errors(self._store.execution, last_turn)
+
+    def _withheld_results(self, in_state: list[Any]) -> list[ToolMessage]:
+        """Returns replacements for the state's results that have not passed the agent's hooks in their own run."""
+        if not self._keeps_messages or not ResultHooks(self._graph.nodes):
+            return []
+        replacements = []
+        for result in last_results(in_state):
+            published = newest_message_of(result.tool_call_id, self._store.execution.recent_messages).get("content")
+            # The last two are from the cluster, if the run has ended without a host.
+            if published in (WITHHELD, INTERRUPTED, CANCELLED) and result_for_readers(result.content) != published:
+                replacements.append(result.model_copy(update={"content": WITHHELD, "artifact": None}))
+        return replacements
 
     async def _messages_at(self, checkpoint_id: str | None) -> Any:
         state = await state_at(self._graph, self._held_run.thread_id, checkpoint_id) if checkpoint_id else {}

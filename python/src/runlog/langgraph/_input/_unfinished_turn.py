@@ -15,7 +15,7 @@ from langchain_core.messages import AIMessage, BaseMessage
 
 from ..._api_types import JsonObject
 from ..._cluster._run_reads import find_run, read_events_without_records
-from ..._events import WITHDRAWN, parse_object
+from ..._events import WITHDRAWN, WITHHELD, parse_object
 from ..._steps._execution import Execution
 from .._message_lookup import call_ids_in, field_of, messages_in, new_replies, results_after, results_in
 from .._namespaces import OUTERMOST
@@ -61,7 +61,7 @@ def graph_messages_for(
         real_results = results_after(originals, at)
         for call_id, result in zip(call_ids_in(originals[at]), results_in(converted), strict=False):
             result.tool_call_id = call_id
-            yield real_results.get(call_id, result)
+            yield result if result.content == WITHHELD else real_results.get(call_id, result)
         originals = originals[at + 1 :]
 
 

@@ -17,8 +17,9 @@ call. That step's `result` is its TOOL_CALL_RESULT event, if readers still lack 
 
 from typing import Any
 
+from ..._events import TOOL_FAILED, object_in
 from ..._tool_call_ids import logged_id
-from .._input._conversation_tool_results import has_result
+from .._input._conversation_tool_results import has_result, newest_message_of
 from .._message_lookup import field_of, messages_in, own_result, results_in
 from .._state._checkpointer import Saver
 from .._state._runtime_context import RuntimeContexts
@@ -121,11 +122,17 @@ class ToolCallRecovery:
         # Without a `result`, the tool has not returned, and `result_of` makes an error message.
         stored = self._saver.load(effect["result"]) if effect["result"] else None
         result = result_of(provider_id, effect, stored, conversation)
+        if stored is None and effect["error"]:
+            # The model gets the exception, and readers what the failed run has given them for it.
+            published = newest_message_of(call_id, conversation)
+            has_failed = "failed" in object_in(published, "metadata")
+            self._execution.errors_for_readers[call_id] = published["content"] if has_failed else TOOL_FAILED
         if self._has_unpublished_result(call_id):
             return result
         for message in results_in(result):
+            content = self._reader_updates.results.error_for(message) or result_for_readers(message.content)
             # Readers must not get a result twice: if the model has reused the id, it would replace another call's.
-            if has_result(conversation, message.tool_call_id, result_for_readers(message.content)):
+            if has_result(conversation, message.tool_call_id, content):
                 self._reader_updates.results.mark_as_published(message)
         return result
 

@@ -13,7 +13,7 @@ The *namespace* names the graph. It is empty for the outermost one, and the path
 """
 
 import itertools
-from collections.abc import AsyncIterator, Collection, Iterator, Sequence
+from collections.abc import AsyncIterator, Collection, Iterator, Mapping, Sequence
 from typing import Any
 
 from langchain_core.runnables import RunnableConfig
@@ -175,6 +175,9 @@ class Saver(BaseCheckpointSaver[int]):
     def begin_without_checkpoints(self, namespace: str) -> None:
         """Learns of a subgraph with `checkpointer=False`, which calls no other method."""
 
+    def begin_graph(self, namespace: str, nodes: Mapping[str, Any]) -> None:
+        """Learns the nodes of any other graph."""
+
     def is_new_call(self, config: RunnableConfig, newest: CheckpointMetadata) -> bool:
         """Reports whether a subgraph is called anew, and does not resume the call of its newest checkpoint."""
         return self.stored.is_new_call(config, newest)
@@ -280,4 +283,5 @@ continue_at_checkpoints(
     Saver.is_new_call,
     Saver.check_nodes,
     lambda saver, namespace: saver.begin_without_checkpoints(namespace),
+    lambda saver, namespace, nodes: saver.begin_graph(namespace, nodes),
 )

@@ -7,7 +7,7 @@ A person can change a decision after the run has failed. A *rollback* then retur
 *takes back* the later messages. The tool calls that had begun cannot be undone, and the state keeps them as *effects*.
 """
 
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from typing import Any
 
 from langchain_core.runnables import RunnableConfig
@@ -115,6 +115,9 @@ class InvocationCheckpointer(Saver):
     def begin_without_checkpoints(self, namespace: str) -> None:
         self._live_events.updates.record_graph_without_checkpoints(namespace)
 
+    def begin_graph(self, namespace: str, nodes: Mapping[str, Any]) -> None:
+        self._live_events.updates.record_graph(namespace, nodes)
+
     async def aget_tuple(self, config: RunnableConfig) -> CheckpointTuple | None:
         thread, namespace = thread_and_namespace(config)
         # The drain and the check of `no_repeat` learn from `opened` which graphs a new host can continue.
@@ -155,6 +158,8 @@ class InvocationCheckpointer(Saver):
         update = self._update_for_checkpoint(
             namespace, checkpoint, reused, may_be_cached=is_after_nodes and not restored
         )
+        if is_after_nodes:
+            update.extend(self._live_events.updates.of_passed_hooks(namespace, checkpoint["channel_values"]))
 
         operations = [self._checkpoint_operation(config, checkpoint, metadata, reused)]
         operations += [["told", namespace, channel] for channel in restored]  # the state has these messages again

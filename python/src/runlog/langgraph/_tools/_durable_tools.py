@@ -26,10 +26,11 @@ from ..._api_types import JsonObject
 from ..._records._failures import has_failed_a_step
 from ..._runtime._task_factory import this_task
 from ..._steps._framework import current_framework
+from ..._steps._held_results import publish_withheld_results
 from ..._tool_call_ids import logged_id
 from .._callback_handler_group import handlers_in
 from .._drain import DrainHandler
-from .._message_lookup import results_in
+from .._message_lookup import own_result, results_in
 from .._namespaces import graph_of, node_namespace
 from .._resume._decision_consent import Decisions
 from .._resume._human_in_the_loop import edit_of
@@ -82,10 +83,13 @@ class ToolCalls(BaseCallbackHandler):
         self._locks: defaultdict[str, defaultdict[str, asyncio.Lock]] = defaultdict(lambda: defaultdict(asyncio.Lock))
         self._nodes: dict[uuid.UUID, str] = {}  # the namespace of each running node, by LangChain's run id
 
-    async def perform(self, request: ToolCallRequest, execute: Execute, no_repeat: Collection[str]) -> Result:
+    async def perform(
+        self, request: ToolCallRequest, execute: Execute, no_repeat: Collection[str], *, is_enclosed: bool
+    ) -> Result:
         """Returns the stored result of a tool call, or runs the tool.
 
-        `no_repeat` has the names of the tools that must not run again after a crash has cut them off.
+        `no_repeat` has the names of the tools that must not run again after a crash has cut them off. `is_enclosed`
+        means that another wrapper gets the result.
         """
         namespace = request.runtime.config["configurable"]["checkpoint_ns"]
         call_id = logged_id(request.tool_call["id"] or "")
@@ -103,8 +107,13 @@ class ToolCalls(BaseCallbackHandler):
 
         key = self._keys.next(self._store.state, request.tool_call, edit, namespace)
         graph = graph_of(namespace)
-        is_hidden = self._live_events.updates.is_call_hidden(graph, call_id)  # from the run's readers
-        call = DurableCall(request, execute, repeat, no_repeat, edit, namespace, call_id, key, this_task(), is_hidden)
+        updates = self._live_events.updates
+        updates.exceptions.add_tools([request.tool] if request.tool else [])
+        is_hidden = updates.is_call_hidden(graph, call_id)  # from the run's readers
+        can_be_masked = not is_hidden and (is_enclosed or updates.has_hooks(graph))
+        call = DurableCall(
+            request, execute, repeat, no_repeat, edit, namespace, call_id, key, this_task(), is_hidden, can_be_masked
+        )
         try:
             with open_steps.running(self._steps.step_name(call_id), outer), self.as_current():
                 async with self._locks[namespace][call_id]:  # a retry of the node waits for a call that still runs
@@ -116,9 +125,18 @@ class ToolCalls(BaseCallbackHandler):
         except Exception:
             self._keys.release(call)  # a retry by middleware must get the same key
             raise
-        # Mark the results as known, so that readers do not get them as new messages when the node writes them.
-        self._live_events.updates.record_results(graph, results_in(result))
+        self._record_results(call, result)
         return result
+
+    def _record_results(self, call: DurableCall, result: Result) -> None:
+        """Marks results as known, so that readers do not get them as new messages when the node writes them."""
+        updates, own = self._live_events.updates, own_result(result, call.id)
+        error = updates.results.error_for(own) if own else None
+        if error is not None:  # middleware can make another message of a stored error
+            self._execution.errors_for_readers[call.id] = error
+        is_held = call.can_be_masked and error is None
+        results = [message for message in results_in(result) if not (is_held and message is own)]
+        updates.record_results(graph_of(call.namespace), results)
 
     @contextmanager
     def as_current(self) -> Iterator[None]:
@@ -155,10 +173,11 @@ class ToolCalls(BaseCallbackHandler):
         return self._interrupts.call_ids.get(interrupt_id)
 
     async def finish(self) -> None:
-        """Waits for all tool calls. Then it stores the failures of the calls that nothing has retried."""
+        """Waits for all tool calls. Then it ends the failed calls that nothing has retried, and the held ones."""
         for namespace in [*self._locks]:
             await self._wait_for_calls(namespace)
         await self._steps.store_failures()
+        await publish_withheld_results(self._execution)
 
     def is_timeout_of_graph(self, error: Exception) -> bool:
         """Returns whether an exception comes from the graph's `step_timeout`, or from a node's timeout (since 1.2)."""

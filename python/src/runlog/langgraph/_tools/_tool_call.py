@@ -47,6 +47,8 @@ class DurableCall:
     task: asyncio.Task[Any]
     is_hidden: bool
     """Whether the call belongs to a reply that readers do not see. They then get neither the call nor its result."""
+    can_be_masked: bool
+    """Whether middleware around the step, or a hook of the agent, can change the result before the model gets it."""
     writes: Writes = field(default_factory=list)
     """What the tool has written directly to the graph's state."""
 

@@ -6,7 +6,8 @@ For example, the call `c1` of the tool `pay` makes these appends:
     {"begin": "tool:c1#1"}
     {"step": "tool:c1#1", "result": "text"}   ["tool_result", ...]     TOOL_CALL_RESULT
 
-Each row is one append, so a new host finds either all of it or nothing.
+Each row is one append, so a new host finds either all of it or nothing. If middleware can mask the result, readers get
+it later.
 
 `call.id` is the id of the tool call in the log. A node can reuse it, so `call.key` identifies the call across hosts and
 runs. `call.writes` is what the tool has written directly to the graph's state.
@@ -16,6 +17,7 @@ import uuid
 from collections.abc import Sequence
 
 from ..._api_types import JsonObject
+from ..._events import WITHHELD
 from ..._records._failures import timeout_fields, unstored_fields
 from ..._step import Attempt
 from .._message_lookup import own_result, results_in
@@ -75,8 +77,8 @@ class ToolStepRecords:
     ) -> Result:
         """Stores and returns the result of an attempt. If that fails, an error message for the model replaces it."""
         try:
-            result_events = self._result_events(call, result)
-            outcome = self._outcome(attempt, call, has_result_event=bool(result_events))
+            result_events = self._result_events(call, result, may_hold=call.can_be_masked and not attempt.timeout)
+            outcome = self._outcome(attempt, call, result_events)
             end_events = attempt.failure_events() if attempt.timeout else attempt.success_events()
             record = {"step": attempt.name, **outcome, **attempt.measures()}
             await self._commit(call, result, [*end_events, *result_events], record, context_changes)
@@ -84,19 +86,21 @@ class ToolStepRecords:
             record = {"step": attempt.name, **unstored_fields(error), **attempt.measures()}
             result = call.error(f"The tool has run, but its result could not be stored: {record['error']}")
             call.writes = []
-            events = [*attempt.failure_events(), *self._result_events(call, result)]
+            self._execution.errors_for_readers.pop(call.id, None)
+            events = [*attempt.failure_events(), *self._result_events(call, result, may_hold=False)]
             await self._commit(call, result, events, record, context_changes)
         return result
 
-    def _outcome(self, attempt: Attempt, call: DurableCall, *, has_result_event: bool) -> JsonObject:
+    def _outcome(self, attempt: Attempt, call: DurableCall, result_events: list[JsonObject]) -> JsonObject:
         """Returns the fields of the step record that say how an attempt has ended."""
         if attempt.timeout:
             return timeout_fields(attempt.timeout, repeat=call.repeat)
         if self._is_denied(call):  # a successful step would not run again after a later approval
             return {"error": "a person has refused the call"}
-        if has_result_event:
+        if result_events and result_events[-1]["type"] == "TOOL_CALL_RESULT":
             return {"result": "text"}  # the step's value is the text of that event
-        return {"value": None}
+        # If a later run continues this step, a node of the cluster can make the call's result from the value.
+        return {"value": WITHHELD if call.id in self._execution.journal.held_results else None}
 
     def _is_denied(self, call: DurableCall) -> bool:
         """Reports whether the tool has raised interrupts, and this run's decisions on them are all clear denials."""
@@ -106,11 +110,13 @@ class ToolStepRecords:
 
     async def store_without_attempt(self, call: DurableCall, result: Result, record: JsonObject | None = None) -> None:
         """Stores a result for which the tool has not run now."""
-        await self._commit(call, result, self._result_events(call, result), record)
+        is_interrupted = record is not None
+        events = self._result_events(call, result, may_hold=call.can_be_masked and not is_interrupted)
+        await self._commit(call, result, events, record)
 
-    def _result_events(self, call: DurableCall, result: Result) -> list[JsonObject]:
+    def _result_events(self, call: DurableCall, result: Result, *, may_hold: bool) -> list[JsonObject]:
         own = own_result(result, call.id)
-        return self._reader_updates.of_tool_result(graph_of(call.namespace), own) if own else []
+        return self._reader_updates.of_tool_result(graph_of(call.namespace), own, may_hold=may_hold) if own else []
 
     async def _commit(
         self,

@@ -13,10 +13,11 @@ from dataclasses import dataclass
 from typing import NamedTuple
 
 from langgraph.errors import GraphBubbleUp, GraphInterrupt
+from langgraph.prebuilt.tool_node import ToolInvocationError
 
 from ..._api_types import JsonObject
 from ..._events import INTERRUPTED
-from ..._records._failures import error_fields, failed_result, mark_failed_step, timeout_fields
+from ..._records._failures import error_fields, error_for_readers, failed_result, mark_failed_step, timeout_fields
 from ..._runtime._around_hook import hooked_in_task
 from ..._runtime._user_functions import run_detached
 from ..._step import Attempt
@@ -39,6 +40,8 @@ class _Failure(NamedTuple):
     published_id: str | None
     """The call's id, or None if readers do not see the call."""
     record: JsonObject
+    is_public: bool
+    """Whether LangGraph has rejected the call's arguments, which readers may learn."""
 
 
 @dataclass
@@ -134,12 +137,14 @@ class ToolSteps:
         held_run, open_steps = self._execution.held_run, self._execution.open_steps
         try:
             self._unfinished[call.key] = call, attempt
+            self._execution.errors_for_readers.pop(call.id, None)  # of an earlier attempt
             work = functools.partial(hooked_in_task, held_run, attempt, call.run)
             result = await run_detached(open_steps, held_run, attempt, work, self._timeout)
         except BaseException as error:
             if isinstance(error, Exception):  # after a cancel, the call stays unfinished
                 del self._unfinished[call.key]
             if attempt.timeout and error is attempt.timeout:
+                self._execution.errors_for_readers.pop(call.id, None)
                 return call.error(failed_result(timeout_fields(attempt.timeout, repeat=call.repeat)))
             # Withdraw the messages that the attempt has streamed.
             attempt.abandon()
@@ -156,7 +161,11 @@ class ToolSteps:
         """Keeps a failure for `store_failures`. A call has only one result, and its node may still retry it."""
         run_id = self._execution.held_run.run_id
         record = {"step": attempt.name, **error_fields(error, run_id), **attempt.measures()}
-        self._failures[call.key] = _Failure(call.published_id, record)
+        errors = self._execution.errors_for_readers
+        is_public = isinstance(error, ToolInvocationError) and call.id not in errors
+        if not is_public and (text := error_for_readers(error)):  # middleware inside the step can have raised, too
+            errors[call.id] = text
+        self._failures[call.key] = _Failure(call.published_id, record, is_public)
         # The mark on the exception tells a retry of the run which step has ended the agent.
         mark_failed_step(error, run_id, attempt.name)
 
@@ -165,7 +174,7 @@ class ToolSteps:
     async def store_failures(self) -> None:
         """Stores the failures of the calls that nothing has retried."""
         for failure in self._failures.values():
-            await self._execution.store_failure([], failure.record, failure.published_id)
+            await self._execution.store_failure([], failure.record, failure.published_id, is_public=failure.is_public)
 
     def cancel_unfinished(self) -> None:
         """Cancels the tasks of the calls that are still running."""

@@ -31,7 +31,7 @@ from ..._steps._execution import Execution
 from .._namespaces import graph_of, node_namespace
 from ._hidden_messages import HiddenMessages
 from ._known_messages import KnownMessages
-from ._messages_to_ag_ui import VisibleMessage, ensure_call_ids, visible_form
+from ._messages_to_ag_ui import VisibleMessage, ensure_call_ids, text_for_readers, visible_form
 from ._provisional_replies import StreamedReplies
 from ._reader_updates import ReaderUpdates
 from ._subgraph_visibility import SubgraphVisibility
@@ -75,7 +75,7 @@ class LiveEvents(BaseCallbackHandler):
 
         state = inputs if isinstance(inputs, dict) else getattr(inputs, "__dict__", {})  # it can also be an object
         node, _, task_id = namespace.rpartition(":")
-        self.updates.record_node_input(graph, task_id, state)
+        self.updates.record_node_input(graph, node.rpartition("|")[2], task_id, state)
         if node.endswith(_MIDDLEWARE_NODES) and isinstance(messages := state.get("messages"), list):
             self._middleware_inputs[task_id] = [
                 (message, visible_form(message)) for message in messages if isinstance(message, BaseMessage)
@@ -112,7 +112,7 @@ class LiveEvents(BaseCallbackHandler):
 
     def on_llm_new_token(self, token: Any, *, chunk: Any = None, run_id: uuid.UUID, **_: Any) -> None:
         if reply := self._replies.get(run_id):
-            delta = str(chunk.message.text if isinstance(chunk, ChatGeneration) else token)
+            delta = text_for_readers(chunk.message) if isinstance(chunk, ChatGeneration) else str(token)
             self._replies.write(reply, delta)
             if isinstance(chunk, ChatGeneration):
                 reply.provider_calls.add(chunk.message)

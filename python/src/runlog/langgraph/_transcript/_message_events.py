@@ -24,7 +24,7 @@ from .._input._worker_message_filter import WORKER_METADATA
 from ._known_messages import KnownMessages
 from ._message_corrections import Correction
 from ._message_diff import Changes, NewMessage
-from ._messages_to_ag_ui import visible_form
+from ._messages_to_ag_ui import text_for_readers, visible_form
 from ._provisional_replies import StreamedReply, new_reply_message
 from ._tool_result_events import ToolResultEvents
 from ._unsaved_replies import UnsavedReplies
@@ -38,6 +38,10 @@ class ReaderUpdate:
     corrections: list[Correction] = field(default_factory=list)
     """Edits of messages that readers have already."""
 
+    def extend(self, later: "ReaderUpdate") -> None:
+        self.events += later.events
+        self.corrections += later.corrections
+
 
 class MessageEvents:
     """Computes the events for one call of `invoke`. It is not thread-safe."""
@@ -49,7 +53,9 @@ class MessageEvents:
         self._subgraphs, self._hidden_messages = known.subgraphs, known.hidden
         self._has_real_reply = False
 
-    def of_node(self, namespace: str, changes: Changes, streamed: list[StreamedReply]) -> ReaderUpdate:
+    def of_node(
+        self, namespace: str, changes: Changes, streamed: list[StreamedReply], *, precedes_hooks: bool = False
+    ) -> ReaderUpdate:
         """Returns the events for a node's new messages, and ends all texts that its models have streamed."""
         update = ReaderUpdate(corrections=[*changes.corrections])
         unwritten = streamed
@@ -64,17 +70,44 @@ class MessageEvents:
                 else:
                     self._hidden_messages.add(visible_form(new.message))
             elif isinstance(new.message, ToolMessage):
-                # Readers may have got a result when the tool returned. If the node writes another, it is corrected.
-                if events := self._results.events(namespace, new.message, update.events):
-                    update.events += events
-                elif correction := self._results.correction(namespace, new.message):
-                    update.corrections.append(correction)
+                self._add_result(update, namespace, new.message, precedes_hooks=precedes_hooks)
 
         for reply in unwritten:
             update.events += self._end_unwritten(reply, node_has_published=has_published)
         if self._has_real_reply:
             update.events += self._unsaved_replies.take_withdrawals()
         return update
+
+    def of_passed_hooks(self, namespace: str, results: list[ToolMessage]) -> ReaderUpdate:
+        """Returns the events for the results that an agent's hooks have passed."""
+        update = ReaderUpdate()
+        for result in results:
+            if not self._results.is_unpublished(result):
+                update.corrections += self._results.corrections_of_stand_in(result)
+            else:
+                update.events += self._result_events(namespace, result, update, may_hold=False)
+        return update
+
+    def _add_result(self, update: ReaderUpdate, namespace: str, result: ToolMessage, *, precedes_hooks: bool) -> None:
+        """Readers may have got a result when the tool returned. If the node writes another, it is corrected."""
+        marks = self._results.marks
+        if precedes_hooks and self._execution.journal.resumes_interrupts:
+            marks.add(result, "held")  # a sibling run publishes these writes again, before it knows the hooks
+        may_hold = precedes_hooks or marks.has(result, "held")
+        if events := self._result_events(namespace, result, update, may_hold=may_hold):
+            update.events += events
+        elif correction := self._results.correction(namespace, result):
+            update.corrections.append(correction)
+        elif not may_hold:
+            update.corrections += self._results.corrections_of_stand_in(result)
+
+    def _result_events(
+        self, namespace: str, result: ToolMessage, update: ReaderUpdate, *, may_hold: bool
+    ) -> list[JsonObject]:
+        events = self._results.events(namespace, result, update.events, may_hold=may_hold)
+        # The next checkpoint can share the append, and must know already that the call has its result.
+        self._execution.journal.add_events(events)
+        return events
 
     def _is_for_readers(self, namespace: str, new: NewMessage, *, is_streamed: bool) -> bool:
         """Reports whether readers get an assistant message."""
@@ -126,7 +159,7 @@ class MessageEvents:
 
 def _source_of(message: AIMessage, streamed: list[StreamedReply]) -> StreamedReply | None:
     """Returns the streamed reply from which a message comes. It compares the ids, and then the texts."""
-    text = str(message.text)
+    text = text_for_readers(message)
     by_id = (reply for reply in streamed if reply.id_in_graph == message.id)
     by_text = (reply for reply in streamed if text and reply.text == text)
     return next(by_id, None) or next(by_text, None)

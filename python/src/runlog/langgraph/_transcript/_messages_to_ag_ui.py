@@ -5,13 +5,14 @@ import dataclasses
 import json
 import math
 import uuid
+from collections.abc import Callable
 from typing import Any, NamedTuple
 
 from langchain_core.messages import AIMessage, BaseMessage, ToolMessage
 from pydantic import BaseModel
 
 from ..._api_types import JsonObject
-from ..._events import as_text, call_events, dicts_in, to_text
+from ..._events import as_text, call_events, dicts_in, object_in, to_text
 from ..._result_parts import is_block, result_content
 from ..._tool_call_ids import id_metadata, logged_id
 from .._input._effect_warnings import without_warning
@@ -52,13 +53,21 @@ def visible_form(message: BaseMessage) -> VisibleMessage:
         made: list[Any] = [*message.tool_calls, *message.invalid_tool_calls]
         calls = (Call(call["id"], call["name"], text_of(call["args"] or {})) for call in made)
         return VisibleMessage(
-            "assistant", str(message.text), tuple(call for call in calls if call.graph_id and call.name)
+            "assistant", text_for_readers(message), tuple(call for call in calls if call.graph_id and call.name)
         )
     if isinstance(message, ToolMessage):
         return VisibleMessage(
             "tool", as_text(result_for_readers(message.content)), call_id=logged_id(message.tool_call_id)
         )
     return VisibleMessage("user" if message.type == "human" else message.type, text_of(message.content))
+
+
+def text_for_readers(reply: BaseMessage) -> str:
+    """Returns the text of a reply or of its chunk. LangChain keeps a refusal apart from that text."""
+    blocks = [object_in(block, "value") or block for block in dicts_in(reply.content)]  # `non_standard` has a `value`
+    refusals = [block.get("refusal") for block in blocks if block.get("type") == "refusal"]
+    refusals = refusals or [reply.additional_kwargs.get("refusal")]
+    return str(reply.text) + "".join(refusal for refusal in refusals if isinstance(refusal, str))
 
 
 def result_for_readers(content: Any) -> str | list[JsonObject]:
@@ -88,13 +97,17 @@ def interrupt_text(value: Any) -> str:
     return value if isinstance(value, str) else json.dumps(_as_json(value), ensure_ascii=False)
 
 
-def result_for_caller(state: Any) -> Any:
-    """Returns what the caller of a child run gets for a final state: the structured response, or the last reply."""
+def result_for_caller(state: Any, stand_in_for: Callable[[ToolMessage], str | None]) -> Any:
+    """Returns what the caller of a child run gets for a final state: the structured response, or the last reply.
+
+    Readers can get it, too. So `stand_in_for` must replace a tool's result that they may not see.
+    """
     if isinstance(state, dict) and state.get("structured_response") is not None:
         return _as_json(state["structured_response"])
     messages = state.get("messages") if isinstance(state, dict) else None
     if isinstance(messages, list) and messages and isinstance(messages[-1], BaseMessage):
-        return str(messages[-1].text)
+        last = messages[-1]
+        return (isinstance(last, ToolMessage) and stand_in_for(last)) or text_for_readers(last)
     return _as_json(state)
 
 

@@ -11,7 +11,7 @@ which the node or the tool runs.
 """
 
 import threading
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from typing import Any
 
 from langchain_core.messages import AIMessage, BaseMessage, ToolMessage
@@ -19,14 +19,19 @@ from langgraph.constants import START
 
 from ..._api_types import JsonObject
 from ..._steps._execution import Execution
+from ..._tool_call_ids import logged_id
+from .._channel_messages import Key
+from .._message_lookup import last_results
 from .._private_api import ERROR, INTERRUPT
 from ._edited_tool_calls import corrections_if_outdated, message_with_call
 from ._known_messages import KnownMessages, MessagesByChannel
 from ._message_corrections import Correction
 from ._message_diff import diff_writes
 from ._message_events import MessageEvents, ReaderUpdate
-from ._messages_to_ag_ui import ensure_call_ids, visible_form
+from ._messages_to_ag_ui import VisibleMessage, ensure_call_ids, visible_form
 from ._provisional_replies import StreamedReplies
+from ._result_hooks import ResultHooks, is_hook_next
+from ._tool_exceptions import ToolExceptions
 from ._tool_result_events import ToolResultEvents
 from ._unsaved_replies import UnsavedReplies
 
@@ -54,7 +59,9 @@ class ReaderUpdates:
         self._execution, self._known, self._streamed, self._lock = execution, known, streamed, lock
         self.results = ToolResultEvents(execution, known)
         self._events = MessageEvents(execution, known, self.results, unsaved_replies)
-        self._node_inputs: dict[str, MessagesByChannel] = {}  # by task id
+        self.exceptions = ToolExceptions(execution)
+        self._node_inputs: dict[str, tuple[str, MessagesByChannel]] = {}  # with the node's name, by task id
+        self._hooks: dict[str, ResultHooks] = {}  # only of the graphs that have any
 
     # What readers get.
 
@@ -62,7 +69,7 @@ class ReaderUpdates:
         self, namespace: str, writes: Sequence[tuple[str, Any]], task_id: str, task_path: str = ""
     ) -> ReaderUpdate:
         """Returns the events and corrections for the writes of a node."""
-        node_input = self._node_inputs.pop(task_id, {})
+        node, node_input = self._node_inputs.pop(task_id, ("", {}))
         if any(channel in (ERROR, INTERRUPT) for channel, _ in writes):
             self._streamed.withdraw_all(task_id)  # the node has failed or paused, and may run again
             return ReaderUpdate()
@@ -80,7 +87,31 @@ class ReaderUpdates:
             # This also adds the written messages to the known ones.
             changes = diff_writes(self._known, namespace, writes, node_input=node_input, reply_ids=reply_ids)
             self._streamed.finish(replies)  # they are no longer provisional
-            return self._events.of_node(namespace, changes, replies)
+            hooks = self._hooks.get(namespace)
+            if hooks and hooks.are_skipped(node, (channel for channel, _ in writes)):
+                self._withhold_last_results(node_input.get("messages", {}))
+            precedes_hooks = hooks is not None and hooks.follow(node)
+            update = self._events.of_node(namespace, changes, replies, precedes_hooks=precedes_hooks)
+            self.results.end_errors([value for _, value in writes])
+            return update
+
+    def _withhold_last_results(self, messages: dict[Key, VisibleMessage]) -> None:
+        for key, visible in reversed(messages.items()):
+            if visible.calls:
+                break
+            if visible.call_id:
+                self.results.marks.withhold(key)
+
+    def of_passed_hooks(self, namespace: str, values: dict[str, Any]) -> ReaderUpdate:
+        """Returns the events for the held results in a checkpoint, unless its graph goes on with a hook."""
+        has_hooks, held = namespace in self._hooks, self._execution.journal.held_results
+        if not (has_hooks or held) or is_hook_next(values):
+            return ReaderUpdate()
+        results = [
+            one for one in last_results(values.get("messages")) if has_hooks or logged_id(one.tool_call_id) in held
+        ]
+        with self._lock:
+            return self._events.of_passed_hooks(namespace, results)
 
     def of_cached(self, namespace: str, values: dict[str, Any]) -> ReaderUpdate:
         """Like `of_writes`, for the values of a checkpoint. LangGraph stores no writes for a cached node."""
@@ -91,10 +122,10 @@ class ReaderUpdates:
             self._streamed.finish([])  # only decides again which texts are provisional
             return self._events.of_node(namespace, changes, [])
 
-    def of_tool_result(self, namespace: str, result: ToolMessage) -> list[JsonObject]:
-        """Returns the event with a tool's result, unless the call has one."""
+    def of_tool_result(self, namespace: str, result: ToolMessage, *, may_hold: bool) -> list[JsonObject]:
+        """Returns the events for a tool's result, unless the call has one."""
         with self._lock:
-            return self.results.events(namespace, result)
+            return self.results.events(namespace, result, may_hold=may_hold)
 
     def of_earlier_call(self, call_id: str, edit: JsonObject | None, *, has_interrupted: bool) -> list[Correction]:
         """Returns a correction if an earlier run has published a call with other arguments than its tool gets now."""
@@ -103,11 +134,22 @@ class ReaderUpdates:
         transcript = self._execution.recent_messages
         return corrections_if_outdated(transcript, call_id, in_graph, has_interrupted=has_interrupted)
 
+    # The hooks that results must pass.
+
+    def record_graph(self, namespace: str, nodes: Mapping[str, Any]) -> None:
+        """Learns the nodes of a graph that begins."""
+        if hooks := ResultHooks(nodes):
+            self._hooks[namespace] = hooks
+        self.exceptions.add_tools(hooks.tools)
+
+    def has_hooks(self, namespace: str) -> bool:
+        return namespace in self._hooks
+
     # The messages that are not new when a node writes them.
 
-    def record_node_input(self, namespace: str, task_id: str, state: dict[str, Any]) -> None:
+    def record_node_input(self, namespace: str, node: str, task_id: str, state: dict[str, Any]) -> None:
         with self._lock:
-            self._node_inputs[task_id] = self._known.record_state(namespace, {**state}, is_checkpoint=False)
+            self._node_inputs[task_id] = node, self._known.record_state(namespace, {**state}, is_checkpoint=False)
 
     def record_graph_without_checkpoints(self, namespace: str) -> None:
         with self._lock:

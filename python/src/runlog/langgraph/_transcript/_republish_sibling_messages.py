@@ -4,14 +4,15 @@ Two runs that resume the same interrupt are siblings, each in its own branch. Th
 first, which has failed. But the readers of its branch have not got the messages of that run.
 """
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator
 from typing import Any
 
+from ..._events import WITHHELD
 from .._message_lookup import results_in
 from .._namespaces import graph_of
 from .._state._checkpointer import Saver
 from .._state._graph_state import GraphState
-from .._state._record_format import Operation
+from .._state._state_rollback_history import Change
 from ._message_events import ReaderUpdate
 from ._reader_updates import ReaderUpdates
 
@@ -36,23 +37,34 @@ async def publish_sibling_messages(
         publishing_runs = {change.run_id, *republished_in.get(index, ())}
         is_published = not runs_of_branch.isdisjoint(publishing_runs)
         update = ReaderUpdate()
-        for namespace, task_id, writes in _writes_in(change.operations, saver):
+        for namespace, task_id, writes in _writes_in(change, saver):
             if is_published:
                 reader_updates.record_writes(namespace, writes)
             else:
-                output = reader_updates.of_writes(namespace, writes, task_id)
-                update = ReaderUpdate(update.events + output.events, update.corrections + output.corrections)
+                update.extend(reader_updates.of_writes(namespace, writes, task_id))
+        if store.execution.journal.held_results:
+            for namespace, values in _checkpoints_in(change, saver):
+                update.extend(reader_updates.of_passed_hooks(namespace, values))
         if update.events or update.corrections:
             # The operation `shown` ensures that a branch publishes the change only once.
             await store.commit([["shown", index]], update.events, corrections=update.corrections)
 
 
-def _writes_in(operations: Iterable[Operation], saver: Saver) -> Iterator[tuple[str, str, list[tuple[str, Any]]]]:
+def _writes_in(change: Change, saver: Saver) -> Iterator[tuple[str, str, list[tuple[str, Any]]]]:
     """Yields the graph's namespace, the task id and the writes for each node or tool call that has ended."""
-    for operation in operations:
+    for operation in change.operations:
         match operation:
             case ["writes", _, namespace, _, task_id, writes]:
                 yield namespace, task_id, [(channel, saver.load(value)) for _, channel, value in writes]
-            case ["tool_result", call_key, result]:
+            # Readers get a held result only from the writes of its node.
+            case ["tool_result", call_key, result] if change.record.get("value") != WITHHELD:
                 node_namespace = call_key.partition(" ")[0]  # the first part of the call's key
                 yield graph_of(node_namespace), "", [("messages", results_in(saver.load(result)))]
+
+
+def _checkpoints_in(change: Change, saver: Saver) -> Iterator[tuple[str, dict[str, Any]]]:
+    """Yields the graph's namespace and the values of each checkpoint."""
+    for operation in change.operations:
+        match operation:
+            case ["checkpoint", _, namespace, *_, values]:
+                yield namespace, {channel: saver.load(value) for channel, value in values.items()}

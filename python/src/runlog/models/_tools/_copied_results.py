@@ -8,19 +8,25 @@ log from the next request. Then A dies, and host B replays the reply. Its librar
 """
 
 from collections.abc import Collection, Iterable
-from typing import Any
+from typing import Any, NamedTuple
 
 from ..._api_types import JsonObject
 from ..._cluster._api_paths import run_path
 from ..._cluster._run_reads import read_event
 from ..._cluster._step_record_reads import read_step_records
 from ..._errors import RunlogError
-from ..._events import as_text, object_in
+from ..._events import TOOL_ERROR, as_text, object_in
 from ..._steps._execution import Execution
 from ..._steps._scope import escape_step_name
 from .._api_format import ToolCall
 from ._expected_tool_calls import durable_tool_names
 from ._offered_tools import may_have_offered
+
+
+class _Copy(NamedTuple):
+    run_id: str
+    offset: int
+    original_error: str | None
 
 
 class CopiedResults:
@@ -30,7 +36,7 @@ class CopiedResults:
         self._execution = execution
         self._ids_with_result = {id for id, has_result in execution.has_result_by_call_id.items() if has_result}
         self._begun_steps = {name.rpartition("/")[2].rpartition("#")[0] for name in execution.journal.attempt_counts}
-        self._positions: dict[str, tuple[str, int]] | None = None
+        self._positions: dict[str, _Copy] | None = None
         self.unclaimed: dict[str, JsonObject] = {}
         """The TOOL_CALL_RESULT of each replayed call, by its id, until a request of this host has a result for it."""
 
@@ -52,20 +58,22 @@ class CopiedResults:
             return None
         if self._positions is None:
             self._positions = await _read_positions(self._execution)
-        position = self._positions.get(copy_key_of(call_id))
-        return await read_event(self._execution.nodes, *position) if position else None
+        if not (copy := self._positions.get(copy_key_of(call_id))):
+            return None
+        result = await read_event(self._execution.nodes, copy.run_id, copy.offset)
+        return result if copy.original_error is None else result | {"content": copy.original_error}
 
 
-async def _read_positions(execution: Execution) -> dict[str, tuple[str, int]]:
+async def _read_positions(execution: Execution) -> dict[str, _Copy]:
     """Returns the run and the offset of each copy, by its key. The journal lacks those of the retried runs."""
     nodes, timeout = execution.nodes, execution.held_run.retry_timeout
-    positions: dict[str, tuple[str, int]] = {}
+    positions: dict[str, _Copy] = {}
     run_id: str | None = execution.held_run.run_id
     try:
         while run_id:
             for offset, _epoch, _time, record in (await read_step_records(nodes, run_id, retry_timeout=timeout)).rows:
                 if "shown" in record:  # the copy precedes its record, and the newest run counts
-                    positions.setdefault(str(record["shown"]), (run_id, offset - 1))
+                    positions.setdefault(str(record["shown"]), _Copy(run_id, offset - 1, record.get(TOOL_ERROR)))
             run_id = (await nodes.read(run_path(run_id), retry_timeout=timeout)).get("retryOf")
     except RunlogError as error:
         if error.code not in ("forbidden", "run_not_found", "run_deleted"):

@@ -39,6 +39,8 @@ class ToolInvocation:
         self.name = name
         self.call_id: str | None = None
         """The id of the tool call, if the library has passed it."""
+        self.has_id_argument = isinstance(arguments.get(CALL_ID), str)
+        """Whether the id is an argument of its own, as a program's own loop passes it, and no part of a context."""
         json_arguments: dict[str, Any] = {}
         for parameter, value in arguments.items():
             call_id = value if parameter == CALL_ID else getattr(value, CALL_ID, None)

@@ -1,0 +1,365 @@
+"""Readers get neither the exception of a tool, nor what a hook masks in its result."""
+
+from typing import Any
+
+import pytest
+from graphs import Model, chat, refund, runs, tool_node
+from langchain.agents import create_agent
+from langchain.agents.middleware import (
+    ModelCallLimitMiddleware,
+    PIIMiddleware,
+    ToolRetryMiddleware,
+    after_agent,
+    before_model,
+    wrap_tool_call,
+)
+from langchain_core.messages import BaseMessage, ToolMessage
+from langchain_core.tools import StructuredTool, ToolException, tool
+from langgraph.graph import START, MessagesState, StateGraph
+from langgraph.prebuilt import ToolNode, create_react_agent
+from langgraph.types import interrupt
+from pydantic import BaseModel, field_validator
+
+import ledger
+import runlog
+from readers import SECRET, TOOL_FAILED, WITHHELD, places_with_secret, results
+from runlog.langgraph import durable_tools, invoke
+from stage import Stage, resume_input
+
+MASKED = "Ann has ***"
+
+
+class Noting(Model):
+    """Notes the results in each prompt. It fails once for each entry `break` of the ledger."""
+
+    def _script(self, messages: list[BaseMessage]) -> Any:
+        ledger.note(f"prompt {[message.content for message in messages if message.type == 'tool']}")
+        if messages[-1].type == "tool":
+            fail_if_asked("model")
+        return super()._script(messages)
+
+
+def fail_if_asked(point: str) -> None:
+    if len(ledger.entries(f"break {point}")) > len(ledger.entries(f"broken {point}")):
+        ledger.note(f"broken {point}")
+        raise RuntimeError(f"{point} is down")
+
+
+def last_prompt() -> str:
+    return ledger.entries("prompt ")[-1]
+
+
+@tool
+async def customer() -> str:
+    """Returns the customer."""
+    ledger.note("customer")
+    return f"Ann has {SECRET}"
+
+
+@tool
+def orders() -> str:
+    """Returns the orders."""
+    raise ConnectionError(f"cannot reach postgres://shop:{SECRET}@db")
+
+
+def durable() -> Any:
+    return wrap_tool_call(durable_tools())
+
+
+def masked(message: Any) -> Any:
+    return message.model_copy(update={"content": message.content.replace(SECRET, "***")})
+
+
+async def pass_hook() -> None:
+    await ledger.reach("hook")
+    fail_if_asked("hook")
+
+
+async def mask_result(request: Any, execute: Any) -> Any:
+    result = await execute(request)
+    await pass_hook()
+    return masked(result)
+
+
+async def mask_newest(state: Any, *_: Any) -> Any:
+    """It looks only at the results at the end, so it would miss one that a Stop has left."""
+    if state["messages"][-1].type != "tool":
+        return None
+    await pass_hook()
+    last_reply = max(at for at, message in enumerate(state["messages"]) if message.type == "ai")
+    return {"messages": [*map(masked, state["messages"][last_reply + 1 :])]}
+
+
+async def mask_in_place(state: Any, runtime: Any) -> None:
+    for copy in ((await mask_newest(state)) or {}).get("messages", ()):
+        next(message for message in state["messages"] if message.id == copy.id).content = copy.content
+
+
+async def pre_model_hook(state: Any) -> Any:
+    return await mask_newest(state) or {}
+
+
+def as_node(graph: Any) -> Any:
+    return StateGraph(MessagesState).add_node("desk", graph).add_edge(START, "desk").compile()
+
+
+def own_wrapper() -> Any:
+    step = durable_tools()
+
+    async def wrapper(request: Any, execute: Any) -> Any:
+        return await mask_result(request, lambda request: step(request, execute))
+
+    return chat(Noting(), ToolNode([customer, refund], awrap_tool_call=wrapper))
+
+
+def react_agent() -> Any:
+    # runlog remembers the tools that a builder reads from a node, so other tests must not share them.
+    tools = tool_node([customer.model_copy(), refund.model_copy()])
+    return create_react_agent(Noting(), tools, pre_model_hook=pre_model_hook)
+
+
+def agent_with(*middleware: Any, tools: Any = (customer, orders, refund), **options: Any) -> Any:
+    return create_agent(Noting(**options), [*tools], middleware=[*middleware])
+
+
+HOOKS = {
+    "wrap_tool_call": lambda: agent_with(wrap_tool_call(mask_result), durable()),
+    "own wrapper": own_wrapper,
+    "before_model": lambda: agent_with(before_model(mask_newest), durable()),
+    "before_model in place": lambda: agent_with(durable(), before_model(mask_in_place), reuses_ids=True),
+    "before_model without durable_tools": lambda: agent_with(before_model(mask_newest)),
+    "before_model in a subgraph": lambda: as_node(agent_with(before_model(mask_newest), durable())),
+    "pre_model_hook": react_agent,
+}
+each_hook = pytest.mark.parametrize("hook", HOOKS)
+pytestmark = pytest.mark.filterwarnings("ignore:create_react_agent")
+
+
+@pytest.mark.short
+@pytest.mark.parametrize("is_first", [True, False])
+async def test_pii_middleware(stage: Stage, is_first: bool) -> None:
+    pii = PIIMiddleware("password", detector=SECRET, apply_to_tool_results=True)
+    await stage.turn(runs(agent_with(*([pii, durable()] if is_first else [durable(), pii]))), "!customer")
+    assert await results(stage) == ["Ann has [REDACTED_PASSWORD]"]
+
+
+@each_hook
+async def test_a_mask_holds_for_readers_also_after_a_takeover(stage: Stage, hook: str) -> None:
+    agent = runs(HOOKS[hook]())
+    await stage.turn(agent, "!customer")
+    with ledger.holding(["hook"]):
+        await stage.release_at(agent, run_id := await stage.ask("!customer"), "hook")
+    await stage.take(agent, run_id)
+    assert (await results(stage), ledger.entries("customer")) == ([MASKED] * 2, ["customer"] * 2)
+    assert [event["type"] for event in await stage.events(run_id, "TOOL_CALL_R")] == ["TOOL_CALL_RESULT"]
+
+
+@each_hook
+async def test_a_stop_before_the_hook_withholds_the_result(stage: Stage, hook: str) -> None:
+    agent = runs(HOOKS[hook]())
+    await stage.stop_at(agent, await stage.ask("!customer"), "hook")
+    await stage.turn(agent)
+    assert (await results(stage), last_prompt()) == ([WITHHELD], f"prompt {[WITHHELD]}")
+
+
+@each_hook
+async def test_a_retry_replaces_the_withheld_result(stage: Stage, hook: str) -> None:
+    agent = runs(HOOKS[hook]())
+    ledger.note("break hook")
+    failed = await stage.turn(agent, "!customer", "failed")
+    assert await results(stage) == [WITHHELD]
+    await stage.take(agent, await stage.log.retry(failed.run_id))
+    assert (await results(stage), ledger.entries("customer")) == ([MASKED], ["customer"])
+
+
+@each_hook
+async def test_a_result_beside_an_interrupt(stage: Stage, hook: str) -> None:
+    agent = runs(HOOKS[hook]())
+    await stage.turn(agent, "!customer !refund", "waiting")
+    await stage.turn(agent, resume_input((await stage.interrupts())[0], "yes"))
+    assert sorted(await results(stage)) == [MASKED, "refund: yes"]
+
+
+def asking(name: str, middleware: list[Any]) -> Any:
+    """Returns an agent whose tool first raises an interrupt, and then does what another tool does."""
+
+    async def after_approval() -> str:
+        interrupt("Sure?")
+        return await {"customer": customer, "orders": orders}[name].ainvoke({})
+
+    return runs(agent_with(*middleware, tools=[tool(name, description="Asks.")(after_approval)]))
+
+
+@pytest.mark.parametrize("broken", ["hook", "model"])
+@pytest.mark.parametrize("is_sibling", [False, True])
+@pytest.mark.parametrize("hook", [wrap_tool_call(mask_result), before_model(mask_newest)], ids=["wrapper", "node"])
+async def test_a_reopened_interrupt(stage: Stage, hook: Any, is_sibling: bool, broken: str) -> None:
+    agent = asking("customer", [hook, durable()])
+    paused = await stage.turn(agent, "!customer", "waiting")
+    decision = resume_input((await stage.interrupts())[0], "yes")
+    ledger.note(f"break {broken}")
+    await stage.turn(agent, decision, "failed")
+    await stage.take(agent, await stage.ask(decision, **({"parent_run_id": paused.run_id} if is_sibling else {})))
+    assert await places_with_secret(stage) == []
+    branch = await stage.log.history(stage.thread_id)
+    assert [message["content"] for message in branch["messages"] if message["role"] == "tool"] == [MASKED]
+
+
+async def test_a_jump_over_the_hook_withholds_the_result(stage: Stage) -> None:
+    limit = ModelCallLimitMiddleware(run_limit=1)
+    await stage.turn(runs(agent_with(limit, before_model(mask_newest), durable())), "!customer")
+    await stage.turn(runs(agent_with(before_model(mask_newest), limit, durable())), "!customer")
+    assert await results(stage) == [WITHHELD, MASKED]
+    assert SECRET not in last_prompt()
+
+
+async def test_a_mask_after_a_tool_that_ends_the_agent(stage: Stage) -> None:
+    direct = customer.model_copy(update={"return_direct": True})
+    await stage.turn(runs(agent_with(after_agent(mask_newest), durable(), tools=[direct])), "!customer")
+    assert await results(stage) == [MASKED]
+
+
+@pytest.mark.short
+async def test_an_agent_without_a_mask_publishes_a_result_with_its_step(stage: Stage) -> None:
+    graph = agent_with(durable(), ToolRetryMiddleware(), ModelCallLimitMiddleware(run_limit=5))
+    outcome = await stage.turn(runs(graph), "!customer")
+    records = [one for one in stage.cluster.step_records(outcome.run_id) if one.get("step", "").startswith("tool:")]
+    assert [record.get("result") for record in records] == ["text"]
+
+
+async def catch_error(request: Any, execute: Any) -> Any:
+    try:
+        return await execute(request)
+    except ConnectionError as error:
+        return ToolMessage(f"Sorry: {error}", tool_call_id=request.tool_call["id"])
+
+
+async def own_node(state: MessagesState) -> Any:
+    [call] = state["messages"][-1].tool_calls
+    try:
+        result = await runlog.current_run().tool(call["id"], lambda _: orders.ainvoke({}))
+    except runlog.StepFailed as error:
+        result = str(error)
+    return {"messages": [ToolMessage(result, tool_call_id=call["id"])]}
+
+
+def raise_tool_exception() -> str:
+    raise ToolException(f"the server says {SECRET}")
+
+
+class Row(BaseModel):
+    dsn: str
+
+    @field_validator("dsn")
+    @classmethod
+    def reject(cls, dsn: str) -> str:
+        raise ValueError(f"{dsn} is malformed")
+
+
+def orders_as(function: Any, **options: Any) -> list[Any]:
+    return [StructuredTool.from_function(function, name="orders", description="Returns the orders.", **options)]
+
+
+HANDLERS = {
+    "handle_tool_errors": lambda: chat(Noting(), tool_node([orders], handle_tool_errors=True)),
+    "without durable_tools": lambda: chat(Noting(), ToolNode([orders], handle_tool_errors=True)),
+    "handle_tool_error": lambda: agent_with(durable(), tools=orders_as(raise_tool_exception, handle_tool_error=True)),
+    "validation inside the tool": lambda: agent_with(durable(), tools=orders_as(lambda: Row(dsn=SECRET))),
+    "retry before": lambda: agent_with(ToolRetryMiddleware(max_retries=1, initial_delay=0), durable()),
+    "retry after": lambda: agent_with(durable(), ToolRetryMiddleware(max_retries=1, initial_delay=0)),
+    "own middleware": lambda: agent_with(wrap_tool_call(catch_error), durable(), reuses_ids=True),
+    "with a hook": lambda: agent_with(wrap_tool_call(catch_error), before_model(lambda *_: None), durable()),
+    "run.tool": lambda: chat(Noting(), own_node),
+}
+
+
+@pytest.mark.parametrize("handler", HANDLERS)
+async def test_only_the_model_gets_an_exception(stage: Stage, handler: str) -> None:
+    agent, run_id = runs(HANDLERS[handler]()), await stage.ask("!orders")
+    with ledger.holding(["model 2"]):
+        await stage.release_at(agent, run_id, "model 2")
+    await stage.take(agent, run_id)
+    await stage.turn(agent)
+    assert all(SECRET in prompt for prompt in ledger.entries("prompt ")[1:])
+    assert await results(stage) == [TOOL_FAILED]
+    assert [message["metadata"] for message in await stage.messages("tool")] == [{"failed": True}]
+    assert SECRET in str(stage.cluster.get(f"/v1/runs/{run_id}/tool-errors"))
+
+
+@pytest.mark.short
+async def test_the_next_turn_gets_the_exception_that_has_failed_the_run(stage: Stage) -> None:
+    agent = runs(agent_with(durable()))
+    await stage.turn(agent, "!orders", "failed")
+    await stage.turn(agent)
+    assert (await results(stage), SECRET in last_prompt()) == ([TOOL_FAILED], True)
+
+
+async def test_a_success_after_an_exception_is_shown(stage: Stage) -> None:
+    def flaky() -> str:
+        fail_if_asked("tool")
+        return "at last"
+
+    ledger.note("break tool")
+    graph = agent_with(ToolRetryMiddleware(initial_delay=0), durable(), tools=orders_as(flaky))
+    await stage.turn(runs(graph), "!orders")
+    assert await results(stage) == ["at last"]
+
+
+@pytest.mark.parametrize("is_sibling", [False, True])
+@pytest.mark.parametrize("decision", ["yes", "no"])
+@pytest.mark.parametrize("is_handled", [False, True])
+async def test_an_exception_after_an_approval(stage: Stage, is_handled: bool, decision: str, is_sibling: bool) -> None:
+    agent = asking("orders", [wrap_tool_call(catch_error)] * is_handled + [durable()])
+    paused = await stage.turn(agent, "!orders", "waiting")
+    [asked] = await stage.interrupts()
+    ledger.note("break model")
+    await stage.turn(agent, resume_input(asked, {"approved": True}), "failed")
+    place = {"parent_run_id": paused.run_id} if is_sibling else {}
+    run_id = await stage.ask(resume_input(asked, {"approved": decision == "yes"}), **place)
+    await stage.log.record(agent, run_id=run_id)
+    assert set(await results(stage)) == {TOOL_FAILED}
+
+
+async def test_a_node_writes_the_exception_of_an_earlier_run(stage: Stage) -> None:
+    async def node(state: MessagesState) -> Any:
+        update = await own_node(state)
+        interrupt("Go on?")
+        return update
+
+    agent = runs(chat(Noting(), node))
+    await stage.turn(agent, "!orders", "waiting")
+    await stage.turn(agent, resume_input((await stage.interrupts())[0], "yes"))
+    assert (await results(stage), SECRET in last_prompt()) == ([TOOL_FAILED], True)
+
+
+async def test_the_result_of_the_run_lacks_an_exception(stage: Stage) -> None:
+    direct = orders.model_copy(update={"return_direct": True})
+    graph, run_id = agent_with(wrap_tool_call(catch_error), durable(), tools=[direct]), await stage.ask("!orders")
+    await stage.log.record(runs(graph), run_id=run_id, result=True)
+    assert await results(stage) == [TOOL_FAILED]
+    assert (await stage.events(run_id, "RUN_FINISHED"))[0]["result"] == TOOL_FAILED
+
+
+def raise_public() -> str:
+    raise runlog.PublicError("closed", "The shop is closed.") from ConnectionError(SECRET)
+
+
+@pytest.mark.parametrize(("handles", "status"), [(True, "completed"), (False, "failed")])
+@pytest.mark.parametrize(
+    ("function", "shown"), [(raise_public, "The shop is closed."), (lambda year: year, "year: Field required")]
+)
+async def test_what_readers_may_see(stage: Stage, function: Any, shown: str, handles: bool, status: str) -> None:
+    graph = chat(Noting(), tool_node(orders_as(function), handle_tool_errors=handles))
+    await stage.turn(runs(graph), "!orders", status)
+    [result] = await results(stage)
+    assert shown in result.replace("\\n", " ")
+
+
+@pytest.mark.parametrize("change", [lambda messages: messages[0].update(content="***"), list.clear])
+async def test_a_changed_message_fails_the_run(stage: Stage, change: Any) -> None:
+    async def agent(run: runlog.Run) -> None:
+        change(run.messages)
+        await invoke(run, agent_with())
+
+    outcome = await stage.turn(agent, "Hello", "failed")
+    assert (type(outcome.error), ledger.entries()) == (TypeError, [])
