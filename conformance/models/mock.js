@@ -7,7 +7,9 @@
 //
 // A request gets the turn for the number of rounds of tool results after its last user message. The last turn repeats.
 // Texts can contain {n} (the number of the request), {question}, {system} and {results}. `before` has items, blocks or
-// parts in the provider's own form, with which the reply begins. In JavaScript, `turns` can also be a function of
+// parts in the provider's own form, with which the reply begins. `ending` is the provider's word for another end than
+// the usual one, such as "max_tokens". With "refusal", OpenAI sends the text as a refusal. With `cutsCall`, the JSON of
+// the arguments lacks its end. In JavaScript, `turns` can also be a function of
 // the conversation, for agents that share a model. Each request uses up one fault:
 //
 //   null                       none
@@ -25,6 +27,7 @@ import { gzipSync } from "node:zlib";
 
 /** Providers send a few characters at a time, and can split a surrogate pair. */
 const pieces = (text = "") => text.match(/[^]{1,4}/g) ?? [];
+const jsonOf = (args, isCut) => JSON.stringify(args).slice(0, isCut ? -2 : undefined);
 const textIn = (content) =>
   [content ?? []]
     .flat()
@@ -43,7 +46,7 @@ const chat = {
       ({ role, content }) => ({ user: { user: textIn(content) }, tool: { result: textIn(content) } })[role] ?? {},
     ),
   }),
-  answer({ reasoning, text, calls }, n, { model, stream_options }) {
+  answer({ reasoning, text, calls, ending, cutsCall }, n, { model, stream_options }) {
     const head = {
       id: `chatcmpl-${n}`,
       created: 1_700_000_000,
@@ -61,9 +64,10 @@ const chat = {
     const toolCalls = calls.map(({ name, args, id }, i) => ({
       id: id ?? `call_${n}_${i}`,
       type: "function",
-      function: { name, arguments: JSON.stringify(args) },
+      function: { name, arguments: jsonOf(args, cutsCall) },
     }));
-    const finish_reason = calls.length > 0 ? "tool_calls" : "stop";
+    const refuses = ending === "refusal";
+    const finish_reason = (!refuses && ending) || (calls.length > 0 ? "tool_calls" : "stop");
     const chunk = (delta, finish_reason = null) => ({
       ...head,
       object: "chat.completion.chunk",
@@ -72,8 +76,8 @@ const chat = {
     });
     const message = {
       role: "assistant",
-      content: text ?? null,
-      refusal: null,
+      content: refuses ? null : (text ?? null),
+      refusal: refuses ? text : null,
       reasoning_content: reasoning,
       tool_calls: calls.length > 0 ? toolCalls : undefined,
     };
@@ -87,7 +91,7 @@ const chat = {
       frames: plain([
         chunk({ role: "assistant", content: text === undefined ? null : "", refusal: null }),
         ...pieces(reasoning).map((piece) => chunk({ reasoning_content: piece })),
-        ...pieces(text).map((content) => chunk({ content })),
+        ...pieces(text).map((piece) => chunk({ [refuses ? "refusal" : "content"]: piece })),
         ...toolCalls.flatMap((call, index) => [
           chunk({ tool_calls: [{ index, ...call, function: { ...call.function, arguments: "" } }] }),
           ...pieces(call.function.arguments).map((piece) =>
@@ -113,7 +117,9 @@ const responses = {
       ),
     };
   },
-  answer({ before, reasoning, text, calls }, n, { model, instructions = null, tools = [] }) {
+  answer({ before, reasoning, text, calls, ending, cutsCall }, n, { model, instructions = null, tools = [] }) {
+    const refuses = ending === "refusal";
+    const status = ending && !refuses ? "incomplete" : "completed";
     const output = [
       ...before,
       ...(reasoning
@@ -134,17 +140,21 @@ const responses = {
               status: "completed",
               role: "assistant",
               phase: "final_answer",
-              content: [{ type: "output_text", text, annotations: [], logprobs: [] }],
+              content: [
+                refuses
+                  ? { type: "refusal", refusal: text }
+                  : { type: "output_text", text, annotations: [], logprobs: [] },
+              ],
             },
           ]
         : []),
       ...calls.map(({ name, args, id }, i) => ({
         id: `fc_${n}_${i}`,
         type: "function_call",
-        status: "completed",
+        status,
         call_id: id ?? `call_${n}_${i}`,
         name,
-        arguments: JSON.stringify(args),
+        arguments: jsonOf(args, cutsCall),
       })),
     ];
     const usage = {
@@ -158,9 +168,9 @@ const responses = {
       id: `resp_${n}`,
       object: "response",
       created_at: 1_700_000_000,
-      status: "completed",
+      status,
       error: null,
-      incomplete_details: null,
+      incomplete_details: status === "incomplete" ? { reason: ending } : null,
       instructions,
       model,
       output,
@@ -168,7 +178,7 @@ const responses = {
       usage,
       novelty: { kept: true },
     };
-    const begun = { ...whole, status: "in_progress", output: [], usage: null };
+    const begun = { ...whole, status: "in_progress", incomplete_details: null, output: [], usage: null };
     const eventsOf = (item) => {
       if (before.includes(item)) return [{}, []];
       const [part] = item.content ?? item.summary ?? [];
@@ -176,15 +186,18 @@ const responses = {
         ...pieces(whole).map((delta) => ({ type: `response.${type}.delta`, ...at, delta })),
         { type: `response.${type}.done`, ...at, [member]: whole },
       ];
-      const inPart = (type, textType, at) => [
-        { type: `response.${type}.added`, ...at, part: { ...part, text: "" } },
-        ...texts(textType, part.text, "text", at),
+      const inPart = (type, textType, at, field = "text") => [
+        { type: `response.${type}.added`, ...at, part: { ...part, [field]: "" } },
+        ...texts(textType, part[field], field, at),
         { type: `response.${type}.done`, ...at, part },
       ];
       if (item.type === "reasoning")
         return [{ summary: [] }, inPart("reasoning_summary_part", "reasoning_summary_text", { summary_index: 0 })];
       if (item.type === "message")
-        return [{ status: "in_progress", content: [] }, inPart("content_part", "output_text", { content_index: 0 })];
+        return [
+          { status: "in_progress", content: [] },
+          inPart("content_part", part.type, { content_index: 0 }, refuses ? "refusal" : "text"),
+        ];
       return [{ status: "in_progress", arguments: "" }, texts("function_call_arguments", item.arguments, "arguments")];
     };
     const frames = [
@@ -198,7 +211,7 @@ const responses = {
           { type: "response.output_item.done", output_index, item },
         ];
       }),
-      { type: "response.completed", response: whole },
+      { type: `response.${status}`, response: whole },
     ];
     return { whole, frames: typed(frames.map((frame, sequence_number) => ({ ...frame, sequence_number }))) };
   },
@@ -226,14 +239,14 @@ const anthropic = {
       return role !== "user" ? [{}] : [...results, ...(textIn(content) ? [{ user: textIn(content) }] : [])];
     }),
   }),
-  answer({ before, reasoning, text, calls }, n, { model = "claude" }) {
+  answer({ before, reasoning, text, calls, ending, cutsCall }, n, { model = "claude" }) {
     const content = [
       ...before,
       ...(reasoning ? [{ type: "thinking", thinking: reasoning, signature: `signed-${n}` }] : []),
       ...(text ? [{ type: "text", text }] : []),
       ...calls.map(({ name, args, id }, i) => ({ type: "tool_use", id: id ?? `toolu_${n}_${i}`, name, input: args })),
     ];
-    const end = { stop_reason: calls.length > 0 ? "tool_use" : "end_turn", stop_sequence: null };
+    const end = { stop_reason: ending ?? (calls.length > 0 ? "tool_use" : "end_turn"), stop_sequence: null };
     const usage = { input_tokens: 30, cache_read_input_tokens: 60, cache_creation_input_tokens: 10, output_tokens: 20 };
     const whole = {
       id: `msg_${n}`,
@@ -263,7 +276,7 @@ const anthropic = {
           ],
         ],
         compaction: () => [{ content: null }, [{ type: "compaction_delta", content: block.content }]],
-        tool_use: () => [{ input: {} }, deltas("input_json_delta", "partial_json", JSON.stringify(block.input))],
+        tool_use: () => [{ input: {} }, deltas("input_json_delta", "partial_json", jsonOf(block.input, cutsCall))],
       })[block.type.replace("server_", "")]?.() ?? [{}, []];
     const frames = [
       {
@@ -305,7 +318,7 @@ const gemini = {
       return role === "model" ? [{}] : results.length > 0 ? results : [{ user: textIn(parts) }];
     }),
   }),
-  answer({ before, reasoning, text, calls }, n) {
+  answer({ before, reasoning, text, calls, ending = "STOP" }, n) {
     const usageMetadata = {
       promptTokenCount: 100,
       cachedContentTokenCount: 60,
@@ -329,9 +342,9 @@ const gemini = {
       ...split(reasoning).map((text) => ({ text, thought: true })),
       ...split(text).map((text) => ({ text })),
     ];
-    const chunks = [...partsOf(pieces).map((part) => chunk([part])), chunk(last, "STOP")];
+    const chunks = [...partsOf(pieces).map((part) => chunk([part])), chunk(last, ending)];
     return {
-      whole: chunk([...partsOf((whole) => (whole ? [whole] : [])), ...last], "STOP"),
+      whole: chunk([...partsOf((whole) => (whole ? [whole] : [])), ...last], ending),
       frames: plain(chunks, "\r\n\r\n"),
       chunks,
     };

@@ -7,6 +7,7 @@ import { attachmentFieldsOf } from "../conversation/prompt-attachment-hashes.js"
 import { digest } from "../platform/digest.js";
 import { errorOf, failureIfIncomplete, isEnd, untilAborted, usageOf } from "./adapter-stream.js";
 import { withCutOffResults, withMayRunMark } from "./cut-off-results.js";
+import { withEarlyEndings } from "./early-endings.js";
 import { beginModelStep } from "./open-model-step.js";
 import { callIdCorrector, withNumberedCalls } from "./provider-call-ids.js";
 import { ReplyRecorder } from "./reply-recorder.js";
@@ -112,7 +113,7 @@ export class DurableModel {
       // Tool call ids can repeat in a conversation. `withNumberedCalls` makes them unique for the provider.
       const messages = withNumberedCalls(withCutOffResults(options.messages, this.#begunIds));
       const stream = adapter.chatStream({ ...options, messages });
-      for await (const sent of untilAborted(stream, attempt.step.signal)) {
+      for await (const sent of withEarlyEndings(untilAborted(stream, attempt.step.signal), options)) {
         const chunk = withMayRunMark(await correctIds(sent), options.tools);
         if (isEnd(chunk) && chunk.usage) attempt.usage = usageOf(adapter, chunk);
         if (chunk.type === "RUN_ERROR") {

@@ -1,0 +1,53 @@
+// Agents for the `invoke` of the AI SDK and of TanStack AI, with the real library of each provider.
+import { createAnthropic } from "@ai-sdk/anthropic";
+import { createGoogleGenerativeAI } from "@ai-sdk/google";
+import { createOpenAI } from "@ai-sdk/openai";
+import { invoke as invokeAiSdk } from "@runlog/client/ai-sdk";
+import { invoke as invokeTanStack } from "@runlog/client/tanstack";
+import { chat, toolDefinition } from "@tanstack/ai";
+import { createAnthropicChat } from "@tanstack/ai-anthropic";
+import { createGeminiChat } from "@tanstack/ai-gemini";
+import { createOpenaiChat, createOpenaiChatCompletions } from "@tanstack/ai-openai";
+import { stepCountIs, streamText } from "ai";
+import { z } from "zod";
+import { apiKey } from "./libraries.js";
+
+globalThis.AI_SDK_LOG_WARNINGS = false;
+
+const inputSchema = z.object({ euros: z.number() });
+
+/** The models of the AI SDK, by the names that `historyFor` has for their APIs. */
+export const aiSdkModels = {
+  openai: (url) => createOpenAI({ apiKey, baseURL: `${url}/v1` }).chat("m"),
+  responses: (url) => createOpenAI({ apiKey, baseURL: `${url}/v1` }).responses("m"),
+  anthropic: (url) => createAnthropic({ apiKey, baseURL: `${url}/v1` })("m"),
+  gemini: (url) => createGoogleGenerativeAI({ apiKey, baseURL: `${url}/v1beta` })("m"),
+};
+
+const tanStackAdapters = {
+  openai: (url) => createOpenaiChatCompletions("m", apiKey, { baseURL: `${url}/v1`, maxRetries: 0 }),
+  responses: (url) => createOpenaiChat("m", apiKey, { baseURL: `${url}/v1`, maxRetries: 0 }),
+  anthropic: (url) => createAnthropicChat("m", apiKey, { baseURL: url, maxRetries: 0 }),
+  gemini: (url) => createGeminiChat("m", apiKey, { httpOptions: { baseUrl: url } }),
+};
+
+/** Returns the options of `streamText` with the tool `charge`. */
+export const aiSdkOptions = ({ api, url, charge }) => ({
+  model: aiSdkModels[api](url),
+  tools: { charge: { inputSchema, execute: charge } },
+  stopWhen: stepCountIs(5),
+  maxRetries: 0,
+  providerOptions: { openai: { store: false } }, // otherwise a prompt has only the ids of earlier replies
+});
+
+/** Each gets a run, `{ api, url, charge }`, and further options of its framework. */
+export const adapters = {
+  "AI SDK": (run, setup, options) => invokeAiSdk(run, streamText, { ...aiSdkOptions(setup), ...options }),
+  "TanStack AI": (run, { api, url, charge }, options) =>
+    invokeTanStack(run, chat, {
+      adapter: tanStackAdapters[api](url),
+      tools: [toolDefinition({ name: "charge", description: "Charges a card", inputSchema }).server(charge)],
+      debug: false,
+      ...options,
+    }),
+};
