@@ -283,7 +283,7 @@ describe("tools", () => {
     assert.deepEqual([status, error.code, calls], ["failed", "invalid_event", 0]);
   });
 
-  it("that throw, and invalid calls, get failed results with the text that the model reads", async () => {
+  it("that throw, and invalid calls, get failed results, which hide only the exception", async () => {
     const model = inTurn([call("broken"), call("unknown"), call("broken", '{"cut')], text("sorry"));
     const { status, calls, results } = await invoked("failed", {
       model,
@@ -294,11 +294,11 @@ describe("tools", () => {
     );
     assert.deepEqual(
       [status, ordered.map((/** @type {any} */ { metadata }) => metadata), ordered[0].content],
-      ["completed", Array(3).fill({ failed: true }), "Error: no sensor"],
+      ["completed", Array(3).fill({ failed: true }), "The tool failed."],
     );
     assert.deepEqual(
       outputsIn(lastPrompt(model)),
-      ordered.map((/** @type {any} */ { content }) => ({ type: "error-text", value: content })),
+      ["Error: no sensor", ordered[1].content, ordered[2].content].map((value) => ({ type: "error-text", value })),
     );
   });
 
@@ -392,7 +392,7 @@ describe("tools", () => {
     );
     assert.deepEqual(
       (await recordsOf(cluster.urls[0], "inner")).flatMap(({ step }) => (step?.includes("/") ? step : [])).sort(),
-      ["tool:a#1/inner#1", "tool:b#1/inner#1"],
+      ["execute:a#1/inner#1", "execute:b#1/inner#1"],
     );
   });
 

@@ -204,7 +204,7 @@ class Chat {
     const ids = this.effects.slice(-finishing.length);
     const isWithheld = this.check.isLate && trouble !== "takeover";
     let wanted = ids.map((id) => (isWithheld ? withheld : this.outputs.get(id)));
-    assert.deepEqual(resultsOf(ids, await this.messages()), wanted);
+    assert.deepEqual(await this.results(ids), wanted);
     if (status === "cancelled") {
       const results = (await this.messages()).slice(-ids.length - 1).map(({ content }) => content);
       assert.ok(results.includes(cancelled), "the stopped call has no result");
@@ -222,13 +222,26 @@ class Chat {
     const { error } = await this.host(turn, { onReport });
     assert.equal(error, undefined);
     if (retries) wanted = ids.map((id) => this.outputs.get(id));
-    assert.deepEqual([resultsOf(ids, await this.messages()), resultsOf(ids, this.prompts.at(-1))], [wanted, wanted]);
+    assert.deepEqual([await this.results(ids), resultsOf(ids, this.prompts.at(-1))], [wanted, wanted]);
     assert.deepEqual(this.effects, [...new Set(this.effects)], "a finished or stopped call has run again");
     await this.checkEvents();
   }
 
   async messages() {
     return (await log.history(this.threadId)).messages;
+  }
+
+  /**
+   * Returns the results of some calls in the log. For the fixed text of an exception, it returns what the record has.
+   * @param {string[]} ids
+   */
+  async results(ids) {
+    const response = await fetch(`${cluster.urls[0]}/v1/runs/${this.runIds.at(-1)}/tool-errors`);
+    const { errors } = /** @type {any} */ (await response.json());
+    const messages = await this.messages();
+    return ids.flatMap((id) =>
+      resultsOf([id], messages).map((text) => (text === "The tool failed." ? errors[id] : text)),
+    );
   }
 
   /** Checks that no reader and no model has got a secret. */
@@ -267,7 +280,7 @@ for (const [name, check] of Object.entries(checks)) {
         await chat.ask(question("Is it paid?"));
         assert.equal((await chat.host({ toolExecution })).status, "completed");
         assert.deepEqual(
-          [chat.effects, resultsOf(ids, await chat.messages()), resultsOf(ids, chat.prompts.at(-1))],
+          [chat.effects, await chat.results(ids), resultsOf(ids, chat.prompts.at(-1))],
           [ids, wanted, wanted],
         );
         await chat.checkEvents();

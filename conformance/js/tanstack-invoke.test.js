@@ -185,7 +185,7 @@ describe("invoke", { concurrency: 4 }, () => {
       results.map(({ content, metadata }) => [content, metadata.failed]),
       [
         ["42", undefined],
-        ["no sensor", true],
+        ["The tool failed.", true],
         ['{"error":"Unknown tool: unknown"}', true],
       ],
     );

@@ -138,13 +138,12 @@ it("a retry and the run after it get a reply whose record refers to its events",
   );
 });
 
-it("thinking is sent only with its system prompt, also if the agent trims its messages", async (t) => {
+it("thinking is sent only with its system prompt", async (t) => {
   const log = runlog(cluster.url);
   const agent = crypto.randomUUID();
   const claude = mock.script({ turns: [{ reasoning: "Hm.", text: "Done." }] });
   void log.serve(
     async (run) => {
-      run.messages.splice(0, run.messages.length - 1);
       const body = JSON.stringify({
         model,
         max_tokens: 9,

@@ -448,9 +448,15 @@ describe("the history", () => {
   });
 
   it("has thinking only after the messages that it was signed with", async () => {
-    for (const [threadId, pay, signatures] of [
-      ["same", () => "paid", ["signed-1", "signed-2"]],
-      ["other", () => assert.fail("the SDK rewords this"), []],
+    // With only the id of its call, a tool publishes its own result.
+    const reworded =
+      (charge) =>
+      async (args, { toolUse }) =>
+        `${await charge(args, { toolCallId: toolUse.id })}!`;
+    for (const [threadId, pay, wrap, signatures] of [
+      ["same", () => "paid", (charge) => charge, ["signed-1", "signed-2"]],
+      ["failed", () => assert.fail("the SDK rewords this"), (charge) => charge, ["signed-1", "signed-2"]],
+      ["other", () => "paid", reworded, []],
     ]) {
       const { url } = mock.script({
         turns: [
@@ -458,7 +464,10 @@ describe("the history", () => {
           { reasoning: "Over.", text: "Done." },
         ],
       });
-      const answerIn = (run) => libraries["@anthropic-ai/sdk"]({ url, stream: true, ...boundTo(run, pay) });
+      const answerIn = (run) => {
+        const { fetch, charge } = boundTo(run, pay);
+        return libraries["@anthropic-ai/sdk"]({ url, stream: true, fetch, charge: wrap(charge) });
+      };
       await play(async (run) => (await answerIn(run))(system, question), {
         threadId,
         input: { messages: [{ id: "q1", role: "user", content: question }] },

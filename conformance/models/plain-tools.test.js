@@ -170,7 +170,7 @@ for (const { format, sent, content, failed } of forms) {
     });
     assert.deepEqual(
       resultEvents(run).map((event) => [event.content, event.metadata?.failed]),
-      [[content, failed]],
+      [[failed ? "The tool failed." : content, failed]],
     );
   });
 }

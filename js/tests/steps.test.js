@@ -197,7 +197,7 @@ describe("a step", () => {
       errors.map(({ message }) => message),
       [String(errors[0].cause), '{"status":500}', errors[0].message, '{"status":500}'],
     );
-    assert.deepEqual([result, await contents("throws")], [1, ['{"status":500}', "whole"]]);
+    assert.deepEqual([result, await contents("throws")], [1, ["The tool failed.", "whole"]]);
     const events = await eventsOf(log, "throws");
     assert.deepEqual(
       [events.find(({ type }) => type === "TOOL_CALL_RESULT").metadata, events.some(({ type }) => type === "CUSTOM")],
@@ -357,7 +357,7 @@ describe("an agent with steps", () => {
     });
     assert.deepEqual(
       [status, result, (await contents("early")).sort()],
-      ["completed", [1, 2], ["Error: nobody awaits this", "one", "two"]],
+      ["completed", [1, 2], ["The tool failed.", "one", "two"]],
     );
   });
 

@@ -60,7 +60,7 @@ function promptPath(heldRun, query) {
   // For a retry, the branch ends at the first failed run, which has the user message. If the agent has read a
   // summarized conversation, the prompt must end at the same point as that read.
   const { runId: head = firstRunOf(heldRun), ...view } = heldRun.view ?? {};
-  const parameters = { head, allFiles: true, ...view, ...query, consistency: "linearizable" };
+  const parameters = { head, allFiles: true, toolErrors: true, ...view, ...query, consistency: "linearizable" };
   const queryString = Object.entries(parameters)
     .filter(([, value]) => value !== undefined)
     .map(([name, value]) => `${name}=${encodeURIComponent(value)}`)

@@ -7,6 +7,9 @@
 //   3. a tool call of an earlier run, by name and arguments
 //
 // Without a match, the invocation is a standalone step, whose result is not part of the conversation.
+//
+// A library can still mask the result, so readers get it with the next request (steps/results-awaiting-requests.js).
+// Only a program's own loop, which passes just `{ toolCallId }`, publishes it at once.
 import { RunlogError } from "../errors.js";
 import { interruptedResult } from "../events.js";
 import { canonicalJson } from "../json.js";
@@ -19,7 +22,7 @@ import { failRun } from "./failure-reporting.js";
 import { outcomeOfCopy } from "./tools/copied-results.js";
 import { matchEarlierByArguments, matchEarlierById } from "./tools/earlier-tool-call-matching.js";
 import { durableToolNames, expectedCallsOf, nameByDurableTool } from "./tools/expected-tool-calls.js";
-import { callerOf, endedText } from "./run-binding.js";
+import { callerOf, endedText, isInTool } from "./run-binding.js";
 import { matchCallOfThisRun } from "./tools/tool-call-matching.js";
 import { pairingOf } from "./tools/tool-result-pairing.js";
 /** @import { Caller } from "./run-binding.js" */
@@ -51,19 +54,51 @@ export const durableTool = (/** @type {string} */ name, /** @type {Function} */ 
     match ??= await matchEarlierByArguments(caller, invocation);
     match ??= { step: invocation.standaloneStep };
     if ("copiedResult" in match) return outcomeOfCopy(match.copiedResult);
-    if ("step" in match) return runner.step(match.step, work, options).catch(asToolResult);
+    const pairing = pairingOf(caller.execution);
+    if ("step" in match) {
+      const outcome = runner.step(match.step, work, options).catch(asToolResult);
+      if (!isInTool(caller.scope)) outcome.catch((error) => pairing.unmatchedFailures.push(error));
+      return outcome;
+    }
 
     const { callId, isDenied } = match;
     // A denied call gets here only if its tool has begun in an earlier run. It must not run a second time.
     const toolOptions = isDenied ? { ...options, repeat: false } : options;
-    // When the tool has ended, its call has a result, and a later call of the model may have the same id.
-    return runner
-      .tool(callId, work, toolOptions)
-      .finally(() => pairingOf(caller.execution).callsWithoutResult.delete(callId));
+    const stepName = caller.scope.nextName(`tool:${callId}`);
+    const outcome = context.some(isOnlyCallId)
+      ? runner.tool(callId, work, toolOptions)
+      : runHeld(caller, callId, work, toolOptions);
+    const { scope, execution } = caller;
+    return outcome.finally(() => {
+      execution.awaitingRequests.add(scope.past.recordOf(stepName));
+      // Once the call has its result, a later call of the model may have the same id.
+      if (!execution.awaitingRequests.get(callId)) pairing.callsWithoutResult.delete(callId);
+    });
   };
   nameByDurableTool.set(tool, name);
   return tool;
 };
+
+/**
+ * Runs a tool in a step that does not publish its result.
+ * @param {Caller} caller
+ * @param {string} callId
+ * @param {(step: unknown) => unknown} work
+ * @param {any} options
+ */
+function runHeld({ execution, scope }, callId, work, options) {
+  const hold = (/** @type {import("../types.js").Finished} */ record) => {
+    execution.awaitingRequests.add(record);
+    return record;
+  };
+  return scope.tool(callId, ({ step }) => work(step), { ...stepOptionsOf("tool", options), hold }).catch(asToolResult);
+}
+
+/**
+ * Reports whether an argument is `{ toolCallId }`. A library's context can have that field among others.
+ * @param {any} context
+ */
+const isOnlyCallId = (context) => typeof context?.toolCallId === "string" && Object.keys(context).length === 1;
 
 /** @param {string} name of the tool */
 const unboundText = (name) =>
@@ -100,7 +135,7 @@ const isUnknownId = ({ execution, scope }, id) =>
   id !== undefined && !execution.hasCall(id) && expectedCallsOf(scope).withSentId(id).length === 0;
 
 /**
- * Turns the error of a standalone step that was cut off into the result that tells the model so. Other errors pass.
+ * Turns the error of a step that was cut off into the result that tells the model so. Other errors pass.
  * @param {unknown} error
  */
 const asToolResult = (error) =>

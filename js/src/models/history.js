@@ -5,6 +5,7 @@
 //   - Anthropic's thinking blocks, if the messages before them have changed. Anthropic signs each block together with
 //     these messages
 import { filesOf } from "../conversation/attachment-parts.js";
+import { rejectChangedMessages } from "../conversation/changed-messages-check.js";
 import { readAhead } from "../conversation/rejected-attachments.js";
 import { flagOf, optionError } from "../options/value-checks.js";
 import { checkOptions } from "../options/option-checks.js";
@@ -14,6 +15,7 @@ import { storeDenials } from "./tools/denial-storing.js";
 import { conversationOf } from "./tools/earlier-tool-calls.js";
 import { frameworks } from "./framework-histories.js";
 import { wasRequested } from "./recorded-model-calls.js";
+import { isInTool } from "./run-binding.js";
 import { responses } from "./providers/openai-responses.js";
 import { isAsSigned } from "./providers/signed-thinking.js";
 import { registerThinking } from "./providers/stale-thinking.js";
@@ -43,8 +45,11 @@ export async function historyFor(run, api, options) {
     return frameworks[api].convert(await historyFor(run, /** @type {any} */ (frameworks[api].api), options));
   const scope = scopeOf(run);
   const { maxChars, model, withThinking } = checkArguments(api, options);
+  rejectChangedMessages(run, "historyFor", "Change the messages that historyFor returns instead");
   await scope.ready();
   const execution = /** @type {Execution} */ (/** @type {any} */ (run)[executionSymbol]);
+  // The prompt needs the results of approved calls. A tool that reads it must not publish those of the other tools.
+  if (!isInTool(scope)) await execution.keep(() => publishOwnResults(execution, scope));
   // This run can add results to the tool calls of earlier runs. `storeDenials` adds those of denied calls, and returns
   // a log position that a step has stored. The prompt has only the results up to that position, so that every host
   // gets the same prompt.
@@ -65,6 +70,15 @@ export async function historyFor(run, api, options) {
     [messagesField]: prompt.messages,
     ...(prompt.system && { [systemField]: prompt.system }),
   });
+}
+
+/**
+ * @param {Execution} execution
+ * @param {import("../types.js").Scope} scope
+ */
+function publishOwnResults({ awaitingRequests }, scope) {
+  if (!scope.isReplaying) awaitingRequests.addSkipped();
+  return awaitingRequests.publishAll();
 }
 
 /**

@@ -1,5 +1,5 @@
 // Stores the end of an attempt that has no value. If the tool "charge" throws after it has streamed a text, one append
-// has the withdrawal of that text, a TOOL_CALL_RESULT with the error, and the record { step: "tool:c1#1", error }.
+// has the withdrawal of that text, a TOOL_CALL_RESULT with a fixed text, and the record { step: "tool:c1#1", error }.
 // The events that the attempt has emitted are dropped.
 //
 // A record also gets the attempt's `cost`, which is its duration and tokens. After an error, it gets its `mark`, too,
@@ -9,6 +9,7 @@ import { interruptedResult, resultEvent, stepRecord } from "../events.js";
 import { serializeEvent } from "../lease/append-size-limits.js";
 import { isRefusedEvent } from "../lease/held-run-errors.js";
 import { stackOf, textOf } from "../steps/errors.js";
+import { shownTextOf } from "./failed-tool-results.js";
 import { stepFailureOf } from "./failures.js";
 import { eventsEndingCall } from "./step-outcome.js";
 /** @import { AppendQueue, Attempt, Finished } from "../types.js" */
@@ -24,11 +25,15 @@ import { eventsEndingCall } from "./step-outcome.js";
  * @param {string} [code] a reason for the failure other than an exception, such as a timeout. By default, the record
  *   gets the code of a failed inner step
  */
-export function storeError(appendQueue, { name, call, notes, context }, attempt, error, code) {
+export async function storeError(appendQueue, { name, call, notes, context }, attempt, error, code) {
   const text = isRefusedEvent(error) ? `${error.code}: ${error.message}` : textOf(error);
-  const result = call && eventsEndingCall(call, resultEvent(call.id, text, { failed: true }));
   const failure = { step: name, ...stepFailureOf(error), ...(code && { code }), error: text };
-  return storeFailure(appendQueue, { ...failure, notes, context, ...attempt?.mark, ...attempt?.cost }, result, attempt);
+  const record = { ...failure, notes, context, ...attempt?.mark, ...attempt?.cost };
+  if (!call) return storeFailure(appendQueue, record, undefined, attempt);
+  if (call.hold) return call.hold(await storeFailure(appendQueue, { ...record, held: call.id }, undefined, attempt));
+  const shownText = code || isRefusedEvent(error) ? text : shownTextOf(error);
+  const result = eventsEndingCall(call, resultEvent(call.id, shownText, { failed: true }));
+  return storeFailure(appendQueue, record, result, attempt);
 }
 
 /**

@@ -7,6 +7,7 @@
 // The first page of records also has those of two kinds of other runs:
 // - *retried runs*: the failed runs that this run retries. Their records are treated as those of an earlier host.
 // - *earlier runs*: runs that resumed the same interrupt, and did not finish. Their effects must not be repeated.
+import { stepRecord } from "../events.js";
 import { FailuresWithoutProgress } from "./failures-without-progress.js";
 import { EarlierRunSteps } from "./steps-of-earlier-resumes.js";
 import { usageByModel } from "./terminal-event.js";
@@ -107,8 +108,10 @@ export class Journal {
     // The first event is RUN_STARTED, so a log with one event has nothing to withdraw.
     const needsEvents = this.#heldRun.tail > 1 || this.earlier.finishedTools.length > 0;
     const withdrawals = needsEvents ? await this.#readEvents() : [];
-    const earlierResults = this.earlier.results.map(({ event }) => event);
-    return [...withdrawals, ...earlierResults.filter(({ toolCallId }) => !this.toolCalls.hasStoredResult(toolCallId))];
+    const earlierResults = this.earlier.results
+      .filter(({ event }) => !this.toolCalls.hasStoredResult(event.toolCallId))
+      .flatMap(({ event, toolError }) => (toolError === undefined ? [event] : [event, stepRecord({ toolError })]));
+    return [...withdrawals, ...earlierResults];
   }
 
   /** Returns the step history with all that this host has stored since it began. */

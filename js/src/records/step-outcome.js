@@ -30,6 +30,8 @@ import { errorOf } from "./failures.js";
  * @property {string} id
  * @property {(value: unknown) => Metadata | undefined} [metadata] returns the metadata of its result
  * @property {object[]} [edit] the events that show how its approver has edited the arguments
+ * @property {(record: Finished) => Finished} [hold] if set, the step publishes neither its value nor its exception.
+ *   This gets its stored record, and returns it
  *
  * @typedef {(value: any, events: any[]) => any} Recall a step can leave out of its stored value what its emitted events
  *   contain anyway. On a later host, this function rebuilds the whole value from both
@@ -43,12 +45,16 @@ import { errorOf } from "./failures.js";
  * @param {unknown} value
  */
 export async function storeValue(appendQueue, { name, call, recall, exact, notes, context }, attempt, value) {
-  if (!call) {
-    const { json, types } = encode(value, exact, `the result of the step ${name}`);
+  if (!call || call.hold) {
+    const { json, types } = encode(value, exact);
     // `recall` needs the emitted events on a later host, so the record says how many of them precede it.
     const emitted = recall && attempt.emitted > 0 ? attempt.emitted : undefined;
+    /** @type {Finished} */
     const record = { step: name, value: JSON.parse(json), types, emitted, notes, context, ...attempt.cost };
+    if (call) record.held = call.id;
+    if (attempt.toolError !== undefined) record.toolError = attempt.toolError;
     await appendQueue.store(() => [...attempt.kept(), serializeEvent(stepRecord(record))]);
+    call?.hold?.(record);
     return decode(record.value, types);
   }
   const result = resultEvent(call.id, value, call.metadata?.(value), exact);

@@ -22,6 +22,8 @@ import { typesKey } from "../value-codec.js";
  *   are directly before the record in the log
  * @property {any[]} [events] the events that `emitted` counts. `attachEvents` adds them
  * @property {string} [error]
+ * @property {string} [toolError] what the model has got for the failed result directly before the record
+ * @property {string} [held] for a tool: the id of its call, if the step has not published the result
  * @property {string} [stack] of the error
  * @property {import("./exception-codec.js").Cause} [cause] of the error
  * @property {string} [code] a reason for the failure other than an exception of the function, such as a timeout

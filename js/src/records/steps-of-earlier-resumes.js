@@ -6,6 +6,8 @@
 // results to a conversation.
 import { resultEvent, withheldResult } from "../events.js";
 import { escaped } from "../steps/step-names.js";
+import { failedResultEvent } from "./failed-tool-results.js";
+import { errorOf } from "./failures.js";
 import { prefixOf, withoutNumber } from "./step-record.js";
 /** @import { Finished, Json } from "../types.js" */
 
@@ -48,9 +50,7 @@ export class EarlierRunSteps {
     this.#others = new Map(steps.filter(({ toolCallId }) => toolCallId === undefined).map((step) => [step.name, step]));
     const marked = [...this.#others.values()].filter(({ records }) => records.some(({ event }) => event.unordered));
     this.#unordered = new Set(marked.map(({ name }) => withoutNumber(name)));
-    this.results = steps.flatMap((step) =>
-      step.result ? [{ event: resultOf(step), toolCallId: step.toolCallId }] : [],
-    );
+    this.results = steps.flatMap((step) => (step.result ? [{ ...resultOf(step), toolCallId: step.toolCallId }] : []));
     this.finishedTools = this.#tools.flatMap(
       ({ name, records }) => records.find(({ event }) => event.step === name)?.event ?? [],
     );
@@ -91,12 +91,15 @@ export class EarlierRunSteps {
  * Returns the result that the conversation lacks. The node must not show the value of a step `execute:ID`, which
  * middleware could still change, and sends "interrupted" instead. If that tool has finished, its result is withheld.
  * @param {EarlierStep} step
- * @returns {Json}
+ * @returns {{ event: Json, toolError?: string }} `toolError` is the exception that the result hides
  */
 function resultOf({ name, records, result = {} }) {
+  const failure = result.metadata?.failed && records.find(({ event }) => event.step === name && event.error)?.event;
+  if (failure)
+    return { event: failedResultEvent(result.toolCallId, errorOf(failure, { name })), toolError: failure.error };
   const isHeld = name.startsWith(`${prefixOf(name)}execute:`);
   const hasOutput = records.some(({ event }) => event.step === name && event.value && !event.value.question);
-  return isHeld && hasOutput ? resultEvent(result.toolCallId, withheldResult) : result;
+  return { event: isHeld && hasOutput ? resultEvent(result.toolCallId, withheldResult) : result };
 }
 
 /**

@@ -7,12 +7,12 @@ import { escaped } from "./step-names.js";
 /** @import { Execution, Scope } from "../types.js" */
 
 /**
- * @typedef {{ output?: unknown, metadata?: object, question?: unknown }} ToolOutcome as TanStack's
+ * @typedef {{ output?: unknown, metadata?: object, question?: unknown }} ToolOutcome as the
  *   step `execute` stores it. `question` is set instead of `output` if the tool has asked for more input
  */
 
 /**
- * Returns the two names that the step of a tool call can have. The TanStack adapter uses `execute`.
+ * Returns the two names that the step of a tool call can have. held-results.js uses `execute`.
  * @param {string} id
  */
 const stepNamesOf = (id) => [`tool:${id}`, `execute:${id}`];

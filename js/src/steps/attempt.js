@@ -50,6 +50,11 @@ export class Attempt {
    */
   mark;
   /**
+   * What the model has got, if the last emitted event is a result that hides the exception of a tool.
+   * @type {string | undefined}
+   */
+  toolError;
+  /**
    * An adapter sets this for a model call. It returns the events of each tool that the provider has finished so far. A
    * cancel keeps them together with the text, because these tools have had their effects.
    * @type {(() => object[][]) | undefined}

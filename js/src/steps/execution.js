@@ -8,6 +8,7 @@
 // The rest serves the adapters of frameworks.
 import { readInput } from "../cluster/agent-conversation-reads.js";
 import { readRun } from "../cluster/api-paths.js";
+import { deepCopy } from "../cluster/json-copy.js";
 import { readPrompt } from "../cluster/prompt-reads.js";
 import { EarlierTurnRecords } from "../conversation/earlier-turn-records.js";
 import { decisionsIn } from "../conversation/interrupts-and-decisions.js";
@@ -37,6 +38,7 @@ import { OpenSteps } from "./open-steps.js";
 import { PendingSteps } from "./pending-steps.js";
 import { eventsBeforeRelease, resultsBeforeRelease } from "./release-events.js";
 import { createReplayOrder } from "./replay-order-factory.js";
+import { ResultsAwaitingRequests } from "./results-awaiting-requests.js";
 import { readHistoryAndDecisions, withEarlierResults } from "./run-conversation.js";
 import { runMethodsOf } from "./run-methods.js";
 import { RunStartup } from "./run-startup.js";
@@ -100,7 +102,7 @@ export class Execution {
    */
   agentContext;
   /**
-   * A copy of `run.messages`, if the agent has got any. It is a copy because the agent may trim its own list.
+   * A copy of `run.messages`, if the agent has got any. It is a copy because the agent may change its own list.
    * @type {unknown[] | undefined}
    */
   initialMessages;
@@ -170,6 +172,8 @@ export class Execution {
     const hasDecisions = options.input?.resume?.length > 0;
     const slot = new ConcurrencySlot(heldRun);
     this.#journal = new Journal(nodes, heldRun, hasDecisions);
+    /** The results of durable tools that readers get from the next request to a model. */
+    this.awaitingRequests = new ResultsAwaitingRequests(this, this.#journal);
     this.#appendQueue = new AppendQueue(heldRun);
     this.#openSteps = new OpenSteps(heldRun, this.#appendQueue, slot, options.draining);
     this.#waitScheduler = new WaitScheduler(heldRun, halt, this.#openSteps, slot);
@@ -249,7 +253,7 @@ export class Execution {
     this.agentContext = context;
     // Track the current scope in the async context. `forbid` turns that off again, because it slows all promises.
     this.#stopTrackingScopes = followAgent();
-    this.initialMessages = /** @type {any} */ (context).messages?.slice();
+    this.initialMessages = deepCopy(/** @type {any} */ (context).messages);
     return await this.#agentScope.enter(() => agent(context));
   }
 
@@ -269,7 +273,7 @@ export class Execution {
     const heldRun = this.#heldRun;
     if (this.#options.globalHooks) containUnhandledErrors(this.remains);
     heldRun.onRelease = () => eventsBeforeRelease(heldRun, this.#appendQueue, this.#functions);
-    heldRun.separateAppendsOnRelease = () => resultsBeforeRelease(heldRun, this.fallbackResults, this.#functions);
+    heldRun.separateAppendsOnRelease = () => resultsBeforeRelease(heldRun, this, this.#functions);
   }
 
   /** Forbids further steps, because the agent returns events, or because the work on the run has stopped. */
@@ -294,6 +298,8 @@ export class Execution {
       await this.#appendQueue.drained();
       this.#halt.signal.throwIfAborted(); // also if the agent has caught it
       await this.fallbackResults.storeWithheld(this);
+      this.awaitingRequests.addSkipped();
+      await this.awaitingRequests.publishAll();
     } finally {
       this.#closedReason = "the run has ended, so no step can begin";
     }
@@ -476,7 +482,7 @@ export class Execution {
     );
     const messages = await this.completed(summarized);
     this.halted.throwIfAborted();
-    this.initialMessages = messages.slice();
+    this.initialMessages = deepCopy(messages);
     return messages;
   }
 

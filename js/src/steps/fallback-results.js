@@ -1,5 +1,5 @@
-// Usually the step of a tool also stores the result of its call. But TanStack's middleware can still change that
-// result, so there the adapter publishes it later. If the run ends in between, the call gets a *fallback result*:
+// Usually the step of a tool also stores the result of its call. But the hooks of a framework can change that
+// result, so its adapter then publishes it later. If the run ends in between, the call gets a *fallback result*:
 //
 //   the tool        after a cancel    after the agent has returned or thrown
 //   has finished    "withheld"        "withheld"

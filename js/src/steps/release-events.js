@@ -5,8 +5,7 @@ import { hasCode } from "../errors.js";
 import { cancelledResult, resultEvent, stepRecord } from "../events.js";
 import { serializeEvent } from "../lease/append-size-limits.js";
 import { reportedUsage } from "../records/terminal-event.js";
-/** @import { AppendQueue, HeldRun } from "../types.js" */
-/** @import { FallbackResults } from "./fallback-results.js" */
+/** @import { AppendQueue, Execution, HeldRun } from "../types.js" */
 /** @import { RunningFunctions } from "./running-functions.js" */
 
 /**
@@ -26,13 +25,15 @@ export function eventsBeforeRelease(heldRun, appendQueue, functions) {
  * real result can still be under way. The log then rejects one of the two, and that must not affect other calls.
  * Further appends have the tools that providers have finished in the replies that the cancel cuts off.
  * @param {HeldRun} heldRun
- * @param {FallbackResults} fallbackResults
+ * @param {Execution} execution
  * @param {RunningFunctions} functions
  */
-export function resultsBeforeRelease(heldRun, fallbackResults, { attemptsWithoutOutcome }) {
+export function resultsBeforeRelease(heldRun, { fallbackResults, awaitingRequests }, { attemptsWithoutOutcome }) {
   if (!hasCode(heldRun.signal.reason, "cancelled")) return [];
   return [
-    ...fallbackResults.afterCancel().map((events) => events.map(serializeEvent)),
+    ...[...fallbackResults.afterCancel(), ...awaitingRequests.afterCancel()].map((events) =>
+      events.map(serializeEvent),
+    ),
     ...[...attemptsWithoutOutcome].flatMap((attempt) => attempt.appendsAfterCancel()),
   ];
 }

@@ -149,14 +149,17 @@ export class Scope {
    * @template T
    * @param {string} callId
    * @param {(attempt: Attempt) => T | PromiseLike<T>} work
-   * @param {Options & { metadata?: (value: unknown) => Metadata | undefined, edit?: object[] }} [options]
+   * @param {Options & { metadata?: (value: unknown) => Metadata | undefined, edit?: object[],
+   *   hold?: import("../records/step-outcome.js").Call["hold"] }} [options]
    * @returns {Promise<T>}
    */
-  tool(callId, work, { repeat = true, doubtful, watch = this.outer?.watch, metadata, edit, ...options } = {}) {
+  tool(callId, work, { repeat = true, doubtful, watch = this.outer?.watch, metadata, edit, hold, ...options } = {}) {
     // At its end, the run checks that each approved tool call was executed. It needs to know in which scope.
     this.#execution.toolPlaces.set(callId, this.prefix);
     // A tool call gets only one TOOL_CALL_RESULT. The durable `fetch` may have stored it from a request to the model.
-    const callWithoutResult = this.#execution.hasResultOfRequest(callId) ? undefined : { id: callId, metadata, edit };
+    const callWithoutResult = this.#execution.hasResultOfRequest(callId)
+      ? undefined
+      : { id: callId, metadata, edit, hold };
     const outcome = this.#execution.perform({
       scope: this,
       name: this.#numberedName(`tool:${callId}`, doubtful),

@@ -6,7 +6,7 @@
 //     example through middleware. tool-results.js then stores the final result, in a step `result:ID`
 import { ChangeTracker } from "../context/change-tracker.js";
 import { interruptedResult } from "../events.js";
-import { StepInterrupted } from "../steps/errors.js";
+import { StepFailed, StepInterrupted } from "../steps/errors.js";
 import { withResultsInTheirTurns } from "./older-turn-interrupts.js";
 import { ToolInvocation, inputRequestOf, outputOf, validateOutput } from "./tool-invocation.js";
 import { ToolResults } from "./tool-results.js";
@@ -60,8 +60,10 @@ export class DurableTools {
     // `repairToolInput` is the program's function that corrects invalid arguments. As a step, it runs only once.
     const durableRepair = async (/** @type {any} */ failed) => {
       const repair = async () => ({ input: await repairToolInput(failed) });
-      const { input } = await steps.step(`repair:${failed.toolCall.id}`, repair, { endsWith: steps.signal });
-      return input;
+      const { id } = failed.toolCall;
+      const repaired = steps.step(`repair:${id}`, repair, { endsWith: steps.signal });
+      repaired.catch((error) => this.results.noteException(id, error));
+      return (await repaired).input;
     };
     /**
      * The options of `chat` that use steps. The middleware finds the tools that MCP servers and other middleware add.
@@ -148,8 +150,11 @@ export class DurableTools {
       this.results.storedIds.add(toolCallId);
       return await result;
     } catch (error) {
+      if (!(error instanceof StepInterrupted)) {
+        if (error instanceof StepFailed) this.results.noteException(toolCallId, error);
+        throw error;
+      }
       // The tool was cut off, and must not run again. The model gets a result that says so.
-      if (!(error instanceof StepInterrupted)) throw error;
       if (warnsWithoutMark) this.results.markCutOff(toolCallId);
       return JSON.parse(interruptedResult(error.code));
     }
@@ -179,10 +184,7 @@ export class DurableTools {
   #reuseOutcome(toolCallId) {
     const outcome = this.#steps.reuse(toolCallId);
     if (!outcome) return undefined;
-    // That loop can have failed before it stored the result.
-    const { scope } = this.#steps;
-    const lacksResult = scope.countOf(`execute:${toolCallId}`) > scope.countOf(`result:${toolCallId}`);
-    if (!lacksResult) this.results.storedIds.add(toolCallId);
+    if (!this.results.held.lacksResult(toolCallId)) this.results.storedIds.add(toolCallId);
     return outcome;
   }
 
@@ -192,9 +194,8 @@ export class DurableTools {
    * @param {string} toolCallId
    */
   #resultCanChange(tool, toolCallId) {
-    const { scope } = this.#steps;
     // Old records have a `tool:` step for an edited call, and with `onToolPhaseComplete`. This host continues that.
-    if (scope.past.attemptsOf(scope.nextName(`tool:${toolCallId}`)) > 0) return false;
+    if (this.results.held.hasBegun(`tool:${toolCallId}`)) return false;
     const isEdited = this.results.edits.has(toolCallId);
     return this.#middlewareCanChangeResults || isEdited || tool.resultMetadataSchema || tool.metadata?.mcp;
   }

@@ -4,6 +4,7 @@
 // Most of the work is for interrupts. Say that the last run has asked for the approval of the tool call c1:
 // - If this run approves c1, `chat` must get that decision, and must find c1 as the approver saw it.
 // - If the user has sent a new message instead, the interrupt is *passed over*, and c1 gets a denial as its result.
+import { rejectChangedMessages } from "../conversation/changed-messages-check.js";
 import { withoutOverruledDenials } from "../conversation/overruled-denials.js";
 import { withNotes } from "../conversation/rejected-attachment-notes.js";
 import { filterUntrustedInstructions } from "../conversation/untrusted-instructions.js";
@@ -24,6 +25,7 @@ import { withWaitingCallsClosed } from "./older-turn-interrupts.js";
 import { applyLayouts } from "./reply-layout.js";
 import { approvedCallsOf, decisionOn, passedOverInterrupts, planResume } from "./resume-decisions.js";
 import { toChatMessages } from "./to-tanstack-messages.js";
+import { withToolErrors } from "./tool-errors-in-prompt.js";
 /** @import { Execution, Json, RecordContext } from "../types.js" */
 
 /**
@@ -45,6 +47,7 @@ export async function invoke(run, chat, given) {
   // `scopeOf` also marks the agent as one with steps. From here on an error fails the run, and no other host tries it.
   const scope = scopeOf(run);
   checkArguments(chat, options, given);
+  if (!options.messages) rejectChangedMessages(run, "invoke", "Pass messages: toChatMessages(run.messages)");
   const execution = /** @type {Execution} */ (/** @type {any} */ (run)[executionSymbol]);
   const loop = new AgentLoopSteps(scope, "TanStack AI", { toolTimeoutMs, storeInstructions });
   const state = new InvokeState(loop, execution, continuesEarlierWork(run), options, noRepeat);
@@ -83,7 +86,7 @@ export async function invoke(run, chat, given) {
 
   // Build the messages. A placeholder text replaces each attachment that the model has rejected.
   const readable = withNotes(
-    options.messages ?? withWaitingCallsClosed(history, resume.decisions ?? []),
+    await withToolErrors(execution, options.messages ?? withWaitingCallsClosed(history, resume.decisions ?? [])),
     history.messages,
     await execution.rejected(history.messages, options.adapter.model),
   );

@@ -1,6 +1,7 @@
 // Makes the TOOL_CALL_RESULT of the log from the two forms in which TanStack's `chat` shows a result: the argument of
 // the hook `onAfterToolCall`, and the chunk that it yields later.
 import { resultEvent } from "../events.js";
+import { shownTextOf, toolFailedText } from "../records/failed-tool-results.js";
 import { withPartsMark } from "./to-tanstack-messages.js";
 /** @import { Json } from "../types.js" */
 
@@ -21,6 +22,19 @@ export function chunkOf(info) {
   } catch {
     return undefined; // `chat` decides what becomes of it
   }
+}
+
+/**
+ * Returns what readers get of the result of a call whose tool has thrown. Middleware can have replaced that result, but
+ * its text can still quote the exception.
+ * @param {Json} result an event from `resultOf`
+ * @param {any} error
+ */
+export function withoutException(result, error) {
+  const text = shownTextOf(error);
+  if (text === error?.message) return result; // nothing of the exception is private
+  const content = text === toolFailedText ? text : JSON.stringify({ error: text });
+  return resultEvent(result.toolCallId, content, { failed: true, tanstack: { state: "output-error" } });
 }
 
 /** @param {object} fields */

@@ -11,6 +11,7 @@ import { filterUntrustedInstructions } from "../conversation/untrusted-instructi
 import { isWithdrawal } from "../events.js";
 import { tryParseJson } from "../json.js";
 import { checkOptions } from "../options/option-checks.js";
+import { hidesError } from "../records/failed-tool-results.js";
 import { decode, typesKey } from "../value-codec.js";
 /** @import { Client, Json } from "../types.js" */
 
@@ -63,7 +64,7 @@ export function toChatMessages(messages, options) {
       return hasCutOffCall ? withJsonArguments(message) : message;
     }
     const result = withParts(resultOf(message));
-    return result.metadata?.tanstack?.state === "output-error" ? { ...result, error: errorOf(result.content) } : result;
+    return result.metadata?.tanstack?.state === "output-error" ? { ...result, error: errorIn(result.content) } : result;
   });
 }
 
@@ -117,8 +118,9 @@ function resultOf(result) {
   }
   // The output had values that JSON lacks, such as bytes. The metadata then lists their types.
   if (metadata?.[typesKey]) return { ...result, content: asChatWrites(content, metadata[typesKey]) };
-  // A success needs no change. Nor does a failure with a `tanstack.state`, which has TanStack's form already.
-  if (!metadata?.failed || metadata.tanstack?.state) return result;
+  // A success needs no change. Nor does a failure with a `tanstack.state`, which has TanStack's form already, unless
+  // the fixed text has replaced it.
+  if (!metadata?.failed || (metadata.tanstack?.state && !hidesError(result))) return result;
   return {
     ...result,
     content: JSON.stringify({ error: content }),
@@ -175,8 +177,11 @@ function asChatWrites(content, types) {
   }
 }
 
-/** @param {string} content */
-function errorOf(content) {
+/**
+ * Returns the text of an error from the content of a failed result in TanStack's form.
+ * @param {string} content
+ */
+export function errorIn(content) {
   const error = tryParseJson(content)?.error;
   return typeof error === "string" ? error : content;
 }

@@ -3,6 +3,7 @@
 //
 // A tool of an MCP server can also throw a request for input from the user. That is stored like an output.
 import { StepFailed } from "../steps/errors.js";
+import { PublicError } from "../steps/public-error.js";
 import { withPartsMark } from "./to-tanstack-messages.js";
 /** @import { Attempt } from "../types.js" */
 
@@ -84,9 +85,9 @@ export function outputOf({ output, metadata, question }, context) {
  */
 export async function validateOutput({ outputSchema }, output) {
   const { value, issues } = (await outputSchema?.["~standard"]?.validate?.(output)) ?? { value: output };
-  if (issues)
-    throw new Error(`Validation failed: ${issues.map((/** @type {any} */ { message }) => message).join(", ")}`);
-  return value;
+  if (!issues) return value;
+  const messages = issues.map((/** @type {any} */ { message }) => message);
+  throw new PublicError("invalid_output", `Validation failed: ${messages.join(", ")}`);
 }
 
 /** @param {any} error */

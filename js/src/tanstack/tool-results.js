@@ -7,10 +7,9 @@
 //
 // Until then, the call has a fallback result, which it gets if the run ends (steps/fallback-results.js).
 import { mayHaveBegun, mayRunMark } from "../conversation/cut-off-calls.js";
-import { timeoutCode } from "../events.js";
-import { StepFailed, StepInterrupted } from "../steps/errors.js";
+import { HeldResults } from "../steps/held-results.js";
 import { providerResultEvent } from "./provider-call-results.js";
-import { chunkOf, resultOf } from "./result-chunks.js";
+import { chunkOf, resultOf, withoutException } from "./result-chunks.js";
 /** @import { ToolOutcome } from "../steps/approved-call-outcomes.js" */
 /** @import { Attempt, Execution, Json, Scope } from "../types.js" */
 
@@ -26,6 +25,11 @@ export class ToolResults {
    * @type {Set<string>}
    */
   #heldIds = new Set();
+  /**
+   * What the program's code has thrown, by the ids of the calls.
+   * @type {Map<string, unknown>}
+   */
+  #exceptions = new Map();
   /**
    * The steps `result:ID` that have begun before `chat` has yielded their results.
    * @type {Map<string, Promise<void>>}
@@ -64,6 +68,7 @@ export class ToolResults {
   constructor(steps, execution, middleware) {
     this.#steps = steps;
     this.#execution = execution;
+    this.held = new HeldResults(steps, execution);
     this.#fallbacks = execution.fallbackResults;
     this.#hasLateChecks = middleware.some(({ onChunk, onToolPhaseComplete }) => onChunk || onToolPhaseComplete);
   }
@@ -74,32 +79,20 @@ export class ToolResults {
    * @param {(attempt: Attempt) => Promise<ToolOutcome>} work
    * @param {Parameters<Scope["step"]>[2]} options
    */
-  async hold(id, work, options) {
-    const fallbacks = this.#needsFallback(id) ? this.#fallbacks : undefined;
-    const noteEnd = (/** @type {ToolOutcome} */ { question } = {}) => {
-      if (question)
-        fallbacks?.delete(id); // the tool waits for input, so its call stays open
-      else fallbacks?.setFinished(id, this.edits.get(id));
-    };
-    // A cancel can arrive while the step's record is stored. So the function itself notes its end, too.
-    const trackedWork = (/** @type {Attempt} */ attempt) => {
-      fallbacks?.setRunning(id, options?.marksCutOff);
-      const noteUnlessCutOff = (/** @type {ToolOutcome} */ outcome = {}) => {
-        if (!attempt.step.signal.aborted) noteEnd(outcome);
-      };
-      const running = work(attempt);
-      void running.then(noteUnlessCutOff, () => noteUnlessCutOff());
-      return running;
-    };
+  hold(id, work, options) {
     this.#heldIds.add(id);
-    try {
-      const outcome = await this.#steps.step(`execute:${id}`, trackedWork, { ...options, callId: id });
-      noteEnd(outcome);
-      return outcome;
-    } catch (error) {
-      if (isErrorOfTool(error)) noteEnd();
-      throw error;
-    }
+    // Middleware can hide a whole call from readers.
+    const isKnown = !this.isAfterModelCall || this.#execution.hasCall(id);
+    return this.held.execute(id, work, options, { isKnown, edit: this.edits.get(id) });
+  }
+
+  /**
+   * Notes that the program's code has thrown for a call, so that its result hides the exception.
+   * @param {string} id
+   * @param {unknown} error
+   */
+  noteException(id, error) {
+    this.#exceptions.set(id, error);
   }
 
   /**
@@ -112,7 +105,7 @@ export class ToolResults {
     if (this.#hasLateChecks || !this.#heldIds.has(id)) return;
     const { isBehind } = this.#steps.scope.order;
     // Middleware can reject a result with `abort`. And a replay must add no step before those that are recorded.
-    if (!this.#hasBegun(`result:${id}`) && (signal?.aborted || isBehind)) return;
+    if (!this.held.hasBegun(`result:${id}`) && (signal?.aborted || isBehind)) return;
     const chunk = chunkOf(info);
     if (!chunk) return;
     const step = this.#store(chunk);
@@ -142,6 +135,7 @@ export class ToolResults {
     this.storedIds.delete(id);
     this.#heldIds.delete(id);
     this.#earlySteps.delete(id);
+    this.#exceptions.delete(id);
     this.#fallbacks.delete(id);
     if (!metadata?.providerExecuted) return;
     // The log has the call only when its reply is complete. Until then, reply-recorder.js handles a cancel.
@@ -171,44 +165,10 @@ export class ToolResults {
     const { toolCallId: id } = chunk;
     const needsMark = this.begunIds.has(id) && !this.isMarked(id);
     const marked = needsMark ? { ...chunk, metadata: { ...chunk.metadata, ...mayRunMark(false) } } : chunk;
-    const events = [...(this.edits.get(id) ?? []), resultOf(marked)];
-    const emit = (/** @type {Attempt} */ attempt) => {
-      attempt.emit(...events);
-      // After a cancel, it is unknown whether these events are stored. A second edit would look like a new call.
-      this.#fallbacks.dropEdit(id);
-    };
-    // A failed run has stored its failure under the name of the next model call. Its retry can add no step before that.
-    if (this.#hasBegun("model") && !this.#hasBegun(`result:${id}`))
-      await this.#execution.storeOnce(`result ${id} before ${this.#steps.scope.nextName("model")}`, events);
-    else await this.#steps.step(`result:${id}`, emit);
+    const result = resultOf(marked);
+    const shown = this.#exceptions.has(id) ? withoutException(result, this.#exceptions.get(id)) : result;
+    const toolError = shown === result ? undefined : result.content;
+    await this.held.publish(id, [...(this.edits.get(id) ?? []), shown], toolError);
     this.#heldIds.delete(id);
-    this.#fallbacks.delete(id);
-  }
-
-  /**
-   * Reports whether an earlier host or a failed run has begun the next step with a name.
-   * @param {string} name
-   */
-  #hasBegun(name) {
-    const { scope } = this.#steps;
-    return scope.past.attemptsOf(scope.nextName(name)) > 0;
-  }
-
-  /**
-   * Reports whether readers know a call, and lack its result. Middleware can hide a whole call from them.
-   * @param {string} id
-   */
-  #needsFallback(id) {
-    const { scope } = this.#steps;
-    const isKnown = !this.isAfterModelCall || this.#execution.hasCall(id);
-    const isPublished = scope.past.recordOf(scope.nextName(`result:${id}`)) !== undefined;
-    return isKnown && !isPublished;
   }
 }
-
-/**
- * Reports whether a step has failed because its tool has thrown, and not because the tool was cut off.
- * @param {unknown} error
- */
-const isErrorOfTool = (error) =>
-  error instanceof StepFailed && !(error instanceof StepInterrupted) && error.code !== timeoutCode;

@@ -9,19 +9,21 @@ import { mayRunField } from "../../conversation/cut-off-calls.js";
 import { needsOf, withNeeds } from "../../conversation/interrupts-and-decisions.js";
 import { callEvents, resultEvent } from "../../events.js";
 import { canonicalJson, tryParseJson } from "../../json.js";
+import { failedResultEvent } from "../../records/failed-tool-results.js";
 import { textOf } from "../../steps/errors.js";
 import { AgentLoopSteps } from "../../steps/agent-loop-steps.js";
 import { encode } from "../../value-codec.js";
 import { asSdkMetadata, sdkFieldsOf } from "../messages/event-metadata.js";
 import { outputMetadata } from "../messages/tool-result-metadata.js";
-import { ChangedOutputWarning } from "./changed-output-warning.js";
+import { HeldCalls } from "./held-calls.js";
 
 /**
  * One execution of the SDK's loop. It stores what the SDK decides outside of model calls and tools.
  *
  * A tool call enters `#openCalls` when the SDK reports it, unless the provider executes it. It leaves in one of five
  * ways:
- *   1. Its tool runs. durable-tools.js calls `beginTool`, and the tool's step stores the result.
+ *   1. Its tool runs. durable-tools.js calls `beginTool`, and the tool's step stores the result. If a hook can
+ *      change that, held-calls.js stores it.
  *   2. It needs a person's approval. It moves to `#approvals`, and becomes an interrupt at the end of the stream.
  *   3. The SDK denies it. The reason waits in `#denials` until `deny` stores the result.
  *   4. The SDK gives it an outcome without our tool, for example for invalid input. `#handleOutcome` stores that.
@@ -87,8 +89,11 @@ export class AgentLoop {
    * @type {Map<string, Record<string, unknown> | undefined>}
    */
   approvedMetadata = new Map();
-  /** Notices a callback that changes the output of a tool after it was stored. */
-  outputs = new ChangedOutputWarning();
+  /**
+   * What the program's `repairToolCall` has thrown, by call id. The SDK quotes it in the call's error.
+   * @type {Map<string, unknown>}
+   */
+  failedRepairs = new Map();
   #fallbackResults;
   /** Tracks the context objects, in which tools can keep values for later tools. */
   context = new ChangeTracker();
@@ -113,6 +118,7 @@ export class AgentLoop {
     this.#needs = needsOf("approvalsNeed", approvalsNeed);
     this.scope = scope;
     this.steps = new AgentLoopSteps(scope, "The AI SDK", options);
+    this.held = new HeldCalls(this.steps, execution, (write) => this.#awaitWrite(write));
   }
 
   /**
@@ -190,11 +196,12 @@ export class AgentLoop {
   async follow(parts) {
     const errors = [];
     for await (const part of parts) {
+      this.held.hooks.see(part);
       if (part.type === "error") errors.push(part.error);
       else if (part.type === "abort") errors.push(new Error(`the AI SDK has stopped: ${part.reason}`));
       else this.#handlePart(part);
     }
-    this.outputs.checkLastTime();
+    await this.held.end();
     await this.resultsStored;
     if (errors.length > 0) throw errors[0];
     for (const interrupt of this.#approvals.values()) this.scope.note({ interrupt: withNeeds(interrupt, this.#needs) });
@@ -220,9 +227,6 @@ export class AgentLoop {
       case "tool-error":
       case "tool-result":
         this.#handleOutcome(toolCallId, part);
-        break;
-      case "start-step":
-        this.outputs.checkLastTime(); // the SDK has awaited the callbacks of its previous step
         break;
       case "finish-step":
         this.#failUnexecutedCalls(part.finishReason);
@@ -255,8 +259,12 @@ export class AgentLoop {
       this.#openCalls.delete(toolCallId);
     } else if (this.#executed.has(toolCallId)) {
       this.#executed.delete(toolCallId);
-      this.outputs.watch(part);
+      this.held.report(part);
       this.#openCalls.delete(toolCallId);
+    } else if (part.type === "tool-error" && this.failedRepairs.has(toolCallId)) {
+      const { content, metadata } = failedResultEvent(toolCallId, this.failedRepairs.get(toolCallId));
+      this.failedRepairs.delete(toolCallId);
+      this.#storeResult(toolCallId, content, metadata, textOf(part.error));
     } else if (part.type === "tool-error") {
       this.#storeResult(toolCallId, textOf(part.error), { failed: true });
     } else {
@@ -283,14 +291,23 @@ export class AgentLoop {
    * @param {string} toolCallId
    * @param {unknown} value
    * @param {Record<string, unknown> | undefined} metadata
+   * @param {string} [toolError] what the model gets, if the result hides that
    */
-  #storeResult(toolCallId, value, metadata) {
+  #storeResult(toolCallId, value, metadata, toolError) {
     this.#openCalls.delete(toolCallId);
     const stored = this.steps
-      .step(`result:${toolCallId}`, (attempt) => attempt.emit(resultEvent(toolCallId, value, metadata)))
+      .step(`result:${toolCallId}`, (attempt) => {
+        attempt.emit(resultEvent(toolCallId, value, metadata));
+        attempt.toolError = toolError;
+      })
       .then(() => this.#fallbackResults.delete(toolCallId));
     // The log rejects this result only if the call has one already, so a failure does not matter.
-    this.resultsStored = Promise.allSettled([this.resultsStored, stored]);
+    this.#awaitWrite(stored);
+  }
+
+  /** @param {Promise<unknown>} write */
+  #awaitWrite(write) {
+    this.resultsStored = Promise.allSettled([this.resultsStored, write]);
   }
 }
 

@@ -2,6 +2,7 @@
 // model call, tool call and repair of a tool call is a step, whose result a new host reads from the log.
 import { attachmentsOf } from "../../conversation/attachment-parts.js";
 import { withNotes } from "../../conversation/rejected-attachment-notes.js";
+import { turn } from "../../platform/timers.js";
 import { withoutAbandonedCalls } from "../messages/open-provider-calls.js";
 import { checkApprovals } from "./approval-guards.js";
 import { durableModel } from "./durable-model.js";
@@ -25,6 +26,7 @@ export function withSteps(loop, steering, options, noRepeat, replaceRejected) {
   const { tools, prepareStep, experimental_repairToolCall: oldRepair, repairToolCall = oldRepair, ...rest } = options;
   checkNoRepeat(noRepeat, tools);
   loop.tools = tools;
+  loop.held.hooks.find(options);
   loop.toolApproval = options.toolApproval;
   // `invoke` has recorded already whether the SDK limits the time of single tools. But the hook `prepareCall` of an SDK
   // agent can have added such a timeout since.
@@ -39,11 +41,16 @@ export function withSteps(loop, steering, options, noRepeat, replaceRejected) {
   ];
   return {
     ...rest,
+    ...(rest.onChunk && { onChunk: loop.held.hooks.tracked(rest.onChunk) }),
     tools: tools && Object.fromEntries(Object.entries(tools).map(wrapTool)),
     repairToolCall: repair,
     experimental_repairToolCall: repair,
     // The SDK calls this hook before each model call, which is what it calls a step.
     async prepareStep(/** @type {any} */ modelCall) {
+      if (loop.held.hooks.exist) {
+        await turn(); // so that the loop has read all that the SDK has sent
+        loop.held.hooks.stepHookEnded();
+      }
       checkApprovals(options, modelCall);
       // The newest tool call still waits for its approval, and a reply would close it. So use a stub that says nothing.
       if (loop.isIdle) return { model: silentModel(modelCall.model) };

@@ -1,8 +1,11 @@
 // Wraps the tools and the `repairToolCall` of the AI SDK, so that each of their calls is a step. After a takeover, the
 // SDK calls them again, and a finished call returns its stored result instead of running twice. (`repairToolCall` is
 // the SDK's callback that corrects an invalid tool call of the model.)
+//
+// The step of a tool also publishes its result, unless a hook can still change that (held-calls.js).
 import { mayHaveBegun, withEffectWarning } from "../../conversation/cut-off-calls.js";
-import { StepFailed } from "../../steps/errors.js";
+import { interruptedResult, timeoutCode } from "../../events.js";
+import { StepFailed, StepInterrupted, textOf } from "../../steps/errors.js";
 import { encode } from "../../value-codec.js";
 import { outputMetadata } from "../messages/tool-result-metadata.js";
 /** @import { Attempt } from "../../types.js" */
@@ -25,7 +28,6 @@ export function durableTool(loop, name, tool, repeat) {
     endsWith: steps.signal,
     // `toModelOutput` gets the result before it becomes JSON, so types such as Date and Map must survive a takeover.
     exact: tool.toModelOutput !== undefined,
-    metadata: outputMetadata,
     // The step record stores what the tool changes in the SDK's context objects.
     watch: { context: loop.context, tool: name },
   };
@@ -37,28 +39,52 @@ export function durableTool(loop, name, tool, repeat) {
     if (!loop.hasSdkToolTimeout) steps.endWith(options.abortSignal);
 
     const isMarked = mayHaveBegun(loop.metadataOf(toolCallId), true);
-    const warns = isMarked || steps.warnsWithoutMark(`tool:${toolCallId}`);
+    const isHeld = loop.held.mustHold(toolCallId);
+    const warns = isMarked || steps.warnsWithoutMark(`${isHeld ? "execute" : "tool"}:${toolCallId}`);
     const rethrow = (/** @type {unknown} */ error) => rethrowAsRecorded(error, warns);
 
     // The agent or an earlier `invoke` of this run may have executed an approved call already.
     const earlierOutcome = steps.reuse(toolCallId);
-    if (earlierOutcome) return earlierOutcome.then(({ output }) => output, rethrow);
+    if (earlierOutcome) {
+      loop.held.adopt(toolCallId, stepOptions);
+      return earlierOutcome.then(({ output }) => output, rethrow);
+    }
 
-    const callTool = (/** @type {Attempt} */ attempt) => {
+    const callTool = async (/** @type {Attempt} */ attempt) => {
       // The schema of the tool can have changed the model's input. The log then gets the call again, with this input.
       const json = jsonOf(input);
       if (json) attempt.emit(...loop.changeOf({ toolCallId, toolName: name, input: json }, { parsed: true }));
       const { step } = attempt;
       const abortSignal = signalForTool(loop, options.abortSignal, step);
-      return finalOutputOf(tool.execute(input, { ...options, abortSignal, step }));
+      try {
+        return await finalOutputOf(tool.execute(input, { ...options, abortSignal, step }));
+      } catch (error) {
+        throw isSdkTimeout(error, options.abortSignal) ? asTimeout(error) : error;
+      }
     };
     // If the approver has edited the call's input, these events write the new input to the log.
-    const editEvents = steps.approvedIds.has(toolCallId) ? loop.edits.get(toolCallId) : undefined;
-    const outcome = steps.tool(toolCallId, callTool, { ...stepOptions, edit: editEvents, marksCutOff: !isMarked });
-    return outcome.then((output) => loop.outputs.remember(toolCallId, output), rethrow);
+    const edit = steps.approvedIds.has(toolCallId) ? loop.edits.get(toolCallId) : undefined;
+    const settings = { ...stepOptions, marksCutOff: !isMarked, edit };
+    const outcome = isHeld
+      ? loop.held.execute(toolCallId, callTool, settings)
+      : steps.tool(toolCallId, callTool, { ...settings, metadata: outputMetadata });
+    return outcome.catch(rethrow);
   };
   return { ...tool, execute };
 }
+
+/**
+ * Reports whether a tool has thrown the reason with which the SDK's timeout has aborted it.
+ * @param {any} error
+ * @param {AbortSignal | undefined} sdkSignal
+ */
+const isSdkTimeout = (error, sdkSignal) => error?.name === "TimeoutError" && error === sdkSignal?.reason;
+
+/**
+ * Readers may see a timeout.
+ * @param {unknown} cause
+ */
+const asTimeout = (cause) => new StepFailed(textOf(cause), { cause, code: timeoutCode });
 
 /**
  * Returns the signal that a tool gets. A tool can have two timeouts: the SDK's aborts `sdkSignal`, and runlog's
@@ -94,7 +120,10 @@ export function durableRepair(loop, repair) {
         },
         { endsWith: loop.steps.signal },
       )
-      .catch(rethrowAsRecorded);
+      .catch((error) => {
+        loop.failedRepairs.set(toolCallId, error);
+        return rethrowAsRecorded(error);
+      });
   };
 }
 
@@ -123,12 +152,14 @@ async function finalOutputOf(returned) {
 
 /**
  * Rethrows an error. The SDK shows the model `error.toString()`, so for a failed step this returns only the message,
- * which is the text that the log has. A tool that was cut off also gets the warning that later prompts have.
+ * which is the text that its record has. A tool that was cut off also gets the warning that later prompts have.
  * @param {unknown} error
  * @param {boolean} [warns]
  * @returns {never}
  */
 function rethrowAsRecorded(error, warns) {
+  // The step `execute:ID` does not know that it is a tool.
+  if (error instanceof StepInterrupted) error.message = interruptedResult(error.code);
   if (error instanceof StepFailed) error.toString = () => (warns ? withEffectWarning(error.message) : error.message);
   throw error;
 }

@@ -9,6 +9,7 @@
 // `scope.changed(name)` guards a change of behaviour. It gives false in an old run, whose records pass that point
 // without the marker step, so that the run keeps its prompts.
 import { callIn } from "../../cluster/interrupt-call-lookup.js";
+import { rejectChangedMessages } from "../../conversation/changed-messages-check.js";
 import { filterUntrustedInstructions } from "../../conversation/untrusted-instructions.js";
 import { onlyClosesOlder } from "../../conversation/interrupts-and-decisions.js";
 import { flagOf } from "../../options/value-checks.js";
@@ -23,6 +24,7 @@ import { conversationOf, promptOf } from "./history-to-prompt.js";
 import { checkAgent, rejectUnrecordedOptions } from "./invoke-argument-checks.js";
 import { AgentLoop } from "./agent-loop.js";
 import { Steering } from "./steering.js";
+import { withToolErrors } from "./tool-errors-in-prompt.js";
 /** @import { Execution } from "../../types.js" */
 
 /**
@@ -53,6 +55,10 @@ export async function invoke(run, agent, given = {}) {
   checkAgent(agent);
   rejectMistakes("invoke of the AI SDK", given);
   rejectUnrecordedOptions(options);
+  const usesHistory = options.messages === undefined && options.prompt === undefined;
+  if (usesHistory) rejectChangedMessages(run, "invoke", "Pass messages: await toModelMessages(run.messages)");
+  // An SDK agent has hooks in its settings and in the options of its call.
+  for (const source of [options, agent.settings]) loop.held.hooks.find(source);
   // If the run has stopped, `ready` rejects with the reason, or never settles.
   if (loop.scope.isStopped) await loop.scope.ready();
 
@@ -70,7 +76,7 @@ export async function invoke(run, agent, given = {}) {
     const unexecutedCalls = dueCalls(execution, loop, approvedCalls, options);
 
     // Without messages from the program, the prompt is the history of the run.
-    if (options.messages === undefined && options.prompt === undefined) {
+    if (usesHistory) {
       const { conversation, deniedIds, openIds } = conversationOf(run, await readHistory(), steering);
       options.messages = await promptOf(execution.approved, approvedCalls, conversation, {
         tools: options.tools ?? agent.tools,
@@ -88,7 +94,7 @@ export async function invoke(run, agent, given = {}) {
 
     // Give the SDK each approved call as its approver saw it, and deny forged approvals.
     for (const name of messageOptionsIn(options)) {
-      const messages = approvedCalls.reduce(withCallAsShown, [...options[name]]);
+      const messages = approvedCalls.reduce(withCallAsShown, [...(await withToolErrors(execution, options[name]))]);
       const end = endOfReply(messages);
       loop.steps.approvedIds = new Set(approvedCalls.map((call) => callIdIn(messages, call)));
       for (const call of approvedCalls)

@@ -4,6 +4,7 @@
 // ui-stream-outcome.js builds the last event of the run.
 import { resultEvent } from "../../events.js";
 import { iterate } from "../../event-sources/source-iteration.js";
+import { shownTextOf } from "../../records/failed-tool-results.js";
 import { metadataOf } from "../messages/event-metadata.js";
 import { outputMetadata } from "../messages/tool-result-metadata.js";
 import { PartTranslator } from "./ui-parts-to-ag-ui.js";
@@ -19,7 +20,7 @@ export async function* agentEvents(source, runId) {
   if (typeof runId !== "string" || runId === "")
     throw new TypeError("agentEvents: give the id of the run. The message ids begin with it");
   const isResult = typeof source?.toUIMessageStream === "function";
-  const stream = isResult ? source.toUIMessageStream({ sendSources: true }) : source;
+  const stream = isResult ? chunksWithoutExceptions(source) : source;
   const translation = new UIStreamTranslator(runId);
   const chunks = { [Symbol.asyncIterator]: () => /** @type {AsyncIterator<any>} */ (iterate(stream)) };
   for await (const chunk of chunks) {
@@ -27,6 +28,27 @@ export async function* agentEvents(source, runId) {
     if (translation.ended) return;
   }
   yield* translation.end(isResult ? await source.steps : undefined);
+}
+
+/**
+ * Yields the UI message stream of a result of `streamText`, with the text for readers in place of a tool's exception.
+ * @param {any} result
+ */
+async function* chunksWithoutExceptions(result) {
+  /** @type {Map<string, string>} */
+  const shownTexts = new Map();
+  // The SDK calls this for each part before it sends the part's chunk, which has only a text.
+  const messageMetadata = (/** @type {any} */ { part }) => {
+    if (part.type === "tool-error" && !part.providerExecuted) shownTexts.set(part.toolCallId, shownTextOf(part.error));
+    // The SDK's error for an invalid call quotes what the program's `repairToolCall` has thrown.
+    if (part.type === "tool-call" && part.error?.name === "AI_ToolCallRepairError")
+      shownTexts.set(`input ${part.toolCallId}`, shownTextOf(part.error));
+  };
+  for await (const chunk of result.toUIMessageStream({ sendSources: true, messageMetadata })) {
+    const key = chunk.type === "tool-input-error" ? `input ${chunk.toolCallId}` : chunk.toolCallId;
+    const errorText = chunk.errorText === undefined ? undefined : shownTexts.get(key);
+    yield errorText === undefined ? chunk : { ...chunk, errorText };
+  }
 }
 
 /** Turns the chunks of one stream into the events of one run. */

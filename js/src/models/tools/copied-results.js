@@ -84,7 +84,9 @@ const copiedResultsOf = perObject(async (/** @type {Execution} */ execution) => 
       results.set(key, previous);
       keys.set(stepOfCall(previous), key);
     }
-    previous = event;
+    // The record of a hidden exception stands between the result and its key.
+    const toolError = isStepRecord(event) ? event.event?.toolError : undefined;
+    previous = toolError === undefined ? event : { ...previous, content: toolError };
   }
   return results;
 });

@@ -36,6 +36,11 @@ class ResultPairing {
   #calls = new Map();
   #idsLeftWithoutResultByEarlierHosts;
   #hasTrackedSkippedSteps = false;
+  /**
+   * The exceptions of durable tools that have found no call. The next request can have them as results.
+   * @type {Error[]}
+   */
+  unmatchedFailures = [];
 
   /** @param {Execution} execution that is ready */
   constructor(execution) {
@@ -81,6 +86,7 @@ class ResultPairing {
     if (!this.#hasTrackedSkippedSteps && !scope.isReplaying) this.#trackCallsOfSkippedSteps();
     await this.#trackCallsOfEarlierRuns();
     const pairedIds = [];
+    const failures = sender.isSilent ? [] : this.unmatchedFailures.splice(0);
     for (const result of this.#possiblyNew(results)) {
       // The log has a short id in place of one that is too long.
       const loggedId = (await shortIdOf(result.id)) ?? result.id;
@@ -90,7 +96,7 @@ class ResultPairing {
       if (sender.isSilent && !isSilentCall(call)) continue;
       // `storeResult` also sets the call's `isPaired` and `hasResult`. It gives false if the call does not get this
       // result, as when the step of a durable tool stores one.
-      if (await storeResult(this.#execution, call, result)) pairedIds.push(call.id);
+      if (await storeResult(this.#execution, call, result, failures)) pairedIds.push(call.id);
     }
     return pairedIds;
   }
@@ -128,6 +134,7 @@ class ResultPairing {
    */
   #trackCallsOfSkippedSteps() {
     this.#hasTrackedSkippedSteps = true;
+    this.#execution.awaitingRequests.addSkipped();
     const calls = earlierReplies(this.#execution)
       .filter(isComplete)
       .flatMap((reply) => this.#callsIn({ format: formatNamed(reply.format) }, reply, true));

@@ -1,0 +1,134 @@
+// If a hook of the AI SDK can mask the output of a tool, the step of that tool publishes nothing. This file publishes
+// the outcome that the SDK's stream has for the call, when result-hooks.js says that it is final.
+import { cutOffMetadata } from "../../conversation/cut-off-calls.js";
+import { interruptedResult, resultEvent, timeoutCode } from "../../events.js";
+import { failedResultEvent } from "../../records/failed-tool-results.js";
+import { StepFailed, StepInterrupted, textOf } from "../../steps/errors.js";
+import { HeldResults } from "../../steps/held-results.js";
+import { outputMetadata } from "../messages/tool-result-metadata.js";
+import { ResultHooks } from "./result-hooks.js";
+/** @import { Attempt, Execution, Json, Scope } from "../../types.js" */
+
+/** @typedef {NonNullable<Parameters<Scope["step"]>[2]> & { edit?: object[] }} Settings of the step of a call */
+
+/** The calls of one loop whose results are held back. */
+export class HeldCalls {
+  #steps;
+  #results;
+  #onWrite;
+  /**
+   * The calls whose results are not published yet.
+   * @type {Map<string, Settings>}
+   */
+  #calls = new Map();
+  /**
+   * Resolves when their tools have ended.
+   * @type {Promise<unknown>}
+   */
+  #toolsEnded = Promise.resolve();
+  hooks = new ResultHooks((part, hookEnded) => this.#publishPart(part, hookEnded));
+
+  /**
+   * @param {import("../../steps/agent-loop-steps.js").AgentLoopSteps} steps
+   * @param {Execution} execution
+   * @param {(write: Promise<unknown>) => void} onWrite gets each write that the loop must wait for
+   */
+  constructor(steps, execution, onWrite) {
+    this.#steps = steps;
+    this.#results = new HeldResults(steps, execution);
+    this.#onWrite = onWrite;
+  }
+
+  /**
+   * Reports whether the result of a call must be held back. It follows an earlier host that has begun the tool.
+   * @param {string} id
+   */
+  mustHold(id) {
+    if (this.#results.hasBegun(`execute:${id}`)) return true;
+    return this.hooks.exist && !this.#results.hasBegun(`tool:${id}`);
+  }
+
+  /**
+   * Runs a tool, and returns its output.
+   * @param {string} id
+   * @param {(attempt: Attempt) => Promise<unknown>} callTool
+   * @param {Settings} settings
+   */
+  execute(id, callTool, settings) {
+    const { edit, ...options } = settings;
+    this.#calls.set(id, settings);
+    const work = async (/** @type {Attempt} */ attempt) => ({ output: (await callTool(attempt)) ?? null });
+    const output = this.#results.execute(id, work, options, { isKnown: true, edit }).then(
+      (outcome) => outcome.output,
+      (error) => this.#rethrow(id, error),
+    );
+    this.#toolsEnded = Promise.allSettled([this.#toolsEnded, output]);
+    return output;
+  }
+
+  /**
+   * Takes over a call that an earlier loop has executed, if that loop has not published its result.
+   * @param {string} id
+   * @param {Settings} settings
+   */
+  adopt(id, settings) {
+    if (this.#results.lacksResult(id)) this.#calls.set(id, settings);
+  }
+
+  /** @param {any} part with the outcome of a tool */
+  report(part) {
+    if (this.#calls.has(part.toolCallId)) this.hooks.add(part);
+  }
+
+  /** Begins the last writes, after the SDK's stream has ended. */
+  async end() {
+    this.hooks.stepHookEnded();
+    if (this.#steps.signal.aborted) await this.#toolsEnded;
+  }
+
+  /**
+   * Publishes at once that a tool was cut off or has timed out. It has no output to mask, and an aborted SDK reports
+   * nothing.
+   * @param {string} id
+   * @param {unknown} error
+   * @returns {never}
+   */
+  #rethrow(id, error) {
+    if (error instanceof StepInterrupted) {
+      const metadata = cutOffMetadata(this.#calls.get(id)?.marksCutOff);
+      this.#publish(id, () => resultEvent(id, interruptedResult(error.code), metadata));
+    } else if (error instanceof StepFailed && error.code === timeoutCode) {
+      this.#publish(id, () => failedResultEvent(id, error));
+    }
+    throw error;
+  }
+
+  /**
+   * @param {any} part
+   * @param {unknown} [hookEnded]
+   */
+  #publishPart(part, hookEnded) {
+    const id = part.toolCallId;
+    const { exact } = this.#calls.get(id) ?? {};
+    const hasFailed = () => part.type === "tool-error";
+    const resultOf = () =>
+      hasFailed()
+        ? failedResultEvent(id, part.error)
+        : resultEvent(id, part.output, outputMetadata(part.output), exact);
+    this.#publish(id, resultOf, { hookEnded, toolErrorOf: () => (hasFailed() ? textOf(part.error) : undefined) });
+  }
+
+  /**
+   * If the log rejects the result, the call keeps its fallback result.
+   * @param {string} id
+   * @param {() => Json} resultOf
+   * @param {{ hookEnded?: unknown, toolErrorOf?: () => string | undefined }} [details] both functions are called after
+   *   `hookEnded` has settled
+   */
+  #publish(id, resultOf, { hookEnded, toolErrorOf } = {}) {
+    const { edit = [] } = this.#calls.get(id) ?? {};
+    this.#calls.delete(id);
+    const write = () => this.#results.publish(id, [...edit, resultOf()], toolErrorOf?.());
+    this.#onWrite(Promise.allSettled([hookEnded]).then(write));
+  }
+}
