@@ -65,8 +65,7 @@ else:
 
 _REJECTION_PAUSE = 0.02  # seconds
 # Most steps have only defaults, so their options are built once.
-_DEFAULT_OPTIONS = StepOptions(keeps_types=True, is_exact=False, is_matched_by_task=True)
-_DEFAULT_EXACT_OPTIONS = StepOptions(keeps_types=True, is_exact=True, is_matched_by_task=True)
+_DEFAULT_OPTIONS = StepOptions(keeps_types=True, is_matched_by_task=True)
 
 
 class _Attempts(TypedDict, total=False):
@@ -412,10 +411,8 @@ class Run(Generic[RunInput]):
     ) -> StepOptions:
         if isinstance(repeat, str):  # "false" would repeat the effect
             raise TypeError(f"repeat must be True or False, not {repeat!r}")
-        # An exact result keeps its tuples and its non-string keys, although JSON could convert them.
-        is_exact = self._execution.typed_agent is not None
         if repeat is True and call_id is None and retry is None and timeout is None:
-            return _DEFAULT_EXACT_OPTIONS if is_exact else _DEFAULT_OPTIONS
+            return _DEFAULT_OPTIONS
         backoff = Backoff.of(retry)
         return StepOptions(
             repeat,
@@ -423,7 +420,6 @@ class Run(Generic[RunInput]):
             backoff,
             timeout_of(timeout),
             keeps_types=True,
-            is_exact=is_exact,
             is_matched_by_task=call_id is None,
         )
 

@@ -156,36 +156,33 @@ def test_a_value_gets_its_annotated_class(value: Any, annotation: Any, arrived: 
         assert (type(got), repr(got)) == (type(arrived), repr(arrived))
 
 
-@pytest.mark.parametrize("exact", [False, True])
 @pytest.mark.parametrize(("value", "annotation"), [*SUBCLASSES, (Counter("aab"), Any)])
-def test_a_step_keeps_a_subclass(value: Any, annotation: Any, exact: bool) -> None:
+def test_a_step_keeps_a_subclass(value: Any, annotation: Any) -> None:
     def work() -> annotation: ...
 
-    text, shape = ResultCodec(work, exact=exact).write(value)
-    got = ResultCodec(work, exact=exact).read("work", json.loads(text), json.loads(json.dumps(shape)))
+    text, shape = ResultCodec(work).write(value)
+    got = ResultCodec(work).read("work", json.loads(text), json.loads(json.dumps(shape)))
     assert (type(got), repr(got)) == (type(value), repr(value))
 
 
-@pytest.mark.parametrize("exact", [False, True])
 @pytest.mark.parametrize(
     ("value", "arrived", "warning"),
     [
         (Page(), {}, "Page"),
         (SlimPage(), {}, "SlimPage"),
-        (Payment(note="made-up"), Payment(), "Payment.note"),
         (Payment(), Payment(), ""),
         (defaultdict(lambda: 5), defaultdict(), "factory"),
         (defaultdict(int), defaultdict(int), ""),
     ],
 )
 def test_a_step_warns_of_what_it_leaves_out(
-    value: Any, arrived: Any, warning: str, exact: bool, caplog: pytest.LogCaptureFixture
+    value: Any, arrived: Any, warning: str, caplog: pytest.LogCaptureFixture
 ) -> None:
     def work() -> type(value): ...
 
     _warned.clear()
-    text, shape = ResultCodec(work, exact=exact).write(value)
-    got = ResultCodec(work, exact=exact).read("work", json.loads(text), shape)
+    text, shape = ResultCodec(work).write(value)
+    got = ResultCodec(work).read("work", json.loads(text), shape)
     assert (type(got), got) == (type(arrived), arrived)
     assert warning in caplog.text if warning else not caplog.text
     assert "made-up" not in f"{text}{shape}{caplog.text}"
@@ -195,7 +192,7 @@ def test_a_step_gives_the_base_of_a_class_that_needs_its_constructor() -> None:
     def work() -> time.struct_time: ...
 
     text, shape = ResultCodec(work).write(time.gmtime(0))
-    assert ResultCodec(work).read("work", json.loads(text), shape) == list(time.gmtime(0))
+    assert ResultCodec(work).read("work", json.loads(text), shape) == tuple(time.gmtime(0))
 
 
 def test_a_step_ignores_an_alias_that_cannot_be_read() -> None:

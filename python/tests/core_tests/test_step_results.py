@@ -18,7 +18,6 @@ import pytest
 
 import ledger
 import runlog
-from runlog._run import with_typed_input
 from runlog._values._step_results import ResultCodec
 from stage import Stage
 
@@ -104,38 +103,89 @@ def annotated(_: object, step: runlog.Step) -> tuple[dict[int, Size], Point | No
     return {1: Size.LARGE}, Point(1, 2)
 
 
-@dataclass
-class Picky:
-    tags: list[str]
-
-    def __post_init__(self) -> None:
-        raise KeyError
-
-
-async def test_what_json_takes_has_the_forms_that_programs_rely_on(
-    stage: Stage, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr("runlog._warnings._warned", set())
-
-    def wrong(step: runlog.Step) -> Picky:
-        return {"tags": ("x",)}
+async def test_a_step_keeps_tuples_and_keys_with_any_annotation(stage: Stage) -> None:
+    def wrong(step: runlog.Step) -> Receipt:
+        return annotated(0, step)
 
     async def agent(run: runlog.Run) -> str:
         functions = (functools.partial(annotated, 0), lambda step: annotated(0, step), wrong)
         return repr([await run.step("s", fn) for fn in functions])
 
-    results = [[{"1": Size.LARGE}, [1, 2]], [{"1": "l"}, [1, 2]], {"tags": ["x"]}]
-    assert (await stage.twice(agent)).result == repr(results)
-    assert caplog.text.count("the agent gets lists for tuples") == 1
+    assert (await stage.twice(agent)).result == repr([annotated(0, None)] * 3)
 
 
-async def test_a_typed_agent_keeps_tuples_and_keys(stage: Stage) -> None:
-    async def agent(run: runlog.Run) -> str:
-        return repr(await run.step("s", lambda step: annotated(0, step)))
+def stored(value: Any) -> tuple[Any, str]:
+    """Returns a value as a new host gets it, and all that its record has."""
+    text, shape = ResultCodec(lambda _: None).write(value)
+    record = json.dumps([json.loads(text), shape])
+    return ResultCodec(lambda _: None).read("step#1", *json.loads(record)), record
 
-    assert (await stage.twice(with_typed_input(agent, runlog.TypedAgent("a", dict, str)))).result == repr(
-        annotated(0, None)
-    )
+
+class Ticket(pydantic.BaseModel):
+    seat: str
+    row: int = pydantic.Field(exclude=True)
+    note: str = pydantic.Field("", exclude=True)
+
+
+def test_an_excluded_value_is_not_stored_and_no_default_replaces_it() -> None:
+    ticket, record = stored(Ticket(seat="7A", row=4711, note="private"))
+    assert ticket.model_dump_json() == '{"seat":"7A"}'
+    assert ("4711" in record, "private" in record) == (False, False)
+    assert (hasattr(ticket, "row"), hasattr(ticket, "note")) == (False, False)
+    assert [stored(Ticket(seat="7A", row=1, **note))[0].note for note in ({}, {"note": ""})] == ["", ""]
+
+
+class Prediction(pydantic.BaseModel):
+    cls: str
+
+
+class Crossed(pydantic.BaseModel):
+    name: str = pydantic.Field(alias="title")
+    title: str = pydantic.Field(alias="heading")
+
+
+class Cents(pydantic.BaseModel):
+    amount: int
+    unit: str = pydantic.Field("", exclude=True)
+
+    def model_post_init(self, _: Any) -> None:
+        self.amount *= 100
+        self.unit = "cent"
+
+
+class Days(pydantic.RootModel[list[date]]):
+    pass
+
+
+def without(value: Any, name: str) -> Any:
+    delattr(value, name)
+    return value
+
+
+@pytest.mark.parametrize(
+    "value",
+    [
+        Days([NOW.date()]),
+        Prediction(cls="cat"),
+        Crossed(title="a", heading="b"),
+        Cents(amount=2),
+        Pet(fullName="Rex", cls="dog"),
+        Dog.model_construct(full_name="Rex"),
+        without(Doubling(2), "amount"),
+    ],
+    ids=lambda value: type(value).__name__,
+)
+def test_the_decoder_accepts_what_the_encoder_stores(value: Any) -> None:
+    got, _ = stored(value)
+    assert (type(got), vars(got)) == (type(value), vars(value))
+    assert getattr(got, "model_extra", None) == getattr(value, "model_extra", None)
+
+
+def test_a_circular_value_is_rejected() -> None:
+    circle: list[Any] = []
+    circle.append(circle)
+    with pytest.raises(ValueError, match="Circular"):
+        stored(circle)
 
 
 def test_the_annotation_replaces_a_class_that_has_moved() -> None:

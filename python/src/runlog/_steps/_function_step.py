@@ -45,8 +45,6 @@ class StepOptions:
     """Gets the record with which the step has ended on another host, or in an earlier run."""
     keeps_types: bool = False
     """Whether the result may contain types that JSON lacks, such as dataclasses."""
-    is_exact: bool = False
-    """Whether tuples and non-string keys in the result keep their types, although JSON could convert them."""
     is_matched_by_task: bool = False
     """Whether parallel tasks may share the name. The names of tools and of integrations say what the step is for."""
     holds_result: bool = False
@@ -85,7 +83,7 @@ class _FunctionStep(StepCall):
     @functools.cached_property
     def _codec(self) -> ResultCodec:
         """The codec for the function's results. It is created lazily, because a replay rarely needs it."""
-        return ResultCodec(self._fn, exact=self._options.is_exact)
+        return ResultCodec(self._fn)
 
     def _earlier_step(self) -> EarlierStep | None:
         is_later_call = self._before_pause and self._call_id and self._before_pause.is_later_call(self._call_id)

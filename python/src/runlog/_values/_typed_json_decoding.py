@@ -101,22 +101,33 @@ def _instance(cls: Any, data: Any, shape: JsonObject) -> Any:
         return cls._make(data)
     if not hasattr(cls, "__dataclass_fields__"):
         raise LookupError(f"{cls.__name__} is no longer a class for data")
-    return _dataclass_instance(cls, data)
+    return _dataclass_instance(cls, data, shape.get("absent", []))
 
 
 def _model_instance(cls: Any, data: Any, shape: JsonObject) -> Any:
     if shape.get("validates"):
         return cls.model_validate_json(to_text(data))
-    if missing := [name for name, field in cls.model_fields.items() if field.is_required() and name not in data]:
-        raise LookupError(f"the stored {cls.__name__} lacks the field {missing[0]}")
-    set_fields = data.keys() - shape.get("unset", ())
-    return cls.model_construct(set_fields, **data)
+    absent = shape.get("absent", [])
+    for name, field in cls.model_fields.items():  # newer code can have more fields
+        if field.is_required() and name not in data and name not in absent:
+            raise LookupError(f"the stored {cls.__name__} lacks the field {name}")
+    arguments = {name: value for name, value in data.items() if name != "cls"}  # a parameter of `model_construct`
+    model = cls.model_construct(_fields_set=data.keys() - shape.get("unset", ()), **arguments)
+    # `model_construct` prefers aliases to names, and calls `model_post_init`, which has changed these values before.
+    vars(model).update({name: value for name, value in data.items() if name in cls.model_fields})
+    if model.model_extra is not None:
+        model.model_extra.update({name: value for name, value in data.items() if name not in cls.model_fields})
+    for name in set(absent) - model.model_fields_set:  # `model_post_init` can have set one again
+        vars(model).pop(name, None)
+    return model
 
 
-def _dataclass_instance(cls: Any, data: JsonObject) -> Any:
+def _dataclass_instance(cls: Any, data: JsonObject, absent: list[str]) -> Any:
     """Creates a dataclass without its constructor. A field that the data lacks gets its default."""
     value = object.__new__(cls)
     for field in dataclasses.fields(cls):  # newer code can have more fields
+        if field.name in absent:
+            continue
         if field.name in data:
             object.__setattr__(value, field.name, data[field.name])
         elif field.default is not dataclasses.MISSING:

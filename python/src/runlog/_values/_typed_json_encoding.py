@@ -14,6 +14,7 @@ For example, `(1, date(2030, 1, 2))` becomes `[1, "2030-01-02"]` with the shape
     parts, each      the shapes of the fields or items, or one shape for all items
     keys             the shapes of the keys of a dict that are not strings
     unset            the fields of a model that were not set
+    absent           the fields that the value lacks, or whose value is excluded. Reading one raises AttributeError
     validates        true if a model has written its own JSON, and must be read with its validation
 """
 
@@ -39,7 +40,6 @@ _BASE_ONLY = (
     "a step returns %s, but the agent gets its built-in base class without the attributes. To keep them, return a "
     "dataclass"
 )
-_EXCLUDED = "the result of a step has a value in the excluded field %s.%s. It is not stored, so the agent lacks it"
 
 
 class ClassesByName:
@@ -64,13 +64,11 @@ class ClassesByName:
 
 
 class TypedJsonEncoder:
-    """Takes values apart. It collects `subclasses` and `lost` for `_step_results.py`, which warns of the losses."""
+    """Takes values apart. It collects `lost` for `_step_results.py`, which warns of the losses."""
 
     def __init__(self, is_annotated: Callable[[type], bool] = lambda _: False) -> None:
         """A subclass of a built-in class is kept only if it is from `collections`, or an annotation names it."""
         self._is_annotated = is_annotated
-        self.subclasses: set[type] = set()
-        """The subclasses that `split` has met, and whose class it keeps."""
         self.lost: set[str] = set()
         """The attributes that `split` has left out, so that the rebuilt value lacks them, as `Class.name`."""
         self.classes = ClassesByName()
@@ -105,7 +103,6 @@ class TypedJsonEncoder:
         if not is_only_its_base(value):  # it has more state, such as attributes
             warn_once(_BASE_ONLY, cls.__name__)
             return {}
-        self.subclasses.add(cls)
         # A shape can name only a built-in factory, such as `list`. Any other factory, such as a lambda, is lost.
         if cls is defaultdict and value.default_factory in FACTORIES.values():
             return {"factory": value.default_factory.__name__}
@@ -137,7 +134,7 @@ class TypedJsonEncoder:
         if isinstance(value, set | frozenset):
             items.sort(key=lambda item: to_text(item[0]))
         shape = _shape_of_items([item_shape for _, item_shape in items])
-        if hasattr(value, "_fields"):  # a named tuple
+        if isinstance(value, tuple) and hasattr(value, "_make"):  # a named tuple
             shape["class"] = self.classes.add(type(value))
         elif not isinstance(value, list):
             shape["built_in"] = next(name for name, cls in BUILT_IN_BY_NAME.items() if isinstance(value, cls))
@@ -151,13 +148,14 @@ class TypedJsonEncoder:
             if not name.startswith("__") and not isinstance(getattr(cls, name, None), functools.cached_property):
                 self.lost.add(f"{cls.__name__}.{name}")
         data, shape = self._split_dict({name: getattr(value, name) for name in fields})
+        if absent := [field.name for field in dataclasses.fields(cls) if field.name not in fields]:
+            shape["absent"] = absent
         return data, shape | {"class": self.classes.add(cls)}
 
     def _split_model(self, model: Any) -> tuple[Any, JsonObject]:
         """Splits a pydantic model field by field. If a field is not data, the model writes its own JSON instead."""
         cls = type(model)
         self.lost.update(f"{cls.__name__}.{name}" for name in _lost_private_attributes(model))
-        _warn_of_excluded_fields(model)
         fields = [name for name, field in cls.model_fields.items() if not field.exclude and name in vars(model)]
         try:
             data, shape = self._split_dict({name: vars(model)[name] for name in fields} | (model.model_extra or {}))
@@ -166,6 +164,8 @@ class TypedJsonEncoder:
         else:
             if unset := sorted(data.keys() - model.model_fields_set):
                 shape["unset"] = unset
+            if absent := [name for name in cls.model_fields if name not in fields and not _has_default(model, name)]:
+                shape["absent"] = absent
         return data, shape | {"class": self.classes.add(cls)}
 
 
@@ -214,11 +214,13 @@ def _own_json_of(model: Any) -> Any:
     return data
 
 
-def _warn_of_excluded_fields(model: Any) -> None:
-    cls = type(model)
-    for name, field in cls.model_fields.items():
-        if field.exclude and name in model.model_fields_set:
-            warn_once(_EXCLUDED, cls.__name__, name)
+def _has_default(model: Any, name: str) -> bool:
+    """Returns whether a field that is not stored may get its default. The default must not stand for another value."""
+    field = type(model).model_fields[name]
+    if field.is_required() or name not in vars(model):
+        return False
+    # `is True`, because a comparison with an array gives an array.
+    return name not in model.model_fields_set or (vars(model)[name] == field.default) is True
 
 
 def _lost_private_attributes(model: Any) -> list[str]:

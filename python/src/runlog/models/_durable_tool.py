@@ -87,9 +87,7 @@ def durable_tool(
     durable, the tool returns that text and does not run.
     """
     flag_of(repeat, "repeat")
-    options = StepOptions(
-        repeat=repeat, backoff=Backoff.of(retry), timeout=timeout_of(timeout), keeps_types=True, is_exact=True
-    )
+    options = StepOptions(repeat=repeat, backoff=Backoff.of(retry), timeout=timeout_of(timeout), keeps_types=True)
     return functools.partial(_decorated, name=name, options=options) if fn is None else _decorated(fn, name, options)
 
 
