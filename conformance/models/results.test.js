@@ -14,13 +14,16 @@ for (const [name, generate] of Object.entries({
   "the AI SDK": (where) => generateText({ model: modelAt(where), prompt: "Hi" }),
   Gemini: async (where) => (await clients.google(where)).models.generateContent({ model: "m", contents: "Hi" }),
 })) {
-  it(`a step warns once if it loses the text of ${name}`, async (t) => {
-    const warn = t.mock.method(console, "warn", () => {});
-    await play(async (run) => {
-      for (const step of ["first", "second"]) await run.step(step, () => generate(script()));
+  it(`a step that loses the text of ${name} throws only when the agent reads it`, async () => {
+    const report = (run) => run.step("report", () => generate(script()));
+    const { runId } = await play(async (run, stop) => {
+      const result = await report(run);
+      assert.throws(() => result.text, /TypeError.* has not stored text/);
+      await stop();
     });
-    assert.equal(warn.mock.callCount(), 1);
-    assert.match(warn.mock.calls[0].arguments[0], /step first#1 loses these fields.* text,/);
+    const { error } = await play(async (run) => (await report(run)).text, { runId });
+    assert.match(String(error), /TypeError.* has not stored text/);
+    assert.equal((await play(report)).status, "completed");
   });
 }
 

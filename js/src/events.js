@@ -66,10 +66,7 @@ export const callEvents = ({ parentMessageId, toolCallId, toolCallName, args, me
  * @param {boolean} [exact] preserves further types, such as Date, Map and Set
  */
 export function resultEvent(toolCallId, value, metadata, exact) {
-  const { json: content, types } =
-    typeof value === "string"
-      ? { json: value, types: undefined }
-      : encode(value, exact, `the result of the call ${toolCallId}`);
+  const { json: content, types } = typeof value === "string" ? { json: value, types: undefined } : encode(value, exact);
   return {
     type: "TOOL_CALL_RESULT",
     messageId: `${toolCallId}-result`,

@@ -1,5 +1,5 @@
-// `JSON.stringify` silently drops getters, and the content of objects such as a Map. This module detects that. It only
-// warns, because working programs may have such values.
+// `JSON.stringify` silently drops getters, and the content of objects such as a Map. This module warns of that in the
+// input or the result of a run. Their reader can use another language, and may not need these parts.
 import { warnOnce } from "./warnings.js";
 
 /**

@@ -1,9 +1,10 @@
 // Stores the results of steps as JSON, and restores them. JSON has no type for some values, such as bytes or a BigInt.
 // So `encode` also returns a list with the type and the path of each such value. For example, `{ id: 1n }` becomes
-// `{"id":"1"}` with the list `[["bigint", "id"]]`.
+// `{"id":"1"}` with the list `[["bigint", "id"]]`. The list also names the fields that JSON drops: see lost-fields.js.
 import { lossWatcher } from "./json-loss.js";
+import { LostFields, guardLostFields } from "./lost-fields.js";
 
-/** @typedef {Array<[type: string, ...path: string[]]>} Types */
+/** @typedef {Array<[type: string, ...path: string[]] | import("./lost-fields.js").LostEntry>} Types */
 
 /** The metadata key under which a tool's result has its list of types. */
 export const typesKey = "runlog.types";
@@ -107,13 +108,12 @@ const allEntries = Object.entries(allCodecs);
  * Returns the JSON of a value. Bytes become base64, and a BigInt a string with its digits.
  * @param {unknown} value
  * @param {boolean} [exact] also preserves the types that a framework needs
- * @param {string} [what] names the value in the warning about a part that loses its content
  * @returns {{ json: string, types?: Types }}
  */
-export function encode(value, exact, what) {
+export function encode(value, exact) {
   if (typeof value === "string") return { json: JSON.stringify(value) };
   const codecs = exact ? allEntries : basicEntries;
-  const warnOfLoss = what ? lossWatcher(what) : undefined;
+  const lost = new LostFields();
   /** @type {Types} */
   const types = [];
   /**
@@ -121,6 +121,7 @@ export function encode(value, exact, what) {
    * @type {Array<{ key: string, written: unknown, original: unknown }>}
    */
   const stack = [];
+  const currentPath = () => stack.slice(1).map((outer) => outer.key); // the root has no key
 
   /**
    * @this {any} the object that has the key
@@ -135,8 +136,8 @@ export function encode(value, exact, what) {
 
     const entry = codecs.find(([, { matches }]) => matches(original) || matches(converted));
     if (!entry) {
-      warnOfLoss?.(key, converted);
       stack.push({ key, written: converted, original });
+      if (typeof converted === "object" && converted !== null) lost.add(converted, currentPath);
       return converted;
     }
 
@@ -146,12 +147,12 @@ export function encode(value, exact, what) {
     const [typeName, codec] = entry;
     const written = codec.toJson(codec.matches(original) ? original : converted);
     stack.push({ key, written, original });
-    const path = stack.slice(1).map((outer) => outer.key); // the root has no key
-    types.push([typeName, ...path]);
+    types.push([typeName, ...currentPath()]);
     return written;
   }
 
   const json = JSON.stringify(value, replacer) ?? "null";
+  types.push(...lost.entries);
   return types.length > 0 ? { json, types } : { json };
 }
 
@@ -168,21 +169,38 @@ export function decode(parsed, types) {
   // The list has outer values first. Inner values must be restored before them, while their paths are still valid.
   for (const entry of [...types].reverse()) {
     try {
-      const [typeName, ...path] = entry;
-      const keys = ["value", ...path];
-      const lastKey = keys.pop();
-      /** @type {any} */
-      let parent = root;
-      for (const key of keys) parent = Object.hasOwn(parent, key) ? parent[key] : undefined;
-      if (Object.hasOwn(allCodecs, typeName) && Object.hasOwn(parent, lastKey)) {
-        parent[lastKey] = allCodecs[typeName].fromJson(parent[lastKey]);
-      }
+      if (entry[0] === "lost") for (const path of entry[2]) guardLostFields(partAt(root.value, path), entry[1]);
+      else restoreType(root, entry);
     } catch {
       continue; // the entry does not fit the JSON
     }
   }
   return root.value;
 }
+
+/**
+ * @param {{ value: unknown }} root
+ * @param {string[]} entry
+ */
+function restoreType(root, [typeName, ...path]) {
+  const keys = ["value", ...path];
+  const lastKey = /** @type {string} */ (keys.pop());
+  const parent = partAt(root, keys);
+  if (Object.hasOwn(allCodecs, typeName) && Object.hasOwn(parent, lastKey))
+    parent[lastKey] = allCodecs[typeName].fromJson(parent[lastKey]);
+}
+
+/** @type {(value: any, path: string[]) => any} */
+const partAt = (value, path) =>
+  path.reduce((parent, key) => (Object.hasOwn(parent, key) ? parent[key] : undefined), value);
+
+/**
+ * Calls `decode` for a prompt. A model gets the result of an earlier turn without its lost fields, as JSON has it.
+ * @param {unknown} parsed
+ * @param {unknown} [types]
+ */
+export const decodeForPrompt = (parsed, types) =>
+  decode(parsed, Array.isArray(types) ? types.filter((entry) => entry?.[0] !== "lost") : undefined);
 
 /**
  * Returns a JSON copy of a value for another run, whose host may use another language. It throws if a part of the value

@@ -62,34 +62,6 @@ it("warns of a key in a page", async (t) => {
   );
 });
 
-it("warns of getters that a result loses, and calls none", async (t) => {
-  class Reply {
-    get text() {
-      return assert.fail("the getter was called");
-    }
-  }
-  class Careful extends Reply {
-    toJSON = () => ({ text: "Hi" });
-  }
-  const kept = [
-    new Careful(),
-    new Date(),
-    new Uint8Array(1),
-    {
-      get text() {
-        return "Hi";
-      },
-    },
-  ];
-  assert.deepEqual(await warningsOf(t, (run) => run.step("ask", () => kept)), []);
-  const hidden = Object.defineProperty(new (class extends Reply {})(), "usage", {
-    get: () => assert.fail("the getter was called"),
-  });
-  assert.deepEqual(await warningsOf(t, (run) => run.step("ask", () => ({ reply: hidden }))), [
-    'runlog: the field "reply" of the result of the step ask#1 loses these fields, because JSON drops getters: usage, text. Copy the fields that you need into a plain object',
-  ]);
-});
-
 it("warns of a step that blocks the event loop, also on a single host", async (t) => {
   const warn = t.mock.method(console, "warn", () => {});
   const host = runlog(cluster.urls, { leaseMs: 1000, takeoverMs: 600_000 });

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
+import { runInNewContext } from "node:vm";
 import { decode, encode } from "../src/value-codec.js";
 import { random } from "./stage.js";
 
@@ -18,6 +19,59 @@ it("a step keeps bytes and BigInt, and all other values pass through JSON", () =
   );
   assert.deepEqual(back(encoded), { ...kept, at: "1970-01-01T00:00:00.000Z", map: {}, nan: null });
   assert.deepEqual([encode(undefined), encode({ a: [1] })], [{ json: "null" }, { json: '{"a":[1]}' }]);
+});
+
+it("a result throws for each part that JSON has dropped, also after an outer step has returned it", () => {
+  class Reply {
+    id = 7;
+    get text() {
+      return assert.fail("the getter was called");
+    }
+  }
+  const value = {
+    replies: [new Reply(), new Reply()],
+    response: Object.defineProperty({}, "_request_id", { value: "r1" }),
+    error: new RangeError("too far"),
+    tags: new Set(["a"]),
+    rows: Object.assign([1], { count: 1 }),
+    samples: new Float32Array(1),
+  };
+  const once = back(encode(value));
+  for (const got of [once, back(encode(once))]) {
+    const reads = [
+      () => got.replies[1].text,
+      () => got.response._request_id,
+      () => got.error.message,
+      () => got.error.name,
+      () => `${got.error}`,
+      () => got.tags.size,
+      () => Array.from(got.tags),
+      () => got.rows.count,
+      () => got.samples.length,
+    ];
+    for (const read of reads) assert.throws(read, /TypeError.* has not stored/, String(read));
+    assert.equal(JSON.stringify(got), JSON.stringify(value));
+    assert.deepEqual([got.replies[0], [...got.rows], got.replies[0].other], [{ id: 7 }, [1], undefined]);
+  }
+  once.replies[0].text = "own";
+  assert.deepEqual(once.replies[0], { id: 7, text: "own" });
+  assert.equal(back(encode(new Map([[1, new Reply()]]), true)).get(1).id, 7);
+  assert.throws(() => back(encode(new Map([[1, new Reply()]]), true)).get(1).text, /has not stored text/);
+});
+
+it("a result that loses nothing has no list of types", () => {
+  class Point {
+    x = 1;
+    norm() {}
+  }
+  const shown = {
+    get text() {
+      return "Hi";
+    },
+  };
+  const ofAnotherRealm = runInNewContext("({ list: [{}] })");
+  const value = [new Point(), shown, new Date(0), Object.create(null), ofAnotherRealm, new Array(2)];
+  assert.equal(encode(value).types, undefined);
 });
 
 it("an exact result is the value that the tool has returned", () => {

@@ -6,7 +6,7 @@
 //   assistant message   text, call of `find`
 //   tool message        result of `find`
 //   assistant message   text
-import { decode, typesKey } from "../../value-codec.js";
+import { decodeForPrompt, typesKey } from "../../value-codec.js";
 import { sdkFieldsOf } from "./event-metadata.js";
 import { ModelCallMessages, rankOfResult } from "./model-call-messages.js";
 import { contentOf, toolCallPart, outputOf } from "./model-message-parts.js";
@@ -91,7 +91,7 @@ export class PromptBuilder {
 
     const { metadata, logIndex = 0 } = this.#loggedResults.get(toolCallId) ?? {};
     // If the output had values that JSON lacks, such as bytes, the metadata lists their types.
-    const decoded = decode(part.output, metadata?.[typesKey]);
+    const decoded = decodeForPrompt(part.output, metadata?.[typesKey]);
     const output = await outputOf({ ...part, output: decoded }, this.#tools?.[toolName]);
     const providerOptions = part.resultProviderMetadata ?? part.callProviderMetadata;
     const result = defined({ type: "tool-result", toolCallId, toolName, output, providerOptions });
