@@ -3,7 +3,8 @@ export type AgentEvent = { type: string };
 
 /**
  * What arrives of a value that passes through JSON. A Date is a string, `undefined` is `null` unless it is a property,
- * and an object loses its methods. A Map, a Set or a Response is empty. Bytes and BigInt keep their types.
+ * and an object loses its methods and getters. A Map, a Set or a Response is empty. Bytes and BigInt keep their types.
+ * The result of a step throws a TypeError when the agent reads a part that it has lost.
  */
 export type Stored<T> = unknown extends T
   ? T
@@ -147,7 +148,7 @@ type MemberOf<T> = T extends unknown ? keyof T : never;
  * docs/reference/errors.md, or `unreachable`, `cancelled`, `released`, `not_completed`, `run_timeout`,
  * `too_many_takeovers`, `steps_diverged`, `steps_unordered`, `context_lost`, `interrupt_outdated`,
  * `edit_not_supported`, `unclear_decision`, `approved_call_skipped`, `tool_not_durable`, `tool_call_skipped`,
- * `no_first_input` or `callback_failed`.
+ * `model_call_failed`, `result_dropped`, `no_first_input` or `callback_failed`.
  */
 export declare class RunlogError extends Error {
   constructor(code: string, message: string, details?: { problem?: Record<string, any>; cause?: unknown });
@@ -1260,9 +1261,9 @@ export declare class Runlog {
   /** The same for an agent with a plain name, or with none. */
   check(agent: (context: ServeContext) => unknown, options?: CheckOptions): Promise<Checked>;
   /**
-   * Waits for the end of a run, and returns what its agent has returned if the host has `result: true`. Rejects with
-   * `not_completed` if the run has another status than `completed`. The `problem` then has the `run`. With `agent`, it
-   * rejects the run of another agent.
+   * Waits for the end of a run, and returns what its agent has returned. Rejects with `result_dropped` if the agent has
+   * returned a value to a host without `result: true`, and with `not_completed` if the run has another status than
+   * `completed`. The `problem` then has the `run`. With `agent`, it rejects the run of another agent.
    */
   result<Result>(runId: string, options: { agent: Agent<any, Result>; signal?: AbortSignal }): Promise<Stored<Result>>;
   /** The same for an id from `ask`, which has the type of the result if the agent is declared. */

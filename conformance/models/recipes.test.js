@@ -286,7 +286,7 @@ describe("needsApproval in the recipe for OpenAI Agents", () => {
   }
 });
 
-it("each way to read Mastra's stream hides an error of the model, so the host warns", limit, async (t) => {
+it("each way to read Mastra's stream hides an error of the model, and the run fails anyway", limit, async (t) => {
   const readers = `
     const way = run.messages.at(-1).content;
     if (way === "consumeStream") await stream.consumeStream();
@@ -295,12 +295,8 @@ it("each way to read Mastra's stream hides an error of the model, so the host wa
   const statuses = { textStream: 401, fullStream: 403, consumeStream: 404 };
   const faults = Object.values(statuses).map((status) => ({ status }));
   const shop = new Shop(t, replaced(mastra, /await stream.consumeStream.*stream.error;/s, readers), { faults });
-  for (const way of Object.keys(statuses)) assert.equal(await shop.statusOf(await shop.ask(way)), "completed");
-  const { warnings } = await shop.stop();
-  assert.deepEqual(
-    warnings.map((text) => Number(/last model call model:\S+ has failed with the status (\d+)/.exec(text)?.[1])),
-    Object.values(statuses),
-  );
+  for (const way of Object.keys(statuses)) assert.equal(await shop.statusOf(await shop.ask(way)), "failed");
+  await shop.stop();
 });
 
 it("silent keeps the reply of asTool out of the chat", limit, async (t) => {

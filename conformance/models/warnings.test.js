@@ -1,9 +1,7 @@
-// The warnings about the fetch of an outer scope, and about a failed last call. A process gives each only once. So the
-// cases without a warning come first, and each failure has its own status.
+// The warning about the fetch of an outer scope. A process gives it only once, so the cases without it come first.
 import assert from "node:assert/strict";
 import { AsyncResource } from "node:async_hooks";
 import { describe, it } from "node:test";
-import { until } from "../../js/tests/stage.js";
 import { mock, play, said } from "./stage.js";
 import { fetchFor } from "@runlog/client/models";
 
@@ -13,19 +11,13 @@ function warningsOf(t) {
   return () => warn.calls.map((call) => call.arguments[0]);
 }
 
-/** Returns the function that asks a new model, and ignores its errors. Each status fails one request. */
-function modelWith(...statuses) {
-  const { url } = mock.script({ faults: statuses.map((status) => status && { status }) });
+/** Returns the function that asks a new model. */
+function modelWith() {
+  const { url } = mock.script();
   return async (fetch, content = "Go.") => {
     const body = JSON.stringify({ model: "m", messages: [{ role: "user", content }] });
     await (await fetch(`${url}/chat/completions`, { method: "POST", body })).text();
   };
-}
-
-/** Runs an agent to its end on one host, and completes the run on another. */
-async function onTwoHosts(agent) {
-  const { runId } = await play((run, stop) => agent(run).then(stop));
-  return play(agent, { runId });
 }
 
 describe("the fetch of an outer scope", () => {
@@ -68,67 +60,4 @@ describe("the fetch of an outer scope", () => {
     );
     assert.ok(said(run).includes("assistant: Answer 2"));
   });
-});
-
-describe("the last model call", () => {
-  it("causes no warning after a fallback, also in a step that the new host skips", async (t) => {
-    const warnings = warningsOf(t);
-    for (const host of [play, onTwoHosts]) {
-      const ask = modelWith(400);
-      const run = await host(async (run) => {
-        await ask(fetchFor(run));
-        await run.step("fallback", (step) => ask(fetchFor(step)));
-      });
-      assert.deepEqual([run.status, warnings()], ["completed", []]);
-    }
-  });
-
-  it("causes no warning if the run fails or pauses", async (t) => {
-    const warnings = warningsOf(t);
-    const ask = modelWith(400, 400);
-    await play((run) => ask(fetchFor(run)).then(() => Promise.reject(new Error("no reply"))));
-    await play((run) => ask(fetchFor(run)).then(() => run.interrupt("retry")));
-    assert.deepEqual(warnings(), []);
-  });
-
-  it("causes no warning if the program has aborted it", async (t) => {
-    const warnings = warningsOf(t);
-    const { url, requests } = mock.script({ faults: [{ hang: 1 }] });
-    const run = await play(async (run) => {
-      const controller = new AbortController();
-      const init = { method: "POST", body: '{"model":"m","messages":[]}', signal: controller.signal };
-      const response = fetchFor(run)(`${url}/chat/completions`, init);
-      await until("the model has the request", () => requests.length > 0);
-      controller.abort();
-      await assert.rejects(response, { name: "AbortError" });
-    });
-    assert.deepEqual([run.status, warnings()], ["completed", []]);
-  });
-
-  const inStep = (run, ask) => (fetchFor(run), run.step("ask", (step) => ask(fetchFor(step), "Again.")));
-  const inAgent = (run, ask) => ask(fetchFor(run), "Again.");
-  const cases = [
-    ["in the agent", 401, play, inAgent],
-    ["in a step", 402, play, inStep],
-    ["on an earlier host", 403, onTwoHosts, inAgent],
-    ["in a step that the new host skips", 404, onTwoHosts, inStep],
-  ];
-  for (const [where, status, host, fail] of cases) {
-    it(`is named once if it has failed ${where}`, async (t) => {
-      const warnings = warningsOf(t);
-      const ask = modelWith(null, status, null, status);
-      const agent = (run) => ask(fetchFor(run)).then(() => fail(run, ask));
-      const [run] = [await host(agent), await host(agent)];
-      const { step } = run.records.find(({ error }) => error);
-      assert.deepEqual(
-        [run.status, warnings().map((text) => text.split(". ")[0])],
-        [
-          "completed",
-          [
-            `runlog: run ${run.runId} has completed, but its last model call ${step} has failed with the status ${status}`,
-          ],
-        ],
-      );
-    });
-  }
 });

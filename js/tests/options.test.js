@@ -135,18 +135,17 @@ it("a step with a wrong option does not run", async () => {
     assert.match(String((await outcomeOf(async (run) => agent(run))).error), advice);
 });
 
-it("other unknown options, and results that JSON empties, get one warning", async (t) => {
+it("other unknown options get one warning", async (t) => {
   const warn = t.mock.method(console, "warn", () => {});
   for (let i = 0; i < 2; i++) {
     await log.ask({}, /** @type {any} */ ({ agent: "nobody", name: "Ana", unset: undefined }));
-    await outcomeOf((run) => run.step("read", () => ({ seen: new Map([[1, 2]]), at: new Date() }), { colour: "red" }));
+    await outcomeOf((run) => run.step("read", () => 1, { colour: "red" }));
   }
   assert.deepEqual(
     warn.mock.calls.map(({ arguments: [text] }) => text),
     [
       'runlog: ask has no option "name". Use agent',
       'runlog: step has no option "colour". It takes only repeat, retry and timeoutMs',
-      'runlog: the field "seen" of the result of the step read#1 has the type Map, whose content JSON drops. Use plain objects, arrays and texts',
     ],
   );
 });
@@ -212,4 +211,21 @@ it("a declared agent stands for its name, and its result reaches the client", as
     "double",
     {},
   ]);
+});
+
+it("result throws if the host has dropped a returned value, also that of a child", async () => {
+  void log.serve((run) => run.input.value, { agent: "echo" });
+  void log.serve((run) => run.call("child", run.input, { agent: "echo" }).then(() => {}), { agent: "parent" });
+  const resultFor = async (/** @type {unknown} */ value) =>
+    log.result((await log.ask({ value }, { agent: "echo" })).runId);
+  for (const value of ["private", 0, false]) await assert.rejects(resultFor(value), { code: "result_dropped" });
+  assert.deepEqual([await resultFor(undefined), await resultFor(null)], [undefined, undefined]);
+
+  const { runId } = await log.ask({ value: "private" }, { agent: "parent" });
+  assert.equal(await log.result(runId), undefined);
+  const { value: child } = await log.runs({ agent: "echo" }).next();
+  assert.equal(child?.callerRunId, runId);
+  await assert.rejects(log.result(child.runId), { code: "result_dropped" });
+  for await (const { event } of log.tail(child.runId))
+    if (event.type === "RUN_FINISHED") assert.doesNotMatch(JSON.stringify(event), /private/);
 });

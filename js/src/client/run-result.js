@@ -4,6 +4,9 @@ import { RunlogError, hasCode } from "../errors.js";
 import { pause } from "../platform/timers.js";
 /** @import { Client, RunInfo } from "../types.js" */
 
+/** The field of a RUN_FINISHED's metadata which says that the agent has returned a value, and the event lacks it. */
+export const resultDroppedKey = "runlog.resultDropped";
+
 /** How long one request waits. Proxies often end a request after 30 s. */
 const waitMs = 5000;
 /** The least time between two requests. A node that is stopping responds at once. */
@@ -35,7 +38,14 @@ export async function resultOf({ _nodes: nodes, _tenant: tenant }, runId, agent,
       const owner = run.agent ? `the agent ${run.agent}` : "no agent";
       throw new TypeError(`runlog: run ${runId} belongs to ${owner}, not to ${agent}`);
     }
-    if (run.status === "completed") return run.result;
+    if (run.status === "completed") {
+      if (run.result !== undefined) return run.result;
+      const query = `from=${run.terminalOffset}&limit=1&consistency=linearizable`;
+      const path = runPath(tenant.inCluster(runId), `/events?${query}`);
+      const { events } = await nodes.json(path, { signal, patienceMs: Infinity });
+      if (events[0]?.event.metadata?.[resultDroppedKey]) throw resultDropped(tenant.received(run));
+      return undefined;
+    }
     if (run.ended) throw notCompleted(tenant.received(run));
     await pause(Math.max(began + minIntervalMs - performance.now(), 0), signal);
   }
@@ -46,4 +56,10 @@ function notCompleted(run) {
   const reason = run.error?.message ? `: ${run.error.message}` : "";
   const message = `run ${run.runId} has ended with the status ${run.status}${reason}`;
   return new RunlogError("not_completed", message, { problem: { run } });
+}
+
+/** @param {RunInfo} run */
+function resultDropped(run) {
+  const message = `run ${run.runId} has completed, but its host has dropped the result. Give the host the option result: true`;
+  return new RunlogError("result_dropped", message, { problem: { run } });
 }

@@ -36,7 +36,7 @@ export async function recordRun(nodes, heldRun, execution, agent, options) {
     );
     heldRun.signal.throwIfAborted();
     if (hasReturnedValue) void execution.ready(); // this sets `execution.used`, as the call of a step does
-    if (execution.used) return await endRunWithSteps(heldRun, execution, resultUnlessHalted, options.result);
+    if (execution.used) return await endRunWithSteps(nodes, heldRun, execution, resultUnlessHalted, options.result);
   } catch (error) {
     // The work has stopped, for example after a cancel or a lost lease. So no further step may begin.
     execution.forbid();

@@ -2,6 +2,7 @@
 //
 // That is RUN_FINISHED or RUN_ERROR. All readers see this event. So what only hosts may see, such as a child's result
 // or the details of an exception, goes into a step record just before it.
+import { resultDroppedKey } from "../client/run-result.js";
 import { isSource } from "../event-sources/source-iteration.js";
 import { stepRecord } from "../events.js";
 import { checkOneAppend, serializeEvent } from "../lease/append-size-limits.js";
@@ -9,17 +10,19 @@ import { isRefusedEvent } from "../lease/held-run-errors.js";
 import { unlessAborted } from "../platform/timers.js";
 import { agentFailureOf } from "../records/failures.js";
 import { errorEvent } from "../records/terminal-event.js";
-/** @import { Execution, HeldRun, Outcome } from "../types.js" */
+import { rejectFailedLastCall } from "./failed-last-call-check.js";
+/** @import { Execution, HeldRun, Nodes, Outcome } from "../types.js" */
 
 /**
  * Ends the run of an agent that uses steps, after the last of them.
+ * @param {Nodes} nodes
  * @param {HeldRun} heldRun
  * @param {Execution} execution
  * @param {Promise<unknown>} agentResult
  * @param {boolean | undefined} publishesResult whether RUN_FINISHED gets what the agent returns
  * @returns {Promise<Outcome>}
  */
-export async function endRunWithSteps(heldRun, execution, agentResult, publishesResult) {
+export async function endRunWithSteps(nodes, heldRun, execution, agentResult, publishesResult) {
   try {
     const hasReturned = await agentResult.then(
       () => true,
@@ -30,7 +33,11 @@ export async function endRunWithSteps(heldRun, execution, agentResult, publishes
     if (isSource(result)) throw new TypeError("an agent that uses steps cannot return events. Use `step.emit`");
     const status = statusOf(finishedEvent);
     const resultAsJson = storesResult(heldRun, status, publishesResult) ? await execution.answerOf(result) : undefined;
-    const events = checkOneAppend(lastEventsOf(finishedEvent, resultAsJson, publishesResult).map(serializeEvent));
+    // A stored result can be the agent's fallback for a failed model call.
+    if (status === "completed" && (resultAsJson ?? "") === "") await rejectFailedLastCall(nodes, heldRun, execution);
+    const dropsResult = status === "completed" && !publishesResult && result !== undefined && result !== null;
+    const end = dropsResult ? withDroppedResult(finishedEvent) : finishedEvent;
+    const events = checkOneAppend(lastEventsOf(end, resultAsJson, publishesResult).map(serializeEvent));
     // The function of a step can still run after its step has ended.
     if (execution.hasFunctions) await awaitFunctions(heldRun, execution, status);
     await heldRun.appendWhole(events);
@@ -54,6 +61,12 @@ function storesResult(heldRun, status, publishesResult) {
   const isChild = Boolean(heldRun.claim?.callerRunId);
   return (isChild || publishesResult) && status === "completed";
 }
+
+/** @param {{ metadata?: object }} finishedEvent */
+const withDroppedResult = (finishedEvent) => ({
+  ...finishedEvent,
+  metadata: { ...finishedEvent.metadata, [resultDroppedKey]: true },
+});
 
 /**
  * Returns the events of the last append. A result that is not published goes into a step record, for the caller.

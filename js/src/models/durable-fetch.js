@@ -10,7 +10,6 @@ import { boundTo } from "../runtime/async-context.js";
 import { isPlainPoll, isUnfinished, readRetrieval } from "./background-responses.js";
 import { readOptions } from "./durable-fetch-options.js";
 import { callerOf, endedText, marksOf } from "./run-binding.js";
-import { lastCallOf } from "./failed-last-call-warning.js";
 import { usageErrorResponse, runEndedResponse } from "./failure-reporting.js";
 import { ModelCall } from "./model-call.js";
 import { addressOf, readRequest } from "./request-recognition.js";
@@ -36,11 +35,7 @@ export function fetchFor(owner, options) {
   const marks = marksOf("the first argument of fetchFor", owner); // what identifies `owner` in an async context
   const durable = boundTo(marks, buildFetch(options));
   const execution = marks[0]?.run.steps.deref(); // a run that has ended can be gone
-  if (execution) {
-    // From now on, the run warns if it ends without a model request, or after a failed one.
-    fetchUseOf(execution);
-    lastCallOf(execution);
-  }
+  if (execution) fetchUseOf(execution); // from now on, the run warns if it ends without a model request
   return (input, init) => durable(input, init, callerOf());
 }
 

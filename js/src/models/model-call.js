@@ -10,11 +10,10 @@ import { withTexts } from "../records/text-deduplication.js";
 import { StepFailed } from "../steps/errors.js";
 import { anthropic } from "./providers/anthropic.js";
 import { expectedCallsOf } from "./tools/expected-tool-calls.js";
-import { lastCallOf } from "./failed-last-call-warning.js";
 import { deliverFailure } from "./failed-model-call.js";
 import { LibraryResponse } from "./library-response.js";
 import { matcherOf } from "./stored-reply-matching.js";
-import { ModelError } from "./model-error.js";
+import { ModelError, abortedCode } from "./model-error.js";
 import { deliverReply } from "./reply-delivery.js";
 import { ReplyFetcher } from "./reply-fetcher.js";
 import { isInTool } from "./run-binding.js";
@@ -53,8 +52,6 @@ export class ModelCall {
   /** @type {CallContext} */
   #context;
   #fetcher;
-  /** Whether this host has made an attempt, and has not only replayed the outcome. */
-  #hasAttempted = false;
   /** @type {PromptDigests} */
   #digests = {};
   /**
@@ -130,27 +127,20 @@ export class ModelCall {
       this.#earlierRecord = execution.past.recordOf(fullName);
       stopKeepingRun();
       const reply = this.#runStep(name);
-      this.#noteOutcome(fullName, reply);
+      reply.catch((error) => this.#noteFailure(fullName, error));
       return reply;
     });
   }
 
   /**
-   * Makes this call the last one of the run when it ends. A replayed call can be older than one in a skipped step.
+   * Has the run fail if nothing follows this call. After an abort, the program no longer wanted the reply.
    * @param {string} step
-   * @param {Promise<Reply>} reply
+   * @param {unknown} error
    */
-  #noteOutcome(step, reply) {
-    const lastCall = lastCallOf(this.#context.execution);
-    reply.then(
-      () => {
-        if (this.#hasAttempted) lastCall.outcome = { step };
-      },
-      (error) => {
-        if (this.#hasAttempted && error instanceof StepFailed)
-          lastCall.outcome = { step, error: error.message, cause: /** @type {Cause} */ (error.cause) };
-      },
-    );
+  #noteFailure(step, error) {
+    const { scope, isSilent } = this.#context;
+    if (!isSilent && error instanceof StepFailed && /** @type {Cause} */ (error.cause).code !== abortedCode)
+      scope.note({ failedCall: step });
   }
 
   /**
@@ -190,7 +180,6 @@ export class ModelCall {
         onAbandoned: () => reject(new Error("runlog: the step or the agent around this request has ended")),
       };
       const work = (/** @type {import("../types.js").Attempt} */ attempt) => {
-        this.#hasAttempted = true;
         const innerScope = execution.scope();
         innerScope.onEnd.push(() => noteOpenCalls(execution, innerScope, this.#fetcher.liveReply, { isNew: true }));
         return this.#fetcher.fetch(attempt, this.#digests);

@@ -9,6 +9,7 @@ import { publicErrorIn, tooLargeMessageIn } from "./failures.js";
  * @property {Usage} [usage] only in old records, which have no field `usage` themselves
  * @property {Record<string, unknown>} [metadata]
  * @property {true} [leavesCallsOpen] the run may complete although its last reply has tool calls without a result
+ * @property {string} [failedCall] the step of a model call that has failed, and was not silent
  * @property {string} [boundTool] a tool that has had an open call, and that only finished steps have bound
  */
 

@@ -591,10 +591,10 @@ class Client:
     @overload
     async def result(self, run_id: str, *, agent: str | None = None) -> Any: ...
     async def result(self, run_id: str, *, agent: AnyAgent | None = None) -> Any:
-        """Waits for the end of a run, and returns what its agent has returned to a host with `result=True`.
+        """Waits for the end of a run, and returns what its agent has returned.
 
-        If the run does not complete, this raises RunlogError with the code `not_completed`. Its `problem` is the
-        run, with its `status`.
+        This raises RunlogError with the code `result_dropped` if the agent has returned a value to a host without
+        `result=True`, and with `not_completed` if the run does not complete. Its `problem` is the run.
 
         With `agent`, this raises ValueError for a run of another agent. A TypedAgent gives the result its type. An id
         from `ask` or `retry` knows its TypedAgent already.

@@ -14,6 +14,7 @@ from typing import Any
 
 from ._around_option import hook_for
 from ._errors import NOT_THE_AGENTS_FAULT, RunlogError, original_of
+from ._failed_last_call_check import reject_failed_last_call
 from ._hosted_run_state import Host, HostedRun
 from ._lease._held_run import HeldRun
 from ._run import Agent, Run, run_of_agent
@@ -147,6 +148,9 @@ class Hosting:
 
     async def _complete(self, result: Any) -> Outcome:
         completion = build_completion(self._hosted, result)
+        # A stored result can be the agent's fallback for a failed model call.
+        if completion.status == "completed" and not completion.has_result:
+            await reject_failed_last_call(self._hosted)
         # This end can start a deferred child, such as one that cleans up. If so, first wait for the functions of steps
         # that still run after a timeout.
         await delay_end(self._hosted, completion.status)

@@ -10,8 +10,9 @@ from contextlib import suppress
 from typing import Any, NamedTuple
 
 from ._api_types import JsonObject
+from ._cluster._run_reads import RESULT_DROPPED
 from ._errors import RunlogError
-from ._events import UNSET, step_record, with_metadata
+from ._events import UNSET, object_in, step_record, with_metadata
 from ._hosted_run_state import HostedRun
 from ._lease._append_sender import REJECTIONS
 from ._records._failures import run_failure_record
@@ -29,6 +30,12 @@ class Completion(NamedTuple):
     """`waiting` if the agent has raised an interrupt, and otherwise `completed`."""
     events: list[JsonObject]
     """The last one is RUN_FINISHED."""
+
+    @property
+    def has_result(self) -> bool:
+        """Whether the events have a result of the agent, other than an empty text."""
+        stored = [event.get("result", object_in(event, "event").get("returned")) for event in self.events]
+        return any(value not in (None, "") for value in stored)
 
 
 async def finish_steps(execution: Execution, *, agent_has_returned: bool) -> None:
@@ -59,6 +66,8 @@ def build_completion(hosted: HostedRun, result: Any) -> Completion:
     finished = finished_event(held_run.run_id, held_run.thread_id, execution.notes) | _usage(hosted)
     if "outcome" in finished:  # it has the interrupts
         return Completion("waiting", [finished])
+    if result is not None and not hosted.host.publishes_result:
+        finished = with_metadata(finished, finished.get("metadata", {}) | {RESULT_DROPPED: True})
     if not execution.result_is_stored:  # it is stored only for a child run, or if the host publishes results
         return Completion("completed", [finished])
     return Completion("completed", _with_result(finished, execution, result, is_public=hosted.host.publishes_result))

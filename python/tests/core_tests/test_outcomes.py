@@ -107,3 +107,18 @@ async def test_a_run_that_has_completed_before_its_cancel_is_completed(
     monkeypatch.setattr("runlog._stopped_run_cleanup._cancel_tasks", cancel_tasks)
     intercept(stage, monkeypatch, delays_the_end)
     assert (await stage.take(agent, run_id, "completed")).result == 42
+
+
+@pytest.mark.parametrize("value", ["private", 0, None])
+async def test_result_raises_if_the_host_has_dropped_a_value(stage: Stage, value: object) -> None:
+    async def agent(_: runlog.Run) -> object:
+        return value
+
+    run_id = (await stage.turn(agent)).run_id
+    assert "private" not in str(await stage.events(run_id, "RUN_FINISHED"))
+    if value is None:
+        assert await stage.log.result(run_id) is None
+    else:
+        with pytest.raises(runlog.RunlogError, match="result=True") as raised:
+            await stage.log.result(run_id)
+        assert raised.value.code == "result_dropped"

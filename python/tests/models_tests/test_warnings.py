@@ -1,24 +1,16 @@
-"""The warnings about the transport of an outer scope, and about a failed last call."""
+"""The warning about the transport of an outer scope."""
 
 import asyncio
-from contextlib import suppress
 from contextvars import Context, copy_context
 from typing import Any
 
 import httpx
-import openai
 import pytest
-from libraries import Model, Providers
+from libraries import Providers
 
 import runlog
 from runlog.models import bind_to_run, durable_tool, transport_for
 from stage import Stage
-
-
-async def ask(model: Model, question: str = "Hello") -> None:
-    """Hides an error of the model, as some libraries do."""
-    with suppress(openai.APIStatusError):
-        await model.say(question)
 
 
 @pytest.mark.parametrize("is_blocking", [False, True])
@@ -87,50 +79,3 @@ async def test_no_warning_outside_the_running_steps_of_the_owner(
 
     await stage.turn(agent)
     assert warned.messages == []
-
-
-@pytest.mark.parametrize("hosts", ["turn", "twice"])
-@pytest.mark.parametrize("is_in_step", [False, True])
-async def test_a_failed_last_call_is_named(
-    stage: Stage, providers: Providers, warned: pytest.LogCaptureFixture, hosts: str, is_in_step: bool
-) -> None:
-    model = providers.model(faults=[None, {"status": 401}] * 2)
-
-    async def agent(run: runlog.Run) -> None:
-        await ask(model.of(run))
-        await (run.step("ask", lambda step: ask(model.of(step), "More")) if is_in_step else ask(model.of(run), "More"))
-
-    run_id = (await getattr(stage, hosts)(agent)).run_id
-    await stage.turn(agent)
-    [step] = [record["step"] for record in stage.cluster.step_records(run_id) if "error" in record]
-    [warning] = warned.messages
-    assert f"run {run_id} has completed, but its last model call {step} has failed with the status 401." in warning
-
-
-@pytest.mark.parametrize("hosts", ["turn", "twice"])
-async def test_a_fallback_causes_no_warning(
-    stage: Stage, providers: Providers, warned: pytest.LogCaptureFixture, hosts: str
-) -> None:
-    model = providers.model(faults=[{"status": 401}])
-
-    async def agent(run: runlog.Run) -> None:
-        await ask(model.of(run))
-        await run.step("fallback", lambda step: ask(model.of(step)))
-
-    await getattr(stage, hosts)(agent)
-    assert warned.messages == []
-
-
-@pytest.mark.parametrize("status", ["waiting", "failed"])
-async def test_a_run_that_does_not_complete_causes_no_warning(
-    stage: Stage, providers: Providers, warned: pytest.LogCaptureFixture, status: str
-) -> None:
-    model = providers.model(faults=[{"status": 401}])
-
-    async def agent(run: runlog.Run) -> None:
-        await ask(model.of(run))
-        assert status == "waiting"
-        run.interrupt("retry")
-
-    await stage.turn(agent, status=status)
-    assert "last model call" not in warned.text

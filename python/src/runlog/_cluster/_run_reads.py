@@ -20,6 +20,8 @@ from ._nodes import POLL_TIME, Nodes
 
 _MIN_POLL_TIME = 0.2  # a node that shuts down responds at once
 LARGEST_PAGE = 10_000
+RESULT_DROPPED = "runlog.resultDropped"
+"""The field of a RUN_FINISHED's metadata which says that the agent has returned a value, and the event lacks it."""
 
 
 async def find_run(nodes: Nodes, run_id: str, *, retry_timeout: float = 30.0) -> JsonObject | None:
@@ -71,7 +73,7 @@ async def read_events_without_records(nodes: Nodes, run_id: str) -> tuple[list[E
 
 
 async def read_completed(nodes: Nodes, run_id: str, agent: str | None) -> JsonObject:
-    """Waits for the end of a run, and returns the run if it has completed."""
+    """Waits for the end of a run, and returns the run if it has completed, and its host has not dropped its result."""
     while True:
         began = time.monotonic()
         run = await nodes.read(run_path(run_id), retry_timeout=math.inf, wait=POLL_TIME)
@@ -82,13 +84,21 @@ async def read_completed(nodes: Nodes, run_id: str, agent: str | None) -> JsonOb
         await asyncio.sleep(began + _MIN_POLL_TIME - time.monotonic())
     if run["status"] != "completed":
         raise RunlogError("not_completed", f"run {run_id} has ended with the status {run['status']}", run)
+    if "result" not in run and (await _read_end_metadata(nodes, run, math.inf)).get(RESULT_DROPPED):
+        advice = "Give the host the option result=True"
+        raise RunlogError("result_dropped", f"run {run_id} has completed, but its result was dropped. {advice}", run)
     return run
 
 
 async def read_unset_of_result(nodes: Nodes, run: JsonObject) -> object:
     """Returns what the RUN_FINISHED of a run says about the fields of its result that were not set."""
-    page = await nodes.read(run_path(run["runId"], "/events"), from_=run["terminalOffset"], limit=1)
-    return object_in(page["events"][0]["event"], "metadata").get(UNSET)
+    return (await _read_end_metadata(nodes, run)).get(UNSET)
+
+
+async def _read_end_metadata(nodes: Nodes, run: JsonObject, retry_timeout: float = 30.0) -> JsonObject:
+    path = run_path(run["runId"], "/events")
+    page = await nodes.read(path, from_=run["terminalOffset"], limit=1, retry_timeout=retry_timeout)
+    return object_in(page["events"][0]["event"], "metadata")
 
 
 async def read_input(nodes: Nodes, run_id: str) -> object:

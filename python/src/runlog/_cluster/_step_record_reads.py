@@ -30,6 +30,8 @@ class StepRecords:
     """The tool calls that those failed runs have begun."""
     retried_results: set[str] = field(default_factory=set)
     """The tool calls that have got their results in those runs."""
+    tail: int = 0
+    """The tail of the run when the last page was read."""
     first_read_at: float = math.inf
     """The monotonic time at which the first page came. The duration of a replay is measured from then."""
 
@@ -38,6 +40,7 @@ class StepRecords:
         self.first_read_at = min(self.first_read_at, time.monotonic())
         # Any writer can append a record. A content that is no object has no meaning for this package.
         self.rows += [row if type(row[3]) is dict else (*row[:3], {}) for row in page["records"]]
+        self.tail = page["tail"]
         self.earlier += page.get("earlier") or ()
         self.retried += page.get("retried") or ()
         self.retried_calls += page.get("retriedCalls") or ()

@@ -21,6 +21,7 @@ _PUBLIC_CODES = (
     "tool_not_bound",
     "tool_not_durable",
     "tool_call_skipped",
+    "model_call_failed",
 )
 
 

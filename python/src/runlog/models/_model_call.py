@@ -13,6 +13,7 @@ import asyncio
 from dataclasses import dataclass
 
 from .._errors import RunlogError, StepFailed
+from .._records._failures import failed_steps_in
 from .._rejected_attachments import prompt_mark_of
 from .._retry import Backoff
 from .._run import Run
@@ -21,7 +22,6 @@ from .._steps._execution import Execution
 from .._steps._function_step import StepOptions, run_step
 from ._built_in_tool_events import ExtraEvents
 from ._calling_run import ADVICE
-from ._failed_last_call_warning import CallOutcome, LastModelCall
 from ._failures import SdkResponse
 from ._providers._anthropic import AnthropicFormat
 from ._providers._stale_thinking import EarlierThinking
@@ -76,7 +76,6 @@ class _ModelCall:
         self._extra_events = execution.singleton(ExtraEvents)  # for built-in tools, sources and files in replies
         self._tool_results: list[SentResult] = []  # those in the request
         self._copied_results = execution.singleton(CopiedResults)
-        self._last_call = execution.singleton(LastModelCall)
         self._attempted_step: str | None = None  # the step's full name, unless this host only replays its outcome
         if request.polled_response:
             # The request has no prompt. It polls for a reply that OpenAI computes in the background, and is silent if
@@ -124,20 +123,15 @@ class _ModelCall:
         try:
             stored: StoredReply = await run_step(self._execution, await self._step_name(), call_model, options)
         except StepFailed as failure:
-            self._note_outcome(has_failed=True, status=failure.cause.status)
+            if not self._is_silent:  # the run fails if nothing follows this call
+                self._execution.add_note({"failedCall": failed_steps_in(failure)[0]})
             raise
-        self._note_outcome(has_failed=False)
         if stored.get("signedWith") != setup:
             # The reply is replayed, and the setup has changed since. So later requests must omit the reply's thinking.
             self._execution.singleton(EarlierThinking).mark_stale(stored)
         # Large extra events do not fit into the append of the step record, so they follow it now.
         await self._extra_events.write_deferred(self._request, stored)
         return stored
-
-    def _note_outcome(self, *, has_failed: bool, status: int | None = None) -> None:
-        """Makes this call the last one of the run. A replayed call can be older than one in a skipped step."""
-        if self._attempted_step:
-            self._last_call.outcome = CallOutcome(self._attempted_step, has_failed, status)
 
     async def _step_name(self) -> str:
         """Returns the name of the recorded step that fits the request, or a new name. If it diverges, the run fails."""

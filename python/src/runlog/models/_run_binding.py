@@ -20,7 +20,6 @@ from .._runtime._thread_origins import context_of_caller
 from .._step import Attempt, Step, current_attempt
 from .._steps._framework import current_framework
 from ._context_switching import in_context
-from ._failed_last_call_warning import LastModelCall
 from ._tools._expected_tool_calls import TOOL_NAME
 from ._tools._skipped_call_check import SkippedCallCheck
 from ._transport import DurableTransport, error_response
@@ -64,8 +63,8 @@ def transport_for(
     would run its tool again, so the run then fails with `tool_not_durable`. Make the tool durable, and retry the run.
     Or list its name in `may_repeat`, if it may run twice, as a handoff may.
 
-    The host warns if a run completes and none of its transports has had a model request, or its last model call has
-    failed.
+    If a call that is not silent fails, and no step, event or stored result follows, the run fails with
+    `model_call_failed`. The host warns if a run completes and none of its transports has had a model request.
 
     With `store_instructions`, credentials with `write` can read the instructions, the names of the tools and the
     settings of each request. Equal ones are stored once in a run.
@@ -82,9 +81,8 @@ def transport_for(
     )
     context = _bound_context(place)
     if run := context.get(run_of_agent):
-        # Creating these registers the warnings at the end of the run.
+        # Creating this registers the warning at the end of the run.
         run._execution.singleton(TransportUse)
-        run._execution.singleton(LastModelCall)
     check = functools.partial(warn_if_sent_from_inner_step, context)
     for name in ("handle_request", "handle_async_request"):
         setattr(durable, name, in_context(getattr(durable, name), context, on_stop=_reject_request, on_call=check))

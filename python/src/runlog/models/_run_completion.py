@@ -1,4 +1,4 @@
-"""Tells the warnings at the end of a run whether that run completes."""
+"""Tells the checks at the end of a run whether that run completes."""
 
 from .._steps._execution import Execution
 

@@ -1,0 +1,99 @@
+// A run fails if nothing follows its last, failed model call.
+import assert from "node:assert/strict";
+import { it } from "node:test";
+import { until } from "../../js/tests/stage.js";
+import { cluster, mock, play, said } from "./stage.js";
+import { runlog } from "@runlog/client";
+import { fetchFor } from "@runlog/client/models";
+
+/** Returns the function that asks a new model, and ignores its errors. Each status fails one request. */
+function modelWith(...statuses) {
+  const { url } = mock.script({ faults: statuses.map((status) => status && { status }) });
+  return async (owner, content, options) => {
+    const body = JSON.stringify({ model: "m", messages: [{ role: "user", content }] });
+    await (await fetchFor(owner, options)(`${url}/chat/completions`, { method: "POST", body })).text();
+  };
+}
+
+/** Runs an agent to its end on one host, and ends the run on another. */
+async function onTwoHosts(agent) {
+  const { runId } = await play((run, stop) => agent(run).then(stop));
+  return play(agent, { runId });
+}
+
+const silent = { silent: true };
+const inStep = (run, ask) => run.step("chat", (step) => ask(step, "Reply."));
+const inTurn =
+  (...parts) =>
+  async (run, ask) => {
+    for (const part of parts) await part(run, ask);
+  };
+const reply = (run, ask) => ask(run, "Reply.");
+const title = (run, ask) => ask(run, "Title.", silent);
+
+/** The faults of the model, the agent, and how its run ends. */
+const cases = {
+  "alone in the agent": [[401], reply, "failed"],
+  "alone in a step": [[401], inStep, "failed"],
+  "after a good reply": [[null, 401], inTurn(reply, inStep), "failed"],
+  "before a silent call that fails": [[401, 401], inTurn(reply, title), "failed"],
+  "before a silent call that succeeds": [[401], inTurn(reply, title), "failed"],
+  "that is silent": [[null, 401], inTurn(reply, title), "completed"],
+  "that is silent, in a step": [[401], (run, ask) => run.step("title", (step) => title(step, ask)), "completed"],
+  "before another model's reply": [[401], inTurn(reply, (run, ask) => ask(run, "Again.")), "completed"],
+  "before a step": [[401], inTurn(inStep, (run) => run.step("alert", () => {})), "completed"],
+  "before a text of its own step": [
+    [401],
+    (run, ask) => run.step("chat", (step) => reply(step, ask).then(() => step.text("Sorry."))),
+    "completed",
+  ],
+  "before an interrupt": [[401], inTurn(reply, (run) => run.interrupt("retry")), "waiting"],
+};
+for (const [name, [faults, agent, status]] of Object.entries(cases)) {
+  it(`a failed call ${name}: ${status}`, async () => {
+    for (const host of [play, onTwoHosts]) {
+      const ask = modelWith(...faults);
+      const run = await host((run) => agent(run, ask));
+      assert.deepEqual([run.status, run.error?.code], [status, status === "failed" ? "model_call_failed" : undefined]);
+    }
+  });
+}
+
+it("a stored result follows a failed call, unless it is an empty text", async () => {
+  for (const [result, returned, status] of [
+    [true, "unknown", "completed"],
+    [true, "", "failed"],
+    [false, "unknown", "failed"],
+  ]) {
+    const ask = modelWith(401);
+    const run = await play((run) => reply(run, ask).then(() => returned), { result });
+    assert.equal(run.status, status);
+  }
+});
+
+it("a call that the program has aborted is no failure", async () => {
+  const { url, requests } = mock.script({ faults: [{ hang: 1 }] });
+  const run = await play(async (run) => {
+    const controller = new AbortController();
+    const init = { method: "POST", body: '{"model":"m","messages":[]}', signal: controller.signal };
+    const response = fetchFor(run)(`${url}/chat/completions`, init);
+    await until("the model has the request", () => requests.length > 0);
+    controller.abort();
+    await assert.rejects(response, { name: "AbortError" });
+  });
+  assert.equal(run.status, "completed");
+});
+
+it("a retry repeats the call, or fails again if it skips the step around it", async () => {
+  const log = runlog(cluster.url, { fetch });
+  for (const [agent, from, expected] of [
+    [reply, undefined, ["completed", 1]],
+    [inStep, undefined, ["failed", 0]],
+    [inStep, "chat#1", ["completed", 1]],
+  ]) {
+    const ask = modelWith(401);
+    const { runId } = await log.retry((await play((run) => agent(run, ask))).runId, { from });
+    const run = await play((run) => agent(run, ask), { runId });
+    assert.deepEqual([run.status, said(run).length], expected);
+  }
+});

@@ -1,0 +1,105 @@
+"""A run fails if nothing follows its last, failed model call."""
+
+import asyncio
+from contextlib import suppress
+from typing import Any
+
+import openai
+import pytest
+from libraries import Model, Providers
+
+import runlog
+from runlog.models import transport_for
+from stage import Stage, until
+
+
+async def ask(model: Model, owner: Any, question: str, *, silent: bool = False) -> None:
+    """Hides an error of the model, as some libraries do."""
+    with suppress(openai.APIStatusError):
+        await Model(model.url, lambda _: transport_for(owner, silent=silent)).say(question)
+
+
+async def perform(part: str, run: runlog.Run, model: Model) -> None:
+    async def apologizes(step: runlog.Step) -> None:
+        await ask(model, step, "Reply")
+        step.text("Sorry")
+
+    match part:
+        case "reply" | "again":
+            await ask(model, run, part)
+        case "title":
+            await ask(model, run, part, silent=True)
+        case "in-step":
+            await run.step("chat", lambda step: ask(model, step, part))
+        case "apology":
+            await run.step("chat", apologizes)
+        case "alert":
+            await run.step("alert", lambda _: None)
+        case "interrupt":
+            run.interrupt("retry")
+
+
+DENIED = {"status": 401}
+
+
+@pytest.mark.parametrize("takes_over", [False, True])
+@pytest.mark.parametrize(
+    ("faults", "parts", "status"),
+    [
+        ([DENIED], "reply", "failed"),
+        ([None, DENIED], "reply in-step", "failed"),
+        ([DENIED], "reply title", "failed"),
+        ([None, DENIED], "reply title", "completed"),
+        ([DENIED], "reply again", "completed"),
+        ([DENIED], "in-step alert", "completed"),
+        ([DENIED], "apology", "completed"),
+        ([DENIED], "reply interrupt", "waiting"),
+    ],
+)
+async def test_what_follows_decides(
+    stage: Stage, providers: Providers, faults: list[Any], parts: str, status: str, takes_over: bool
+) -> None:
+    model, run_id, has_ended = providers.model(faults=faults), await stage.ask(), asyncio.Event()
+
+    async def agent(run: runlog.Run) -> None:
+        for part in parts.split():
+            await perform(part, run, model)
+
+    async def stays(run: runlog.Run) -> None:
+        await agent(run)
+        has_ended.set()
+        await asyncio.Event().wait()
+
+    if takes_over:
+        first = asyncio.create_task(stage.log.record(stays, run_id=run_id))
+        await until(has_ended.is_set)
+        first.cancel()
+        await asyncio.wait([first])
+    await stage.take(agent, run_id, status)
+    codes = [event["code"] for event in await stage.events(run_id, "RUN_ERROR")]
+    assert codes == (["model_call_failed"] if status == "failed" else [])
+
+
+@pytest.mark.parametrize(("returned", "status"), [("unknown", "completed"), ("", "failed")])
+async def test_a_stored_result_follows(stage: Stage, providers: Providers, returned: str, status: str) -> None:
+    model = providers.model(faults=[DENIED])
+
+    async def agent(run: runlog.Run) -> str:
+        await perform("reply", run, model)
+        return returned
+
+    assert (await stage.log.record(agent, result=True)).status == status
+
+
+@pytest.mark.parametrize(
+    ("part", "from_step", "status"),
+    [("reply", None, "completed"), ("in-step", None, "failed"), ("in-step", "chat#1", "completed")],
+)
+async def test_a_retry_completes_only_if_it_repeats_the_call(
+    stage: Stage, providers: Providers, part: str, from_step: str | None, status: str
+) -> None:
+    model = providers.model(faults=[DENIED])
+    first = await stage.turn(lambda run: perform(part, run, model), status="failed")
+    await stage.take(
+        lambda run: perform(part, run, model), await stage.log.retry(first.run_id, from_step=from_step), status
+    )
