@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -12,6 +13,12 @@ import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/sleep"
 )
+
+// ErrResultDropped is the error of [Client.Result] for a run whose agent has returned a value to a host that does not publish results.
+var ErrResultDropped = errors.New("the host has dropped the result. Give it the option Result")
+
+// ResultDroppedKey is the field of a RUN_FINISHED's metadata with which a host causes [ErrResultDropped]. Its value is true.
+const ResultDroppedKey = "runlog.resultDropped"
 
 // NotCompleted is the error of [Client.Result] for a run that has failed, is lost, was cancelled or has ended with an interrupt.
 type NotCompleted struct {
@@ -39,8 +46,9 @@ const (
 	resultPause = 250 * time.Millisecond
 )
 
-// Result waits for the end of a run, and returns the result in its RUN_FINISHED. That is nil if the host has stored
-// none. If the run does not complete, the error is a [*NotCompleted]. If no node responds, it is [ErrUnavailable].
+// Result waits for the end of a run, and returns the result in its RUN_FINISHED. That is nil if the agent has returned
+// none. If the host has dropped it, the error is [ErrResultDropped]. If the run does not complete, it is a [*NotCompleted]. If no
+// node responds, it is [ErrUnavailable].
 func (c *Client) Result(ctx context.Context, id event.RunID) (json.RawMessage, error) {
 	query := url.Values{"waitMs": {strconv.FormatInt(resultWait.Milliseconds(), 10)}}
 	for {
@@ -56,6 +64,9 @@ func (c *Client) Result(ctx context.Context, id event.RunID) (json.RawMessage, e
 		if err == nil && !run.Ended {
 			err = sleep.For(ctx, resultPause-time.Since(began))
 		}
+		if err == nil && run.Status == event.StatusCompleted && run.Result == nil {
+			err = c.checkNotDropped(ctx, run)
+		}
 		switch {
 		case err != nil:
 			return nil, fmt.Errorf("result of run %s: %w", id, err)
@@ -65,4 +76,20 @@ func (c *Client) Result(ctx context.Context, id event.RunID) (json.RawMessage, e
 			return nil, &NotCompleted{run}
 		}
 	}
+}
+
+// checkNotDropped reads the RUN_FINISHED of a run without a result.
+func (c *Client) checkNotDropped(ctx context.Context, run event.Run) error {
+	if run.TerminalOffset == nil {
+		return nil
+	}
+	page, err := c.Events(ctx, run.RunID, EventsQuery{From: *run.TerminalOffset, Limit: 1, Read: Read{Linearizable: true}})
+	if err != nil || len(page.Records) == 0 {
+		return err
+	}
+	var end struct{ Metadata map[string]json.RawMessage }
+	if json.Unmarshal(page.Records[0].Raw, &end) == nil && string(end.Metadata[ResultDroppedKey]) == "true" {
+		return ErrResultDropped
+	}
+	return nil
 }

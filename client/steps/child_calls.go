@@ -117,6 +117,7 @@ func Return(ctx context.Context, value any) error {
 	if s.parent != nil {
 		return errors.New("steps: Return cannot be called inside a step")
 	}
+	s.execution.dropsResult.Store(value != nil && !s.execution.config.Result)
 	if s.execution.handle.Run().CallerRunID == "" && !s.execution.config.Result {
 		// The run is no child, and its result is not published, so nobody could read the value.
 		return nil

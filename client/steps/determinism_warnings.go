@@ -1,23 +1,18 @@
 package steps
 
 import (
-	"bytes"
 	"encoding/json"
 	"log/slog"
-	"reflect"
 	"slices"
 	"sync"
 
 	"github.com/runlog/runlog/client"
 )
 
-// The warnings about mistakes that can make a new host behave differently. The mistakes do not always do harm, so an
+// unknownCallWarning is about a mistake that can make a new host behave differently. It does not always do harm, so an
 // error would break programs that work.
-const (
-	unknownCallWarning = "runlog: an interrupt names a tool call that was not made, so the tool can have its effect twice if the interrupt opens again. " +
-		"Call Step.ToolCall before you ask"
-	noFieldsWarning = "runlog: the result of a step has only unexported fields, so the agent gets an empty value. Export the fields"
-)
+const unknownCallWarning = "runlog: an interrupt names a tool call that was not made, so the tool can have its effect twice if the interrupt opens again. " +
+	"Call Step.ToolCall before you ask"
 
 // warning identifies a mistake that a logger has got already.
 type warning struct {
@@ -33,28 +28,6 @@ func warnOnce(x *execution, mistake string, details ...any) {
 	if _, warned := warnings.LoadOrStore(warning{x.logger, mistake}, true); !warned {
 		x.logger.Warn(mistake, append([]any{"run", x.handle.Run().RunID}, details...)...)
 	}
-}
-
-// checkFields warns if JSON has dropped all fields of a result, or of its elements.
-func checkFields(step stepCall, result reflect.Type, value json.RawMessage) {
-	if bytes.Contains(value, []byte("{}")) && hidesAllFields(result, nil) {
-		warnOnce(step.outer.execution, noFieldsWarning, "step", step.name(), "type", result.String())
-	}
-}
-
-// hidesAllFields reports whether t is a struct with only unexported fields, or a container of such structs. around has the
-// types that contain t. It ends the recursion for a type that contains itself.
-func hidesAllFields(t reflect.Type, around []reflect.Type) bool {
-	if slices.Contains(around, t) || t.Implements(reflect.TypeFor[json.Marshaler]()) {
-		return false
-	}
-	switch t.Kind() {
-	case reflect.Pointer, reflect.Slice, reflect.Array, reflect.Map:
-		return hidesAllFields(t.Elem(), append(around, t))
-	case reflect.Struct:
-		return t.NumField() > 0 && !slices.ContainsFunc(reflect.VisibleFields(t), reflect.StructField.IsExported)
-	}
-	return false
 }
 
 // checkInterrupts warns if an interrupt asks for the approval of a tool call that the conversation lacks. notes has the

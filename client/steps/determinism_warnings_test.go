@@ -38,28 +38,12 @@ func TestAHostWarnsOnceOfAMistake(t *testing.T) {
 			return steps.Interrupt(ctx, steps.Question{ID: "q", ToolCallID: about})
 		}
 	}
-	type quote struct{ euros int }
-	type optional struct {
-		quote
-		Note string `json:",omitempty"`
-	}
-	type tree map[string]tree
-	giving := func(results ...any) steps.Agent {
-		return func(ctx context.Context, _ event.Run) error {
-			for _, result := range results {
-				must(steps.Do(ctx, "give", returning(result, nil)))
-			}
-			return nil
-		}
-	}
 	onStage(t, func(s *stage) {
 		for thread, c := range map[event.ThreadID]struct {
 			agent steps.Agent
 			says  string
 		}{
 			"unknown": {asking("other"), "toolCallId=other"}, "made": {asking("made"), ""},
-			"unexported": {giving(quote{euros: 1}), "type=steps_test.quote"}, "elements": {giving(map[int][]*quote{1: {{}}}), "step=give#1"},
-			"empty": {giving(nil, struct{}{}, optional{quote: quote{}}, tree{}, time.Now(), map[int]time.Time{}), ""},
 		} {
 			if log := s.warningsOf(thread, c.agent); strings.Count(log, "\n") != min(len(c.says), 1) || !strings.Contains(log, c.says) {
 				s.Errorf("%s: the log is %q", thread, log)

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"reflect"
 	"slices"
 )
 
@@ -23,8 +22,10 @@ const NoRepeat Option = 1
 // only there. Steps that run at the same time need different names; see [ErrUnordered]. After a takeover, fn starts only when
 // the code that calls Do has again called all steps that it called on the earlier hosts; see [ErrDiverged].
 //
-// The result is stored with encoding/json, which drops unexported fields. The caller gets the decoded value, also the
-// first time. A number in an interface is a float64, unless that would change an integer. Then it is an int64, a uint64
+// The result is stored with encoding/json. A field that this drops, such as an unexported one, must be zero. The caller gets the
+// decoded value, also the first time.
+//
+// A number in an interface is a float64, unless that would change an integer. Then it is an int64, a uint64
 // or a [json.Number].
 //
 // If fn returns an error, that failure is stored and returned as an [*Error]. To try again, use [WithRetry]. If the result or
@@ -67,7 +68,7 @@ func performNext[T any](ctx context.Context, name, callID string, fn func(contex
 // perform returns the result of a step that has a function. It runs fn unless the step has a stored outcome.
 func perform[T any](ctx context.Context, step stepCall, fn func(context.Context, *Step) (T, error)) (T, error) {
 	return resultOf[T](ctx, step, func(ctx context.Context, step stepCall, begin record) (record, error) {
-		return step.attempts(ctx, begin, encoded(step, fn))
+		return step.attempts(ctx, begin, encoded(fn))
 	})
 }
 
@@ -97,7 +98,7 @@ type work func(context.Context, *Step) (json.RawMessage, error)
 // encoded wraps fn so that it returns JSON. If the result cannot be encoded, or no host could decode it, the wrapper returns
 // no error, because fn has had its effect and must not be retried. It records a fault with Step.add instead, and the step
 // then fails with [ErrResultNotStored].
-func encoded[T any](step stepCall, fn func(context.Context, *Step) (T, error)) work {
+func encoded[T any](fn func(context.Context, *Step) (T, error)) work {
 	return func(ctx context.Context, s *Step) (json.RawMessage, error) {
 		result, err := fn(ctx, s)
 		if err != nil {
@@ -107,8 +108,6 @@ func encoded[T any](step stepCall, fn func(context.Context, *Step) (T, error)) w
 		if err != nil {
 			s.add(fmt.Errorf("the result cannot be stored as JSON: %w", err))
 		}
-		// Warn if JSON has dropped all fields of the result, as it does with unexported ones.
-		checkFields(step, reflect.TypeOf(result), value)
 		return value, nil
 	}
 }

@@ -24,7 +24,7 @@ func TestStoredForm(t *testing.T) {
 		agent := func(ctx context.Context, n uint64, text string) {
 			call(ctx, "a/1", "b", "c")
 			got := must(steps.Do(ctx, "50%#", func(ctx context.Context, _ *steps.Step) (sum, error) {
-				return sum{must(steps.Do(ctx, "model", returning(n, nil))), 1}, nil
+				return sum{must(steps.Do(ctx, "model", returning(n, nil))), 0}, nil
 			}))
 			a := must(steps.Tool(ctx, "a/1", returning(text, nil)))
 			b := must(steps.Tool(ctx, "b", returning(sum{N: n}, nil)))

@@ -47,6 +47,7 @@ type execution struct {
 	goroutines    sync.WaitGroup // they end with the context of the writer
 	drainTimedOut <-chan struct{}
 	returned      atomic.Pointer[json.RawMessage] // the value of [Return]
+	dropsResult   atomic.Bool                     // Return has got a value that RUN_FINISHED will lack
 	hostNamed     atomic.Bool                     // a step record has the name of this host already
 
 	// functions counts the user code that is still running. The agent itself counts until it calls its first step, or

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"slices"
 
+	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/event"
 )
 
@@ -29,6 +30,9 @@ func (x *execution) finish(notes []note) error {
 			// The value is not published, so only the calling run gets it, through a step record.
 			events = append(events, record{Returned: *value}.event())
 		}
+	}
+	if x.dropsResult.Load() && end == event.StatusCompleted {
+		notes = append(slices.Clip(notes), note{Metadata: map[string]json.RawMessage{client.ResultDroppedKey: json.RawMessage("true")}})
 	}
 	return x.writer.append(append(events, finishedEvent(x.handle.Run(), notes, x.journal.tokens.total(notes), result))...)
 }

@@ -17,12 +17,12 @@ import (
 // which rounds large integers. The decoder here keeps them exact.
 
 // ErrResultNotStored matches the [Error] of a step whose function has returned, but whose result or events are no valid
-// JSON, are too large, or break the grammar. The function has had its effect. So it does not run again: not with
-// [WithRetry], and not in a retry of the run.
+// JSON, lose a value in JSON, are too large, or break the grammar. The function has had its effect. So it does not run again: not
+// with [WithRetry], and not in a retry of the run.
 var ErrResultNotStored = errors.New("the result of the step could not be stored")
 
 // encodeResult returns the JSON of a result. It also decodes that JSON once, and fails if that does not work, because a host
-// that replays the step would fail in the same way.
+// that replays the step would fail in the same way. And it fails if the decoded value lacks a part of the result.
 func encodeResult[T any](result T) (value json.RawMessage, err error) {
 	defer func() {
 		if p := recover(); p != nil { // in a MarshalJSON or an UnmarshalJSON
@@ -32,7 +32,14 @@ func encodeResult[T any](result T) (value json.RawMessage, err error) {
 	if value, err = rawjson.Marshal(result); err != nil {
 		return nil, err
 	}
-	return value, decodeResult(value, new(T))
+	decoded := new(T)
+	if err = decodeResult(value, decoded); err != nil {
+		return nil, err
+	}
+	if path, isLost := lostPath(reflect.ValueOf(&result), reflect.ValueOf(decoded)); isLost {
+		return nil, fmt.Errorf("it would lose the value of result%s. Return a type whose fields are all exported and encoded", path)
+	}
+	return value, nil
 }
 
 // decodeResult is like json.Unmarshal, but it rounds no integer that goes into an interface.

@@ -5,6 +5,8 @@ import (
 	"encoding/json"
 	"errors"
 	"math"
+	"math/big"
+	"net/netip"
 	"reflect"
 	"strings"
 	"testing"
@@ -67,6 +69,68 @@ func TestAResultThatCannotBeStoredHasOneEffect(t *testing.T) {
 		}
 		if effects != 2 || attempts != 4 {
 			s.Errorf("two steps had %d effects in %d attempts of the step around them", effects, attempts)
+		}
+	})
+}
+
+func TestAStepFailsIfItsResultWouldLoseAValue(t *testing.T) {
+	type quote struct {
+		Item  string
+		euros int
+		Note  string `json:"-"`
+		tags  []string
+	}
+	type dated struct {
+		time.Time
+		Label string
+	}
+	type order struct {
+		Quotes map[string][]*quote
+		Extra  any
+	}
+	onStage(t, func(s *stage) {
+		s.host(nil, func(ctx context.Context) error {
+			for _, c := range []struct {
+				result any
+				lost   string
+			}{
+				{quote{Item: "tea", euros: 3}, "result.euros"},
+				{&quote{Note: "fragile"}, "result.Note"},
+				{order{Quotes: map[string][]*quote{"a": {nil, {euros: 3}}}}, "result.Quotes[][].euros"},
+				{order{Extra: map[string]any{"err": errors.New("no stock")}}, "result.Extra[].s"},
+				{quote{Item: "tea", tags: []string{}}, ""},
+				{order{Extra: []any{time.Now(), big.NewInt(7), netip.IPv6Loopback(), 1, nil}}, ""},
+			} {
+				_, err := steps.Do(ctx, "give", returning(c.result, nil))
+				if errors.Is(err, steps.ErrResultNotStored) != (c.lost != "") || err != nil && !strings.Contains(err.Error(), c.lost+". ") {
+					s.Errorf("%#v: got %v, want the loss of %q", c.result, err, c.lost)
+				}
+			}
+			if _, err := steps.Do(ctx, "dated", returning(dated{time.Now(), "due"}, nil)); !errors.Is(err, steps.ErrResultNotStored) {
+				s.Errorf("an embedded time.Time has hidden a field: %v", err)
+			}
+			return errors.Join(second(steps.Do(ctx, "time", returning(time.Now(), nil))), second(steps.Do(ctx, "big", returning(big.NewInt(7), nil))))
+		})
+	})
+}
+
+func TestResultFailsIfTheHostHasDroppedIt(t *testing.T) {
+	onStage(t, func(s *stage) {
+		host := s.serve(steps.Host{Agent: "a"}, func(ctx context.Context, run event.Run) error {
+			switch run.RunID {
+			case "nothing":
+				return steps.Return(ctx, nil)
+			case "parent":
+				return steps.Return(ctx, must(steps.Call[string](ctx, "child", steps.Child{Agent: "a"})))
+			}
+			return steps.Return(ctx, "private")
+		})
+		defer s.close(host)
+		for id, want := range map[event.RunID]error{"nothing": nil, "value": client.ErrResultDropped, "parent": client.ErrResultDropped} {
+			s.create(id, client.NewRun{Agent: "a"})
+			if got, err := s.client.Result(s.Context(), id); got != nil || !errors.Is(err, want) {
+				s.Errorf("%s: got %s and %v", id, got, err)
+			}
 		}
 	})
 }
