@@ -31,7 +31,9 @@ type journal struct {
 
 // readJournal reads the records of a run. Like runlog's client libraries, it ignores records of unknown forms.
 func readJournal(log Log, run *Run) (*journal, error) {
-	reader := journalReader{madeCalls: map[string]bool{}, results: map[string]event.Offset{}, lastRetry: map[string]event.Offset{}}
+	reader := journalReader{
+		madeCalls: map[string]bool{}, results: map[string]event.Offset{}, lastRetry: map[string]event.Offset{}, held: map[string]*record{},
+	}
 	err := log.Read(run, 0, func(e event.Record) bool {
 		if event.IsStepRecord(e.Raw) {
 			reader.addStepRecord(e)
@@ -52,6 +54,7 @@ type journalReader struct {
 	madeCalls map[string]bool         // by the id of the tool call
 	results   map[string]event.Offset // of each call's last TOOL_CALL_RESULT
 	lastRetry map[string]event.Offset // of each step's last "retry" record
+	held      map[string]*record      // the success of each tool whose call has no result yet
 	hasGraph  bool
 	input     []byte
 }
@@ -70,6 +73,9 @@ func (jr *journalReader) addStepRecord(e event.Record) {
 	if id, isTool := callOf(r.name); isTool {
 		// tool_steps.go needs these to tell real tools from other steps, and continued_steps.go to fetch a tool's result.
 		r.callInRun, r.resultOffset = jr.madeCalls[id], jr.results[id]
+		if r.kind == success && r.resultOffset == 0 {
+			jr.held[id] = r
+		}
 	}
 	jr.records = append(jr.records, r)
 }
@@ -81,7 +87,13 @@ func (jr *journalReader) addEvent(e event.Record) {
 	case "RUN_STARTED":
 		jr.input = slices.Clone(scan.Field(e.Raw, "input"))
 	case "TOOL_CALL_RESULT":
-		jr.results[textOf(e.Raw, "toolCallId")] = e.Offset
+		id := textOf(e.Raw, "toolCallId")
+		jr.results[id] = e.Offset
+		// A hook can have masked the value in the record. So this event is the tool's result, and that value is not.
+		if r := jr.held[id]; r != nil {
+			r.resultOffset = e.Offset
+			delete(jr.held, id)
+		}
 	}
 }
 
