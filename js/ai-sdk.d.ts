@@ -163,7 +163,7 @@ export interface HidingOptions {
    * failed run has a `code`, such as that of a `PublicError`.
    */
   onError?: (error: Error & { code?: string }) => string;
-  /** Replaces the text of a tool's exception. The default is `true` with `onError`. */
+  /** Replaces the text of a failed tool. The default is `true` with `onError`. */
   redactToolErrors?: boolean;
 }
 

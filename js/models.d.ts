@@ -81,6 +81,9 @@ export type ToolStep = Pick<Step, "key" | "attempt" | "signal"> & Partial<Step>;
  * that the next request to a model has for them. If parallel replies have equal calls, the later reply waits up to 3 s
  * for the tool of the earlier one to begin.
  *
+ * Readers get the result as the next request to a model has it, because a library can mask it. They get the tool's own
+ * result if you pass just `{ toolCallId }`, or if `historyFor` or the end of the run comes first.
+ *
  * After `run.interrupt`, the run with the decision calls the tool for the earlier run's call. Changed arguments need
  * the id. The tool throws `not_approved` if that call has an interrupt, and this run lacks the approval. The run fails
  * with `unclear_decision` if the decision is neither a yes nor a denial, such as "no". It fails with

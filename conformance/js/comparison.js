@@ -18,6 +18,7 @@ import { provideBinary } from "../../js/tests/stage.js";
  * @property {boolean} [parallel] a host that dies after one step can be in another one
  * @property {boolean} [rewrites] a prompt need not begin with the one before
  * @property {RegExp} [shows] what the framework alone must have done, so that the test cannot pass without its feature
+ * @property {RegExp} [hides] the exceptions that the frontend of the framework alone shows, in the JSON of its page
  * @typedef {"alone" | "one host" | "a death before each record" | "a death after each record"} Way
  */
 
@@ -191,6 +192,8 @@ export function compare(page, features, converse) {
         }
         const alone = await reportOf(feature, "alone");
         assert.match(JSON.stringify(alone), feature.shows ?? /answer/);
+        if (feature.hides)
+          alone.page = JSON.parse(JSON.stringify(alone.page).replace(feature.hides, "The tool failed."));
         for (const way of /** @type {Way[]} */ ([
           "one host",
           "a death after each record",

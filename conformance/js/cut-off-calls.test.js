@@ -298,8 +298,7 @@ describe("a hook that changes a result in place", { concurrency: 4 }, () => {
     );
   });
 
-  it("a callback of the AI SDK comes too late, and causes a warning", async (t) => {
-    const warn = t.mock.method(console, "warn", () => {});
+  it("a callback of the AI SDK can change or replace it", async () => {
     /** @type {Record<string, unknown>} */
     const replacements = { text: "card *", object: { card: "*" }, copied: { card: "1" } };
     const onToolExecutionEnd = (/** @type {any} */ { toolOutput }) => {
@@ -314,30 +313,29 @@ describe("a hook that changes a result in place", { concurrency: 4 }, () => {
       kept: () => "card 1",
       silent: () => {},
     };
-    await new Thread(frameworks["the AI SDK"]).turn({
+    const thread = new Thread(frameworks["the AI SDK"]);
+    await thread.turn({
       plan: [Object.keys(tools)],
       tools,
       options: { onToolExecutionEnd },
     });
-    const warning = /output of the tool (\w+).*inside execute/;
-    const named = warn.mock.calls.flatMap((call) => warning.exec(call.arguments.join())?.[1] ?? []);
-    assert.deepEqual(named.sort(), ["look", "object", "text"]);
+    const wanted = ['{"card":"****"}', "card *", '{"card":"*"}', '{"card":"1"}', "card 1", "null"];
+    assert.deepEqual((await thread.results()).sort(), wanted.sort());
   });
 });
 
-it("a change in onStepFinish of the AI SDK causes a warning, also in the last step", async (t) => {
-  const warn = t.mock.method(console, "warn", () => {});
+it("a change in onStepFinish of the AI SDK holds for readers, also in the last step", async () => {
   const onStepFinish = async (/** @type {any} */ { toolResults: [result] }) => {
     await setImmediate();
     if (result.toolName === "masked") result.output.card = "*";
     else if (result.toolName !== "unchanged") result.output = "*";
   };
   const names = ["masked", "unchanged", "replaced", "last"];
-  await new Thread(frameworks["the AI SDK"]).turn({
+  const thread = new Thread(frameworks["the AI SDK"]);
+  await thread.turn({
     plan: names.map((name) => [name]),
     tools: Object.fromEntries(names.map((name) => [name, () => ({ card: "1" })])),
     options: { onStepFinish, stopWhen: stepCountIs(names.length) },
   });
-  const named = warn.mock.calls.flatMap((call) => /output of the tool (\w+)/.exec(call.arguments.join())?.[1] ?? []);
-  assert.deepEqual(named, ["masked", "replaced", "last"]);
+  assert.deepEqual(await thread.results(), ['{"card":"*"}', '{"card":"1"}', "*", "*"]);
 });

@@ -1086,13 +1086,13 @@ it("hides from the stream, the resume and the table what the model still gets", 
   const onError = () => "SORRY";
   const wordsIn = (/** @type {unknown} */ value) =>
     JSON.stringify(value)
-      .match(/THOUGHT|SOURCE|PASSWORD|SORRY/g)
+      .match(/THOUGHT|SOURCE|PASSWORD|SORRY|tool failed/g)
       ?.join();
   for (const [wanted, options] of Object.entries({
-    "THOUGHT,SOURCE,PASSWORD": {},
+    "THOUGHT,SOURCE,tool failed": {},
     "SOURCE,SORRY": { sendReasoning: false, onError },
     THOUGHT: { sendSources: false, redactToolErrors: true },
-    "THOUGHT,PASSWORD": { sendSources: false, onError, redactToolErrors: false },
+    "THOUGHT,tool failed": { sendSources: false, onError, redactToolErrors: false },
   })) {
     const streamed = await (await app.post({ message: said("Hi") }, options)).text();
     const resumed = await (await resumeResponse(client(), app.id, options)).text();

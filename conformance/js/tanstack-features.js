@@ -135,7 +135,9 @@ export const features = [
   },
   {
     name: "tools that throw, unknown tools and invalid input",
+    note: "Readers get a fixed text for an exception.",
     shows: /no sensor/,
+    hides: /no sensor|Unknown error/g,
     script: [calls("broken"), calls("unknown"), calls("strict", { n: "one" }), calls("plain")],
     options: ({ tool }) => ({
       tools: [

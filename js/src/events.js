@@ -25,6 +25,15 @@ export const cancelledResult = '{"status":"interrupted","reason":"cancelled"}';
 /** The result of a tool that has finished, if its run ends before the program's checks have passed the real result. */
 export const withheldResult = '{"status":"withheld","detail":"The tool has finished, but its result is withheld."}';
 
+/** The result of a tool that has thrown. Only step records have its exception (records/failed-tool-results.js). */
+export const toolFailedText = "The tool failed.";
+
+/**
+ * Reports whether a tool message or a TOOL_CALL_RESULT has that text.
+ * @param {{ content?: unknown, metadata?: Metadata }} result
+ */
+export const hidesError = ({ content, metadata }) => Boolean(metadata?.failed) && content === toolFailedText;
+
 /** @param {any} event */
 export const isStepRecord = (event) => event?.type === "RAW" && event.source === recordSource;
 

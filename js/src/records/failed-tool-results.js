@@ -1,13 +1,9 @@
 // The exception of a tool can quote a password, so readers get a fixed text as the result of its call. The original is
 // in the step record directly after that result: as `error` if the step has failed, and otherwise as `toolError`. The
 // node finds it there for the prompts of later turns.
-import { resultEvent, timeoutCode } from "../events.js";
+import { resultEvent, timeoutCode, toolFailedText } from "../events.js";
 import { StepInterrupted, unstoredCode } from "../steps/errors.js";
 import { stepFailureOf } from "./failures.js";
-/** @import { Json } from "../types.js" */
-
-/** What readers get in place of an exception. The node and the packages of all languages have the same text. */
-export const toolFailedText = "The tool failed.";
 
 /**
  * Returns the text that readers may get for the exception of a tool. They get runlog's own reasons, and the message of
@@ -27,9 +23,3 @@ export function shownTextOf(error) {
  * @param {unknown} error
  */
 export const failedResultEvent = (toolCallId, error) => resultEvent(toolCallId, shownTextOf(error), { failed: true });
-
-/**
- * Reports whether a tool message or a TOOL_CALL_RESULT has the fixed text.
- * @param {Json} result
- */
-export const hidesError = ({ content, metadata }) => Boolean(metadata?.failed) && content === toolFailedText;

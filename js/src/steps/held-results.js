@@ -75,12 +75,20 @@ export class HeldResults {
       this.#fallbacks.dropEdit(id);
     };
     // A failed run has stored its failure under the name of the next model call. Its retry can add no step before that.
-    if (this.hasBegun("model") && !this.hasBegun(`result:${id}`)) {
-      const key = `result ${id} before ${this.#steps.scope.nextName("model")}`;
-      await this.#execution.storeOnce(key, toolError === undefined ? events : [...events, stepRecord({ toolError })]);
-    } else {
-      await this.#steps.step(`result:${id}`, emit);
-    }
+    if (this.hasBegun("model") && !this.hasBegun(`result:${id}`)) return this.publishWithoutStep(id, events, toolError);
+    await this.#steps.step(`result:${id}`, emit);
+    this.#fallbacks.delete(id);
+  }
+
+  /**
+   * Publishes a result in the same way, but leaves no finished step that a retry would keep.
+   * @param {string} id
+   * @param {Json[]} events
+   * @param {string} [toolError]
+   */
+  async publishWithoutStep(id, events, toolError) {
+    const key = `result ${id} before ${this.#steps.scope.nextName("model")}`;
+    await this.#execution.storeOnce(key, toolError === undefined ? events : [...events, stepRecord({ toolError })]);
     this.#fallbacks.delete(id);
   }
 

@@ -1,7 +1,7 @@
 // Makes the TOOL_CALL_RESULT of the log from the two forms in which TanStack's `chat` shows a result: the argument of
 // the hook `onAfterToolCall`, and the chunk that it yields later.
-import { resultEvent } from "../events.js";
-import { shownTextOf, toolFailedText } from "../records/failed-tool-results.js";
+import { resultEvent, toolFailedText } from "../events.js";
+import { shownTextOf } from "../records/failed-tool-results.js";
 import { withPartsMark } from "./to-tanstack-messages.js";
 /** @import { Json } from "../types.js" */
 

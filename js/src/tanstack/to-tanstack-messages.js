@@ -5,13 +5,12 @@
 //   - the log has a result with images or other parts as JSON text, and TanStack expects a list
 //   - the log has parallel results in the order in which they ended, and TanStack in the order of their calls
 import { conversationCacheOf } from "../cluster/conversation-cache.js";
-import { isRetry, isTaken } from "../events.js";
+import { hidesError, isRetry, isTaken } from "../events.js";
 import { readRun, runPath } from "../cluster/api-paths.js";
 import { filterUntrustedInstructions } from "../conversation/untrusted-instructions.js";
 import { isWithdrawal } from "../events.js";
 import { tryParseJson } from "../json.js";
 import { checkOptions } from "../options/option-checks.js";
-import { hidesError } from "../records/failed-tool-results.js";
 import { decode, typesKey } from "../value-codec.js";
 /** @import { Client, Json } from "../types.js" */
 

@@ -1,6 +1,6 @@
 // Gives the model the exceptions of tools, for which the conversation has a fixed text.
 import { readToolErrors } from "../conversation/tool-errors.js";
-import { hidesError, toolFailedText } from "../records/failed-tool-results.js";
+import { hidesError, toolFailedText } from "../events.js";
 import { errorIn } from "./to-tanstack-messages.js";
 /** @import { Execution, Json } from "../types.js" */
 

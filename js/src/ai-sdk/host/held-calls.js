@@ -7,7 +7,7 @@ import { StepFailed, StepInterrupted, textOf } from "../../steps/errors.js";
 import { HeldResults } from "../../steps/held-results.js";
 import { outputMetadata } from "../messages/tool-result-metadata.js";
 import { ResultHooks } from "./result-hooks.js";
-/** @import { Attempt, Execution, Json, Scope } from "../../types.js" */
+/** @import { Attempt, Execution, Scope } from "../../types.js" */
 
 /** @typedef {NonNullable<Parameters<Scope["step"]>[2]> & { edit?: object[] }} Settings of the step of a call */
 
@@ -88,47 +88,47 @@ export class HeldCalls {
 
   /**
    * Publishes at once that a tool was cut off or has timed out. It has no output to mask, and an aborted SDK reports
-   * nothing.
+   * nothing. If the end of the loop has cut it off, a retry runs it again, and publishes another result.
    * @param {string} id
    * @param {unknown} error
    * @returns {never}
    */
   #rethrow(id, error) {
-    if (error instanceof StepInterrupted) {
-      const metadata = cutOffMetadata(this.#calls.get(id)?.marksCutOff);
-      this.#publish(id, () => resultEvent(id, interruptedResult(error.code), metadata));
-    } else if (error instanceof StepFailed && error.code === timeoutCode) {
-      this.#publish(id, () => failedResultEvent(id, error));
-    }
+    const isInterrupted = error instanceof StepInterrupted;
+    if (!isInterrupted && !(error instanceof StepFailed && error.code === timeoutCode)) throw error;
+    const { edit = [], marksCutOff } = this.#take(id);
+    const result = isInterrupted
+      ? resultEvent(id, interruptedResult(error.code), cutOffMetadata(marksCutOff))
+      : failedResultEvent(id, error);
+    const method = this.#steps.signal.aborted ? "publishWithoutStep" : "publish";
+    this.#onWrite(this.#results[method](id, [...edit, result]));
     throw error;
   }
 
   /**
+   * If the log rejects the result, the call keeps its fallback result.
    * @param {any} part
-   * @param {unknown} [hookEnded]
+   * @param {unknown} [hookEnded] settles when no hook can change the part any more
    */
   #publishPart(part, hookEnded) {
     const id = part.toolCallId;
-    const { exact } = this.#calls.get(id) ?? {};
-    const hasFailed = () => part.type === "tool-error";
-    const resultOf = () =>
-      hasFailed()
-        ? failedResultEvent(id, part.error)
-        : resultEvent(id, part.output, outputMetadata(part.output), exact);
-    this.#publish(id, resultOf, { hookEnded, toolErrorOf: () => (hasFailed() ? textOf(part.error) : undefined) });
+    const { edit = [], exact } = this.#take(id);
+    const write = () => {
+      const { type, output, error } = part;
+      if (type === "tool-error")
+        return this.#results.publish(id, [...edit, failedResultEvent(id, error)], textOf(error));
+      return this.#results.publish(id, [...edit, resultEvent(id, output, outputMetadata(output), exact)]);
+    };
+    this.#onWrite(Promise.allSettled([hookEnded]).then(write));
   }
 
   /**
-   * If the log rejects the result, the call keeps its fallback result.
+   * Stops holding a call, and returns its settings.
    * @param {string} id
-   * @param {() => Json} resultOf
-   * @param {{ hookEnded?: unknown, toolErrorOf?: () => string | undefined }} [details] both functions are called after
-   *   `hookEnded` has settled
    */
-  #publish(id, resultOf, { hookEnded, toolErrorOf } = {}) {
-    const { edit = [] } = this.#calls.get(id) ?? {};
+  #take(id) {
+    const settings = this.#calls.get(id) ?? {};
     this.#calls.delete(id);
-    const write = () => this.#results.publish(id, [...edit, resultOf()], toolErrorOf?.());
-    this.#onWrite(Promise.allSettled([hookEnded]).then(write));
+    return settings;
   }
 }

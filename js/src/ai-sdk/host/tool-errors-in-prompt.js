@@ -1,6 +1,6 @@
 // Gives the model the exceptions of tools, for which the conversation has a fixed text.
 import { readToolErrors } from "../../conversation/tool-errors.js";
-import { toolFailedText } from "../../records/failed-tool-results.js";
+import { toolFailedText } from "../../events.js";
 
 /**
  * Returns model messages with the originals.
