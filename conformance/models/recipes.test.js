@@ -191,15 +191,26 @@ for (const [name, { code, withApproval, handoff, requestsBeforeSale }] of Object
   });
 }
 
+for (const [type, status, result] of [
+  ["rejectContent", "completed", "tool: Not for billing"],
+  ["throwException", "failed", "tool: The tool failed."],
+]) {
+  it(`readers get no result that the ${type} of an output guardrail has stopped`, limit, async (t) => {
+    const check = `async ({ agent }) => ({ behavior: { type: "${type}", message: "Not for " + agent.name } })`;
+    const options = `{ outputGuardrails: [{ name: "receipts", run: ${check} }] }`;
+    const calls = [{ name: "transfer_to_billing" }, { name: "charge", args: { euros: 30 } }];
+    const turns = [...calls.map((call) => ({ calls: [{ args: {}, ...call }] })), { text: "Done." }];
+    const shop = new Shop(t, replaced(openaiAgents, "${key}`);", "${key}`, " + options + ");"), { turns });
+    assert.equal(await shop.statusOf(await shop.ask("Pay")), status);
+    assert.equal((await shop.chat())[4], result);
+  });
+}
+
 describe("needsApproval in the recipe for OpenAI Agents", () => {
   const additions = blocksOf("docs/howto/models.md", []).find(({ code }) => code.includes("result.interruptions"));
   const [atStart, atEnd] = additions.code.split("\n\n");
   let code = replaced(openaiAgents, "${key}`);", "${key}`, { needsApproval: true, errorFunction: null });");
-  code = replaced(
-    code,
-    "Runner, tool }",
-    "RunContext, Runner, runToolInputGuardrails, runToolOutputGuardrails, tool }",
-  );
+  code = replaced(code, "Runner, ", "Runner, runToolInputGuardrails, ");
   code = replaced(code, /(async \(run\) => \{\n)(.*)(\}\);\n)$/s, `$1${atStart}\n$2${atEnd}$3`);
   const handoff = { calls: [{ name: "transfer_to_billing", args: {} }] };
   const charge = (euros) => ({ name: "charge", args: { euros } });
