@@ -43,6 +43,14 @@ def secure_cluster(binary: str, tmp_path_factory: pytest.TempPathFactory) -> Ite
         yield started
 
 
+@pytest.fixture(scope="session")
+def mock_url() -> Iterator[str]:
+    """The mock of the providers, which the tests of the JavaScript package use, too."""
+    command = ["node", REPOSITORY / "conformance/models/mock.js"]
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as mock:
+        yield mock.stdout.readline().strip()  # it ends when its input closes
+
+
 @pytest.fixture
 def kit(binary: str, monkeypatch: pytest.MonkeyPatch) -> None:
     """Lets runlog.testing find the program."""

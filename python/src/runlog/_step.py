@@ -133,6 +133,8 @@ class Attempt:
         """The metadata of a tool's result."""
         self.error_for_readers: str | None = None
         """What readers get instead of a tool's value, if a framework has made that value from an exception."""
+        self.keeps_text = False
+        """Whether its text stays in the transcript although it fails."""
         self.withholds_result = False
         """Whether a tool's value stays in its record. The integration then gives the call a result later."""
 
@@ -229,7 +231,8 @@ class Attempt:
 
     def failure_events(self) -> list[JsonObject]:
         """Ends the step's messages. It returns the events that withdraw them."""
-        return [end for message in self._messages() for end in message.end(WITHDRAWN)]
+        kept = [*self._earlier_texts, self.text] if self.keeps_text else []
+        return [end for message in self._messages() for end in message.end(None if message in kept else WITHDRAWN)]
 
     def abandon(self) -> None:
         """Withdraws the messages of an attempt that gets no outcome. Its tokens count, also if the host has stopped."""

@@ -122,6 +122,8 @@ def plain(value: Any) -> str:
 def visible(message: BaseMessage, case: Case) -> list[Any]:
     """Returns what readers must get for a message. JSON has neither bytes nor NaN."""
     role, content, *calls = essence(message)
+    if role == "tool" and "ConnectionError" in content:
+        content = "The tool failed."
     calls = [[case.edit["name"], case.edit["args"]]] if calls and case.edit else calls
     rest = json.dumps([message.text if role == "ai" else content, *calls], default=lambda _: "iVBORw==")
     return [{"human": "user", "ai": "assistant"}.get(role, role), *json.loads(rest, parse_constant=lambda _: None)]

@@ -386,7 +386,11 @@ for name, decision in DECISIONS.items():
 EDIT = DECISIONS["edit"]
 feature(REVIEW, "Hello", {"decisions": [EDIT]}, edit=EDIT["edited_action"], variants={"in a subgraph": (True,)})(review)
 
-PII = Row("`PIIMiddleware`", note="the transcript is redacted, but [the events are not](#what-is-in-the-chat)")
+PII = Row(
+    "`PIIMiddleware`",
+    note="readers get [masked results](#mask-a-result). A user's message is redacted in the transcript, "
+    "but [not in the events](#what-is-in-the-chat)",
+)
 
 
 @feature(PII, "I am ada@example.com", "Or bob@example.com")

@@ -204,14 +204,18 @@ async def test_an_edit_without_older_checkpoints_and_the_way_out(stage: Stage) -
     assert texts(outcome) == ["Yes", "Yes", "Edit", "Edit"]
 
 
-async def test_a_checkpointer_without_the_option_warns_once(stage: Stage, warned: pytest.LogCaptureFixture) -> None:
+async def test_an_old_chat_without_the_option_fails_the_run(stage: Stage) -> None:
     graph = await with_old_chat(stage.thread_id)
-    await stage.turn(lambda run: invoke(run, graph, from_checkpointer=False))
-    await stage.turn(lambda run: invoke(run, chain(says("Done")).compile()))
-    assert "from_checkpointer" not in warned.text
-    for _ in range(2):
-        await stage.turn(lambda run: invoke(run, graph))
-    assert warned.text.count("from_checkpointer") == 1
+    before = ledger.entries()
+    failed = await stage.turn(lambda run: invoke(run, graph), status="failed")
+    assert (failed.error.code, ledger.entries()) == ("chat_in_checkpointer", before)
+    assert texts(await stage.take(moves(graph), await stage.log.retry(failed.run_id)))[0] == "Old"
+    assert texts(await stage.turn(lambda run: invoke(run, graph)))[0] == "Old"  # runlog has a checkpoint now
+
+
+async def test_a_new_chat_needs_no_option(stage: Stage) -> None:
+    graph = await with_old_chat("another thread")
+    assert texts(await stage.turn(lambda run: invoke(run, graph)))[0] == "Hello"
 
 
 async def test_the_option_needs_a_checkpointer(stage: Stage) -> None:

@@ -49,7 +49,7 @@ async def test_the_host_trims_its_messages(stage: Stage) -> None:
 
     async def agent(run: Any) -> None:
         del run.messages[:-1]
-        await invoke(run, graph)
+        await invoke(run, graph, {"messages": run.messages})
 
     await thread.play("two bad ones in a row", agent)
 

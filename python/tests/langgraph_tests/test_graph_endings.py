@@ -108,8 +108,8 @@ async def exits_async(state: Any = None) -> str:
 @pytest.mark.parametrize("fn", [exits, exits_async])
 async def test_an_exit_fails_only_its_tool_or_its_run(stage: Stage, fn: Any) -> None:
     node = ToolNode([tool("exits")(fn)], awrap_tool_call=durable_tools(), handle_tool_errors=True)
-    await stage.turn(lambda run: invoke(run, chat(tools=node)), "!exits")
-    assert "SystemExit: 2" in (await stage.contents("tool"))[0]
+    state = (await stage.turn(lambda run: invoke(run, chat(tools=node)), "!exits")).result
+    assert ("SystemExit: 2" in state["messages"][-2].text, await stage.contents("tool")) == (True, ["The tool failed."])
 
     parallel = StateGraph(MessagesState).add_node("a", fn).add_node("b", fn).add_edge(START, "a").add_edge(START, "b")
     outcome = await stage.turn(lambda run: invoke(run, parallel.compile()), status="failed")

@@ -85,7 +85,7 @@ class Chat:
         assert ledger.entries("model reads")[-1] == f"model reads {' + '.join(results)}"
         if results[-1] in (INTERRUPTED, CANCELLED):  # the ledger has the sentence as a line of its own
             assert results[-1] + WARNING in "\n".join(ledger.entries()).rpartition("model reads")[2]
-        assert set(await self.results()) == set(results)
+        assert set(await self.results()) == {"The tool failed." if result == DOWN else result for result in results}
         assert len(await self.results()) == len(results) * (2 if ledger.entries("outer") else 1)
 
 

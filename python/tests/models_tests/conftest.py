@@ -1,19 +1,9 @@
-"""The mock of the providers, which the tests of the JavaScript package use, too."""
+"""The SDKs of the providers, with the mock behind them."""
 
-import subprocess
-from collections.abc import AsyncIterator, Iterator
+from collections.abc import AsyncIterator
 
 import pytest
 from libraries import Providers
-
-from cluster import REPOSITORY
-
-
-@pytest.fixture(scope="session")
-def mock_url() -> Iterator[str]:
-    command = ["node", REPOSITORY / "conformance/models/mock.js"]
-    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as mock:
-        yield mock.stdout.readline().strip()  # it ends when its input closes
 
 
 @pytest.fixture(autouse=True)

@@ -147,7 +147,8 @@ async def test_the_forms_of_a_result(stage: Stage, providers: Providers, form: A
 
     await stage.turn(agent)
     [result] = await stage.messages("tool")
-    assert (result["content"], result.get("metadata", {}).get("failed")) == (form["content"], form.get("failed"))
+    content = "The tool failed." if form.get("failed") else form["content"]
+    assert (result["content"], result.get("metadata", {}).get("failed")) == (content, form.get("failed"))
     assert "No result" not in str((await stage.turn(lambda run: history_for(run, form["format"]))).result)
 
 

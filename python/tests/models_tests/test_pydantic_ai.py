@@ -100,8 +100,10 @@ async def test_the_example_tells_the_model_that_an_approved_call_has_failed(
     await stage.turn(example["agent"], "Pay", "waiting")
     decisions = [resume_input(one, {"approved": True})["resume"][0] for one in await stage.interrupts()]
     await stage.turn(example["agent"], {"resume": decisions})
-    results = [item["output"] for item in model.requests()[-1]["body"]["input"] if "output" in item]
-    assert ["no card" in result for result in results] == [True, True]
+    await stage.turn(example["agent"], "Again", "waiting")
+    for request in model.requests()[-2:]:
+        assert ["no card" in item["output"] for item in request["body"]["input"] if "output" in item] == [True, True]
+    assert await stage.contents("tool") == ["The tool failed."] * 2
 
 
 @pytest.mark.parametrize("mistake", ["partial", "late", "edited"])

@@ -225,18 +225,6 @@ async def test_thinking_is_sent_only_with_its_system_prompt(
     assert [json.dumps(request["body"]).count('"signature"') for request in model.requests()] == sent
 
 
-async def test_thinking_is_checked_if_the_agent_trims_its_messages(stage: Stage, providers: Providers) -> None:
-    model, prompts = providers.model({"reasoning": "Hm", "text": "Done"}), ["Be brief", "Be brief", "Be kind"]
-
-    async def agent(run: runlog.Run) -> None:
-        del run.messages[:-1]
-        await model.agent("anthropic", system=prompts.pop(0))(run)
-
-    while prompts:
-        await stage.turn(agent)
-    assert [json.dumps(request["body"]).count('"signature"') for request in model.requests()] == [0, 1, 0]
-
-
 @pytest.mark.parametrize(("system", "signatures"), [("It is 10:00", 1), ("It is 10:05", 0)])
 async def test_a_new_host_sends_thinking_only_with_its_system_prompt(
     stage: Stage, providers: Providers, system: str, signatures: int

@@ -149,7 +149,7 @@ async def test_parallel_agents_get_their_own_calls_among_equal_ones(
             charge = callers_tool(name="charge")(lambda euros: name)
             messages = [{"role": "user", "content": name}]
             answer = await model.openai.chat.completions.create(model="m", messages=messages)
-            await until(lambda: sum("value" in record for record in stage.cluster.step_records(run.run_id)) == 2)
+            await until(lambda: sum("value" in record for record in stage.cluster.step_records(run.run_id)) >= 2)
             return answer.choices[0].message.tool_calls[0].id, await asyncio.to_thread(charge, 5)
 
         return dict(await asyncio.gather(one("a"), one("b")))

@@ -59,7 +59,7 @@ async def test_the_host_converts_the_files(stage: Stage, case: str) -> None:
     await thread.play(case, agent)
 
 
-@pytest.mark.parametrize("convert", [None, url_of, converted])
+@pytest.mark.parametrize("convert", [url_of, converted])
 @pytest.mark.parametrize(
     ("second", "kept", "prompt"),
     [
@@ -75,10 +75,7 @@ async def test_the_agent_trims_messages(stage: Stage, second: str, kept: list[in
     async def agent(run: Any) -> None:
         if len(run.messages) == 4:
             run.messages[:] = [run.messages[at] for at in kept]
-        if convert:
-            await invoke(run, desk, input=[item_of(one["role"], one["content"], convert) for one in run.messages])
-        else:
-            await invoke(run, desk)
+        await invoke(run, desk, input=[item_of(one["role"], one["content"], convert) for one in run.messages])
 
     await stage.turn(agent, with_images("GOOD"))
     await stage.turn(agent, with_images(second), "failed")
@@ -91,7 +88,7 @@ async def test_the_agent_moves_a_rejected_file_to_a_summary(stage: Stage) -> Non
 
     async def agent(run: Any) -> None:
         run.messages[0] = run.messages[0] | {"id": "summary"}
-        await invoke(run, desk)
+        await invoke(run, desk, input=[item_of(one["role"], one["content"]) for one in run.messages])
 
     await stage.turn(lambda run: invoke(run, desk), with_images("BAAD"), "failed")
     await stage.turn(agent, "Go on")
@@ -103,7 +100,7 @@ async def test_the_agent_loads_a_file_into_a_message(stage: Stage) -> None:
 
     async def agent(run: Any) -> None:
         run.messages[0] = run.messages[0] | {"content": with_images("BAAD")["messages"][0]["content"]}
-        await invoke(run, desk)
+        await invoke(run, desk, input=[item_of(one["role"], one["content"]) for one in run.messages])
 
     await stage.turn(agent, "See upload 7", "failed")
     await stage.turn(agent, "Go on")

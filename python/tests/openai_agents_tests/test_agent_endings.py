@@ -99,9 +99,10 @@ async def exits_async() -> str:
 async def test_the_model_learns_of_the_exit_of_a_tool(stage: Stage, fn: Any, options: Any) -> None:
     tool = function_tool(fn, name_override="exits", failure_error_function=lambda _, error: str(error), **options)
     agent = assistant(tools=[tool])
-    await stage.turn(lambda run: invoke(run, agent), "!exits")
+    outcome = await stage.turn(lambda run: invoke(run, agent), "!exits")
+    assert "SystemExit: 2" in str(outcome.result.to_input_list())
     [result] = await stage.messages("tool")
-    assert ("SystemExit: 2" in result["content"], result["metadata"]) == (True, {"failed": True})
+    assert (result["content"], result["metadata"]) == ("The tool failed.", {"failed": True})
 
 
 async def test_each_host_gets_the_class_of_a_models_error(stage: Stage) -> None:

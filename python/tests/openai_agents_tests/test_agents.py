@@ -156,7 +156,7 @@ def broken() -> None:
 async def test_results_that_the_sdk_makes_reach_the_log(stage: Stage) -> None:
     await stage.turn(runs(tools=[guarded, slow, broken]), "!guarded !slow !broken")
     sent = [item["output"] for item in requests()[-1]["input"][-3:]]
-    assert sorted(await stage.contents("tool")) == sorted(sent)
+    assert sorted(await stage.contents("tool")) == sorted([*sent[:2], "The tool failed."])
     failure = default_tool_error_function(RunContextWrapper(None), ValueError("no such city"))
     assert [sent[0], "timed out" in sent[1], sent[2]] == ["not allowed", True, failure]
 

@@ -27,6 +27,7 @@ from provider import call
 import feature_table
 import ledger
 from feature_table import Row
+from readers import TOOL_FAILED
 from runlog.openai_agents import invoke
 from stage import INTERRUPTED, Stage
 
@@ -36,6 +37,8 @@ def check_results(world: World, turn: Turn, alone: World, expected: Turn) -> Non
     shown = {world.provider.labelled(id): content for id, content in turn.results.items()}
     for id, output in expected.results.items():
         content = shown[alone.provider.labelled(id)]
+        if content == TOOL_FAILED:
+            continue  # only the model gets an exception, and `observed` has its prompts
         if isinstance(output, str) and world.provider.labelled(content) != alone.provider.labelled(output):
             assert str(json.loads(content)) == output
 

@@ -7,6 +7,8 @@ a stream. LangChain has no hook for this, so this module patches its chat models
 The patch changes only the calls that have the callback handler `StreamEndCheck`, so none outside a run. That handler
 also turns a stream that ends early into an error, which causes the same retry.
 
+So does a refusal of Chat Completions. LangChain drops its text from a stream, and readers would get no reply.
+
 In this module, `run_id` is LangChain's id of one model call, and not the id of a run of runlog.
 """
 
@@ -17,10 +19,10 @@ from langchain_core.callbacks import BaseCallbackHandler
 from langchain_core.language_models import BaseChatModel
 from langchain_core.outputs import ChatGenerationChunk, ChatResult
 
-from .._breaks import is_broken_stream
+from .._breaks import StreamEndedEarly, is_broken_stream
 from ._callback_handler_group import handlers_in
 from ._private_api import extend_model_calls, without_stream
-from ._stream_end_detection import StreamProgress
+from ._stream_end_detection import StreamProgress, has_lost_refusal
 from ._transcript._live_events import LiveEvents
 
 
@@ -29,7 +31,7 @@ def _with_retry(generate: Any) -> Any:
 
     def generate_or_retry(model: BaseChatModel, *arguments: Any, **options: Any) -> Any:
         try:
-            return generate(model, *arguments, **options)
+            return _checked(generate(model, *arguments, **options), model, options, is_async=False)
         except Exception as error:
             retry = _RetryWithoutStream(model, options, error, is_async=False)
         return retry.publish(generate(model, *arguments, **retry.options))
@@ -42,12 +44,20 @@ def _with_async_retry(generate: Any) -> Any:
 
     async def generate_or_retry(model: BaseChatModel, *arguments: Any, **options: Any) -> Any:
         try:
-            return await generate(model, *arguments, **options)
+            return _checked(await generate(model, *arguments, **options), model, options, is_async=True)
         except Exception as error:
             retry = _RetryWithoutStream(model, options, error, is_async=True)
         return retry.publish(await generate(model, *arguments, **retry.options))
 
     return generate_or_retry
+
+
+def _checked(result: ChatResult, model: BaseChatModel, options: dict[str, Any], *, is_async: bool) -> ChatResult:
+    """Raises if a reply lacks its refusal only because runlog has made it stream."""
+    is_lost = any(map(has_lost_refusal, result.generations)) and handlers_in(options.get("run_manager"), StreamEndCheck)
+    if is_lost and without_stream(model, options, is_async=is_async):
+        raise StreamEndedEarly("the model's stream lacks the text of its refusal")
+    return result
 
 
 class _RetryWithoutStream:

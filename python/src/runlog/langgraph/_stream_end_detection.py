@@ -1,8 +1,9 @@
 """Detects that a model's stream has ended before its provider has finished the reply."""
 
-from langchain_core.outputs import ChatGenerationChunk
+from langchain_core.outputs import ChatGeneration, ChatGenerationChunk
 
 from .._breaks import StreamEndedEarly
+from ._transcript._messages_to_ag_ui import text_for_readers
 
 # The streams of these providers end with a finish reason. For other providers, a missing reason proves nothing.
 _PROVIDERS = ("anthropic", "deepseek", "google_genai", "groq", "mistralai", "openai", "xai")
@@ -24,6 +25,13 @@ class StreamProgress:
         is_last = getattr(chunk.message, "chunk_position", None) == "last"
         if is_last and self._expects_end and not self._has_seen_end:
             raise StreamEndedEarly("the model's stream ended before its reply was complete")
+
+
+def has_lost_refusal(reply: ChatGeneration) -> bool:
+    """Reports whether Chat Completions has refused with a text that the reply lacks. Its reason is then `stop`."""
+    metadata = {**(reply.generation_info or {}), **reply.message.response_metadata}
+    has_refused = (metadata.get("finish_reason"), metadata.get("normalized_finish_reason")) == ("stop", "refusal")
+    return has_refused and not text_for_readers(reply.message)
 
 
 def _is_end(chunk: ChatGenerationChunk) -> bool:

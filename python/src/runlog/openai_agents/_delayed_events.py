@@ -39,6 +39,7 @@ class DelayedEvents:
 
     async def finish(self, result: RunResult) -> None:
         """Publishes what readers still lack, after the SDK's `Runner` has returned and no guardrail has tripped."""
+        await self.tool_results.release_if_masked(result.final_output)
         tool_outputs = (item.raw_item for item in result.new_items if item.type.endswith("output_item"))
         await self.tool_results.publish(tool_outputs)
         for reply in self.held_replies:

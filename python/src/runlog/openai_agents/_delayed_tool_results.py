@@ -10,7 +10,7 @@ before that, they learn that the tool has finished, and that its result is withh
 
 import asyncio
 import json
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from typing import Any
 
 from .._api_types import JsonObject
@@ -35,6 +35,7 @@ class DelayedToolResults:
         self._denied_calls: set[str] = set()
         self.passed_earlier: set[str] = set()
         """The held calls whose guardrails do not run again. `adopt_passed_result` has found their change."""
+        self._possible_final_outputs: dict[str, tuple[object, Callable[[], JsonObject | None]]] = {}
         self._publishing = asyncio.Lock()  # a guardrail can still pass a result while another tool fails the run
         execution.held_run.stopped.add_done_callback(self._withhold_after_cancel)
 
@@ -76,6 +77,19 @@ class DelayedToolResults:
         if held := self._held.get(call_id):
             output = for_the_model(held["output"]) if replacement is None else replacement
             await self._publish_outputs({call_id: output})
+
+    def watch_possible_final_output(
+        self, call_id: str, output: object, change: Callable[[], JsonObject | None]
+    ) -> None:
+        """Takes an output that a guardrail of the agent can mask in place, and the function that finds the change."""
+        self._possible_final_outputs[call_id] = output, change
+
+    async def release_if_masked(self, final_output: object) -> None:
+        """Publishes a final output that has changed. The SDK has made the item for its call before that."""
+        for call_id, (output, find_change) in self._possible_final_outputs.items():
+            if output is final_output and (change := find_change()):
+                self.change(call_id, change)
+                await self.release(call_id, None)
 
     def mark_published(self, call_id: str) -> None:
         """Records that a step has given a call its result."""

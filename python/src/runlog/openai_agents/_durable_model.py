@@ -68,6 +68,10 @@ class DurableModel(ModelProxy):
             if execution.held_run.is_cancelled and input_gate.is_open:
                 reply_events.stop(json_of(stream.finished_items))
             raise
+        except Exception:
+            # The SDK raises for a reply that a token limit or a filter has ended. Readers keep what they have read.
+            attempt.keeps_text = stream.end is not None
+            raise
         ensure_call_ids(reply["output"], attempt.step.key, open_ids_of_earlier_runs(execution))
         # If the model got the last tool results in another order than their calls, later prompts must do the same.
         if order := order_of_results(request.named.get("input", [])):

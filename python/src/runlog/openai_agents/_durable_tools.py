@@ -19,7 +19,7 @@ from .._events import INTERRUPTED, TIMED_OUT
 from .._runtime._user_functions import await_if_needed
 from .._step import Attempt
 from .._steps._scope import escape_step_name
-from ._guardrail_records import recorded_output_change
+from ._guardrail_records import ToolSubject, recorded_output_change
 from ._guardrails import durable_guardrails, durable_output_guardrails
 from ._invoke_state import Invocation
 from ._private_api import sdk_tools, skip_output_schema, validation_changes
@@ -94,7 +94,11 @@ class _Call:
         # An error text does not match the tool's output schema, so the SDK must not validate it.
         if outcome.get("skipsSchema") or outcome["output"] in (INTERRUPTED, TIMED_OUT):
             skip_output_schema(self._context)
-        return self._original_output if self._has_run_here else await self._restore(outcome, full_step_name)
+        output = self._original_output if self._has_run_here else await self._restore(outcome, full_step_name)
+        events = self._invocation.delayed_events
+        if events and may_be_checked_as_final_output(self._invocation, self._tool):
+            events.tool_results.watch_possible_final_output(self._id, output, ToolSubject(self._tool, output).change)
+        return output
 
     async def _restore(self, outcome: Outcome, full_step_name: str) -> Any:
         """Returns the output of a tool that has run on another host, with the changes of its guardrails so far."""

@@ -18,12 +18,13 @@ from typing import Any
 from agents import FunctionTool
 
 from .._api_types import JsonObject
-from .._events import HELD, WITHHELD, to_bytes
+from .._events import HELD, TOOL_ERROR, WITHHELD, as_text, to_bytes
 from .._lease._append_size_limits import check_size
 from .._step import Attempt
 from ._delayed_tool_results import DelayedToolResults
 from ._invoke_state import Invocation
 from ._tool_outcome import INNER_USAGE, Outcome
+from ._tool_output_codec import for_the_model
 
 
 def store_outcome(
@@ -45,6 +46,8 @@ def store_outcome(
         check_size([to_bytes(held)])  # the record of a failure would have this field, too
         attempt.record_fields |= held
         return WITHHELD
+    if attempt.error_for_readers is not None:  # later prompts must have the same text
+        attempt.record_fields[TOOL_ERROR] = as_text(for_the_model(json_output))
     # A field `usage` would add to the run's total, but the model steps inside the tool have counted these tokens.
     for name, value in details.items():
         attempt.record_fields[INNER_USAGE if name == "usage" else name] = value

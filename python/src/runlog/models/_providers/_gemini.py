@@ -113,11 +113,14 @@ class GeminiFormat(ApiFormat):
 
 
 def _tool_result_of(function_response: JsonObject) -> ToolResult:
-    """By Google's convention, a response has its value in `output` or `result`, and a failure in `error`."""
+    """By Google's convention, a response has its value in `output` or `result`, and a failure in `error`.
+
+    Pydantic AI uses `return_value`.
+    """
     value = function_response.get("response")
     has_failed = isinstance(value, dict) and bool(value.get("error"))
     if isinstance(value, dict) and len(value) == 1:
-        value = value.get("output", value.get("result", value))
+        value = value.get("output", value.get("result", value.get("return_value", value)))
     text = value if isinstance(value, str) else json.dumps(value, ensure_ascii=False, separators=(",", ":"))
     content = [text, *objects_in(function_response.get("parts"))]
     return ToolResult(id_in(function_response, "id"), content, has_failed, function_response.get("name"))
