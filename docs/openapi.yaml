@@ -2336,6 +2336,7 @@ paths:
                 type: object
                 required: [records]
                 properties:
+                  overdueRunIds: {type: array, items: {type: string}, description: "The runs of this page that retention keeps only while something needs them."}
                   records:
                     type: array
                     items:

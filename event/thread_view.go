@@ -67,6 +67,8 @@ type ThreadRecordPage struct {
 	Next    ThreadCursor // where the next read continues
 	// Cycle is higher for a thread that has begun again after its id was forgotten. Earlier cursors mean nothing in that thread.
 	Cycle uint64
+	// Overdue has those runs of a page of step records that retention keeps only while something needs them.
+	Overdue []RunID
 }
 
 // ChangePage is the result of one read of the stream of changes.

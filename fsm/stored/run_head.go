@@ -76,6 +76,9 @@ type Head struct {
 
 	// Independent says that the run begins an independent job: see [event.IndependentKey]. Only a tagged head has it.
 	Independent bool
+	// Needs is how many runs of the thread lie between this one and the oldest that it needs, including that one: see
+	// [event.NeededRun]. Only a tagged head has it.
+	Needs uint64
 	// Tagged says that the head is stored with tagged fields, as those of all runs from [event.LevelSafeDefaults] on are.
 	Tagged bool
 }

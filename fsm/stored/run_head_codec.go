@@ -59,6 +59,7 @@ func (h *flatHead) fields(t *encoding.Tagged) {
 	takeoverFields(t, &h.dispatch)
 	endingFields(t, &h.dispatch.Ending)
 	t.Flag(89, &h.Independent)
+	encoding.Uint(t, 91, &h.Needs)
 	t.Flag(90, &h.dispatch.HoldsQueue)
 }
 

@@ -31,7 +31,9 @@ func TestHeadRoundTrip(t *testing.T) {
 				d.NewestAsker = StreamID{}
 			}
 		}
-		if h.Independent = h.Independent && h.Tagged; h.Tagged { // a tagged head has no empty parts
+		if !h.Tagged {
+			h.Independent, h.Needs = false, 0
+		} else { // a tagged head has no empty parts
 			h.SetDispatch(h.Dispatch.OrZero())
 			if OrZero(h.Origin) == (Origin{}) {
 				h.Origin = nil

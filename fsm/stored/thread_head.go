@@ -15,7 +15,7 @@ import (
 // run leaves a tombstone at its position. When that is removed, too, the position is "forgotten".
 
 // ThreadHead is the stored state of a thread, without its runs. It changes when a run is created, ends or is deleted, and
-// with interrupts, patches and the events that CallLists counts. Other appends do not write it.
+// with interrupts, patches and the events that CallLists and Dependent count. Other appends do not write it.
 type ThreadHead struct {
 	ID       event.ThreadID // empty while no run is left
 	Next     event.Ordinal  // that the next run gets
@@ -35,6 +35,9 @@ type ThreadHead struct {
 	// run, and CallLists the events that list whole calls, such as a snapshot. They only grow while the thread has interrupts.
 	Approvals uint64
 	CallLists uint64 // see [event.ListsCalls]
+
+	// Dependent is the ordinal of the newest run that needs an earlier one, or 0: see [Head.Needs].
+	Dependent event.Ordinal
 }
 
 const (
@@ -42,11 +45,14 @@ const (
 	threadVersionMetadata   = 2 // only clusters of event.LevelRetries have it
 	threadVersionForgetting = 3 // only clusters of event.LevelChanges have it
 	threadVersionReviews    = 4 // only clusters of event.LevelConversations have it
+	threadVersionNeeds      = 5 // only clusters of event.LevelSafeDefaults have it
 )
 
 // version returns the oldest version that has all fields in use.
 func (t *ThreadHead) version() byte {
 	switch {
+	case t.Dependent > 0:
+		return threadVersionNeeds
 	case t.Approvals > 0 || t.CallLists > 0:
 		return threadVersionReviews
 	case t.First > 0 || t.Cycle > 0:
@@ -61,10 +67,11 @@ func (t *ThreadHead) version() byte {
 //
 // Layout:
 //
-//   - version: u8: 1 to 4
+//   - version: u8: 1 to 5
 //   - from version 2 on, metadata: str
 //   - from version 3 on, the first position that is not forgotten, and the cycle: uvarint each
 //   - from version 4 on, the counts of approvals and of lists of calls: uvarint each
+//   - from version 5 on, the ordinal of the newest run that needs an earlier one: uvarint
 //   - id: str, empty if the thread has no runs
 //   - number of the next run, number of runs: uvarint each
 //   - last activity: varint: the time of the last creation or end of a run
@@ -85,6 +92,9 @@ func (t *ThreadHead) encode() []byte {
 		e.Uvarint(t.Approvals)
 		e.Uvarint(t.CallLists)
 	}
+	if version >= threadVersionNeeds {
+		e.Uvarint(uint64(t.Dependent))
+	}
 	e.Text(string(t.ID))
 	e.Uvarint(uint64(t.Next))
 	e.Uvarint(t.Live)
@@ -98,8 +108,8 @@ func decodeThread(b []byte) (ThreadHead, error) {
 	d := Decoder{encoding.Read(b)}
 	var t ThreadHead
 	version := d.Byte()
-	if version < threadVersion || version > threadVersionReviews {
-		return ThreadHead{}, unknownVersion("a thread", version, threadVersionReviews)
+	if version < threadVersion || version > threadVersionNeeds {
+		return ThreadHead{}, unknownVersion("a thread", version, threadVersionNeeds)
 	}
 	if version >= threadVersionMetadata {
 		t.Metadata = d.Text()
@@ -109,6 +119,9 @@ func decodeThread(b []byte) (ThreadHead, error) {
 	}
 	if version >= threadVersionReviews {
 		t.Approvals, t.CallLists = d.Uvarint(), d.Uvarint()
+	}
+	if version >= threadVersionNeeds {
+		t.Dependent = event.Ordinal(d.Uvarint())
 	}
 	t.ID, t.Next, t.Live = event.ThreadID(d.Text()), event.Ordinal(d.Uvarint()), d.Uvarint()
 	t.Activity, t.Interrupts = event.Time(d.Varint()), d.Uvarint()

@@ -2,6 +2,7 @@ package threads
 
 import (
 	"context"
+	"encoding/json"
 
 	"github.com/gin-gonic/gin"
 
@@ -53,6 +54,10 @@ func (api *API) getStepRecords(c *gin.Context) error {
 			b = append(response.AppendString(append(b[:len(b)-1], `,"runId":`...), string(page.Records[i].Run)), '}')
 		}
 		b = append(b, ']')
+		if page.Overdue != nil {
+			ids, _ := json.Marshal(page.Overdue) // texts can always be encoded
+			b = append(append(b, `,"overdueRunIds":`...), ids...)
+		}
 		if more {
 			b = append(cursors.append(append(b, `,"cursor":"`...), page.Next), '"')
 		}

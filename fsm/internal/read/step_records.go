@@ -8,6 +8,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/fsm/internal/state"
+	"github.com/runlog/runlog/fsm/stored"
 )
 
 // Reads of the step records of a run or thread, with their content. A new host needs them to skip the finished steps.
@@ -102,6 +103,10 @@ func (rd *ThreadReader) ThreadStepRecords(ctx context.Context, id event.ThreadID
 				s.Close()
 				break
 			}
+			if err = rd.noteOverdue(&page, s.Run); err != nil {
+				s.Close()
+				break
+			}
 			q.searchBytes -= openRunCost
 			page.Next.Offset, err = q.run(ctx, s, at.Offset, func(r event.Record) {
 				cursor := event.ThreadCursor{Ordinal: at.Ordinal, Offset: r.Offset + 1}
@@ -117,4 +122,15 @@ func (rd *ThreadReader) ThreadStepRecords(ctx context.Context, id event.ThreadID
 		}
 	}
 	return page, false, rd.state.StopIfDamaged(err)
+}
+
+// noteOverdue adds a run to [event.ThreadRecordPage.Overdue] if it belongs there.
+func (rd *ThreadReader) noteOverdue(page *event.ThreadRecordPage, r *stored.Run) error {
+	return rd.state.Lookup(func() error {
+		isOverdue, err := rd.state.IsOverdue(r)
+		if isOverdue {
+			page.Overdue = append(page.Overdue, r.ID)
+		}
+		return err
+	})
 }

@@ -95,6 +95,9 @@ func concludeEvents(tx *transaction, r *stored.Run, first event.Offset, events [
 	if err := countCallLists(tx, r, events); err != nil { // for the checks of approvals
 		return err
 	}
+	if err := recordNeeds(tx, r, events); err != nil {
+		return err
+	}
 	updateDispatchAfterEvents(tx, r, first, events)
 	// An event after RUN_STARTED shows that a host works on the run, perhaps without a lease.
 	if r.Tail > 1 {

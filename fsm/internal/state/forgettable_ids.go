@@ -38,7 +38,7 @@ func MayBeCalledAgain(s *State, id event.RunID, child stored.StreamID) (bool, er
 	// The call can be repeated by each unfinished run in the caller's thread: one that is open, or waits for a decision.
 	thread := event.CallerThread(event.ThreadID(id))
 	// The check for retention can list these runs. It needs the thread's interrupts, and the time to tell which are still open.
-	callers, err := retentionCheck{s, s.LoadInterrupts, s.ClockLocked().TimeOfDay()}.unfinished(thread)
+	callers, err := retentionCheck{state: s, interrupts: s.LoadInterrupts, timeOfDay: s.ClockLocked().TimeOfDay()}.unfinished(thread)
 	if err != nil {
 		return false, err
 	}

@@ -26,7 +26,7 @@ func (s *State) RetentionExpired(r *stored.Run, now event.Time, newer uint64, in
 	if !old && !surplus {
 		return false, nil
 	}
-	n := retentionCheck{state: s, interrupts: interrupts, timeOfDay: now - event.Time(meta.AheadMs)}
+	n := retentionCheck{state: s, interrupts: interrupts, now: now, timeOfDay: now - event.Time(meta.AheadMs)}
 	stays := n.stays
 	if s.Roster.Load().Level < event.LevelEndings {
 		stays = n.stayedBeforeEndings
@@ -38,13 +38,17 @@ func (s *State) RetentionExpired(r *stored.Run, now event.Time, newer uint64, in
 // exceedsRetention applies the policy. old says that r's time is over. surplus says that the cluster has more ended runs than it
 // keeps, and that r is one of the oldest. If r has its own retention time, only that counts, and a negative one means for ever.
 func (s *State) exceedsRetention(r *stored.Run, now event.Time, newer uint64) (old, surplus bool) {
+	policy := &s.Active.Meta.Retention.Retention
+	surplus = r.RetainMs == nil && policy.MaxRuns != nil && newer >= uint64(*policy.MaxRuns) && s.Retained() > uint64(*policy.MaxRuns)
+	return isOld(policy, r, now), surplus
+}
+
+// isOld reports whether the time of an ended run is over.
+func isOld(policy *event.Retention, r *stored.Run, now event.Time) bool {
 	if r.RetainMs != nil {
-		return *r.RetainMs >= 0 && r.EndedAt+event.Time(*r.RetainMs) <= now, false
+		return *r.RetainMs >= 0 && r.EndedAt+event.Time(*r.RetainMs) <= now
 	}
-	policy := &s.Active.Meta.Retention
-	old = policy.MaxAgeMs != nil && r.EndedAt+event.Time(*policy.MaxAgeMs) <= now
-	surplus = policy.MaxRuns != nil && newer >= uint64(*policy.MaxRuns) && s.Retained() > uint64(*policy.MaxRuns)
-	return old, surplus
+	return policy.MaxAgeMs != nil && r.EndedAt+event.Time(*policy.MaxAgeMs) <= now
 }
 
 // Retained returns the number of ended runs to which the cluster's retention applies: those without their own retention
@@ -58,7 +62,8 @@ func (s *State) Retained() uint64 {
 type retentionCheck struct {
 	state      *State
 	interrupts interruptReader // must be able to read the threads that [ThreadsOf] returns for the run
-	timeOfDay  event.Time      // interrupts expire by this time, which can be behind the log's
+	now        event.Time
+	timeOfDay  event.Time // interrupts expire by this time, which can be behind the log's
 }
 
 // ThreadsOf returns the threads whose interrupts can need a run.
@@ -76,6 +81,9 @@ func (n retentionCheck) stays(r *stored.Run, old bool) (bool, error) {
 		return true, err
 	}
 	if needed, err := n.neededByWork(r); needed || err != nil {
+		return true, err
+	}
+	if needed, err := n.neededByDependent(r); needed || err != nil {
 		return true, err
 	}
 	// A queued run can bring an approval of one of r's interrupts, which it has not used yet.

@@ -63,5 +63,5 @@ async def test_a_takeover_gets_no_part_of_the_records_of_a_deleted_run(nodes: Cl
 
     with proxy(nodes.urls[0], delete_after_the_first_page) as url:
         async with runlog.Client(url) as log:
-            records = await read_thread_step_records(log._nodes, "graph", None, 30)
+            records = (await read_thread_step_records(log._nodes, "graph", None, 30)).records
     assert [record["runId"] for record in records] == ["second"] * (COUNT - 2)

@@ -68,9 +68,18 @@ async def read_step_records(nodes: Nodes, run_id: str, *, retry_timeout: float =
             return found
 
 
+@dataclass
+class ThreadStepRecords:
+    """The step records of the runs of a thread."""
+
+    records: list[ThreadRecord] = field(default_factory=list)
+    overdue_runs: set[str] = field(default_factory=set)
+    """The runs that retention keeps only while something needs them."""
+
+
 async def read_thread_step_records(
     nodes: Nodes, thread_id: str, from_run: str | None, retry_timeout: float
-) -> list[ThreadRecord]:
+) -> ThreadStepRecords:
     """Returns the step records of the runs of a thread, each with its `runId`. A run has all its records, or none.
 
     The runs that were created before `from_run` are left out, unless that run is gone.
@@ -85,14 +94,15 @@ async def read_thread_step_records(
 
 async def _read_thread_pages(
     nodes: Nodes, thread_id: str, from_run: str | None, retry_timeout: float
-) -> list[ThreadRecord]:
+) -> ThreadStepRecords:
     """Raises `run_deleted` if a run is deleted between two pages with its records."""
     path = thread_path(thread_id, "/records")
     cursor = None
-    found: list[ThreadRecord] = []
+    found = ThreadStepRecords()
     while True:
         page = await nodes.read(path, fromRun=from_run, cursor=cursor, limit=LARGEST_PAGE, retry_timeout=retry_timeout)
-        found += page["records"]
+        found.records += page["records"]
+        found.overdue_runs.update(page.get("overdueRunIds", ()))
         if not (cursor := page.get("cursor")):
             return found
 

@@ -293,4 +293,5 @@ class Invocation:
         if corrections := await self._unsaved_replies.finish():
             # This commit has no operations, because the state stays the same. It only changes what readers see.
             await self._store.commit([], corrections=corrections)
+        await self._store.close(self._saver.load)
         return await state_at(self._graph, self._thread_id)

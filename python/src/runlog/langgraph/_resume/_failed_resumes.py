@@ -11,7 +11,7 @@ from collections.abc import Collection
 
 from ..._cluster._run_reads import find_run, read_events
 from ..._steps._execution import Execution
-from .._state._state_lineage import Chain, StateLineage
+from .._state._state_lineage import Chain, StateLineage, whole_state_run_in
 from ._decision_consent import Decisions, decisions_in
 
 
@@ -45,8 +45,8 @@ class FailedResumes:
         it is a sibling of `r2`, and `chain` is `r1`. The result is the chain `r1 r2`.
         """
         newer_runs = self._lineage.runs_after(chain)
-        # A resume writes no whole state, so a sibling builds on the same one.
-        whole_state_run = self._lineage.whole_state_run_of([*chain][-1])
+        # A resume does not begin with a whole state of its own, so a sibling builds on the same one.
+        whole_state_run = whole_state_run_in(chain)
         interrupted_run = _run_before(chain, await self.at_end_of(chain))
         for run_id in reversed(newer_runs):
             if self._lineage.whole_state_run_of(run_id) != whole_state_run or not await self.decisions_of(run_id):

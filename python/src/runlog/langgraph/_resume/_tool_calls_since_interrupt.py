@@ -30,7 +30,7 @@ from ._tool_rerun_rules import StartedCall
 
 # The fields of a step record that are left out of `StartedCall.records`. They concern the graph's state or the run that
 # has stored the record, and not the attempt itself.
-_GRAPH_FIELDS = ("graph", "after", "stateIn", "call", "usage", "firstRunId", "withheld")
+_GRAPH_FIELDS = ("graph", "after", "stateIn", "fromClosing", "needsRun", "call", "usage", "firstRunId", "withheld")
 
 
 class StartedCalls:

@@ -11,7 +11,7 @@ async def add_earlier_checkpoints(execution: Execution, newest: StateHistory) ->
     """Reads all records of the thread. Each history reaches from one whole state to the next."""
     lineage = await StateLineage.read_from(execution, None)
     histories = [newest]
-    for chain in lineage.chains_before(newest.changes[0].record):
+    for chain in await lineage.chains_before(newest.changes[0].record):
         histories.insert(0, StateHistory())
         for run_id, records in chain.items():
             for record in records:

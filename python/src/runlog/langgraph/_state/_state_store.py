@@ -14,6 +14,7 @@ arrive during an append are batched into the next one.
 import asyncio
 import functools
 from collections.abc import Callable, Sequence
+from typing import Any
 
 from ..._api_types import JsonObject
 from ..._cluster._api_paths import run_path
@@ -23,12 +24,13 @@ from .._resume._failed_resumes import FailedResumes
 from .._resume._run_decisions import RunDecisions
 from .._transcript._hidden_messages import HiddenMessages
 from .._transcript._message_corrections import Correction, correction_events
+from ._closing_state import closing_operations
 from ._commit_batch import CommitBatch, CounterUpdate, NewTurn, take_model_calls
 from ._earlier_checkpoints import add_earlier_checkpoints
 from ._earlier_runs import describe_runs, read_earlier_runs
 from ._graph_state import GraphState
-from ._record_format import Operation, RecordFormat
-from ._state_lineage import GRAPH_STEP, Chain, RunLink, StateLineage, encoded_operations
+from ._record_format import Operation, RecordFormat, StoredValue
+from ._state_lineage import GRAPH_STEP, Chain, RunLink, StateLineage, link_to, whole_state_run_in
 from ._state_rollback_history import StateHistory
 from ._whole_state import WHOLE_STATE_MARK, is_due, next_due_at, whole_state_operation
 
@@ -71,7 +73,7 @@ class StateStore:
 
         # The first record of this run links to the previous run, so that a reader notices a missing run.
         self._previous_run: RunLink | None = None
-        self._whole_state_run: str | None = None  # the run with the newest whole state
+        self._chain: Chain = {}  # as it was loaded
         self._record_count = 0  # how many records with operations this run has stored
 
     @property
@@ -106,7 +108,7 @@ class StateStore:
             if self.execution.journal.resumes_interrupts:
                 await self.run_decisions.read_interrupts()
             self.own_runs = lineage.own_runs
-            chain = lineage.of_branch()
+            chain = await lineage.of_branch()
             self._build(chain)
             # Suppose that `r1` has raised an interrupt, and `r2` has resumed it and failed. If this run resumes it from
             # `r1` again, `r2` is its *sibling*, outside its branch. This run must know which tools have run there, so
@@ -119,7 +121,7 @@ class StateStore:
                     chain = sibling_chain
                     self._build(chain)
             self.run_ids = dict.fromkeys([*await read_earlier_runs(self.execution, self.history), *chain])
-            self._whole_state_run = lineage.whole_state_run_of([*chain][-1]) if chain else None
+            self._chain = chain
             self.lineage = lineage
 
     async def load_earlier_checkpoints(self) -> None:
@@ -137,11 +139,11 @@ class StateStore:
             for record in records:
                 self._apply(record, self.execution.held_run.run_id if run_id in self.own_runs else run_id)
             # Prepare the next record that this host stores: its number, and its link to the previous run.
-            count = sum(1 for record in records if encoded_operations(record))
+            link = link_to(run_id, records)
             if run_id == self.execution.held_run.run_id:
-                self._record_count = count  # the numbers continue after those of earlier hosts
+                self._record_count = link.record_count or 0  # the numbers continue after those of earlier hosts
             else:
-                self._previous_run = RunLink(run_id, count)  # the last other run of the chain wins
+                self._previous_run = link  # the last other run of the chain wins
         self.hidden_messages.read(self.state.earlier_hidden_digests)
 
     def _apply(self, record: JsonObject, run_id: str) -> None:
@@ -210,7 +212,6 @@ class StateStore:
         self._apply(record, self.execution.held_run.run_id)
 
     def _is_whole_state_due(self, turn: NewTurn) -> bool:
-        assert self.lineage is not None
         held_run = self.execution.held_run
         # A later rollback returns to the run before a resume. A retry is not at its place in the order of creation.
         if (
@@ -223,24 +224,51 @@ class StateStore:
         # A whole state drops the tool calls of `invoke`. A turn of another thread does not end those.
         if turn.thread_id != held_run.thread_id and any(self.state.invocations.values()):
             return False
-        return is_due(self.lineage.costs_since(self._whole_state_run))
+        return self._is_chain_due()
+
+    def _is_chain_due(self) -> bool:
+        """Reports whether the chain has become costly to read, or keeps a run that retention would purge."""
+        assert self.lineage is not None
+        is_overdue = next(iter(self._chain)) in self.lineage.overdue_runs
+        return is_overdue or is_due(self.lineage.costs_since(whole_state_run_in(self._chain)))
 
     async def _append_whole_state(self, commit: CommitBatch, turn: NewTurn) -> None:
-        facts = {
+        whole_state = whole_state_operation(self.state, self.format, turn.load, self._facts())
+        parts, last, due_at = await self._append_parts([whole_state, *commit.operations])
+        self._chain = {}
+        record = self._record_for(commit, WHOLE_STATE_MARK) | {"state": last, "parts": len(parts), "dueAt": due_at}
+        await self._append_record(commit, record)
+        self._apply(record | {"partTexts": parts}, self.execution.held_run.run_id)
+
+    async def close(self, load: Callable[[StoredValue], Any]) -> None:
+        """Stores a closing state if one is due. The graph must have stopped, and `load` decodes its values."""
+        held_run = self.execution.held_run
+        if not self.execution.journal.resumes_interrupts or held_run.is_retry or not self._chain:
+            return
+        async with self._lock:
+            if not self._is_chain_due() or not any(self.state.paused(held_run.thread_id)):
+                return
+            if operations := closing_operations(self.history, held_run.run_id, held_run.thread_id, load, self._facts()):
+                parts, last, due_at = await self._append_parts(operations)
+                record = {"closingState": last, "parts": len(parts), "dueAt": due_at, "count": self._record_count}
+                await self.execution.commit([], record)
+
+    def _facts(self) -> JsonObject:
+        """Returns what a whole state needs beside the state itself."""
+        return {
             "runs": describe_runs(self.execution, self.run_ids),
             "hidden": self.hidden_messages.digests(),
             "known": self.find_known_transcript(),
         }
-        whole_state = whole_state_operation(self.state, self.format, turn.load, facts)
-        *parts, last = RecordFormat().encode_all([whole_state, *commit.operations])
+
+    async def _append_parts(self, operations: list[Operation]) -> tuple[list[str], str, int]:
+        """Encodes a whole state, and stores all its texts but the last. Returns these, the last one, and `dueAt`."""
+        assert self.lineage is not None
+        *parts, last = RecordFormat().encode_all(operations)
         for part in parts:
             await self.execution.commit([], {"statePart": part})
-        assert self.lineage is not None
-        due_at = next_due_at(self.lineage.costs_since(self._whole_state_run), sum(map(len, [*parts, last])))
-        self._whole_state_run = None
-        record = self._record_for(commit, WHOLE_STATE_MARK) | {"state": last, "parts": len(parts), "dueAt": due_at}
-        await self._append_record(commit, record)
-        self._apply(record | {"partTexts": parts}, self.execution.held_run.run_id)
+        costs = self.lineage.costs_since(whole_state_run_in(self._chain))
+        return parts, last, next_due_at(costs, sum(map(len, [*parts, last])))
 
     async def _append_record(self, commit: CommitBatch, record: JsonObject) -> None:
         # This removes as many records from `model_calls` as fit into the append.
@@ -257,13 +285,25 @@ class StateStore:
             record = {"step": f"{GRAPH_STEP}#{self._record_count + 1}", "value": encoded}
         if self._previous_run and self._record_count == 0:
             record["after"] = [*self._previous_run]
-            if self._whole_state_run:
-                record["stateIn"] = self._whole_state_run
+            record |= self._origin_fields()
         if commit.counters:
             record["counters"] = commit.counters
         if digests := self.hidden_messages.take_unstored():
             record["withheld"] = digests
         return record
+
+    def _origin_fields(self) -> JsonObject:
+        """Returns the fields with which the first record of this run says where its chain begins."""
+        if not self._chain or not self.lineage:  # the record has a whole state
+            return {}
+        first_run, records = next(iter(self._chain.items()))
+        fields: JsonObject = {"needsRun": first_run}
+        state_in = whole_state_run_in(self._chain)
+        if len(self._chain) == 1 and "closingState" in records[0]:
+            # An older host looks for failed resumes only among the runs with the `stateIn` of the interrupted run. It
+            # must find this one, and fail, or it could repeat a tool.
+            fields["fromClosing"], state_in = True, self.lineage.whole_state_run_of(first_run)
+        return fields | ({"stateIn": state_in} if state_in else {})
 
     async def _correction_events(self, corrections: Sequence[Correction]) -> list[JsonObject]:
         """Turns corrections into events. These depend on the stored transcript."""

@@ -1,0 +1,104 @@
+"""Retention purges the old runs of a live chat, and the chat goes on with its whole state."""
+
+from typing import Any
+
+import graphs
+import pytest
+from langchain_core.messages import AIMessage, HumanMessage
+from langgraph.graph import START, MessagesState, StateGraph
+from langgraph.types import interrupt
+from test_storage import ECHO, branch
+
+import ledger
+import runlog
+from stage import Stage, resume_input, until
+
+pytestmark = pytest.mark.short
+
+
+def expire(stage: Stage, *run_ids: str) -> None:
+    for run_id in run_ids:
+        stage.cluster.http.patch(f"/v1/runs/{run_id}", json={"retainMs": 0}).raise_for_status()
+
+
+async def purged(stage: Stage, *run_ids: str) -> None:
+    await until(lambda: all(stage.cluster.http.get(f"/v1/runs/{run_id}").status_code == 410 for run_id in run_ids))
+
+
+def stores(stage: Stage, run_id: str, field: str) -> bool:
+    return any(field in record for record in stage.cluster.step_records(run_id))
+
+
+async def test_a_chat_outlasts_its_first_runs(stage: Stage) -> None:
+    a, b = [(await stage.turn(ECHO, text)).run_id for text in "ab"]
+    expire(stage, a)
+    c = (await stage.turn(ECHO, "c")).run_id  # `b` has kept `a`
+    assert stores(stage, c, "state")
+    await stage.take(ECHO, edit := await branch(stage, "x", parentRunId=b))
+    assert (await stage.contents("assistant"))[-1] == "a+b+x"
+
+    expire(stage, b)
+    await purged(stage, a, b)
+    await stage.take(ECHO, d := await branch(stage, "d", parentRunId=c))
+    await stage.turn(ECHO, "e")
+    assert not stores(stage, d, "state")
+    assert stores(stage, edit, "state")
+    assert await stage.contents() == ["c", "a+b+c", "x", "a+b+x", "d", "a+b+c+d", "e", "a+b+c+d+e"]
+
+
+async def test_a_deletion_after_a_purge_still_fails_later_turns(stage: Stage) -> None:
+    a, b = [(await stage.turn(ECHO, text)).run_id for text in "ab"]
+    expire(stage, a)
+    await stage.turn(ECHO, "c")
+    stage.cluster.http.delete(f"/v1/runs/{b}").raise_for_status()
+    assert (await stage.turn(ECHO, "d", "failed")).error.code == "run_deleted"
+
+
+async def test_a_chat_that_is_purged_whole_begins_again(stage: Stage) -> None:
+    expire(stage, a := (await stage.turn(ECHO, "a")).run_id)
+    await purged(stage, a)
+    await stage.turn(ECHO, "b")
+    assert await stage.contents("assistant") == ["b"]
+
+
+def interview() -> Any:
+    """Takes each message through `interrupt()`. A step before it must run once for each question."""
+
+    async def listen(state: MessagesState) -> dict[str, Any]:
+        await runlog.current_run().step("notify", lambda _: ledger.note(f"notify {len(state['messages'])}"))
+        return {"messages": [HumanMessage(interrupt("Next?"))]}
+
+    def reply(state: MessagesState) -> dict[str, Any]:
+        said = [message.text for message in state["messages"] if message.type == "human"]
+        if said[-1] == "fail":
+            raise ValueError("the model is down")
+        return {"messages": [AIMessage("+".join(said))]}
+
+    graph = StateGraph(MessagesState).add_sequence([reply, listen]).add_edge(START, "reply")
+    return graphs.runs(graph.add_edge("listen", "reply").compile())
+
+
+async def answer(stage: Stage, agent: Any, text: str, status: str = "waiting") -> str:
+    asked = (await stage.interrupts())[-1]
+    return (await stage.turn(agent, resume_input(asked, text), status)).run_id
+
+
+async def test_a_chat_of_resumed_runs_outlasts_its_first_runs(stage: Stage) -> None:
+    agent = interview()
+    a = (await stage.turn(agent, "a", "waiting")).run_id
+    b = await answer(stage, agent, "b")
+    expire(stage, a)
+    c = await answer(stage, agent, "c")
+    assert not stores(stage, b, "closingState")
+    assert stores(stage, c, "closingState")
+
+    await answer(stage, agent, "d")
+    expire(stage, b, c)
+    await purged(stage, b)  # `a` has the input of a work that is not finished
+    e = await answer(stage, agent, "e")
+    assert stores(stage, e, "closingState")
+    # The first answer after a closing state fails, so the next one rolls the state back to it.
+    await answer(stage, agent, "fail", "failed")
+    await answer(stage, agent, "f")
+    assert (await stage.contents("assistant"))[-1] == "a+b+c+d+e+f"
+    assert ledger.entries("notify") == [f"notify {count}" for count in range(2, 14, 2)]
