@@ -71,7 +71,10 @@ function withRunlog(title, agent, host) {
     host: async () => host,
     async turn(threadId) {
       const messages = [{ id: crypto.randomUUID(), role: /** @type {const} */ ("user"), content: "Go on." }];
-      await log.result((await log.ask({ messages }, { agent, threadId })).runId);
+      // This only waits for the end. A host that stores its result would have more work.
+      await log.result((await log.ask({ messages }, { agent, threadId })).runId).catch((error) => {
+        if (error.code !== "result_dropped") throw error;
+      });
     },
   };
 }

@@ -1260,7 +1260,7 @@ it("the host of the guide gets the body, also after an approval that bypasses th
   const app = start(t, settings);
   const agent = "picker";
   const chosen = /** @type {string[]} */ ([]);
-  void app.host.serve((run) => (chosen.push(modelOf(run)), invoke(run, streamText, settings)), { agent });
+  void app.host.serve((run) => (chosen.push(modelOf(run)), invoke(run, streamText, settings)), { agent, result: true });
   async function approveAsStaff() {
     const { interruptId } = (await client().thread(app.id)).interrupts.find(({ status }) => status === "pending") ?? {};
     const { runId } = await client().ask(

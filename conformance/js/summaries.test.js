@@ -102,6 +102,7 @@ it("the screenshot of a tool of TanStack AI counts as a file", async (t) => {
   const tools = [toolDefinition({ name: "shot", description: "" }).server(() => [image])];
   const { log, agent } = serve(t, (run) => invokeChat(run, chat, { adapter: scripted(), tools }), {
     summarize: { ...summarize, aboveChars: 20_000 },
+    result: true,
   });
   for (const content of ["#shot", "Thanks"])
     await log.result(

@@ -52,7 +52,7 @@ const answered = async (input, options) => log.result((await log.ask(input, opti
 it("a client gets what the agent returns, only if the host wants that", async () => {
   for (const value of [0, "", false, [{ a: "€" }]]) assert.deepEqual(await answered({ value }), value);
   const { runId } = await log.record((run) => run.step("secret", () => 42));
-  assert.equal(await log.result(runId), undefined);
+  await assert.rejects(log.result(runId), { code: "result_dropped" });
   await assert.rejects(log.result("unknown"), { code: "run_not_found" });
 });
 

@@ -232,6 +232,7 @@ it("requests soon leave a silent node behind one address, and a slow node still 
           tail: 1,
           ended: true,
           status: "completed",
+          result: 1,
           changes: [{ offset: 0, threadId: "t" }],
           next: 1,
         });

@@ -138,7 +138,8 @@ async def test_only_a_host_that_wants_it_shows_its_result(stage: Stage) -> None:
         await stage.log.record(agent, run_id=run_id, **options)
         return await waiting
 
-    assert await result_of(object()) is None
+    with pytest.raises(runlog.RunlogError, match="result_dropped"):
+        await result_of(object())
     for value in ({"n": 12345678901234567890}, 0, False, "", None, "x" * 2_000_000):
         assert await result_of(value, result=True) == value
     for value, status in ((object(), "failed"), ("asks", "waiting")):
