@@ -88,7 +88,7 @@ export const approvals = {
       { answer: yes, program: [tool("pay", { fails: true })] },
       { answer: yes, program: [pay], ran: ["pay, attempt 2, key of run 1"], got: { pay: "pay 2" } },
     ],
-    sees: ["failed: pay 1"],
+    sees: ["The tool failed."],
     seesBeside: [],
     shows: ["pay 2"],
   },
@@ -97,8 +97,8 @@ export const approvals = {
       { answer: yes, program: [tool("pay", { fails: true }), step("apologise")] },
       { answer: yes, program: [pay], ran: [], got: { pay: "failed: pay 1" } },
     ],
-    sees: ["failed: pay 1"],
-    shows: ["failed: pay 1"],
+    sees: ["The tool failed."],
+    shows: ["The tool failed."],
   },
   "a tool with repeat: false that was cut off does not run again": {
     turns: [

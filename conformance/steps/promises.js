@@ -74,7 +74,12 @@ export async function checkPromises(run) {
     "and only their reasoning",
   );
 
-  const tools = finished.filter(({ step }) => step.op === "tool");
+  const tools = finished
+    .filter(({ step }) => step.op === "tool")
+    .map((tool) => {
+      const hidesError = tool.step.fails && tool.text !== "interrupted" && !tool.host?.startsWith("old ");
+      return hidesError ? { ...tool, text: "The tool failed." } : tool;
+    });
   assert.deepEqual(
     events
       .filter(({ type }) => type === "TOOL_CALL_RESULT")
