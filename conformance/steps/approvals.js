@@ -88,7 +88,7 @@ export const approvals = {
       { answer: yes, program: [tool("pay", { fails: true })] },
       { answer: yes, program: [pay], ran: ["pay, attempt 2, key of run 1"], got: { pay: "pay 2" } },
     ],
-    sees: ["The tool failed."],
+    sees: ["failed"],
     seesBeside: [],
     shows: ["pay 2"],
   },
@@ -97,8 +97,8 @@ export const approvals = {
       { answer: yes, program: [tool("pay", { fails: true }), step("apologise")] },
       { answer: yes, program: [pay], ran: [], got: { pay: "failed: pay 1" } },
     ],
-    sees: ["The tool failed."],
-    shows: ["The tool failed."],
+    sees: ["failed"],
+    shows: ["failed"],
   },
   "a tool with repeat: false that was cut off does not run again": {
     turns: [
@@ -336,9 +336,14 @@ export const playApproval = (stage, { turns, sees, seesBeside = sees, shows, unn
     assert.deepEqual(resultsOf(await last.messages("branch")), shows, "the branch");
   });
 
-/** @param {any[]} messages */
+/**
+ * The text of a failure depends on its host, because those of the last release publish the exception.
+ * @param {any[]} messages
+ */
 const resultsOf = (messages) =>
-  messages.filter(({ role }) => role === "tool").map(({ content }) => textOf({ value: content }));
+  messages
+    .filter(({ role }) => role === "tool")
+    .map(({ content, metadata }) => (metadata?.failed ? "failed" : textOf({ value: content })));
 
 /**
  * @param {Thread} thread
