@@ -1130,7 +1130,7 @@ it("shows an outage after waitMs, and the chat when runlog is back", async (t) =
   assert.match(String(writer.error), /has not responded/);
   back.open();
   await shows(reader, "Hi|answer");
-  await app.page().sendMessage({ text: "Ho" });
+  await (await app.post({ message: said("Ho") })).text();
   await shows(reader, "Hi|answer|Ho|answer");
 });
 
