@@ -1,5 +1,6 @@
 """Middleware can mask a message in place. The chat and all later prompts then have the masked text."""
 
+import asyncio
 from typing import Any
 
 import pytest
@@ -10,8 +11,9 @@ from langchain_core.messages import RemoveMessage
 from test_cut_off_calls import Listener, heard
 
 import ledger
+from readers import WITHHELD
 from runlog.langgraph import durable_tools
-from stage import Stage
+from stage import Stage, until
 
 
 @wrap_tool_call
@@ -62,7 +64,15 @@ async def test_a_takeover(stage: Stage, kind: str, point: str) -> None:
 @pytest.mark.parametrize("kind", MIDDLEWARE)
 async def test_a_stop_during_another_tool(stage: Stage, kind: str) -> None:
     agent = runs(create_agent(Listener(), TOOLS, middleware=MIDDLEWARE[kind]))
-    await stage.stop_at(agent, await stage.ask("!weather !pay"), "pay", shown="sunny" if "hook" in kind else "***")
+    run_id = await stage.ask("!weather !pay")
+    with ledger.holding(["pay"]):
+        host = asyncio.create_task(stage.take(agent, run_id, "cancelled"))
+        if "hook" in kind:  # it runs only after both tools
+            await until(lambda: any("heldResult" in record for record in stage.cluster.step_records(run_id)))
+        else:
+            await until(lambda: stage.messages("tool"))
+        await stage.log.cancel(run_id)
+        await host
     await stage.turn(agent, "Thanks")
-    assert heard()[0] == "***"
-    assert "sunny" not in str(await stage.messages())
+    result = WITHHELD if "hook" in kind else "***"
+    assert (heard()[0], result in await stage.contents("tool")) == (result, True)
