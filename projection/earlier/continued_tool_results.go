@@ -67,8 +67,8 @@ func (x *excerpt) resultOf(callID string, outcome entry) json.RawMessage {
 		return x.events[eventRef{outcome.part.run, outcome.resultOffset}]
 	case outcome.kind == interruption:
 		return interruptedResult(callID, outcome.part.run)
-	case outcome.kind == failure:
-		return resultEvent(callID, scan.Field(x.content(outcome), "error"), `,"metadata":{"failed":true}`)
+	case outcome.kind == failure: // the error in the record is private
+		return resultEvent(callID, quote(event.ToolFailedText), `,"metadata":{"failed":true}`)
 	}
 	value := scan.Field(x.content(outcome), "value")
 	switch { // the content of a result is always a string

@@ -85,3 +85,14 @@ func TestOriginalErrorsNeedWrite(t *testing.T) {
 		}
 	}
 }
+
+func TestAContinuedToolWithoutAResultHidesItsError(t *testing.T) {
+	t.Parallel()
+	h := start(t)
+	h.play("t", awaitingPayApproval+"b <a ok=1 +@c")
+	h.append("tb", records(`{"step":"tool:c#1","error":"SECRET"}`), agentFailed)
+	h.play("t", "r <a ok=no")
+	if got, want := describeSteps("t", h.earlierSteps("tr")), "b c result:The tool failed. +@c !@c"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
