@@ -16,7 +16,7 @@ export type Fetch = (input: string | URL | Request, init?: RequestInit) => Promi
  * If no durable tool gives a call its result, the next request does. A host that replays such a call would run its
  * tool again, so the run then fails with `tool_not_durable`. Wrap the tool and retry the run, or list it in `mayRepeat`.
  *
- * If a call that is not silent fails, and no step, event or stored result follows, the run fails with
+ * If a call that is not silent fails, and no step, event or delivered result follows, the run fails with
  * `model_call_failed`. The host warns if a run completes and no `fetch` of it has had a model request. And it warns if
  * the `fetch` of a run is used inside a step or a tool.
  *

@@ -324,7 +324,7 @@ for (const [status, wanted] of [
   });
 }
 
-/** @type {Array<[string, (ask: (model: string, named?: string) => Promise<void>) => Promise<void>, string[]]>} */
+/** @type {Array<[string, (ask: (model: string, named?: string) => Promise<void>) => Promise<unknown>, string[]]>} */
 const teams = [
   ["each model has its own history", (ask) => ask("blind", "blind").finally(() => ask("m", "m")), ["note", "GOOD"]],
   ["the history names no model", (ask) => ask("blind"), ["note"]],
@@ -340,7 +340,7 @@ const teams = [
     (ask) =>
       ask("m", "m")
         .then(() => ask("blind", "m"))
-        .catch(() => {}),
+        .catch(() => "No second opinion."),
     ["GOOD", "GOOD"],
   ],
   [

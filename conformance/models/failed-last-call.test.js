@@ -59,16 +59,20 @@ for (const [name, [faults, agent, status]] of Object.entries(cases)) {
   });
 }
 
-it("a stored result follows a failed call, unless it is an empty text", async () => {
+it("a result that somebody gets follows a failed call, unless it is an empty text", async (t) => {
+  const log = runlog(cluster.url, { fetch });
+  t.after(() => log.close());
   for (const [result, returned, status] of [
     [true, "unknown", "completed"],
     [true, "", "failed"],
     [false, "unknown", "failed"],
   ]) {
-    const ask = modelWith(401);
-    const run = await play((run) => reply(run, ask).then(() => returned), { result });
-    assert.equal(run.status, status);
+    const [ask, agent, ended] = [modelWith(401), crypto.randomUUID(), Promise.withResolvers()];
+    void log.serve((run) => reply(run, ask).then(() => returned), { agent, result, onEnd: ended.resolve });
+    await log.ask({}, { agent });
+    assert.equal((await ended.promise).status, status);
   }
+  assert.equal((await play((run) => reply(run, modelWith(401)).then(() => "unknown"))).result, "unknown");
 });
 
 it("a call that the program has aborted is no failure", async () => {

@@ -167,6 +167,7 @@ for (const [api, ask] of Object.entries(apis)) {
         const agent = async (run, stop) => {
           seen.push(await ask({ url, fetch: fetchFor(run, options) }, stream).then(plain, failureOf));
           if (seen.length === 1) await stop();
+          return seen[1];
         };
         const { runId } = await play(agent);
         const sent = requests.length;

@@ -653,7 +653,7 @@ describe("the history has a note for an attachment that the provider has rejecte
     const titles = mock.script({ faults: Array(3).fill({ status: 404 }) });
     const agent = async (run) => {
       await sdks.openai({ url: model.url, fetch: fetchFor(run) }, await historyFor(run, "openai"));
-      await ask(run, titles, "Write a title.").catch(() => {});
+      return ask(run, titles, "Write a title.").catch(() => "No title.");
     };
     for (const [n, content] of [[image("GOOD")], "Two", "Three"].entries())
       await play(agent, { threadId: "titles", input: { messages: [{ id: `q${n}`, role: "user", content }] } });
@@ -681,7 +681,7 @@ describe("the history has a note for an attachment that the provider has rejecte
               input: { messages: [{ id: `q${n}`, role: "user", content }] },
             })
           ).status,
-          "completed",
+          n === 0 && reaction === "says nothing" ? "failed" : "completed",
         );
       }
       assert.deepEqual(

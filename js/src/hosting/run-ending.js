@@ -33,8 +33,9 @@ export async function endRunWithSteps(nodes, heldRun, execution, agentResult, pu
     if (isSource(result)) throw new TypeError("an agent that uses steps cannot return events. Use `step.emit`");
     const status = statusOf(finishedEvent);
     const resultAsJson = storesResult(heldRun, status, publishesResult) ? await execution.answerOf(result) : undefined;
-    // A stored result can be the agent's fallback for a failed model call.
-    if (status === "completed" && (resultAsJson ?? "") === "") await rejectFailedLastCall(nodes, heldRun, execution);
+    // A result that somebody gets can be the agent's fallback for a failed model call. The caller of `record` gets each.
+    const deliveredResult = resultAsJson ?? (heldRun.served ? undefined : result);
+    if (status === "completed" && (deliveredResult ?? "") === "") await rejectFailedLastCall(nodes, heldRun, execution);
     const dropsResult = status === "completed" && !publishesResult && result !== undefined && result !== null;
     const end = dropsResult ? withDroppedResult(finishedEvent) : finishedEvent;
     const events = checkOneAppend(lastEventsOf(end, resultAsJson, publishesResult).map(serializeEvent));

@@ -148,8 +148,9 @@ class Hosting:
 
     async def _complete(self, result: Any) -> Outcome:
         completion = build_completion(self._hosted, result)
-        # A stored result can be the agent's fallback for a failed model call.
-        if completion.status == "completed" and not completion.has_result:
+        # A result that somebody gets can be the agent's fallback for a failed call. The caller of `record` gets each.
+        delivered = completion.stored_result if self._held_run.claim else result
+        if completion.status == "completed" and (delivered is None or (isinstance(delivered, str) and not delivered)):
             await reject_failed_last_call(self._hosted)
         # This end can start a deferred child, such as one that cleans up. If so, first wait for the functions of steps
         # that still run after a timeout.

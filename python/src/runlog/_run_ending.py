@@ -32,10 +32,9 @@ class Completion(NamedTuple):
     """The last one is RUN_FINISHED."""
 
     @property
-    def has_result(self) -> bool:
-        """Whether the events have a result of the agent, other than an empty text."""
-        stored = [event.get("result", object_in(event, "event").get("returned")) for event in self.events]
-        return any(value not in (None, "") for value in stored)
+    def stored_result(self) -> Any:
+        """The JSON of the agent's result, if the events have it."""
+        return self.events[-1].get("result", object_in(self.events[0], "event").get("returned"))
 
 
 async def finish_steps(execution: Execution, *, agent_has_returned: bool) -> None:

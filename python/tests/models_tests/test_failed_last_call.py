@@ -80,15 +80,24 @@ async def test_what_follows_decides(
     assert codes == (["model_call_failed"] if status == "failed" else [])
 
 
-@pytest.mark.parametrize(("returned", "status"), [("unknown", "completed"), ("", "failed")])
-async def test_a_stored_result_follows(stage: Stage, providers: Providers, returned: str, status: str) -> None:
+@pytest.mark.parametrize(
+    ("returned", "result", "status"),
+    [("unknown", True, "completed"), ("", True, "failed"), ("unknown", False, "failed")],
+)
+async def test_a_result_that_somebody_gets_follows(
+    stage: Stage, providers: Providers, returned: str, result: bool, status: str
+) -> None:
     model = providers.model(faults=[DENIED])
 
     async def agent(run: runlog.Run) -> str:
         await perform("reply", run, model)
         return returned
 
-    assert (await stage.log.record(agent, result=True)).status == status
+    outcomes: list[runlog.Outcome] = []
+    await stage.ask()
+    async with stage.serving(agent, result=result, on_end=outcomes.append):
+        await until(lambda: outcomes)
+    assert outcomes[0].status == status
 
 
 @pytest.mark.parametrize(

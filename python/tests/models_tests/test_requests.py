@@ -308,7 +308,8 @@ async def test_an_attachment_becomes_a_placeholder_if_the_agent_catches_the_reje
 
     image = {"type": "image", "source": {"type": "data", "mimeType": "image/png", "value": "BAD-BAD"}}
     for content in ([image], "Then without it", "Thanks"):
-        await stage.turn(agent, user_input(content))
+        is_swallowed = reaction == "nothing" and content == [image]
+        await stage.turn(agent, user_input(content), "failed" if is_swallowed else "completed")
     found = [re.findall("BAD|left out", json.dumps(one["body"]))[0] for one in model.requests()]
     assert found == ["BAD", "left out", "left out"]
 
@@ -458,10 +459,11 @@ async def test_instructions_are_stored_once_for_all_hosts(stage: Stage, provider
 async def test_an_attachment_stays_if_only_a_request_without_it_fails(stage: Stage, providers: Providers) -> None:
     model, titles = providers.model(), providers.model(faults=[{"status": 404}] * 3)
 
-    async def agent(run: runlog.Run) -> None:
+    async def agent(run: runlog.Run) -> str:
         await model.agent("openai", stream=False)(run)
         with pytest.raises(openai.NotFoundError):
             await titles.say()
+        return "No title"
 
     image = {"type": "image", "source": {"type": "data", "mimeType": "image/png", "value": "GOOD"}}
     for content in ([image], "Two", "Three"):

@@ -63,7 +63,7 @@ def transport_for(
     would run its tool again, so the run then fails with `tool_not_durable`. Make the tool durable, and retry the run.
     Or list its name in `may_repeat`, if it may run twice, as a handoff may.
 
-    If a call that is not silent fails, and no step, event or stored result follows, the run fails with
+    If a call that is not silent fails, and no step, event or delivered result follows, the run fails with
     `model_call_failed`. The host warns if a run completes and none of its transports has had a model request.
 
     With `store_instructions`, credentials with `write` can read the instructions, the names of the tools and the
