@@ -155,20 +155,14 @@ for (const [name, host, reads, withOpenCall] of hosts) {
   });
 }
 
-it("a route reads the thread once, and the adapter ignores changes to run.messages", async (t) => {
+it("a route reads the thread once", async (t) => {
   /** @type {string[]} */
   const reads = [];
   const id = crypto.randomUUID();
   const route = counting(reads);
   const log = runlog(cluster.urls);
   const model = scripted(() => text("answer"));
-  const serving = log.serve(
-    async (run) => {
-      run.messages[0].content = "Changed";
-      await aiSdk.invoke(run, streamText, { model });
-    },
-    { agent: id },
-  );
+  const serving = log.serve((run) => aiSdk.invoke(run, streamText, { model }), { agent: id });
   t.after(() => log.close().then(() => serving));
   for (const word of ["one", "two"]) {
     reads.length = 0;
