@@ -46,7 +46,7 @@ export const retries = {
     assert.match(error, /Error: t 4$/);
     assert.deepEqual(
       (await run.messages()).filter(({ role }) => role === "tool").map(({ content }) => content),
-      [error],
+      ["The tool failed."],
     );
     const failures = (await run.records()).filter((record) => record.retry === "tool:t#1");
     assert.deepEqual(
