@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import collections
 import enum
 import functools
 import json
@@ -119,6 +120,16 @@ def stored(value: Any) -> tuple[Any, str]:
     text, shape = ResultCodec(lambda _: None).write(value)
     record = json.dumps([json.loads(text), shape])
     return ResultCodec(lambda _: None).read("step#1", *json.loads(record)), record
+
+
+def test_rows_whose_classes_a_driver_makes_for_each_query_need_no_class() -> None:
+    def query(*columns: str) -> Any:
+        return collections.namedtuple("Row", columns, rename=True)(1, (2,))
+
+    (user, count), record = stored([query("id", "teams"), query("total", "count(*)")])
+    assert (user._asdict(), count._asdict()) == ({"id": 1, "teams": (2,)}, {"total": 1, "_1": (2,)})
+    assert "Row" not in record
+    assert stored(user)[0].teams == (2,)
 
 
 class Ticket(pydantic.BaseModel):

@@ -3,6 +3,7 @@
 A stored name is data from the log. So the lookup searches only the classes that are loaded, and imports nothing.
 """
 
+import functools
 import sys
 from typing import Any
 
@@ -10,6 +11,14 @@ from typing import Any
 def class_name(cls: type) -> str:
     """Returns the name with which another process finds a class."""
     return f"{cls.__module__}:{cls.__qualname__}"
+
+
+@functools.lru_cache(maxsize=256)  # each row of a long result asks
+def is_made_on_demand(cls: type) -> bool:
+    """Returns whether a call such as `namedtuple(...)` has made a class, and no variable of its module has it."""
+    has_statement = "." in cls.__qualname__  # inside a function or a class
+    variables = [*getattr(sys.modules.get(cls.__module__), "__dict__", {}).values()]
+    return not has_statement and not any(value is cls for value in variables)
 
 
 def loaded_class(name: str, base: type = object) -> type | None:

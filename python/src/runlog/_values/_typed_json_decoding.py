@@ -10,8 +10,9 @@ its own JSON, and is read with its validation.
 
 import dataclasses
 import enum
+import functools
 import json
-from collections import defaultdict
+from collections import defaultdict, namedtuple
 from typing import Any
 from zoneinfo import ZoneInfo
 
@@ -84,11 +85,18 @@ def _with_class(data: Any, shape: JsonObject, classes: ClassesByName) -> Any:
         return defaultdict(FACTORIES.get(shape["factory"]), data)
     if "subclass" in shape:
         return subclass_instance(classes.find(shape["subclass"]), data)
+    if "fields" in shape:
+        return _row_class(*shape["fields"])._make(data)
     if "built_in" in shape:
         return BUILT_IN_BY_NAME[shape["built_in"]](data)
     if "class" in shape:
         return _instance(classes.find(shape["class"]), data, shape)
     return data
+
+
+@functools.lru_cache(maxsize=256)
+def _row_class(*fields: str) -> Any:
+    return namedtuple("Row", fields, rename=True)  # `rename` gives a field such as `_1` that name again
 
 
 def _instance(cls: Any, data: Any, shape: JsonObject) -> Any:

@@ -9,6 +9,7 @@ For example, `(1, date(2030, 1, 2))` becomes `[1, "2030-01-02"]` with the shape
     scalar, zone     the class of a value such as a date, and its time zone
     class            an enum, a dataclass, a named tuple or a pydantic model
     built_in         tuple, set or frozenset
+    fields           the names in a named tuple whose class no other process can find
     subclass         a subclass of a built-in class, such as Counter
     factory          the factory of a defaultdict
     parts, each      the shapes of the fields or items, or one shape for all items
@@ -29,7 +30,7 @@ from typing import Any
 
 from .._api_types import JsonObject
 from .._events import as_text, to_text
-from .._records._class_names import class_name, loaded_class
+from .._records._class_names import class_name, is_made_on_demand, loaded_class
 from .._warnings import warn_once
 from ._built_in_subclasses import BASES, FACTORIES, LOST_FACTORY, is_only_its_base
 from ._scalars import is_model, scalar_of
@@ -84,7 +85,7 @@ class TypedJsonEncoder:
             return value, self._subclass_of(value)
         if isinstance(value, dict | list | tuple | set | frozenset):
             data, shape = self._split_dict(value) if isinstance(value, dict) else self._split_items(value)
-            is_named_tuple = "class" in shape  # its shape names its class already
+            is_named_tuple = "class" in shape or "fields" in shape  # its shape describes its class already
             return data, shape if is_named_tuple else shape | self._subclass_of(value)
         if dataclasses.is_dataclass(cls):
             return self._split_dataclass(value)
@@ -135,10 +136,16 @@ class TypedJsonEncoder:
             items.sort(key=lambda item: to_text(item[0]))
         shape = _shape_of_items([item_shape for _, item_shape in items])
         if isinstance(value, tuple) and hasattr(value, "_make"):  # a named tuple
-            shape["class"] = self.classes.add(type(value))
+            shape |= self._shape_of_named_tuple(type(value))
         elif not isinstance(value, list):
             shape["built_in"] = next(name for name, cls in BUILT_IN_BY_NAME.items() if isinstance(value, cls))
         return [data for data, _ in items], shape
+
+    def _shape_of_named_tuple(self, cls: Any) -> JsonObject:
+        """A database driver makes a class for each query. A host that skips the step never has that class."""
+        if is_made_on_demand(cls) and not self._is_annotated(cls):
+            return {"built_in": "tuple", "fields": [*cls._fields]}
+        return {"class": self.classes.add(cls)}
 
     def _split_dataclass(self, value: Any) -> tuple[JsonObject, JsonObject]:
         cls = type(value)
