@@ -11,12 +11,12 @@ from ._run import Run
 
 
 def check_unchanged(run: Run[Any], caller: str, remedy: str) -> None:
-    """Raises if the agent has changed or removed one of its messages. It may add messages."""
+    """Raises if the agent has changed or removed one of its messages. It may add messages, and reorder them."""
     if not _has_read_messages(run):
         return
     # Both lists share their texts, so this compares no characters. Each `in` goes on after the last match.
     remaining = iter(run.messages)
-    if not all(message in remaining for message in run._execution.messages):
+    if not all(message in remaining or message in run.messages for message in run._execution.messages):
         raise TypeError(
             f"{caller} does not apply changes to run.messages, and a message was changed or removed. {remedy}"
         )

@@ -363,3 +363,13 @@ async def test_a_changed_message_fails_the_run(stage: Stage, change: Any) -> Non
 
     outcome = await stage.turn(agent, "Hello", "failed")
     assert (type(outcome.error), ledger.entries()) == (TypeError, [])
+
+
+async def test_another_order_is_no_changed_message(stage: Stage) -> None:
+    async def agent(run: runlog.Run) -> None:
+        run.messages.reverse()
+        await invoke(run, chat())
+
+    await stage.turn(agent, "Hello")
+    await stage.turn(agent, "Again")
+    assert len(await stage.contents("assistant")) == 2
