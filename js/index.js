@@ -17,7 +17,7 @@ import { checkedSource, needsReplayCheck, rejectReplayOfTools } from "./src/host
 import { checkSummarize } from "./src/hosting/summarize-option.js";
 import { WakeError, WakeVerifier, respond, tooLateError } from "./src/hosting/wakes.js";
 import { checkCount, checkDuration, checkTakeover, flagOf, optionError } from "./src/options/value-checks.js";
-import { checkOptions, warnOfOptions } from "./src/options/option-checks.js";
+import { checkOptions, rejectOptions } from "./src/options/option-checks.js";
 import { pause, settlesWithin } from "./src/platform/timers.js";
 import { onAbort, sharedSignal } from "./src/platform/abort-signals.js";
 import { currentRun } from "./src/runtime/async-context.js";
@@ -406,7 +406,7 @@ export class Runlog extends PageClient {
 
   /** @param {unknown[]} extra */
   async close(...extra) {
-    warnOfOptions("close", extra, "To let steps finish, use drain({ withinMs })");
+    rejectOptions("close", extra, "To let steps finish, use drain({ withinMs })");
     await Promise.all([this, ...this.#invocations].map((client) => client.#close()));
   }
 

@@ -1,34 +1,42 @@
-// `JSON.stringify` silently drops getters, and the content of objects such as a Map. This module warns of that in the
-// input or the result of a run. Their reader can use another language, and may not need these parts.
+// `JSON.stringify` silently drops getters, and the content of objects such as a Map. This module finds that in the
+// input or the result of a run. A getter only gets a warning: it is often computed from the stored fields, and the
+// reader, who can use another language, may not need it.
 import { warnOnce } from "./warnings.js";
 
 /**
- * Returns a replacer for one call of `JSON.stringify`. It changes nothing, and warns once about each kind of object.
- * @param {string} what names the value in the warning
+ * Returns a replacer for one call of `JSON.stringify`. It changes nothing. It throws for an object whose content would
+ * be lost, and warns once about each set of getters.
+ * @param {string} what names the value in the messages
  * @returns {(key: string, value: unknown) => unknown}
  */
 export function lossWatcher(what) {
   let hasLostGetters = false; // the parts of such an object often have getters, too
   return (key, value) => {
     if (typeof value !== "object" || value === null || Array.isArray(value) || ArrayBuffer.isView(value)) return value;
-    const where = () => (key ? `the field ${JSON.stringify(key)} of ${what}` : what);
     const type = emptiedTypeOf(value);
-    if (type) {
+    if (type) throw notJsonError(what, key, type);
+    const getters = hasLostGetters ? "" : lostGettersOf(value).join(", ");
+    if (getters) {
+      hasLostGetters = true;
+      const where = key ? `the field ${JSON.stringify(key)} of ${what}` : what;
       warnOnce(
-        `${where()} has the type ${type}, whose content JSON drops. Use plain objects, arrays and texts`,
-        `emptied ${type}`,
+        `${where} loses these fields, because JSON drops getters: ${getters}. Copy the fields that you need into a plain object`,
+        `getters ${getters}`,
       );
-    } else if (!hasLostGetters) {
-      const getters = lostGettersOf(value).join(", ");
-      hasLostGetters = getters !== "";
-      if (hasLostGetters)
-        warnOnce(
-          `${where()} loses these fields, because JSON drops getters: ${getters}. Copy the fields that you need into a plain object`,
-          `getters ${getters}`,
-        );
     }
     return value;
   };
+}
+
+/**
+ * Returns the error for a part of a value that JSON cannot hold.
+ * @param {string} what names the value
+ * @param {string} key of the part. It is empty for the value itself
+ * @param {string} type of the part
+ */
+export function notJsonError(what, key, type) {
+  const part = key ? `its field ${JSON.stringify(key)}` : "it";
+  return new TypeError(`runlog: ${what} must be JSON, but ${part} has the type ${type}`);
 }
 
 /**

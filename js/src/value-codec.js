@@ -1,7 +1,7 @@
 // Stores the results of steps as JSON, and restores them. JSON has no type for some values, such as bytes or a BigInt.
 // So `encode` also returns a list with the type and the path of each such value. For example, `{ id: 1n }` becomes
 // `{"id":"1"}` with the list `[["bigint", "id"]]`. The list also names the fields that JSON drops: see lost-fields.js.
-import { lossWatcher } from "./json-loss.js";
+import { lossWatcher, notJsonError } from "./json-loss.js";
 import { LostFields, guardLostFields } from "./lost-fields.js";
 
 /** @typedef {Array<[type: string, ...path: string[]] | import("./lost-fields.js").LostEntry>} Types */
@@ -210,26 +210,21 @@ export const decodeForPrompt = (parsed, types) =>
  * @returns {unknown}
  */
 export function plainJson(what, value) {
-  const warnOfLoss = lossWatcher(what);
+  const checkLoss = lossWatcher(what);
   const json = JSON.stringify(value, function (key, converted) {
-    const isLost =
-      Buffer?.isBuffer(this[key]) ||
-      ArrayBuffer.isView(converted) ||
-      [ArrayBuffer, Map, Set, Promise].some((type) => converted instanceof type);
-    if (isLost) {
-      const part = key ? `its field ${JSON.stringify(key)}` : "it";
-      throw new TypeError(`runlog: ${what} must be JSON, but ${part} has the type ${this[key].constructor.name}`);
-    }
-    return warnOfLoss(key, converted);
+    const isBytes = Buffer?.isBuffer(this[key]) || ArrayBuffer.isView(converted);
+    if (isBytes || [Map, Set, Promise].some((type) => converted instanceof type))
+      throw notJsonError(what, key, this[key].constructor.name);
+    return checkLoss(key, converted);
   });
   return JSON.parse(json ?? "null");
 }
 
 /**
- * Warns once about each kind of object in a value whose content JSON drops.
+ * Throws if JSON would drop the content of an object in a value.
  * @param {string} what
  * @param {unknown} value
  */
-export function warnOfJsonLoss(what, value) {
+export function checkJsonLoss(what, value) {
   JSON.stringify(value, lossWatcher(what));
 }

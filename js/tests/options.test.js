@@ -150,8 +150,7 @@ it("other unknown options get one warning", async (t) => {
   );
 });
 
-it("a value is not taken for another one", async (t) => {
-  const warn = t.mock.method(console, "warn", () => {});
+it("a value is not taken for another one", async () => {
   /** @type {any} */
   const loose = log;
   const ask = async (/** @type {object} */ options) => (await loose.ask({}, { agent: "nobody", ...options })).runId;
@@ -161,23 +160,45 @@ it("a value is not taken for another one", async (t) => {
   const threadId = "long-ago";
   const early = await ask({ threadId, startAt: longAgo });
   assert.equal((await log.runs({ threadId, since: longAgo }).next()).value?.runId, early);
-  const run = await log.record((run) => /** @type {any} */ (run).sleep("a", 1, { unit: "s" }));
+  const run = await log.record((run) => run.sleep("a", 1));
   await run.done;
   const firstAfter = async (/** @type {unknown} */ after) =>
     (await loose.tail(run.runId, { after }).next()).value.offset;
   assert.deepEqual([await firstAfter("1"), await firstAfter(null)], [2, 0]);
-  await ask({ key: "", takeoverMs: Infinity, metadata: new Map() });
-  await /** @type {any} */ (runlog(cluster.urls)).close({ withinMs: 5 });
-  assert.deepEqual(
-    warn.mock.calls.map(({ arguments: [text] }) => text),
+});
+
+it("a call that would ignore or misread an argument has no effect", async () => {
+  /** @type {any} */
+  const loose = log;
+  const threadId = "misread";
+  const ask = (/** @type {object} */ options, input = {}) => loose.ask(input, { threadId, ...options });
+  /** @type {Array<[() => unknown, RegExp]>} */
+  const mistakes = [
+    [() => ask({ key: "" }), /the key of ask is empty/],
+    [() => ask({ newBranch: "false" }), /for ask, the option newBranch must be true or false/],
+    [() => ask({ takeoverMs: Infinity }), /for ask, the option takeoverMs must be a finite number/],
+    [() => ask({ metadata: new Map([["user", "ana"]]) }), /for ask, the option metadata must be a plain object/],
+    [() => ask({}, { tags: new Set(["a"]) }), /input of ask must be JSON, but its field "tags" has the type Set/],
+    [() => loose.schedule("s", { tags: new Set(["a"]) }, { cron: "@daily" }), /"tags" has the type Set/],
+    [() => loose.cancel("r", "a reason"), /the options of cancel must be an object/],
+    [() => loose.serve(() => "private", { result: "false" }), /for serve, the option result must be true or false/],
     [
-      "runlog: sleep has no options. Its time is in milliseconds, and a race ends it early",
-      "runlog: the option metadata of ask must be a plain object",
-      "runlog: the option takeoverMs of ask must be a finite number",
-      "runlog: the key of ask is empty, so a repeated call creates another run",
-      "runlog: close has no options. To let steps finish, use drain({ withinMs })",
+      () => runlog(cluster.urls, /** @type {any} */ ({ headers: new Headers({ a: "b" }) })),
+      /for runlog, the option headers must/,
     ],
-  );
+    [() => loose.close({ withinMs: 5 }), /close has no options/],
+  ];
+  for (const [call, message] of mistakes) await assert.rejects(async () => call(), { name: "TypeError", message });
+  assert.equal((await log.runs({ threadId }).next()).value, undefined);
+  assert.match(String((await outcomeOf((run) => run.sleep("a", 1, { unit: "s" }))).error), /sleep has no options/);
+  assert.equal((await outcomeOf((run) => run.step("a", () => 1, false))).status, "completed");
+});
+
+it("a result fails its run if JSON would empty a part of it", async () => {
+  void log.serve(async () => ({ error: new Error("sold out") }), { agent: "emptied", result: true });
+  const { runId } = await log.ask({}, { agent: "emptied" });
+  await assert.rejects(log.result(runId), { code: "not_completed" });
+  assert.equal((await log.run(runId)).status, "failed");
 });
 
 it("a step whose result cannot be stored does not run again in the next attempt of the step around it", async () => {

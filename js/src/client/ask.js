@@ -15,8 +15,7 @@ import {
 } from "../options/value-checks.js";
 import { digest } from "../platform/digest.js";
 import { hasSecureRandom, randomUUID } from "../platform/random-ids.js";
-import { warnOfJsonLoss } from "../value-codec.js";
-import { warnOnce } from "../warnings.js";
+import { checkJsonLoss } from "../value-codec.js";
 import { agentOf, isDeclared } from "./typed-agent.js";
 import { attachmentsOf, checkAttachments, withLargestAttachment } from "./attachment-size-check.js";
 /** @import { Client, AgentOrName } from "../types.js" */
@@ -38,7 +37,7 @@ export async function ask(log, input, { key: given, signal, ...options }) {
   // Check the arguments.
   const chosenKey = keyOf(given);
   if (isDeclared(input)) throw new TypeError("runlog: give the agent as an option, as in ask(input, { agent })");
-  warnOfJsonLoss("the input of ask", input);
+  checkJsonLoss("the input of ask", input);
   const attachments = attachmentsOf(input);
   checkAttachments(attachments);
   const waitOptions = waitOptionsOf(options);
@@ -121,8 +120,8 @@ function independenceOf(input, { newBranch, independent, onBusy }) {
  * @param {any} key
  */
 function keyOf(key) {
-  if (key === "") warnOnce("the key of ask is empty, so a repeated call creates another run");
-  if (key === undefined || key === null || key === "") return undefined;
+  if (key === undefined || key === null) return undefined;
+  if (key === "") throw new TypeError("runlog: the key of ask is empty. Give it a value, or leave it out");
   // Different values of these kinds give the same string, such as "[object Object]". All calls would then share one
   // run.
   if (Number.isNaN(key) || typeof key === "function" || /^\[object \w+\]$/.test(String(key)))

@@ -26,7 +26,7 @@ import {
   optionError,
 } from "../options/value-checks.js";
 import { checkOptions, checkSelection, rejectMistakes, withoutUnknown } from "../options/option-checks.js";
-import { warnOfJsonLoss } from "../value-codec.js";
+import { checkJsonLoss } from "../value-codec.js";
 import { agentOf } from "./typed-agent.js";
 import { ask } from "./ask.js";
 import { resultOf } from "./run-result.js";
@@ -95,7 +95,7 @@ export class PageClient {
     if (typeof options !== "object" || options === null)
       throw optionError("the third argument of schedule", 'an object such as { cron: "@daily" }', options);
     rejectMistakes("schedule", options); // throws only for an unknown option that was surely meant as another one
-    warnOfJsonLoss("the input of schedule", input);
+    checkJsonLoss("the input of schedule", input);
     const { signal, ...fields } = options; // the cluster rejects the fields that it does not know
     checkName("cron", fields.cron ?? null);
     const json = {

@@ -1,7 +1,7 @@
 // Implements `defineAgent`. At run time, a declared agent is only a name. The types of its input and result exist only
 // for the compiler, in index.d.ts.
 import { checkName } from "../options/value-checks.js";
-import { warnOfOptions } from "../options/option-checks.js";
+import { rejectOptions } from "../options/option-checks.js";
 /** @import { Agent, AgentOrName } from "../types.js" */
 
 /** Marks a declared agent. A process can have several copies of this package, so `instanceof` would not work. */
@@ -13,7 +13,7 @@ const mark = Symbol.for("@runlog/client/1/agent");
  * @param {unknown[]} extra only to warn a caller who passes options
  */
 export function defineAgent(name, ...extra) {
-  warnOfOptions("defineAgent", extra, "Give them to ask or serve");
+  rejectOptions("defineAgent", extra, "Give them to ask or serve");
   checkName("the name of an agent", name ?? null); // `checkName` would accept undefined, but it rejects null
   return Object.freeze({ name, [mark]: true, toJSON: () => name, toString: () => name });
 }

@@ -3,7 +3,7 @@
 // options. Only `checkSelection` rejects all. The *owner* of an option is the function or object that takes it, such as
 // "ask".
 import { warnOnce } from "../warnings.js";
-import { warnOfValues } from "./value-warnings.js";
+import { checkValueTypes } from "./value-types.js";
 import { adviceFor, suggestedOptionIn } from "./option-mistakes.js";
 import { optionNames } from "./option-names.js";
 /** @import { OptionsOwner } from "./option-names.js" */
@@ -23,16 +23,18 @@ const tolerated = { ask: ["grammar"], connect: ["method", "headers", "body", "cr
  * @returns {NonNullable<T>} `{}` if there are none
  */
 export function checkOptions(owner, options) {
-  if (options === undefined || options === null) return /** @type {any} */ ({});
-  if (typeof options !== "object" || Array.isArray(options) || options instanceof AbortSignal) {
-    warnOnce(`the options of ${owner} must be an object with ${listOf(optionNames[owner], "or")}`);
-    return options;
-  }
+  if (!options) return /** @type {any} */ ({}); // such as the `false` of `isUrgent && { priority }`
+  if (typeof options !== "object" || Array.isArray(options) || options instanceof AbortSignal)
+    throw noObjectError(owner);
   rejectMistakes(owner, options);
   warnOfUnknown(owner, options);
-  warnOfValues(owner, optionNames[owner], options);
+  checkValueTypes(owner, optionNames[owner], options);
   return options;
 }
+
+/** @param {OptionsOwner} owner */
+const noObjectError = (owner) =>
+  new TypeError(`runlog: the options of ${owner} must be an object with ${listOf(optionNames[owner], "or")}`);
 
 /** The options that restrict a call or a grant to some ids. */
 const idRestrictions = ["prefix", "threadPrefix", "threadId", "thread", "run", "stream"];
@@ -49,13 +51,13 @@ export function checkSelection(owner, options) {
   if (options === undefined || options === null) return /** @type {any} */ ({});
   const names = /** @type {readonly string[]} */ (optionNames[owner]);
   if (typeof options !== "object" || Symbol.iterator in options || options instanceof AbortSignal)
-    throw new TypeError(`runlog: the options of ${owner} must be an object with ${listOf(names, "or")}`);
+    throw noObjectError(owner);
   for (const [name, value] of Object.entries(options)) {
     if (!names.includes(name)) throw new TypeError(`runlog: ${unknownOptionMessage(owner, name)}`);
     if (idRestrictions.includes(name) && (value === undefined || value === null))
       throw new TypeError(`runlog: the option ${name} of ${owner} is ${value}. Give it a value, or leave it out`);
   }
-  warnOfValues(owner, names, options);
+  checkValueTypes(owner, names, options);
   return options;
 }
 
@@ -72,13 +74,14 @@ export function withoutUnknown(owner, options) {
 }
 
 /**
- * Warns if a function without options gets some. It ignores what `map` or an event emitter passes to a callback.
+ * Throws if a function without options gets some. It ignores what `map` or an event emitter passes to a callback.
  * @param {string} name
  * @param {unknown[]} extra the arguments after the last parameter
  * @param {string} [advice]
  */
-export function warnOfOptions(name, [options], advice = "It ignores them") {
-  if (options?.constructor === Object && Object.keys(options).length > 0) warnOnce(`${name} has no options. ${advice}`);
+export function rejectOptions(name, [options], advice = "Leave them out") {
+  if (options?.constructor === Object && Object.keys(options).length > 0)
+    throw new TypeError(`runlog: ${name} has no options. ${advice}`);
 }
 
 /**

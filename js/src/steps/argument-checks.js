@@ -4,7 +4,7 @@
 // Each function throws for an invalid argument. `method` and `what` name the method and the argument in the message.
 import { isObject } from "../json.js";
 import { checkCount, checkDuration, timeoutOf, optionError } from "../options/value-checks.js";
-import { checkOptions, rejectUnknown, warnOfOptions } from "../options/option-checks.js";
+import { checkOptions, rejectUnknown, rejectOptions } from "../options/option-checks.js";
 import { sharedSignal } from "../platform/abort-signals.js";
 import { longestPollMs } from "./inbox-race-check.js";
 /** @import { Clock, Json, StepOptions } from "../types.js" */
@@ -67,7 +67,7 @@ export function stepOptionsOf(method, options) {
  * @returns {Awaited}
  */
 export function sleepOf(time, clock, extra) {
-  warnOfOptions("sleep", extra, "Its time is in milliseconds, and a race ends it early");
+  rejectOptions("sleep", extra, "Its time is in milliseconds, and a race ends it early");
   if (typeof time === "number") return { until: clock.after(timeLeftOf("the duration of sleep", time)) };
   if (!(time instanceof Date) || Number.isNaN(time.getTime()))
     throw optionError("the second argument of sleep", "a number of milliseconds or a Date", time);

@@ -3,7 +3,7 @@
 //
 // There is only one `run`, but code inside a step can call it, too. So each method first finds the scope of its caller.
 import { needsOf, withExpects, withNeeds } from "../conversation/interrupts-and-decisions.js";
-import { checkOptions, warnOfOptions } from "../options/option-checks.js";
+import { checkOptions, rejectOptions } from "../options/option-checks.js";
 import { currentScope, followsAwait } from "../runtime/async-context.js";
 import { checkStepArguments, inboxOf, nameOf, sleepOf, stepOptionsOf } from "./argument-checks.js";
 import { callOf, deferOf } from "./child-argument-checks.js";
@@ -40,7 +40,7 @@ export function runMethodsOf(execution, functions) {
     usage: (name, ...extra) => {
       if (typeof name === "object")
         throw new TypeError("run.usage takes the name of a step. To count tokens, call step.usage inside a step");
-      warnOfOptions("run.usage", extra);
+      rejectOptions("run.usage", extra);
       // The count is a step, so that a new host gets the same numbers.
       return methodsOfCaller().step(nameOf("usage", name), ({ signal }) => execution.readUsage(signal));
     },

@@ -70,7 +70,6 @@ from ._typed import (
     typed_id,
 )
 from ._values._unset_fields import can_have_unset, restore_unset
-from ._warnings import warn_once
 
 if TYPE_CHECKING:
     from typing_extensions import Unpack
@@ -458,7 +457,7 @@ class Client:
         - `takeover` is how long the run may be ready while no host is alive. The default is that of the client.
         """
         if key == "":
-            warn_once("the key of ask is empty, so a repeated call creates another run")
+            raise ValueError("the key of ask is empty. Give it a value, or leave it out")
         fields = run_fields(input, agent, limit, priority, timeout, metadata)
         takeover_window = self._session.settings.takeover if takeover is None else seconds_of(takeover, "takeover")
         fields["takeoverMs"] = milliseconds(takeover_window)
@@ -471,7 +470,7 @@ class Client:
         fields["startAt"] = start_time(start_at)
         fields["retainMs"] = retain_ms(retain)
         fields["runId"] = await self._new_run_id(thread_id, key) if run_id is None else run_id
-        if run_id is not None and key in (None, ""):
+        if run_id is not None and key is None:
             key = "runId"  # a key counts only together with the run's id, so calls with one id repeat each other
         created = await self._session.run_creator.ask(self._tenant.sent(fields), key)
         return typed_id(self._tenant.in_program(created), agent)

@@ -9,8 +9,6 @@ import sys
 from collections.abc import Callable, Collection, Iterable
 from typing import Any, TypeVar, cast
 
-from ._warnings import warn_once
-
 F = TypeVar("F", bound=Callable[..., Any])
 C = TypeVar("C", bound=type)
 
@@ -92,8 +90,8 @@ def with_checked_options(fn: F) -> F:
         if options:
             check_names(what, options, known)
             for name in flags:
-                if isinstance(options.get(name), str):  # "false" turns it on
-                    warn_once(f"the option {name} of {what} must be True or False, not a str")
+                if isinstance(options.get(name), str):  # "false" would turn it on
+                    raise TypeError(f"the option {name} of {what} must be True or False, not a str")
         return fn(*arguments, **options)
 
     if inspect.iscoroutinefunction(fn):  # mocks check this to decide whether a method is async

@@ -56,13 +56,12 @@ async def test_none_does_not_select_everything(stage: Stage, name: str) -> None:
     await refused(f"{name} is None", log.stats, **options)
 
 
-async def test_a_value_that_counts_as_another_one_gets_a_warning(
-    stage: Stage, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr("runlog._warnings._warned", set())
-    stage.log.tail(await stage.log.ask({}, thread_id=stage.thread_id, key=""), live="false")
-    assert "the key of ask is empty" in caplog.text
-    assert "the option live of Client.tail must be True or False" in caplog.text
+async def test_a_value_that_would_count_as_another_one_is_rejected(stage: Stage) -> None:
+    with pytest.raises(ValueError, match="the key of ask is empty"):
+        await stage.log.ask({}, thread_id=stage.thread_id, key="")
+    with pytest.raises(TypeError, match=r"new_branch of Client\.ask must be True or False"):
+        await stage.log.ask({}, thread_id=stage.thread_id, new_branch="false")
+    assert [run async for run in stage.log.runs(thread_id=stage.thread_id)] == []
 
 
 async def test_a_datetime_from_long_ago_is_no_duration(stage: Stage) -> None:

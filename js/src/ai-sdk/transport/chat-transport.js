@@ -12,7 +12,7 @@
 //   - A chat has initial messages, but its thread has begun already. `watch` replaces them with those of the thread.
 //   - The thread is deleted. The chat then sends only its new message, until the cluster forgets the thread's id.
 import { checkCount, timeoutOf } from "../../options/value-checks.js";
-import { checkOptions, warnOfOptions } from "../../options/option-checks.js";
+import { checkOptions, rejectOptions } from "../../options/option-checks.js";
 import { ChatRequestQueue } from "./chat-request-queue.js";
 import { idOf, watchedChat } from "./ui-framework-chats.js";
 import { ThreadWatcher } from "./thread-watcher.js";
@@ -23,7 +23,7 @@ import { ThreadWatcher } from "./thread-watcher.js";
  * @param {unknown[]} extra
  */
 export function chatTransport(log, ...extra) {
-  warnOfOptions("chatTransport", extra, "The ticket chooses the agent, and `body` of a request has further input");
+  rejectOptions("chatTransport", extra, "The ticket chooses the agent, and `body` of a request has further input");
   if (!log?._nodes) throw new TypeError("chatTransport: give the client that `runlog(urls)` returns");
   /**
    * The requests and the state of each chat, by its id.
