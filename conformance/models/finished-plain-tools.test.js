@@ -175,3 +175,11 @@ it("a name counts as offered unless the request lists all tools without it", () 
     offering,
   );
 });
+
+it("a result that is too large is withheld, and a new host does not run its tool again", async () => {
+  const office = new Office();
+  const run = await takenOver((run) => office.loop(run, { tool: () => office.send().padEnd(17 << 20) }));
+  assert.deepEqual([run.error.code, office.mails], ["tool_not_durable", 1]);
+  const results = run.messages.filter(({ role }) => role === "tool").map(({ content }) => JSON.parse(content).status);
+  assert.deepEqual(results, ["withheld"]);
+});

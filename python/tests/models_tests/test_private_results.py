@@ -177,3 +177,12 @@ async def test_a_history_rejects_changed_messages(stage: Stage, change: Any, sta
 
     outcome = await stage.turn(agent, status=status)
     assert isinstance(outcome.error, TypeError) == (status == "failed")
+
+
+async def test_a_result_that_is_too_large_is_withheld(stage: Stage, providers: Providers) -> None:
+    async def export() -> str:
+        """Returns all rows."""
+        return "x" * (17 << 20)
+
+    await stage.turn(calling(providers, "export").agent("openai", export, stream=False))
+    assert [json.loads(content)["status"] for content in await stage.contents("tool")] == ["withheld"]

@@ -8,7 +8,6 @@ import { resultEvent, stepRecord } from "../../events.js";
 import { failedResultEvent } from "../../records/failed-tool-results.js";
 import { ownEventsOf } from "../../steps/results-awaiting-requests.js";
 import { escaped } from "../../steps/step-names.js";
-import { warnOnce } from "../../warnings.js";
 import { conversationOf, isDeniedOrCancelled } from "./earlier-tool-calls.js";
 import { durableToolNames } from "./expected-tool-calls.js";
 import { isSilentCall } from "./tool-result-matching.js";
@@ -36,7 +35,7 @@ export async function storeResult(execution, call, { id: sentId, result }, failu
   if (isSilentCall(call)) return false;
   const held = execution.awaitingRequests.get(call.id);
   if (held) {
-    warnIfTooLarge(await execution.awaitingRequests.publish(held, heldEventsOf(held, result)));
+    await execution.awaitingRequests.publish(held, heldEventsOf(held, result));
     return false;
   }
   if (hasUndecidedInterrupt(execution, call) || hasToolStep(execution, call)) return false;
@@ -44,13 +43,8 @@ export async function storeResult(execution, call, { id: sentId, result }, failu
   // If the log has the result already, there are no events, and `storeOnce` appends nothing.
   const events = call.hasResult ? [] : copiedEventsOf(call, result, failures);
   call.hasResult = true;
-  warnIfTooLarge(await execution.storeOnce(resultKeyOf(call), events));
+  await execution.storeOnce(resultKeyOf(call), events);
   return true;
-}
-
-/** @param {string | undefined} outcome of `storeOnce` */
-function warnIfTooLarge(outcome) {
-  if (outcome === "too_large") warnOnce("the result of a tool is too large for the conversation, so its call has none");
 }
 
 /**

@@ -10,13 +10,12 @@ from collections.abc import Iterable
 
 from ..._api_types import JsonObject
 from ..._errors import RunlogError
-from ..._events import TOOL_ERROR, TOOL_FAILED, as_text, result_event
+from ..._events import TOOL_ERROR, TOOL_FAILED, WITHHELD, as_text, result_event
 from ..._lease._append_sender import REJECTIONS
 from ..._prompt_sanitizing import EFFECT_WARNING
 from ..._result_parts import result_content
 from ..._steps._execution import Execution
 from ..._steps._scope import escape_step_name
-from ..._warnings import warn_once
 from .._providers._provider_json import objects_in
 from ._copied_results import CopiedResults, copy_key_of
 from ._expected_tool_calls import durable_tool_names
@@ -115,16 +114,25 @@ def _metadata_for(call: TrackedCall, sent: SentResult) -> JsonObject | None:
 
 
 async def _append(execution: Execution, event: JsonObject, record: JsonObject | None) -> None:
-    """If the log rejects the event, the tool call stays as it is, and the model request still goes out."""
+    """A result that is too large gets a short one in its place. Without one, its call would count as cut off."""
+    call_id = event["toolCallId"]
     # If the log rejects a masked result, the tool's own one must not stand in.
-    execution.journal.held_results.pop(event["toolCallId"], None)
+    execution.journal.held_results.pop(call_id, None)
+    if await _commit(execution, event, record) == "too_large":
+        has_failed = event.get("metadata", {}).get("failed")
+        short = result_event(call_id, TOOL_FAILED, _FAILED) if has_failed else result_event(call_id, WITHHELD, None)
+        await _commit(execution, short, record and {"shown": record["shown"]})
+
+
+async def _commit(execution: Execution, event: JsonObject, record: JsonObject | None) -> str | None:
+    """Returns the code if the log rejects the event. The model request then still goes out."""
     try:
         await execution.commit([event], record)
     except RunlogError as error:
         if error.code not in REJECTIONS:
             raise
-        if error.code == "too_large":
-            warn_once("the result of a tool is too large for the conversation, so its call has none")
+        return error.code
+    return None
 
 
 def _is_denied(call: TrackedCall) -> bool:
