@@ -275,13 +275,20 @@ async def test_no_repeat_needs_invoke(stage: Stage) -> None:
     assert ledger.entries() == []
 
 
-async def test_durable_tools_warns_without_invoke(
-    stage: Stage, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr("runlog._warnings._warned", set())
-    call = AIMessage("", tool_calls=[{"id": f"call_{n}", "name": "pay", "args": {}} for n in range(2)])
-    await stage.turn(lambda _: sequence(tool_node([graphs.pay])).ainvoke({"messages": [call]}))
-    assert caplog.text.count("durable_tools protects the tool pay only if") == 1
+async def pay_without_invoke(_: object) -> None:
+    call = AIMessage("", tool_calls=[{"id": "call_0", "name": "pay", "args": {}}])
+    await sequence(tool_node([graphs.pay])).ainvoke({"messages": [call]})
+
+
+@pytest.mark.parametrize("agent", [pay_without_invoke, lambda run: run.step("graph", pay_without_invoke)])
+async def test_no_repeat_fails_without_invoke_also_without_a_checkpointer(stage: Stage, agent: Any) -> None:
+    assert "only if runlog.langgraph.invoke" in str((await stage.turn(agent, status="failed")).error)
+    assert ledger.entries() == []
+
+
+async def test_a_step_that_does_not_repeat_protects_a_graph_without_invoke(stage: Stage) -> None:
+    await stage.turn(lambda run: run.step("graph", pay_without_invoke, repeat=False))
+    assert len(ledger.entries()) == 1
 
 
 @pytest.mark.parametrize("inner", [clerk(), tool_node(TOOLS)], ids=["graph", "node"])

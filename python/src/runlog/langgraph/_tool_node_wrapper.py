@@ -34,6 +34,7 @@ from langgraph.prebuilt.tool_node import ToolCallRequest
 from langgraph.pregel import Pregel
 
 from .._option_names import with_checked_options
+from .._run import run_of_agent
 from .._runtime._task_factory import current_run
 from .._runtime._threads import in_thread
 from .._warnings import warn_once
@@ -67,9 +68,9 @@ def durable_tools(
     async def wrap(request: ToolCallRequest, execute: Execute) -> Result:
         config, name = request.runtime.config, request.tool_call["name"]
         if (tool_calls := calls_of(config)) is None:  # the graph was not started by `invoke`
-            if name in options.no_repeat and isinstance(checkpointer_of(config), Saver):
+            if name in options.no_repeat and _may_run_again(config):
                 raise ValueError(f"no_repeat protects the tool {name} only if runlog.langgraph.invoke runs the graph")
-            if current_run.get():
+            if current_run.get() and name not in options.no_repeat:
                 warn_once("durable_tools protects the tool %s only if runlog.langgraph.invoke runs its graph", name)
             return await execute(request)
         with tool_calls.fatal():  # an exception ends `invoke`, even if the ToolNode catches it
@@ -78,6 +79,14 @@ def durable_tools(
 
     options.wrapper = wrap
     return wrap
+
+
+def _may_run_again(config: RunnableConfig) -> bool:
+    """Returns whether a new host can repeat a tool call of a graph that `invoke` has not started."""
+    if isinstance(checkpointer_of(config), Saver):
+        return True
+    run = run_of_agent.get()
+    return run is not None and all(attempt.repeat for attempt in run._execution.scopes.enclosing())
 
 
 def check_names(graph: Pregel[Any, Any, Any, Any]) -> None:
