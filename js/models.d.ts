@@ -17,8 +17,10 @@ export type Fetch = (input: string | URL | Request, init?: RequestInit) => Promi
  * tool again, so the run then fails with `tool_not_durable`. Wrap the tool and retry the run, or list it in `mayRepeat`.
  *
  * If a call that is not silent fails, and no step, event or delivered result follows, the run fails with
- * `model_call_failed`. The host warns if a run completes and no `fetch` of it has had a model request. And it warns if
- * the `fetch` of a run is used inside a step or a tool.
+ * `model_call_failed`. The host warns if a run completes and no `fetch` of it has had a model request.
+ *
+ * Inside a step or a tool, pass that step. If a tool uses the `fetch` of its run without `silent`, the run fails with
+ * `wrong_client` before the request. The host warns of other requests from inside a step.
  *
  * @example
  * const openai = shared.withOptions({ fetch: fetchFor(run) });

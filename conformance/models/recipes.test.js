@@ -179,14 +179,12 @@ for (const [name, { code, withApproval, handoff, requestsBeforeSale }] of Object
       assert.deepEqual([await shop.statusOf(await shop.ask("Pay")), shop.model.requests.length], ["failed", 5]);
     });
 
-    it("warns once if the inner agent has the client of the run", limit, async (t) => {
+    it("fails the run if the inner agent has the client of the run", limit, async (t) => {
       const remembersRun = replaced(code, "async (run) => {", "async (run) => { globalThis.outerRun = run;");
       const shop = new Shop(t, replaced(remembersRun, "For(step)", "For(outerRun)"));
-      for (const text of ["Pay", "Again"]) assert.equal(await shop.statusOf(await shop.ask(text)), "completed");
-      const { warnings } = await shop.stop();
-      assert.equal(warnings.length, 1);
-      assert.match(warnings[0], /inside the step tool:.*fetchFor\(step\).*silent/);
-      assert.ok((await shop.chat()).includes(`assistant: INTERNAL ${requestsBeforeSale + 2}`));
+      const runId = await shop.ask("Pay");
+      assert.deepEqual([await shop.statusOf(runId), (await log.run(runId)).error.code], ["failed", "wrong_client"]);
+      assert.doesNotMatch((await shop.chat()).join(), /INTERNAL/);
     });
   });
 }

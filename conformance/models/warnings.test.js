@@ -1,9 +1,9 @@
-// The warning about the fetch of an outer scope. A process gives it only once, so the cases without it come first.
+// The check for the fetch of an outer scope. A process gives its warning only once, so the cases without it come first.
 import assert from "node:assert/strict";
 import { AsyncResource } from "node:async_hooks";
 import { describe, it } from "node:test";
 import { mock, play, said } from "./stage.js";
-import { fetchFor } from "@runlog/client/models";
+import { bindToRun, fetchFor } from "@runlog/client/models";
 
 /** Returns a function that lists the warnings of a test. */
 function warningsOf(t) {
@@ -50,7 +50,8 @@ describe("the fetch of an outer scope", () => {
     const ask = modelWith();
     const agent = async (run) => {
       await run.step("outer", (outer) => outer.step("inner", () => ask(fetchFor(outer, { silent: true }))));
-      await run.tool("c1", () => ask(fetchFor(run)));
+      await run.tool("c1", () => ask(fetchFor(run, { silent: true })));
+      await run.step("plain", () => ask(fetchFor(run)));
     };
     const run = await play(agent);
     assert.equal(warnings().length, 1);
@@ -58,6 +59,26 @@ describe("the fetch of an outer scope", () => {
       warnings()[0],
       /step outer#1\/inner#1, but its fetch belongs to the step outer#1 .*fetchFor\(step\).*silent/,
     );
-    assert.ok(said(run).includes("assistant: Answer 2"));
+    assert.ok(said(run).includes("assistant: Answer 3"));
+  });
+
+  it("fails the run before a tool's model replies in the chat", async () => {
+    const ask = modelWith();
+    const run = await play((run) => run.tool("c1", () => ask(fetchFor(run))).catch(() => {}));
+    assert.deepEqual([run.status, run.error.code], ["failed", "wrong_client"]);
+    assert.doesNotMatch(said(run).join(), /Answer/);
+  });
+
+  it("lets a bound job of the run begin in the context of a tool", async () => {
+    const ask = modelWith();
+    const run = await play(async (run) => {
+      const [context, finished] = [Promise.withResolvers(), Promise.withResolvers()];
+      const tool = run.tool("c1", () => (context.resolve(AsyncResource.bind((job) => job())), finished.promise));
+      const inTool = await context.promise;
+      await inTool(bindToRun(() => ask(fetchFor(run)), run));
+      finished.resolve();
+      await tool;
+    });
+    assert.deepEqual([run.status, said(run).includes("assistant: Answer 1")], ["completed", true]);
   });
 });

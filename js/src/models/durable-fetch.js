@@ -15,7 +15,7 @@ import { ModelCall } from "./model-call.js";
 import { addressOf, readRequest } from "./request-recognition.js";
 import { withoutStaleThinking } from "./providers/stale-thinking.js";
 import { fetchUseOf } from "./unused-fetch-warning.js";
-import { warnIfSentFromInnerStep } from "./wrong-owner-warning.js";
+import { checkOwner } from "./wrong-owner-check.js";
 
 const unsupportedFormatText =
   "the durable fetch cannot store this API of Bedrock, so a new host would get another reply. Call it inside run.step with fetchFor(step), or use Anthropic's Messages without a stream";
@@ -75,7 +75,8 @@ function buildFetch(options) {
     if (!request) return send(init);
 
     // 3. Make it a step.
-    warnIfSentFromInnerStep(caller, sender);
+    const misuse = checkOwner(caller, sender, settings);
+    if (misuse) return usageErrorResponse(misuse.message);
     const runHasFinished = execution.isClosed && !scope.isStopped; // it has ended by itself, and was not aborted
     if (runHasFinished) return runEndedResponse(scope);
     // Inside a step, a poll is stored only if it finds the finished reply.

@@ -1,12 +1,13 @@
-"""The warning about the transport of an outer scope."""
+"""The check for the transport of an outer scope."""
 
 import asyncio
+from contextlib import suppress
 from contextvars import Context, copy_context
 from typing import Any
 
 import httpx
 import pytest
-from libraries import Providers
+from libraries import Model, Providers
 
 import runlog
 from runlog.models import bind_to_run, durable_tool, transport_for
@@ -14,8 +15,8 @@ from stage import Stage
 
 
 @pytest.mark.parametrize("is_blocking", [False, True])
-async def test_a_tool_with_the_client_of_the_run(
-    stage: Stage, providers: Providers, warned: pytest.LogCaptureFixture, is_blocking: bool
+async def test_a_tool_with_the_client_of_the_run_fails_before_its_request(
+    stage: Stage, providers: Providers, is_blocking: bool
 ) -> None:
     model = providers.model()
 
@@ -24,18 +25,31 @@ async def test_a_tool_with_the_client_of_the_run(
 
         @durable_tool
         async def pricing() -> None:
-            if is_blocking:
-                await asyncio.to_thread(outer.blocking_openai.responses.create, model="m", input="Hello")
-            else:
-                await outer.say()
+            with suppress(Exception):  # as the library of an inner agent can
+                if is_blocking:
+                    await asyncio.to_thread(outer.blocking_openai.responses.create, model="m", input="Hello")
+                else:
+                    await outer.say()
 
         await bind_to_run(pricing, run)()
 
-    await stage.turn(agent)
+    outcome = await stage.turn(agent, status="failed")
+    [error] = await stage.events(outcome.run_id, "RUN_ERROR")
+    assert (error["code"], model.requests(), await stage.contents("assistant")) == ("wrong_client", [], [])
+
+
+async def test_a_tool_with_a_silent_client_of_the_run_gets_a_warning(
+    stage: Stage, providers: Providers, warned: pytest.LogCaptureFixture
+) -> None:
+    model = providers.model()
+
+    async def agent(run: runlog.Run) -> None:
+        silent = Model(model.url, lambda _: transport_for(run, silent=True))
+        await run.tool("c1", lambda _: silent.say())
+
     await stage.turn(agent)
     [warning] = warned.messages
-    assert all(part in warning for part in ("step call:pricing", "transport_for(runlog.current_step())", "silent"))
-    assert await stage.contents("assistant") == ["Answer 1", "Answer 2"]
+    assert "step tool:c1#1, but its transport belongs to run" in warning
 
 
 async def test_a_step_with_the_client_of_an_outer_step(

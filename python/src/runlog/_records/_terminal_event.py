@@ -22,6 +22,7 @@ _PUBLIC_CODES = (
     "tool_not_durable",
     "tool_call_skipped",
     "model_call_failed",
+    "wrong_client",
 )
 
 

@@ -28,11 +28,12 @@ def is_in_job() -> bool:
 
 
 def in_context(
-    job: Callable[..., Any], context: Context, on_stop: Callable[..., Any], on_call: Callable[..., None] | None = None
+    job: Callable[..., Any], context: Context, on_stop: Callable[..., Any], on_call: Callable[..., Any] | None = None
 ) -> Callable[..., Any]:
     """Wraps a job so that each call runs in a copy of `context`.
 
-    `on_call` runs first, in the caller's own context. It and `on_stop` get the positional arguments of the call.
+    `on_call` runs first, in the caller's own context. If it returns a value, the call returns that, and the job does
+    not run. It and `on_stop` get the positional arguments of the call.
     """
 
     def call(arguments: tuple[Any, ...], named: dict[str, Any]) -> Any:
@@ -41,8 +42,8 @@ def in_context(
 
     @functools.wraps(job)
     def plain(*arguments: Any, **named: Any) -> Any:
-        if on_call:
-            on_call(*arguments)
+        if on_call and (refusal := on_call(*arguments)) is not None:
+            return refusal
         try:
             result = context.copy().run(call, arguments, named)
         except asyncio.CancelledError:
@@ -53,7 +54,8 @@ def in_context(
 
     @functools.wraps(job)
     async def asynchronous(*arguments: Any, **named: Any) -> Any:
-        return await plain(*arguments, **named)
+        result = plain(*arguments, **named)
+        return await result if inspect.isawaitable(result) else result
 
     return asynchronous if inspect.iscoroutinefunction(job) else plain
 

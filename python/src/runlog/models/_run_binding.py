@@ -24,7 +24,7 @@ from ._tools._expected_tool_calls import TOOL_NAME
 from ._tools._skipped_call_check import SkippedCallCheck
 from ._transport import DurableTransport, error_response
 from ._unused_transport_warning import TransportUse
-from ._wrong_owner_warning import warn_if_sent_from_inner_step
+from ._wrong_owner_check import check_owner
 
 T = TypeVar("T", bound=Callable[..., Any])
 
@@ -57,7 +57,8 @@ def transport_for(
     the SDK gets the provider's error. If there is none, it gets the status 502, or 504 after a timeout.
 
     With `silent`, the replies do not become part of the conversation. The transport of a tool's step is always silent.
-    That of the run is not, even if a tool uses it, as an inner agent can. The host warns of such a use.
+    If a tool uses that of the run without `silent`, the run fails with `wrong_client` before the request. The host
+    warns of other requests from inside a step.
 
     If a tool is not durable, its result is taken from the next request to the model. A host that replays such a call
     would run its tool again, so the run then fails with `tool_not_durable`. Make the tool durable, and retry the run.
@@ -83,7 +84,7 @@ def transport_for(
     if run := context.get(run_of_agent):
         # Creating this registers the warning at the end of the run.
         run._execution.singleton(TransportUse)
-    check = functools.partial(warn_if_sent_from_inner_step, context)
+    check = functools.partial(check_owner, context, is_silent=silent)
     for name in ("handle_request", "handle_async_request"):
         setattr(durable, name, in_context(getattr(durable, name), context, on_stop=_reject_request, on_call=check))
     return durable

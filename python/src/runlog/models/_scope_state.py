@@ -18,7 +18,7 @@ from ._tools._expected_tool_calls import ExpectedCall
 
 # The step of a tool is named `tool:…`, or `call:…` if its result is not part of the conversation. The step of a
 # summary counts as a tool, because its model calls are not part of the conversation either.
-_TOOL_STEP_PREFIXES = ("tool:", "call:", SUMMARY_STEP)
+TOOL_STEP_PREFIXES = ("tool:", "call:", SUMMARY_STEP)
 
 
 @dataclass
@@ -101,7 +101,7 @@ class ScopeStates:
 
     def _state_of(self, attempt: Attempt) -> ScopeState:
         if attempt not in self._state_by_attempt:
-            is_tool = attempt.name.rpartition("/")[2].startswith(_TOOL_STEP_PREFIXES)
+            is_tool = attempt.name.rpartition("/")[2].startswith(TOOL_STEP_PREFIXES)
             # `attempt.order` replays the steps inside the attempt. Without it, no model calls are recorded there.
             model_calls = attempt.order.replies if attempt.order else RecordedModelCalls()
             self._state_by_attempt[attempt] = self._new_state(f"{attempt.name}/", model_calls, is_tool=is_tool)
