@@ -191,14 +191,14 @@ it("a call that would ignore or misread an argument has no effect", async () => 
   for (const [call, message] of mistakes) await assert.rejects(async () => call(), { name: "TypeError", message });
   assert.equal((await log.runs({ threadId }).next()).value, undefined);
   assert.match(String((await outcomeOf((run) => run.sleep("a", 1, { unit: "s" }))).error), /sleep has no options/);
-  assert.equal((await outcomeOf((run) => run.step("a", () => 1, false))).status, "completed");
+  assert.equal(await loose.run("unknown", false), null);
 });
 
 it("a result fails its run if JSON would empty a part of it", async () => {
   void log.serve(async () => ({ error: new Error("sold out") }), { agent: "emptied", result: true });
   const { runId } = await log.ask({}, { agent: "emptied" });
   await assert.rejects(log.result(runId), { code: "not_completed" });
-  assert.equal((await log.run(runId)).status, "failed");
+  assert.equal((await log.run(runId))?.status, "failed");
 });
 
 it("a step whose result cannot be stored does not run again in the next attempt of the step around it", async () => {
