@@ -131,7 +131,7 @@ describe("a killed host", { concurrency: 2 }, () => {
               cachedInputTokens: 8,
             },
           ],
-          { finishReason: "stop" },
+          { finishReason: "stop", "runlog.resultDropped": true },
         ],
       );
       if (point === "answer" || point === "charge")
@@ -244,7 +244,7 @@ describe("failures of the model", () => {
       const { status, end, calls, results } = await invoked(reason, { model, tools: { pay: toolOf(() => "paid") } });
       assert.deepEqual(
         [status, end.metadata, calls.length, results.map((/** @type {any} */ { metadata }) => metadata)],
-        ["completed", { finishReason: reason }, 1, [{ failed: true }]],
+        ["completed", { finishReason: reason, "runlog.resultDropped": true }, 1, [{ failed: true }]],
       );
     });
   }
