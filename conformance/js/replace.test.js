@@ -211,7 +211,7 @@ for (const [name, send] of Object.entries(senders)) {
     serve();
     await say("a", "900");
     await pending();
-    await page.ask({}, { threadId: (await thread()).threadId, agent: "absent" });
+    await host.ask({}, { threadId: (await thread()).threadId, agent: "absent" });
     await assert.rejects(say("a", "90"), { code: "thread_busy" });
     assert.equal((await thread()).interrupts[0].status, "pending");
   });
