@@ -51,7 +51,7 @@ func isKnownPart(part []byte) bool {
 	if slices.Contains([]string{"", "text", "binary"}, kind) { // a part without a type is a flaw already
 		return true
 	}
-	return messagePart.kinds[kind] != nil && (source == nil || partSource.kinds[textField(source, "type")] != nil)
+	return messagePart.kinds[kind] != nil && source != nil && partSource.kinds[textField(source, "type")] != nil
 }
 
 // listedMessages yields the messages in the input of a RUN_STARTED or in a MESSAGES_SNAPSHOT, each with its path in the event.

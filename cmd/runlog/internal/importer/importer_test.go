@@ -356,6 +356,7 @@ func TestPartsInTheFormOfAProviderAreRefused(t *testing.T) {
 		}
 		for _, part := range []string{
 			`{"type":"image_url","image_url":{"url":"https://example.org/a.png"}}`,
+			`{"type":"image","image":"https://example.org/a.png"}`,
 			`{"type":"input_image","image_url":"https://example.org/a.png"}`,
 			`{"type":"image","source":{"type":"base64","media_type":"image/png","data":"AA=="}}`,
 		} {
