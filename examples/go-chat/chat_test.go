@@ -2,6 +2,7 @@ package main
 
 import (
 	"crypto/rand"
+	"encoding/json"
 	"fmt"
 	"io"
 	"net/http/httptest"
@@ -144,6 +145,10 @@ func TestAChatWithKills(t *testing.T) {
 			p.streams(func(*exchange, []string) {}) // the provider breaks off
 			p.sees("error:")
 			failed := must(cluster.Client.Thread(t.Context(), "chat", client.ThreadQuery{})).Runs[0]
+			history := must(cluster.Client.Branch(t.Context(), failed.RunID, client.View{}))
+			if all := string(must(json.Marshal(history))); !strings.Contains(all, "the user has denied this call") {
+				t.Errorf("readers lack the denial: %s", all)
+			}
 			retry := must(cluster.Client.Retry(t.Context(), failed.RunID))
 			x := await.Receive(t, "the request of the retry", (<-chan *exchange)(p.provider))
 			p.check(x)

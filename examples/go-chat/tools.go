@@ -45,8 +45,9 @@ func toolOf(c call) tool {
 	return failing("there is no such tool")
 }
 
+// failing returns a tool whose result is why. Readers would get a fixed text for any other type of error.
 func failing(why string) tool {
-	return tool{run: func(int, string) (string, error) { return "", errors.New(why) }}
+	return tool{run: func(int, string) (string, error) { return "", &steps.PublicError{Message: why} }}
 }
 
 // runTool gives a call its result. A failure of the tool is a result, too. After an error, the agent must return.
