@@ -1,7 +1,10 @@
 // A tool throws a secret, or returns one that a hook masks. Whatever happens to the run, no reader gets it. In later
 // turns, the model gets the exception, and nothing that a hook has masked.
 import assert from "node:assert/strict";
-import { describe, it } from "node:test";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { after, before, describe, it } from "node:test";
 import { setImmediate } from "node:timers/promises";
 import { betaTool } from "@anthropic-ai/sdk/helpers/beta/json-schema";
 import { PublicError, StepFailed, runlog } from "@runlog/client";
@@ -12,6 +15,7 @@ import { ChatOpenAI } from "@langchain/openai";
 import { ToolLoopAgent, streamText } from "ai";
 import { ToolMessage, createAgent, createMiddleware, tool } from "langchain";
 import { z } from "zod";
+import { releasedPackage } from "../../js/tests/releases.js";
 import { refusal, until } from "../../js/tests/stage.js";
 import { adapters, aiSdkOptions } from "./adapters.js";
 import { originalFetch as fetch } from "./loopback-only.js";
@@ -286,6 +290,65 @@ describe("if no request has the result of a bound tool, readers get its own", { 
       assert.deepEqual(Object.values(errors), [`Error: no connection with ${failing.secret}`]);
     });
   }
+});
+
+describe("a host of the last release", { concurrency: 4 }, () => {
+  const dir = mkdtempSync(join(tmpdir(), "runlog-released-"));
+  let released;
+  before(async () => {
+    const load = releasedPackage(dir);
+    // That host would wait ten seconds for a recorded call.
+    const timer = join(dir, "js/src/records/missing-call-timer.js");
+    writeFileSync(timer, readFileSync(timer, "utf8").replace("graceMs = 10_000", "graceMs = 1000"));
+    released = { ...(await load("index")), ...(await load("models")) };
+  });
+  after(() => rmSync(dir, { recursive: true }));
+
+  /** Returns an agent whose model calls the tool twice. It calls `reach` after each tool and each request. */
+  const agentOf =
+    ({ fetchFor, bindToRun, durableTool }, url, charge, reach) =>
+    async (run) => {
+      const openai = await clients.openai({ url, fetch: fetchFor(run) });
+      const messages = [{ role: "user", content: "Pay." }];
+      for (let round = 1; ; round++) {
+        const [{ message }] = (await openai.chat.completions.create({ model: "m", messages })).choices;
+        await reach(`request ${round}`);
+        if (!message.tool_calls) return;
+        const content = await bindToRun(durableTool("charge", charge), run)({ euros: round }).catch(() => "No.");
+        await reach(`tool ${round}`);
+        messages.push(message, { role: "tool", tool_call_id: message.tool_calls[0].id, content });
+      }
+    };
+
+  /** The present host leaves at `point`. This returns what the old host has made of the run. */
+  async function takeOver(point, charge) {
+    const calls = [1, 2].map((euros) => ({ calls: [{ name: "charge", args: { euros } }] }));
+    const { url, requests } = mock.script({ turns: [...calls, { text: "Reply {n}" }] });
+    const present = { fetchFor, bindToRun, durableTool };
+    const { runId } = await play((run, stop) => agentOf(present, url, charge, (at) => at === point && stop())(run));
+    const oldLog = released.runlog(cluster.url);
+    const oldAgent = agentOf(released, url, charge, () => {});
+    const { status, error } = await (await oldLog.record(oldAgent, { runId, waitMs: 30_000 })).done;
+    await oldLog.close();
+    const { messages } = await log.transcript(runId);
+    const results = messages.filter(({ role }) => role === "tool").map(({ content }) => content);
+    return { ending: error?.code ?? status, requests: requests.length, results };
+  }
+
+  for (const [round, charge] of [
+    [1, () => "paid"],
+    [2, () => Promise.reject(new Error("declined"))],
+  ]) {
+    it(`diverges before its first request while the result of tool ${round} is held`, async () => {
+      const { ending, requests } = await takeOver(`tool ${round}`, charge);
+      assert.deepEqual([ending, requests], ["steps_diverged", round]);
+    });
+  }
+
+  it("continues the run when a request has published the result", async () => {
+    const outcome = await takeOver("request 2", ({ euros }) => `paid ${euros}`);
+    assert.deepEqual(outcome, { ending: "completed", requests: 3, results: ["paid 1", "paid 2"] });
+  });
 });
 
 describe("an exception", { concurrency: 4 }, () => {

@@ -91,7 +91,9 @@ function runHeld({ execution, scope }, callId, work, options) {
     execution.awaitingRequests.add(record);
     return record;
   };
-  return scope.tool(callId, ({ step }) => work(step), { ...stepOptionsOf("tool", options), hold }).catch(asToolResult);
+  const outcome = scope.tool(callId, ({ step }) => work(step), { ...stepOptionsOf("tool", options), hold });
+  execution.awaitingRequests.runningTools++;
+  return outcome.catch(asToolResult).finally(() => execution.awaitingRequests.runningTools--);
 }
 
 /**

@@ -7,6 +7,7 @@
 //
 // The field with the step's name tells the kind of a record: `begin` starts an attempt, `step` is the outcome, `retry`
 // ends a failed attempt that another one follows, and `cancelled` says that the agent has cancelled the step.
+import { guardName } from "./held-result-guard.js";
 import { attachEvents, nameIn, prefixOf, splitJoined, withoutNumber } from "./step-record.js";
 import { StepState } from "./step-state.js";
 /** @import { Clock } from "../types.js" */
@@ -48,7 +49,7 @@ export class StepHistory {
   add(stored) {
     const { record } = stored;
     const name = nameIn(record);
-    if (typeof name !== "string") return false;
+    if (typeof name !== "string" || name === guardName) return false;
     this.#all.push(stored);
     if (record.cancelled === name) {
       this.#cancelled.add(name);

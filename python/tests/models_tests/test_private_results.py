@@ -1,6 +1,7 @@
 """Readers get neither the exception of a tool, nor what the library masks before its next request."""
 
 import json
+import os
 from typing import Any
 
 import pytest
@@ -8,8 +9,10 @@ from libraries import FORMATS, Model, Providers, call
 
 import ledger
 import runlog
+from last_release import LastRelease
 from readers import SECRET, TOOL_FAILED, results
-from runlog.models import bind_to_run, durable_tool, history_for
+from runlog._records import _replay_order
+from runlog.models import bind_to_run, durable_tool, history_for, transport_for
 from stage import Stage, resume_input
 
 MASKED = "Ann has ***"
@@ -71,6 +74,27 @@ async def test_readers_get_a_result_as_the_next_request_has_it(
     await with_takeover_at(stage, with_hook(model, format, "customer", customer), point)
     assert (await results(stage), ledger.entries("customer")) == ([MASKED], ["customer"])
     assert MASKED in str((await stage.turn(lambda run: history_for(run, format))).result)
+
+
+async def with_model_of_env(run: runlog.Run) -> None:
+    if run.epoch > 1:  # this is the process of the last release
+        _replay_order.GRACE = 0.1
+    model = Model(os.environ["MODEL_URL"], lambda _: transport_for(run))
+    reply = await model.openai.chat.completions.create(model="m", messages=[{"role": "user", "content": "Hi"}])
+    assert reply.choices[0].message.tool_calls
+    await bind_to_run(customer, run)()
+    await ledger.reach("hook")
+
+
+async def test_the_last_release_diverges_at_a_held_result(
+    stage: Stage, providers: Providers, last_release: LastRelease, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("MODEL_URL", calling(providers, "customer").url)
+    with ledger.holding(["hook"]):
+        await stage.release_at(with_model_of_env, run_id := await stage.ask(), "hook")
+    await last_release.take(with_model_of_env, run_id)
+    assert (await stage.log.run(run_id))["error"]["code"] == "steps_diverged"
+    assert ledger.entries() == ["customer", "hook"]
 
 
 async def test_a_retry_keeps_the_masked_result(stage: Stage, providers: Providers) -> None:

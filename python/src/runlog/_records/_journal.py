@@ -24,7 +24,7 @@ from dataclasses import dataclass, field
 
 from .._api_types import JsonObject
 from .._cluster._step_record_reads import StepRecords
-from .._events import HELD_RESULT
+from .._events import HELD_GUARD, HELD_RESULT
 from ._failures import is_unstored
 from ._scope_history import TimedRecord, name_of, scope_of
 from ._step_callers import StepCallers
@@ -123,6 +123,8 @@ class Journal:
         `offset` is None for a record that was not read from the log of this run.
         """
         name = name_of(record)
+        if name == HELD_GUARD:
+            return ""
         if "begin" in record:
             if offset is not None and _is_repeated_by_retry(self.finished.get(name, {})):
                 self._forget_failure(name)  # a framework has retried the part around the step
@@ -183,9 +185,8 @@ class Journal:
         """Records what the failed runs before a retry have done, as if they had been earlier hosts of this run."""
         for stored in read.retried:
             record = with_content(stored) | {"retried": True}  # tokens in its value do not count for this run
-            if not (name := name_of(record)):
+            if not name_of(record) or not (name := self.add_record(record, _RETRIED_RECORD_OFFSET)):
                 continue
-            self.add_record(record, _RETRIED_RECORD_OFFSET)
             # The agent need not call an optional step again, so it stays out of the replay order in `records_by_scope`.
             if stored.get("optional"):
                 record["optional"] = True

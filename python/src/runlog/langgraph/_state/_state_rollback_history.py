@@ -17,6 +17,7 @@ from typing import NamedTuple
 
 from ..._api_types import JsonObject
 from ._graph_state import GraphState
+from ._held_result_guard import is_guard
 from ._record_format import Operation, RecordFormat
 from ._state_lineage import encoded_operations, whole_state_texts
 from ._whole_state import decode_whole_state
@@ -49,7 +50,7 @@ class StateHistory:
             self.format, operations = decode_whole_state(texts)
         else:
             encoded = encoded_operations(record)
-            operations = self.format.decode(encoded) if encoded else []
+            operations = [one for one in self.format.decode(encoded) if not is_guard(one)] if encoded else []
         # A change of the history is the first operation of its record. If a case matches, it sets `operations` to the
         # remaining ones.
         match operations:

@@ -29,6 +29,7 @@ from ._commit_batch import CommitBatch, CounterUpdate, NewTurn, take_model_calls
 from ._earlier_checkpoints import add_earlier_checkpoints
 from ._earlier_runs import describe_runs, read_earlier_runs
 from ._graph_state import GraphState
+from ._held_result_guard import HeldResultGuard
 from ._record_format import Operation, RecordFormat, StoredValue
 from ._state_lineage import GRAPH_STEP, Chain, RunLink, StateLineage, link_to, whole_state_run_in
 from ._state_rollback_history import StateHistory
@@ -68,6 +69,7 @@ class StateStore:
         """Step records of finished model calls, with their token usage. `UsageRecorder` adds them, from any thread."""
         self.find_known_transcript: Callable[[], str | None] = lambda: self.state.known_transcript
         """Returns `GraphState.known_transcript` for a new whole state."""
+        self._guard = HeldResultGuard(execution)
         self._open_batch: CommitBatch | None = None  # the newest commit, until its append begins
         self._lock = asyncio.Lock()  # held during the load and during each append
 
@@ -198,6 +200,7 @@ class StateStore:
             if commit.new_turn and self._is_whole_state_due(commit.new_turn):
                 await self._append_whole_state(commit, commit.new_turn)
                 return
+            self._guard.add_to(commit, self.state)
             # `split` takes the bytes of the values out of the operations. Each append then stores as many as fit.
             operations = self.format.split(commit.operations)
             while not self.format.fits():
