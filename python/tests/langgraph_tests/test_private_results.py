@@ -1,5 +1,6 @@
 """Readers get neither the exception of a tool, nor what a hook masks in its result."""
 
+import os
 from typing import Any
 
 import pytest
@@ -22,6 +23,7 @@ from pydantic import BaseModel, field_validator
 
 import ledger
 import runlog
+from last_release import LastRelease
 from readers import SECRET, TOOL_FAILED, WITHHELD, places_with_secret, results
 from runlog.langgraph import durable_tools, invoke
 from stage import Stage, resume_input
@@ -178,6 +180,34 @@ async def test_a_result_beside_an_interrupt(stage: Stage, hook: str) -> None:
     await stage.turn(agent, "!customer !refund", "waiting")
     await stage.turn(agent, resume_input((await stage.interrupts())[0], "yes"))
     assert sorted(await results(stage)) == [MASKED, "refund: yes"]
+
+
+async def with_hook_of_env(run: runlog.Run) -> None:
+    try:
+        await invoke(run, HOOKS[os.environ["HOOK"]]())
+    except runlog.RunlogError as error:
+        ledger.note(f"error {error.code}")
+        raise
+
+
+@pytest.mark.parametrize("hook", ["wrap_tool_call", "before_model"])
+async def test_the_last_release_diverges_only_while_a_result_is_held(
+    stage: Stage, last_release: LastRelease, hook: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("HOOK", hook)
+    await stage.stop_at(with_hook_of_env, await stage.ask("!customer"), "hook")
+    assert await last_release.take(with_hook_of_env, await stage.ask()) == "completed"
+
+    with ledger.holding(["model 2"]):
+        await stage.release_at(with_hook_of_env, run_id := await stage.ask("!customer"), "model 2")
+    assert await last_release.take(with_hook_of_env, run_id) == "completed"
+    assert await stage.contents("tool") == [WITHHELD, MASKED]
+
+    with ledger.holding(["hook"]):
+        await stage.release_at(with_hook_of_env, run_id := await stage.ask("!customer"), "hook")
+    before = ledger.entries()
+    assert await last_release.take(with_hook_of_env, run_id) == "failed"
+    assert ledger.entries() == [*before, "error steps_diverged"]
 
 
 def asking(name: str, middleware: list[Any]) -> Any:
@@ -363,6 +393,17 @@ async def test_a_changed_message_fails_the_run(stage: Stage, change: Any) -> Non
 
     outcome = await stage.turn(agent, "Hello", "failed")
     assert (type(outcome.error), ledger.entries()) == (TypeError, [])
+    assert '{"messages": run.messages}' in str(outcome.error)
+
+
+async def test_the_input_applies_a_change_to_a_new_message(stage: Stage) -> None:
+    async def agent(run: runlog.Run) -> list[str]:
+        run.messages[-1]["content"] = run.messages[-1]["content"].replace(SECRET, "***")
+        state = await invoke(run, agent_with(), {"messages": run.messages})
+        return [message.content for message in state["messages"] if message.type == "human"]
+
+    await stage.turn(agent, f"First {SECRET}")
+    assert (await stage.turn(agent, f"Second {SECRET}")).result == ["First ***", "Second ***"]
 
 
 async def test_another_order_is_no_changed_message(stage: Stage) -> None:

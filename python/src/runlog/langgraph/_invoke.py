@@ -104,7 +104,11 @@ async def invoke(
     old_chat = _old_chat_of(run, graph, config, from_checkpointer)
     _check_graph(graph, options)
     if input is None:
-        check_unchanged(run, "invoke", "Change the graph's messages in a node or in middleware instead")
+        remedy = (
+            'For a new message, pass {"messages": run.messages} as the input. '
+            "Change a message that the graph's state has already in a node or in middleware"
+        )
+        check_unchanged(run, "invoke", remedy)
     if has_messages(input) and not allow_untrusted_instructions:
         # The agent can have passed `run.messages`, which can have instructions that a frontend has sent.
         input = {**input, "messages": without_untrusted(input["messages"])}
