@@ -207,7 +207,7 @@ for (const [name, send] of Object.entries(senders)) {
   });
 
   it(`${name}: an edit that a busy thread rejects closes no approval`, async (t) => {
-    const { page, serve, say, thread, pending } = await start(t, send, { onBusy: "reject" });
+    const { host, serve, say, thread, pending } = await start(t, send, { onBusy: "reject" });
     serve();
     await say("a", "900");
     await pending();
