@@ -30,12 +30,12 @@ async def test_stored_form(stage: Stage) -> None:
         return [await run.step("50%#", model), await run.tool("c/1", lambda _: {1: None})]
 
     outcome = await stage.twice(agent)
-    assert outcome.result == [[1, 2], {"1": None}]
+    assert outcome.result == [(1, 2), {1: None}]
     assert stage.cluster.step_records(outcome.run_id)[:4] == [
         {"begin": "50%25%23#1", "host": ANY},
-        {"step": "50%25%23#1", "value": [1, 2], "tookMs": ANY},
+        {"step": "50%25%23#1", "value": [1, 2], "shape": ANY, "tookMs": ANY},
         {"begin": "tool:c%2F1#1"},
-        {"step": "tool:c%2F1#1", "result": "json", "tookMs": ANY},
+        {"step": "tool:c%2F1#1", "result": "json", "shape": ANY, "tookMs": ANY},
     ]
     events = await stage.events(outcome.run_id)
     assert " ".join(event["type"] for event in events[:12]) == (
