@@ -245,6 +245,19 @@ describe("between a tool and its mask", { concurrency: 4 }, () => {
   }
 });
 
+it("a result is withheld if onToolExecutionEnd throws", async () => {
+  const hook = { onToolExecutionEnd: () => assert.fail("the mask is down") };
+  for (const agent of [
+    (run, setup) => aiSdk(run, setup, hook),
+    (run, setup) => invoke(run, new ToolLoopAgent({ ...aiSdkOptions(setup), ...hook })),
+    (run, setup) => invoke(run, new ToolLoopAgent(aiSdkOptions(setup)), hook),
+  ]) {
+    const chat = new Chat(agent, returning);
+    await chat.host("completed", chat.asking("Pay."));
+    assert.deepEqual([await chat.tellsModel(), await chat.results()], [false, [withheld]]);
+  }
+});
+
 for (const name of ["onToolExecutionEnd", "onChunk"]) {
   it(`the mask of ${name} holds for an approved call`, async () => {
     const onPart = ({ chunk, toolOutput }) => maskPart(chunk ?? toolOutput, () => {});

@@ -1,7 +1,7 @@
 // If a hook of the AI SDK can mask the output of a tool, the step of that tool publishes nothing. This file publishes
 // the outcome that the SDK's stream has for the call, when result-hooks.js says that it is final.
 import { cutOffMetadata } from "../../conversation/cut-off-calls.js";
-import { interruptedResult, resultEvent, timeoutCode } from "../../events.js";
+import { interruptedResult, resultEvent, timeoutCode, withheldResult } from "../../events.js";
 import { failedResultEvent } from "../../records/failed-tool-results.js";
 import { StepFailed, StepInterrupted, textOf } from "../../steps/errors.js";
 import { HeldResults } from "../../steps/held-results.js";
@@ -113,10 +113,12 @@ export class HeldCalls {
   #publishPart(part, hookEnded) {
     const id = part.toolCallId;
     const { edit = [], exact } = this.#take(id);
+    const isUnmasked = this.hooks.unmaskedIds.delete(id);
     const write = () => {
       const { type, output, error } = part;
       if (type === "tool-error")
         return this.#results.publish(id, [...edit, failedResultEvent(id, error)], textOf(error));
+      if (isUnmasked) return this.#results.publish(id, [...edit, resultEvent(id, withheldResult)]);
       return this.#results.publish(id, [...edit, resultEvent(id, output, outputMetadata(output), exact)]);
     };
     this.#onWrite(Promise.allSettled([hookEnded]).then(write));

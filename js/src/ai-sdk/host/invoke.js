@@ -110,7 +110,7 @@ export async function invoke(run, agent, given = {}) {
     const edits = new EditedCalls(execution.approved, readHistory, flagOf("allowUntrustedEdits", allowUntrustedEdits));
     // For each edited call, the events that write its new input to the log.
     loop.edits = edits.events;
-    const result = await start(agent, { ...options, abortSignal: loop.steps.signal }, async (settings) => {
+    const result = await start(agent, { ...options, abortSignal: loop.steps.signal }, loop.held, async (settings) => {
       // From here on, the run fails if it ends without a result for a call that the SDK must execute.
       expectCalls(execution.approved, unexecutedCalls, settings);
       const edited = await edits.apply(settings, approvedCalls, unexecutedCalls);
@@ -173,15 +173,17 @@ function followTimeouts(loop, signal, timeout) {
  * Starts `streamText` or the agent. It passes an empty `onError`, so that the SDK does not print what `invoke` throws.
  * @param {any} agent
  * @param {any} options
+ * @param {import("./held-calls.js").HeldCalls} held
  * @param {(settings: any) => Promise<any>} change turns the options into the final ones for `streamText`. For an SDK
  *   agent, it runs after the agent's own hook `prepareCall`
  */
-async function start(agent, options, change) {
+async function start(agent, options, { hooks }, change) {
   const onError = () => {};
-  if (typeof agent === "function") return agent({ onError, ...(await change(options)) });
+  if (typeof agent === "function") return agent({ onError, ...(await change(hooks.watched(options))) });
   const prepareCall = async (/** @type {any} */ call) => change((await agent.settings.prepareCall?.(call)) ?? call);
   // Other runs use the same agent at the same time. So override the settings on a derived object, and not on the agent.
-  return Object.create(agent, { settings: { value: { onError, ...agent.settings, prepareCall } } }).stream(options);
+  const settings = { onError, ...hooks.watched(agent.settings), prepareCall };
+  return Object.create(agent, { settings: { value: settings } }).stream(hooks.watched(options));
 }
 
 /**

@@ -8,7 +8,8 @@
 
 /** The options with such a hook, in all versions of the SDK. */
 const stepHooks = ["onStepEnd", "onStepFinish"];
-const hooks = [...stepHooks, "onToolExecutionEnd", "experimental_onToolCallFinish", "onChunk"];
+const toolHooks = ["onToolExecutionEnd", "experimental_onToolCallFinish"];
+const hooks = [...stepHooks, ...toolHooks, "onChunk"];
 
 /** Delays the results of one loop until the program's hooks have seen them. */
 export class ResultHooks {
@@ -28,6 +29,11 @@ export class ResultHooks {
    * @type {any[]}
    */
   #waiting = [];
+  /**
+   * The ids of the calls whose hook has thrown. The SDK ignores that, and goes on with an output that may lack its mask.
+   * @type {Set<string>}
+   */
+  unmaskedIds = new Set();
 
   /** @param {(part: any, hookEnded?: unknown) => void} publish */
   constructor(publish) {
@@ -42,6 +48,23 @@ export class ResultHooks {
     const has = (/** @type {string} */ name) => Boolean(options?.[name]);
     this.exist ||= hooks.some(has);
     this.#hasStepHook ||= stepHooks.some(has);
+  }
+
+  /**
+   * Returns options of the SDK whose hooks for the end of a tool report their exceptions to `unmaskedIds`.
+   * @param {any} options
+   */
+  watched(options) {
+    const watch = (/** @type {string} */ name) => async (/** @type {any} */ event) => {
+      try {
+        await options[name](event);
+      } catch (error) {
+        this.unmaskedIds.add(event.toolCall.toolCallId);
+        throw error;
+      }
+    };
+    const names = toolHooks.filter((name) => options[name]);
+    return { ...options, ...Object.fromEntries(names.map((name) => [name, watch(name)])) };
   }
 
   /**
