@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 import { until } from "../../js/tests/stage.js";
+import { adapters } from "./adapters.js";
 import { cluster, mock, play, said } from "./stage.js";
 import { runlog } from "@runlog/client";
 import { fetchFor } from "@runlog/client/models";
@@ -101,3 +102,48 @@ it("a retry repeats the call, or fails again if it skips the step around it", as
     assert.deepEqual([run.status, said(run).length], expected);
   }
 });
+
+for (const [name, adapter] of Object.entries(adapters)) {
+  /** Returns the function that invokes a new model, and ignores its errors. */
+  function invokerWith(...faults) {
+    const { url, requests } = mock.script({ faults });
+    const [setup, messages] = [{ api: "openai", url, charge() {} }, [{ role: "user", content: "Reply." }]];
+    const ask = (run, options) => adapter(run, setup, { messages, ...options }).catch(() => {});
+    return { ask, requests };
+  }
+  const once = (run, ask) => ask(run);
+
+  it(`what follows a caught error of ${name} decides`, async () => {
+    for (const [agent, expected] of [
+      [once, ["failed", "model_call_failed"]],
+      [(run, ask) => run.step("chat", () => ask(run)), ["failed", "model_call_failed"]],
+      [inTurn(once, once), ["completed", undefined]],
+      [inTurn(once, (run) => run.step("alert", () => {})), ["completed", undefined]],
+    ]) {
+      for (const host of [play, onTwoHosts]) {
+        const { ask } = invokerWith({ status: 400 });
+        const run = await host((run) => agent(run, ask));
+        assert.deepEqual([run.status, run.error?.code], expected);
+      }
+    }
+  });
+
+  it(`a retry repeats the failed call of ${name}`, async () => {
+    const { ask } = invokerWith({ status: 400 });
+    const agent = (run) => ask(run).then(() => {});
+    const { runId } = await cluster.log.retry((await play(agent)).runId);
+    const run = await play(agent, { runId });
+    assert.deepEqual([run.status, said(run).length], ["completed", 1]);
+  });
+
+  it(`a call of ${name} that the program has aborted is no failure`, async () => {
+    const { ask, requests } = invokerWith({ hang: 1 });
+    const run = await onTwoHosts(async (run) => {
+      const abortController = new AbortController();
+      const asked = ask(run, name === "AI SDK" ? { abortSignal: abortController.signal } : { abortController });
+      if (!run.takenOver) await until("the request", () => requests.length > 0).then(() => abortController.abort());
+      await asked;
+    });
+    assert.equal(run.status, "completed");
+  });
+}

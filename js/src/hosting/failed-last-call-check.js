@@ -1,7 +1,8 @@
-// Some libraries put the error of a model call into a stream, and do not throw it. The agent then returns, and its run
-// would complete without a reply. So a run fails if nothing follows its last, failed model call.
+// Some libraries put the error of a model call into a stream, and some agents catch it. The agent then returns, and its
+// run would complete without a reply. So a run fails if nothing follows its last, failed model call.
 //
 // The call leaves the note `failedCall`, unless it is silent. The log says what has followed, also on earlier hosts.
+// For an adapter, the note names the step in which its loop gives up.
 import { RunlogError } from "../errors.js";
 import { isModelCall } from "../records/dropped-model-calls.js";
 import { errorOf } from "../records/failures.js";

@@ -70,8 +70,9 @@ export class AgentLoopFailure {
    * Stores or replays the step that gives up, and returns the error for the agent.
    * @param {unknown} error
    * @param {Set<Promise<unknown>>} runningSteps of the loop. They end first
+   * @param {boolean} lacksReply whether its last model call has failed. The run then fails if nothing follows
    */
-  async store(error, runningSteps) {
+  async store(error, runningSteps, lacksReply) {
     const scope = this.#scope;
     scope.throwIfStopped();
     await Promise.all(runningSteps);
@@ -84,6 +85,7 @@ export class AgentLoopFailure {
       .step("model", (attempt) => {
         // Later runs need the attachments of the last prompt, to find those that the provider rejects.
         attempt.mark = this.lastModelAttempt?.mark;
+        if (lacksReply) attempt.innerScope.note({ failedCall: name });
         return Promise.reject(failure);
       })
       .catch(ignoreStepFailure);

@@ -22,6 +22,8 @@ export class AgentLoopSteps {
    */
   #endingSignals = new Map();
   #hasTimedOut = false;
+  /** Whether the last model call has failed. */
+  #hasCallFailed = false;
   /**
    * The ids of the approved tool calls that the loop begins with, set by the adapter. The first model call clears the
    * set, because a model can reuse an id for a new tool call.
@@ -67,8 +69,10 @@ export class AgentLoopSteps {
       this.#failure.throwIfDetected();
       return result;
     } catch (error) {
+      // After an abort, the program no longer wanted the reply.
+      const lacksReply = this.#hasCallFailed && !this.signal.aborted;
       this.controller.abort(error);
-      throw await this.#failure.store(error, this.#running);
+      throw await this.#failure.store(error, this.#running, lacksReply);
     }
   }
 
@@ -96,6 +100,8 @@ export class AgentLoopSteps {
       return work(attempt);
     };
     const outcome = this.#track(this.scope.step("model", trackedWork, options));
+    this.#hasCallFailed = false;
+    outcome.catch(() => (this.#hasCallFailed = true));
     if (!earlierError) return outcome;
     // The record under this name is the step that gave up. Replay it to keep the order of the steps, and then throw the
     // original error.

@@ -74,6 +74,8 @@ export class Attempt {
    * @param {AbortSignal} facts.signal
    */
   constructor(appendQueue, scope, { id, name, toolCallIdsOfRun, storedInstructions, key, attempt, signal }) {
+    /** The record of the step keeps the notes of this scope. */
+    this.innerScope = scope;
     this.#name = name;
     this.#storedInstructions = storedInstructions;
     this.#toolCallIdsOfRun = toolCallIdsOfRun;

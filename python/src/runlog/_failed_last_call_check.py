@@ -1,9 +1,10 @@
 """Fails a run if nothing follows its last, failed model call.
 
-Some libraries return the error of a model call as an event or a text, and do not raise it. The agent then returns, and
-its run would complete without a reply.
+Some libraries return the error of a model call as an event or a text, and some agents catch it. The agent then returns,
+and its run would complete without a reply.
 
 The call leaves the note `failedCall`, unless it is silent. The log says what has followed, also on earlier hosts.
+The model calls of a graph are not replayed. So its note names the `invoke`, and a record `failedCall` marks its end.
 """
 
 from ._api_types import JsonObject
@@ -33,13 +34,14 @@ async def reject_failed_last_call(hosted: HostedRun) -> None:
         return
 
     # The provider's text stays out of the message, which readers get. With the cause, a retry repeats the call.
-    cause = error_of(records[at], held_run.run_id) if records[at]["step"] == name and "error" in records[at] else None
+    record = records[at]
+    cause = error_of(record, held_run.run_id) if record.get("step") == name and "error" in record else None
     raise RunlogError("model_call_failed", "The last model call has failed, and nothing has followed it.") from cause
 
 
 def _index_of_failure(records: list[JsonObject], name: str) -> int | None:
     """Finds the outcome of a failed call. A retry can lack it, and have only that of the step around it."""
-    if outcomes := [at for at, record in enumerate(records) if record.get("step") == name]:
+    if outcomes := [at for at, record in enumerate(records) if name in (record.get("step"), record.get("failedCall"))]:
         return outcomes[-1]
     return next((at for at, record in enumerate(records) if {"failedCall": name} in (record.get("notes") or ())), None)
 

@@ -133,9 +133,9 @@ async def test_an_agent_may_catch_the_rejection_of_an_attachment(stage: Stage, a
             elif apology:
                 await run.step("apology", lambda step: step.text(apology))
 
-    for value in ("GOOD", "BROKEN"):
+    for value, status in (("GOOD", "completed"), ("BROKEN", "completed" if apology else "failed")):
         source = {"type": "data", "mimeType": "image/png", "value": value}
-        await stage.turn(agent, user_input([{"type": "image", "source": source}]))
+        await stage.turn(agent, user_input([{"type": "image", "source": source}]), status)
     await stage.turn(agent, "Then without it")
     assert [str(inputs(world)[-1]).count(word) for word in ("GOOD", "left out", "BROKEN")] == [1, 1, 0]
 
@@ -206,6 +206,7 @@ async def test_an_attachment_stays_if_only_a_request_without_it_fails(stage: Sta
         await invoke(run, desk)
         with pytest.raises(openai.BadRequestError):
             await invoke(run, desk, input="BROKEN")
+        await run.step("handled", lambda _: None)
 
     image = {"type": "image", "source": {"type": "data", "mimeType": "image/png", "value": "GOOD"}}
     for content in ([image], "Two", "Three"):

@@ -181,6 +181,12 @@ def failed_steps_in(error: BaseException) -> list[str]:
     return [vars(linked)[_STEP_TAG][1] for linked in _tree_of(error) if has_failed_a_step(linked)]
 
 
+def is_caused_by(error: BaseException, causes: list[BaseException]) -> bool:
+    """Returns whether one of `causes` is the exception, is in its chain, or has failed a step in that chain."""
+    chain = [*_tree_of(error), *(linked.__cause__ for linked in _tree_of(error))]
+    return any(linked is cause for linked in chain for cause in causes)
+
+
 def _with_public(cause: JsonObject, error: BaseException) -> JsonObject:
     """Returns a stored cause whose field `public` describes the PublicError in `error`, or is absent without one."""
     private = {name: value for name, value in cause.items() if name != "public"}

@@ -21,6 +21,7 @@ from langchain_core.runnables.config import merge_configs
 from langgraph.types import Command, StreamMode
 
 from .._api_types import JsonObject
+from .._records._failures import is_caused_by
 from .._rejected_attachments import read_rejected
 from .._run import Run
 from ._broken_stream_retry import StreamEndCheck
@@ -117,8 +118,20 @@ class Invocation:
         self._saver.rejected = RejectedAttachments(rejected)
         try:
             return await self._run_graph(input, context)
+        except Exception as error:
+            if is_caused_by(error, self._live_events.reply_errors) and not self._execution.held_run.has_stopped:
+                await self._note_failed_call()
+            raise
         finally:
             self._usage.store_rest()  # the records of model calls that no append of the graph has carried
+
+    async def _note_failed_call(self) -> None:
+        """Has the run fail if the agent catches the model's error, and nothing follows."""
+        if self._execution.scopes.order().has_unreplayed_steps:  # they have followed on an earlier host
+            return
+        self._usage.store_rest()  # these records must not count as following
+        await self._execution.commit([], {"failedCall": self._name})
+        self._execution.add_note({"failedCall": self._name})
 
     async def _run_graph(self, invoke_input: Any, context: Any) -> dict[str, Any]:
         first_checkpoints = self._store.state.invocations[self._run_id]  # by the name of each begun invocation

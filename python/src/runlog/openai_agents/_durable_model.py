@@ -71,6 +71,8 @@ class DurableModel(ModelProxy):
         except Exception:
             # The SDK raises for a reply that a token limit or a filter has ended. Readers keep what they have read.
             attempt.keeps_text = stream.end is not None
+            if not attempt.keeps_text:  # the run fails if nothing follows this call
+                execution.add_note({"failedCall": attempt.name})
             raise
         ensure_call_ids(reply["output"], attempt.step.key, open_ids_of_earlier_runs(execution))
         # If the model got the last tool results in another order than their calls, later prompts must do the same.

@@ -57,6 +57,8 @@ class LiveEvents(BaseCallbackHandler):
         self._replies = StreamedReplies(execution, lock, has_chat=subgraphs.has_chat)
         known = KnownMessages(subgraphs, hidden_messages)
         self.updates = ReaderUpdates(execution, known, self._replies, unsaved_replies, lock)
+        self.reply_errors: list[BaseException] = []
+        """The errors of the model calls whose replies were meant for readers."""
         self._running_nodes: dict[uuid.UUID, str] = {}  # their namespaces
         self._hidden_calls: dict[uuid.UUID, str] = {}  # the graph's namespace for model calls that readers lack
         self._in_tools: set[uuid.UUID | None] = set()  # the tools, and all that runs inside them
@@ -129,7 +131,10 @@ class LiveEvents(BaseCallbackHandler):
             # Keep it out of the transcript, together with the results of its tool calls.
             self.updates.hide(self._hidden_calls.pop(run_id, ""), generation.message)
 
-    def on_llm_error(self, error: BaseException, *, run_id: uuid.UUID, **_: Any) -> None:
+    def on_llm_error(self, error: BaseException, *, run_id: uuid.UUID, **details: Any) -> None:
+        reply = self._replies.get(run_id)
+        if reply and not reply.is_internal and details.get("parent_run_id") not in self._in_tools:
+            self.reply_errors.append(error)
         self._replies.withdraw(run_id)
 
     def on_chain_end(self, outputs: Any, *, run_id: uuid.UUID, **_: Any) -> None:
