@@ -40,9 +40,9 @@ async def test_a_host_gets_the_highest_priority_first(stage: Stage) -> None:
 
 async def test_wrong_values_are_rejected(stage: Stage) -> None:
     text: Any = "false"
-    with pytest.raises(TypeError, match="keep_waiting .*must be True or False"):
+    with pytest.raises(TypeError, match=r"keep_waiting .*must be True or False"):
         runlog.Client(stage.cluster.urls, keep_waiting=text)
-    with pytest.raises(TypeError, match="keep_waiting .*must be True or False"):
+    with pytest.raises(TypeError, match=r"keep_waiting .*must be True or False"):
         await stage.ask(keep_waiting=text)
     with pytest.raises(ValueError, match="priority must be"):
         await stage.ask(priority="urgent")
