@@ -44,6 +44,7 @@ async function work({ task, exchanges, api, model, runId, threadId, input }) {
       if (task === "history") return void (result.history = await models.historyFor(run, api, { model }));
       result.replies = await sendAll(run, exchanges, result.requests);
       if (task === "begin") await new Promise(() => release.abort());
+      return "played"; // without a result, a failed last reply would fail the run
     },
     { runId, threadId, input, waitMs: 60_000, signal: release.signal },
   );

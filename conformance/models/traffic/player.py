@@ -38,14 +38,15 @@ async def work(log: runlog.Client, job: Json) -> Json:
     """Returns the result of a job."""
     result: Json = {"requests": []}
 
-    async def agent(run: Any) -> None:
+    async def agent(run: Any) -> str | None:
         if job["task"] == "history":
             result["history"] = await models.history_for(run, job["api"], model=job.get("model"))
-            return
+            return None
         result["replies"] = [await send(run, exchange, result["requests"]) for exchange in job["exchanges"]]
         if job["task"] == "begin":
             host.cancel()
             await asyncio.Event().wait()
+        return "played"  # without a result, a failed last reply would fail the run
 
     if job["task"] == "crash":
         return {"points": (await crash_test(lambda _: agent)).points}
