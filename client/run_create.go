@@ -62,6 +62,8 @@ type NewRun struct {
 	// together with Holder.
 	KeepWaiting bool           `json:"keepWaiting"` // also false shows the node that a host will claim the run
 	Priority    event.Priority `json:"priority,omitempty"`
+	// Recorded has the times of a run that has happened earlier. It needs the permission to write.
+	Recorded event.RecordedTimes `json:"recorded,omitzero"`
 	// Retries says that Holder can continue the retry of a failed run: see [Takeover]. It matters only if the run exists.
 	Retries bool `json:"retries,omitempty"`
 	// IdempotencyKey identifies the request. A later CreateRun with the same key does not create another run.

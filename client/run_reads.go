@@ -199,6 +199,10 @@ func runQuery(q event.RunQuery) url.Values {
 	if q.MinDurationMs != 0 {
 		v.Set("minDurationMs", strconv.FormatInt(q.MinDurationMs, 10))
 	}
+	setText(v, "tool", q.Tool)
+	if q.InheritMetadata {
+		v.Set("inheritMetadata", "true")
+	}
 	if q.OnlyFailedChildren {
 		v.Set("children", "failed")
 	}

@@ -36,15 +36,15 @@ func (c *finder) Stats(ctx context.Context, f event.RunFilter) (event.Stats, err
 	return c.StatsBy(ctx, event.StatsQuery{RunFilter: f})
 }
 
-// StatsBy is Stats with intervals, groups and inherited metadata. If the result is not complete, its Since is the Until for
+// StatsBy is Stats with intervals and groups. If the result is not complete, its Since is the Until for
 // the older runs.
 func (c *finder) StatsBy(ctx context.Context, q event.StatsQuery) (stats event.Stats, err error) {
 	v := filterQuery(q.RunFilter)
 	setText(v, "interval", string(q.Interval))
 	setText(v, "timeZone", q.TimeZone)
 	setText(v, "by", string(q.By))
-	if q.InheritMetadata {
-		v.Set("inheritMetadata", "true")
+	if q.OwnValues {
+		v.Set("inheritMetadata", "false")
 	}
 	if err := c.scan(ctx, "/v1/stats", v, &stats); err != nil {
 		return event.Stats{}, fmt.Errorf("statistics: %w", err)

@@ -395,7 +395,9 @@ paths:
         - {name: wait, in: query, description: Only runs that wait for this., schema: {$ref: "#/components/schemas/WaitReason"}}
         - {name: agent, in: query, schema: {$ref: "#/components/schemas/Id"}}
         - {name: callerRunId, in: query, schema: {$ref: "#/components/schemas/Id"}}
-        - {name: minDurationMs, in: query, description: "Only runs whose last event came at least so long after their creation.", schema: {type: integer, minimum: 0, maximum: 2147483647}}
+        - {name: minDurationMs, in: query, description: "Only runs whose last event came at least so long after their creation, or whose recorded duration is so long.", schema: {type: integer, minimum: 0, maximum: 2147483647}}
+        - {name: tool, in: query, description: "Only runs that called this tool. The node checks run by run, so add a period.", schema: {type: string, minLength: 1}}
+        - {name: inheritMetadata, in: query, description: "The filters for metadata and for the agent select the runs that statistics count for them, with children and resumed runs. The node checks run by run, so add a period.", schema: {type: boolean, default: false}}
         - {name: children, in: query, description: "With failed, the list has a child of another run only if it has failed or is lost.", schema: {type: string, enum: [all, failed], default: all}}
         - {name: expiresWithinMs, in: query, description: "Only runs whose lease ends within so many milliseconds.", schema: {$ref: "#/components/schemas/Number"}}
         - {name: threadId, in: query, schema: {$ref: "#/components/schemas/Id"}}
@@ -1033,8 +1035,9 @@ paths:
       description: >-
         The duration of a call is that of its step, or else the time until a result in the same run. Interrupted calls
         have none. Each call counts once, with its outcome, also if a later run has given it. If complete is false,
-        send the response's since as until to count the older runs. A child counts only if it matches the filters
-        itself, or with inheritMetadata. threadPrefix selects callers with their children.
+        send the response's since as until to count the older runs. A child or a resumed run counts under the metadata and
+        the agent of the run that has begun its work, unless it has its own. threadPrefix selects callers with their
+        children. An imported run counts with its recorded times.
       parameters:
         - {name: prefix, in: query, description: The beginning of the run id., schema: {type: string, maxLength: 256}}
         - $ref: "#/components/parameters/ThreadPrefix"
@@ -1045,7 +1048,7 @@ paths:
         - {name: until, in: query, description: Only runs that started before this time., schema: {$ref: "#/components/schemas/Number"}}
         - {name: agent, in: query, schema: {$ref: "#/components/schemas/Id"}}
         - $ref: "#/components/parameters/Labels"
-        - {name: inheritMetadata, in: query, description: "The filters for metadata also select the resumed runs and children whose work a matching run has begun.", schema: {type: boolean, default: false}}
+        - {name: inheritMetadata, in: query, description: "With false, the filters for metadata and for the agent take only a run's own values.", schema: {type: boolean, default: true}}
         - {name: interval, in: query, description: Adds intervals., schema: {type: string, enum: [hour, day]}}
         - {name: timeZone, in: query, description: "Of the intervals, such as Europe/Berlin.", schema: {type: string, default: UTC}}
         - {name: by, in: query, description: "Adds groups: by tenant, agent, cause or metadata.NAME.", schema: {type: string}}
@@ -2878,6 +2881,12 @@ components:
             limit: {type: object, required: [key, max], properties: {key: {$ref: "#/components/schemas/Id"}, max: {type: integer, minimum: 1, maximum: 1000000}}}
             priority: {$ref: "#/components/schemas/Priority"}
             metadata: {type: object, additionalProperties: true, description: At most 4 KiB. A request can add other fields.}
+    RecordedTimes:
+      type: object
+      description: When an imported run has happened. Statistics, filters and prices use these times. Retention, cursors and the order of runs use those of the log.
+      properties:
+        startedAt: {type: integer, format: int64, minimum: 1000000000000, description: "In ms since 1970. A time in the future is rejected."}
+        durationMs: {type: integer, format: int64, minimum: 0, maximum: 9007199254740991}
     NewKey:
       type: object
       required: [id, key]
@@ -3178,6 +3187,7 @@ components:
         limit: {type: object, nullable: true, allOf: [{$ref: "#/components/schemas/Limit"}]}
         keepWaiting: {type: boolean, nullable: true, description: "The run never ends as lost, however long no host is alive. It overrides takeoverMs. Children, resumed runs and retries inherit it."}
         priority: {type: string, nullable: true, enum: [high, normal, low, null], description: "The order among the ready runs of one tenant. It needs the same permission as limit. Children, resumed runs and retries inherit it."}
+        recorded: {type: object, nullable: true, allOf: [{$ref: "#/components/schemas/RecordedTimes"}], description: "For a run that has happened earlier. It needs write."}
         timeoutMs:
           type: integer
           format: int64
@@ -3253,6 +3263,7 @@ components:
         keepWaiting: {type: boolean, description: It overrides takeoverMs. The setting of the agent does not show here.}
         priority: {$ref: "#/components/schemas/Priority"}
         scheduledAt: {type: integer, format: int64, description: "The time for which a schedule has created the run, or the run that it inherits from, in ms since 1970."}
+        recorded: {$ref: "#/components/schemas/RecordedTimes"}
         startedAt: {type: integer, format: int64}
         updatedAt: {type: integer, format: int64}
         endedAt: {type: integer, format: int64}

@@ -81,6 +81,9 @@ type CreateRun struct {
 	// needs Started, and no Holder. If the new run is one of these, it inherits the settings that the command leaves unset.
 	Job
 
+	// Recorded has the times of a run that has happened earlier. Only the tagged encoding has it.
+	Recorded RecordedTimes
+
 	// Tagged selects the encoding with tagged fields. [AtLevel] sets it when the command is proposed.
 	Tagged bool
 }

@@ -158,7 +158,8 @@ func TestEntryGolden(t *testing.T) {
 			Limit: Limit{"k", 4}, Caller: "c", CallerEpoch: 5, Retry: true, Sender: &Sender{Creator{"key", "sub"}, true}, KnowsRetries: true,
 			TimeoutMs: 6, DeferOn: EveryEnd, Force: true, Job: Job{true, PriorityHigh, 7}, Tagged: true,
 		},
-		"create_job_key": &CreateKey{ID: "k", Grants: []Grant{{May: []Verb{MayCreate}, Thread: "t", Runs: &FixedRuns{Priority: PriorityLow}}}},
+		"create_recorded": CreateRun{Run: "r1", Thread: "t1", Recorded: RecordedTimes{1_700_000_000_000, ptr[int64](0)}, Tagged: true},
+		"create_job_key":  &CreateKey{ID: "k", Grants: []Grant{{May: []Verb{MayCreate}, Thread: "t", Runs: &FixedRuns{Priority: PriorityLow}}}},
 
 		"put_schedule": &PutSchedule{"s", SchedulePlan{"@daily", "UTC", []byte(`{"a":1}`), "digest", Limit{"k", 2}, PriorityLow, 5000, []byte(`{}`), nil},
 			ScheduleOwner{"key", true}, ptr(true)},

@@ -60,6 +60,7 @@ func (c *CreateRun) fields(t *encoding.Tagged, w *wireDecoder) {
 	t.Flag(29, &c.KeepWaiting)
 	encoding.Text(t, 30, &c.Priority)
 	encoding.Int(t, 31, &c.ScheduledAt)
+	c.Recorded.Fields(t, 32) // and 33
 }
 
 func (c *CreateRun) appendTagged(dst []byte) []byte {

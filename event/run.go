@@ -91,6 +91,8 @@ type Run struct {
 	Grammar         Grammar         `json:"grammar"`
 	Open            *Open           `json:"open,omitempty"` // absent in lists
 	Metadata        json.RawMessage `json:"metadata,omitempty"`
+	// Recorded is set if the run has happened before it was written to the log.
+	Recorded RecordedTimes `json:"recorded,omitzero"`
 	// RetainMs is how long the run is kept after its end, or [RetainForever]. If it is nil, the cluster's retention
 	// applies.
 	RetainMs *int64 `json:"retainMs,omitempty"`

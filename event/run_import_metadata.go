@@ -7,7 +7,8 @@ import (
 )
 
 // Import describes the recording from which `runlog import` created a run. It is the field "import" of the run's
-// metadata. The times in the log of such a run are those of the import, so they say nothing about durations.
+// metadata. The times in the log of such a run are those of the import, so they say nothing about durations: see
+// [RecordedTimes].
 type Import struct {
 	// File is the name of the file, without its folder.
 	File string `json:"file"`

@@ -54,14 +54,18 @@ type RunQuery struct {
 	Agent           AgentName
 	Caller          RunID
 	Metadata        Labels
-	Since, Until    *Time  // only runs that started at Since or later, and before Until
+	Since, Until    *Time  // only runs that started at Since or later, and before Until. A recorded start counts
 	Prefix          string // of the run id
 	Ascending       bool   // oldest first
 	Limit           int    // 0: DefaultRunLimit; at most MaxRunLimit
 	Cursor          string // RunPage.NextCursor of the previous page
 	Summary         bool   // add Run.Summary to each run
 	ThreadPrefix    string // of the id of the run's thread
-	// MinDurationMs selects runs whose last event came at least so long after their creation.
+	// Tool selects the runs that have called this tool.
+	Tool string
+	// InheritMetadata lets Metadata and Agent select the runs that statistics count for them: see [StatsQuery.OwnValues].
+	InheritMetadata bool
+	// MinDurationMs selects runs whose last event came at least so long after their creation, or whose recorded duration is so long.
 	MinDurationMs int64
 	// OnlyFailedChildren leaves out the children of other runs, unless they have failed or are lost.
 	OnlyFailedChildren bool
@@ -74,6 +78,11 @@ type RunQuery struct {
 func (q *RunQuery) HasPrefixes(run RunID, thread ThreadID) bool {
 	return strings.HasPrefix(string(run), q.Prefix) && strings.HasPrefix(string(thread), q.ThreadPrefix) &&
 		(strings.HasPrefix(string(run), q.GrantedPrefix) || strings.HasPrefix(string(thread), q.GrantedPrefix))
+}
+
+// InPeriod reports whether t is since or later, and before until. A bound that is nil does not apply.
+func InPeriod(t Time, since, until *Time) bool {
+	return (since == nil || t >= *since) && (until == nil || t < *until)
 }
 
 // LeaseStateNone selects runs without a lease in a [RunQuery].

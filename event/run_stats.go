@@ -12,11 +12,12 @@ import (
 // StatsQuery selects the runs of statistics, and says how to divide them.
 type StatsQuery struct {
 	RunFilter
-	// InheritMetadata lets the filter Metadata also select the resumed runs and the children whose work a matching run has begun.
-	InheritMetadata bool
-	Interval        Interval // adds [Stats.Intervals]
-	TimeZone        string   // of the intervals, such as Europe/Berlin; empty: UTC
-	By              Grouping // adds [Stats.Groups]
+	// OwnValues compares the filters Metadata and Agent only with a run's own values. By default, a child or a resumed run that
+	// lacks a value counts under that of the run which has begun its work.
+	OwnValues bool
+	Interval  Interval // adds [Stats.Intervals]
+	TimeZone  string   // of the intervals, such as Europe/Berlin; empty: UTC
+	By        Grouping // adds [Stats.Groups]
 }
 
 // Start returns the beginning of the period. Without Since, the period is the 24 hours before now, or before an earlier Until.

@@ -30,12 +30,23 @@ func BenchmarkStats(b *testing.B) {
 	}
 	m.flushNow(b)
 	m.indexNow(b)
+	m.onFlusher(b, func() {
+		defer m.state.RenewView()
+		for isComplete := false; !isComplete && err == nil; {
+			isComplete, err = m.state.Store.IndexLabels(10_000)
+		}
+	})
+	if err != nil {
+		b.Fatal(err)
+	}
 	all := event.RunFilter{Since: new(event.Time(since)), Until: new(event.Time(since + periodMs))}
 	labelled := func(name, value string) event.RunFilter {
 		filter := all
 		filter.Metadata = event.NewLabels(map[string]string{name: value})
 		return filter
 	}
+	ofTenant := labelled("customer", "7")
+	ofTenant.ThreadPrefix = "tenant-7:"
 	for _, c := range []struct {
 		name string
 		q    event.StatsQuery
@@ -48,7 +59,10 @@ func BenchmarkStats(b *testing.B) {
 		{"by=cause", event.StatsQuery{RunFilter: all, By: event.ByCause}},
 		{"by=metadata", event.StatsQuery{RunFilter: all, By: byCustomer}},
 		{"filter of one customer", event.StatsQuery{RunFilter: labelled("customer", "7")}},
-		{"the same, inherited", event.StatsQuery{RunFilter: labelled("customer", "7"), InheritMetadata: true}},
+		{"filter of a tenth", event.StatsQuery{RunFilter: labelled("shard", "7")}},
+		{"filter of one agent", event.StatsQuery{RunFilter: event.RunFilter{Since: all.Since, Until: all.Until, Agent: "agent-7"}}},
+		{"a customer of a tenant", event.StatsQuery{RunFilter: ofTenant}},
+		{"own values of one customer", event.StatsQuery{RunFilter: labelled("customer", "7"), OwnValues: true}},
 	} {
 		b.Run(c.name, func(b *testing.B) {
 			// Only the new requests get prices, so that the ratios include their cost.
@@ -80,7 +94,7 @@ func chatOfFiveRuns(b *testing.B, n int) (commands []event.Command) {
 		events.Epoch = epoch
 		commands = append(commands, events)
 	}
-	customer := fmt.Sprintf(`,"customer":"%d"`, n%500)
+	customer := fmt.Sprintf(`,"customer":"%d","shard":"%d"`, n%500, n%10)
 	caller, childThread := turn("-calls", customer), event.CallOf("research").Thread(thread)
 	caller.Holder, caller.LeaseMs = "host", 30_000
 	child := turn("", "")
@@ -97,6 +111,9 @@ func chatOfFiveRuns(b *testing.B, n int) (commands []event.Command) {
 		{turn("-resumes", ""), `{"type":"RUN_STARTED","input":{"messages":[],"resume":[{"interruptId":"q","status":"resolved"}]}}`, finished},
 		{turn("-fails", customer), started, failed},
 	} {
+		if next.end == failed {
+			next.run.Agent = event.AgentName(fmt.Sprint("agent-", n%20))
+		}
 		create(next.run, next.start)
 		finish(next.run.Run, nil, next.end)
 	}

@@ -21,7 +21,8 @@ import (
 )
 
 // Each interval and each group has what its runs have done, according to the program that has written them. This holds for every
-// caller, however the time divides the pages, and whatever the index and the archive have.
+// caller, however the time divides the pages, and whatever the indexes and the archive have. The list with the same filters has
+// the same runs.
 func TestSubtotalsAreWhatHappened(t *testing.T) {
 	tier.Large(t)
 	t.Parallel()
@@ -42,12 +43,19 @@ func TestSubtotalsAreWhatHappened(t *testing.T) {
 			w.change()
 			w.changeIndex()
 		}
+		if pickOne(t, true, true, false) {
+			w.m.flushNow(t)
+		}
+		w.m.loseLabels(t)
+		w.change()
 		w.m.searchSettings.Prices = prices.Table{"m": {Input: new(2.0), Output: new(5.0), CacheRead: new(1.0)}}
 		for range 2 {
 			for _, who := range w.credentials() {
 				for _, by := range []event.Grouping{byCustomer, event.ByAgent, event.ByTenant, event.ByCause} {
 					w.m.searchSettings.ScanTime = pickOne(t, time.Hour, -1)
-					w.check(w.query(since, change.zone, by), who)
+					q := w.query(since, change.zone, by)
+					w.check(q, who)
+					w.checkList(q, who)
 				}
 			}
 			w.m.indexNow(t)
@@ -84,7 +92,9 @@ type doneRun struct {
 	first, caller  *doneRun                  // first has begun its chain of resumes and retries
 	continues      *doneRun                  // the run that it resumes or retries
 	status         event.Status
-	started, ended event.Time
+	started, ended event.Time // recorded, or in the log
+	recorded       event.RecordedTimes
+	mails          bool // one of its calls is of that tool
 	code, class    string
 	model          string
 	input          uint64 // it has 1 output token, reads 2 from the cache, and writes 3
@@ -157,8 +167,13 @@ func (w *workshop) execute(create event.CreateRun, r *doneRun, decision string) 
 		}
 	}
 	create.Started = new(ev(w.t, `{"type":"RUN_STARTED","input":{"messages":[],"resume":[`+decision+`]}}`))
+	if create.Tagged = true; !create.Retry && pickOne(w.t, false, false, true) {
+		r.recorded.StartedAt = pickOne(w.t, 0, w.now, w.now-1, w.now-3*hourMs, w.now-20*hourMs, w.now-90*hourMs)
+		r.recorded.DurationMs = pickOne(w.t, new(int64(60_000)), new(int64(0)), nil)
+		create.Recorded = r.recorded
+	}
 	created := w.apply(create).Run
-	r.id, r.thread, r.started, r.status = created.RunID, created.ThreadID, created.StartedAt, event.StatusRunning
+	r.id, r.thread, r.started, r.status = created.RunID, created.ThreadID, cmp.Or(r.recorded.StartedAt, created.StartedAt), event.StatusRunning
 	if w.done = append(w.done, r); created.Agent != "" {
 		r.values[event.ByAgent] = string(created.Agent)
 	}
@@ -172,7 +187,17 @@ func (w *workshop) execute(create event.CreateRun, r *doneRun, decision string) 
 	events := batch(w.t, r.id, w.eventsOf(r)...)
 	events.Epoch = &epoch
 	w.apply(events)
-	r.ended = w.now
+	if r.ended = w.now; r.recorded.StartedAt != 0 {
+		r.ended = r.started + event.Time(*cmp.Or(r.recorded.DurationMs, new(int64)))
+	}
+}
+
+// duration returns nil if the run has only a recorded start.
+func (r *doneRun) duration() *int64 {
+	if r.recorded.IsZero() {
+		return new(int64(r.ended - r.started))
+	}
+	return r.recorded.DurationMs
 }
 
 // eventsOf draws what a run does.
@@ -180,9 +205,10 @@ func (w *workshop) eventsOf(r *doneRun) (events []string) {
 	record := func(content string) string {
 		return `{"type":"RAW","source":"` + event.StepRecordSource + `","event":` + content + `}`
 	}
-	for range 2 {
+	r.mails = pickOne(w.t, false, true)
+	for _, tool := range []string{"pay", map[bool]string{false: "pay", true: "mail"}[r.mails]} {
 		id, hasFailed := w.id(), pickOne(w.t, false, true)
-		events = append(events, fmt.Sprintf(`{"type":"TOOL_CALL_CHUNK","toolCallId":%q,"toolCallName":"pay","delta":"{}"}`, id),
+		events = append(events, fmt.Sprintf(`{"type":"TOOL_CALL_CHUNK","toolCallId":%q,"toolCallName":%q,"delta":"{}"}`, id, tool),
 			fmt.Sprintf(`{"type":"TOOL_CALL_RESULT","messageId":"of-%s","toolCallId":%[1]q,"content":"","metadata":{"failed":%v}}`, id, hasFailed))
 		if hasFailed {
 			r.failedCalls++
@@ -213,9 +239,14 @@ func (w *workshop) query(since event.Time, zone string, by event.Grouping) event
 	if pickOne(w.t, false, true) {
 		q.Since = &pickOne(w.t, w.done...).started
 	}
-	if pickOne(w.t, false, true) {
-		q.Metadata, q.InheritMetadata = event.NewLabels(map[string]string{"customer": "acme"}), pickOne(w.t, true, true, false)
+	if until := pickOne(w.t, w.done...).started + event.Time(pickOne(w.t, 0, 1)); until > *q.Since && pickOne(w.t, false, true) {
+		q.Until = &until
 	}
+	if pickOne(w.t, false, true) {
+		q.Metadata = event.NewLabels(map[string]string{"customer": pickOne(w.t, "acme", "acme", "patched")})
+	}
+	q.Agent, q.OwnValues = pickOne[event.AgentName](w.t, "", "", "shop", "research"), pickOne(w.t, false, false, false, true)
+	q.Tool, q.ThreadPrefix = pickOne(w.t, "", "", "", "mail"), pickOne(w.t, "", "", "", "a:")
 	return q
 }
 
@@ -254,11 +285,46 @@ func (c credential) valueOf(r *doneRun, by event.Grouping) *string {
 }
 
 func (c credential) selects(q *event.StatsQuery, r *doneRun) bool {
-	customer := r.values[byCustomer]
-	if inherited := c.valueOf(r, byCustomer); q.InheritMetadata && inherited != nil {
-		customer = *inherited
+	has := func(by event.Grouping, want string) bool {
+		if q.OwnValues {
+			return r.values[by] == want
+		}
+		value := c.valueOf(r, by)
+		return value != nil && *value == want
 	}
-	return c.sees(r) && r.started >= *q.Since && r.started < *q.Until && cmp.Or(q.Status, r.status) == r.status && (q.Metadata.IsZero() || customer == "acme")
+	for _, customer := range q.Metadata.All() {
+		if !has(byCustomer, customer) {
+			return false
+		}
+	}
+	return c.sees(r) && r.started >= *q.Since && r.started < *q.Until && cmp.Or(q.Status, r.status) == r.status &&
+		(q.Agent == "" || has(event.ByAgent, string(q.Agent))) && (q.Tool == "" || r.mails) && strings.HasPrefix(string(r.thread), q.ThreadPrefix)
+}
+
+// checkList compares the list behind the statistics with their runs, which it has in the order of the log.
+func (w *workshop) checkList(q event.StatsQuery, who credential) {
+	list := event.RunQuery{
+		Since: q.Since, Until: q.Until, Status: q.Status, Metadata: q.Metadata, Agent: q.Agent, Tool: q.Tool, ThreadPrefix: q.ThreadPrefix,
+		InheritMetadata: !q.OwnValues, Ascending: pickOne(w.t, false, true), Limit: pickOne(w.t, 1, 2, 100), MinDurationMs: pickOne[int64](w.t, 0, 0, 60_000),
+	}
+	var got, want []event.RunID
+	for _, r := range w.done {
+		if ms := r.duration(); who.selects(&q, r) && (list.MinDurationMs == 0 || ms != nil && *ms >= list.MinDurationMs) {
+			want = append(want, r.id)
+		}
+	}
+	for _, run := range pages(w.t, func(cursor string) ([]event.Run, string, error) {
+		list.Cursor = cursor
+		return w.m.CountedRuns(context.Background(), list, who.allows)
+	}) {
+		if who.allows(event.MayRead, run.RunID, run.ThreadID) {
+			got = append(got, run.RunID)
+		}
+	}
+	if !list.Ascending {
+		slices.Reverse(want)
+	}
+	w.expect(fmt.Sprintf("the list of %+v", list), got, want)
 }
 
 // check reads all pages, and compares each with the runs of its period.
@@ -320,8 +386,8 @@ func subtotalOf(runs []*doneRun) event.Subtotal {
 		} else {
 			sum.Cost.Complete, sum.Cost.UnpricedModels = false, []string{"p/unpriced"}
 		}
-		if r.status != event.StatusRunning {
-			durations = append(durations, int64(r.ended-r.started))
+		if r.status != event.StatusRunning && r.duration() != nil {
+			durations = append(durations, *r.duration())
 		}
 	}
 	if slices.Sort(durations); len(durations) > 0 {
@@ -331,6 +397,8 @@ func subtotalOf(runs []*doneRun) event.Subtotal {
 }
 
 func groupsOf(runs []*doneRun, by event.Grouping, who credential) []event.GroupStats {
+	// Of two causes that have ended together, the one that has started last is the example.
+	runs = slices.SortedStableFunc(slices.Values(runs), func(a, b *doneRun) int { return cmp.Compare(a.started, b.started) })
 	groups, members := []event.GroupStats{}, map[int][]*doneRun{}
 	for _, r := range runs {
 		alone, isGrouped := groupOf(r, by, who)

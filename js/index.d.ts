@@ -638,7 +638,10 @@ export interface SearchPage {
 }
 
 export interface StatsOptions<Name = string> extends RunFilter<Name> {
-  /** `metadata` also selects the resumed runs and the children whose work a matching run has begun. */
+  /**
+   * By default, `metadata` and `agent` also select the children and resumed runs whose work a matching run has begun.
+   * With false, only a run's own values count.
+   */
   inheritMetadata?: boolean;
   /** Adds `intervals`. */
   interval?: "hour" | "day";
@@ -1057,6 +1060,8 @@ export type RunDetails = {
   priority?: Priority;
   /** Of a run that a schedule has created: its time, in milliseconds since 1970. */
   scheduledAt?: number;
+  /** Of an imported run: when it has happened. Statistics and filters use these times. */
+  recorded?: { startedAt?: number; durationMs?: number };
   /** Why an open run has no host. `host`: it is ready. `until` is in milliseconds since 1970. */
   wait?: { for: "thread" | "time" | "pause" | "limit" | "message" | "calls" | "caller" | "host"; until?: number };
   timeoutMs?: number;
@@ -1324,8 +1329,8 @@ export declare class Runlog {
    */
   search(words: string, options?: SearchOptions<string | Agent>): Promise<SearchPage>;
   /**
-   * Counts runs, tool calls and tokens. Without `since`, it counts the last 24 hours. To count children with their
-   * callers, set `inheritMetadata`, or select by `threadPrefix`.
+   * Counts runs, tool calls and tokens. Without `since`, it counts the last 24 hours. Children and resumed runs count
+   * under the metadata and the agent of the run that has begun their work, unless they have their own.
    */
   stats(options?: StatsOptions<string | Agent>): Promise<Stats>;
   /** Yields threads, the one with the newest activity first. It reads the next page when you need it. */

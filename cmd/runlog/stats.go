@@ -18,7 +18,7 @@ import (
 type statsCmd struct {
 	cli.Connection
 	cli.RunFilter
-	InheritMetadata bool           `help:"With --metadata: also count the resumed runs and children whose work a matching run has begun." env:"-" file:"-"`
+	InheritMetadata bool           `help:"Let --metadata and --agent also select the children and resumed runs whose work a matching run has begun." default:"true" negatable:"" env:"-" file:"-"`
 	Interval        event.Interval `help:"Print a row for each hour or day." enum:",hour,day" default:"" env:"-" file:"-" placeholder:"hour|day"`
 	TimeZone        string         `help:"Time zone of --interval, such as Europe/Berlin. Default: that of this machine." type:"word" env:"-" file:"-" placeholder:"ZONE"`
 	By              event.Grouping `help:"Print a row for each tenant, agent, cause of a failure, or value of metadata.NAME." env:"-" file:"-" placeholder:"GROUPING"`
@@ -63,7 +63,7 @@ func (c *statsCmd) newReport() (*stats.Report, error) {
 	if c.Output == "csv" && (c.Interval == "") == (c.By == "") {
 		return nil, cli.UsageError("-o csv prints one table, so it needs either --interval or --by, and not both")
 	}
-	report := &stats.Report{Query: event.StatsQuery{RunFilter: c.Filter(), InheritMetadata: c.InheritMetadata, Interval: c.Interval, By: c.By}}
+	report := &stats.Report{Query: event.StatsQuery{RunFilter: c.Filter(), OwnValues: !c.InheritMetadata, Interval: c.Interval, By: c.By}}
 	report.Zone = localZone()
 	if c.TimeZone != "" {
 		var err error
@@ -93,14 +93,12 @@ func localZone() *time.Location {
 	return zone
 }
 
-// warnAboutChildren says how to count the children that a filter can leave out. A child has its own id, thread, agent and metadata.
+// warnAboutChildren says how to count the children that a filter can leave out. A child has its own id, thread and calls.
 func (c *statsCmd) warnAboutChildren(w io.Writer) {
 	switch {
 	case c.Thread != "":
 		fmt.Fprintf(w, "Child runs are not counted. Count them with --thread-prefix %q in place of --thread.\n", c.Thread+"/")
-	case len(c.Metadata) > 0 && !c.InheritMetadata:
-		fmt.Fprintln(w, "Child runs are counted only if they match the filters themselves, and so are resumed runs. To count the whole work, add --inherit-metadata, or select with --thread-prefix.")
-	case c.Agent != "" || c.Tool != "" || c.Prefix != "":
+	case c.Tool != "" || c.Prefix != "":
 		fmt.Fprintln(w, "Child runs are counted only if they match the filters themselves. To include all children, select with --thread-prefix instead.")
 	}
 }

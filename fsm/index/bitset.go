@@ -22,8 +22,8 @@ func (s Set) Has(row int) bool { return s[row/8]&(1<<(row%8)) != 0 }
 // Add adds a row.
 func (s Set) Add(row int) { s[row/8] |= 1 << (row % 8) }
 
-// intersect removes the rows that other lacks, and reports whether any is left.
-func (s Set) intersect(other Set) bool {
+// Intersect removes the rows that other lacks, and reports whether any is left.
+func (s Set) Intersect(other Set) bool {
 	var left byte
 	for i := range s {
 		s[i] &= other[i]
@@ -88,5 +88,19 @@ func (s Set) addList(list []byte, rows int) {
 	}
 	for row := range listed(list, rows) {
 		s.Add(row)
+	}
+}
+
+// Backward returns the rows of the set, the highest first.
+func (s Set) Backward() iter.Seq[int] {
+	return func(yield func(int) bool) {
+		for i := len(s) - 1; i >= 0; i-- {
+			for left := s[i]; left != 0; {
+				bit := bits.Len8(left) - 1
+				if left &^= 1 << bit; !yield(8*i + bit) {
+					return
+				}
+			}
+		}
 	}
 }

@@ -92,7 +92,7 @@ func (s *Catalog) Candidates(q *Query, pause func() error) (Set, error) {
 		for ; at >= 0; at = list.next(pattern, list.endOf(at), end) {
 			one.addList(list.rowsAt(at), s.Len())
 		}
-		if err := pause(); err != nil || !all.intersect(one) {
+		if err := pause(); err != nil || !all.Intersect(one) {
 			return all, err
 		}
 	}

@@ -135,7 +135,7 @@ func (w *Writer) runs(o *Overlay) {
 		// Update the index of labels (the fields of metadata by which lists filter) if the run is new, or its metadata or agent has
 		// changed. A deleted run is nil, and loses its entries.
 		if was, changed := o.relabelled[s]; changed || o.Changed[s]&ChangeCreated != 0 {
-			w.relabel(keyRunLabel, s, nil, was, r.labelSource())
+			w.relabelRun(s, was, r.labelSource())
 		}
 	}
 	for s, c := range o.Chunks {

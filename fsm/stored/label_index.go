@@ -13,7 +13,7 @@ import (
 )
 
 // A label is a field of the metadata of a run or a thread. The index of labels finds runs and threads by these fields, and runs by
-// their agent. Its keys have only hashes of names and values. It names candidates, and the caller checks each of them. So an
+// their agent. It also lists the runs with a recorded start. Its keys have only hashes of names and values. It names candidates, and the caller checks each of them. So an
 // outdated entry does no harm.
 //
 // Each node builds its own index, and exports do not contain it. A flush, which writes recent changes to Badger, also updates the
@@ -32,6 +32,26 @@ func labelIndex(kind byte, name, value string) []byte {
 
 // agentLabel is the name under which a run's agent is indexed. It is not UTF-8, so no field of metadata can have it.
 const agentLabel = "\xffagent"
+
+// recordedLabel is the name under which the runs with a recorded start are indexed.
+const recordedLabel = "\xffrecorded"
+
+// RecordedIndex returns the prefix under which the runs with a recorded start are listed. [RecordedStartAt] reads its entries.
+func RecordedIndex() []byte { return labelIndex(keyRunLabel, recordedLabel, "") }
+
+// RecordedStartAt returns the recorded start in an entry of [RecordedIndex].
+func RecordedStartAt(txn *badger.Txn, item *badger.Item) (event.Time, error) {
+	sealed, err := badgerdb.Sealed(txn, item)
+	if err != nil {
+		return 0, err
+	}
+	value, err := badgerdb.Unseal(item.Key(), sealed)
+	if err != nil {
+		return 0, err
+	}
+	d := Decoder{encoding.Read(value)}
+	return event.Time(d.Varint()), d.done("recorded start")
+}
 
 // RunIndexes returns the prefixes under which a run with these labels and this agent is listed. Each key ends with the run's
 // stream id (SID), which is its internal id.
@@ -57,17 +77,21 @@ func ThreadIndexes(labels event.Labels) (indexes [][]byte) {
 type labelSource struct {
 	metadata []byte
 	agent    event.AgentName
+	recorded event.Time
 }
 
 // keys returns the keys of the index for one run or thread. subject is the run's stream id, or the thread's hash.
 func (l labelSource) keys(kind byte, subject [16]byte) map[string]bool {
-	if len(l.metadata) == 0 && l.agent == "" {
+	if len(l.metadata) == 0 && l.agent == "" && l.recorded == 0 {
 		return nil
 	}
 	keys := make(map[string]bool)
 	labels := event.LabelsIn(l.metadata)
 	if l.agent != "" {
 		labels[agentLabel] = string(l.agent)
+	}
+	if l.recorded != 0 {
+		labels[recordedLabel] = ""
 	}
 	for name, value := range labels {
 		keys[string(append(labelIndex(kind, name, value), subject[:]...))] = true
@@ -79,7 +103,16 @@ func (r *Run) labelSource() labelSource {
 	if r == nil {
 		return labelSource{}
 	}
-	return labelSource{r.Metadata, r.Agent()}
+	return labelSource{r.Metadata, r.Agent(), r.Recorded.StartedAt}
+}
+
+// relabelRun replaces the entries of a run. Their value is its recorded start, if it has one.
+func (w *Writer) relabelRun(s StreamID, was, now labelSource) {
+	var value Encoder
+	if now.recorded != 0 {
+		value.Varint(int64(now.recorded))
+	}
+	w.relabel(keyRunLabel, s, value.B, was, now)
 }
 
 // Relabel must be called before a run's metadata or agent changes. It records the labels that Badger has indexed, so that the flush
@@ -169,7 +202,7 @@ func (s *Store) IndexLabels(maxKeys int) (complete bool, err error) {
 func (w *Writer) labelHead(txn *badger.Txn, key, value []byte) error {
 	if key[0] == KeyHead {
 		r, err := headRun(txn, LogOfKey(key), value)
-		w.relabel(keyRunLabel, LogOfKey(key), nil, labelSource{}, r.labelSource())
+		w.relabelRun(LogOfKey(key), labelSource{}, r.labelSource())
 		return err
 	}
 	if len(key) != len(ThreadHeadKey(Fingerprint{})) {
@@ -182,7 +215,7 @@ func (w *Writer) labelHead(txn *badger.Txn, key, value []byte) error {
 
 // Intersect finds the runs or threads that have all of several labels. Each prefix begins a sorted list of keys, which end with a
 // subject of 16 bytes. Intersect calls visit with each subject that is in all lists, until visit returns false. It begins at from.
-// item is the subject's entry in one of the lists. The cost depends on the shortest of the lists.
+// item is the subject's entry in the first list. The cost depends on the shortest of the lists.
 func Intersect(txn *badger.Txn, prefixes [][]byte, from [16]byte, reverse bool, visit func(subject [16]byte, item *badger.Item) bool) {
 	lists := make([]*badger.Iterator, len(prefixes))
 	for i, prefix := range prefixes {
@@ -203,7 +236,7 @@ func Intersect(txn *badger.Txn, prefixes [][]byte, from [16]byte, reverse bool, 
 			if agree++; agree < len(lists) {
 				break
 			}
-			if !visit(from, it.Item()) {
+			if !visit(from, lists[0].Item()) {
 				return
 			}
 		}

@@ -79,6 +79,8 @@ type Head struct {
 	// Needs is how many runs of the thread lie between this one and the oldest that it needs, including that one: see
 	// [event.NeededRun]. Only a tagged head has it.
 	Needs uint64
+	// Recorded has the times of a run that has happened before it was written to the log. Only a tagged head has it.
+	Recorded event.RecordedTimes
 	// Tagged says that the head is stored with tagged fields, as those of all runs from [event.LevelSafeDefaults] on are.
 	Tagged bool
 }
@@ -146,7 +148,7 @@ func (r *Run) View() *event.Run {
 		Status: r.Status, Ended: r.Ended(), Epoch: r.Epoch, Tail: r.Tail,
 		StartedAt: r.StartedAt, UpdatedAt: r.UpdatedAt,
 		CancelRequested: r.CancelRequested, Grammar: r.grammar(), Open: &open, Metadata: bytes.Clone(r.Metadata),
-		EarlierHolders: r.Earlier,
+		EarlierHolders: r.Earlier, Recorded: r.Recorded,
 	}
 	if r.Lease != "" {
 		v.Lease = &event.Lease{Holder: r.Holder, LeaseMs: r.LeaseMs, State: r.Lease}

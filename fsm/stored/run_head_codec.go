@@ -61,6 +61,7 @@ func (h *flatHead) fields(t *encoding.Tagged) {
 	t.Flag(89, &h.Independent)
 	encoding.Uint(t, 91, &h.Needs)
 	t.Flag(90, &h.dispatch.HoldsQueue)
+	h.Recorded.Fields(t, 92) // and 93
 }
 
 func (h *Head) logFields(t *encoding.Tagged) {

@@ -32,7 +32,7 @@ func TestHeadRoundTrip(t *testing.T) {
 			}
 		}
 		if !h.Tagged {
-			h.Independent, h.Needs = false, 0
+			h.Independent, h.Needs, h.Recorded = false, 0, event.RecordedTimes{}
 		} else { // a tagged head has no empty parts
 			h.SetDispatch(h.Dispatch.OrZero())
 			if OrZero(h.Origin) == (Origin{}) {

@@ -58,8 +58,9 @@ func (c *Caller) createRun(cmd event.CreateRun) (event.CreateRun, error) {
 			return cmd, err
 		}
 	}
-	// With a holder, the request also acquires the lease, which needs write.
-	if cmd.Holder != "" {
+	// With a holder, the request also acquires the lease, which needs write. So do recorded times, which move the run's cost to
+	// another period.
+	if cmd.Holder != "" || !cmd.Recorded.IsZero() {
 		if err := covered(event.MayWrite); err != nil {
 			return cmd, err
 		}

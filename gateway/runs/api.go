@@ -199,10 +199,20 @@ func (api *API) listRuns(c *gin.Context) error {
 		Limit:     q.Count("limit", event.DefaultRunLimit, 1, event.MaxRunLimit),
 		Cursor:    q.Text("cursor"), Summary: q.Flag("summary", false),
 		MinDurationMs: int64(q.Count("minDurationMs", 0, 0, math.MaxInt32)), OnlyFailedChildren: q.OneOf("children", "all", "all", "failed") == "failed",
+		Tool: q.Text("tool"), InheritMetadata: q.Flag("inheritMetadata", false),
+	}
+	if q.Has("tool") && sel.Tool == "" {
+		q.Fail("tool", "is empty")
 	}
 	if ms := q.Number("expiresWithinMs"); ms != nil {
 		within := int64(*ms)
 		sel.ExpiresWithinMs = &within
+	}
+	if needsScan(&sel) && sel.ExpiresWithinMs != nil {
+		q.Fail("expiresWithinMs", "cannot be used with tool or inheritMetadata")
+	}
+	if needsScan(&sel) && api.Summaries == nil {
+		q.Fail("tool", "and inheritMetadata need a node with statistics")
 	}
 	fresh := replica.FreshnessOf(q)
 	if fresh.Offset != nil {
@@ -219,9 +229,9 @@ func (api *API) listRuns(c *gin.Context) error {
 	if err := api.State.Settle(ctx, "", fresh); err != nil {
 		return err
 	}
-	// Summaries are projections, so a list with them must also wait for one of the node's slots for folds.
+	// Summaries are projections, and a scan can compute some. So such a list must also wait for one of the node's slots for folds.
 	respond := api.Folds.Value
-	if sel.Summary {
+	if sel.Summary || needsScan(&sel) {
 		respond = api.Folds.FoldedValue
 	}
 	return respond(c, http.StatusOK, func(ctx context.Context) (any, error) { return api.runPage(ctx, sel, filter) })
@@ -232,6 +242,9 @@ func (api *API) runPage(ctx context.Context, sel event.RunQuery, filter func(*ev
 	var page event.RunPage
 	page.Runs, page.NextCursor, err = access.Filtered(sel.Limit, sel.Cursor, filter, func(limit int, cursor string) ([]event.Run, string, error) {
 		sel.Limit, sel.Cursor = limit, cursor
+		if needsScan(&sel) {
+			return api.Summaries.CountedRuns(ctx, sel, access.Allows(access.Of(ctx)))
+		}
 		return api.Reader.Runs(ctx, sel)
 	})
 	if err != nil {

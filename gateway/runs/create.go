@@ -134,6 +134,7 @@ func (api *API) parseCreate(r *http.Request, o *request.Object, key string) (_ *
 	cmd.KnowsRetries = o.Flag("retries", false) && cmd.Holder != ""
 	// parseDispatch reads the fields that say which hosts get the run, and when, such as agent, onBusy and startAt.
 	parseDispatch(o, cmd, started, api.Reader.Clock().Now)
+	cmd.Recorded = recordedTimesOf(o, api.Reader.Clock().Now)
 	isRoot := newBranch || cmd.Parent != "" && cmd.Parent == cmd.Run
 	independent := o.Flag("independent", isRoot && !looksLikeEdit(cmd, input))
 	switch {
@@ -165,6 +166,25 @@ func (api *API) parseCreate(r *http.Request, o *request.Object, key string) (_ *
 		err = api.flagLostCalls(r.Context(), cmd)
 	}
 	return cmd, err
+}
+
+// recordedTimesOf reads the field recorded. now is the log's time.
+func recordedTimesOf(o *request.Object, now event.Time) (times event.RecordedTimes) {
+	o.Nested("recorded", func(recorded *request.Object) {
+		recorded.Only([]string{"startedAt", "durationMs"})
+		times.DurationMs = recorded.Number("durationMs", 0, int64(request.MaxNumber))
+		start := recorded.Number("startedAt", 0, int64(request.MaxNumber))
+		switch {
+		case start == nil:
+		case event.Time(*start) < event.EarliestRecordedStart:
+			recorded.Fail("startedAt", "must be in milliseconds since 1970")
+		case *start > max(int64(now), time.Now().UnixMilli()):
+			recorded.Fail("startedAt", "is in the future")
+		default:
+			times.StartedAt = event.Time(*start)
+		}
+	})
+	return times
 }
 
 // completeIDs sets the ids that the request has left open, and the hash of its idempotency key.

@@ -6,12 +6,19 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// Summaries is the part of a node's own state that computes the summaries of runs.
+// Summaries is the part of a node's own state that computes the summaries of runs, and selects runs as statistics do.
 type Summaries interface {
 	// RunSummary returns the summary of a run. It is empty if the run does not exist.
 	RunSummary(ctx context.Context, id event.RunID) (event.Summary, error)
 	// RunCost estimates the cost of a run's own tokens. It is nil if the node has no prices.
 	RunCost(ctx context.Context, id event.RunID) (*event.CostEstimate, error)
+	// CountedRuns is [Reader.Runs] for a query with a tool or with inherited values. allows has the caller's permissions.
+	CountedRuns(ctx context.Context, q event.RunQuery, allows event.Allows) (runs []event.Run, next string, err error)
+}
+
+// needsScan reports whether only [Summaries.CountedRuns] can select the runs of a query.
+func needsScan(q *event.RunQuery) bool {
+	return q.Tool != "" || q.InheritMetadata && (q.Agent != "" || !q.Metadata.IsZero())
 }
 
 // addSummaries adds the summary to each run of a list. It does nothing if the gateway is configured without Summaries.

@@ -24,9 +24,7 @@ import (
 type Scanner interface {
 	// Search returns one page of a search. If q.Cursor did not come from a search, the error is event.ErrBadCursor.
 	Search(ctx context.Context, q event.SearchQuery, may event.Readable) (event.SearchPage, error)
-	// Stats returns the statistics of the selected runs.
-	Stats(ctx context.Context, filter event.RunFilter, may event.Readable) (event.Stats, error)
-	// StatsBy is Stats with intervals, groups and inherited metadata. allows has the caller's permissions.
+	// StatsBy returns the statistics of the selected runs. allows has the caller's permissions.
 	StatsBy(ctx context.Context, q event.StatsQuery, may event.Readable, allows event.Allows) (event.Stats, error)
 }
 
@@ -95,7 +93,7 @@ func (api *API) respond(c *gin.Context, read func(context.Context) (any, error))
 
 func statsQueryOf(q *request.Query) event.StatsQuery {
 	query := event.StatsQuery{
-		RunFilter: filterOf(q), InheritMetadata: q.Flag("inheritMetadata", false),
+		RunFilter: filterOf(q), OwnValues: !q.Flag("inheritMetadata", true),
 		Interval: event.Interval(q.OneOf("interval", "", "hour", "day")), TimeZone: q.Text("timeZone"), By: event.Grouping(q.Text("by")),
 	}
 	if err := query.By.Check(); q.Has("by") && err != nil {

@@ -267,11 +267,11 @@ it("statistics have intervals and groups, with the ids of the program", async ()
     [["agent_failed", "CardDeclined", runId, "order#1"]],
   );
   assert.equal(new Date(intervals?.[0].start ?? 0).getUTCMinutes(), 30);
-  for (const inheritMetadata of [false, true]) {
+  for (const inheritMetadata of [false, true, undefined]) {
     const { runs } = await ofTenant.stats({ metadata, inheritMetadata });
     assert.equal(
       Object.values(runs).reduce((a, b) => a + b),
-      inheritMetadata ? 2 : 1,
+      inheritMetadata === false ? 1 : 2,
     );
   }
 });

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"iter"
 
+	"github.com/dgraph-io/badger/v4"
+
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/fsm/internal/state"
 	"github.com/runlog/runlog/fsm/stored"
@@ -57,6 +59,27 @@ func ListRuns(ctx context.Context, s *state.State, q event.RunQuery, after store
 		}
 		if err != nil {
 			yield(ListedRun{}, err)
+		}
+	}
+}
+
+// Labelled returns the stream ids after a cursor of all runs with these labels and this agent, the newest first. It reads no head,
+// so it can also return other runs.
+func Labelled(s *state.State, labels event.Labels, agent event.AgentName, after stored.StreamID) iter.Seq2[stored.StreamID, error] {
+	return func(yield func(stored.StreamID, error) bool) {
+		l, err := newLister(s, &event.RunQuery{Metadata: labels, Agent: agent}, after, nil)
+		if err != nil {
+			yield(stored.StreamID{}, err)
+			return
+		}
+		defer l.Close()
+		m := runMerge{lister: l, yield: func(r *stored.Run) bool { return yield(r.SID, nil) }}
+		l.walk(func(sid stored.StreamID, _ *badger.Item) bool {
+			m.stopped = !m.visitChanged(&sid) || !yield(sid, nil)
+			return !m.stopped
+		})
+		if !m.stopped {
+			m.visitChanged(nil)
 		}
 	}
 }

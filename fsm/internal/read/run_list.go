@@ -5,6 +5,7 @@ import (
 	"context"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/internal/state"
 	"github.com/runlog/runlog/fsm/stored"
 	"github.com/runlog/runlog/internal/memory"
 )
@@ -21,22 +22,30 @@ import (
 // next is the cursor of the next page. It is empty on the last page. If a cursor does not come from a list, the error
 // is [event.ErrBadCursor].
 func (rd *RunReader) Runs(ctx context.Context, q event.RunQuery) (runs []event.Run, next string, err error) {
-	return rd.list(ctx, q, nil)
+	return listPage(ctx, rd.state, q, nil, nil)
 }
 
 // RunsAmong is [RunReader.Runs] for the given runs only, and only if they still have the given epochs. What the leader
 // said about their leases is true only for these epochs.
 func (rd *RunReader) RunsAmong(ctx context.Context, q event.RunQuery, among map[event.RunID]event.Epoch) (runs []event.Run, next string, err error) {
-	// For list, nil would mean all runs. Here it means none.
+	// For listPage, nil would mean all runs. Here it means none.
 	if among == nil {
 		among = map[event.RunID]event.Epoch{}
 	}
 	q.ExpiresWithinMs = nil
-	return rd.list(ctx, q, among)
+	return listPage(ctx, rd.state, q, among, nil)
 }
 
-// list reads one page. If among is not nil, it lists only these runs, and only at these epochs.
-func (rd *RunReader) list(ctx context.Context, q event.RunQuery, among map[event.RunID]event.Epoch) (runs []event.Run, next string, err error) {
+// Selects is a further filter of a list.
+type Selects func(ListedRun) (bool, error)
+
+// RunsWhere is [RunReader.Runs] for only those runs that also pass selects.
+func RunsWhere(ctx context.Context, s *state.State, q event.RunQuery, selects Selects) (runs []event.Run, next string, err error) {
+	return listPage(ctx, s, q, nil, selects)
+}
+
+// listPage reads one page. If among is not nil, it lists only these runs, and only at these epochs. selects can be nil.
+func listPage(ctx context.Context, s *state.State, q event.RunQuery, among map[event.RunID]event.Epoch, selects Selects) (runs []event.Run, next string, err error) {
 	limit := q.Limit
 	if limit <= 0 {
 		limit = event.DefaultRunLimit
@@ -48,18 +57,24 @@ func (rd *RunReader) list(ctx context.Context, q event.RunQuery, among map[event
 			return nil, "", event.ErrBadCursor
 		}
 	}
-	l, err := newLister(rd.state, &q, after, among)
+	l, err := newLister(s, &q, after, among)
 	if err != nil {
-		return nil, "", rd.state.StopIfDamaged(err)
+		return nil, "", s.StopIfDamaged(err)
 	}
 	defer l.Close()
 	var last stored.StreamID
-	var noMemory error
+	var failure error
 	err = l.each(ctx, func(r *stored.Run) bool {
 		if !matches(r, &q) || among != nil && among[r.ID] != r.Epoch {
 			return true
 		}
-		v := viewOf(rd.state, r)
+		if selects != nil {
+			var isSelected bool
+			if isSelected, failure = selects(ListedRun{Run: r}); !isSelected {
+				return failure == nil
+			}
+		}
+		v := viewOf(s, r)
 		// What a run waits for is known only in its view, so matches has only checked that it waits.
 		if q.Wait != "" && v.Wait.For != q.Wait {
 			return true
@@ -71,13 +86,13 @@ func (rd *RunReader) list(ctx context.Context, q event.RunQuery, among map[event
 		v.Open = nil // lists omit this field
 		runs = append(runs, *v)
 		// Count the metadata in the request's memory budget. If the budget has no room, the request fails.
-		last, noMemory = r.SID, memory.Keep(ctx, len(v.Metadata))
-		return noMemory == nil
+		last, failure = r.SID, memory.Keep(ctx, len(v.Metadata))
+		return failure == nil
 	})
-	if err = cmp.Or(err, noMemory); err == nil {
-		err = showPending(rd.state, runs) // adds the pending interrupts
+	if err = cmp.Or(err, failure); err == nil {
+		err = showPending(s, runs) // adds the pending interrupts
 	}
-	return runs, next, rd.state.StopIfDamaged(err)
+	return runs, next, s.StopIfDamaged(err)
 }
 
 // matches reports whether a run passes the filters of a query. Each line of the case is a reason to reject it. No run matches
@@ -94,15 +109,19 @@ func matches(r *stored.Run, q *event.RunQuery) bool {
 		q.Agent != "" && r.Agent() != q.Agent,
 		q.Caller != "" && r.Dispatch.OrZero().Caller != q.Caller,
 		q.Wait != "" && !r.Waits(),
-		q.Since != nil && r.StartedAt < *q.Since,
-		q.Until != nil && r.StartedAt >= *q.Until,
-		q.MinDurationMs > 0 && int64(cmp.Or(r.EndedAt, r.UpdatedAt)-r.StartedAt) < q.MinDurationMs,
+		!event.InPeriod(r.Recorded.Start(r.StartedAt), q.Since, q.Until),
+		q.MinDurationMs > 0 && !hasLasted(r, q.MinDurationMs),
 		q.OnlyFailedChildren && isUnfailedChild(r),
 		!q.Metadata.Match(r.Metadata),
 		q.ExpiresWithinMs != nil:
 		return false
 	}
 	return true
+}
+
+func hasLasted(r *stored.Run, minMs int64) bool {
+	ms, isKnown := r.Recorded.Duration(int64(cmp.Or(r.EndedAt, r.UpdatedAt) - r.StartedAt))
+	return isKnown && ms >= minMs
 }
 
 // isUnfailedChild reports whether a run is a child that has not failed.

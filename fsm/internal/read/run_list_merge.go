@@ -20,13 +20,20 @@ import (
 // memory that the index would not list, so it must check each run.
 func (l *lister) each(ctx context.Context, f func(*stored.Run) bool) error {
 	m := runMerge{lister: l, yield: f}
+	if l.border != (stored.StreamID{}) {
+		m.visitRecordedFromBorder(ctx)
+	}
 	// The candidates in Badger come from a walk over an index, or from a list of their ids (l.listed, l.sids). A walk that skips too
 	// many runs gives up, and leaves such a list for the rest.
 	m.walkIndex(ctx)
 	for _, sid := range l.sids {
-		if !m.visitStored(ctx, sid, nil) {
+		if m.isOver() || !m.visitStored(ctx, sid, nil) {
 			break
 		}
+	}
+	if m.passedUntil {
+		m.stopped, l.end = false, nil
+		m.visitRecorded(ctx, nil)
 	}
 	if !m.isOver() {
 		m.visitChanged(nil)
@@ -40,7 +47,9 @@ type runMerge struct {
 	yield     func(*stored.Run) bool
 	skipsLeft int  // how many more runs the walk may skip before it tries to look up the query's prefix by ids
 	stopped   bool // yield has returned false, or the period of the query has ended
-	err       error
+	// passedUntil says that an ascending list has reached the runs that were created after its period.
+	passedUntil bool
+	err         error
 }
 
 func (m *runMerge) isOver() bool { return m.err != nil || m.stopped }
@@ -55,6 +64,7 @@ func (m *runMerge) visitStored(ctx context.Context, sid stored.StreamID, head *b
 	if m.stopped {
 		return false
 	}
+	before := m.after
 	m.after = sid
 	if _, isNewerInMemory := m.changed[sid]; isNewerInMemory {
 		return true
@@ -68,7 +78,7 @@ func (m *runMerge) visitStored(ctx context.Context, sid stored.StreamID, head *b
 			m.skipsLeft--
 		}
 	case m.isBeyondPeriod(r):
-		m.stopped = true
+		m.stopped, m.passedUntil, m.after = true, m.ascending, before
 	case !m.query.HasPrefixes(r.ID, r.Thread):
 		m.skipsLeft--
 	default:
@@ -106,17 +116,6 @@ func (l *lister) readHead(ctx context.Context, sid stored.StreamID, head *badger
 		return nil, err
 	}
 	return r, ctx.Err()
-}
-
-// isBeyondPeriod reports whether the iteration has left the range of creation times that the query asks for.
-func (l *lister) isBeyondPeriod(r *stored.Run) bool {
-	switch {
-	case l.end == nil:
-		return false
-	case l.ascending:
-		return r.StartedAt >= *l.end
-	}
-	return r.StartedAt < *l.end
 }
 
 // isAfterCursor reports whether s comes after the cursor. The zero cursor is before all runs.

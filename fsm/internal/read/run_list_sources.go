@@ -32,6 +32,7 @@ type lister struct {
 	index       []byte                          // the prefix of Badger's index; each key ends with the stream id
 	labels      [][]byte                        // further indexes, which must have the run, too
 	end         *event.Time                     // the time of creation at which the iteration ends
+	border      stored.StreamID                 // of a descending list: from this run up, only those with a recorded start can match
 	sids        []stored.StreamID               // the candidates in Badger, in the order of the iteration; only if listed is set
 	listed      bool                            // use sids instead of the index
 	*stored.View
@@ -205,24 +206,6 @@ func (l *lister) useLabelIndexes(q *event.RunQuery) error {
 		l.labels = indexes
 	}
 	return nil
-}
-
-// usePeriod makes the iteration begin at one end of the query's period, and stop at the other. A binary search finds a run shortly
-// before the beginning, and the cursor moves there.
-func (l *lister) usePeriod(s *state.State, q *event.RunQuery) error {
-	begin, end, findBorder := q.Until, q.Since, stored.StartedFrom
-	if l.ascending {
-		begin, end, findBorder = q.Since, q.Until, stored.StartedBefore
-	}
-	l.end = end
-	if begin == nil || l.listed {
-		return nil
-	}
-	border, err := findBorder(l.Txn, *begin, s.FlushedIndex())
-	if border != (stored.StreamID{}) && isAfterCursor(border, l.after, l.ascending) {
-		l.after = border
-	}
-	return err
 }
 
 // order puts the changed runs and the listed stream ids into the order of the iteration.

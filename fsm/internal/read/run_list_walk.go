@@ -23,7 +23,7 @@ func (m *runMerge) walkIndex(ctx context.Context) {
 	if m.indexHasHeads() {
 		allowance = maxSkippedHeads
 	}
-	for ; !m.listed && m.err == nil; allowance *= 4 {
+	for ; !m.listed && !m.isOver(); allowance *= 4 {
 		m.skipsLeft = allowance
 		m.walk(func(sid stored.StreamID, head *badger.Item) bool { return m.visitStored(ctx, sid, head) })
 		if reachedEnd := m.skipsLeft > 0; reachedEnd || m.isOver() {
@@ -39,17 +39,21 @@ func (m *runMerge) walkIndex(ctx context.Context) {
 // walk calls visit with the runs of the index, beginning at the cursor, until visit returns false. A run must also be in each
 // of the further indexes in l.labels.
 func (l *lister) walk(visit func(s stored.StreamID, head *badger.Item) bool) {
-	from := l.after
-	// The zero cursor means the beginning. For a descending list, that is the highest possible id.
-	if from == (stored.StreamID{}) && !l.ascending {
-		from = stored.StreamID(bytes.Repeat([]byte{0xff}, len(from)))
-	}
-	stored.Intersect(l.Txn, append([][]byte{l.index}, l.labels...), from, !l.ascending, func(s [16]byte, head *badger.Item) bool {
+	stored.Intersect(l.Txn, append([][]byte{l.index}, l.labels...), l.from(), !l.ascending, func(s [16]byte, head *badger.Item) bool {
 		if !l.indexHasHeads() {
 			head = nil
 		}
 		return visit(s, head)
 	})
+}
+
+// from returns the stream id at which a walk begins.
+func (l *lister) from() stored.StreamID {
+	// The zero cursor means the beginning. For a descending list, that is the highest possible id.
+	if l.after == (stored.StreamID{}) && !l.ascending {
+		return stored.StreamID(bytes.Repeat([]byte{0xff}, len(l.after)))
+	}
+	return l.after
 }
 
 // indexHasHeads reports whether the index is that of all runs, whose entries are the heads. With any other, a head must be looked up.

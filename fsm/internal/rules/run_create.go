@@ -87,6 +87,8 @@ func createNewRun(tx *transaction, position int, c *event.CreateRun, retried *st
 func startNewRun(tx *transaction, position int, c *event.CreateRun, caller, retried *stored.Run) (_ event.Result, err error) {
 	r := newRun(tx, position, c.Run, c.Thread, c.Parent, c.Grammar != event.GrammarLenient)
 	r.SetOrigin(c.Sender, retried)
+	// The gateway has rejected a start in the future, but its clock can be ahead. Lists rely on this order of the two starts.
+	r.Recorded = event.RecordedTimes{StartedAt: min(c.Recorded.StartedAt, tx.now), DurationMs: c.Recorded.DurationMs}
 	// Check the RUN_STARTED before anything changes. If the command has none, both variables stay nil.
 	var events []event.Event
 	var grammar *event.Walk // the state of the run's grammar after events

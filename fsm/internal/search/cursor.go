@@ -14,9 +14,9 @@ import (
 // searchCursor says where a search continues. It has only facts about a run that the caller may read. It must not have
 // the run's stream id, because that is a log index and shows how much others have written.
 type searchCursor struct {
-	started event.Time
-	run     uint64 // the hash of the run's id
-	passed  int    // how many matches of the run the earlier pages have used
+	started event.Time // in the log
+	run     uint64     // the hash of the run's id
+	passed  int        // how many matches of the run the earlier pages have used
 }
 
 func (c searchCursor) String() string { return fmt.Sprintf("%d-%016x-%d", c.started, c.run, c.passed) }
@@ -47,7 +47,7 @@ func parseSearchCursor(text string) (*searchCursor, error) {
 // page begins with the newest run of that millisecond. Then hits can be repeated, but none is lost.
 func (s *search) start(ctx context.Context, from *searchCursor) (stored.StreamID, error) {
 	if from == nil {
-		return untilCursor(s.finder.state, s.query.Until)
+		return stored.StreamID{}, nil
 	}
 	// untilCursor skips most of the runs that started after the cursor's millisecond. The loop below skips the rest.
 	after, err := untilCursor(s.finder.state, new(from.started+1))

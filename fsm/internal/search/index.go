@@ -4,6 +4,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/fsm/index"
 	"github.com/runlog/runlog/fsm/internal/state"
 	"github.com/runlog/runlog/fsm/stored"
@@ -37,12 +38,15 @@ type slotState struct {
 
 // rowValidity is the result of comparing the catalog of a slot with the state.
 type rowValidity struct {
-	changes        uint64            // the slot's count of changes, from before the state was read
-	live, imported index.Set         // the valid rows, and those among them whose runs came from an import
-	dead           int               // the number of invalid rows
-	listed         int               // the number of valid rows whose run has its words in this catalog (index.Listed)
-	unindexed      []stored.StreamID // the runs of the slot without a valid row
-	unindexedEnded int               // how many of them have ended
+	changes        uint64                // the slot's count of changes, from before the state was read
+	live, imported index.Set             // the valid rows, and those among them whose runs came from an import
+	dead           int                   // the number of invalid rows
+	listed         int                   // the number of valid rows whose run has its words in this catalog (index.Listed)
+	unindexed      []stored.StreamID     // the runs of the slot without a valid row
+	unindexedEnded int                   // how many of them have ended
+	firstLoggedAt  event.Time            // when the slot's first run has started in the log; 0: it has none
+	recorded       []event.RecordedTimes // by row; nil if no row has any
+	origins        rowOrigins
 }
 
 // IndexBytes returns the size of the files of the index.

@@ -1,6 +1,7 @@
 package search
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"math/bits"
@@ -22,21 +23,28 @@ import (
 // that scan.
 func rowValidityOf(ctx context.Context, s *state.State, slot *indexSlot, cat *index.Catalog, pace *pace) (*rowValidity, error) {
 	changes := slot.Changes()
-	if validity := slot.Notes.rowValidity.Load(); validity != nil && validity.changes == changes {
+	if validity := knownValidity(slot); validity != nil {
 		return validity, nil
 	}
 	// All rows begin as dead. Each run that the state has makes its row live.
 	validity := &rowValidity{changes: changes, live: index.NewSet(cat.Len()), imported: index.NewSet(cat.Len()), dead: cat.Len()}
+	origins := newOriginFinder(s)
 	for r, err := range runsBetween(ctx, s, slot.After, slot.Last) {
 		if err == nil {
 			err = pace.step(ctx)
 		}
+		var ofRun *runOrigins
+		if err == nil {
+			ofRun, err = origins.of(r.Run)
+		}
 		if err != nil {
 			return nil, err
 		}
+		validity.firstLoggedAt = cmp.Or(validity.firstLoggedAt, r.StartedAt)
 		// A run without a valid row is unindexed. Those that have ended are counted, too.
 		if row, ok := findRow(cat, r.Run); ok {
 			addRow(validity, cat, row, r.Run)
+			validity.origins.add(row, ofRun)
 		} else if validity.unindexed = append(validity.unindexed, r.SID); r.Ended() {
 			validity.unindexedEnded++
 		}
@@ -46,12 +54,27 @@ func rowValidityOf(ctx context.Context, s *state.State, slot *indexSlot, cat *in
 	return validity, nil
 }
 
-// addRow marks the row of r as live. It also records whether r was imported, and whether the catalog has its words (Listed).
+// knownValidity returns the result of the last comparison, or nil if the slot has changed since.
+func knownValidity(slot *indexSlot) *rowValidity {
+	if validity := slot.Notes.rowValidity.Load(); validity != nil && validity.changes == slot.Changes() {
+		return validity
+	}
+	return nil
+}
+
+// addRow marks the row of r as live. It also records whether r was imported, its recorded times, and whether the catalog has its
+// words (Listed).
 func addRow(validity *rowValidity, cat *index.Catalog, row int, r *stored.Run) {
 	validity.live.Add(row)
 	validity.dead--
 	if _, imported := event.ImportOf(r.Metadata); imported {
 		validity.imported.Add(row)
+	}
+	if !r.Recorded.IsZero() {
+		if validity.recorded == nil {
+			validity.recorded = make([]event.RecordedTimes, cat.Len())
+		}
+		validity.recorded[row] = r.Recorded
 	}
 	if cat.Row(row).Listing == index.Listed {
 		validity.listed++

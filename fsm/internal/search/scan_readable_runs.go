@@ -27,8 +27,8 @@ func readable(r read.ListedRun, may *event.Readable) bool {
 		})
 }
 
-// untilCursor returns a cursor for a scan that wants only runs which started before until. The runs that the cursor skips all
-// started at until or later, so the scan need not pass them one by one. The zero cursor skips nothing, and is returned if until
+// untilCursor returns a cursor for a scan that wants only runs which were created before until. The runs that the cursor skips all
+// were created at until or later, so the scan need not pass them one by one. The zero cursor skips nothing, and is returned if until
 // is nil.
 func untilCursor(s *state.State, until *event.Time) (after stored.StreamID, err error) {
 	if until != nil {
@@ -39,13 +39,14 @@ func untilCursor(s *state.State, until *event.Time) (after stored.StreamID, err 
 }
 
 // readableRuns returns the runs after a cursor that a caller may read, the newest first. It uses all of the filter
-// except its tool and its times. It lists the runs of each grant separately, so the runs of other callers cost nearly no time.
+// except its tool. It lists the runs of each grant separately, so the runs of other callers cost nearly no time.
 func readableRuns(ctx context.Context, s *state.State, may *event.Readable, f *event.RunFilter, after stored.StreamID) read.RunSequence {
 	var lists []read.RunSequence
 	// add adds the list for one grant.
 	add := func(granted string, thread event.ThreadID, among map[event.RunID]event.Epoch) {
 		lists = append(lists, read.ListRuns(ctx, s, event.RunQuery{
 			GrantedPrefix: granted, Prefix: f.Prefix, ThreadPrefix: f.ThreadPrefix, ThreadID: thread, Status: f.Status, Agent: f.Agent, Metadata: f.Metadata,
+			Since: f.Since, Until: f.Until,
 		}, after, among))
 	}
 	granted := may.Prefixes

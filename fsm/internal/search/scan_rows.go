@@ -2,8 +2,6 @@ package search
 
 import (
 	"context"
-	"iter"
-	"slices"
 	"time"
 
 	"github.com/runlog/runlog/event"
@@ -14,7 +12,7 @@ import (
 	"github.com/runlog/runlog/projection"
 )
 
-// A search scans many runs. This file goes through them, reads their counts and their events, and decides when a page is over.
+// A search scans many runs. This file reads their counts and their events, and decides when a page is over.
 //
 // The index divides all runs into ranges of stream ids, the slots. A slot has at most one catalog, which is a file with a row for
 // each ended run. A row is much cheaper to read than the run's head in the state. But open runs have no rows, and a row can
@@ -33,7 +31,9 @@ type scan struct {
 // scannedCatalog is a catalog that a scan has opened.
 type scannedCatalog struct {
 	*index.Catalog
-	candidates index.Set // of a search; nil before the lookup
+	slot       *indexSlot // nil for the catalog of a pack
+	candidates index.Set  // of a search; nil before the lookup
+	tallied    int        // how many of its rows statistics have read
 }
 
 // maxScannedCatalogs limits the catalogs of the node whose rows a scan keeps in memory.
@@ -49,7 +49,7 @@ func (sc *scan) catalogOf(slot *indexSlot) *scannedCatalog {
 		return cat
 	}
 	if opened, err := sc.finder.index.Open(slot); err == nil {
-		cat = &scannedCatalog{Catalog: opened}
+		cat = &scannedCatalog{Catalog: opened, slot: slot}
 	}
 	// A full cache is simply emptied.
 	if sc.catalogs == nil || len(sc.catalogs) == maxScannedCatalogs {
@@ -63,7 +63,9 @@ func (sc *scan) catalogOf(slot *indexSlot) *scannedCatalog {
 type foundRun struct {
 	sid       stored.StreamID
 	idHash    uint64
-	startedAt event.Time
+	startedAt event.Time // the recorded start, or else loggedAt
+	loggedAt  event.Time // its start in the log
+	recorded  event.RecordedTimes
 	status    event.Status
 	imported  bool            // set only if the run was reached through its row: see isImported
 	head      read.ListedRun  // its Run is nil until [scan.readHead]
@@ -81,9 +83,26 @@ func (r *foundRun) isImported() bool {
 	return imported
 }
 
+// setToRow makes r the run of a valid row.
+func (r *foundRun) setToRow(cat *scannedCatalog, i int, recorded event.RecordedTimes, imported bool) {
+	row := cat.Row(i)
+	*r = foundRun{
+		sid: stored.StreamID(row.SID), idHash: row.IDHash, imported: imported,
+		startedAt: recorded.Start(row.StartedAt), loggedAt: row.StartedAt, recorded: recorded,
+		// The modulo keeps an unknown status number from causing a panic.
+		status: stored.Statuses[int(row.Status)%len(stored.Statuses)], cat: cat, row: i,
+	}
+}
+
+// duration returns the milliseconds of a run that has ended in the log at endedAt.
+func (r *foundRun) duration(endedAt event.Time) (ms int64, isKnown bool) {
+	return r.recorded.Duration(int64(endedAt - r.loggedAt))
+}
+
 // found returns a listed run with its row.
 func (sc *scan) found(r read.ListedRun) *foundRun {
-	f := &foundRun{sid: r.SID, idHash: read.IDHash(r.ID), startedAt: r.StartedAt, status: r.Status, head: r}
+	f := &foundRun{sid: r.SID, idHash: read.IDHash(r.ID), status: r.Status, head: r}
+	f.startedAt, f.loggedAt, f.recorded = r.Recorded.Start(r.StartedAt), r.StartedAt, r.Recorded
 	if !r.Ended() {
 		return f
 	}
@@ -109,137 +128,6 @@ func (sc *scan) readHeadPaced(ctx context.Context, r *foundRun) (exists bool, er
 		return false, err
 	}
 	return sc.readHead(r)
-}
-
-// foundSequence is a sequence of runs. Each is valid until the next one. It ends after an error.
-type foundSequence = iter.Seq2[*foundRun, error]
-
-// runs returns the runs that the caller may read and that pass the filter, from the cursor after on, the newest first. These are
-// the runs of [readableRuns], with their rows. If no run is left out because of its ids or its metadata, it reads the rows
-// instead of the heads, which is many times faster.
-func (sc *scan) runs(ctx context.Context, may *event.Readable, f *event.RunFilter, after stored.StreamID) foundSequence {
-	return func(yield func(*foundRun, error) bool) {
-		w := rowWalk{scan: sc, may: may, filter: f, yield: yield}
-		if !walksRows(may, f) {
-			w.heads(ctx, after, event.SID{})
-			return
-		}
-		// Go through the slots from the newest run to the oldest. last is the highest stream id that is still to be visited. A zero
-		// cursor means the beginning, and previousSID turns it into the highest id of all.
-		for last := previousSID(event.SID(after)); last != (event.SID{}); {
-			slot := sc.finder.index.At(last)
-			if !w.slot(ctx, slot, last) {
-				return
-			}
-			// A slot's range begins behind After, so that id is the highest one of the next older slot.
-			last = slot.After
-		}
-	}
-}
-
-// walksRows reports whether [scan.runs] can go through the rows of the index.
-func walksRows(may *event.Readable, f *event.RunFilter) bool {
-	mayReadAll := slices.Contains(may.Prefixes, "")
-	filtersByID := f.Prefix != "" || f.ThreadPrefix != "" || f.ThreadID != ""
-	filtersByLabel := f.Agent != "" || !f.Metadata.IsZero()
-	return mayReadAll && !filtersByID && !filtersByLabel && f.Status != event.StatusRunning
-}
-
-// rowWalk is the state of [scan.runs]. Its methods return false if the sequence has ended.
-type rowWalk struct {
-	*scan
-	may    *event.Readable
-	filter *event.RunFilter
-	yield  func(*foundRun, error) bool
-}
-
-// heads yields the runs from the state that are older than the cursor after and newer than end, the newest first.
-func (w *rowWalk) heads(ctx context.Context, after stored.StreamID, end event.SID) bool {
-	for r, err := range readableRuns(ctx, w.finder.state, w.may, w.filter, after) {
-		if err == nil {
-			err = w.pace.step(ctx)
-		}
-		switch {
-		case err != nil:
-			return w.fail(err)
-		case index.Compare(event.SID(r.SID), end) <= 0:
-			return true
-		case !w.yield(w.found(r), nil):
-			return false
-		}
-	}
-	return true
-}
-
-func (w *rowWalk) fail(err error) bool {
-	w.yield(nil, err)
-	return false
-}
-
-// slot yields the runs of a slot up to the stream id last, the newest first. It merges the valid (live) rows of the catalog with
-// the runs that have no row.
-func (w *rowWalk) slot(ctx context.Context, slot *indexSlot, last event.SID) bool {
-	cat := w.catalogOf(slot)
-	if cat == nil {
-		return w.heads(ctx, stored.StreamID(nextSID(last)), slot.After)
-	}
-	defer delete(w.catalogs, slot) // frees the catalog, whose details (the counts of its runs) can be large
-	validity, err := rowValidityOf(ctx, w.finder.state, slot, cat.Catalog, w.pace)
-	if err == nil {
-		err = w.pace.step(ctx)
-	}
-	if err != nil {
-		return w.fail(err)
-	}
-	// validity has compared the catalog with the state. unindexed are the slot's runs without a valid row, such as open ones.
-	unindexed, r := validity.unindexed, new(foundRun)
-	for i := cat.Len() - 1; i >= 0; i-- {
-		row := cat.Row(i)
-		if !validity.live.Has(i) || index.Compare(row.SID, last) > 0 {
-			continue
-		}
-		if len(unindexed) > 0 && !w.yieldUnindexed(ctx, &unindexed, row.SID, last) {
-			return false
-		}
-		*r = foundRun{
-			sid: stored.StreamID(row.SID), idHash: row.IDHash, startedAt: row.StartedAt, imported: validity.imported.Has(i),
-			// The modulo keeps an unknown status number from causing a panic.
-			status: stored.Statuses[int(row.Status)%len(stored.Statuses)], cat: cat, row: i,
-		}
-		if w.selects(r) && !w.yield(r, nil) {
-			return false
-		}
-	}
-	return w.yieldUnindexed(ctx, &unindexed, slot.After, last)
-}
-
-// yieldUnindexed yields the runs of list that are in the range (after, last]. list has the runs without a row, the oldest first.
-// All runs that are newer than after are removed from it.
-func (w *rowWalk) yieldUnindexed(ctx context.Context, list *[]stored.StreamID, after, last event.SID) bool {
-	for n := len(*list); n > 0 && index.Compare(event.SID((*list)[n-1]), after) > 0; n-- {
-		sid := (*list)[n-1]
-		if *list = (*list)[:n-1]; index.Compare(event.SID(sid), last) > 0 {
-			continue
-		}
-		head, err := read.ListedBySID(w.finder.state, sid)
-		if err == nil {
-			err = w.pace.step(ctx)
-		}
-		if err != nil {
-			return w.fail(err)
-		}
-		if head.Run == nil {
-			continue
-		}
-		if r := w.found(head); w.selects(r) && !w.yield(r, nil) {
-			return false
-		}
-	}
-	return true
-}
-
-func (w *rowWalk) selects(r *foundRun) bool {
-	return w.filter.Status == "" || w.filter.Status == r.status
 }
 
 // tally returns the counts of a run, such as its tokens and tool calls, and its thread. The tally has no titles. Both results are

@@ -69,20 +69,16 @@ func (s *search) isFull() bool {
 
 func (s *search) run(ctx context.Context, from *searchCursor, deadline time.Time) error {
 	q, limit := &s.query, pageLimit{scan: s.scan, deadline: deadline}
-	// after is the stream id at which the scan begins. start finds it from the cursor, or from Until on the first page.
+	// after is the stream id at which the scan begins. start finds it from the cursor.
 	after, err := s.start(ctx, from)
 	if err != nil {
 		return err
 	}
 	for r, err := range s.runs(ctx, s.may, &q.RunFilter, after) {
-		// Log time never goes back, so after the first run before Since, all others are before it, too.
-		if err != nil || q.Since != nil && r.startedAt < *q.Since {
+		if err != nil {
 			return err
 		}
-		if q.Until != nil && r.startedAt >= *q.Until {
-			continue
-		}
-		at := searchCursor{started: r.startedAt, run: r.idHash}
+		at := searchCursor{started: r.loggedAt, run: r.idHash}
 		// The last page has ended within this run. Its cursor says how many matches to pass over.
 		if from != nil && from.run == at.run {
 			at = *from

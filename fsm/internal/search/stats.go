@@ -16,16 +16,16 @@ import (
 // Statistics add up the tallies of runs. A tally has the counts of one run, such as its tokens and tool calls. A call can span
 // several runs, so the calls are counted thread by thread: see stats_thread_calls.go.
 
-// Stats is [Finder.StatsBy] for a query that has only a filter.
+// Stats is [Finder.StatsBy] for a query that has only a filter, and for a caller whose runs all pass on their values.
 func (f *Finder) Stats(ctx context.Context, filter event.RunFilter, may event.Readable) (event.Stats, error) {
-	return f.StatsBy(ctx, event.StatsQuery{RunFilter: filter}, may, nil)
+	return f.StatsBy(ctx, event.StatsQuery{RunFilter: filter}, may, func(event.Verb, event.RunID, event.ThreadID) bool { return true })
 }
 
-// StatsBy computes the statistics of the selected runs among those in may. It begins with the newest run, and stops
+// StatsBy computes the statistics of the selected runs among those in may. It begins with the latest start, and stops
 // after [Settings.ScanTime] or after some requests to the archive. It never stops between two runs that started in the same
 // millisecond. So a request with the result's Since as its Until continues exactly there.
 //
-// Groups and inherited metadata need allows. It decides about the runs that pass on values, and about exceptions.
+// allows decides about the runs that pass on values, and about exceptions.
 func (f *Finder) StatsBy(ctx context.Context, q event.StatsQuery, may event.Readable, allows event.Allows) (event.Stats, error) {
 	intervals, err := newIntervals(&q)
 	if err != nil {
@@ -38,9 +38,9 @@ func (f *Finder) StatsBy(ctx context.Context, q event.StatsQuery, may event.Read
 		scan: sc, filter: &q.RunFilter, walked: &q.RunFilter, may: &may, threads: make(map[event.ThreadID]*scannedThread),
 		sum: sum, pricing: newPricing(f.settings.Prices, sum), intervals: intervals, groups: newGroups(q.By, sc, allows),
 	}
-	if q.InheritMetadata && !q.Metadata.IsZero() {
-		c.inherited, c.walked = newInheritedFilter(q.Metadata, sc, allows), new(q.RunFilter)
-		c.walked.Metadata = event.Labels{}
+	if !q.OwnValues {
+		c.inherited, c.walked = newInheritedFilter(q.Metadata, q.Agent, sc, allows), new(q.RunFilter)
+		c.walked.Metadata, c.walked.Agent = event.Labels{}, ""
 	}
 	// The request's budget is only for the response. The reads of runs have their own limit: see [maxLargeRuns].
 	c.reserve = func(bytes int) error { return memory.Reserve(ctx, memory.Need{Bytes: int64(bytes)}) }
@@ -63,7 +63,7 @@ func (f *Finder) StatsBy(ctx context.Context, q event.StatsQuery, may event.Read
 type statsRequest struct {
 	*scan
 	filter    *event.RunFilter
-	inherited *inheritedFilter // replaces filter.Metadata
+	inherited *inheritedFilter // replaces filter.Metadata and filter.Agent
 	walked    *event.RunFilter // filter without what inherited replaces
 	may       *event.Readable
 
@@ -74,7 +74,8 @@ type statsRequest struct {
 	skipped     uint64                      // the runs that were left out, because the archive could not be read
 	withoutHost map[event.WaitReason]uint64 // the open runs that have no host, by the reason
 
-	prefetched int // the next runs that need no prefetch
+	deferred   deferredRuns // see stats_start_order.go
+	prefetched int          // the next runs that need no prefetch
 
 	reserve  func(bytes int) error // waits for memory
 	reserved int                   // the bytes of the response for which it has memory
@@ -102,7 +103,7 @@ func (c *statsRequest) result(stoppedAt *event.Time) event.Stats {
 
 // reserveMemory waits until the node has the memory for the response so far.
 func (c *statsRequest) reserveMemory() error {
-	size := c.sum.Size() + c.pricing.size() + c.groups.size()
+	size := c.sum.Size() + c.pricing.size() + c.groups.size() + len(c.deferred)*deferredRunBytes
 	if size <= c.reserved {
 		return nil
 	}
@@ -110,43 +111,42 @@ func (c *statsRequest) reserveMemory() error {
 	return c.reserve(c.reserved)
 }
 
-// candidates returns the runs that pass the filter, except for its tool, its times and its inherited metadata.
-func (c *statsRequest) candidates(ctx context.Context) (foundSequence, error) {
-	after, err := untilCursor(c.finder.state, c.filter.Until)
-	if err == nil && c.inherited != nil && walksRows(c.may, c.walked) {
-		err = c.inherited.findThreads(ctx, c.filter.Metadata, c.scan)
-	}
-	return c.runs(ctx, c.may, c.walked, after), err
-}
-
 // maxDetailsBytes is the size of a catalog's tallies up to which they are read with one access. Larger ones are so large each that
 // an access more does not matter.
 const maxDetailsBytes = 4 << 20
 
-// countRuns counts the runs, the newest first. If the time is not enough for all, it returns when the oldest counted run started.
-func (c *statsRequest) countRuns(ctx context.Context) (stoppedAt *event.Time, err error) {
-	candidates, err := c.candidates(ctx)
-	if err != nil {
-		return nil, err
+// fewTallies is how many tallies of a catalog are read one by one, if the request may need only these.
+const fewTallies = 32
+
+// readTalliesWith reads all tallies of the run's catalog with one access, if the next runs will be found there, too.
+func (c *statsRequest) readTalliesWith(r *foundRun) {
+	if r.cat == nil {
+		return
 	}
-	limit, oldest := pageLimit{scan: c.scan, deadline: time.Now().Add(c.finder.settings.ScanTime)}, event.Time(0)
-	for r, err := range candidates {
+	r.cat.tallied++
+	needsAll := r.head.Run == nil && c.inherited == nil && r.startedAt == r.loggedAt
+	if (needsAll || r.cat.tallied > fewTallies) && r.cat.DetailsSize() <= maxDetailsBytes {
+		_ = r.cat.ReadDetails() // after an error, each row is tried alone
+	}
+}
+
+// countRuns counts the runs, the latest start first. If the time is not enough for all, it returns when the oldest counted run
+// started.
+func (c *statsRequest) countRuns(ctx context.Context) (stoppedAt *event.Time, err error) {
+	limit, oldest := pageLimit{scan: c.scan}, event.Time(0)
+	for r, err := range c.byStart(c.siftedRuns(ctx, c.may, c.walked, c.inherited, stored.StreamID{})) {
 		switch {
-		// Log time never goes back, so after the first run before Since, all others are before it, too.
-		case err != nil || c.filter.Since != nil && r.startedAt < *c.filter.Since:
+		case err != nil:
 			return nil, err
-		case c.filter.Until != nil && r.startedAt >= *c.filter.Until:
-			continue
+		// The time begins with the first run, because each page first collects the runs with a recorded start.
+		case limit.deadline.IsZero():
+			limit.deadline = time.Now().Add(c.finder.settings.ScanTime)
 		// The request has used its time, and all runs of the last millisecond are counted.
 		case limit.reached() && r.startedAt < oldest:
 			return &oldest, nil
 		}
 		oldest = r.startedAt
-		// If the run was found in a file of the search index (r.cat), the next runs will be, too. So read all tallies of that file
-		// with one access.
-		if foundInIndex := r.head.Run == nil; foundInIndex && r.cat.DetailsSize() <= maxDetailsBytes {
-			_ = r.cat.ReadDetails() // after an error, each row is tried alone
-		}
+		c.readTalliesWith(r)
 		c.prefetch(ctx, r)
 		if err := c.add(ctx, r); errors.Is(err, errSkipped) {
 			c.skipped++

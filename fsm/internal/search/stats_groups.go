@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/stored"
 	"github.com/runlog/runlog/projection"
 )
 
@@ -88,8 +89,12 @@ func (all *groups) ofCause(ctx context.Context, r *foundRun, tally *projection.T
 		failure = projection.TalliedFailure{Code: failure.Code, Message: failure.Message}
 	}
 	g := all.find(groupKey{optionalText{failure.Code, failure.Code != ""}, failure.Exception})
-	if exists && tally.EndedAt > g.latestAt {
-		g.latestAt = tally.EndedAt
+	endedAt := tally.EndedAt
+	if r.recorded.StartedAt != 0 {
+		endedAt = r.startedAt + event.Time(stored.OrZero(r.recorded.DurationMs))
+	}
+	if exists && endedAt > g.latestAt {
+		g.latestAt = endedAt
 		all.bytes -= exampleSize(g.example)
 		g.example = &event.FailureExample{RunID: r.head.ID, Message: cmp.Or(failure.ExceptionMessage, failure.Message), Step: failure.Step}
 		all.bytes += exampleSize(g.example)

@@ -2,6 +2,7 @@ package search
 
 import (
 	"context"
+	"iter"
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/fsm/internal/read"
@@ -9,7 +10,7 @@ import (
 )
 
 // Run A has the metadata {"customer":"acme"}, and ends with an interrupt. Run B resumes it, and calls the child C. B and C have no
-// metadata, but they do the work that A has begun. So statistics count them for "acme", too.
+// metadata, but they do the work that A has begun. So statistics count them for "acme", too. The same holds for the agent.
 
 // optionalText is a value of a run, such as its agent. An empty text in the metadata is a value.
 type optionalText struct {
@@ -42,6 +43,18 @@ type origin struct {
 	thread event.ThreadID
 }
 
+// originsOf returns the runs from which r inherits directly. The earlier one wins.
+func originsOf(r *stored.Run) iter.Seq[origin] {
+	return func(yield func(origin) bool) {
+		if r.Work() != r.ID && !yield(origin{r.Work(), r.Thread}) {
+			return
+		}
+		if r.Caller() != "" {
+			yield(origin{r.Caller(), event.CallerThread(r.Thread)})
+		}
+	}
+}
+
 // maxCachedOrigins can be small, because the runs of one work start at about the same time.
 const maxCachedOrigins = 4096
 
@@ -60,12 +73,13 @@ func (v *inheritedValues) of(ctx context.Context, r *foundRun) (optionalText, er
 }
 
 func (v *inheritedValues) ofHead(r *stored.Run) (value optionalText, err error) {
-	value = v.ownOf(r)
-	if !value.isSet && r.Work() != r.ID {
-		value, err = v.ofOrigin(origin{r.Work(), r.Thread})
+	if value = v.ownOf(r); value.isSet {
+		return value, nil
 	}
-	if !value.isSet && err == nil && r.Caller() != "" {
-		value, err = v.ofOrigin(origin{r.Caller(), event.CallerThread(r.Thread)})
+	for o := range originsOf(r) {
+		if value, err = v.ofOrigin(o); value.isSet || err != nil {
+			break
+		}
 	}
 	return value, err
 }
@@ -84,79 +98,41 @@ func (v *inheritedValues) ofOrigin(o origin) (optionalText, error) {
 	return value, err
 }
 
-// inheritedFilter is a filter for metadata that also takes inherited values. No index has these, so it checks run by run. It is nil
-// if the request has no such filter.
-type inheritedFilter struct {
-	labels []inheritedLabel
-	// threads has all threads with a run that has one of the labels itself. Only their runs and the children of these can match. It
-	// is nil if the threads are not known.
-	threads map[string]bool
-}
+// inheritedFilter is a filter for metadata and for the agent that also takes inherited values. It is nil if the request has no such
+// filter.
+type inheritedFilter struct{ wanted []wantedValue }
 
-type inheritedLabel struct {
-	want   string
+// wantedValue is one label, or the agent.
+type wantedValue struct {
+	label  event.Labels
+	agent  event.AgentName
+	text   string
 	values *inheritedValues
 }
 
-// maxLabelledRuns limits the work for [inheritedFilter.threads].
-const maxLabelledRuns = 10_000
-
-func newInheritedFilter(labels event.Labels, sc *scan, allows event.Allows) *inheritedFilter {
-	f := new(inheritedFilter)
-	for name, want := range labels.All() {
-		f.labels = append(f.labels, inheritedLabel{want, newInheritedValues(sc, allows, labelReader(name))})
+func newInheritedFilter(labels event.Labels, agent event.AgentName, sc *scan, allows event.Allows) *inheritedFilter {
+	var wanted []wantedValue
+	for name, text := range labels.All() {
+		label := event.NewLabels(map[string]string{name: text})
+		wanted = append(wanted, wantedValue{label: label, text: text, values: newInheritedValues(sc, allows, labelReader(name))})
 	}
-	return f
-}
-
-// findThreads sets f.threads, if one of the labels is rare. A scan of the index then need not read the heads of other runs.
-func (f *inheritedFilter) findThreads(ctx context.Context, labels event.Labels, sc *scan) (err error) {
-	for name, value := range labels.All() {
-		if f.threads, err = threadsWith(ctx, event.NewLabels(map[string]string{name: value}), sc); f.threads != nil || err != nil {
-			break
-		}
+	if agent != "" {
+		wanted = append(wanted, wantedValue{agent: agent, text: string(agent), values: newInheritedValues(sc, allows, agentOf)})
 	}
-	return err
-}
-
-// threadsWith returns the threads of the runs with a label, or nil if these runs are too many.
-func threadsWith(ctx context.Context, label event.Labels, sc *scan) (map[string]bool, error) {
-	threads, runs := make(map[string]bool), 0
-	for r, err := range read.ListRuns(ctx, sc.finder.state, event.RunQuery{Metadata: label}, stored.StreamID{}, nil) {
-		if err == nil {
-			err = sc.pace.step(ctx)
-		}
-		if runs++; err != nil || runs > maxLabelledRuns {
-			return nil, err
-		}
-		threads[string(r.Thread)] = true
+	if wanted == nil {
+		return nil
 	}
-	return threads, nil
+	return &inheritedFilter{wanted}
 }
 
 func (f *inheritedFilter) selects(ctx context.Context, r *foundRun) (bool, error) {
 	if f == nil {
 		return true, nil
 	}
-	if f.threads != nil && r.head.Run == nil {
-		if detail, err := r.cat.Detail(r.row); err == nil && !f.mayMatchIn(event.ThreadID(detail.Thread)) {
-			return false, nil
-		}
-	}
-	for _, label := range f.labels {
-		if value, err := label.values.of(ctx, r); err != nil || value != (optionalText{label.want, true}) {
+	for _, want := range f.wanted {
+		if value, err := want.values.of(ctx, r); err != nil || value != (optionalText{want.text, true}) {
 			return false, err
 		}
 	}
 	return true, nil
-}
-
-func (f *inheritedFilter) mayMatchIn(thread event.ThreadID) bool {
-	for !f.threads[string(thread)] {
-		if !event.IsCallThread(thread) {
-			return false
-		}
-		thread = event.CallerThread(thread)
-	}
-	return true
 }

@@ -37,8 +37,8 @@ func (c *statsRequest) prefetch(ctx context.Context, r *foundRun) {
 // blocksAfter returns the first block of those runs after r that only the archive has, and the number of runs that it has looked at.
 func (c *statsRequest) blocksAfter(ctx context.Context, r *foundRun) (blocks []stored.Block, runs int) {
 	var bytes int64
-	for next, err := range c.runs(ctx, c.may, c.walked, r.sid) {
-		if err != nil || next.startedAt < r.startedAt || runs == prefetchRuns || bytes > prefetchBytes {
+	for next, err := range c.siftedRuns(ctx, c.may, c.walked, c.inherited, r.sid) {
+		if err != nil || next.startedAt != r.startedAt || runs == prefetchRuns || bytes > prefetchBytes {
 			break
 		}
 		if runs++; !c.lacksRow(next) {

@@ -35,8 +35,8 @@ func (all subtotals) addRun(r *foundRun, tally *projection.Tally, pricing *prici
 			projection.AddUsage(&s.tokens, usage)
 		}
 		pricing.addTo(&s.cost, cost)
-		if r.status != event.StatusRunning && tally.EndedAt != 0 {
-			s.durations = append(s.durations, int64(tally.EndedAt-r.startedAt))
+		if ms, isKnown := r.duration(tally.EndedAt); isKnown && r.status != event.StatusRunning && tally.EndedAt != 0 {
+			s.durations = append(s.durations, ms)
 		}
 	}
 }

@@ -31,8 +31,8 @@ type scannedThread struct {
 
 // scannedRun is a run of a thread whose calls are not counted yet.
 type scannedRun struct {
-	number    uint64 // in its thread
-	startedAt event.Time
+	number   uint64 // in its thread
+	loggedAt event.Time
 	// needsLater says that later runs can have results for its calls, and that the filter can omit them.
 	needsLater bool
 	calls      projection.ThreadTally // its Tally is nil if the run is settled, or does not matter for any call
@@ -64,7 +64,7 @@ func (c *statsRequest) addToThread(ctx context.Context, threadID []byte, r *foun
 	if thread == nil {
 		thread = c.addThread(event.ThreadID(threadID))
 	}
-	run := scannedRun{number: calls.Number, startedAt: r.startedAt}
+	run := scannedRun{number: calls.Number, loggedAt: r.loggedAt}
 	if isSettled {
 		first := len(thread.settled)
 		thread.settled = calls.AppendSettledCalls(thread.settled)
@@ -96,7 +96,8 @@ func (c *statsRequest) addThread(id event.ThreadID) *scannedThread {
 // needsLaterRuns reports whether the scan can miss a later result for a call of a run. A call with a result runs again only if
 // its run has not finished, in a retry or after its interrupt has reopened.
 func (c *statsRequest) needsLaterRuns(r *foundRun, tally *projection.Tally) bool {
-	return mayOmitLaterRuns(c.filter) && (tally.Waits() || !hasFinished(r) && tally.AwaitsLaterRuns())
+	mayMissThem := mayOmitLaterRuns(c.filter) || r.startedAt < r.loggedAt || r.isImported() // later runs can have earlier recorded starts
+	return mayMissThem && (tally.Waits() || !hasFinished(r) && tally.AwaitsLaterRuns())
 }
 
 func hasFinished(r *foundRun) bool {
@@ -105,7 +106,7 @@ func hasFinished(r *foundRun) bool {
 
 // keep copies what the calls of a thread need from a run, because a tally is valid only until the next one is read.
 func (c *statsRequest) keep(r *foundRun, calls projection.ThreadTally) (scannedRun, error) {
-	run := scannedRun{number: calls.Number, startedAt: r.startedAt, needsLater: c.needsLaterRuns(r, calls.Tally)}
+	run := scannedRun{number: calls.Number, loggedAt: r.loggedAt, needsLater: c.needsLaterRuns(r, calls.Tally)}
 	// The decisions of a run that has not left its thread's queue have reached no host.
 	if calls.Resumes() && !hasFinished(r) {
 		if exists, err := c.readHead(r); !exists || r.head.Dispatch.QueuedOrSkipped() {
@@ -129,7 +130,7 @@ func (c *statsRequest) countRemainingThreads(ctx context.Context) error {
 		}
 	}
 	// Runs of the same time are in the same file of the index, and only a few files are open at once.
-	slices.SortFunc(needNeighbours, func(a, b *scannedThread) int { return cmp.Compare(a.runs[0].startedAt, b.runs[0].startedAt) })
+	slices.SortFunc(needNeighbours, func(a, b *scannedThread) int { return cmp.Compare(a.runs[0].loggedAt, b.runs[0].loggedAt) })
 	for _, thread := range needNeighbours {
 		if err := c.countThread(ctx, thread); err != nil {
 			return err

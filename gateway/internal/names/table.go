@@ -67,12 +67,12 @@ var routes = map[string]Route{
 
 	// Runs
 	"POST /v1/runs": {Fields: words(
-		"runId threadId parentRunId newBranch independent input metadata started grammar retainMs holder leaseMs takeoverMs retries",
+		"runId threadId parentRunId newBranch independent input metadata started grammar recorded retainMs holder leaseMs takeoverMs retries",
 		"agent onBusy startAt limit timeoutMs priority keepWaiting",
 	), Instead: insteadInCreations},
 	"GET /v1/runs": {Query: words(
 		"prefix threadPrefix threadId status agent since until", Label,
-		"lease holder wait parentRunId callerRunId expiresWithinMs minDurationMs children order summary", paged, fresh,
+		"lease holder wait parentRunId callerRunId expiresWithinMs minDurationMs children tool inheritMetadata order summary", paged, fresh,
 	)},
 	"GET /v1/runs/:runId":               {Query: words("at waitMs", freshRun)},
 	"PATCH /v1/runs/:runId":             {Fields: words("metadata retainMs")},

@@ -39,6 +39,9 @@ func creation(w *Workload, thread event.ThreadID, first string) event.CreateRun 
 	if w.uses(timeouts, 3) {
 		c.TimeoutMs = of[int64](w, 500, 3000)
 	}
+	if w.has(event.LevelSafeDefaults) && w.oneIn(10) {
+		c.Recorded = event.RecordedTimes{StartedAt: of(w, 0, 1, w.soon()), DurationMs: w.ms()}
+	}
 	switch w.rnd.IntN(12) {
 	case 0, 1:
 		c.Holder, c.LeaseMs, c.RejectBusy = w.holder(), 1000, w.oneIn(4)

@@ -225,7 +225,7 @@ export class PageClient {
   /** @type {Client["stats"]} */
   async stats(options = {}) {
     const { interval, timeZone, by, inheritMetadata: inherits, ...filter } = checkSelection("stats", options);
-    const inheritMetadata = flagOf("inheritMetadata", inherits) || undefined;
+    const inheritMetadata = flagOf("inheritMetadata", inherits ?? true) ? undefined : "false";
     const query = filterQuery(this.#client, filter, { interval, timeZone, by, inheritMetadata });
     return this._tenant.received(await this._nodes.json(`/v1/stats?${query}`, { signal: filter.signal }));
   }

@@ -64,6 +64,7 @@ async def test_stats_have_intervals_and_groups_with_the_ids_of_the_program(stage
         for inherits, runs in ((False, 1), (True, 2)):
             selected = await log.stats(metadata={"customer": "ana"}, inherit_metadata=inherits)
             assert sum(selected["runs"].values()) == runs
+        assert sum((await log.stats(metadata={"customer": "ana"}))["runs"].values()) == 2
 
 
 async def test_changes_continue_after_an_offset(stage: Stage) -> None:

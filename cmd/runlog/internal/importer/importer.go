@@ -224,9 +224,10 @@ func (p *planner) plan(file string, r *recording) *runImport {
 	// become two runs.
 	digest := sha256.Sum256(fmt.Appendf(same.events[:], "%d", p.copies[same]))
 	p.copies[same]++
+	times := r.times()
 	l := &runImport{
-		cl: p.Client, rec: r,
-		origin: event.Import{File: name, Digest: fmt.Sprintf("%x", digest[:16]), DurationMs: r.durationMs()},
+		cl: p.Client, rec: r, times: times,
+		origin: event.Import{File: name, Digest: fmt.Sprintf("%x", digest[:16]), DurationMs: times.DurationMs},
 		wanted: ids{run: event.RunID(usableID(p.Prefix, run)), thread: event.ThreadID(usableID(p.Prefix, cmp.Or(r.thread, run)))},
 	}
 	if r.parent != "" {

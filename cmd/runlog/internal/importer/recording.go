@@ -101,8 +101,8 @@ func (r *recording) sum() (sum [sha256.Size]byte) {
 	return sum
 }
 
-// durationMs returns the time between the earliest and the latest timestamp, or nil if there are fewer than two.
-func (r *recording) durationMs() *int64 {
+// times returns the earliest timestamp, if that is a date, and the time until the latest one, if there are two.
+func (r *recording) times() (times event.RecordedTimes) {
 	var first, last event.Time
 	n := 0
 	for _, e := range r.events {
@@ -113,8 +113,11 @@ func (r *recording) durationMs() *int64 {
 			first, last = min(first, at), max(last, at)
 		}
 	}
-	if n < 2 {
-		return nil
+	if first >= event.EarliestRecordedStart {
+		times.StartedAt = first
 	}
-	return new(int64(last - first))
+	if n >= 2 {
+		times.DurationMs = new(int64(last - first))
+	}
+	return times
 }

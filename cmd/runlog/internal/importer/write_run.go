@@ -34,6 +34,7 @@ type runImport struct {
 	rec *recording
 	// origin goes into the run's metadata. Its digest identifies the recording.
 	origin event.Import
+	times  event.RecordedTimes
 	wanted ids // the run gets another id if this one is taken
 	result Result
 }
@@ -98,7 +99,7 @@ func (l *runImport) findOrCreate(ctx context.Context, chosen ids) (event.Run, er
 	}
 	n := client.NewRun{
 		RunID: chosen.run, ThreadID: chosen.thread, ParentRunID: chosen.parent, Started: new(false),
-		Holder: holder, LeaseMs: leaseMs, TakeoverMs: new(int64(0)), IdempotencyKey: l.origin.Digest,
+		Holder: holder, LeaseMs: leaseMs, TakeoverMs: new(int64(0)), IdempotencyKey: l.origin.Digest, Recorded: l.times,
 	}
 	// The recording breaks AG-UI's rules for the order of events, so a strict run would reject it.
 	if l.rec.violation != nil {

@@ -1,0 +1,37 @@
+package search
+
+import (
+	"context"
+	"errors"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/internal/read"
+	"github.com/runlog/runlog/internal/memory"
+)
+
+// CountedRuns is [read.RunReader.Runs] with two filters of the statistics: the tool, and inherited values. So it lists the runs
+// behind their figures. It checks run by run, and allows decides about the runs that pass on values. If it needs the calls of a run
+// that the archive does not give, the error is [event.ErrArchiveUnavailable].
+func (f *Finder) CountedRuns(ctx context.Context, q event.RunQuery, allows event.Allows) (runs []event.Run, next string, err error) {
+	sc, tool := f.newScan(f.throttle.begin()), event.ShortName(q.Tool)
+	defer sc.pace.end()
+	var inherited *inheritedFilter
+	if q.InheritMetadata {
+		inherited = newInheritedFilter(q.Metadata, q.Agent, sc, allows)
+		q.Metadata, q.Agent = event.Labels{}, ""
+	}
+	reading := memory.WithoutBudget(ctx) // the request's budget is only for the response
+	return read.RunsWhere(ctx, f.state, q, func(head read.ListedRun) (bool, error) {
+		if isSelected, err := inherited.selects(reading, &foundRun{head: head}); !isSelected || tool == "" {
+			return isSelected, err
+		}
+		if err := sc.pace.step(reading); err != nil {
+			return false, err
+		}
+		tally, _, err := sc.tally(reading, sc.found(head))
+		if errors.Is(err, errSkipped) {
+			err = event.ErrArchiveUnavailable
+		}
+		return err == nil && tally != nil && tally.Called(tool), err
+	})
+}
