@@ -6,7 +6,7 @@ If the process that runs an agent dies, another process continues the run. Finis
 import importlib
 from typing import TYPE_CHECKING
 
-from ._answers import Grant, History, Interrupt, Message, RunInfo, ThreadInfo, ToolCall, UsageSoFar
+from ._answers import Grant, History, Interrupt, Message, RunInfo, ThreadInfo, ToolCall, UsageGap, UsageSoFar
 from ._around_option import Scope
 from ._ask import Limit, Priority
 from ._check import Checked, Diverged, Reordered
@@ -48,6 +48,7 @@ __all__ = [
     "ThreadInfo",
     "ToolCall",
     "TypedAgent",
+    "UsageGap",
     "UsageSoFar",
     "WakeAnswer",
     "WakeHandler",

@@ -13,6 +13,17 @@ EndStatus = Literal["completed", "waiting", "failed", "cancelled", "lost"]
 RunStatus = Literal["running", EndStatus]
 
 
+class _UsageGap(TypedDict):
+    reason: Literal["unfinished", "host_lost", "no_counts", "total_above_parts", "no_usage", "too_many_models"]
+
+
+class UsageGap(_UsageGap, total=False):
+    """Why a sum lacks tokens. `model` has the form `provider/model`."""
+
+    model: str
+    detail: str
+
+
 class UsageSoFar(TypedDict):
     """The tokens of all models together. `inputTokens` includes the cached ones. `totalTokens` is input plus output."""
 
@@ -20,6 +31,9 @@ class UsageSoFar(TypedDict):
     outputTokens: int
     cachedInputTokens: int
     totalTokens: int
+    complete: bool
+    """Whether each model call that has ended is known with its final counts. Otherwise the sums are lower bounds."""
+    gaps: list[UsageGap]
 
 
 class _Function(TypedDict):
@@ -87,7 +101,7 @@ _OtherRuns = Literal["parentRunId", "callerRunId", "retryOf", "firstRunId", "tak
 _Times = Literal["startedAt", "updatedAt", "endedAt", "startAt", "scheduledAt", "timeoutAt"]
 _Numbers = Literal["epoch", "tail", "terminalOffset", "pendingInterrupts", "takeoverMs", "timeoutMs", "retainMs"]
 _Flags = Literal["ended", "cancelRequested", "cancelWaits", "forced", "keepWaiting", "skipped"]
-_Objects = Literal["lease", "createdBy", "error", "limit", "metadata", "open", "summary", "wait"]
+_Objects = Literal["lease", "createdBy", "error", "limit", "metadata", "open", "recorded", "summary", "wait"]
 
 
 class RunInfo(dict[str, Any]):

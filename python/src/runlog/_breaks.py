@@ -1,10 +1,12 @@
-"""Recognizes the errors of a model's stream that breaks after it has begun.
+"""Recognizes by its error how far a model call has got: whether it has reached a model, and whether its stream broke.
 
 The integrations turn model calls into streams, so that readers see live text. The clients of providers retry a plain
 request, but not a broken stream. So the integrations must do that themselves.
 """
 
 import json
+
+from ._records._exception_codec import status_of
 
 # By name, because each client brings its own HTTP library: httpx, httpx2, aiohttp or requests.
 _CONNECTION_ERRORS = {"TransportError", "ClientPayloadError", "ClientConnectionError", "ChunkedEncodingError"}
@@ -28,12 +30,23 @@ def is_broken_stream(error: BaseException, *, has_begun: bool) -> bool:
     - A timeout does not count, because the caller would wait twice for a provider that is down.
     """
     causes = _with_causes(error)
-    names = {kind.__name__ for cause in causes for kind in type(cause).__mro__}
+    names = _class_names_of(causes)
     if names & _ERRORS_BEFORE_REQUEST:
         return False
     if "APITimeoutError" in names:
         return has_begun
     return bool(names & (_CONNECTION_ERRORS | _LANGCHAIN_STREAM_ERRORS)) or any(map(_is_inside_stream, causes))
+
+
+def has_reached_no_model(error: BaseException) -> bool:
+    """Reports whether a request has got no connection, or an HTTP error. Before any reply, such a call is free."""
+    causes = _with_causes(error)
+    has_error_status = any((status_of(cause) or 0) >= 400 for cause in causes)
+    return has_error_status or bool(_class_names_of(causes) & _ERRORS_BEFORE_REQUEST)
+
+
+def _class_names_of(errors: list[BaseException]) -> set[str]:
+    return {kind.__name__ for error in errors for kind in type(error).__mro__}
 
 
 def _with_causes(error: BaseException) -> list[BaseException]:

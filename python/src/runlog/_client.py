@@ -846,7 +846,7 @@ class Client:
         until: datetime | None = None,
         metadata: Metadata | None = None,
         agent: AnyAgent | None = None,
-        inherit_metadata: bool = False,
+        inherit_metadata: bool = True,
         interval: Literal["hour", "day"] | None = None,
         time_zone: str | None = None,
         by: str | None = None,
@@ -856,14 +856,15 @@ class Client:
         `prefix` is the beginning of the run id, and `thread_prefix` that of its thread. `tool` selects the runs that
         called it. `since` and `until` apply to the start of a run. All of `metadata` must match.
 
-        With `inherit_metadata`, it also selects the resumed runs and the children whose work a matching run has begun.
+        `metadata` and `agent` also select the children and resumed runs whose work a matching run has begun. With
+        `inherit_metadata=False`, only a run's own values count.
 
         `interval` adds `intervals`, in a `time_zone` such as "Europe/Berlin", or in UTC. `by` adds `groups`. It is
         "tenant", "agent", "cause" or "metadata.NAME".
         """
         runs = self._selection(prefix, thread_id, thread_prefix)
         runs |= {"status": status, "tool": tool} | query_of(RunFilter(metadata, since, until, name_of_agent(agent)))
-        runs["inheritMetadata"] = flag_of(inherit_metadata, "inherit_metadata") or None
+        runs["inheritMetadata"] = None if flag_of(inherit_metadata, "inherit_metadata") else "false"
         return self._received(await self._nodes.read("/v1/stats", runs, interval=interval, timeZone=time_zone, by=by))
 
     async def cancel(self, run_id: str, *, reason: str | None = None, within: float | timedelta | None = None) -> None:

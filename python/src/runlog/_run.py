@@ -361,7 +361,8 @@ class Run(Generic[RunInput]):
     async def usage(self, name: str) -> UsageSoFar:
         """Returns the tokens of this run, with those of its children that have ended. So an agent can keep a budget.
 
-        This is a step, so each host takes the same decision. The failed run before a retry does not count.
+        This is a step, so each host takes the same decision. The failed run before a retry does not count. If
+        `complete` is false, the run may have used more, and `gaps` says why.
         """
         if not isinstance(name, str):
             raise TypeError("run.usage takes the name of a step. To count tokens, call step.usage inside a step")

@@ -19,13 +19,14 @@ from contextvars import Context, ContextVar, copy_context
 from typing import Any
 
 from ._api_types import JsonObject
-from ._events import BY_ALIAS, WITHDRAWN, call_events, step_record, to_text
+from ._events import BY_ALIAS, WITHDRAWN, call_events, to_text
 from ._lease._live_message import LiveMessage
 from ._lease._run_writer import RunWriter
 from ._option_names import with_checked_methods
 from ._records._steps_of_earlier_resumes import StepOrigin
 from ._records._unordered_replay import UnorderedReplay
-from ._usage_fields import checked_usage
+from ._usage._model_calls import ModelCalls
+from ._usage._step_usage_check import checked_usage
 
 # The name of the step that summarizes a conversation. No step of a user has it, because `%` is escaped.
 SUMMARY_STEP = "%summary"
@@ -70,12 +71,12 @@ class Step:
         self._work.call(id, name, arguments)
 
     def usage(self, tokens: dict[str, str | int | None]) -> None:
-        """Counts the tokens of a model call, however the step and the run end.
+        """Counts one model call, however the step and the run end. Call it once for each call.
 
-        The fields are those of AG-UI: `provider`, `model`, `inputTokens`, `outputTokens`, `cachedInputTokens` and so
-        on. `inputTokens` includes the cached ones.
+        The fields are `provider`, `model`, `tier`, `inputTokens`, `outputTokens`, `cachedInputTokens`, `webSearches`
+        and so on. `inputTokens` includes the cached ones. Without it or `outputTokens`, the sums are incomplete.
         """
-        self._work.count(checked_usage(tokens))
+        self._work.model_calls.add_finished(self._work.name, checked_usage(tokens))
 
     def emit(self, *events: dict[str, Any]) -> None:
         """Adds AG-UI events. They are stored with the step's result, or never."""
@@ -89,9 +90,11 @@ class Step:
 class Attempt:
     """What one call of a step's function has produced. The code that runs the step sets most of the attributes."""
 
-    def __init__(self, writer: RunWriter, name: str, origin: StepOrigin, number: int, message_id: str) -> None:
+    def __init__(
+        self, writer: RunWriter, model_calls: ModelCalls, name: str, origin: StepOrigin, number: int, message_id: str
+    ) -> None:
         """`origin` is the run and the name with which the step first began."""
-        self.writer, self.name = writer, name
+        self.writer, self.model_calls, self.name = writer, model_calls, name
 
         # Where the attempt runs, and the steps inside it.
         self.outer: Attempt | None = None
@@ -119,8 +122,6 @@ class Attempt:
         """Callbacks that run when the function has ended. They can still add to `notes`."""
         self.record_fields: JsonObject = {}
         """What an integration adds to the record with which the step ends."""
-        self.run_usage: list[JsonObject] = []
-        """The run's list of token counts, which all its attempts share."""
 
         # What kind of step it is.
         self.repeat = True
@@ -207,20 +208,14 @@ class Attempt:
         """Adds a tool call to the step's message."""
         self.events += call_events(self.text.id, id, name, arguments, metadata)
 
-    def count(self, tokens: JsonObject) -> None:
-        """Adds the tokens of a model call to the record with which the attempt ends, and to the end of the run."""
-        self.record_fields.setdefault("usage", []).append(tokens)
-        self.run_usage.append(tokens)
-
     def record(self, **fields: Any) -> JsonObject:
         """Returns the content of the step's record."""
         record = {"step": self.name, **fields, **self.record_fields, **self.measures()}
         return record | ({"notes": self.notes} if self.notes else {})
 
     def measures(self) -> JsonObject:
-        """Returns the time and the tokens that the attempt has used."""
-        took = {"tookMs": round((time.monotonic() - self._began) * 1000)}
-        return took | ({"usage": self.record_fields["usage"]} if "usage" in self.record_fields else {})
+        """Returns the time that the attempt has used."""
+        return {"tookMs": round((time.monotonic() - self._began) * 1000)}
 
     def success_events(self) -> list[JsonObject]:
         """Ends the step's messages. It returns the events that stand before the record of a success."""
@@ -235,12 +230,9 @@ class Attempt:
         return [end for message in self._messages() for end in message.end(None if message in kept else WITHDRAWN)]
 
     def abandon(self) -> None:
-        """Withdraws the messages of an attempt that gets no outcome. Its tokens count, also if the host has stopped."""
+        """Withdraws the messages of an attempt that gets no outcome."""
         for message in self._messages():
             message.withdraw()
-        # After a stop, the attempt gets no record. So its tokens go into a record of their own.
-        if self.writer.held_run.has_stopped and (usage := self.record_fields.pop("usage", None)):
-            self.writer.add_after_stop(step_record({"usage": usage}))
 
     @contextmanager
     def as_current(self) -> Iterator[None]:

@@ -66,8 +66,11 @@ async def test_each_attempt_counts_its_tokens_once(stage: Stage) -> None:
         raise RuntimeError
 
     run_id = (await stage.turn(agent, status="failed")).run_id
-    counted = [next(iter(one)) for one in stage.cluster.step_records(run_id) if one.get("usage") == [TOKENS]]
-    assert counted == ["retry", "step", "cancelled"]
+    assert [one for one in stage.cluster.step_records(run_id) if "usage" in one] == [
+        {"modelCall": "1-1", "in": "outer#1/model#1", "usage": [TOKENS]},
+        {"modelCall": "1-2", "in": "outer#1/model#1", "usage": [TOKENS]},
+        {"modelCall": "1-3", "in": "slow#1", "usage": [TOKENS]},
+    ]
     assert (await stage.events(run_id, "RUN_ERROR"))[0]["usage"] == [TOKENS | {"inputTokens": 30}]
 
 
@@ -75,12 +78,16 @@ async def test_a_cancelled_run_keeps_the_tokens_of_its_running_step(stage: Stage
     async def agent(run: runlog.Run) -> None:
         async def model(step: runlog.Step) -> None:
             step.usage(TOKENS)
-            await stage.log.cancel(run.run_id)
-            await asyncio.Event().wait()
+            try:
+                await stage.log.cancel(run.run_id)
+                await asyncio.Event().wait()
+            finally:
+                step.usage(TOKENS)
 
         await run.step("model", model)
 
-    assert stage.cluster.step_records((await stage.turn(agent, status="cancelled")).run_id)[-1] == {"usage": [TOKENS]}
+    records = stage.cluster.step_records((await stage.turn(agent, status="cancelled")).run_id)
+    assert records[1:] == [{"modelCall": id, "in": "model#1", "usage": [TOKENS]} for id in ("1-1", "1-2")]
 
 
 async def test_the_tokens_of_earlier_versions_count_once(stage: Stage) -> None:
@@ -100,7 +107,8 @@ async def test_the_tokens_of_earlier_versions_count_once(stage: Stage) -> None:
 
 
 async def test_a_served_run_of_one_step_needs_two_appends_and_no_read(stage: Stage) -> None:
-    async def quick(_: runlog.Step) -> int:
+    async def quick(step: runlog.Step) -> int:
+        step.usage(TOKENS)
         return 1
 
     requests: list[str] = []

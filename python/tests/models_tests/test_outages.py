@@ -185,8 +185,10 @@ async def test_a_timeout_around_a_request_passes_through_the_sdk(stage: Stage, p
     expire_timeouts()
     run_id = (await turn).run_id
     assert await stage.contents("assistant") == ["Answer 2, which is long enough"]
-    [cancelled] = [record for record in stage.cluster.step_records(run_id) if "cancelled" in record]
-    assert cancelled["usage"][0]["inputTokens"] == 100
+    records = stage.cluster.step_records(run_id)
+    [cancelled] = [record["cancelled"] for record in records if "cancelled" in record]
+    [cut_off] = [record for record in records if record.get("partial")]
+    assert (cut_off["in"], cut_off["usage"][0]["inputTokens"]) == (cancelled, 100)
 
 
 async def test_a_connection_may_break_after_the_last_event(stage: Stage, providers: Providers) -> None:

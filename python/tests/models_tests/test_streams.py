@@ -70,7 +70,7 @@ def receive(request: ModelRequest, body: bytes, rng: random.Random, display: Liv
     cuts = sorted(rng.choices(range(len(body) + 1), k=rng.choice([0, 200])) + [1, 2] * rng.randint(0, 1))
     for begin, end in itertools.pairwise([0, *cuts, len(body)]):
         reception.feed(body[begin:end])
-    reception.usage()
+    reception.usage_reports()
     return json.loads(to_bytes(reception.finish()))
 
 

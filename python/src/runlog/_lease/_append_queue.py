@@ -39,6 +39,8 @@ class QueuedAppend:
     waiters: list[asyncio.Future[None]] = field(default_factory=list)
     """One for each caller that waits until the events are stored."""
     first_events: FirstEvents | None = None
+    is_deferred: bool = False
+    """Whether all its events can wait for the next append."""
     includes_next: bool = False
     """Whether its request also has the next append."""
     batched_at: float = 0.0
@@ -69,7 +71,7 @@ class QueuedAppend:
 
 
 class AppendQueue:
-    """The appends of a run, in order. Any thread may add events. After the run has stopped, only commits are added."""
+    """The appends of a run, in order. Any thread may add events. A stopped run adds only its last ones."""
 
     def __init__(self, held_run: HeldRun) -> None:
         self._held_run = held_run
@@ -98,6 +100,11 @@ class AppendQueue:
         ends_with_text = bool(append.last_delta_index)
         return ends_with_text and not append.is_sealed and not append.waiters and append.size <= LARGE_BYTES
 
+    @property
+    def has_only_deferred(self) -> bool:
+        """Whether the queue has only events that can wait for the next append."""
+        return len(self._appends) == 1 and self.oldest.is_deferred
+
     def waiters(self) -> list[asyncio.Future[None]]:
         """Returns the futures of all callers that wait now."""
         with self._lock:
@@ -111,6 +118,20 @@ class AppendQueue:
             append = self._add_to_last(event)
             append.last_delta_index.clear()  # a later delta must not overtake this event
             return append
+
+    def add_deferred(self, event: bytes, *, also_after_stop: bool) -> bool:
+        """Like `add_shared`, for an event that can wait for the next append. Returns whether it was added."""
+        with self._lock:
+            if self._held_run.has_stopped and not also_after_stop:
+                return False
+            self._add_to_last(event, is_deferred=True).last_delta_index.clear()
+            return True
+
+    def add_waiter(self, waiter: asyncio.Future[None]) -> None:
+        """Adds a caller that waits for the last append. The queue must not be empty."""
+        with self._lock:
+            self._appends[-1].waiters.append(waiter)
+            self._appends[-1].is_deferred = False
 
     def add_alone(self, event: bytes) -> None:
         """Adds an event as an append of its own, which the log may reject."""
@@ -175,11 +196,12 @@ class AppendQueue:
                     waiter.cancel()
             self._appends.clear()
 
-    def _add_to_last(self, event: bytes) -> QueuedAppend:
+    def _add_to_last(self, event: bytes, *, is_deferred: bool = False) -> QueuedAppend:
         """Adds an event to the last append, or to a new one. The caller holds the lock."""
         if not self._appends or not self._appends[-1].has_room(len(event)):
-            self._appends.append(QueuedAppend([], 0, is_sealed=False))
+            self._appends.append(QueuedAppend([], 0, is_sealed=False, is_deferred=True))
         append = self._appends[-1]
+        append.is_deferred &= is_deferred
         append.events.append(event)
         append.size += len(event)
         return append

@@ -64,7 +64,7 @@ class AppendSender:
         self.start()
         while self._sending and not self._sending.done():
             await asyncio.wait([self._sending])
-            if self._is_in_batch_queue:  # a drain does not wait for the batch, and sends the text itself
+            if self._is_in_batch_queue or self._start_timer:  # a drain waits neither for the batch nor for the timer
                 self.start()
 
     async def close(self) -> None:
@@ -99,7 +99,7 @@ class AppendSender:
                 return
             for _ in appends:
                 self._queue.finish_oldest()
-            if self._try_to_join_batch():
+            if self._can_wait_for_timer() or self._try_to_join_batch():
                 return
 
     async def _send(self, events: list[bytes], *, was_batched: bool) -> None:
@@ -117,6 +117,10 @@ class AppendSender:
             was_batched=was_batched,
         )
         self._confirm(result, sent_at)
+
+    def _can_wait_for_timer(self) -> bool:
+        """Deferred events get no request of their own yet, because the next commit would have to wait for it."""
+        return self._start_timer is not None and self._queue.has_only_deferred
 
     def _try_to_join_batch(self) -> bool:
         """If the queue has only text and the client is busy, queues it for a batch. Returns whether it is queued."""
@@ -145,7 +149,8 @@ class AppendSender:
         if result is not None:
             append = self._queue.finish_oldest()
             self._confirm(result, append.batched_at)
-        self.start_or_join_batch()
+        if result is None or not self._can_wait_for_timer():
+            self.start_or_join_batch()
 
     def _can_send(self) -> bool:
         return not self._queue.is_empty and not self.is_broken and (self._sending is None or self._sending.done())

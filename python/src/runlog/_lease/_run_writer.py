@@ -66,9 +66,9 @@ class RunWriter:
         if self._queue.add_delta(source, head, delta):
             self._in_loop(self._sender.start_or_join_batch)
 
-    def defer(self, event: JsonObject) -> None:
+    def defer(self, event: JsonObject, *, also_after_stop: bool = False) -> None:
         """Like `stream`, but the event waits a moment for the next append. It keeps its position in the order."""
-        if self._queue.add_shared(to_bytes(event)):
+        if not self._sender.is_broken and self._queue.add_deferred(to_bytes(event), also_after_stop=also_after_stop):
             self._in_loop(self._sender.start_later)
 
     async def commit(self, events: Sequence[JsonObject | bytes], first: FirstEvents | None = None) -> None:
@@ -116,6 +116,16 @@ class RunWriter:
             raise cancel or rejection
         return cancel
 
+    async def flush(self) -> None:
+        """Returns when the events that were accepted until now have their results. It cancels as `commit` does."""
+        if not self._queue.is_empty and not self._sender.is_broken:
+            stored = self.held_run.loop.create_future()
+            stored.add_done_callback(_ignore_rejection)
+            self._queue.add_waiter(stored)
+            self._sender.start()
+            await asyncio.wait([stored])
+        self.held_run.raise_if_stopped()
+
     async def commits_stored(self) -> None:
         """Returns when the appends for which somebody waits now have their results."""
         if waiters := self._queue.waiters():
@@ -127,8 +137,7 @@ class RunWriter:
 
     def add_after_stop(self, event: JsonObject) -> None:
         """Adds an event although the run has stopped. `drain` waits for it, and a rejection is ignored."""
-        # The callback reads the exception, so that asyncio does not log it as never retrieved.
-        self._enqueue([event]).add_done_callback(lambda stored: stored.cancelled() or stored.exception())
+        self._enqueue([event]).add_done_callback(_ignore_rejection)
 
     async def drain(self) -> None:
         """Returns when all accepted events are stored, or cannot be stored."""
@@ -158,3 +167,9 @@ class RunWriter:
             callback()
         else:
             self.held_run.loop.call_soon_threadsafe(callback)
+
+
+def _ignore_rejection(stored: asyncio.Future[None]) -> None:
+    """Reads the exception, so that asyncio does not log it as never retrieved."""
+    if not stored.cancelled():
+        stored.exception()

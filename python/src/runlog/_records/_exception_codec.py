@@ -44,7 +44,7 @@ def cause_of(error: BaseException, max_exceptions: int = _MAX_EXCEPTIONS) -> Jso
         "name": cut(cls.__name__),
         "message": cut(message_of(error)),
         "code": sole_inner_cause.get("code", _code_of(error)),
-        "status": sole_inner_cause.get("status", _status_of(error)),
+        "status": sole_inner_cause.get("status", status_of(error)),
         "refusal": cut(error.detail) if isinstance(error, RunlogError) and error.code == "too_large" else None,
         "class": class_name(cls),
         "bases": _base_names_of(cls),
@@ -147,7 +147,7 @@ def _code_of(error: BaseException) -> str | float | None:
     return code if _is_number(code) else None
 
 
-def _status_of(error: BaseException) -> int | None:
+def status_of(error: BaseException) -> int | None:
     """Returns the HTTP status of an exception or of its `response`, as HTTP libraries provide it."""
     for owner in (error, _attribute(error, "response")):
         for name in ("status", "status_code"):

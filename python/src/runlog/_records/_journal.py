@@ -88,6 +88,8 @@ class Journal:
     # What must not be counted or stored twice.
     usage: list[JsonObject] = field(default_factory=list)
     """The tokens of each model call of this run, on all hosts."""
+    ended_model_calls: set[str] = field(default_factory=set)
+    """The ids of the model calls that have their record with `usage`."""
     instruction_digests: set[str] = field(default_factory=set)
     """The digests of the instructions that this run has stored."""
     published_keys: set[str] = field(default_factory=set)

@@ -87,6 +87,8 @@ def _index_usage_and_stored_keys(journal: Journal, record: JsonObject) -> None:
     """Records the tokens, instructions and events that earlier hosts have stored, so that this host repeats none."""
     if "usage" in record:
         journal.usage += _tokens_in(record)
+        if "modelCall" in record:
+            journal.ended_model_calls.add(str(record["modelCall"]))
     # A `told` record describes what a model call was sent. Only some of them contain the text of the `instructions`.
     if "told" in record and "instructions" in record:
         journal.instruction_digests.add(str(record.get("digest")))
@@ -124,8 +126,8 @@ def _is_progress(record: JsonObject) -> bool:
 def _tokens_in(record: JsonObject) -> list[JsonObject]:
     """Returns the token counts in a record's `usage`.
 
-    Old records have two other forms. Of a pair [invocation, tokens], only the tokens count. The `usage` of an
-    old tool record has the tokens of the tool's agents, and is ignored.
+    Older runs have it in the records of their steps. Of a pair [invocation, tokens], only the tokens count. The `usage`
+    of an old tool record has the tokens of the tool's agents, and is ignored.
     """
     usage = record.get("usage")
     is_tool_outcome = name_of(record).rpartition("/")[2].startswith("tool:") and "step" in record

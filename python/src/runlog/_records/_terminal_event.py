@@ -6,6 +6,7 @@ While the agent works, it collects "notes" for RUN_FINISHED. A note is a dict wi
 from .._api_types import JsonObject
 from .._errors import RunlogError
 from .._events import with_metadata
+from .._usage._entries import AG_UI_FIELDS
 from ._failures import public_error_in, too_large_message_in
 
 # The texts of these errors come from runlog and have no user data, so readers may see them.
@@ -66,10 +67,11 @@ def error_event(error: Exception) -> JsonObject:
 
 
 def _sum_by_model(calls: list[JsonObject]) -> list[JsonObject]:
-    """Adds up the token counts for each pair of provider and model."""
+    """Adds up the counts of AG-UI for each pair of provider and model."""
     sums: dict[tuple[object, object], JsonObject] = {}
     for call in calls:
         total = sums.setdefault((call.get("provider"), call.get("model")), {})
         for name, value in call.items():
-            total[name] = total.get(name, 0) + value if isinstance(value, int) else value
+            if name in AG_UI_FIELDS:
+                total[name] = total.get(name, 0) + value if isinstance(value, int) else value
     return list(sums.values())

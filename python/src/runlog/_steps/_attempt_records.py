@@ -26,8 +26,6 @@ class AttemptRecorder:
     def __init__(self, execution: Execution, attempt: Attempt, call_id: str | None) -> None:
         """Only a tool has a `call_id`."""
         self._execution, self._attempt, self._call_id = execution, attempt, call_id
-        self.cancel_fields = attempt.record_fields
-        """What the step's `cancelled` record must contain if the agent cancels the step now."""
 
     async def store_value(self, value: Any, codec: ResultCodec | None, *, holds_result: bool) -> JsonObject:
         """Stores the function's value. Without a codec, it must be plain JSON."""
@@ -127,8 +125,6 @@ class AttemptRecorder:
     async def _await_append(self, record: JsonObject, append: Awaitable[None]) -> JsonObject:
         """Awaits the append of a record, and returns the record. A cancel ends only this wait, and not the append."""
         attempt = self._attempt
-        # This record has the `usage` already. A `cancelled` record must omit it, or the tokens would count twice.
-        self.cancel_fields = {name: value for name, value in attempt.record_fields.items() if name != "usage"}
         try:
             await append
         except asyncio.CancelledError:

@@ -33,6 +33,7 @@ from .._runtime._open_steps import OpenSteps
 from .._step import Attempt
 from .._tracing import Spans
 from .._typed import AnyAgent
+from .._usage._model_calls import ModelCalls
 from ._framework import current_framework
 from ._scope import Scopes
 from ._wait_requests import WaitRequests
@@ -53,6 +54,7 @@ class Execution:
         self.nodes, self.held_run, self.writer = nodes, held_run, writer
         self.journal = journal
         """What earlier hosts have stored."""
+        self.model_calls = ModelCalls(writer, journal)
 
         # The conversation.
         self.branch = branch
@@ -145,10 +147,8 @@ class Execution:
         # Inside a framework, steps are matched by name. So the agent's replay order must not wait for this step.
         self.scopes.leave_to_framework(name)
         self.journal.attempt_counts[name] += 1
-        attempt = Attempt(
-            self.writer, name, self.origin_of(name), self.journal.attempt_counts[name], self.next_message_id()
-        )
-        attempt.run_usage = self.journal.usage
+        number = self.journal.attempt_counts[name]
+        attempt = Attempt(self.writer, self.model_calls, name, self.origin_of(name), number, self.next_message_id())
         attempt.span = self.spans.of_attempt(name)
         attempt.outer = self.scopes.attempt()
         attempt.framework_scope = current_framework.get().scope()

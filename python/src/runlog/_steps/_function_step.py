@@ -78,7 +78,7 @@ class _FunctionStep(StepCall):
         self._fn, self._options = fn, options
         self._is_name_shared = name.is_shared
         self._pause_exceptions = current_framework.get().pauses
-        self._recorder: AttemptRecorder | None = None  # of the latest attempt
+        self._latest_attempt: Attempt | None = None
 
     @functools.cached_property
     def _codec(self) -> ResultCodec:
@@ -117,7 +117,8 @@ class _FunctionStep(StepCall):
             await execution.wait_scheduler.wait(Wait(self.name, surroundings, until, is_backoff=True))
 
     async def _run_attempt(self, attempt: Attempt, begin: JsonObject) -> _AttemptEnd:
-        recorder = self._recorder = AttemptRecorder(self.execution, attempt, self._call_id)
+        self._latest_attempt = attempt
+        recorder = AttemptRecorder(self.execution, attempt, self._call_id)
         await self._store_begin(attempt, begin)
         try:
             value = await self._call_function(attempt)
@@ -218,7 +219,7 @@ class _FunctionStep(StepCall):
 
     def _cancel_fields(self) -> JsonObject:
         """Returns the fields for the record that is stored if the agent cancels this step."""
-        return self._recorder.cancel_fields if self._recorder else {}
+        return self._latest_attempt.record_fields if self._latest_attempt else {}
 
 
 def _check_tool_call_is_open(execution: Execution, attempt: Attempt, call_id: str) -> None:

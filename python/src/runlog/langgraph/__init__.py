@@ -25,6 +25,7 @@ These files take part in running a graph:
     _node_attempts.py         counts the attempts of a node with a `retry_policy`
     _renamed_steps.py         stops a retried subgraph before it repeats a finished step
     _model_usage_records.py   the tokens of each model call
+    _model_reports.py         reads them from what LangChain passes on
     _broken_stream_retry.py   repeats a model call whose stream has broken
     _stream_end_detection.py  notices that a model's stream has ended too early
     _drain.py                 stops a graph where a new host loses no work

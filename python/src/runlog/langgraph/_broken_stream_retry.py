@@ -21,6 +21,7 @@ from langchain_core.outputs import ChatGenerationChunk, ChatResult
 
 from .._breaks import StreamEndedEarly, is_broken_stream
 from ._callback_handler_group import handlers_in
+from ._model_usage_records import UsageRecorder
 from ._private_api import extend_model_calls, without_stream
 from ._stream_end_detection import StreamProgress, has_lost_refusal
 from ._transcript._live_events import LiveEvents
@@ -79,6 +80,8 @@ class _RetryWithoutStream:
         self._live_events = checks[-1].live_events
         self._model_call_id = unstreamed["run_manager"].run_id
         self._live_events.restart(self._model_call_id)
+        for recorder in handlers_in(options["run_manager"], UsageRecorder):
+            recorder.restart(self._model_call_id)
 
     def publish(self, result: ChatResult) -> ChatResult:
         """Gives readers the text of the new reply."""

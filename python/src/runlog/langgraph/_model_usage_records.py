@@ -1,28 +1,33 @@
-"""Records each model call of a graph as a step with its token usage, including calls that readers do not see.
+"""Records each model call of a graph as a step, and records its usage. That includes calls that readers do not see.
 
-These step records serve only for usage reports and the tree of steps. A new host never replays them, because it gets
-the replies from the graph's state.
+The records of these steps serve only for the tree of steps. A new host never replays them, because it gets the replies
+from the graph's state.
 
-They cost no append of their own. A start record goes with the run's next append. An outcome waits in
-`store.model_calls` for the graph's next commit, and `store_rest` writes those that are left at the end.
+They cost no append of their own. A start record goes with the run's next append, as the usage records do. An outcome
+waits in `store.model_calls` for the graph's next commit, and `store_rest` writes those that are left at the end.
 """
 
 import itertools
 import json
 import time
 import uuid
-from typing import Any, NamedTuple
+from dataclasses import dataclass
+from typing import Any
 
 from langchain_core.callbacks import BaseCallbackHandler
 from langchain_core.messages import AIMessage, BaseMessage
-from langchain_core.outputs import LLMResult
+from langchain_core.outputs import ChatGenerationChunk, LLMResult
 
 from .._api_types import JsonObject
-from .._events import step_record, without_none
+from .._breaks import has_reached_no_model
+from .._events import step_record
 from .._records._exception_codec import cause_of
 from .._records._failures import attempt_fields
 from .._rejected_attachments import prompt_mark_of
 from .._steps._scope import escape_step_name
+from .._usage._entries import Requested
+from .._usage._model_calls import ModelCall
+from ._model_reports import ReplyUsage, is_from_cache, requested_by
 from ._namespaces import node_names
 from ._state._state_lineage import GRAPH_STEP
 from ._state._state_store import StateStore
@@ -36,20 +41,24 @@ _PREVIEW_CHARS = 2001  # one more than the server shows, so that it marks the cu
 _PREVIEW_CALLS = 20
 
 
-class _ModelCall(NamedTuple):
+@dataclass
+class _ModelStep:
     """A running model call."""
 
     name: str
-    settings: JsonObject
     began: float
     mark: JsonObject
     """Fields for the record, by which later runs learn which attachments the model has accepted or rejected."""
+    requested: Requested
+    call: ModelCall
+    """The latest attempt. A broken stream is followed by a second one."""
+    usage: ReplyUsage
 
 
 class UsageRecorder(BaseCallbackHandler):
     """The callback handler that records the model calls of one call of `invoke`.
 
-    The record of a finished call waits for the graph's next append. Stored at once, it would count as progress of the
+    The outcome of a finished call waits for the graph's next append. Stored at once, it would count as progress of the
     run, and a node that crashes each host after its model call would be retried for ever.
     """
 
@@ -58,7 +67,7 @@ class UsageRecorder(BaseCallbackHandler):
     def __init__(self, store: StateStore, *, stores_instructions: bool) -> None:
         # With `stores_instructions`, the log also gets the instructions of each call, and a preview of its reply.
         self._store, self._execution, self._stores_instructions = store, store.execution, stores_instructions
-        self._calls: dict[uuid.UUID, _ModelCall] = {}
+        self._steps: dict[uuid.UUID, _ModelStep] = {}
         # The numbers of model calls continue after those of earlier hosts. All invocations of a run share the counter.
         earlier_calls = sum(name.startswith(_SCOPE) for name in self._execution.journal.attempt_counts)
         self._numbers = self._execution.integrations.setdefault(UsageRecorder, itertools.count(earlier_calls + 1))
@@ -71,8 +80,10 @@ class UsageRecorder(BaseCallbackHandler):
         # `messages` has one prompt. The mark names the attachments in its user messages.
         user_messages = [{"content": one.content} for one in messages[0] if one.type in ("human", "chat")]
         mark = prompt_mark_of(self._execution, user_messages, settings.get("ls_model_name"))
-        self._calls[run_id] = _ModelCall(name, settings, time.monotonic(), mark)
         self._execution.writer.defer(step_record(self._execution.with_host_name_once({"begin": name})))
+        requested = requested_by(settings, details.get("invocation_params") or {}, messages[0])
+        call = self._execution.model_calls.begin(name, requested)
+        self._steps[run_id] = _ModelStep(name, time.monotonic(), mark, requested, call, ReplyUsage(requested.provider))
 
         if self._stores_instructions:
             system = [one.content for one in messages[0] if _is_instruction(one)]
@@ -80,13 +91,40 @@ class UsageRecorder(BaseCallbackHandler):
             request |= {**(details.get("invocation_params") or {}), "system": system}
             self._execution.store_instructions(name, request)
 
+    def on_llm_new_token(self, token: Any, *, chunk: Any = None, run_id: uuid.UUID, **_: Any) -> None:
+        step = self._steps.get(run_id)
+        if step and isinstance(chunk, ChatGenerationChunk) and step.usage.add(chunk) and not step.call.has_early_counts:
+            step.call.count_early(step.usage.reports())
+
     def on_llm_error(self, error: BaseException, *, run_id: uuid.UUID, **details: Any) -> None:
-        # A call that is cancelled because the run has stopped is not a failure, and gets no record.
+        if not (step := self._steps.pop(run_id, None)):
+            return
+        if not step.usage.has_streamed and has_reached_no_model(error):
+            step.call.end_as_free()
+        else:
+            step.call.end(step.usage.reports(_first_message(details.get("response"))), is_final=False)
+        # A call that is cancelled because the run has stopped is not a failure, and gets no outcome.
         if isinstance(error, Exception) or not self._execution.held_run.has_stopped:
-            self._end(run_id, details.get("response"), attempt_fields(error) | {"cause": _cause_of(error)})
+            self._add_outcome(step, attempt_fields(error) | {"cause": _cause_of(error)} | step.mark)
 
     def on_llm_end(self, response: LLMResult, *, run_id: uuid.UUID, **_: Any) -> None:
-        self._end(run_id, response, {"value": None})
+        if not (step := self._steps.pop(run_id, None)):
+            return
+        reply = _first_message(response)
+        if is_from_cache(reply):
+            step.call.end_as_free()
+        else:
+            step.call.end(step.usage.reports(reply, response.llm_output), is_final=True)
+        has_preview = self._stores_instructions and isinstance(reply, AIMessage)
+        value = ({"message": _preview_of(reply)} if has_preview else {}) | step.mark
+        self._add_outcome(step, {"value": value or None})
+
+    def restart(self, run_id: uuid.UUID) -> None:
+        """Ends the attempt whose stream has broken, and begins another. The provider bills both."""
+        if step := self._steps.get(run_id):
+            step.call.end(step.usage.reports(), is_final=step.usage.has_final_counts)
+            step.call = self._execution.model_calls.begin(step.name, step.requested)
+            step.usage = ReplyUsage(step.requested.provider)
 
     def store_rest(self) -> None:
         """Stores the records that still wait for an append of the graph, even if the run was cancelled."""
@@ -95,24 +133,10 @@ class UsageRecorder(BaseCallbackHandler):
             append = writer.add_after_stop if writer.held_run.has_stopped else writer.stream
             append(step_record(outcomes.pop(0)))
 
-    def _end(self, run_id: uuid.UUID, response: LLMResult | None, outcome: JsonObject) -> None:
-        if not (call := self._calls.pop(run_id, None)):
-            return
-        message = _first_message(response)
-        record = {"step": call.name, **outcome, "tookMs": round((time.monotonic() - call.began) * 1000)}
-        if self._stores_instructions and "value" in outcome and isinstance(message, AIMessage):
-            record["value"] = {"message": _preview_of(message)}
-        # The mark goes into the value of a successful call. A failed call has no value, so the record itself gets it.
-        if call.mark and "value" in outcome:
-            record["value"] = (record["value"] or {}) | call.mark
-        else:
-            record |= call.mark
-        if tokens := _tokens_of(message if isinstance(message, AIMessage) else AIMessage(""), call.settings):
-            record["usage"] = [tokens]
-            # The run's total usage is computed from this list.
-            self._execution.journal.usage.append(tokens)
-        # The store's next append takes the record from here.
-        self._store.model_calls.append(record)
+    def _add_outcome(self, step: _ModelStep, outcome: JsonObject) -> None:
+        """The store's next append takes the record."""
+        took = round((time.monotonic() - step.began) * 1000)
+        self._store.model_calls.append({"step": step.name, **outcome, "tookMs": took})
 
 
 def _cause_of(error: BaseException) -> JsonObject:
@@ -135,31 +159,6 @@ def _preview_of(reply: AIMessage) -> JsonObject:
         for call in reply.tool_calls[:_PREVIEW_CALLS]
     ]
     return {"content": reply.text[:_PREVIEW_CHARS], "tool_calls": calls}
-
-
-def _tokens_of(message: AIMessage, settings: JsonObject) -> JsonObject:
-    """Returns what the provider has reported, with the names of AG-UI."""
-    usage: JsonObject = {**(message.usage_metadata or {})}
-    if usage.get("total_cost") == 0:  # the reply is from LangChain's cache, and has used no tokens
-        usage = {}
-    input, output = usage.get("input_token_details") or {}, usage.get("output_token_details") or {}
-    tokens = {
-        "provider": settings.get("ls_provider"),
-        "model": message.response_metadata.get("model_name") or settings.get("ls_model_name"),
-        "inputTokens": usage.get("input_tokens"),
-        "outputTokens": usage.get("output_tokens"),
-        "totalTokens": usage.get("total_tokens"),
-        "reasoningTokens": output.get("reasoning"),
-        "cachedInputTokens": _sum_of(input, "cache_read"),
-        "cacheWriteInputTokens": _sum_of(input, "cache_creation", "_5m_input_tokens", "_1h_input_tokens"),
-    }
-    return without_none(tokens)
-
-
-def _sum_of(details: JsonObject, *suffixes: str) -> int | None:
-    """Adds up one kind of tokens. LangChain divides it by OpenAI's service tier, and by Anthropic's cache lifetime."""
-    counts = [count for name, count in details.items() if name.endswith(suffixes) and isinstance(count, int)]
-    return sum(counts) if counts else None
 
 
 def _first_message(response: LLMResult | None) -> Any:

@@ -18,7 +18,7 @@ class StreamProgress:
 
     def add(self, chunk: ChatGenerationChunk) -> None:
         """Raises at LangChain's last chunk if the provider's end is missing."""
-        if _is_end(chunk):
+        if is_end(chunk):
             self._has_seen_end = True
         elif chunk.message.response_metadata.get("model_provider") in _PROVIDERS:
             self._expects_end = True
@@ -34,7 +34,7 @@ def has_lost_refusal(reply: ChatGeneration) -> bool:
     return has_refused and not text_for_readers(reply.message)
 
 
-def _is_end(chunk: ChatGenerationChunk) -> bool:
+def is_end(chunk: ChatGenerationChunk) -> bool:
     """Reports whether a chunk shows that the provider has finished its reply."""
     metadata = {**(chunk.generation_info or {}), **chunk.message.response_metadata}
     if (metadata.get("finish_reason") or metadata.get("stop_reason")) not in (None, "", "FINISH_REASON_UNSPECIFIED"):

@@ -161,9 +161,15 @@ class ApiFormat(ABC):
         return self.extras()
 
     @abstractmethod
-    def usage(self) -> list[JsonObject]:
-        """Returns the tokens so far, with the field names of AG-UI. Unknown fields are None.
+    def usage_reports(self) -> list[JsonObject]:
+        """Returns what the provider has reported so far. `_usage/_entries.py` describes the reports.
 
-        The list usually has one entry. It has more if the provider has called models several times for the reply, as
-        Anthropic does for a compaction.
+        There are several if the provider has called models several times for the reply, as for a compaction.
         """
+
+    def has_final_counts(self) -> bool:
+        """Returns whether no later frame of the stream could change `usage_reports`."""
+        return self.is_complete()
+
+    def read_counts_of_failure(self, frame: JsonObject) -> None:  # noqa: B027
+        """Reads the counts in a frame or a body that reports an error."""

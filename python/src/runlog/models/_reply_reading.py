@@ -25,7 +25,6 @@ from ._reply_record import StoredReply, calls_in
 from ._request_recognition import ModelRequest
 from ._stream_compaction import CompactedStream
 from ._stream_packing import pack_frames
-from ._token_usage import usage_of
 
 _MAX_ERROR_BYTES = 1 << 20
 _REPLY_FIELDS = ("choices", "output", "content", "candidates", "usage", "usageMetadata")  # other JSON has none of these
@@ -43,18 +42,21 @@ class ResponseReader:
         OpenAI can compute a response in the background, while the program polls for it. Then only the first request
         that finds it finished has a new reply.
         """
+        self.is_error = not 200 <= status < 300
+        self.has_streamed_counts = False
+        """Whether a frame with token counts has arrived."""
         self._request, self._status, self._headers = request, status, headers
         self._format = request.api_format(request.body, live_events)
         self._original_stream = CompactedStream(self._format.delta_patterns)  # as it came, but with joined deltas
-        self._is_error = not 200 <= status < 300
         self._event_parser: EventParser | None = None  # set when the body turns out to be a stream
         self._buffer = bytearray()  # the body until then
+        self._has_whole_body = False
 
     def feed(self, piece: bytes) -> None:
         """Takes the next bytes of the body."""
         if not self._event_parser:
             self._buffer += piece
-            if self._is_error:
+            if self.is_error:
                 self.wants_more = len(self._buffer) < _MAX_ERROR_BYTES
                 return
             if _may_be_json(self._buffer):
@@ -69,11 +71,11 @@ class ResponseReader:
     def has_outcome(self) -> bool:
         """Returns whether the outcome is known, also if the connection breaks now."""
         # The parser `is_over` when the provider has said that no frame follows.
-        return self._is_error or self._format.is_over
+        return self.is_error or self._format.is_over
 
     def finish(self) -> StoredReply:
         """Returns the value of the step, when the body has ended."""
-        if self._is_error:
+        if self.is_error:
             raise status_error(self._request, self._status, self._headers, self._buffer.decode(errors="replace"))
         with self._parse_errors_as_model_errors():
             stored = {"format": self._format.name, "headers": request_ids_in(self._headers), **self._read_to_end()}
@@ -92,9 +94,13 @@ class ResponseReader:
         """Returns the built-in tool calls, sources and files of a reply that was stopped."""
         return combine_extras(self._format.extras_so_far()) if self.is_new_reply else []
 
-    def usage(self) -> list[JsonObject]:
-        """Returns the tokens of the attempt. It is empty if the provider has not begun its reply."""
-        return usage_of(self._format, self._request.model) if self.is_new_reply else []
+    def usage_reports(self) -> list[JsonObject]:
+        """Returns what the provider has reported about the usage so far."""
+        return self._format.usage_reports()
+
+    def has_final_counts(self) -> bool:
+        """Returns whether the provider has reported all that it will."""
+        return self._has_whole_body or self._format.has_final_counts()
 
     def _decide_if_new(self, *, is_finished: bool) -> None:
         """Sets `is_new_reply`. `is_finished` is False for a background response that is still being computed."""
@@ -128,6 +134,7 @@ class ResponseReader:
             self._decide_if_new(is_finished=not is_unfinished(self._request.body, body))
             if not self._request.polled_response:  # the program itself handles a poll that reports a failure
                 self._raise_reported_error(body)
+            self._has_whole_body = is_reply
             self._format.read_body(body)
 
     def _read_events(self, events: Iterable[ServerSentEvent]) -> None:
@@ -153,9 +160,11 @@ class ResponseReader:
         self._raise_reported_error(frame)
         self._original_stream.add(frame)
         self._format.read_frame(frame)
+        self.has_streamed_counts |= _has_counts(frame)
 
     def _raise_reported_error(self, frame: JsonObject) -> None:
         if error := self._format.error_in(frame):
+            self._format.read_counts_of_failure(frame)
             raise reported_error(self._request, self._headers, error)
 
     def _clear_echoed_fields(self, stored: StoredReply) -> list[str]:
@@ -182,6 +191,10 @@ class ResponseReader:
                 raise no_reply_error(self._request, reason, is_transient=False) from None
             reason = f"the reply is cut off, or is not in the format {self._format.name} ({describe(error)})"
             raise no_reply_error(self._request, reason) from None
+
+
+def _has_counts(frame: JsonObject) -> bool:
+    return bool(frame.get("usage") or frame.get("usageMetadata") or frame.get("type") == "message_start")
 
 
 def _may_be_json(start_of_body: bytearray) -> bool:

@@ -9,6 +9,7 @@ import contextlib
 from collections.abc import Iterator
 from typing import Any
 
+from .._breaks import has_reached_no_model
 from .._errors import describe
 from ._failures import ModelError, no_reply_error
 from ._httpx_client_cache import package_of
@@ -26,7 +27,7 @@ async def send_async(client: Any, request: Any, exchange: Exchange) -> StoredRep
                 piece = await anext(pieces, None)
                 if piece is None:
                     break
-                reader.feed(piece)
+                exchange.feed(piece)
     return reader.finish()
 
 
@@ -44,7 +45,7 @@ def send_blocking(client: Any, request: Any, exchange: Exchange) -> StoredReply:
                 # A cancel cannot reach a thread. So stop reading if the attempt has already ended.
                 if exchange.attempt.returned:
                     raise asyncio.CancelledError
-                reader.feed(piece)
+                exchange.feed(piece)
     return reader.finish()
 
 
@@ -63,6 +64,8 @@ def _connection_errors_as_model_errors(request: Any, exchange: Exchange) -> Iter
             return
         # These errors come from a wrong URL or header, so a retry would fail again.
         is_mistake = isinstance(error, http.UnsupportedProtocol | http.LocalProtocolError | http.TooManyRedirects)
+        if not exchange.reader and (is_mistake or has_reached_no_model(error)):
+            exchange.is_unsent = True
         raise no_reply_error(
             exchange.request,
             f"the request to {request.url.host} has failed with {describe(error)}",

@@ -17,9 +17,10 @@ from .._retry import Backoff
 from .._runtime._threads import in_loop
 from .._step import Step
 from .._steps._function_step import StepOptions, run_step
+from ._call_usage import CallUsage, requested_by
 from ._invoke_state import Invocation, for_the_sdk
 from ._reply_codec import response_of
-from ._stream_reply_collection import ModelStream, name_of_model, usage_of_model
+from ._stream_reply_collection import ModelStream, name_of_model
 
 CallModel = Callable[[ModelStream], Coroutine[Any, Any, JsonObject]]
 """Makes a model call, and returns the value of its step. It tells the stream what the model has reported."""
@@ -40,6 +41,11 @@ class ModelArguments(NamedTuple):
     def tools(self) -> list[Any]:
         """The argument `tools`, which follows the settings."""
         return [*(self.positional[3] if len(self.positional) > 3 else self.named.get("tools", ()))]
+
+    @property
+    def settings(self) -> Any:
+        """The argument `model_settings`, which follows the input."""
+        return self.positional[2] if len(self.positional) > 2 else self.named.get("model_settings")
 
     def with_prompt(self, prompt: Any) -> "ModelArguments":
         """Returns the arguments with another `input`."""
@@ -100,14 +106,11 @@ class ModelStep:
             self._execution.store_instructions(attempt.name, _request_body_of(self._model, self._request))
         # The "mark" names the prompt's attachments in the record. Later runs read it to find those that were rejected.
         attempt.prompt_mark = prompt_mark_of(self._execution, self._request.prompt, name_of_model(self._model))
-        stream = ModelStream(self._model)
-        self._streams.append(stream)
-        try:
+        requested = requested_by(name_of_model(self._model), self._request.settings, self._request.prompt)
+        with CallUsage(attempt.model_calls.begin(attempt.name, requested)) as usage:
+            self._streams.append(stream := ModelStream(self._model, usage))
             reply = await in_loop(self._loop_of_caller, self._call_model(stream))
-            return reply | attempt.prompt_mark
-        finally:
-            if stream.usage:
-                attempt.count(stream.usage)
+        return reply | attempt.prompt_mark
 
     def _count_tokens_of_old_record(self, record: JsonObject) -> None:
         """Counts the tokens of an old step record, which has them only in its value."""
@@ -115,7 +118,7 @@ class ModelStep:
         is_old = not record.keys() & {"tookMs", "retried"}
         reply = record.get("value")
         if is_old and reply and reply["usage"]:
-            self._execution.add_note({"usage": usage_of_model(reply["model"], reply["usage"])})
+            self._execution.add_note({"usage": ({"model": reply["model"]} if reply["model"] else {}) | reply["usage"]})
 
 
 def _request_body_of(model: Model, request: ModelArguments) -> JsonObject:

@@ -12,9 +12,10 @@ from agents.items import TResponseOutputItem
 
 from .._api_types import JsonObject
 from .._breaks import is_broken_stream
+from ._call_usage import CallUsage
 from ._chunk_reader_patch import chunk_reader
 from ._private_api import turn_decision
-from ._reply_codec import reply_value, tokens_of, turn_of
+from ._reply_codec import reply_value, turn_of
 
 # Errors inside a stream that are worth a retry. Without a stream, the provider's client would retry them itself.
 _TRANSIENT_CODES = ("server_error", "rate_limit_exceeded")
@@ -23,10 +24,9 @@ _TRANSIENT_CODES = ("server_error", "rate_limit_exceeded")
 class ModelStream:
     """Collects the reply from the events of a model."""
 
-    def __init__(self, model: Model) -> None:
+    def __init__(self, model: Model, usage: CallUsage) -> None:
         self._name = name_of_model(model)
-        self.usage = usage_of_model(self._name, {})
-        """The model and its tokens, as far as they are known. A call that fails can have some."""
+        self._usage = usage
         self.end: Any = None
         """The event with the whole reply. A token limit can have cut that reply off."""
         self.is_broken = False
@@ -63,15 +63,13 @@ class ModelStream:
 
     def value_of(self, response: ModelResponse) -> JsonObject:
         """Returns the value of the step for a reply that came as a whole."""
-        self.usage = usage_of_model(self._name, tokens_of(response.usage))
+        self._usage.add_response(response)
         return reply_value(response.response_id, self._name, response.output, response.usage) | turn_of(response)
 
     def _add(self, event: Any) -> None:
         """Records the usage, the items and the end of the reply from an event. It raises for an error event."""
         self._has_begun = True
-        if event.type in ("response.completed", "response.incomplete", "response.failed"):
-            model = getattr(event.response, "model", "") or self._name
-            self.usage = usage_of_model(model, tokens_of(event.response.usage))
+        self._usage.add_event(event)
         if event.type == "response.output_item.done":
             self.finished_items.append(event.item)
         elif event.type in ("response.completed", "response.incomplete") and not self._awaits_last_chunk:
@@ -87,6 +85,7 @@ class ModelStream:
 
         The last chunk has a `finish_reason`. Some providers send none, but end with a chunk that has only the usage.
         """
+        self._usage.add_chunk(chunk)
         if chunk is None:
             self._has_begun = self._awaits_last_chunk = True
         elif chunk.choices:
@@ -100,8 +99,3 @@ def name_of_model(model: Model | str | None) -> str:
     """Returns an empty text if the model does not tell its name."""
     name = getattr(model, "model", model)
     return name if isinstance(name, str) else ""
-
-
-def usage_of_model(model: str, tokens: JsonObject) -> JsonObject:
-    """Returns the usage of a model call, as a run counts it."""
-    return ({"model": model} if model else {}) | tokens

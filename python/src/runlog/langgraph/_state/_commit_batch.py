@@ -74,7 +74,7 @@ class CommitBatch:
 def take_model_calls(model_calls: list[JsonObject]) -> list[JsonObject]:
     """Removes as many entries from `model_calls` as fit into one append, and returns them as events.
 
-    The entries are the step records of finished model calls, with their token usage. They wait for the next commit.
+    The entries are the step records of finished model calls. They wait for the next commit.
     """
     events: list[JsonObject] = []
     size = 0

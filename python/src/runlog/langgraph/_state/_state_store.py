@@ -66,7 +66,7 @@ class StateStore:
         self.deferred_operations: list[Operation] = []
         """Operations that need no append of their own. They go in front of the operations of the next commit."""
         self.model_calls: list[JsonObject] = []
-        """Step records of finished model calls, with their token usage. `UsageRecorder` adds them, from any thread."""
+        """Step records of finished model calls. `UsageRecorder` adds them, from any thread."""
         self.find_known_transcript: Callable[[], str | None] = lambda: self.state.known_transcript
         """Returns `GraphState.known_transcript` for a new whole state."""
         self._guard = HeldResultGuard(execution)

@@ -7,7 +7,8 @@ step record, these become one "merged block" (see `_anthropic_block_merging.py`)
 from collections.abc import Iterator
 
 from ..._api_types import JsonObject
-from ..._events import to_text
+from ..._events import object_in, to_text
+from ..._usage._provider_reports import anthropic_reports
 from .._api_format import (
     ApiFormat,
     BrokenStream,
@@ -23,7 +24,7 @@ from .._stream_compaction import DeltaPatterns
 from ._anthropic_block_merging import add_delta, finished_block, generate_events, new_merged_block
 from ._anthropic_tools_and_sources import extras_in, is_built_in_tool_call
 from ._built_in_tools_and_sources import ReplyExtra
-from ._provider_json import id_in, objects_in, overlay, sum_of, texts_of, without_none
+from ._provider_json import id_in, objects_in, overlay, texts_of, without_none
 from ._thinking_digests import digest_of, setup_digest_of
 
 
@@ -42,6 +43,7 @@ class AnthropicFormat(ApiFormat):
         self._merged_block_by_index: dict[int, JsonObject] = {}
         self._message: JsonObject = {}  # the message of the start event, or the whole reply without a stream
         self._usage: JsonObject = {}
+        self._has_final_counts = False
 
     def conversation(self) -> Iterator[ConversationEntry]:
         for message in objects_in(self.request["messages"]):
@@ -79,14 +81,17 @@ class AnthropicFormat(ApiFormat):
                 self._merged_frames.append(frame)
                 # The message already has content if code that the provider runs calls a tool.
                 self.read_body({"content": []} | frame["message"])
+                self._has_final_counts = bool(self._message.get("stop_reason"))
             case event_type:
                 self._merged_frames.append(frame)
-                self._usage |= without_none(frame.get("usage") or {})  # `message_delta` has the final counts
+                counts = without_none(object_in(frame, "usage"))  # `message_delta` has the final ones
+                self._usage |= counts
+                self._has_final_counts |= "output_tokens" in counts
                 self.is_over |= event_type == "message_stop"
 
     def read_body(self, body: JsonObject) -> None:
         self._message = body
-        overlay(self._usage, body.get("usage") or {})
+        overlay(self._usage, object_in(body, "usage"))
         for index, block in enumerate(body["content"] or ()):
             self._publish(index, block)
 
@@ -109,22 +114,11 @@ class AnthropicFormat(ApiFormat):
     def extras(self) -> Iterator[ReplyExtra]:
         return extras_in(self._blocks())
 
-    def usage(self) -> list[JsonObject]:
-        """Returns the usage of each model pass in the reply. Compaction and advisors are passes of their own."""
-        passes = [self._usage_of_pass(counts) for counts in objects_in(self._usage.get("iterations")) or [self._usage]]
-        passes[-1]["reasoningTokens"] = (self._usage.get("output_tokens_details") or {}).get("thinking_tokens")
-        return passes
+    def usage_reports(self) -> list[JsonObject]:
+        return anthropic_reports(self._message | {"usage": self._usage})
 
-    def _usage_of_pass(self, counts: JsonObject) -> JsonObject:
-        cache_reads = counts.get("cache_read_input_tokens")
-        cache_writes = counts.get("cache_creation_input_tokens")
-        return {
-            "model": counts.get("model") or self._message.get("model"),
-            "inputTokens": sum_of(counts.get("input_tokens"), cache_reads, cache_writes),
-            "outputTokens": counts.get("output_tokens"),
-            "cachedInputTokens": cache_reads,
-            "cacheWriteInputTokens": cache_writes,
-        }
+    def has_final_counts(self) -> bool:
+        return self._has_final_counts
 
     def _blocks(self) -> list[JsonObject]:
         """Returns the content blocks so far, in the form that they have without a stream."""

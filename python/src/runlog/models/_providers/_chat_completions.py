@@ -8,6 +8,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from ..._api_types import JsonObject
+from ..._usage._provider_reports import chat_report
 from .._api_format import ApiFormat, ConversationEntry, ModelMessage, ToolCall, ToolResult, UserMessage
 from .._stream_compaction import DeltaPatterns
 from ._built_in_tools_and_sources import ReplyExtra
@@ -15,7 +16,6 @@ from ._chat_completions_delta_merging import MergedChoice
 from ._chat_completions_stream_generation import generate_chunks
 from ._chat_completions_tool_calls import has_cut_off_arguments, sent_call_of, tool_call_of
 from ._chat_completions_tools_and_sources import extras_in
-from ._openai_usage import openai_usage
 from ._provider_json import id_in, objects_in, overlay, text_of, texts_of, without
 
 
@@ -107,8 +107,11 @@ class ChatCompletionsFormat(ApiFormat):
         choices = [{"message": choice.message} for choice in self._sorted_choices()]
         return extras_in(self._top_level_fields | {"choices": choices}, self.request)
 
-    def usage(self) -> list[JsonObject]:
-        return [openai_usage(self._top_level_fields, input_word="prompt", output_word="completion")]
+    def usage_reports(self) -> list[JsonObject]:
+        return [chat_report(self._top_level_fields)]
+
+    def read_counts_of_failure(self, frame: JsonObject) -> None:
+        overlay(self._top_level_fields, without(frame, "choices"))
 
     def _sorted_choices(self) -> list[MergedChoice]:
         return [choice for _, choice in sorted(self._choices.items())]

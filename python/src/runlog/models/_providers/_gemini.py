@@ -9,12 +9,13 @@ from collections.abc import Iterator
 
 from ..._api_types import JsonObject
 from ..._events import to_text
+from ..._usage._provider_reports import gemini_report
 from .._api_format import ApiFormat, ConversationEntry, ModelMessage, SentCall, ToolCall, ToolResult, UserMessage
 from .._stream_compaction import DeltaPatterns
 from ._built_in_tools_and_sources import ReplyExtra
 from ._gemini_stream import generate_chunks, merge_candidate, parts_of
 from ._gemini_tools_and_sources import extras_in, is_built_in_tool_call
-from ._provider_json import id_in, objects_in, overlay, sum_of, texts_of, without
+from ._provider_json import id_in, objects_in, overlay, texts_of, without
 
 
 class GeminiFormat(ApiFormat):
@@ -80,21 +81,8 @@ class GeminiFormat(ApiFormat):
     def extras(self) -> Iterator[ReplyExtra]:
         return extras_in(self._merged_response())
 
-    def usage(self) -> list[JsonObject]:
-        counts = self._top_level_fields.get("usageMetadata") or {}
-        input = sum_of(counts.get("promptTokenCount"), counts.get("toolUsePromptTokenCount"))
-        output = sum_of(counts.get("candidatesTokenCount"), counts.get("thoughtsTokenCount"))
-        total = counts.get("totalTokenCount")
-        usage = {
-            "model": self._top_level_fields.get("modelVersion"),
-            "inputTokens": input,
-            # The output includes the thinking, so it is all that is not input. Without a total, add the two counts.
-            "outputTokens": total - (input or 0) if total else output,
-            "totalTokens": total,
-            "reasoningTokens": counts.get("thoughtsTokenCount"),
-            "cachedInputTokens": counts.get("cachedContentTokenCount"),
-        }
-        return [usage]
+    def usage_reports(self) -> list[JsonObject]:
+        return [gemini_report(self._merged_response())]
 
     def _merged_response(self) -> JsonObject:
         candidates = [candidate for _, candidate in sorted(self._candidates.items())]

@@ -8,13 +8,13 @@ from collections.abc import Iterator
 from typing import Any
 
 from ..._api_types import JsonObject
-from ..._events import as_text, to_text
+from ..._events import as_text, object_in, to_text
+from ..._usage._provider_reports import responses_report
 from .._api_format import ApiFormat, ConversationEntry, ModelMessage, SentCall, ToolCall, ToolResult, UserMessage
 from .._stream_compaction import DeltaPatterns
 from ._built_in_tools_and_sources import ReplyExtra
 from ._openai_responses_stream_generation import ARGUMENT_FIELD_BY_ITEM_TYPE, generate_events
 from ._openai_responses_tools_and_sources import extras_in, is_built_in_tool_call
-from ._openai_usage import openai_usage
 from ._provider_json import id_in, objects_in, text_of, texts_of
 
 _COMPLETED_EVENT = "response.completed"
@@ -113,8 +113,16 @@ class ResponsesFormat(ApiFormat):
     def extras_so_far(self) -> Iterator[ReplyExtra]:
         return extras_in({"output": [item for _, item in sorted(self._finished_item_by_index.items())]})
 
-    def usage(self) -> list[JsonObject]:
-        return [openai_usage(self._latest_response, input_word="input", output_word="output")]
+    def usage_reports(self) -> list[JsonObject]:
+        output = self._latest_response.get("output") or [*self._finished_item_by_index.values()]
+        return [responses_report(self._latest_response | {"output": output})]
+
+    def has_final_counts(self) -> bool:
+        has_failed = self._latest_response.get("status") == "failed"
+        return self.is_over or (has_failed and bool(self._latest_response.get("usage")))
+
+    def read_counts_of_failure(self, frame: JsonObject) -> None:
+        self._latest_response = self._latest_response | (object_in(frame, "response") or frame)
 
     def _item_index_of(self, frame: JsonObject) -> Any:
         """Returns the position in the reply of the item that an event is about."""

@@ -51,11 +51,5 @@ def without_none(fields: JsonObject) -> JsonObject:
     return {name: value for name, value in fields.items() if value is not None}
 
 
-def sum_of(*counts: int | None) -> int | None:
-    """Returns the sum of the known counts, or None if none is known."""
-    known = [count for count in counts if count is not None]
-    return sum(known) if known else None
-
-
 def _as_list(value: Any) -> list[Any]:
     return value if isinstance(value, list) else [value]
