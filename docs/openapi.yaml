@@ -1093,12 +1093,14 @@ paths:
                         outputTokens: {$ref: "#/components/schemas/Number"}
                         cachedInputTokens: {type: integer, format: int64, description: A part of inputTokens. Absent if 0.}
                         cacheWriteInputTokens: {type: integer, format: int64, description: Another part of inputTokens. Absent if 0.}
+                        tokensIncomplete: {type: boolean, description: Tokens of the model are missing. Absent if false.}
                         cost: {$ref: "#/components/schemas/CostEstimate"}
                         priceKey: {type: string, description: The entry of the node's prices that has matched.}
                         rest: {type: boolean, description: "The sum of all models beyond 10,000, and beyond 1,000 of one run. It comes last, and its names are empty."}
                   archivedRuns: {type: integer, format: int64, description: "The runs that were skipped, because the archive does not give them. Usually 0."}
                   since: {type: integer, format: int64, description: The response includes the runs that started at this time or later.}
                   complete: {type: boolean, description: "False if one second was not enough. Then since is later than requested."}
+                  tokens: {$ref: "#/components/schemas/Tokens"}
                   cost: {$ref: "#/components/schemas/CostEstimate"}
                   intervals:
                     type: array
@@ -3106,23 +3108,36 @@ components:
             calls:
               type: array
               items: {type: object, required: [name, arguments], properties: {name: {type: string}, arguments: {type: string}}}
+    UsageGaps:
+      type: array
+      description: What an incomplete sum lacks. At most 1,000. Absent if it is complete.
+      items:
+        type: object
+        required: [reason]
+        properties:
+          model: {type: string, description: "As provider/model. Absent if the log does not say whose tokens are missing."}
+          reason: {type: string, description: "Such as unfinished or no_price. The reference of costs has all reasons, and new ones can come."}
+          detail: {type: string, description: "The tier, or the field of the count."}
     Tokens:
       type: object
       description: A sum over all models. The input tokens include the cached ones.
-      required: [inputTokens, outputTokens, cachedInputTokens]
+      required: [inputTokens, outputTokens, cachedInputTokens, complete]
       properties:
         inputTokens: {$ref: "#/components/schemas/Number"}
         outputTokens: {$ref: "#/components/schemas/Number"}
         cachedInputTokens: {$ref: "#/components/schemas/Number"}
+        complete: {type: boolean, description: The sum is known to have the tokens of all calls that have ended.}
+        gaps: {$ref: "#/components/schemas/UsageGaps"}
     CostEstimate:
       type: object
-      description: What tokens have cost at the node's present prices. Absent without --prices.
+      description: What model calls have cost, at the prices that held when their run began. Absent without --prices.
       required: [usd, complete]
       properties:
         usd: {type: number, format: double, description: US dollars for the tokens that have a price.}
-        complete: {type: boolean, description: False if usd lacks some tokens.}
-        unpricedModels: {type: array, items: {type: string}, description: "The models without a price, as provider/model. At most 1,000."}
-        unmeteredModels: {type: array, items: {type: string}, description: The models that have replied without reporting their tokens.}
+        complete: {type: boolean, description: usd is known to be the whole cost.}
+        gaps: {$ref: "#/components/schemas/UsageGaps"}
+        unpricedModels: {type: array, items: {type: string}, description: "The keys of the prices that are missing or lack a price, such as provider/model. At most 1,000."}
+        unmeteredModels: {type: array, items: {type: string}, description: The models that have used tokens which nobody has counted.}
     Subtotal:
       type: object
       description: The figures of an interval or a group.
@@ -3134,6 +3149,7 @@ components:
         inputTokens: {$ref: "#/components/schemas/Number"}
         outputTokens: {$ref: "#/components/schemas/Number"}
         cachedInputTokens: {$ref: "#/components/schemas/Number"}
+        tokensIncomplete: {type: boolean, description: Tokens may be missing. Absent if false.}
         cost: {$ref: "#/components/schemas/CostEstimate"}
         p50Ms: {type: integer, format: int64, description: The median time from a run's creation to its end. Absent if no run has ended.}
         p99Ms: {type: integer, format: int64}
@@ -3363,6 +3379,7 @@ components:
         inputTokens: {$ref: "#/components/schemas/Number"}
         outputTokens: {$ref: "#/components/schemas/Number"}
         cachedInputTokens: {type: integer, format: int64, description: A part of inputTokens. Absent if 0.}
+        tokensIncomplete: {type: boolean, description: "Tokens may be missing. A run's usage has the reasons. Absent if false."}
     Creator:
       type: object
       description: A credential. Only a secure cluster shows it.

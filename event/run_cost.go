@@ -12,11 +12,12 @@ const MaxListedModels = 1000
 type CostEstimate struct {
 	// USD is the cost of the tokens that have a price, in whole billionths of a dollar.
 	USD float64 `json:"usd"`
-	// Complete is false if USD lacks some tokens. Their models are in the two sorted lists, if they are known and have room.
-	Complete bool `json:"complete"`
+	// Complete says that USD is known to be the whole cost. Otherwise the sorted lists say what it lacks, as far as they have room.
+	Complete bool       `json:"complete"`
+	Gaps     []UsageGap `json:"gaps,omitempty"`
 	// UnpricedModels are named by the key that would give them a price, such as openai/my-model.
 	UnpricedModels []string `json:"unpricedModels,omitempty"`
-	// UnmeteredModels have replied without saying how many tokens they have used.
+	// UnmeteredModels have used tokens that nobody has counted.
 	UnmeteredModels []string `json:"unmeteredModels,omitempty"`
 }
 
@@ -32,6 +33,7 @@ func (c *CostEstimate) Plus(other *CostEstimate) *CostEstimate {
 	}
 	return &CostEstimate{
 		USD: math.Round((c.USD+other.USD)*1e9) / 1e9, Complete: c.Complete && other.Complete,
+		Gaps:            ListGaps(slices.Concat(c.Gaps, other.Gaps)),
 		UnpricedModels:  ListModels(slices.Concat(c.UnpricedModels, other.UnpricedModels)),
 		UnmeteredModels: ListModels(slices.Concat(c.UnmeteredModels, other.UnmeteredModels)),
 	}

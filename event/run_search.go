@@ -68,4 +68,6 @@ type Summary struct {
 	OutputTokens    uint64 `json:"outputTokens"`
 	// CachedInputTokens are a part of InputTokens.
 	CachedInputTokens uint64 `json:"cachedInputTokens,omitempty"`
+	// TokensIncomplete says that tokens may be missing. [RunUsage] has the reasons.
+	TokensIncomplete bool `json:"tokensIncomplete,omitempty"`
 }

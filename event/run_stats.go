@@ -92,6 +92,8 @@ type Stats struct {
 	// Waits counts those runs with [StatusRunning] that have no host, by what they wait for.
 	Waits map[WaitReason]uint64 `json:"waits,omitempty"`
 
+	// Tokens is the sum of Usage.
+	Tokens TokenSum `json:"tokens"`
 	// Cost is nil if the node has no prices.
 	Cost *CostEstimate `json:"cost,omitempty"`
 	// Intervals are in order of time, without gaps. They are nil unless the query has asked for them, and so are Groups.
@@ -135,6 +137,8 @@ type ModelUsage struct {
 	CacheWriteInputTokens uint64 `json:"cacheWriteInputTokens,omitempty"`
 	// Rest marks the sum of the models that have no row of their own, because a run or the statistics have too many. It has no names.
 	Rest bool `json:"rest,omitempty"`
+	// TokensIncomplete says that tokens of the model are missing. It is set only in [Stats].
+	TokensIncomplete bool `json:"tokensIncomplete,omitempty"`
 
 	// Cost is set only in [Stats], and only if the node has prices.
 	Cost *CostEstimate `json:"cost,omitempty"`
@@ -165,6 +169,8 @@ type Subtotal struct {
 	ToolCalls       uint64            `json:"toolCalls"`
 	FailedToolCalls uint64            `json:"failedToolCalls"`
 	Tokens
+	// TokensIncomplete says that tokens may be missing. [Stats.Tokens] has the reasons.
+	TokensIncomplete bool `json:"tokensIncomplete,omitempty"`
 	// Cost is nil if the node has no prices.
 	Cost *CostEstimate `json:"cost,omitempty"`
 	// P50Ms and P99Ms are percentiles of the time from a run's creation to its end. They are nil if no run has ended.

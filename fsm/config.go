@@ -8,6 +8,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/fsm/internal/search"
 	"github.com/runlog/runlog/fsm/stored"
 	"github.com/runlog/runlog/internal/prices"
@@ -49,7 +50,7 @@ type Config struct {
 	// ScanTime is how long one request for a search or for statistics reads runs. 0 means 1 s.
 	ScanTime time.Duration
 	// Prices are those of models' tokens. If it is nil, statistics have no costs.
-	Prices prices.Table
+	Prices *prices.Table
 	// Registerer registers the machine's metrics. If it is nil, they are not registered.
 	Registerer prometheus.Registerer
 	// InMemory keeps Badger in memory, for tests with virtual time. The state is lost after Close.
@@ -95,7 +96,7 @@ func (c *Config) indexDir() string {
 func (c *Config) searchSettings() search.Settings {
 	return search.Settings{
 		Indexes: c.Indexes, ScanTime: c.ScanTime, IndexEvery: c.IndexEvery, IndexBytes: c.IndexBytes, SpareDisk: c.SpareDisk, Logger: c.Logger,
-		Prices: search.WithShortNames(c.Prices),
+		Prices: c.Prices.WithShortNames(event.ShortName),
 	}
 }
 

@@ -382,7 +382,7 @@ func (c *conversations) checkStats(runs []shownRun, may event.Readable, f event.
 func modelStats(runs []shownRun) event.Stats {
 	s := event.Stats{
 		Runs:  map[event.Status]uint64{"running": 0, "completed": 0, "waiting": 0, "cancelled": 0, "failed": 0, "lost": 0},
-		Tools: []event.ToolStats{}, Usage: []event.ModelUsage{},
+		Tools: []event.ToolStats{}, Usage: []event.ModelUsage{}, Tokens: event.TokenSum{Complete: true},
 	}
 	var calls, usage []gjson.Result
 	for _, r := range runs {
@@ -404,6 +404,7 @@ func modelStats(runs []shownRun) event.Stats {
 		}
 		if sum.OutputTokens > 0 {
 			s.Usage = append(s.Usage, sum)
+			s.Tokens.InputTokens, s.Tokens.OutputTokens = s.Tokens.InputTokens+sum.InputTokens, s.Tokens.OutputTokens+sum.OutputTokens
 		}
 	}
 	slices.SortStableFunc(s.Usage, func(a, b event.ModelUsage) int {

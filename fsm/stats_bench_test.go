@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/event"
-	"github.com/runlog/runlog/internal/prices"
+	"github.com/runlog/runlog/internal/test/pricelist"
 )
 
 // BenchmarkStats counts 200,000 runs of 30 days and 500 customers. Of five runs, one is a child, one resumes an interrupt, and
@@ -67,7 +67,7 @@ func BenchmarkStats(b *testing.B) {
 		b.Run(c.name, func(b *testing.B) {
 			// Only the new requests get prices, so that the ratios include their cost.
 			if m.searchSettings.Prices = nil; c.q.Interval != "" || c.q.By != "" {
-				m.searchSettings.Prices = prices.Table{"m": {Input: new(1e-6), Output: new(5e-6)}}
+				m.searchSettings.Prices = pricelist.Parse(b, `{"m":{"input_cost_per_token":1e-6,"output_cost_per_token":5e-6}}`)
 			}
 			for b.Loop() {
 				if _, err := m.StatsBy(b.Context(), c.q, allRuns, credential{allRuns, allRuns}.allows); err != nil {

@@ -15,7 +15,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/runlog/runlog/event"
-	"github.com/runlog/runlog/internal/prices"
+	"github.com/runlog/runlog/internal/test/pricelist"
 	"github.com/runlog/runlog/internal/test/tier"
 	"github.com/runlog/runlog/internal/timetable"
 )
@@ -48,7 +48,7 @@ func TestSubtotalsAreWhatHappened(t *testing.T) {
 		}
 		w.m.loseLabels(t)
 		w.change()
-		w.m.searchSettings.Prices = prices.Table{"m": {Input: new(2.0), Output: new(5.0), CacheRead: new(1.0)}}
+		w.m.searchSettings.Prices = pricelist.Parse(t, `{"m":{"input_cost_per_token":2,"output_cost_per_token":5,"cache_read_input_token_cost":1}}`)
 		for range 2 {
 			for _, who := range w.credentials() {
 				for _, by := range []event.Grouping{byCustomer, event.ByAgent, event.ByTenant, event.ByCause} {
@@ -216,7 +216,7 @@ func (w *workshop) eventsOf(r *doneRun) (events []string) {
 	}
 	r.model, r.input = pickOne(w.t, "m", "m", "m", "unpriced"), uint64(5+w.ids)
 	events = append(events, record(fmt.Sprintf(
-		`{"usage":[{"provider":"p.chat","model":%q,"inputTokens":%d,"outputTokens":1,"cachedInputTokens":2,"cacheWriteInputTokens":3}]}`, r.model, r.input)))
+		`{"modelCall":"1-1","usage":[{"provider":"p.chat","model":%q,"inputTokens":%d,"outputTokens":1,"cachedInputTokens":2,"cacheWriteInputTokens":3}]}`, r.model, r.input)))
 	switch r.status = pickOne(w.t, event.StatusCompleted, event.StatusWaiting, event.StatusWaiting, event.StatusFailed, event.StatusFailed, event.StatusRunning); r.status {
 	case event.StatusCompleted:
 		return append(events, finished)

@@ -1,6 +1,7 @@
 package projection
 
 import (
+	"encoding/json"
 	"iter"
 
 	"github.com/runlog/runlog/event"
@@ -75,8 +76,8 @@ func (w *WholeRun) Folds() (transcript, tools Fold) {
 	return w.transcript, w.tools
 }
 
-// Spending returns the tokens in the step records so far.
-func (w *WholeRun) Spending() *Spending { return &w.tallier.spent }
+// RecordedUsage returns the tokens in the step records of the run, which has ended: see [spending.Ledger.RecordedUsage].
+func (w *WholeRun) RecordedUsage() json.RawMessage { return w.tallier.ledger.RecordedUsage() }
 
 // Texts returns the plain texts of the run's messages, as a search reads them ([Reading]), and whether the run has withdrawn a
 // message or a call. texts is nil if the run has grown too large.

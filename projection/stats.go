@@ -36,7 +36,8 @@ func NewStatistics() *Statistics {
 // AddRun adds the status and the tokens of a run. Its calls come with [Statistics.AddCalls].
 func (s *Statistics) AddRun(t *Tally, status event.Status) {
 	s.runs[status]++
-	for _, u := range t.Usage {
+	for i := range t.Bill.Items {
+		u := t.Bill.Items[i].Usage()
 		if len(s.usage.rows) >= event.MaxStatsRows && !s.usage.has(&u) {
 			u = asRest(u)
 		}

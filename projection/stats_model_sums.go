@@ -1,13 +1,20 @@
 package projection
 
 import (
-	"slices"
-
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/modelcall"
 )
 
-// maxRunModels is how many models the usage of one run has at most, beside the rest.
-const maxRunModels = 1000
+// AddTokens adds two numbers of tokens. The sum stops at the largest number that JSON readers can represent exactly.
+func AddTokens(a, b uint64) uint64 { return min(a+b, modelcall.MaxCount) }
+
+// AddUsage adds the tokens of u to sum.
+func AddUsage(sum *event.ModelUsage, u event.ModelUsage) {
+	sum.InputTokens, sum.OutputTokens = AddTokens(sum.InputTokens, u.InputTokens), AddTokens(sum.OutputTokens, u.OutputTokens)
+	sum.CachedInputTokens = AddTokens(sum.CachedInputTokens, u.CachedInputTokens)
+	sum.CacheWriteInputTokens = AddTokens(sum.CacheWriteInputTokens, u.CacheWriteInputTokens)
+	sum.TokensIncomplete = sum.TokensIncomplete || u.TokensIncomplete
+}
 
 // modelKey names a row of usage.
 type modelKey struct {
@@ -44,62 +51,4 @@ func (s *modelSums) add(u event.ModelUsage) {
 func asRest(u event.ModelUsage) event.ModelUsage {
 	u.Provider, u.Model, u.Rest = "", "", true
 	return u
-}
-
-// runUsage adds up the tokens of one run by model, in limited memory. If the run has too many models, those with the most tokens
-// keep their rows, because a row without names has no price. The zero value has no tokens.
-type runUsage struct{ sums modelSums }
-
-func (r *runUsage) add(u event.ModelUsage) {
-	// With twice the room, one sort serves many models.
-	if r.sums.add(u); len(r.sums.rows) > 2*maxRunModels {
-		r.sums = limitedSums(r.sums.rows)
-	}
-}
-
-// list returns a copy of the rows.
-func (r *runUsage) list() []event.ModelUsage {
-	if len(r.sums.rows) <= maxRunModels {
-		return slices.Clone(r.sums.rows)
-	}
-	return limitedSums(r.sums.rows).rows
-}
-
-// limitedSums moves all but the [maxRunModels] largest rows into the rest.
-func limitedSums(rows []event.ModelUsage) (sums modelSums) {
-	for i, u := range slices.SortedFunc(slices.Values(rows), event.ModelUsage.Compare) {
-		if i >= maxRunModels {
-			u = asRest(u)
-		}
-		sums.add(u)
-	}
-	return sums
-}
-
-// usageList collects the entries of a run's usage. It sums them up by model only if they are too many, because that needs a map,
-// and statistics decode millions of short lists. The zero value is empty.
-type usageList struct {
-	entries []event.ModelUsage
-	sums    *runUsage // replaces entries
-}
-
-func (l *usageList) add(u event.ModelUsage) {
-	switch {
-	case l.sums != nil:
-		l.sums.add(u)
-	case len(l.entries) < maxRunModels:
-		l.entries = append(l.entries, u)
-	default:
-		l.sums = new(runUsage)
-		for _, entry := range append(l.entries, u) {
-			l.sums.add(entry)
-		}
-	}
-}
-
-func (l *usageList) list() []event.ModelUsage {
-	if l.sums != nil {
-		return l.sums.list()
-	}
-	return l.entries
 }

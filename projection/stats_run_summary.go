@@ -71,7 +71,7 @@ type LateResult struct {
 
 // An encoded summary stays on a node when only the archive has the run's events.
 //
-//	version       uint8    1, or 2 with cached tokens, 3 with started calls, or 4 with their tools
+//	version       uint8    1, or 2 with cached tokens, 3 with started calls, 4 with their tools, or 5: as 4, and tokens are missing
 //	title         text
 //	thread title  flag: the same as the title; otherwise text
 //	tool calls, failed tool calls, input tokens, output tokens: uvarint each
@@ -79,12 +79,13 @@ type LateResult struct {
 //	late results  count uvarint, then for each: uint64, failed flag, interrupted flag
 //	cached input tokens: uvarint, from version 2 on
 //	started       like waiting, from version 3 on
-//	tools         in version 4: uint64 for each waiting call, and then for each started one
+//	tools         from version 4 on: uint64 for each waiting call, and then for each started one
 const (
 	summaryVersion        = 1
 	summaryVersionCached  = 2 // only clusters of event.LevelRetries have it
 	summaryVersionStarted = 3 // only the search index of earlier versions has it
 	summaryVersionTools   = 4 // only the search index and the sums of threads have it
+	summaryVersionGaps    = 5 // the pointers of archived runs have it from event.LevelSafeDefaults on
 )
 
 // maxLinkedCalls limits each list of calls in an encoded summary, and the calls for which the summary of a thread expects a
@@ -112,6 +113,8 @@ func appendCallKeys(calls []CallKey, r *encoding.Reader) []CallKey {
 // version returns the oldest version that can store the summary.
 func (s *RunSummary) version() byte {
 	switch {
+	case s.TokensIncomplete:
+		return summaryVersionGaps
 	case len(s.Started) > 0:
 		return summaryVersionTools
 	case s.CachedInputTokens > 0:
@@ -144,7 +147,7 @@ func (s *RunSummary) encode(version byte) []byte {
 	if version >= summaryVersionCached {
 		w.Uvarint(s.CachedInputTokens)
 	}
-	if version == summaryVersionTools {
+	if version >= summaryVersionTools {
 		writeCallKeys(&w, oldestCalls(s.Started))
 		for _, c := range newestCalls(s.waiting) {
 			w.Uint64(uint64(c.tool))
@@ -160,10 +163,11 @@ func (s *RunSummary) encode(version byte) []byte {
 func DecodeRunSummary(data []byte) (*RunSummary, error) {
 	r := encoding.Read(data)
 	version := r.Byte()
-	if r.Err() == nil && (version < summaryVersion || version > summaryVersionTools) {
+	if r.Err() == nil && (version < summaryVersion || version > summaryVersionGaps) {
 		return nil, ErrVersion
 	}
 	s := new(RunSummary)
+	s.TokensIncomplete = version == summaryVersionGaps
 	s.Title = r.Text()
 	s.threadTitle = s.Title
 	if sameTitle := r.Flag(); !sameTitle {
@@ -180,7 +184,7 @@ func DecodeRunSummary(data []byte) (*RunSummary, error) {
 	if version >= summaryVersionStarted {
 		s.Started = appendCallKeys(nil, &r)
 	}
-	if version == summaryVersionTools {
+	if version >= summaryVersionTools {
 		for i := range s.waiting {
 			s.waiting[i].tool = toolKey(r.Uint64())
 		}
@@ -215,6 +219,7 @@ func (t ThreadSummary) With(run *RunSummary) ThreadSummary {
 	t.FailedToolCalls += run.FailedToolCalls
 	t.InputTokens, t.OutputTokens = AddTokens(t.InputTokens, run.InputTokens), AddTokens(t.OutputTokens, run.OutputTokens)
 	t.CachedInputTokens = AddTokens(t.CachedInputTokens, run.CachedInputTokens)
+	t.TokensIncomplete = t.TokensIncomplete || run.TokensIncomplete
 	// An earlier run has counted the call. If its result comes in this later run, only a failure must still be added.
 	for _, late := range newestCalls(run.Late) {
 		if _, waited := t.stopWaiting(late.Call); waited && late.Failed {
@@ -250,7 +255,7 @@ func (t ThreadSummary) Encode() []byte {
 	if t.hasUserTitle {
 		s.threadTitle = t.Title
 	}
-	return s.encode(summaryVersionTools)
+	return s.encode(max(s.version(), summaryVersionTools))
 }
 
 // DecodeThreadSummary reads what [ThreadSummary.Encode] returned. The error is [ErrVersion] or [ErrCorrupt].

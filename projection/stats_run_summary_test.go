@@ -53,7 +53,7 @@ func TestUnusualUsage(t *testing.T) {
 	for usage, want := range map[string]uint64{
 		`[{"inputTokens":1e3},{"inputTokens":2.0},null,{"inputTokens":-5},{"inputTokens":"7"},{"inputTokens":null}]`: 1002,
 		`{"inputTokens":4}`: 4, `null`: 0, `"many"`: 0,
-		`[{"inputTokens":12345678901234567890},{"inputTokens":9007199254740991}]`: maxTokens,
+		`[{"inputTokens":12345678901234567890},{"inputTokens":9007199254740991}]`: 1<<53 - 1,
 	} {
 		if got := tallyOf(`{"type":"RUN_ERROR","message":"x","usage":` + usage + `}`).InputTokens; got != want {
 			t.Errorf("%s: %d tokens", usage, got)
@@ -64,7 +64,7 @@ func TestUnusualUsage(t *testing.T) {
 // Tokens are added for each model: those of steps to their run, and those of runs to their thread and the statistics.
 // The stored forms lose nothing on the way.
 func TestSumsOfStoredRuns(t *testing.T) {
-	const step = `{"type":"RAW","source":"runlog.record","event":{"usage":[{"model":"a","inputTokens":5,"cachedInputTokens":2},{"model":"b","outputTokens":1}]}}`
+	const step = `{"type":"RAW","source":"runlog.record","event":{"modelCall":"c","usage":[{"model":"a","inputTokens":5,"outputTokens":0,"cachedInputTokens":2},{"model":"b","outputTokens":1}]}}`
 	var thread ThreadSummary
 	var counts CountsDecoder
 	stats := NewStatistics()
@@ -73,7 +73,7 @@ func TestSumsOfStoredRuns(t *testing.T) {
 			`{"type":"TOOL_CALL_START","toolCallId":"c","toolCallName":"f"}`, `{"type":"TOOL_CALL_START","toolCallId":"`+question+`","toolCallName":"f"}`,
 			`{"type":"TOOL_CALL_RESULT","toolCallId":"c","metadata":{"interrupted":true}}`)
 		stored, err := counts.Decode(run.EncodeCounts())
-		if err != nil || !stored.Waits() || len(stored.Usage) != 2 {
+		if err != nil || !stored.Waits() || len(stored.Bill.Items) != 2 {
 			t.Fatalf("counts: %+v, %v", stored, err)
 		}
 		stats.Add(stored, "t", event.StatusLost, false)
@@ -81,15 +81,12 @@ func TestSumsOfStoredRuns(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if thread.Summary != (event.Summary{Title: "first", ToolCalls: 4, InputTokens: 20, CachedInputTokens: 8, OutputTokens: 4}) {
+	if thread.Summary != (event.Summary{Title: "first", ToolCalls: 4, InputTokens: 20, CachedInputTokens: 8, OutputTokens: 4, TokensIncomplete: true}) {
 		t.Errorf("thread: %+v", thread.Summary)
 	}
-	usage := []event.ModelUsage{{Model: "a", InputTokens: 20, CachedInputTokens: 8}, {Model: "b", OutputTokens: 4}}
+	usage := []event.ModelUsage{{Model: "a", InputTokens: 20, CachedInputTokens: 8}, {Model: "b", OutputTokens: 4, TokensIncomplete: true}}
 	if got := stats.Stats(); !slices.Equal(got.Usage, usage) || got.Tools[0] != (event.ToolStats{Name: "f", Calls: 4, Interrupted: 2}) {
 		t.Errorf("statistics: %+v", got)
-	}
-	if got := new(Spending).JSON(); got != nil {
-		t.Errorf("a run without steps has spent %s", got)
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/projection/spending"
 )
 
 // Tally is what one run adds to lists and statistics. It is small, because it has no texts except the titles and names.
@@ -15,9 +16,7 @@ import (
 type Tally struct {
 	RunSummary
 	Calls []TalliedCall
-	Usage []event.ModelUsage // at most [maxRunModels] entries, and the rest
-	// Unmetered names the models that have replied without saying how many tokens they have used. So Usage lacks these.
-	Unmetered []event.ModelUsage
+	Bill  spending.Bill
 	// Untitled says that the titles were not computed: see [NewUntitledTallier].
 	Untitled bool
 
@@ -87,10 +86,7 @@ func (t *Tally) Size() int {
 	for _, c := range t.Calls {
 		n += overhead + len(c.Name)
 	}
-	for _, u := range slices.Concat(t.Usage, t.Unmetered) {
-		n += overhead + len(u.Provider) + len(u.Model)
-	}
-	return n
+	return n + t.Bill.Size()
 }
 
 // Tallier computes the [Tally] of one run. Only one goroutine can use it.
@@ -109,8 +105,7 @@ type Tallier struct {
 	endedAt            event.Time
 	failure            TalliedFailure
 	hasError           bool
-	usage              []event.ModelUsage // of the terminal event
-	spent              Spending           // the tokens in the step records
+	ledger             spending.Ledger
 }
 
 // NewTallier returns the tallier of a run without events.
@@ -139,15 +134,15 @@ func (t *Tallier) Apply(r event.Record) {
 // apply processes a parsed event. It changes f, so it gets a copy.
 func (t *Tallier) apply(f eventFields, r event.Record) {
 	now := moment{r.Offset, r.Time}
+	t.addToLedger(&f, r)
 	if f.typ == event.TypeRaw {
-		t.spent.Apply(r)
 		t.failure.addException(r.Raw)
 		if id, ms, ok := toolStepDuration(r.Raw); ok && !t.tools.setDuration(id, ms) {
 			t.late.setDuration(callKey(id), ms)
 		}
 	}
 	if t.concernsCalls(f.typ) {
-		t.countCallsAndTokens(f, now)
+		t.countCalls(f, now)
 	}
 	if t.reading == nil {
 		return
@@ -162,8 +157,17 @@ func (t *Tallier) apply(f eventFields, r event.Record) {
 	}
 }
 
-// countCallsAndTokens takes the calls, results and tokens from an event. It changes f, so it gets a copy.
-func (t *Tallier) countCallsAndTokens(f eventFields, now moment) {
+func (t *Tallier) addToLedger(f *eventFields, r event.Record) {
+	if f.typ == event.TypeRaw && event.IsStepRecord(r.Raw) {
+		t.ledger.AddStepRecord(r)
+		return
+	}
+	r.Raw = f.raw // without a wrapper
+	t.ledger.AddEvent(f.typ, r)
+}
+
+// countCalls takes the calls and results from an event. It changes f, so it gets a copy.
+func (t *Tallier) countCalls(f eventFields, now moment) {
 	if t.dropsArguments {
 		f.drop(fDelta)
 	}
@@ -181,7 +185,7 @@ func (t *Tallier) countCallsAndTokens(f eventFields, now moment) {
 	case f.typ == event.TypeRunStarted:
 		t.decisions = f.decisions()
 	case f.typ.Terminal():
-		t.usage, t.endedAt = usageOf(f.get(fUsage)), now.at
+		t.endedAt = now.at
 		if t.hasError = f.typ == event.TypeRunError; t.hasError {
 			t.failure.addError(&f)
 		}
@@ -224,7 +228,7 @@ func (t *Tallier) Size() int {
 
 // Tally returns the tally of the records so far. Later records do not change it.
 func (t *Tallier) Tally() *Tally {
-	out := &Tally{Usage: t.usage, Calls: make([]TalliedCall, len(t.tools.list)), Untitled: t.untitled}
+	out := &Tally{Bill: t.ledger.Bill(), Calls: make([]TalliedCall, len(t.tools.list)), Untitled: t.untitled}
 	out.EndedAt, out.decisions, out.end = t.endedAt, t.decisions, t.end
 	if t.hasError {
 		out.Failure = new(t.failure)
@@ -250,16 +254,9 @@ func (t *Tallier) Tally() *Tally {
 			out.waiting = append(out.waiting, waitingCall{out.Calls[i].Waiting, out.startedTools[i]})
 		}
 	}
-	// The usage of the terminal event counts. Without one, the tokens in the step records do.
-	if len(out.Usage) == 0 {
-		out.Usage = t.spent.Usage()
-	}
-	out.Unmetered = slices.Clone(t.spent.unmetered)
-	var sum event.ModelUsage
-	for _, u := range out.Usage {
-		AddUsage(&sum, u)
-	}
+	sum := out.Bill.Tokens()
 	out.InputTokens, out.OutputTokens, out.CachedInputTokens = sum.InputTokens, sum.OutputTokens, sum.CachedInputTokens
+	out.TokensIncomplete = out.Bill.LacksTokens()
 	return out
 }
 

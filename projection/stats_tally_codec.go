@@ -5,6 +5,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/encoding"
+	"github.com/runlog/runlog/projection/spending"
 )
 
 // A tally is what one run adds to lists and statistics. Statistics need only its "counts": its tool calls, its late results
@@ -21,13 +22,8 @@ import (
 //	              streamed flag, kind uint8
 //	decisions     see writeDecisions
 //	end           see writeRunEnd
-//	usage         count uvarint, then for each: provider, model, and the tokens of input, output, cache reads and cache writes
-//	              as uvarints. The rest has the model [storedRestModel]
-//	unmetered     count uvarint, then for each: provider, model
+//	bill          see [spending.Bill.Encode]
 //	failure       flag, then if it is set: code, message, exception, the exception's message, step
-
-// storedRestModel marks the rest of a run's usage. No model has this name, because it is not valid UTF-8.
-const storedRestModel = "\xff"
 
 // EncodeCounts returns the calls, the late results, the usage and the failure in their stored form.
 func (t *Tally) EncodeCounts() []byte {
@@ -59,23 +55,7 @@ func (t *Tally) EncodeCounts() []byte {
 	}
 	writeDecisions(&w, t.decisions)
 	writeRunEnd(&w, &t.end)
-	w.Uvarint(uint64(len(t.Usage)))
-	for _, u := range t.Usage {
-		if u.Rest {
-			u.Model = storedRestModel
-		}
-		w.Text(u.Provider)
-		w.Text(u.Model)
-		w.Uvarint(u.InputTokens)
-		w.Uvarint(u.OutputTokens)
-		w.Uvarint(u.CachedInputTokens)
-		w.Uvarint(u.CacheWriteInputTokens)
-	}
-	w.Uvarint(uint64(len(t.Unmetered)))
-	for _, u := range t.Unmetered {
-		w.Text(u.Provider)
-		w.Text(u.Model)
-	}
+	t.Bill.Encode(&w)
 	if w.Flag(t.Failure != nil); t.Failure != nil {
 		for _, text := range []string{t.Failure.Code, t.Failure.Message, t.Failure.Exception, t.Failure.ExceptionMessage, t.Failure.Step} {
 			w.Text(text)
@@ -87,8 +67,8 @@ func (t *Tally) EncodeCounts() []byte {
 // Clone returns a tally that stays valid when t is changed or decoded anew.
 func (t *Tally) Clone() *Tally {
 	c := *t
-	c.Calls, c.waiting, c.Late, c.Usage = slices.Clone(t.Calls), slices.Clone(t.waiting), slices.Clone(t.Late), slices.Clone(t.Usage)
-	c.Started, c.Unmetered = slices.Clone(t.Started), slices.Clone(t.Unmetered)
+	c.Calls, c.waiting, c.Late = slices.Clone(t.Calls), slices.Clone(t.waiting), slices.Clone(t.Late)
+	c.Started, c.Bill = slices.Clone(t.Started), t.Bill.Clone()
 	return &c
 }
 
@@ -102,17 +82,16 @@ func (t *Tally) CloneCalls() *Tally {
 // CountsDecoder reads the counts of many tallies with few allocations. The zero value is ready for use.
 type CountsDecoder struct {
 	tally  Tally
+	bills  spending.Decoder
 	names  map[string]string
 	recent [32]string // by length. To compare a name costs less than to hash it
 }
 
-// maxDecodedNames limits the names of tools and models that a [CountsDecoder] stores.
+// maxDecodedNames limits the names that a [CountsDecoder] stores.
 const maxDecodedNames = 4096
 
 // Decode reads what [Tally.EncodeCounts] returned. The tally has no titles and no sums, and is valid until the next call.
 // The error is [ErrCorrupt].
-//
-// Rows that 913d52ed has written can have names and lists of usage of any length. They get the limits here.
 func (d *CountsDecoder) Decode(data []byte) (*Tally, error) {
 	r, t := encoding.Read(data), &d.tally
 	t.Calls, t.waiting, t.Late, t.Untitled = t.Calls[:0], t.waiting[:0], t.Late[:0], true
@@ -120,7 +99,7 @@ func (d *CountsDecoder) Decode(data []byte) (*Tally, error) {
 	t.EndedAt, t.Started = event.Time(r.Varint()), appendCallKeys(t.Started[:0], &r)
 	for range r.Count(8) { // the argument is the least size of an element
 		// The fields are Name, Failed, Interrupted, Waiting, LoggedMs, RecordedMs, result and isEdited. Waiting is 0 if the call has its result.
-		c := TalliedCall{d.name(&r), r.Flag(), r.Flag(), CallKey(r.Uvarint()), r.Varint(), r.Varint(), resultKind(r.Byte()), r.Flag()}
+		c := TalliedCall{d.intern(r.Bytes()), r.Flag(), r.Flag(), CallKey(r.Uvarint()), r.Varint(), r.Varint(), resultKind(r.Byte()), r.Flag()}
 		if t.Calls = append(t.Calls, c); c.Waiting != 0 {
 			t.waiting = append(t.waiting, waitingCall{call: c.Waiting})
 		}
@@ -129,10 +108,7 @@ func (d *CountsDecoder) Decode(data []byte) (*Tally, error) {
 		t.Late = append(t.Late, LateResult{CallKey(r.Uint64()), r.Flag(), r.Flag(), r.Flag(), r.Varint(), r.Flag(), resultKind(r.Byte())})
 	}
 	t.decisions, t.end = readDecisions(&r), readRunEnd(&r)
-	t.Usage, t.Unmetered = d.usage(&r), t.Unmetered[:0]
-	for range r.Count(2) {
-		t.Unmetered = append(t.Unmetered, event.ModelUsage{Provider: d.name(&r), Model: d.name(&r)})
-	}
+	d.bills.Decode(&r, &t.Bill)
 	if t.Failure = nil; r.Flag() {
 		t.Failure = &TalliedFailure{
 			Code: d.intern(r.Bytes()), Message: r.Text(), Exception: d.intern(r.Bytes()), ExceptionMessage: r.Text(), Step: r.Text(),
@@ -142,31 +118,6 @@ func (d *CountsDecoder) Decode(data []byte) (*Tally, error) {
 		return nil, ErrCorrupt
 	}
 	return t, nil
-}
-
-// usage reads the usage into the memory of the last tally.
-func (d *CountsDecoder) usage(r *encoding.Reader) []event.ModelUsage {
-	usage := usageList{entries: d.tally.Usage[:0]}
-	for range r.Count(6) {
-		u := event.ModelUsage{
-			Provider: d.name(r), Model: d.name(r),
-			InputTokens: r.Uvarint(), OutputTokens: r.Uvarint(), CachedInputTokens: r.Uvarint(), CacheWriteInputTokens: r.Uvarint(),
-		}
-		if u.Model == storedRestModel {
-			u = asRest(u)
-		}
-		usage.add(u)
-	}
-	return usage.list()
-}
-
-// name reads the name of a tool, a model or a provider.
-func (d *CountsDecoder) name(r *encoding.Reader) string {
-	b := r.Bytes()
-	if len(b) > event.MaxNameBytes {
-		return event.ShortName(string(b)) // intern would keep all of it
-	}
-	return event.ShortName(d.intern(b))
 }
 
 // intern returns a name as a string. It allocates each name only once.

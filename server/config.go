@@ -75,7 +75,7 @@ type Config struct {
 	// IndexBytes is the size of the search index above which the node drops the words of archived runs. 0 means 1 GiB.
 	IndexBytes int64
 	// Prices are those of models' tokens. If it is nil, statistics have no costs.
-	Prices prices.Table
+	Prices *prices.Table
 
 	// Below DiskLowBytes of free space on too many nodes, appends are rejected. Below DiskFullBytes, the node closes its
 	// files and waits. If both are 0, they are 1 GiB and 512 MiB.

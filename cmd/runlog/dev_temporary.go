@@ -30,7 +30,7 @@ const anyPort = "127.0.0.1:0"
 const parentEvery = 100 * time.Millisecond
 
 // runTemporary runs one node for a test in this process, until ctx is done or the parent process has ended.
-func (c *devCmd) runTemporary(ctx context.Context, t *cli.Terminal, priceTable prices.Table) (err error) {
+func (c *devCmd) runTemporary(ctx context.Context, t *cli.Terminal, priceTable *prices.Table) (err error) {
 	signal.Ignore(syscall.SIGPIPE) // if the parent has closed its pipes, the data must still be deleted
 	ctx, stop := context.WithCancel(ctx)
 	var watching sync.WaitGroup

@@ -193,7 +193,7 @@ func (c *serveCmd) openArchive(create bool) (bucket.Store, error) {
 }
 
 // loadPrices reads the file of --prices. It returns nil if the flag is not set.
-func loadPrices(path string) (prices.Table, error) {
+func loadPrices(path string) (*prices.Table, error) {
 	if path == "" {
 		return nil, nil
 	}

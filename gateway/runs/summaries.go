@@ -10,8 +10,8 @@ import (
 type Summaries interface {
 	// RunSummary returns the summary of a run. It is empty if the run does not exist.
 	RunSummary(ctx context.Context, id event.RunID) (event.Summary, error)
-	// RunCost estimates the cost of a run's own tokens. It is nil if the node has no prices.
-	RunCost(ctx context.Context, id event.RunID) (*event.CostEstimate, error)
+	// OwnUsage returns a run's own tokens, and their cost. The cost is nil if the node has no prices.
+	OwnUsage(ctx context.Context, id event.RunID) (event.TokenSum, *event.CostEstimate, error)
 	// CountedRuns is [Reader.Runs] for a query with a tool or with inherited values. allows has the caller's permissions.
 	CountedRuns(ctx context.Context, q event.RunQuery, allows event.Allows) (runs []event.Run, next string, err error)
 }

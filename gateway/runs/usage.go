@@ -9,7 +9,6 @@ import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/gateway/access"
 	"github.com/runlog/runlog/gateway/response"
-	"github.com/runlog/runlog/projection"
 )
 
 // getUsage is GET /v1/runs/{runId}/usage. It returns the model tokens that a run and its descendants have used, and their cost.
@@ -49,16 +48,11 @@ func (f *usageCounter) usageOf(ctx context.Context, run *event.Run) (u event.Run
 	if f.summaries == nil {
 		return u, nil
 	}
-	own, err := f.summaries.RunSummary(ctx, run.RunID)
+	own, cost, err := f.summaries.OwnUsage(ctx, run.RunID)
 	if err != nil {
 		return u, err
 	}
-	u.Own = event.Tokens{InputTokens: own.InputTokens, OutputTokens: own.OutputTokens, CachedInputTokens: own.CachedInputTokens}
-	u.WithChildren = u.Own
-	cost, err := f.summaries.RunCost(ctx, run.RunID)
-	if err != nil {
-		return u, err
-	}
+	u = event.RunUsage{Own: own, WithChildren: own, EndedChildren: event.TokenSum{Complete: true}}
 	if cost != nil {
 		u.Cost = &event.RunCost{Own: cost, WithChildren: cost}
 	}
@@ -86,18 +80,12 @@ func (f *usageCounter) addChild(ctx context.Context, sum *event.RunUsage, child 
 	}
 	f.seen[child.RunID] = true
 	u, err := f.usageOf(ctx, child)
-	addTokens(&sum.WithChildren, u.WithChildren)
+	sum.WithChildren = sum.WithChildren.Plus(u.WithChildren)
 	if sum.Cost != nil && u.Cost != nil {
 		sum.Cost.WithChildren = sum.Cost.WithChildren.Plus(u.Cost.WithChildren)
 	}
 	if child.Ended {
-		addTokens(&sum.EndedChildren, u.WithChildren)
+		sum.EndedChildren = sum.EndedChildren.Plus(u.WithChildren)
 	}
 	return err
-}
-
-func addTokens(sum *event.Tokens, t event.Tokens) {
-	sum.InputTokens = projection.AddTokens(sum.InputTokens, t.InputTokens)
-	sum.OutputTokens = projection.AddTokens(sum.OutputTokens, t.OutputTokens)
-	sum.CachedInputTokens = projection.AddTokens(sum.CachedInputTokens, t.CachedInputTokens)
 }

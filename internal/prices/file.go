@@ -9,15 +9,13 @@ import (
 	"maps"
 	"os"
 	"slices"
+	"strings"
 	"unicode/utf8"
 
 	"github.com/runlog/runlog/internal/textfile"
 )
 
-const (
-	maxFileBytes = 256 << 20 // LiteLLM's file has about 6 MB
-	maxPrice     = 1e6       // keeps all sums finite
-)
+const maxFileBytes = 256 << 20 // LiteLLM's file has about 6 MB
 
 // sampleKey is the entry in which LiteLLM's file explains its fields. Its prices are all 0.
 const sampleKey = "sample_spec"
@@ -25,7 +23,7 @@ const sampleKey = "sample_spec"
 const example = `{"my-model": {"input_cost_per_token": 0.000002, "output_cost_per_token": 0.00001}}`
 
 // Load reads a file in UTF-8, or in UTF-16 with a byte-order mark. An error names the file and the place in it.
-func Load(path string) (Table, error) {
+func Load(path string) (*Table, error) {
 	file, err := os.Open(path)
 	if err != nil {
 		return nil, err
@@ -35,14 +33,15 @@ func Load(path string) (Table, error) {
 	if err != nil {
 		return nil, err
 	}
-	table, err := parse(text)
+	table, err := Parse(text)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
 	return table, nil
 }
 
-func parse(text []byte) (Table, error) {
+// Parse reads the text of such a file, in UTF-8.
+func Parse(text []byte) (*Table, error) {
 	if err := checkText(text); err != nil {
 		return nil, err
 	}
@@ -54,20 +53,67 @@ func parse(text []byte) (Table, error) {
 		return nil, errors.New("must be a JSON object with an entry for each model, such as " + example)
 	}
 	delete(entries, sampleKey)
-	table := make(Table)
-	for _, key := range slices.Sorted(maps.Keys(entries)) {
-		price, err := parseEntry(entries[key])
-		if err != nil {
-			return nil, fmt.Errorf("model %q: %w", key, err)
-		}
-		if price != (Price{}) {
-			table[key] = price
-		}
-	}
-	if len(table) == 0 {
+	table, err := tableOf(entries)
+	if err == nil && len(table.models) == 0 {
 		return nil, errors.New("has no model with prices for tokens, such as " + example)
 	}
-	return table, nil
+	return table, err
+}
+
+func tableOf(entries map[string]json.RawMessage) (*Table, error) {
+	table := &Table{models: make(map[string]*Model), providers: make(map[string]bool)}
+	aliases := make(map[string]string)
+	for _, key := range slices.Sorted(maps.Keys(entries)) {
+		model, aliasOf, err := parseEntry(key, entries[key])
+		switch {
+		case err != nil:
+			return nil, fmt.Errorf("model %q: %w", key, err)
+		case model != nil:
+			table.models[key] = model
+		case aliasOf != "":
+			aliases[key] = aliasOf
+		}
+		if provider, _, hasProvider := strings.Cut(key, "/"); hasProvider {
+			table.providers[provider] = true
+		}
+	}
+	return table, table.addAliases(aliases)
+}
+
+// parseEntry returns the prices of an entry. If it has none, it can name the entry whose prices hold.
+func parseEntry(key string, raw json.RawMessage) (model *Model, aliasOf string, err error) {
+	var entry fields
+	if json.Unmarshal(raw, &entry) != nil {
+		return nil, "", errors.New("must be an object with input_cost_per_token and output_cost_per_token")
+	}
+	if entry == nil { // null
+		return nil, "", nil
+	}
+	if err := entry.read("alias_of", &aliasOf, "the key of another model"); err != nil {
+		return nil, "", err
+	}
+	model, err = parseModel(key, entry)
+	return model, aliasOf, err
+}
+
+// maxAliasChain is far more aliases than lead to one model.
+const maxAliasChain = 16
+
+// addAliases gives each alias the prices of its model, if that has some.
+func (t *Table) addAliases(aliases map[string]string) error {
+	for _, key := range slices.Sorted(maps.Keys(aliases)) {
+		target := key
+		for steps := 0; aliases[target] != ""; steps++ {
+			if steps == maxAliasChain {
+				return fmt.Errorf("model %q: alias_of leads in a circle, or through more than %d aliases", key, maxAliasChain)
+			}
+			target = aliases[target]
+		}
+		if model := t.models[target]; model != nil {
+			t.models[key] = model
+		}
+	}
+	return nil
 }
 
 // checkText rejects another encoding, in which the JSON decoder would silently change the names of models.
@@ -90,30 +136,4 @@ func placeOf(text []byte, at int) string {
 	before := text[:max(0, at)]
 	line := before[bytes.LastIndexByte(before, '\n')+1:]
 	return fmt.Sprintf("line %d, column %d", bytes.Count(before, []byte("\n"))+1, utf8.RuneCount(line)+1)
-}
-
-func parseEntry(entry json.RawMessage) (price Price, err error) {
-	var fields map[string]json.RawMessage
-	if json.Unmarshal(entry, &fields) != nil {
-		return price, errors.New("must be an object with input_cost_per_token and output_cost_per_token")
-	}
-	for _, field := range []struct {
-		name  string
-		price **float64
-	}{
-		{"input_cost_per_token", &price.Input},
-		{"output_cost_per_token", &price.Output},
-		{"cache_read_input_token_cost", &price.CacheRead},
-		{"cache_creation_input_token_cost", &price.CacheWrite},
-	} {
-		value, isSet := fields[field.name]
-		if !isSet {
-			continue
-		}
-		err := json.Unmarshal(value, field.price) // null leaves it nil
-		if usd := *field.price; err != nil || usd != nil && (*usd < 0 || *usd > maxPrice) {
-			return price, fmt.Errorf("%s must be a number with the US dollars for one token, not %.40s", field.name, string(value))
-		}
-	}
-	return price, nil
 }

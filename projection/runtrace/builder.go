@@ -9,6 +9,7 @@ import (
 	"github.com/runlog/runlog/event/scan"
 	"github.com/runlog/runlog/internal/traceparent"
 	"github.com/runlog/runlog/projection"
+	"github.com/runlog/runlog/projection/spending"
 )
 
 // The limits of one run: for its spans, and for the span events about its hosts. The run's span counts what was omitted.
@@ -24,7 +25,7 @@ type Builder struct {
 	id               traceparent.SpanID
 	texts            *spanTexts // nil: spans have none
 	resumedInterrupt string     // the id of the first interrupt that the run resumes
-	spent            projection.Spending
+	ledger           spending.Ledger
 	hosts            hosts
 	steps            steps
 	calls            calls
@@ -64,7 +65,7 @@ func (b *Builder) Add(r event.Record) {
 		}
 	case "RAW":
 		if event.IsStepRecord(r.Raw) {
-			b.spent.Apply(r)
+			b.ledger.AddStepRecord(r)
 			b.addStepRecord(r, scan.Field(r.Raw, "event"))
 		}
 	case "CUSTOM":
@@ -172,9 +173,9 @@ func (b *Builder) runSpan(parent traceparent.SpanID) Span {
 	failure, _, usage, result := projection.Terminal(b.terminal)
 	// If the terminal event has no usage, or only an empty list, use the sum of the step records.
 	if len(usage) <= len("[]") {
-		usage = b.spent.JSON()
+		usage = b.ledger.RecordedUsage()
 	}
-	s.setUsage(usage)
+	s.setUsage(usageEntries(usage))
 	if failure != nil {
 		// "_OTHER" is OpenTelemetry's value for an error without a known type.
 		s.fail(cmp.Or(b.failure, failure.Code, "_OTHER"))

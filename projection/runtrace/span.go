@@ -1,6 +1,8 @@
 package runtrace
 
 import (
+	"cmp"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -68,12 +70,8 @@ var tokenAttributes = [...]struct{ field, attribute string }{
 	{"reasoningTokens", "gen_ai.usage.reasoning.output_tokens"},
 }
 
-// setUsage adds the sums of AG-UI's usage. It also adds and returns the model, if there is only one.
-func (s *Span) setUsage(usage []byte) (model string) {
-	all := elements(usage)
-	if scan.IsObject(usage) { // AG-UI requires a list, but a run with the lenient grammar can have one object
-		all = [][]byte{usage}
-	}
+// setUsage adds the sums of some entries of usage. It also adds and returns the model, if there is only one.
+func (s *Span) setUsage(all [][]byte) (model string) {
 	for _, names := range tokenAttributes {
 		sum, known := int64(0), false
 		for _, one := range all {
@@ -85,12 +83,26 @@ func (s *Span) setUsage(usage []byte) (model string) {
 			s.count(names.attribute, sum)
 		}
 	}
-	if len(all) == 1 {
-		model = textIn(all[0], "model")
-		s.set("gen_ai.provider.name", providerName(textIn(all[0], "provider")))
-		s.set("gen_ai.request.model", model)
+	isOfOtherModel := func(one []byte) bool { return textIn(one, "model") != textIn(all[0], "model") }
+	if len(all) == 0 || slices.ContainsFunc(all, isOfOtherModel) {
+		return ""
+	}
+	replied := textIn(all[0], "model")
+	model = cmp.Or(textIn(all[0], "requestedModel"), replied)
+	s.set("gen_ai.provider.name", providerName(textIn(all[0], "provider")))
+	s.set("gen_ai.request.model", model)
+	if replied != model {
+		s.set("gen_ai.response.model", replied)
 	}
 	return model
+}
+
+// usageEntries returns the entries of a run's usage. AG-UI requires a list, but a run with the lenient grammar can have one object.
+func usageEntries(usage []byte) [][]byte {
+	if scan.IsObject(usage) {
+		return [][]byte{usage}
+	}
+	return elements(usage)
 }
 
 // providerName returns OpenTelemetry's name for a provider. The AI SDK adds an API to its names, as in openai.chat.

@@ -36,10 +36,11 @@ type attempt struct {
 	host         hostEpoch
 	number       int // in its epoch
 	start, end   event.Time
-	isTimedWait  bool   // it began as a wait with a time
-	outcome      []byte // the content of the record that has ended it, or nil
-	output       []part // the messages and calls that it has written
-	instructions string // the instructions of a model
+	isTimedWait  bool     // it began as a wait with a time
+	outcome      []byte   // the content of the record that has ended it, or nil
+	output       []part   // the messages and calls that it has written
+	instructions string   // the instructions of a model
+	usage        [][]byte // the entries of its model calls
 }
 
 // addStepRecord reads a step record. content is its field "event".
@@ -56,6 +57,11 @@ func (b *Builder) addStepRecord(r event.Record, content []byte) {
 		case "told":
 			if instructions, s := b.texts.instructionsIn(content), b.steps.named[textOf(value)]; s != nil {
 				s.newest().instructions = instructions
+			}
+		// The record of a model call names its step.
+		case "in":
+			if s := b.steps.named[textOf(value)]; s != nil {
+				s.newest().addUsage(scan.Field(content, "usage"))
 			}
 		// The first "begin" of a host names that host.
 		case "host":
@@ -128,6 +134,15 @@ func (b *Builder) beginAttempt(r event.Record, name string) *attempt {
 	return a
 }
 
+// maxAttemptUsage limits the entries of usage that an attempt keeps.
+const maxAttemptUsage = 10_000
+
+func (a *attempt) addUsage(list []byte) {
+	if len(a.usage) < maxAttemptUsage {
+		a.usage = append(a.usage, elements(list)...)
+	}
+}
+
 func (s *step) newest() *attempt { return s.attempts[len(s.attempts)-1] }
 
 // around returns the nearest step with a span that has this one inside it, or nil.
@@ -151,6 +166,7 @@ func (b *Builder) endAttempt(r event.Record, name string, content []byte) {
 	}
 	// popOutput returns the messages and calls since the last end of a step. They count as this attempt's output.
 	a.outcome, a.end, a.output = content, r.Time, b.texts.popOutput()
+	a.addUsage(scan.Field(content, "usage")) // from a host up to level 18
 	// The start record of a quick step is stored together with its result.
 	a.start = min(a.start, r.Time-event.Time(numberOf(scan.Field(content, "tookMs"))))
 }
@@ -182,8 +198,7 @@ func (b *Builder) appendSteps(spans []Span) []Span {
 func (b *Builder) attemptSpan(st *step, n int) Span {
 	a := st.attempts[n]
 	s := Span{ID: a.id, Parent: a.parent, Name: cut(st.label, maxNameBytes), Start: a.start, End: a.end}
-	usage := scan.Field(a.outcome, "usage")
-	model, kind := s.setUsage(usage), "step"
+	model, kind := s.setUsage(a.usage), "step"
 	switch {
 	case st.callID != "":
 		kind = "tool"
@@ -191,7 +206,7 @@ func (b *Builder) attemptSpan(st *step, n int) Span {
 	// Only a step that runs a function stores "tookMs". So an outcome without it is that of a wait, unless it was interrupted.
 	case a.isTimedWait || a.outcome != nil && scan.Field(a.outcome, "tookMs") == nil && !isInterruption(a.outcome):
 		kind = "wait" // for a time, a message or a child
-	case len(usage) > len("[]") || st.label == "model" || strings.HasPrefix(st.label, "model:"):
+	case len(a.usage) > 0 || st.label == "model" || strings.HasPrefix(st.label, "model:"):
 		kind, s.Remote = "model", true
 		s.operation("chat", model)
 		b.texts.setInstructions(&s, a.instructions)

@@ -23,7 +23,7 @@ type modelTokens struct {
 	counts          map[string]int64
 }
 
-// addTokens adds the tokens of an attempt. f has the fields of its step record, and the tokens are in "usage". Older client
+// addTokens adds the tokens of a model call or an attempt. f has the fields of its record, and the tokens are in "usage". Older client
 // libraries write tokens only into the list "notes", as objects with their own "usage". That list also has the notes of the inner
 // steps. So notes count only for the innermost step that has some, and no token counts twice.
 func (s *step) addTokens(f fields) {

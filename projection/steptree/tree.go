@@ -45,6 +45,10 @@ func (b *Builder) Add(r event.Record) {
 	if s := b.named[f.text("told")]; s != nil {
 		b.change(s, func() { s.Told = b.instructions.add(f) })
 	}
+	// The record of a model call names its step.
+	if s := b.named[f.text("in")]; s != nil {
+		b.change(s, func() { s.addTokens(f) })
+	}
 	b.addToStep(r, f)
 }
 

@@ -139,6 +139,8 @@ func (p *PackWriter) writeRun(ctx context.Context, packed *event.PackedRun) (end
 	} else {
 		tally := whole.Tally()
 		tally.Started = nil // the summary in a pointer has no such field. The one in the search index has it
+		// A node of level 18 cannot read a summary with this mark.
+		tally.TokensIncomplete = tally.TokensIncomplete && p.state.Level() >= event.LevelSafeDefaults
 		packed.Summary = tally.Encode()
 	}
 	// A run without an id is deleted, and only forks keep it. It gets no row in the index, and no projections.
@@ -155,7 +157,7 @@ func (p *PackWriter) writeRun(ctx context.Context, packed *event.PackedRun) (end
 		run.Transcript, run.Tools = whole.Folds()
 		// The error, outcome, usage and result come from the terminal event. If it has no usage, the run's other events give it.
 		if fillTerminal(&run.Run, terminal); run.Run.Usage == nil {
-			run.Run.Usage = whole.Spending().JSON()
+			run.Run.Usage = whole.RecordedUsage()
 		}
 		err = p.folded(run)
 	}

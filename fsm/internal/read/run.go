@@ -8,6 +8,7 @@ import (
 	"github.com/runlog/runlog/fsm/internal/state"
 	"github.com/runlog/runlog/fsm/stored"
 	"github.com/runlog/runlog/projection"
+	"github.com/runlog/runlog/projection/spending"
 )
 
 // RunReader returns the status and the events of runs, and lists runs. Each result shows this node's state at one
@@ -85,9 +86,14 @@ func AddTerminal(ctx context.Context, s *state.RunRead, v *event.Run) error {
 		return nil
 	}
 	// The run has failed or was stopped, and its terminal event has no usage, or an empty list. Sum it up from the records.
-	var spent projection.Spending
-	err = s.EachWhole(ctx, 0, func(r event.Record) bool { spent.Apply(r); return true })
-	if usage := spent.JSON(); usage != nil {
+	var ledger spending.Ledger
+	err = s.EachWhole(ctx, 0, func(r event.Record) bool {
+		if event.IsStepRecord(r.Raw) {
+			ledger.AddStepRecord(r)
+		}
+		return true
+	})
+	if usage := ledger.RecordedUsage(); usage != nil {
 		v.Usage = usage
 	}
 	return err

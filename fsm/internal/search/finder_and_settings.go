@@ -16,7 +16,7 @@ type Settings struct {
 	IndexEvery time.Duration // the time between two rounds of the indexer; 0: it makes none by itself
 	IndexBytes int64         // above this size, the index keeps only the rows of archived runs, without their words
 	SpareDisk  func() uint64 // how many bytes new files may have; nil: there is enough
-	Prices     prices.Table  // from [WithShortNames]; nil: there are no costs
+	Prices     *prices.Table // from [prices.Table.WithShortNames]; nil: there are no costs
 	Logger     *slog.Logger
 }
 

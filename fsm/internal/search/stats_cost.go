@@ -1,254 +1,208 @@
 package search
 
 import (
-	"context"
-	"errors"
-	"maps"
-	"strings"
-
 	"github.com/runlog/runlog/event"
-	"github.com/runlog/runlog/fsm/internal/read"
+	"github.com/runlog/runlog/internal/modelcall"
 	"github.com/runlog/runlog/internal/prices"
 	"github.com/runlog/runlog/projection"
+	"github.com/runlog/runlog/projection/spending"
 )
 
-// The prices belong to the node and can change with each start. So nothing stores a cost, and each request computes it from tokens.
+// The prices belong to the node and can change with each start. So nothing stores a cost, and each request computes it from bills.
 
-// RunCost estimates the cost of a run's own tokens. It is nil if the node has no prices. It never reads from the archive. So the
-// cost of a run that only the archive has is incomplete until this node's index has its row.
-func (f *Finder) RunCost(ctx context.Context, id event.RunID) (*event.CostEstimate, error) {
-	sum := projection.NewStatistics()
-	pricing := newPricing(f.settings.Prices, sum)
-	if pricing == nil {
-		return nil, nil
-	}
-	run, err := read.ListedByID(f.state, id)
-	if run.Run == nil {
-		return &event.CostEstimate{Complete: true}, f.state.StopIfDamaged(err)
-	}
-	sc := f.newScan(nil)
-	sc.archive.down = true
-	tally, _, err := sc.tally(ctx, sc.found(run))
-	if tally != nil {
-		sum.AddRun(tally, run.Status)
-		return pricing.estimate(pricing.addRun(tally)), nil
-	}
-	if errors.Is(err, errSkipped) {
-		err = nil
-	}
-	return new(event.CostEstimate), f.state.StopIfDamaged(err)
-}
+// maxGapBytes limits the gaps that the models, the intervals and the groups name together. Each interval and group can repeat all
+// names. Further gaps only make their sums incomplete, except for the first one of a model.
+const maxGapBytes = 8 << 20
 
-// costSum adds up costs. The zero value is that of no tokens.
-type costSum struct {
-	nanodollars  float64
-	isIncomplete bool
-	gaps         map[costGap]bool // can lack some: see [maxGapBytes]
-}
-
-// costGap is a model whose cost a sum lacks, at least in part.
-type costGap struct {
-	key         string
-	isUnmetered bool // it lacks the tokens, and not their price
-}
-
-func (s *costSum) add(other *costSum) {
-	s.addAmount(other)
-	if len(other.gaps) > 0 {
-		for gap := range other.gaps { // in any order
-			s.addGap(gap)
-		}
-	}
-}
-
-// addAmount is add without the names of the gaps.
-func (s *costSum) addAmount(other *costSum) {
-	s.nanodollars += other.nanodollars
-	s.isIncomplete = s.isIncomplete || other.isIncomplete
-}
-
-func (s *costSum) addGap(gap costGap) {
-	if s.gaps == nil {
-		s.gaps = make(map[costGap]bool)
-	}
-	s.gaps[gap], s.isIncomplete = true, true
-}
-
-const (
-	// maxGapBytes limits the gaps that the intervals, the groups and the rest of the models name together. Each of these can repeat
-	// all names. Further gaps only make their cost incomplete.
-	maxGapBytes = 8 << 20
-	// gapOverhead is about the memory of a gap without its key.
-	gapOverhead = 32
-)
-
-// pricing computes the costs of one request. It is nil if the node has no prices, and all its results are then nil, too.
+// pricing computes the costs of one request, and what its sums lack.
 type pricing struct {
-	table    prices.Table
+	table    *prices.Table          // nil: the node has no prices
 	rows     *projection.Statistics // decides which models have rows
 	models   map[modelName]*pricedModel
-	rest     costSum // of the models that are not in models
-	run      costSum // of the last run
+	rest     costSum // of the models without a row
+	nameless costSum // the gaps without a model
+	run      runCost // of the last run
 	gapBytes int     // see [maxGapBytes]
 }
 
 type modelName struct{ provider, model string }
 
+// pricedModel is a row of the statistics.
 type pricedModel struct {
-	key      string
-	price    prices.Price
-	hasPrice bool
-	isKept   bool    // it is in pricing.models
-	cost     costSum // of all runs so far
+	entries []priceEntry // at most [maxEntries]
+	cost    costSum      // of all runs so far
 }
 
-func newPricing(table prices.Table, rows *projection.Statistics) *pricing {
-	if table == nil {
-		return nil
-	}
+// priceEntry is what the prices have for a model. That can depend on the model that was requested.
+type priceEntry struct {
+	requested  string
+	label, key string
+	prices     *prices.Model // nil: it has no entry
+}
+
+// maxEntries is more names than callers use for one model. Others are looked up each time.
+const maxEntries = 16
+
+// runCost is the cost of one run, or of one of its items.
+type runCost struct {
+	nanodollars float64
+	gaps        []costGap
+}
+
+func newPricing(table *prices.Table, rows *projection.Statistics) *pricing {
 	return &pricing{table: table, rows: rows, models: make(map[modelName]*pricedModel)}
 }
 
-// addRun adds the tokens of a run to the totals, and returns their cost. That is valid until the next call. p.rows must have the run.
-func (p *pricing) addRun(tally *projection.Tally) *costSum {
-	if p == nil {
-		return nil
+// addRun adds a run to the totals, and returns its cost. That is valid until the next call. p.rows must have the run.
+func (p *pricing) addRun(tally *projection.Tally, startedAt event.Time) *runCost {
+	p.run = runCost{gaps: p.run.gaps[:0]}
+	for _, gap := range tally.Bill.Gaps {
+		p.run.addGap(&priceEntry{}, gap)
+		p.nameless.addGap(p.run.gaps[len(p.run.gaps)-1])
 	}
-	p.run.nanodollars, p.run.isIncomplete = 0, false
-	clear(p.run.gaps)
-	for i := range tally.Usage {
-		p.addUsage(&tally.Usage[i])
-	}
-	for i := range tally.Unmetered {
-		model := p.modelOf(&tally.Unmetered[i])
-		p.addCost(model, 0, &costGap{key: model.key, isUnmetered: true})
+	for i := range tally.Bill.Items {
+		item, before := &tally.Bill.Items[i], p.run
+		model := p.modelOf(item)
+		p.addItem(item, p.entryOf(model, item), startedAt)
+		cost := runCost{p.run.nanodollars - before.nanodollars, p.run.gaps[len(before.gaps):]}
+		if model == nil {
+			p.addTo(&p.rest, &cost)
+			continue
+		}
+		if len(cost.gaps) > 0 && len(model.cost.gaps) == 0 {
+			model.cost.addGap(cost.gaps[0])
+		}
+		p.addTo(&model.cost, &cost)
 	}
 	return &p.run
 }
 
-func (p *pricing) addUsage(u *event.ModelUsage) {
-	// The run has too many models, and the tally does not say whose tokens these are.
-	if u.Rest {
-		p.run.isIncomplete, p.rest.isIncomplete = true, true
-		return
+// addItem adds the calls of an item to the cost of its run.
+func (p *pricing) addItem(item *spending.Item, entry *priceEntry, startedAt event.Time) {
+	for _, gap := range item.Gaps {
+		p.run.addGap(entry, gap)
 	}
-	model := p.modelOf(u)
-	cost, isComplete := model.price.Nanodollars(prices.Tokens{
-		Input: u.InputTokens, Output: u.OutputTokens, CacheRead: u.CachedInputTokens, CacheWrite: u.CacheWriteInputTokens,
-	})
-	var gap *costGap
-	if !isComplete || !model.hasPrice {
-		gap = &costGap{key: model.key}
-	}
-	p.addCost(model, cost, gap)
-}
-
-// addCost adds a cost to the run and to the totals. gap is nil if the cost is complete.
-func (p *pricing) addCost(model *pricedModel, nanodollars float64, gap *costGap) {
-	for _, sum := range []*costSum{&p.run, &model.cost} {
-		sum.nanodollars += nanodollars
-		if gap != nil {
-			sum.addGap(*gap)
-		}
-	}
-	if !model.isKept {
-		p.addTo(&p.rest, &model.cost)
-	}
-}
-
-// addTo adds a cost to that of an interval, a group or the rest.
-func (p *pricing) addTo(sum, cost *costSum) {
-	if p == nil {
-		return
-	}
-	sum.addAmount(cost)
-	if len(cost.gaps) == 0 || p.gapBytes >= maxGapBytes {
-		return
-	}
-	for gap := range cost.gaps { // in any order
-		if !sum.gaps[gap] {
-			sum.addGap(gap)
-			p.gapBytes += gapOverhead + len(gap.key)
+	switch {
+	case p.table == nil, item.IsRest, len(item.Charges) == 0:
+	case entry.prices == nil:
+		p.run.addGap(entry, spending.Gap{Reason: event.GapNoPrice})
+	default:
+		tariff, last := entry.prices.At(int64(startedAt)), prices.Unpriced{}
+		for i := range item.Charges {
+			nanodollars, unpriced := tariff.Cost(&item.Names, &item.Charges[i])
+			if p.run.nanodollars += nanodollars; unpriced != last {
+				p.run.addUnpriced(entry, &unpriced)
+				last = unpriced
+			}
 		}
 	}
 }
 
-func (p *pricing) modelOf(u *event.ModelUsage) *pricedModel {
-	name := modelName{u.Provider, u.Model}
-	if model := p.models[name]; model != nil {
-		return model
+func (r *runCost) addUnpriced(entry *priceEntry, unpriced *prices.Unpriced) {
+	if unpriced.Tier != "" {
+		r.addGap(entry, spending.Gap{Reason: event.GapUnpricedTier, Detail: unpriced.Tier})
 	}
-	model := new(pricedModel)
-	model.key, model.price, model.hasPrice = p.table.Find(u.Provider, u.Model)
-	// An unmetered model can lack a row so far, and get one from a later run.
-	isUnmetered := u.InputTokens+u.OutputTokens+u.CachedInputTokens+u.CacheWriteInputTokens == 0
-	if model.isKept = p.rows.HasRow(u) || isUnmetered && len(p.models) < event.MaxStatsRows; model.isKept {
+	if unpriced.NeedsCalls {
+		r.addGap(entry, spending.Gap{Reason: event.GapSummedCalls})
+	}
+	for kind, isUnpriced := range unpriced.Counts {
+		if isUnpriced {
+			r.addGap(entry, spending.Gap{Reason: event.GapUnpricedCount, Detail: modelcall.Kind(kind).Field()})
+		}
+	}
+}
+
+func (r *runCost) addGap(entry *priceEntry, gap spending.Gap) {
+	r.gaps = append(r.gaps, costGap{event.UsageGap{Model: entry.label, Reason: gap.Reason, Detail: gap.Detail}, entry.key})
+}
+
+// addTo adds a cost to that of a model, an interval or a group.
+func (p *pricing) addTo(sum *costSum, cost *runCost) {
+	sum.nanodollars += cost.nanodollars
+	for i := range cost.gaps {
+		if gap := &cost.gaps[i]; p.gapBytes >= maxGapBytes {
+			sum.mark(gap)
+		} else if sum.addGap(*gap) {
+			p.gapBytes += gap.size()
+		}
+	}
+}
+
+// modelOf returns the row of an item, or nil if it counts in the rest.
+func (p *pricing) modelOf(item *spending.Item) *pricedModel {
+	if item.IsRest {
+		return nil
+	}
+	name := modelName{item.Provider, item.Model}
+	model := p.models[name]
+	if model == nil && p.rows.HasRow(&event.ModelUsage{Provider: item.Provider, Model: item.Model}) {
+		model = new(pricedModel)
 		p.models[name] = model
 	}
 	return model
 }
 
-// size estimates the bytes that the lists of gaps add to a response.
-func (p *pricing) size() int {
-	if p == nil {
-		return 0
+// entryOf returns the prices of an item. model can be nil.
+func (p *pricing) entryOf(model *pricedModel, item *spending.Item) *priceEntry {
+	for i := 0; model != nil && i < len(model.entries); i++ {
+		if model.entries[i].requested == item.Requested {
+			return &model.entries[i]
+		}
 	}
-	return p.gapBytes
+	entry := priceEntry{requested: item.Requested, label: item.Label()}
+	if p.table != nil && !item.IsRest {
+		entry.key, entry.prices = p.table.Find(&item.Names)
+	}
+	if model != nil && len(model.entries) < maxEntries {
+		model.entries = append(model.entries, entry)
+	}
+	return new(entry)
 }
 
+// size estimates the bytes that the lists of gaps add to a response.
+func (p *pricing) size() int { return p.gapBytes }
+
+// estimate returns nil if the node has no prices.
 func (p *pricing) estimate(sum *costSum) *event.CostEstimate {
-	if p == nil {
+	if p.table == nil {
 		return nil
 	}
-	cost := &event.CostEstimate{USD: sum.nanodollars / 1e9, Complete: !sum.isIncomplete}
-	for gap := range sum.gaps { // sorted below
-		if gap.isUnmetered {
-			cost.UnmeteredModels = append(cost.UnmeteredModels, gap.key)
-		} else {
-			cost.UnpricedModels = append(cost.UnpricedModels, gap.key)
-		}
-	}
-	cost.UnmeteredModels, cost.UnpricedModels = event.ListModels(cost.UnmeteredModels), event.ListModels(cost.UnpricedModels)
-	return cost
+	return sum.estimate()
 }
 
-// addTotals gives the statistics of the added runs their cost, and that of each model.
+// total returns the cost of all added runs.
+func (p *pricing) total() (sum costSum) {
+	for _, model := range p.models { // in any order
+		sum.add(&model.cost)
+	}
+	sum.add(&p.rest)
+	sum.add(&p.nameless)
+	return sum
+}
+
+// addTotals gives the statistics of the added runs their tokens and their cost, and the cost of each model.
 func (p *pricing) addTotals(stats *event.Stats) {
-	if p == nil {
-		return
-	}
-	var total costSum
-	for name, model := range p.models { // in any order
-		if p.rows.HasRow(&event.ModelUsage{Provider: name.provider, Model: name.model}) {
-			total.add(&model.cost)
-		} else {
-			p.rest.add(&model.cost)
-		}
-	}
-	total.add(&p.rest)
+	var tokens event.Tokens
 	for i := range stats.Usage {
 		usage := &stats.Usage[i]
+		tokens = tokens.Plus(event.Tokens{InputTokens: usage.InputTokens, OutputTokens: usage.OutputTokens, CachedInputTokens: usage.CachedInputTokens})
 		if usage.Rest {
 			usage.Cost = p.estimate(&p.rest)
 			continue
 		}
-		model := p.modelOf(usage)
-		usage.Cost = p.estimate(&model.cost)
-		if model.hasPrice {
-			usage.PriceKey = model.key
-		}
+		model := p.models[modelName{usage.Provider, usage.Model}]
+		usage.Cost, usage.PriceKey = p.estimate(&model.cost), model.priceKey()
 	}
-	stats.Cost = p.estimate(&total)
+	total := p.total()
+	stats.Tokens, stats.Cost = total.tokenSum(tokens), p.estimate(&total)
 }
 
-// WithShortNames returns prices that also have each long key in the forms in which tallies have its model.
-func WithShortNames(table prices.Table) prices.Table {
-	all := maps.Clone(table)
-	for key, price := range table { // in any order
-		all[event.ShortName(key)] = price
-		if provider, model, hasProvider := strings.Cut(key, "/"); hasProvider {
-			all[event.ShortName(provider)+"/"+event.ShortName(model)] = price
+// priceKey returns the key of the prices of the model's newest calls that have some.
+func (m *pricedModel) priceKey() string {
+	for _, entry := range m.entries {
+		if entry.prices != nil {
+			return entry.key
 		}
 	}
-	return all
+	return ""
 }

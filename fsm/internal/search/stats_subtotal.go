@@ -12,7 +12,7 @@ import (
 type subtotal struct {
 	runs               []uint64 // by the index in stored.Statuses
 	calls, failedCalls uint64
-	tokens             event.ModelUsage
+	tokens             event.Tokens
 	cost               costSum
 	durations          []int64
 }
@@ -22,7 +22,7 @@ type subtotals [2]*subtotal
 
 // addRun adds all but the calls, which are known only with the later runs of the thread. It also adds the run to pricing.
 func (all subtotals) addRun(r *foundRun, tally *projection.Tally, pricing *pricing) {
-	cost := pricing.addRun(tally)
+	cost := pricing.addRun(tally, r.startedAt)
 	for _, s := range all {
 		if s == nil {
 			continue
@@ -31,9 +31,7 @@ func (all subtotals) addRun(r *foundRun, tally *projection.Tally, pricing *prici
 			s.runs = make([]uint64, len(stored.Statuses))
 		}
 		s.runs[stored.NumberOf(stored.Statuses, r.status)]++
-		for _, usage := range tally.Usage {
-			projection.AddUsage(&s.tokens, usage)
-		}
+		s.tokens = s.tokens.Plus(tally.Bill.Tokens())
 		pricing.addTo(&s.cost, cost)
 		if ms, isKnown := r.duration(tally.EndedAt); isKnown && r.status != event.StatusRunning && tally.EndedAt != 0 {
 			s.durations = append(s.durations, ms)
@@ -62,7 +60,7 @@ func (s *subtotal) result(pricing *pricing) event.Subtotal {
 	slices.Sort(s.durations)
 	return event.Subtotal{
 		Runs: runs, ToolCalls: s.calls, FailedToolCalls: s.failedCalls, Cost: pricing.estimate(&s.cost),
-		Tokens: event.Tokens{InputTokens: s.tokens.InputTokens, OutputTokens: s.tokens.OutputTokens, CachedInputTokens: s.tokens.CachedInputTokens},
-		P50Ms:  projection.Percentile(s.durations, 50), P99Ms: projection.Percentile(s.durations, 99),
+		Tokens: s.tokens, TokensIncomplete: s.cost.lacksTokens,
+		P50Ms: projection.Percentile(s.durations, 50), P99Ms: projection.Percentile(s.durations, 99),
 	}
 }

@@ -9,7 +9,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/fsm"
-	"github.com/runlog/runlog/internal/prices"
+	"github.com/runlog/runlog/internal/test/pricelist"
 	"github.com/runlog/runlog/internal/test/tier"
 )
 
@@ -45,18 +45,18 @@ func (h *harness) getAtMost(bytes int, path string) httpResponse {
 // unhurriedNode is a [pricedNode] whose statistics have one page on any machine.
 func unhurriedNode(t *testing.T) *testNode {
 	return newNode(t, event.LevelCurrent, func(c *fsm.Config) {
-		c.Prices, c.ScanTime = prices.Table{"priced": {Input: new(0.001)}}, time.Hour
+		c.Prices, c.ScanTime = pricelist.OfInput(t, map[string]float64{"priced": 0.001}), time.Hour
 	})
 }
 
 func TestStatisticsShortenNames(t *testing.T) {
 	t.Parallel()
 	long := strings.Repeat("x", 100_000)
-	table := prices.Table{"p/" + long + "0": {Input: new(1.0)}, long + "1": {Input: new(2.0)}}
+	table := pricelist.OfInput(t, map[string]float64{"p/" + long + "0": 1, long + "1": 2})
 	h := serve(t, newNode(t, event.LevelCurrent, func(c *fsm.Config) { c.Prices = table }))
 	for i := range 3 {
 		h.wholeRun(fmt.Sprint("r", i), fmt.Sprintf(`{"type":"TOOL_CALL_CHUNK","toolCallId":"c","toolCallName":"%s%d"}`, long[:1000], i),
-			fmt.Sprintf(`{"type":"RUN_FINISHED","usage":[{"provider":"p","model":"%s%d","inputTokens":1}]}`, long, i))
+			fmt.Sprintf(`{"type":"RUN_FINISHED","usage":[{"provider":"p","model":"%s%d","inputTokens":1,"outputTokens":0}]}`, long, i))
 	}
 	h.has(h.getAtMost(20_000, "/v1/stats?since=0&by=tenant&interval=day"),
 		"usage.#", "3", "tools.#", "3", "cost.usd", "3", "cost.unpricedModels.#", "1", "groups.0.inputTokens", "3")

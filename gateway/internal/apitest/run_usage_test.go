@@ -14,7 +14,7 @@ func TestUsageIncludesChildren(t *testing.T) {
 	h := serve(t, pricedNode(t), secured(root))
 	as := []string{"Authorization", "Bearer " + root.Text(), "Run-Epoch", "1"}
 	spend := func(path string, tokens int) {
-		h.must(200, "POST", path+"/events", records(fmt.Sprintf(`{"usage":[{"model":"priced","inputTokens":%d}]}`, tokens)), as...)
+		h.must(200, "POST", path+"/events", records(fmt.Sprintf(`{"modelCall":"1-1","usage":[{"model":"priced","inputTokens":%d,"outputTokens":0}]}`, tokens)), as...)
 	}
 	child := func(caller, key string, tokens int) (path string) {
 		made := decodeResponse[struct{ Calls []struct{ RunID string } }](t, h.must(200, "POST", caller+"/calls", `{"calls":[{"key":"`+key+`"}]}`, as...))
@@ -44,7 +44,26 @@ func TestUsageIncludesChildren(t *testing.T) {
 		}
 	}
 
-	h.must(200, "POST", child("/v1/runs/r", "local", 0)+"/events", records(`{"usage":[{"model":"local","inputTokens":5}]}`), as...)
+	h.must(200, "POST", child("/v1/runs/r", "local", 1)+"/events", records(`{"modelCall":"1-2","usage":[{"model":"local","inputTokens":5}]}`), as...)
+	const noCounts = `{"model":"local","reason":"no_counts","detail":"outputTokens"}`
 	h.has(h.must(200, "GET", "/v1/runs/r/usage", "", as[:2]...),
-		"cost", `{"own":{"usd":0.001,"complete":true},"withChildren":{"usd":1.111,"complete":false,"unpricedModels":["local"]}}`)
+		"own.complete", "true", "endedChildren.complete", "true", "withChildren.complete", "false", "withChildren.gaps", "["+noCounts+"]",
+		"cost.own", `{"usd":0.001,"complete":true}`, "cost.withChildren.usd", "1.112", "cost.withChildren.unpricedModels", `["local"]`,
+		"cost.withChildren.gaps", "["+noCounts+`,{"model":"local","reason":"no_price"}]`)
+}
+
+func TestTokensSayWhatTheyLackWithoutPrices(t *testing.T) {
+	t.Parallel()
+	h := serve(t, newNode(t, event.LevelCurrent))
+	const counted = `{"modelCall":"1","usage":[{"provider":"p.chat","model":"m","inputTokens":5,"outputTokens":1}]}`
+	const sent = `{"modelCall":"2","pending":[{"provider":"p.chat","model":"m","inputTokens":7}]}`
+	h.must(200, "POST", "/v1/runs/a:r/events", turnIn("a:t", "", records(counted, sent)+`{"type":"RUN_ERROR","message":"cut"}`))
+	h.must(200, "POST", "/v1/runs/b:r/events", turnIn("b:t", "", records(counted)+`{"type":"RUN_FINISHED"}`))
+
+	const gaps = `"complete":false,"gaps":[{"model":"p/m","reason":"unfinished"}]}`
+	h.has(h.get("/v1/runs/a:r/usage"), "own", `{"inputTokens":12,"outputTokens":1,"cachedInputTokens":0,`+gaps)
+	h.has(h.get("/v1/stats?since=0&by=tenant&interval=day"), "tokens", `{"inputTokens":17,"outputTokens":2,"cachedInputTokens":0,`+gaps,
+		"usage.0.tokensIncomplete", "true", "groups.#(tokensIncomplete==true)#.value", `["a"]`, "intervals.#(tokensIncomplete==true)#|#", "1")
+	h.has(h.get("/v1/runs?summary=true"), "runs.#(summary.tokensIncomplete==true)#.runId", `["a:r"]`)
+	h.has(h.get("/v1/threads?summary=true"), "threads.#(summary.tokensIncomplete==true)#.threadId", `["a:t"]`)
 }

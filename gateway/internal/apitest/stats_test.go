@@ -6,12 +6,12 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/fsm"
-	"github.com/runlog/runlog/internal/prices"
+	"github.com/runlog/runlog/internal/test/pricelist"
 )
 
 // pricedNode returns a node on which an input token of the model "priced" costs a tenth of a cent.
 func pricedNode(t *testing.T) *testNode {
-	return newNode(t, event.LevelCurrent, func(c *fsm.Config) { c.Prices = prices.Table{"priced": {Input: new(0.001)}} })
+	return newNode(t, event.LevelCurrent, func(c *fsm.Config) { c.Prices = pricelist.OfInput(t, map[string]float64{"priced": 0.001}) })
 }
 
 func TestGroupsShowOnlyWhatTheCredentialMayRead(t *testing.T) {
@@ -62,7 +62,7 @@ func TestLostRunsHaveACause(t *testing.T) {
 func TestReplyWithoutTokensIsNotFree(t *testing.T) {
 	t.Parallel()
 	h := serve(t, pricedNode(t))
-	const unmetered, counted = `"usage":[{"model":"priced"}]}`, `"usage":[{"model":"priced","inputTokens":2}]}`
+	const unmetered, counted = `"usage":[{"model":"priced"}]}`, `"usage":[{"model":"priced","inputTokens":2,"outputTokens":0}]}`
 	for tenant, record := range map[string]string{
 		"a": `{"step":"model#1","value":"hi",` + unmetered,
 		"b": `{"step":"model#1","error":"429",` + unmetered,
@@ -70,7 +70,8 @@ func TestReplyWithoutTokensIsNotFree(t *testing.T) {
 	} {
 		h.must(200, "POST", "/v1/runs/"+tenant+":r/events", turnIn(tenant+":t", "", records(record)+`{"type":"RUN_FINISHED",`+counted))
 	}
-	const complete, incomplete = `{"usd":0.002,"complete":true}`, `{"usd":0.002,"complete":false,"unmeteredModels":["priced"]}`
+	const complete = `{"usd":0.002,"complete":true}`
+	const incomplete = `{"usd":0.002,"complete":false,"gaps":[{"model":"priced","reason":"no_counts","detail":"inputTokens"}],"unmeteredModels":["priced"]}`
 	h.has(h.get("/v1/stats?since=0&by=tenant"), "groups.#.cost", "["+incomplete+","+complete+","+complete+"]",
 		"cost.unmeteredModels", `["priced"]`, "usage.0.cost.complete", "false")
 	h.has(h.get("/v1/runs/a:r/usage"), "cost.own", incomplete)

@@ -18,8 +18,8 @@ const module = "github.com/runlog/runlog/"
 // not listed may import none. The packages in internal, except test, import only each other.
 var ours = map[string][]string{
 	"event":        {"internal/rawjson"},
-	"projection":   {"event", "internal/rawjson", "internal/traceparent"},
-	"fsm":          {"event", "projection", "internal/durable", "internal/prices", "internal/timetable", "internal/watchdog"},
+	"projection":   {"event", "internal/modelcall", "internal/rawjson", "internal/traceparent"},
+	"fsm":          {"event", "projection", "internal/durable", "internal/modelcall", "internal/prices", "internal/timetable", "internal/watchdog"},
 	"raftlog":      {"event", "fsm", "lease", "internal/address", "internal/diskspace", "internal/durable", "internal/firstbyte", "internal/watchdog"},
 	"archive":      {"event", "projection", "fsm", "raftlog", "internal/remotewait", "internal/diskspace", "internal/durable", "internal/tempfile", "internal/rawjson"},
 	"lease":        {"event"},
@@ -55,7 +55,8 @@ var parts = map[string][]string{
 	"projection/export":  {"event", "event/scan"},
 	"projection/earlier": {"event", "internal/rawjson", "event/scan", "projection"},
 
-	"projection/runtrace": {"event", "event/scan", "projection", "internal/traceparent"},
+	"projection/runtrace": {"event", "event/scan", "projection", "projection/spending", "internal/traceparent"},
+	"projection/spending": {"event", "event/encoding", "event/scan", "internal/modelcall"},
 	"projection/steptree": {"event", "event/scan"},
 
 	"fsm/badgerdb": {},
@@ -65,9 +66,9 @@ var parts = map[string][]string{
 
 	"fsm/internal/state":       {"event", "fsm/badgerdb", "fsm/stored", "internal/memory"},
 	"fsm/internal/rules":       {"event", "projection", "fsm/badgerdb", "fsm/stored", "fsm/internal/state"},
-	"fsm/internal/read":        {"event", "projection", "fsm/badgerdb", "fsm/index", "fsm/stored", "fsm/upkeep", "fsm/internal/state", "internal/timetable", "internal/memory"},
+	"fsm/internal/read":        {"event", "projection", "projection/spending", "fsm/badgerdb", "fsm/index", "fsm/stored", "fsm/upkeep", "fsm/internal/state", "internal/timetable", "internal/memory"},
 	"fsm/internal/project":     {"event", "projection", "projection/earlier", "fsm/stored", "fsm/internal/read", "fsm/internal/state", "internal/memory"},
-	"fsm/internal/search":      {"event", "projection", "projection/words", "fsm/index", "fsm/stored", "fsm/internal/read", "fsm/internal/state", "internal/memory", "internal/prices", "internal/timetable"},
+	"fsm/internal/search":      {"event", "projection", "projection/spending", "projection/words", "fsm/index", "fsm/stored", "fsm/internal/read", "fsm/internal/state", "internal/memory", "internal/modelcall", "internal/prices", "internal/timetable"},
 	"fsm/internal/machinetest": {"event", "fsm", "fsm/internal/state"},
 
 	"raftlog/telemetry": {},

@@ -71,6 +71,7 @@ func valueCells(group *event.GroupStats) []string {
 var subtotalColumns = []string{
 	"runs", "running", "completed", "waiting", "cancelled", "failed", "lost", "tool_calls", "failed_tool_calls",
 	"input_tokens", "output_tokens", "cached_input_tokens", "p50_ms", "p99_ms", "estimated_usd", "cost_complete", "unpriced_models", "unmetered_models",
+	"tokens_complete",
 }
 
 func subtotalCells(s *event.Subtotal) (cells []string) {
@@ -88,12 +89,17 @@ func subtotalCells(s *event.Subtotal) (cells []string) {
 			cells = append(cells, strconv.FormatInt(*ms, 10))
 		}
 	}
-	if s.Cost == nil {
-		return append(cells, "", "", "", "")
+	return slices.Concat(cells, costCells(s.Cost), []string{strconv.FormatBool(!s.TokensIncomplete)})
+}
+
+func costCells(cost *event.CostEstimate) []string {
+	if cost == nil {
+		return []string{"", "", "", ""}
 	}
-	usd := strconv.FormatFloat(s.Cost.USD, 'f', -1, 64)
-	return append(cells, usd, strconv.FormatBool(s.Cost.Complete),
-		textCell(strings.Join(s.Cost.UnpricedModels, " ")), textCell(strings.Join(s.Cost.UnmeteredModels, " ")))
+	return []string{
+		strconv.FormatFloat(cost.USD, 'f', -1, 64), strconv.FormatBool(cost.Complete),
+		textCell(strings.Join(cost.UnpricedModels, " ")), textCell(strings.Join(cost.UnmeteredModels, " ")),
+	}
 }
 
 func (r *Report) timeCell(t event.Time) string { return r.localTime(t).Format(time.RFC3339) }

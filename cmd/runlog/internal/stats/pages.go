@@ -16,7 +16,7 @@ func addPage(sum, older *event.Stats, by event.Grouping) {
 	sum.Since, sum.Complete = older.Since, older.Complete
 	sum.Runs, sum.Waits = addCounts(sum.Runs, older.Runs), addCounts(sum.Waits, older.Waits)
 	sum.ArchivedRuns += older.ArchivedRuns
-	sum.Cost = sum.Cost.Plus(older.Cost)
+	sum.Tokens, sum.Cost = sum.Tokens.Plus(older.Tokens), sum.Cost.Plus(older.Cost)
 
 	sum.Tools = addRows(sum.Tools, older.Tools, keyOfTool, addTool)
 	slices.SortFunc(sum.Tools, event.ToolStats.Compare)
@@ -93,9 +93,7 @@ func addSubtotal(sum, more *event.Subtotal) {
 	sum.Runs = addCounts(sum.Runs, more.Runs)
 	sum.ToolCalls += more.ToolCalls
 	sum.FailedToolCalls += more.FailedToolCalls
-	sum.InputTokens = projection.AddTokens(sum.InputTokens, more.InputTokens)
-	sum.OutputTokens = projection.AddTokens(sum.OutputTokens, more.OutputTokens)
-	sum.CachedInputTokens = projection.AddTokens(sum.CachedInputTokens, more.CachedInputTokens)
+	sum.Tokens, sum.TokensIncomplete = sum.Tokens.Plus(more.Tokens), sum.TokensIncomplete || more.TokensIncomplete
 	sum.Cost = sum.Cost.Plus(more.Cost)
 }
 

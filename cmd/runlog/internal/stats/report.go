@@ -1,14 +1,11 @@
 package stats
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"io"
-	"strings"
 	"time"
 
-	"github.com/runlog/runlog/cmd/runlog/internal/cli"
 	"github.com/runlog/runlog/event"
 )
 
@@ -50,11 +47,8 @@ func (r *Report) localTime(t event.Time) time.Time { return time.UnixMilli(int64
 
 // PrintNotes says what the figures lack.
 func (r *Report) PrintNotes(w io.Writer) {
-	if cost := r.Stats.Cost; cost != nil && !cost.Complete {
-		fmt.Fprintln(w, "The cost is incomplete."+gapsOf(cost))
-		if r.Query.By != "" && r.Query.By != event.ByCause {
-			fmt.Fprintln(w, "A group with an incomplete cost can belong higher in the ranking.")
-		}
+	if printGaps(w, &r.Stats) && r.Query.By != "" && r.Query.By != event.ByCause {
+		fmt.Fprintln(w, "A group with an incomplete sum can belong higher in the ranking.")
 	}
 	if complete := r.Stats.GroupsComplete; complete != nil && !*complete {
 		fmt.Fprintf(w, "The ranking is incomplete: there are more than %d groups. The last row has the rest, which can include runs of any group.\n", event.MaxGroups)
@@ -62,23 +56,4 @@ func (r *Report) PrintNotes(w io.Writer) {
 	if r.pages > 1 {
 		fmt.Fprintf(w, "The period needed %d requests. Percentiles that span several of them are left out.\n", r.pages)
 	}
-}
-
-// gapsOf returns sentences about what an incomplete cost lacks.
-func gapsOf(cost *event.CostEstimate) (text string) {
-	if len(cost.UnpricedModels) > 0 {
-		text += " The node's --prices lack " + listOf(cost.UnpricedModels) + "."
-	}
-	if len(cost.UnmeteredModels) > 0 {
-		text += " Some replies of " + listOf(cost.UnmeteredModels) + " have no token count: a stream can need include_usage."
-	}
-	return cmp.Or(text, " Not all nodes have --prices.")
-}
-
-func listOf(models []string) string {
-	var names []string
-	for _, model := range models {
-		names = append(names, fmt.Sprintf("%q", cli.Shorten(model, 200)))
-	}
-	return strings.Join(names, ", ")
 }

@@ -59,7 +59,8 @@ func printModels(w io.Writer, stats *event.Stats) {
 		row("\nPROVIDER", "MODEL", "INPUT TOKENS", "OUTPUT TOKENS", "CACHED INPUT", "COST", "PRICE OF")
 	}
 	for _, u := range stats.Usage {
-		row(nameCell(u.Provider), rowCell(u.Model, u.Rest), u.InputTokens, u.OutputTokens, u.CachedInputTokens, costCell(u.Cost), nameCell(u.PriceKey))
+		row(nameCell(u.Provider), rowCell(u.Model, u.Rest), tokensCell(u.InputTokens, u.TokensIncomplete),
+			tokensCell(u.OutputTokens, u.TokensIncomplete), u.CachedInputTokens, costCell(u.Cost), nameCell(u.PriceKey))
 	}
 }
 
@@ -98,8 +99,9 @@ func (r *Report) printHeading(w io.Writer, name string) {
 }
 
 func (r *Report) printSubtotal(w io.Writer, name string, s *event.Subtotal) {
-	fmt.Fprintf(w, "%s\t%d\t%d\t%d\t%d\t%d\t%d\t%d\t%s\t%s", name, s.CountRuns(), s.Runs[event.StatusFailed], s.Runs[event.StatusLost],
-		s.ToolCalls, s.FailedToolCalls, s.InputTokens, s.OutputTokens, msCell(s.P50Ms), msCell(s.P99Ms))
+	fmt.Fprintf(w, "%s\t%d\t%d\t%d\t%d\t%d\t%s\t%s\t%s\t%s", name, s.CountRuns(), s.Runs[event.StatusFailed], s.Runs[event.StatusLost],
+		s.ToolCalls, s.FailedToolCalls, tokensCell(s.InputTokens, s.TokensIncomplete), tokensCell(s.OutputTokens, s.TokensIncomplete),
+		msCell(s.P50Ms), msCell(s.P99Ms))
 	if r.Stats.Cost != nil {
 		fmt.Fprint(w, "\t", costCell(s.Cost))
 	}
@@ -125,6 +127,13 @@ func valueCell(group *event.GroupStats) string {
 		return "(none)"
 	}
 	return cmp.Or(cli.OneLine(*group.Value), `""`)
+}
+
+func tokensCell(tokens uint64, isIncomplete bool) string {
+	if isIncomplete {
+		return fmt.Sprintf("at least %d", tokens)
+	}
+	return strconv.FormatUint(tokens, 10)
 }
 
 // costCell never shows tokens as free that have no price, or that cost less than the last digit.
