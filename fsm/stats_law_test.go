@@ -385,6 +385,7 @@ func subtotalOf(runs []*doneRun) event.Subtotal {
 			sum.Cost.USD += float64(r.input-2)*2 + 2*1 + 1*5
 		} else {
 			sum.Cost.Complete, sum.Cost.UnpricedModels = false, []string{"p/unpriced"}
+			sum.Cost.Gaps = []event.UsageGap{{Model: "p/unpriced", Reason: event.GapNoPrice}}
 		}
 		if r.status != event.StatusRunning && r.duration() != nil {
 			durations = append(durations, *r.duration())

@@ -21,7 +21,7 @@ type attempt struct {
 	step  *Step  // what the function writes to
 
 	// The following are set when the function has ended.
-	cost         record // only TookMs and Usage, the model tokens. The record that ends the attempt is built from it
+	took         record // only TookMs. The record that ends the attempt is built from it
 	openMessages []span // the live messages that have a START in the log, but no END yet
 }
 
@@ -34,15 +34,13 @@ func (t stepCall) try(ctx context.Context, begin record, fn work) (record, error
 		return record{}, err
 	}
 	number := t.history.begins + 1 // counts the attempts of all hosts
-	a := &attempt{stepCall: t, inner: t.newScope(), step: x.newStep(t.key, number)}
+	a := &attempt{stepCall: t, inner: t.newScope(), step: x.newStep(t.name(), t.key, number)}
 	// The text of a step that writes a summary must stay out of the conversation.
 	a.step.live.muted = strings.HasPrefix(t.name(), summaryPrefix)
 	r, err := a.run(x.traceSpans.ofAttempt(ctx, t.name()), fn)
-	switch {
-	case err == nil:
-		x.markStored(a.step) // the record has the attempt's token usage
-	case err == errExpired: // the step around this one has timed out, so nothing was stored
-		a.cutOff()
+	if err == errExpired {
+		// The step around this one has timed out, so this attempt gets no record. Its messages go, as they would after a crash.
+		_ = x.store(a.withdrawals()) // after an error, the work has stopped
 	}
 	return r, err
 }
@@ -56,14 +54,14 @@ func (a *attempt) run(ctx context.Context, fn work) (record, error) {
 	// Unlike the live messages, the emitted events were only collected. They are stored if the attempt succeeds.
 	openMessages, emitted, emitErr := a.step.close()
 	a.openMessages = openMessages
-	a.cost = record{TookMs: new(float64(time.Since(a.inner.began).Milliseconds())), Usage: a.step.tokens.list()}
+	a.took = record{TookMs: new(float64(time.Since(a.inner.began).Milliseconds()))}
 	switch {
 	case timedOut:
 		openSteps.awaitScope(a.inner) // its steps withdraw their messages
 		return a.failByTimeout(ctx)
 	case failed:
 		f := failureOf(err)
-		return a.fail(ctx, f.ofStep(a.cost), f.err, a.step.retryAfterError())
+		return a.fail(ctx, f.ofStep(a.took), f.err, a.step.retryAfterError())
 	case emitErr != nil:
 		return a.reject(emitErr)
 	}
@@ -105,7 +103,7 @@ func (a *attempt) call(ctx context.Context, fn work) (json.RawMessage, error) {
 
 // succeed stores the events of the attempt, and then its value.
 func (a *attempt) succeed(value json.RawMessage, emitted []event.Event) (record, error) {
-	r := a.outcome(a.cost)
+	r := a.outcome(a.took)
 	r.Value = value
 	events := append(eventsOfSpans(a.openMessages, span.end), emitted...)
 	switch {
@@ -131,11 +129,11 @@ func (a *attempt) succeed(value json.RawMessage, emitted []event.Event) (record,
 func (a *attempt) failByTimeout(ctx context.Context) (record, error) {
 	if !a.mayRepeat {
 		// The step has NoRepeat, and its function may still have its effect. So no further attempt follows.
-		r := a.cost
+		r := a.took
 		r.Interrupted, r.Code = true, event.CodeStepTimeout
 		return a.storeFailure(a.outcome(r), a.withdrawals())
 	}
-	r := a.timedOut(a.cost)
+	r := a.timedOut(a.took)
 	const asToolResult = false
 	return a.fail(ctx, r, a.outcome(r).failed(asToolResult), a.step.retryAfterTimeout())
 }
@@ -154,22 +152,9 @@ func (a *attempt) fail(ctx context.Context, r record, why error, retry Retry) (r
 
 // reject fails a step whose function has succeeded, because its result or its events cannot be stored.
 func (a *attempt) reject(why error) (record, error) {
-	r := failureOf(withCode(why)).ofStep(a.cost)
+	r := failureOf(withCode(why)).ofStep(a.took)
 	r.Code = event.CodeResultNotStored
 	return a.storeFailure(a.outcome(r), a.withdrawals())
-}
-
-// cutOff cleans up after an attempt that gets no record, because the step around it has timed out. It withdraws the
-// attempt's messages, as a new host would after a crash, and stores the tokens that it has used.
-func (a *attempt) cutOff() {
-	x := a.outer.execution
-	var usage []record
-	if a.cost.Usage != nil {
-		usage = append(usage, record{Usage: a.cost.Usage})
-	}
-	if x.store(a.withdrawals(), usage...) == nil { // after an error, the work has stopped
-		x.markStored(a.step)
-	}
 }
 
 // outcome returns r as the last record of the step. A new host skips the function, so the record keeps what the function has added

@@ -77,7 +77,8 @@
 //	its writes   run_writer.go, append_size_limits.go, request_errors.go, events.go
 //	one step     do.go, step.go, step_call.go, step_outcomes.go, attempt*.go, retry.go, step_timeout.go, scope.go, open_steps.go
 //	its output   live_message.go, reasoning.go, step_results.go, token_usage.go, tracing.go
-//	records      step_record.go, start_records.go, journal*.go, step_histor*.go, step_inheritance.go, steps_of_earlier_resumes.go
+//	records      step_record.go, start_records.go, deferred_records.go, journal*.go, step_histor*.go, step_inheritance.go,
+//	             steps_of_earlier_resumes.go
 //	replay       replay_order.go, unordered_steps.go, replay_check.go, determinism_warnings.go, slow_replay_warning.go
 //	waits        sleep.go, inbox.go, child_*.go, deferred_child_run.go, wait.go, wait_*.go, clock.go
 //	errors       errors.go, failures.go, error_codec.go, public_error.go, panics.go, cancel_reasons.go

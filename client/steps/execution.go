@@ -49,6 +49,7 @@ type execution struct {
 	returned      atomic.Pointer[json.RawMessage] // the value of [Return]
 	dropsResult   atomic.Bool                     // Return has got a value that RUN_FINISHED will lack
 	hostNamed     atomic.Bool                     // a step record has the name of this host already
+	modelCalls    atomic.Int64                    // how many this host has recorded
 
 	// functions counts the user code that is still running. The agent itself counts until it calls its first step, or
 	// returns. uncountAgent ends that, and may be called again.
@@ -57,9 +58,8 @@ type execution struct {
 
 	// These fields track the attempts that a stop can cut off: see unfinished_attempts.go.
 	mu           sync.Mutex
-	attempts     int           // how many attempts this host has begun in the run
-	unstored     map[*Step]int // the attempts that have no record yet, with their numbers
-	runningCalls []string      // the ids of the tool calls whose tools run, or ran when the work was stopped
+	attempts     int      // how many attempts this host has begun in the run
+	runningCalls []string // the ids of the tool calls whose tools run, or ran when the work was stopped
 }
 
 // newExecution returns the work on a run. hostSlot is the run's entry in the host's pool of concurrent runs. It is nil,
@@ -67,7 +67,7 @@ type execution struct {
 func newExecution(host context.Context, c Config, w *runWriter, hostSlot *slot) *execution {
 	x := &execution{
 		config: c, hostCtx: host, logger: slog.Default(), handle: w.handle, writer: w,
-		openSteps: newOpenSteps(w), inboxLock: newFIFOLock(), uncountAgent: func() {}, unstored: map[*Step]int{},
+		openSteps: newOpenSteps(w), inboxLock: newFIFOLock(), uncountAgent: func() {},
 	}
 	x.slotYielder.x, x.slotYielder.hostSlot, x.slotYielder.lock = x, hostSlot, newFIFOLock()
 	x.childBatcher.lock = newFIFOLock()

@@ -28,7 +28,7 @@ func (x *execution) leave(why error) error {
 		// This host has no lease any more, so there is nothing to clean up.
 		return why
 	}
-	x.storeRest(ctx) // buffered start records, and the token usage of unfinished attempts
+	x.storeRest(ctx)
 	if waiting, ok := errors.AsType[*waitingError](why); ok {
 		return x.releaseWaiting(ctx, waiting)
 	}

@@ -28,16 +28,13 @@ type runWriter struct {
 	stop       context.CancelCauseFunc
 	cleanupCtx context.Context // for the requests that clean up after the work has stopped
 	lock       fifoLock        // of the appends
-
-	// A start record says that an attempt of a step has begun. Most steps do not wait until it is stored. startRecords buffers
-	// these records, and they go first in the next append.
-	startRecords startRecordBuffer
+	deferred   deferredRecords
 }
 
 func newRunWriter(ctx context.Context, h heldRun, stop context.CancelCauseFunc) *runWriter {
 	w := &runWriter{handle: h, ctx: ctx, stop: stop, cleanupCtx: context.WithoutCancel(ctx), lock: newFIFOLock()}
-	// The buffer's timer calls flush. An append without events stores only the buffered start records.
-	w.startRecords.flush = func() {
+	// The buffer's timer calls flush. An append without events stores only the deferred records.
+	w.deferred.flush = func() {
 		if err := w.append(); err != nil {
 			w.stop(err)
 		}
@@ -45,11 +42,11 @@ func newRunWriter(ctx context.Context, h heldRun, stop context.CancelCauseFunc) 
 	return w
 }
 
-// close stops the work, and waits for an append of start records that is in progress. It drops those that are still buffered.
+// close stops the work, and waits for an append of deferred records that is in progress. It drops those that are still buffered.
 func (w *runWriter) close() {
 	w.stop(nil)
 	defer w.lock.acquire()()
-	w.startRecords.take()
+	w.deferred.take()
 }
 
 // stopped returns why the work must stop, or nil.
@@ -60,7 +57,7 @@ func (w *runWriter) stopped() error {
 	return context.Cause(w.ctx)
 }
 
-// append stores events, all or none, after the buffered start records.
+// append stores events, all or none, after the deferred records.
 func (w *runWriter) append(events ...event.Event) error { return w.appendIf(w.stopped, events) }
 
 // appendIf is like append, but calls check when no other append can come before this one. An error of check is the result.
@@ -73,25 +70,29 @@ func (w *runWriter) appendIf(check func() error, events []event.Event) error {
 	if err := checkSize(events); err != nil {
 		return err
 	}
-	starts := w.startRecords.take()
-	all := slices.Concat(starts, events)
-	if len(starts) > 0 && checkSize(all) != nil {
+	deferred := w.deferred.take()
+	if len(deferred) > 0 && checkSize(slices.Concat(deferred, events)) != nil {
 		// Both together are too large for one append.
-		if err := w.send(starts); err != nil {
+		if err := w.send(deferred, nil); err != nil {
 			return err
 		}
-		starts, all = nil, events
+		deferred = nil
 	}
-	err := w.send(all)
-	if isRejected(err) && len(events) > 0 {
-		// The events are at fault, so the start records wait for the next append.
-		w.startRecords.putBack(starts)
-	}
-	return err
+	return w.send(deferred, events)
 }
 
-// send makes one append, if there are events. The caller holds w.lock.
-func (w *runWriter) send(events []event.Event) error {
+// appendLater stores a record with the next append. It waits only if many records do so already.
+func (w *runWriter) appendLater(record event.Event) {
+	if w.deferred.add(record) {
+		return
+	}
+	w.deferred.insertLast(record)
+	w.deferred.flush()
+}
+
+// send makes one append, if there is something to store. The caller holds w.lock.
+func (w *runWriter) send(deferred, own []event.Event) error {
+	events := slices.Concat(deferred, own)
 	if len(events) == 0 {
 		return nil
 	}
@@ -110,6 +111,10 @@ func (w *runWriter) send(events []event.Event) error {
 		}
 		return err
 	})
+	// Nothing was written, and the deferred records are not at fault. They wait for the next append, or for the last one.
+	if err != nil && !unsettled && (len(own) > 0 || !isRejected(err)) {
+		w.deferred.putBack(deferred)
+	}
 	if err == nil || isRejected(err) {
 		return err
 	}

@@ -20,9 +20,9 @@ type Step struct {
 	// Attempt counts the attempts of all hosts, from 1. After a crash, a number can come again, unless the step has [NoRepeat].
 	Attempt int
 
-	ids    messageIDs
-	live   *liveMessages
-	tokens tokens
+	ids        messageIDs
+	live       *liveMessages
+	recordCall func(Usage)
 
 	mu             sync.Mutex
 	events         []event.Event // to be stored with the record

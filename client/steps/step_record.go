@@ -54,9 +54,13 @@ type record struct {
 	CancelledAfter *string `json:"cancelledAfter,omitempty"`
 
 	// The following describe the attempt that ends with the record.
-	Stack  string          `json:"stack,omitempty"`
-	TookMs *float64        `json:"tookMs,omitempty"`
-	Usage  json.RawMessage `json:"usage,omitempty"` // without the steps inside it
+	Stack  string   `json:"stack,omitempty"`
+	TookMs *float64 `json:"tookMs,omitempty"`
+
+	// The following are the record of a model call.
+	ModelCall string          `json:"modelCall,omitempty"`
+	In        string          `json:"in,omitempty"`    // the step that has made it
+	Usage     json.RawMessage `json:"usage,omitempty"` // up to level 18, the record that ends an attempt has it
 
 	optional bool // a retry of the run need not call this step; see [event.RetriedRecord]
 }

@@ -77,7 +77,9 @@ func TestTimeoutInterruptsAStepThatMustNotRepeat(t *testing.T) {
 				s.Errorf("the error is %v", err)
 			}
 		})
-		s.wantLines(s.records()[2:], `{"begin":"tool:c#1","once":true}`, `{"step":"tool:c#1","interrupted":true,"code":"step_timeout","usage":[{"inputTokens":7,"model":"m"}]}`)
+		s.wantLines(s.records()[2:], `{"begin":"tool:c#1","once":true}`,
+			`{"modelCall":"1-1","in":"tool:c#1","usage":[{"model":"m","inputTokens":7,"outputTokens":0}]}`,
+			`{"step":"tool:c#1","interrupted":true,"code":"step_timeout"}`)
 		s.wantTranscript("assistant:  → f({})", `tool: {"status":"interrupted","reason":"timeout"}`)
 	})
 }

@@ -4,7 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"maps"
+	"fmt"
 	"slices"
 	"sync"
 
@@ -12,56 +12,98 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// This file counts the tokens of model calls: for an attempt's record, for the end of the run, and for an agent's budget.
+// This file counts the tokens of model calls: for their records, for the end of the run, and for an agent's budget.
 
-// Usage is the number of tokens that one call of a model has used. Its JSON has the names of AG-UI.
+// Usage is what one call of a model has used. Its JSON has the names of AG-UI, as far as AG-UI has some.
 type Usage struct {
-	Provider     string `json:"provider,omitempty"`
-	Model        string `json:"model,omitempty"`
-	InputTokens  int    `json:"inputTokens,omitempty"` // with the cached ones
-	OutputTokens int    `json:"outputTokens,omitempty"`
+	Provider string `json:"provider,omitempty"`
+	// Model is the one that has replied. RequestedModel is that of the request, if it has another name.
+	Model          string `json:"model,omitempty"`
+	RequestedModel string `json:"requestedModel,omitempty"`
+	// Tier and Region are the provider's words for how it has served the call, such as priority and us.
+	Tier   string `json:"tier,omitempty"`
+	Region string `json:"region,omitempty"`
+
+	InputTokens  int `json:"inputTokens"` // with the cached ones
+	OutputTokens int `json:"outputTokens"`
 	// CachedInputTokens are a part of InputTokens, and ReasoningTokens are a part of OutputTokens.
 	CachedInputTokens int `json:"cachedInputTokens,omitempty"`
 	ReasoningTokens   int `json:"reasoningTokens,omitempty"`
-	// CacheWriteInputTokens are the part of InputTokens that the provider has put into its cache.
-	CacheWriteInputTokens int `json:"cacheWriteInputTokens,omitempty"`
+	// CacheWriteInputTokens are the part of InputTokens that the provider has put into its cache. CacheWrite1hInputTokens are
+	// the part of those that stays there for an hour.
+	CacheWriteInputTokens   int `json:"cacheWriteInputTokens,omitempty"`
+	CacheWrite1hInputTokens int `json:"cacheWrite1hInputTokens,omitempty"`
+	// The following are parts of InputTokens and OutputTokens.
+	AudioInputTokens  int `json:"audioInputTokens,omitempty"`
+	AudioOutputTokens int `json:"audioOutputTokens,omitempty"`
+	ImageOutputTokens int `json:"imageOutputTokens,omitempty"`
 	// TotalTokens is the sum that the provider reports.
 	TotalTokens int `json:"totalTokens,omitempty"`
+	// WebSearches are those that the provider has made and bills.
+	WebSearches int `json:"webSearches,omitempty"`
 }
 
-// Usage adds the tokens of a model call to this attempt. They count for the run also if the attempt or the run fails.
+func (u *Usage) hasNegativeCount() bool {
+	return min(u.InputTokens, u.OutputTokens, u.CachedInputTokens, u.ReasoningTokens, u.CacheWriteInputTokens, u.CacheWrite1hInputTokens,
+		u.AudioInputTokens, u.AudioOutputTokens, u.ImageOutputTokens, u.TotalTokens, u.WebSearches) < 0
+}
+
+// Usage records one model call. It counts for the run also if the attempt or the run fails. For a call that has ended without
+// its counts, pass only the names. The run's tokens and its cost are then marked as incomplete.
 func (s *Step) Usage(u Usage) {
-	if min(u.InputTokens, u.OutputTokens, u.CachedInputTokens, u.ReasoningTokens, u.CacheWriteInputTokens, u.TotalTokens) < 0 {
+	if u.hasNegativeCount() {
 		s.add(errors.New("a number of tokens must not be negative")) // the step fails when its function returns
 		return
 	}
-	s.tokens.addList(encode([]Usage{u}).Raw)
+	s.recordCall(u)
+}
+
+// recordCall stores the record of a model call with the next append. step is the full name of the step that has made it.
+func (x *execution) recordCall(step string, u Usage) {
+	r := record{ModelCall: fmt.Sprintf("%d-%d", x.handle.Epoch(), x.modelCalls.Add(1)), In: step, Usage: encode([]Usage{u}).Raw}
+	x.journal.add(r)
+	x.writer.appendLater(r.event())
+}
+
+// UsageSum is the result of [UsageSoFar]. It has the input, output, cached and total tokens of all models together.
+type UsageSum struct {
+	Usage
+	// Complete is false if tokens may be missing. Gaps then says why.
+	Complete bool             `json:"complete"`
+	Gaps     []event.UsageGap `json:"gaps"`
 }
 
 // UsageSoFar is a step that returns the tokens of this run, with those of its children that have ended. So an agent can
-// keep a budget, and each host takes the same decision. The result has the input, output, cached and total tokens of all
-// models together. Steps that still run do not count, and neither does the failed run before a retry.
-func UsageSoFar(ctx context.Context, name string) (Usage, error) {
-	return Do(ctx, name, func(ctx context.Context, _ *Step) (Usage, error) {
+// keep a budget, and each host takes the same decision. The failed run before a retry does not count.
+func UsageSoFar(ctx context.Context, name string) (UsageSum, error) {
+	return Do(ctx, name, func(ctx context.Context, _ *Step) (UsageSum, error) {
 		s, err := scopeOf(ctx)
 		if err != nil {
-			return Usage{}, err
+			return UsageSum{}, err
 		}
 		x := s.execution
+		// The node must have the records that still wait for an append.
+		if err := x.writer.append(); err != nil {
+			return UsageSum{}, err
+		}
 		var family event.RunUsage
 		err = x.writer.retry(func(ctx context.Context) (err error) {
 			family, err = x.handle.Client().Usage(ctx, x.handle.Run().RunID, client.Read{Linearizable: true})
 			return err
 		})
-		// An attempt stores its tokens before its step returns, so the node's count includes all finished steps.
-		own, children := family.Own, family.EndedChildren
-		input, output := int(own.InputTokens+children.InputTokens), int(own.OutputTokens+children.OutputTokens)
-		cached := int(own.CachedInputTokens + children.CachedInputTokens)
-		return Usage{InputTokens: input, OutputTokens: output, CachedInputTokens: cached, TotalTokens: input + output}, err
+		sum := family.Own.Plus(family.EndedChildren)
+		usage := Usage{InputTokens: int(sum.InputTokens), OutputTokens: int(sum.OutputTokens), CachedInputTokens: int(sum.CachedInputTokens)}
+		usage.TotalTokens = usage.InputTokens + usage.OutputTokens
+		return UsageSum{Usage: usage, Complete: sum.Complete, Gaps: append([]event.UsageGap{}, sum.Gaps...)}, err
 	})
 }
 
-// tokens has a sum for each provider and model. Hosts in other languages can have more fields than [Usage].
+// fieldsOfAGUI are those that a terminal event can have in its usage.
+var fieldsOfAGUI = []string{
+	"provider", "model", "inputTokens", "outputTokens", "totalTokens", "reasoningTokens", "cachedInputTokens", "cacheWriteInputTokens",
+}
+
+// tokens has a sum for each provider and model, for the terminal event.
 type tokens struct {
 	mu   sync.Mutex
 	sums []fields
@@ -91,8 +133,8 @@ func (t *tokens) add(calls ...fields) {
 		if at < 0 {
 			at, t.sums = len(t.sums), append(t.sums, fields{})
 		}
-		for name, value := range call {
-			switch v := value.(type) {
+		for _, name := range fieldsOfAGUI {
+			switch v := call[name].(type) {
 			case string:
 				t.sums[at][name] = v
 			case float64:
@@ -119,7 +161,7 @@ func (t *tokens) total(notes []note) json.RawMessage {
 	var all tokens
 	all.addList(t.list())
 	for _, n := range notes {
-		all.add(maps.Clone(n.Usage))
+		all.add(n.Usage)
 	}
 	return all.list()
 }

@@ -74,7 +74,7 @@ func TestUsageHasAllCounts(t *testing.T) {
 				return nil, nil
 			}))
 		})
-		if got := string(s.state().Usage); got != `[{"cacheWriteInputTokens":3,"totalTokens":7}]` {
+		if got := string(s.state().Usage); got != `[{"cacheWriteInputTokens":3,"inputTokens":0,"outputTokens":0,"totalTokens":7}]` {
 			s.Errorf("the usage is %s", got)
 		}
 	})
