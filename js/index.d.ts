@@ -230,8 +230,8 @@ export interface Options {
   /** Called with each error that the client repeats the request for. */
   onRetry?: (error: RunlogError) => void;
   /**
-   * With `false`, this client does not wrap `process.emit`. An unhandled error of an agent then ends the process.
-   * Default: true.
+   * With `false`, this client does not wrap `process.emit`. An unhandled error of an agent then ends the process. It
+   * also registers no hook in the AI SDK, so the calls of that SDK inside a step do not count. Default: true.
    */
   globalHooks?: boolean;
 }
@@ -423,8 +423,8 @@ export interface Step extends StepRunner {
    */
   progress(name: string, value?: unknown): void;
   /**
-   * Adds the tokens of a model call to the run. They also count if the step or the run fails. `invoke` does this by
-   * itself.
+   * Counts one model call, which the node prices by itself. It also counts if the step or the run fails. `invoke` and
+   * `fetchFor` count their calls, and so do the calls of the AI SDK inside a step.
    */
   usage(tokens: Usage): void;
 }
@@ -437,18 +437,39 @@ export interface UsageSoFar {
   outputTokens: number;
   cachedInputTokens: number;
   totalTokens: number;
+  /** It is false if the providers may have billed more tokens. */
+  complete: boolean;
+  /** Why the sum is not complete. */
+  gaps: UsageGap[];
 }
 
-/** Tokens, as AG-UI counts them. `inputTokens` includes the cached ones. */
+/** The usage of one model call. Without `inputTokens` or `outputTokens`, the sums of its run are incomplete. */
 export interface Usage {
   provider?: string;
+  /** The model that has replied. */
   model?: string;
+  /** The model of the request, if that is another one. */
+  requestedModel?: string;
+  /** The provider's word for the service tier, such as "priority" or "flex". */
+  tier?: string;
+  /** Anthropic's `inference_geo`. */
+  region?: string;
+  /** The whole prompt, with the reads and writes of the cache. */
   inputTokens?: number;
+  /** The whole reply, with its reasoning. */
   outputTokens?: number;
   totalTokens?: number;
   reasoningTokens?: number;
   cachedInputTokens?: number;
   cacheWriteInputTokens?: number;
+  /** The part of `cacheWriteInputTokens` that lives for an hour. */
+  cacheWrite1hInputTokens?: number;
+  audioInputTokens?: number;
+  audioOutputTokens?: number;
+  imageOutputTokens?: number;
+  /** The searches that the provider bills. */
+  webSearches?: number;
+  webFetches?: number;
 }
 
 /** Selects the runs of a list, a search or statistics. */
@@ -652,12 +673,33 @@ export interface StatsOptions<Name = string> extends RunFilter<Name> {
   signal?: AbortSignal;
 }
 
+/** Why a sum of tokens or a cost is not complete. */
+export interface UsageGap {
+  /** As "provider/model". */
+  model?: string;
+  /** The last four concern only a cost. */
+  reason:
+    | "unfinished"
+    | "host_lost"
+    | "no_counts"
+    | "total_above_parts"
+    | "no_usage"
+    | "too_many_models"
+    | "no_price"
+    | "unpriced_tier"
+    | "unpriced_count"
+    | "summed_calls";
+  detail?: string;
+}
+
 /** What tokens have cost, according to the node's `--prices`. */
 export interface CostEstimate {
   /** US dollars for the tokens that have a price. */
   usd: number;
   /** It is false if `usd` lacks some tokens. */
   complete: boolean;
+  /** Why it is not complete. */
+  gaps?: UsageGap[];
   /** The models without a price, as "provider/model". */
   unpricedModels?: string[];
   /** The models that have replied without reporting their tokens. */
@@ -749,8 +791,8 @@ export interface History {
 export interface RecordContext extends StepRunner {
   /**
    * A step that returns the tokens of this run, with those of its children that have ended. So an agent can keep a
-   * budget, and each host takes the same decision. Steps that still run do not count, and neither does the failed run
-   * before a retry.
+   * budget, and each host takes the same decision. A call that still runs counts only as far as its provider has
+   * reported. The failed run before a retry does not count.
    */
   usage(name: string): Promise<UsageSoFar>;
   /** Aborts when the agent must stop: the run was cancelled, taken over, ended or given up, or has timed out. */

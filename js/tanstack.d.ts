@@ -1,4 +1,4 @@
-import type { AgentEvent, LoopOptions, Options, RecordContext, Runlog } from "./index.js";
+import type { AgentEvent, LoopOptions, Options, RecordContext, Runlog, Step } from "./index.js";
 import type { PageClient } from "./page.js";
 
 // This package uses no types of TanStack's packages, so that it fits several versions of them.
@@ -30,6 +30,12 @@ export declare function invoke(
   chat: (options: Any) => unknown,
   options: InvokeOptions,
 ): Promise<string>;
+
+/**
+ * Returns a text adapter whose model calls count for the run. A tool that calls `chat` passes the `step` of its context.
+ * Without a step, as outside `invoke`, it returns the adapter as it is.
+ */
+export declare function counted<Adapter extends object>(step: Step | undefined, adapter: Adapter): Adapter;
 
 /**
  * Yields the events of a run for a connection of TanStack's client. This client does not know withdrawn messages, so it

@@ -10,6 +10,7 @@ import { runStore } from "./src/tanstack/run-store.js";
 import { warnOnce } from "./src/warnings.js";
 
 export { tailChunks, toChatMessages } from "./src/tanstack/to-tanstack-messages.js";
+export { counted } from "./src/tanstack/counted-adapter.js";
 export { invoke } from "./src/tanstack/invoke.js";
 
 /**

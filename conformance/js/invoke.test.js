@@ -194,8 +194,13 @@ describe("failures of the model", () => {
             ]
           : undefined;
       assert.deepEqual(
-        (await recordsOf(cluster.urls[0], runId))[1].usage,
-        usage ?? [{ provider: "test", model: "script" }],
+        (await recordsOf(cluster.urls[0], runId)).findLast(({ modelCall }) => modelCall),
+        {
+          modelCall: "1-1",
+          in: "model#1",
+          usage: usage ?? [{ provider: "test", model: "script" }],
+          partial: true,
+        },
       );
       assert.deepEqual(
         [status, error.message, texts, end],

@@ -101,7 +101,11 @@ describe("chats", () => {
     for (const runId of ["usage-written", "usage-recorded"]) {
       let usage;
       for await (const { event } of store.log.tail(runId)) ({ usage } = event);
-      assert.deepEqual(usage, [{ inputTokens: 20, outputTokens: 6, totalTokens: 26 }], runId);
+      assert.deepEqual(
+        usage,
+        [{ provider: "scripted", model: "script", inputTokens: 20, outputTokens: 6, totalTokens: 26 }],
+        runId,
+      );
     }
   });
 

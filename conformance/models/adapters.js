@@ -24,7 +24,7 @@ export const aiSdkModels = {
   gemini: (url) => createGoogleGenerativeAI({ apiKey, baseURL: `${url}/v1beta` })("m"),
 };
 
-const tanStackAdapters = {
+export const tanStackAdapters = {
   openai: (url) => createOpenaiChatCompletions("m", apiKey, { baseURL: `${url}/v1`, maxRetries: 0 }),
   responses: (url) => createOpenaiChat("m", apiKey, { baseURL: `${url}/v1`, maxRetries: 0 }),
   anthropic: (url) => createAnthropicChat("m", apiKey, { baseURL: url, maxRetries: 0 }),

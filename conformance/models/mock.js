@@ -9,8 +9,9 @@
 // Texts can contain {n} (the number of the request), {question}, {system} and {results}. `before` has items, blocks or
 // parts in the provider's own form, with which the reply begins. `ending` is the provider's word for another end than
 // the usual one, such as "max_tokens". With "refusal", OpenAI sends the text as a refusal. With `cutsCall`, the JSON of
-// the arguments lacks its end. In JavaScript, `turns` can also be a function of
-// the conversation, for agents that share a model. Each request uses up one fault:
+// the arguments lacks its end. `billed` has the `usage`, the `model` and the `tier` that the reply reports. In
+// JavaScript, `turns` can also be a function of the conversation,
+// for agents that share a model. Each request uses up one fault:
 //
 //   null                       none
 //   { status, headers, body }  this response
@@ -46,15 +47,16 @@ const chat = {
       ({ role, content }) => ({ user: { user: textIn(content) }, tool: { result: textIn(content) } })[role] ?? {},
     ),
   }),
-  answer({ reasoning, text, calls, ending, cutsCall }, n, { model, stream_options }) {
+  answer({ reasoning, text, calls, ending, cutsCall, billed }, n, { model, stream_options }) {
     const head = {
       id: `chatcmpl-${n}`,
       created: 1_700_000_000,
-      model,
+      model: billed?.model ?? model,
+      service_tier: billed?.tier,
       system_fingerprint: "fp_mock",
       novelty: { kept: true },
     };
-    const usage = {
+    const usage = billed?.usage ?? {
       prompt_tokens: 100,
       completion_tokens: 20,
       total_tokens: 120,
@@ -117,7 +119,7 @@ const responses = {
       ),
     };
   },
-  answer({ before, reasoning, text, calls, ending, cutsCall }, n, { model, instructions = null, tools = [] }) {
+  answer({ before, reasoning, text, calls, ending, cutsCall, billed }, n, { model, instructions = null, tools = [] }) {
     const refuses = ending === "refusal";
     const status = ending && !refuses ? "incomplete" : "completed";
     const output = [
@@ -157,7 +159,7 @@ const responses = {
         arguments: jsonOf(args, cutsCall),
       })),
     ];
-    const usage = {
+    const usage = billed?.usage ?? {
       input_tokens: 100,
       input_tokens_details: { cached_tokens: 60 },
       output_tokens: 20,
@@ -172,7 +174,8 @@ const responses = {
       error: null,
       incomplete_details: status === "incomplete" ? { reason: ending } : null,
       instructions,
-      model,
+      model: billed?.model ?? model,
+      service_tier: billed?.tier,
       output,
       tools,
       usage,
@@ -239,7 +242,7 @@ const anthropic = {
       return role !== "user" ? [{}] : [...results, ...(textIn(content) ? [{ user: textIn(content) }] : [])];
     }),
   }),
-  answer({ before, reasoning, text, calls, ending, cutsCall }, n, { model = "claude" }) {
+  answer({ before, reasoning, text, calls, ending, cutsCall, billed }, n, { model = "claude" }) {
     const content = [
       ...before,
       ...(reasoning ? [{ type: "thinking", thinking: reasoning, signature: `signed-${n}` }] : []),
@@ -247,12 +250,17 @@ const anthropic = {
       ...calls.map(({ name, args, id }, i) => ({ type: "tool_use", id: id ?? `toolu_${n}_${i}`, name, input: args })),
     ];
     const end = { stop_reason: ending ?? (calls.length > 0 ? "tool_use" : "end_turn"), stop_sequence: null };
-    const usage = { input_tokens: 30, cache_read_input_tokens: 60, cache_creation_input_tokens: 10, output_tokens: 20 };
+    const usage = billed?.usage ?? {
+      input_tokens: 30,
+      cache_read_input_tokens: 60,
+      cache_creation_input_tokens: 10,
+      output_tokens: 20,
+    };
     const whole = {
       id: `msg_${n}`,
       type: "message",
       role: "assistant",
-      model,
+      model: billed?.model ?? model,
       content,
       ...end,
       usage,
@@ -292,7 +300,7 @@ const anthropic = {
           { type: "content_block_stop", index },
         ];
       }),
-      { type: "message_delta", delta: end, usage: { output_tokens: 20 } },
+      { type: "message_delta", delta: end, usage: billed?.usage ?? { output_tokens: 20 } },
       { type: "message_stop" },
     ];
     return { whole, frames: typed(frames) };
@@ -318,8 +326,8 @@ const gemini = {
       return role === "model" ? [{}] : results.length > 0 ? results : [{ user: textIn(parts) }];
     }),
   }),
-  answer({ before, reasoning, text, calls, ending = "STOP" }, n) {
-    const usageMetadata = {
+  answer({ before, reasoning, text, calls, ending = "STOP", billed }, n) {
+    const usageMetadata = billed?.usage ?? {
       promptTokenCount: 100,
       cachedContentTokenCount: 60,
       candidatesTokenCount: 15,
@@ -329,7 +337,7 @@ const gemini = {
     const chunk = (parts, finishReason) => ({
       candidates: [{ content: { role: "model", parts }, finishReason, index: 0 }],
       usageMetadata: finishReason ? usageMetadata : { promptTokenCount: 100, totalTokenCount: 100 },
-      modelVersion: "gemini-mock",
+      modelVersion: billed?.model ?? "gemini-mock",
       responseId: `r${n}`,
     });
     const signature = { thoughtSignature: btoa(`signed-${n}`) };

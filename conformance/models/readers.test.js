@@ -7,6 +7,8 @@ import { rebuildBody } from "../../js/src/models/reply-rebuilding.js";
 import { callsIn } from "../../js/src/models/reply-record.js";
 import { readRequest } from "../../js/src/models/request-recognition.js";
 import { unpackFrames } from "../../js/src/models/stream-packing.js";
+import { CallMeter } from "../../js/src/usage/call-meter.js";
+import { ProviderReport } from "../../js/src/usage/provider-report.js";
 import { seedOffset } from "../../js/tests/stage.js";
 import { startMock } from "./mock.js";
 
@@ -38,11 +40,8 @@ async function read(format, stream, size = () => Infinity) {
   for (let at = 0; at < bytes.length; at += chunks.at(-1).length) chunks.push(bytes.subarray(at, at + size()));
   const liveEvents = { stream: ({ kind, text }) => text && (heard[kind] += text) };
   const response = new Response(ReadableStream.from(chunks), { headers: { "content-type": "text/event-stream" } });
-  const answer = JSON.parse(
-    JSON.stringify(
-      await readReply(request, response, { key: "k", usage: (usage) => (heard.usage = usage) }, liveEvents),
-    ),
-  );
+  const meter = new CallMeter(new ProviderReport({}), ({ usage }) => (heard.usage = usage?.[0]));
+  const answer = JSON.parse(JSON.stringify(await readReply(request, response, { key: "k", meter }, liveEvents)));
   heard.calls = callsIn(request, answer).map(({ name, args }) => ({ name, args: JSON.parse(args) }));
   return { answer, heard, again: (await rebuildBody(request, answer)).events.join("") };
 }

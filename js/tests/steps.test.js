@@ -398,7 +398,18 @@ describe("an agent with steps", () => {
     );
     assert.deepEqual(
       ends.map(({ usage, tookMs }) => [usage, Number.isInteger(tookMs)]),
-      [10, 1, 1000, 100, 100].map((n) => [[tokens(n)], true]),
+      Array(5).fill([undefined, true]),
+    );
+    assert.deepEqual(
+      all.filter(({ modelCall }) => modelCall),
+      Object.entries({
+        "1-1": ["outer#1", 1],
+        "1-2": ["outer#1/inner#1", 10],
+        "1-3": ["stopped#1", 1000],
+        "2-1": ["stopped#1", 1000],
+        "2-2": ["model#1", 100],
+        "2-3": ["model#1", 100],
+      }).map(([modelCall, [step, n]]) => ({ modelCall, in: step, usage: [tokens(Number(n))] })),
     );
     const { failure } = all.at(-1);
     assert.deepEqual(

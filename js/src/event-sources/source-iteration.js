@@ -1,6 +1,6 @@
 // Instead of using steps, an agent can return a source of AG-UI events: an iterable, an async iterable or a web stream.
 // This module recognizes such sources, and reads one as a single run.
-import { withAllUsage } from "./token-usage.js";
+/** @import { SourceUsage } from "../usage/source-usage.js" */
 
 /**
  * Returns the iterator of a source.
@@ -58,16 +58,17 @@ function readerOf(stream) {
  * its model. Only the first RUN_STARTED and the last RUN_FINISHED count, and they get the ids of the run.
  * @param {AsyncIterator<any> | Iterator<any>} events
  * @param {{ runId: string, threadId: string }} ids
- * @param {{ tenant: import("../cluster/tenant.js").Tenant, begun: boolean, input?: Record<string, unknown> }} options
+ * @param {{ tenant: import("../cluster/tenant.js").Tenant, begun: boolean, input?: Record<string, unknown>,
+ *   usage: SourceUsage }} options
  *   `tenant.sent` and `tenant.sentEvent` add the tenant's prefix to the ids in an event. `begun` says that RUN_STARTED
  *   is in the log
  * @returns {AsyncGenerator<any, void, void>}
  */
-export async function* asOneRun(events, { runId, threadId }, { tenant, begun, input }) {
+export async function* asOneRun(events, { runId, threadId }, { tenant, begun, input, usage }) {
   const ids = { threadId, runId };
   /** @param {any} [event] */
   const start = (event) => ({ type: "RUN_STARTED", ...tenant.sent(event), ...(input && { input }), ...ids });
-  /** The last RUN_FINISHED so far, with the token usage of all earlier ones. It is held back until the source ends. */
+  /** The last RUN_FINISHED so far. It is held back until the source ends. */
   let finished;
   for (;;) {
     const { done, value: event } = await events.next();
@@ -75,13 +76,14 @@ export async function* asOneRun(events, { runId, threadId }, { tenant, begun, in
     const type = event?.type;
     if (!begun) yield start(type === "RUN_STARTED" ? event : undefined);
     begun = true;
+    if (usage.take(event)) continue;
     if (type === "RUN_ERROR") {
-      yield tenant.sentEvent(withAllUsage(finished, event));
+      yield* usage.lastEvents(tenant.sentEvent(event));
       return;
     }
-    if (type === "RUN_FINISHED") finished = withAllUsage(finished, event);
+    if (type === "RUN_FINISHED") finished = event;
     else if (type !== "RUN_STARTED") yield tenant.sentEvent(event);
   }
   if (!begun) yield start();
-  yield { type: "RUN_FINISHED", ...finished, ...ids };
+  yield* usage.lastEvents({ type: "RUN_FINISHED", ...finished, ...ids });
 }

@@ -11,6 +11,7 @@ import { asOneRun, iterate } from "../event-sources/source-iteration.js";
 import { afterEarlierHosts } from "../event-sources/takeover-continuation.js";
 import { serializeEvent } from "../lease/append-size-limits.js";
 import { tooManyCutOffsError } from "../lease/held-run-errors.js";
+import { SourceUsage } from "../usage/source-usage.js";
 /** @import { HeldRun, Nodes, Tenant } from "../types.js" */
 /** @import { AsyncQueue } from "./async-queue.js" */
 
@@ -26,6 +27,7 @@ export class SourceReader {
   #nodes;
   #heldRun;
   #options;
+  #usage = new SourceUsage();
   /** @type {AsyncIterator<any> | Iterator<any> | undefined} */
   #iterator;
   /** @type {any} */
@@ -72,6 +74,11 @@ export class SourceReader {
     queue.end();
   }
 
+  /** Returns the serialized usage records of a source that has not come to its end. */
+  usageAfterCut() {
+    return this.#usage.recordsAfterCut().map(serializeEvent);
+  }
+
   closeSource() {
     Promise.resolve(this.#iterator?.return?.()).catch(() => {});
   }
@@ -106,7 +113,7 @@ export class SourceReader {
     const heldRun = this.#heldRun;
     const { tenant, input, onTakeover } = this.#options;
     const continues = heldRun.tail > 0 && onTakeover === "continue";
-    const events = asOneRun(iterator, heldRun, { tenant, input, begun: continues });
+    const events = asOneRun(iterator, heldRun, { tenant, input, begun: continues, usage: this.#usage });
     if (!continues || !this.#logHasReply) return events;
     const runIdWithoutTenant = tenant.received({ runId: heldRun.runId }).runId;
     return afterEarlierHosts(events, this.#nodes, heldRun, runIdWithoutTenant);

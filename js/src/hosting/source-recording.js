@@ -27,6 +27,7 @@ export async function recordSource(nodes, heldRun, source, options) {
   /** @type {AsyncQueue<string>} */
   const queue = new AsyncQueue(maxQueuedEvents);
   const stopListening = onAbort(heldRun.signal, (reason) => queue.fail(reason));
+  heldRun.onRelease = () => (hasCode(heldRun.signal.reason, "cancelled") ? reader.usageAfterCut() : []);
   // This is not awaited, because an agent that does not listen to the signal may never end.
   const reading = reader.readInto(queue, source);
 
@@ -37,7 +38,7 @@ export async function recordSource(nodes, heldRun, source, options) {
       await heldRun.append(events);
     }
     await heldRun.flush();
-    if (reader.failure) return await failWithSourceError(heldRun, reader.failure.error, reader.hasEvents);
+    if (reader.failure) return await failWithSourceError(heldRun, reader.failure.error, reader);
     return { status: statusOf(reader.lastEvent), tail: heldRun.tail };
   } catch (error) {
     queue.fail(error);
@@ -55,10 +56,11 @@ export async function recordSource(nodes, heldRun, source, options) {
  * Fails a run whose source has thrown, unless another host should try.
  * @param {HeldRun} heldRun
  * @param {unknown} error
- * @param {boolean} hasEvents whether the source has sent any
+ * @param {SourceReader} reader
  */
-function failWithSourceError(heldRun, error, hasEvents) {
+async function failWithSourceError(heldRun, error, reader) {
   // After a fault of the cluster, give a served run up, because the cluster assigns it again.
-  if (heldRun.served && !hasEvents && hasCode(error, "unreachable", "unavailable", "overloaded")) throw error;
+  if (heldRun.served && !reader.hasEvents && hasCode(error, "unreachable", "unavailable", "overloaded")) throw error;
+  if (!heldRun.replays) await heldRun.append(reader.usageAfterCut());
   return failRun(heldRun, error, errorEvent(error), true); // hides the exception's text from readers, as with steps
 }

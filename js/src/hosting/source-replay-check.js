@@ -5,6 +5,7 @@ import { runPath } from "../cluster/api-paths.js";
 import { isUser } from "../conversation/turns.js";
 import { RunlogError } from "../errors.js";
 import { isStepRecord } from "../events.js";
+import { isUsageRecord } from "../usage/call-meter.js";
 import { closeUnreadSource } from "./agent-execution.js";
 /** @import { Execution, HeldRun, Nodes } from "../types.js" */
 
@@ -32,7 +33,7 @@ export async function rejectReplayOfTools(nodes, heldRun, execution) {
   const inheritedIds = new Set(execution.earlier.results.map(({ event }) => event.toolCallId));
   let hasToolCall = false;
   for await (const event of eventsOf(nodes, heldRun)) {
-    if (isStepRecord(event)) return;
+    if (isStepRecord(event) && !isUsageRecord(event)) return;
     hasToolCall ||= callIdsIn(event).some((id) => !inheritedIds.has(id));
   }
   if (!hasToolCall) return;

@@ -21,8 +21,6 @@
  * @property {(body: Json) => Call[]} callsOf returns its calls of the program's tools
  * @property {(body: Json, request: Json) => import("./providers/built-in-tools-and-sources.js").Extra[]} extrasOf
  *   returns its calls of built-in tools, its cited sources and its files
- * @property {(body: Json) => import("../../index.js").Usage[]} usageOf returns its token counts. There are several if
- *   the provider has run a model several times for one reply, for example to compact the prompt first
  * @property {string[]} [echoedFields] the fields of a request that the reply repeats
  *
  * Streams:

@@ -7,6 +7,7 @@
 // for a network error, and retry.
 import { turn } from "../platform/timers.js";
 import { boundTo } from "../runtime/async-context.js";
+import { hookedCallOfCaller } from "../usage/ai-sdk-hook.js";
 import { isPlainPoll, isUnfinished, readRetrieval } from "./background-responses.js";
 import { readOptions } from "./durable-fetch-options.js";
 import { callerOf, endedText, marksOf } from "./run-binding.js";
@@ -36,18 +37,19 @@ export function fetchFor(owner, options) {
   const durable = boundTo(marks, buildFetch(options));
   const execution = marks[0]?.run.steps.deref(); // a run that has ended can be gone
   if (execution) fetchUseOf(execution); // from now on, the run warns if it ends without a model request
-  return (input, init) => durable(input, init, callerOf());
+  return (input, init) => durable(input, init, callerOf(), hookedCallOfCaller());
 }
 
 /**
  * Checks the options, and builds the fetch that must be bound. It also gets `sender`: the caller before the binding
- * applies.
+ * applies. `hookedCall` is the call of the AI SDK that the request belongs to.
  * @type {(options?: import("../../models.js").DurableFetchOptions) => (input: string | URL | Request,
- *   init: RequestInit | undefined, sender: ReturnType<typeof callerOf>) => Promise<Response>}
+ *   init: RequestInit | undefined, sender: ReturnType<typeof callerOf>,
+ *   hookedCall: ReturnType<typeof hookedCallOfCaller>) => Promise<Response>}
  */
 function buildFetch(options) {
   const { customFetch, settings } = readOptions(options);
-  return async (input, given, sender) => {
+  return async (input, given, sender, hookedCall) => {
     if (given && alreadyHandled in given) return (customFetch ?? originalFetch)(input, given);
     const send = (/** @type {RequestInit | undefined} */ init) =>
       (customFetch ?? fetch)(input, /** @type {RequestInit} */ ({ ...init, [alreadyHandled]: true }));
@@ -74,7 +76,8 @@ function buildFetch(options) {
     }
     if (!request) return send(init);
 
-    // 3. Make it a step.
+    // 3. Make it a step, which also counts its tokens.
+    hookedCall?.giveUp();
     const misuse = checkOwner(caller, sender, settings);
     if (misuse) return usageErrorResponse(misuse.message);
     const runHasFinished = execution.isClosed && !scope.isStopped; // it has ended by itself, and was not aborted

@@ -7,6 +7,7 @@
 import { attachmentFieldsOf } from "../conversation/prompt-attachment-hashes.js";
 import { abortWith } from "../platform/abort-signals.js";
 import { longestTimerMs } from "../platform/timers.js";
+import { ProviderReport } from "../usage/provider-report.js";
 import { anthropic } from "./providers/anthropic.js";
 import { backgroundsOf, isUnfinished } from "./background-responses.js";
 import { builtInResults, emitExtras, finishedBuiltInCalls } from "./built-in-tool-events.js";
@@ -31,6 +32,11 @@ export class ReplyFetcher {
   liveReply;
   #context;
   #send;
+  /**
+   * Counts the request of the present attempt.
+   * @type {import("../usage/call-meter.js").CallMeter | undefined}
+   */
+  #meter;
 
   /**
    * @param {CallContext} context
@@ -63,8 +69,12 @@ export class ReplyFetcher {
       if (settings.storeInstructions && hasPrompt)
         await attempt.storeInstructions({ model: request.model, ...request.body });
       signal.throwIfAborted();
+      if (hasPrompt) this.#meter = this.#beginCall(attempt);
       const response = await this.#send(signal);
-      if (!response.ok) throw await errorOfResponse(response);
+      if (!response.ok) {
+        this.#meter?.free();
+        throw await errorOfResponse(response);
+      }
       const reply = await this.#readResponse(attempt, response, digests);
       this.liveReply = this.#completeReply(reply, attempt, digests);
       // `fitted` replaces long texts with references if the step record would be too large for an append.
@@ -72,8 +82,19 @@ export class ReplyFetcher {
     } catch (error) {
       throw this.#failureFor(signal.aborted ? signal.reason : error);
     } finally {
+      this.#meter?.cut();
       release();
     }
+  }
+
+  /**
+   * @param {Attempt} attempt
+   * @param {string} [responseId] of a background response. Its request and its polls are one call
+   */
+  #beginCall(attempt, responseId) {
+    const { format, model, body } = this.#context.request;
+    const report = new ProviderReport({ provider: format.provider, model, body });
+    return attempt.usage.begin(report, responseId && `background-${responseId}`);
   }
 
   /**
@@ -105,9 +126,8 @@ export class ReplyFetcher {
       attempt.finishedProviderCalls = () => finishedBuiltInCalls({ execution, attempt, liveEvents }, request);
     // A new tool call must not get the id of a call without a result, or it would replace that call in the transcript.
     const takenIds = isSilent ? undefined : pairingOf(execution).callsWithoutResult;
-    const reply = await readReply(request, response, attempt.step, liveEvents, takenIds, () =>
-      earlierCallsOf(execution),
-    );
+    const step = { key: attempt.step.key, meter: this.#meter };
+    const reply = await readReply(request, response, step, liveEvents, takenIds, () => earlierCallsOf(execution));
     this.#throwIfStreamIsMissing(reply);
     const body = bodyOf(request, reply);
     const calls = callsIn(request, reply);
@@ -117,6 +137,9 @@ export class ReplyFetcher {
       const background = { id: body.id, model, isSilent };
       // A poll names only the reply's id, and finds these facts by it.
       backgroundsOf(execution).set(body.id, background);
+      // The call stays open under the id of the response, so that a poll on any host can end it.
+      this.#meter?.withdraw();
+      this.#beginCall(attempt, body.id);
       return { ...reply, background };
     }
     if (!liveEvents) return reply;
@@ -149,12 +172,10 @@ export class ReplyFetcher {
   async #readPoll(attempt, response, digests, background) {
     const { request } = this.#context;
     const isInProgress = !isEventStream(request, response) && isUnfinished(request, await response.clone().json());
-    if (isInProgress || background.hasEnded) {
-      const stepWithoutUsage = { key: attempt.step.key, usage: () => {} };
-      return readReply(request, response, stepWithoutUsage);
-    }
+    if (isInProgress || background.hasEnded) return readReply(request, response, { key: attempt.step.key });
     // Set the flag before the await, so that a parallel poll does not emit the reply, too.
     background.hasEnded = true;
+    this.#meter = this.#beginCall(attempt, background.id);
     try {
       return { ...(await this.#readAndEmit(attempt, response, digests)), background };
     } catch (error) {

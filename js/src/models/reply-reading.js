@@ -1,5 +1,6 @@
 // Reads the response of a model provider into the `Reply` that the step stores. While it reads, it passes the model's
-// output on to the live events of the run, and reports the token usage. Then it makes the ids of tool calls unique.
+// output on to the live events of the run, and to the meter of the call.
+// Then it makes the ids of tool calls unique.
 //
 // A *frame* is one JSON event of a stream. The frames with the deltas "Take ", "a " and "coat." each become a live
 // event. The `joiner` of the API's format merges them into one frame with "Take a coat.", and that is stored.
@@ -12,13 +13,12 @@ import { bodyOf } from "./reply-record.js";
 import { done, framesOf } from "./providers/sse.js";
 import { StreamFrames } from "./stream-compaction.js";
 import { packFrames } from "./stream-packing.js";
-import { reportUsage } from "./token-usage.js";
 import { hasCallsWithIds, replaceRepeatedIds, reserveCallIds } from "./tools/unique-tool-call-ids.js";
-/** @import { Attempt, Json, ModelRequest } from "../types.js" */
+/** @import { Json, ModelRequest } from "../types.js" */
 /** @import { Reply } from "./reply-record.js" */
 
 /**
- * @typedef {Pick<Attempt["step"], "key" | "usage">} Step
+ * @typedef {{ key: string, meter?: import("../usage/call-meter.js").CallMeter }} Step
  * @typedef {Pick<import("./live-events.js").LiveEvents, "stream" | "bodySoFar">} LiveEvents
  */
 
@@ -95,7 +95,8 @@ export const isEventStream = ({ streams }, { headers }) =>
  */
 function readBody(request, body, step, liveEvents) {
   const isFinished = !isUnfinished(request, body); // the provider may still work on it in the background
-  if (isFinished) reportUsage(step, request, body);
+  step.meter?.add(body);
+  if (isFinished) step.meter?.finish();
   throwUnlessReply(request, body);
   if (isFinished) for (const piece of request.format.piecesOf(body)) liveEvents?.stream(piece);
   return body;
@@ -135,19 +136,17 @@ async function readStream(request, frames, originalStream, step, liveEvents) {
   const joiner = request.format.newJoiner();
   if (liveEvents) liveEvents.bodySoFar = () => joiner.bodySoFar?.() ?? request.format.bodyOf(joiner.frames);
   let hasDoneFrame = false; // some APIs end a stream with `[DONE]`
-  try {
-    for await (const frame of frames) {
-      hasDoneFrame = frame === done;
-      if (frame === done) break;
-      throwErrorIn(frame);
-      originalStream.add(frame);
-      for (const piece of readOrFail(() => joiner.add(frame))) liveEvents?.stream(piece);
-      if (joiner.isOver) break;
-    }
-  } finally {
-    reportUsage(step, request, request.format.bodyOf(joiner.frames)); // half a reply has a price, too
+  for await (const frame of frames) {
+    hasDoneFrame = frame === done;
+    if (frame === done) break;
+    step.meter?.add(frame);
+    throwErrorIn(frame);
+    originalStream.add(frame);
+    for (const piece of readOrFail(() => joiner.add(frame))) liveEvents?.stream(piece);
+    if (joiner.isOver) break;
   }
   if (!joiner.isComplete(request.body, hasDoneFrame)) throw new Error("the stream has ended before the reply");
+  step.meter?.finish();
   return joiner.frames;
 }
 

@@ -2,7 +2,7 @@
 // has the withdrawal of that text, a TOOL_CALL_RESULT with a fixed text, and the record { step: "tool:c1#1", error }.
 // The events that the attempt has emitted are dropped.
 //
-// A record also gets the attempt's `cost`, which is its duration and tokens. After an error, it gets its `mark`, too,
+// A record also gets the attempt's `cost`, which is its duration. After an error, it gets its `mark`, too,
 // which names the attachments in the prompt of a failed model call.
 import { cutOffMetadata } from "../conversation/cut-off-calls.js";
 import { interruptedResult, resultEvent, stepRecord } from "../events.js";
@@ -75,15 +75,14 @@ export function storeInterruption(appendQueue, { name, call, notes, context, mar
 }
 
 /**
- * Ends an attempt that was stopped without an outcome: withdraws its text, and stores its token usage.
+ * Ends an attempt that was stopped without an outcome, and withdraws its text.
  * @param {AppendQueue} appendQueue
  * @param {Attempt} attempt
  */
 export async function storeCutOff(appendQueue, attempt) {
   // Wait for the queued appends, because only a message whose START is in the log gets a withdrawal.
   await appendQueue.drained();
-  const { usage } = attempt.cost;
-  const events = [...attempt.withdrawn(), ...(usage ? [serializeEvent(stepRecord({ usage }))] : [])];
+  const events = attempt.withdrawn();
   if (events.length > 0) await appendQueue.store(() => events);
 }
 

@@ -10,7 +10,6 @@
 import { stepRecord } from "../events.js";
 import { FailuresWithoutProgress } from "./failures-without-progress.js";
 import { EarlierRunSteps } from "./steps-of-earlier-resumes.js";
-import { usageByModel } from "./terminal-event.js";
 import { eventsPath, parseRow, recordsPath } from "./journal-requests.js";
 import { RecordedToolCalls } from "./recorded-tool-calls.js";
 import { StepHistory } from "./step-history.js";
@@ -45,10 +44,10 @@ export class Journal {
   earlier = new EarlierRunSteps([]);
   toolCalls = new RecordedToolCalls();
   /**
-   * The tokens of all attempts of this run, on all its hosts.
-   * @type {Usage[]}
+   * The newest entries of each model call of this run, on all its hosts.
+   * @type {Map<unknown, Usage[]>}
    */
-  usage = [];
+  usageByCall = new Map();
   /**
    * The digests of the model instructions (system prompt, tools and settings) that this run has stored.
    * @type {Set<string>}
@@ -86,11 +85,6 @@ export class Journal {
   /** Whether the run resumes an interrupt, or has an input that this host does not know. */
   get mayResume() {
     return this.resumes || !this.#knowsInput;
-  }
-
-  /** @param {Usage[] | undefined} usage */
-  addUsage(usage) {
-    if (Array.isArray(usage)) this.usage = usageByModel([...this.usage, ...usage]);
   }
 
   /** Reads only the step records. */
@@ -160,7 +154,9 @@ export class Journal {
     // A read-only check stops at `tail`, as it does for events. The run's real host goes on writing.
     if (this.#heldRun.test?.onlyReads && offset >= this.#heldRun.tail) return;
     const { record } = stored;
-    this.addUsage(record.usage);
+    // In older runs, the outcome or the `retry` record of an attempt has `usage`, and no call has an id.
+    const usage = record.usage ?? record.pending;
+    if (Array.isArray(usage)) this.usageByCall.set(record.modelCall ?? offset, usage);
     // A record with `told` is about the instructions of a model call, and one with `shown` is from `storeOnce`.
     if (record.told && typeof record.instructions === "string") this.storedInstructions.add(record.digest);
     if (record.shown) this.storedOnce.add(record.shown);

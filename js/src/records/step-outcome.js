@@ -6,7 +6,7 @@
 //   { step: "tool:c1#1", result: "text" }    the record. Any other step has its `value` in here
 //
 // `result` says whether the content of the result is the value itself ("text") or its JSON ("json"). The record also
-// gets `attempt.cost`: the attempt's duration and token usage.
+// gets `attempt.cost`: the attempt's duration.
 //
 // This file builds that append, copies outcomes from an earlier run, and turns a record back into a value or an error.
 // failed-step-outcome.js stores failures.

@@ -6,10 +6,12 @@
 //   { step: name, … }     the outcome: a value, an error or an interruption
 //   { cancelled: name }   the agent has stopped waiting for the step
 //
+// The records of model calls are in usage/call-meter.js.
+//
 // A *retry* of a run is a new run that continues a failed one. It gets the records of the failed run, too. Some of them
 // are *optional*: their steps began after the failure, such as a refund. If the retry succeeds, it need not call these.
 import { typesKey } from "../value-codec.js";
-/** @import { Note, Usage } from "../types.js" */
+/** @import { Note } from "../types.js" */
 
 /**
  * @typedef {Object} Finished the record of a step that has ended
@@ -30,7 +32,6 @@ import { typesKey } from "../value-codec.js";
  * @property {string} [runId] of the child that has not completed
  * @property {string[]} [by] the inner steps whose failures have ended the function
  * @property {number} [tookMs] how long the function has run. Old records lack it
- * @property {Usage[]} [usage] the tokens of this attempt, without those of the steps inside it
  * @property {boolean} [interrupted]
  * @property {boolean} [warns] the model gets a warning about the interruption, although the tool call is not marked
  * @property {boolean} [retried] whether the record is from a failed run that this run retries. It is added on reading

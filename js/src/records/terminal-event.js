@@ -1,12 +1,12 @@
 // Builds the RUN_FINISHED or RUN_ERROR of an agent that uses steps.
 import { RunlogError } from "../errors.js";
 import { publicErrorIn, tooLargeMessageIn } from "./failures.js";
+/** @import { Usage } from "../types.js" */
 
 /**
- * @typedef {{ provider?: string, model?: string } & Record<string, string | number | undefined>} Usage
  * @typedef {Object} Note something that the agent or a step adds to the terminal event
  * @property {{ id: string } & Record<string, unknown>} [interrupt]
- * @property {Usage} [usage] only in old records, which have no field `usage` themselves
+ * @property {Usage} [usage] only in old step records, from before `tookMs`
  * @property {Record<string, unknown>} [metadata]
  * @property {true} [leavesCallsOpen] the run may complete although its last reply has tool calls without a result
  * @property {string} [failedCall] the step of a model call that has failed, and was not silent
@@ -48,28 +48,4 @@ export function errorEvent(error, usage = []) {
     code: "agent_failed",
   };
   return { type: "RUN_ERROR", message, code, ...(usage.length > 0 && { usage }) };
-}
-
-/**
- * Returns the token sums of each model, without the models that have reported no numbers.
- * @param {Usage[]} calls
- */
-export const reportedUsage = (calls) =>
-  usageByModel(calls).filter((model) => Object.values(model).some(Number.isFinite));
-
-/**
- * Adds the tokens up for each provider and model.
- * @param {Usage[]} calls
- */
-export function usageByModel(calls) {
-  /** @type {Map<string, Record<string, any>>} */
-  const models = new Map();
-  for (const { provider, model, ...tokens } of calls) {
-    const key = JSON.stringify([provider, model]);
-    const sum = models.get(key) ?? { provider, model };
-    models.set(key, sum);
-    for (const [kind, count] of Object.entries(tokens))
-      if (Number.isFinite(count)) sum[kind] = (sum[kind] ?? 0) + count;
-  }
-  return [...models.values()];
 }

@@ -6,6 +6,7 @@
 // refers to the run weakly, and that is the key of the scope in the run's WeakMap `Execution.scopes`.
 import { sharedByCopies } from "../platform/process-state.js";
 /** @import { Execution } from "../types.js" */
+/** @import { HookedCall } from "../usage/ai-sdk-hook.js" */
 
 /**
  * @typedef {Object} RunHandle what an async context knows of a run, also after its end
@@ -17,6 +18,7 @@ import { sharedByCopies } from "../platform/process-state.js";
  * @typedef {Object} Current the content of an async context
  * @property {Mark[]} marks one for each run, the innermost last. An agent can execute another run inside its own
  * @property {boolean} [isBound] the program has named the run of this code, with `bindToRun` or `fetchFor`
+ * @property {{ deref(): HookedCall | undefined }} [hookedCall] the call of the AI SDK whose request this code sends
  */
 
 const runtime = /** @type {any} */ (globalThis);
@@ -67,14 +69,20 @@ export function followAgent() {
 }
 
 /**
- * Returns a weak handle of a run. Older versions of Cloudflare Workers have no WeakRef, so there it is a strong one.
+ * Returns a weak handle of a run.
  * @param {Execution} execution
  * @returns {RunHandle}
  */
 export const runHandleOf = (execution) => ({
   runId: execution.runId,
-  steps: runtime.WeakRef ? new WeakRef(execution) : { deref: () => execution },
+  steps: weakly(execution),
 });
+
+/**
+ * Older versions of Cloudflare Workers have no WeakRef, so there the reference is a strong one.
+ * @type {<T extends object>(value: T) => { deref(): T | undefined }}
+ */
+const weakly = (value) => (runtime.WeakRef ? new WeakRef(value) : { deref: () => value });
 
 export const currentMarks = () => storage.getStore()?.marks ?? [];
 
@@ -98,6 +106,15 @@ export const currentRun = () => currentMarks().at(-1)?.run.steps.deref()?.agentC
  * share. If its run has stopped, its calls must reject and not hang, or the job would block the other runs.
  */
 export const isBound = () => storage.getStore()?.isBound === true;
+
+export const currentHookedCall = () => storage.getStore()?.hookedCall?.deref();
+
+/**
+ * Calls a function that sends the request of a hooked call.
+ * @type {<T>(call: HookedCall, work: () => T) => T}
+ */
+export const withHookedCall = (call, work) =>
+  storage.run({ marks: currentMarks(), isBound: isBound(), hookedCall: weakly(call) }, work);
 
 /**
  * Calls a function in the scope of a mark.

@@ -11,7 +11,8 @@ import { stepRecord } from "../events.js";
 import { checkOneAppend, serializeEvent } from "../lease/append-size-limits.js";
 import { LiveAppend } from "./live-append.js";
 import { mergeDelta, sendLiveEvents, splitIntoDeltas } from "./live-events.js";
-import { DeferredStartRecords, fitTogether } from "./start-records.js";
+import { DeferredRecords, fitTogether } from "./deferred-records.js";
+/** @import { DeferredRecord } from "./deferred-records.js" */
 /** @import { Content, LiveEvent, LiveSource } from "./live-events.js" */
 
 export class AppendQueue {
@@ -27,13 +28,13 @@ export class AppendQueue {
    */
   #openAppend;
   hasMadeStartRecord = false;
-  /** The start records that are not queued yet. Those that are taken count as in flight until `markStored`. */
-  #deferredStarts;
+  /** The start records and usage records that are not queued yet. */
+  #deferred;
 
   /** @param {import("../lease/held-run.js").HeldRun} heldRun */
   constructor(heldRun) {
     this.#heldRun = heldRun;
-    this.#deferredStarts = new DeferredStartRecords(heldRun, () => this.#streamDeferred());
+    this.#deferred = new DeferredRecords(heldRun, () => this.#streamDeferred());
   }
 
   /**
@@ -62,12 +63,28 @@ export class AppendQueue {
    * @param {string} event
    */
   defer(event) {
-    this.#deferredStarts.add(event);
+    this.#deferred.addStart(event);
+  }
+
+  /**
+   * Writes a usage record with the next append, or soon.
+   * @param {DeferredRecord} record
+   */
+  deferUsage(record) {
+    this.#deferred.add(record);
+  }
+
+  /**
+   * Drops a deferred record unless it is queued already, and reports whether it has done so.
+   * @param {DeferredRecord} record
+   */
+  dropDeferred(record) {
+    return this.#deferred.drop(record);
   }
 
   /** Takes the deferred start records for the last append of a host. */
   takeDeferred() {
-    return this.#deferredStarts.takeForLastAppend();
+    return this.#deferred.takeForLastAppend();
   }
 
   /**
@@ -110,19 +127,20 @@ export class AppendQueue {
    * @param {() => string[]} events is called when the earlier events are in the log
    */
   store(events) {
-    const starts = this.#deferredStarts.take();
+    const deferred = this.#deferred.take();
     this.#closeOpenAppend();
     return this.#inOrder(async () => {
       try {
         const checkedEvents = checkOneAppend(events());
-        // The deferred start records share this append if they fit. Otherwise they go first, in their own append.
-        if (starts.length > 0 && !fitTogether([...starts, ...checkedEvents]))
-          await sendLiveEvents(this.#heldRun, this.#asLive(starts.splice(0)));
-        await this.#heldRun.appendWhole([...starts, ...checkedEvents]);
-        this.#deferredStarts.markStored(starts.length);
+        const withDeferred = [...deferred.map(({ event }) => event), ...checkedEvents];
+        // The deferred records share this append if they fit. Otherwise they go first, in their own append.
+        if (deferred.length > 0 && !fitTogether(withDeferred))
+          await sendLiveEvents(this.#heldRun, asLive(deferred.splice(0)));
+        await this.#heldRun.appendWhole(deferred.length > 0 ? withDeferred : checkedEvents);
+        for (const { onStored } of deferred) onStored();
       } catch (error) {
-        // The steps have begun all the same, so send their start records alone.
-        if (!this.#heldRun.signal.aborted) await sendLiveEvents(this.#heldRun, this.#asLive(starts));
+        // The steps and model calls have begun all the same, so send their records alone.
+        if (!this.#heldRun.signal.aborted) await sendLiveEvents(this.#heldRun, asLive(deferred));
         throw error;
       }
     });
@@ -147,18 +165,8 @@ export class AppendQueue {
   }
 
   #streamDeferred() {
-    if (this.#deferredStarts.isEmpty) return;
-    for (const live of this.#asLive(this.#deferredStarts.take())) this.#enqueue(live);
-  }
-
-  /**
-   * Wraps start records as live events. After the log has rejected an event, the later ones with the same `source` are
-   * dropped. So each record gets its own source.
-   * @param {string[]} starts
-   */
-  #asLive(starts) {
-    const onStored = () => this.#deferredStarts.markStored(1);
-    return starts.map((event) => ({ event, source: {}, isStartRecord: true, onStored }));
+    if (this.#deferred.isEmpty) return;
+    for (const live of asLive(this.#deferred.take())) this.#enqueue(live);
   }
 
   /**
@@ -188,3 +196,10 @@ export class AppendQueue {
     return done;
   }
 }
+
+/**
+ * Wraps deferred records as live events. After the log has rejected an event, the later ones with the same `source` are
+ * dropped. So each record gets its own source.
+ * @param {DeferredRecord[]} records
+ */
+const asLive = (records) => records.map(({ event, onStored }) => ({ event, source: {}, isDeferred: true, onStored }));

@@ -6,14 +6,12 @@
 import { callEvents, isStepRecord, stepRecord } from "../events.js";
 import { serializeEvent, splitIntoBatches } from "../lease/append-size-limits.js";
 import { digest } from "../platform/digest.js";
-import { usageByModel } from "../records/terminal-event.js";
 import { needsReferences, withReferences } from "../records/text-deduplication.js";
 import { instructionsIn } from "../records/model-instructions.js";
 import { markSymbol } from "./scope.js";
 import { StreamedMessages } from "./streamed-messages.js";
 import { isOfSummary } from "./summary-steps.js";
-import { usageOf } from "./token-usage-check.js";
-/** @import { AppendQueue, Json, Kind, Metadata, Scope, Step, Usage } from "../types.js" */
+/** @import { AppendQueue, Json, Kind, Metadata, Scope, Step } from "../types.js" */
 
 /** One call of the function of a step. It streams the messages, and collects the other events for the record. */
 export class Attempt {
@@ -33,15 +31,10 @@ export class Attempt {
    * @type {unknown}
    */
   refused;
-  /**
-   * The tokens that the function has used itself.
-   * @type {Usage[]}
-   */
-  usage = [];
   #beganAt = performance.now();
   /**
    * The fields of the record that say what the attempt has cost. `close` sets them.
-   * @type {{ tookMs?: number, usage?: Usage[] }}
+   * @type {{ tookMs?: number }}
    */
   cost = {};
   /**
@@ -72,10 +65,13 @@ export class Attempt {
    * @param {string} facts.key the idempotency key of the step
    * @param {number} facts.attempt the number of the attempt, from 1
    * @param {AbortSignal} facts.signal
+   * @param {import("../usage/attempt-usage.js").AttemptUsage} facts.usage
    */
-  constructor(appendQueue, scope, { id, name, toolCallIdsOfRun, storedInstructions, key, attempt, signal }) {
+  constructor(appendQueue, scope, { id, name, toolCallIdsOfRun, storedInstructions, key, attempt, signal, usage }) {
     /** The record of the step keeps the notes of this scope. */
     this.innerScope = scope;
+    /** Counts the model calls of the function. */
+    this.usage = usage;
     this.#name = name;
     this.#storedInstructions = storedInstructions;
     this.#toolCallIdsOfRun = toolCallIdsOfRun;
@@ -103,9 +99,7 @@ export class Attempt {
         this.emit(...callEvents({ parentMessageId: id, toolCallId, toolCallName, args })),
       emit: (...events) => this.emit(...events),
       progress: (name, value) => this.#progress(name, value),
-      usage: (tokens) => {
-        this.usage.push(usageOf(tokens));
-      },
+      usage: (tokens) => usage.report(tokens),
       // Keep this spread last: V8 is slow with properties that follow one.
       ...scope.forUsers(),
     };
@@ -196,10 +190,7 @@ export class Attempt {
   /** Marks the function as ended. Later output, for example from a timer, is dropped. */
   close() {
     this.#isClosed = true;
-    this.cost = {
-      tookMs: Math.round(performance.now() - this.#beganAt),
-      usage: this.usage.length > 0 ? usageByModel(this.usage) : undefined,
-    };
+    this.cost = { tookMs: Math.round(performance.now() - this.#beganAt) };
   }
 
   /** Returns the events to store with the record of a success: the ENDs of the messages, and the emitted events. */

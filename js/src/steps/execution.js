@@ -18,9 +18,12 @@ import { onAbort, sharedController } from "../platform/abort-signals.js";
 import { turn } from "../platform/timers.js";
 import { Spans } from "../platform/tracing.js";
 import { Journal } from "../records/journal.js";
-import { reportedUsage, finishedEvent } from "../records/terminal-event.js";
+import { finishedEvent } from "../records/terminal-event.js";
 import { currentScope, followAgent, isBound, runHandleOf } from "../runtime/async-context.js";
 import { containUnhandledErrors } from "../runtime/unhandled-errors.js";
+import { hookAiSdk } from "../usage/ai-sdk-hook.js";
+import { RunUsage } from "../usage/run-usage.js";
+import { spentSoFar } from "../usage/usage-so-far.js";
 import { plainJson } from "../value-codec.js";
 import { AppendQueue } from "./append-queue.js";
 import { ApprovedCalls } from "./approved-call-checks.js";
@@ -48,7 +51,6 @@ import { StepDispatcher } from "./step-dispatcher.js";
 import { StepReplayer } from "./step-replayer.js";
 import { StepRunner } from "./step-runner.js";
 import { summarize } from "./summary-steps.js";
-import { spentSoFar } from "./token-usage.js";
 import { WaitScheduler } from "./wait-scheduler.js";
 import { WaitSteps } from "./wait-steps.js";
 /** @import { HeldRun, History, Json, Nodes, Position, StepCall, Summarize, Tenant } from "../types.js" */
@@ -175,6 +177,8 @@ export class Execution {
     /** The results of durable tools that readers get from the next request to a model. */
     this.awaitingRequests = new ResultsAwaitingRequests(this, this.#journal);
     this.#appendQueue = new AppendQueue(heldRun);
+    /** Writes the usage records of the model calls. */
+    this.modelCalls = new RunUsage(this.#appendQueue, heldRun.epoch, this.#journal.usageByCall);
     this.#openSteps = new OpenSteps(heldRun, this.#appendQueue, slot, options.draining);
     this.#waitScheduler = new WaitScheduler(heldRun, halt, this.#openSteps, slot);
     this.#functions = new RunningFunctions(heldRun.signal);
@@ -271,8 +275,11 @@ export class Execution {
   /** Installs the hooks that only an agent with steps needs. */
   #installHooks() {
     const heldRun = this.#heldRun;
-    if (this.#options.globalHooks) containUnhandledErrors(this.remains);
-    heldRun.onRelease = () => eventsBeforeRelease(heldRun, this.#appendQueue, this.#functions);
+    if (this.#options.globalHooks) {
+      containUnhandledErrors(this.remains);
+      hookAiSdk();
+    }
+    heldRun.onRelease = () => eventsBeforeRelease(heldRun, this.#appendQueue, this.#functions, this.modelCalls);
     heldRun.separateAppendsOnRelease = () => resultsBeforeRelease(heldRun, this, this.#functions);
   }
 
@@ -295,6 +302,7 @@ export class Execution {
       if (returned) await this.#agentScope.order.replayed().catch(() => {});
       await turn(); // the code that has got the last stored result may call the next step
       if (!this.#pendingSteps.isEmpty) await this.#pendingSteps.allEnded();
+      this.modelCalls.close();
       await this.#appendQueue.drained();
       this.#halt.signal.throwIfAborted(); // also if the agent has caught it
       await this.fallbackResults.storeWithheld(this);
@@ -597,15 +605,16 @@ export class Execution {
   get usage() {
     // Old records have their token counts in `notes`.
     const fromOldRecords = this.#agentScope.notes.flatMap(({ usage }) => (usage ? [usage] : []));
-    return reportedUsage([...this.#journal.usage, ...fromOldRecords]);
+    return this.modelCalls.sumsWith(fromOldRecords);
   }
 
   /**
    * Implements `run.usage`.
    * @param {AbortSignal} signal
    */
-  readUsage(signal) {
-    return spentSoFar(this.#nodes, this.runId, this.usage, signal);
+  async readUsage(signal) {
+    await this.#appendQueue.drained(); // the node must have all usage records
+    return spentSoFar(this.#nodes, this.runId, signal);
   }
 }
 

@@ -8,7 +8,7 @@ import { isRefusedEvent } from "../lease/held-run-errors.js";
  * @typedef {Object} LiveEvent
  * @property {string | Content} event serialized, unless it is a text delta
  * @property {LiveSource} source
- * @property {boolean} [isStartRecord]
+ * @property {boolean} [isDeferred]
  * @property {() => void} [onStored]
  */
 
@@ -42,18 +42,18 @@ export async function sendLiveEvents(heldRun, liveEvents) {
     } catch (error) {
       if (!isRefusedEvent(error)) throw error;
       const index = error.problem?.index ?? likelyRefusedIndex(rest.slice(0, batch.length));
-      // The index is -1 if the batch has only start records. Then the first one is blamed.
+      // The index is -1 if the batch has only deferred records. Then the first one is blamed.
       rest[Math.max(index, 0)].source.refused = error;
     }
   }
 }
 
 /**
- * A proxy does not say which event it rejects. This blames the first that is not a start record, because those are
- * small.
+ * A proxy does not say which event it rejects. This blames the first that is not a deferred record, because those
+ * are small.
  * @param {LiveEvent[]} batch
  */
-const likelyRefusedIndex = (batch) => batch.findIndex(({ isStartRecord }) => !isStartRecord);
+const likelyRefusedIndex = (batch) => batch.findIndex(({ isDeferred }) => !isDeferred);
 
 /**
  * Adds a delta to the last unsent delta of its source, if that belongs to the same message, and reports whether it has

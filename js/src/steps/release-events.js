@@ -4,7 +4,6 @@ import { cutOffMetadata } from "../conversation/cut-off-calls.js";
 import { hasCode } from "../errors.js";
 import { cancelledResult, resultEvent, stepRecord } from "../events.js";
 import { serializeEvent } from "../lease/append-size-limits.js";
-import { reportedUsage } from "../records/terminal-event.js";
 /** @import { AppendQueue, Execution, HeldRun } from "../types.js" */
 /** @import { RunningFunctions } from "./running-functions.js" */
 
@@ -13,11 +12,11 @@ import { reportedUsage } from "../records/terminal-event.js";
  * @param {HeldRun} heldRun
  * @param {AppendQueue} appendQueue
  * @param {RunningFunctions} functions
+ * @param {import("../usage/run-usage.js").RunUsage} modelCalls
  */
-export function eventsBeforeRelease(heldRun, appendQueue, functions) {
+export function eventsBeforeRelease(heldRun, appendQueue, functions, modelCalls) {
   const startRecords = appendQueue.takeDeferred();
-  const events = [...unrecordedUsage(functions), ...stopEvents(heldRun, functions)];
-  return [...startRecords, ...events.map(serializeEvent)];
+  return [...startRecords, ...modelCalls.takeForLastAppend(), ...stopEvents(heldRun, functions).map(serializeEvent)];
 }
 
 /**
@@ -36,15 +35,6 @@ export function resultsBeforeRelease(heldRun, { fallbackResults, awaitingRequest
     ),
     ...[...attemptsWithoutOutcome].flatMap((attempt) => attempt.appendsAfterCancel()),
   ];
-}
-
-/**
- * Returns a record with the tokens of the attempts that get no record of their own.
- * @param {RunningFunctions} functions
- */
-function unrecordedUsage(functions) {
-  const usage = reportedUsage([...functions.unrecordedAttempts].flatMap((attempt) => attempt.usage));
-  return usage.length > 0 ? [stepRecord({ usage })] : [];
 }
 
 /**

@@ -16,12 +16,7 @@ export class RunningFunctions {
    */
   toolSteps = new Map();
   /**
-   * The attempts that run, or ran when the host stopped. No record has their token usage.
-   * @type {Set<Attempt>}
-   */
-  unrecordedAttempts = new Set();
-  /**
-   * Like `unrecordedAttempts`, but an attempt stays until its outcome is stored.
+   * The attempts that run, or ran when the host stopped. Each stays until its outcome is stored.
    * @type {Set<Attempt>}
    */
   attemptsWithoutOutcome = new Set();
@@ -37,21 +32,16 @@ export class RunningFunctions {
    */
   beginAttempt(stepCall, attempt) {
     this.attemptsInProgress++;
-    this.unrecordedAttempts.add(attempt);
     this.attemptsWithoutOutcome.add(attempt);
     if (stepCall.call) this.toolSteps.set(stepCall.call.id, stepCall);
   }
 
-  /**
-   * @param {StepCall} stepCall
-   * @param {Attempt} attempt
-   */
-  endAttempt(stepCall, attempt) {
+  /** @param {StepCall} stepCall */
+  endAttempt(stepCall) {
     this.attemptsInProgress--;
-    // A stopped host stores no record of the attempt, so release-events.js needs both for the host's last append.
+    // A stopped host stores no record of the attempt, so release-events.js needs the tool for the host's last append.
     if (this.#hostStopped.aborted) return;
     if (stepCall.call) this.toolSteps.delete(stepCall.call.id);
-    this.unrecordedAttempts.delete(attempt);
   }
 
   /** @param {Attempt} attempt whose outcome is stored, unless the host has stopped */

@@ -87,6 +87,11 @@ export class Scope {
    * @type {"returned" | "failed" | "retried" | undefined}
    */
   ended;
+  /**
+   * Counts the model calls of a step's function. The agent's own scope has none.
+   * @type {import("../usage/attempt-usage.js").AttemptUsage | undefined}
+   */
+  usage;
   /** Counts the steps that wait for their turn to return a result of an earlier host. They are not in `running`. */
   replaying = new WorkCounter();
   /** Rejects the steps that are called after this scope has stopped, or the run has ended. */

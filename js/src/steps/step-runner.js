@@ -7,6 +7,7 @@
 import { onAbort } from "../platform/abort-signals.js";
 import { storeValue } from "../records/step-outcome.js";
 import { StepTimeout } from "../runtime/step-timeout.js";
+import { AttemptUsage } from "../usage/attempt-usage.js";
 import { Attempt } from "./attempt.js";
 import { endFailedAttempt, subjectOf } from "./failed-attempt.js";
 import { Scope } from "./scope.js";
@@ -131,6 +132,7 @@ export class StepRunner {
     const timeout = stepCall.timeoutMs !== undefined || stepCall.endsWith ? new StepTimeout(stepCall) : undefined;
     const { signal } = timeout ?? stepCall.scope;
     const innerScope = new Scope(this.#execution, signal, outer);
+    innerScope.usage = new AttemptUsage(this.#execution.modelCalls, stepCall.name);
     const attempt = new Attempt(this.#appendQueue, innerScope, {
       id: `${runId}-${epoch}-${++this.#attempts}`,
       name: stepCall.name,
@@ -139,6 +141,7 @@ export class StepRunner {
       key,
       attempt: number,
       signal,
+      usage: innerScope.usage,
     });
     return { stepCall, attempt, innerScope, timeout, failures };
   }
@@ -188,9 +191,8 @@ export class StepRunner {
       timeout?.stop();
       if (!innerScope.ended) this.#execution.end(innerScope, "failed");
       for (const callback of innerScope.onEnd) callback();
-      this.#functions.endAttempt(stepCall, attempt);
+      this.#functions.endAttempt(stepCall);
       attempt.close();
-      this.#journal.addUsage(attempt.cost.usage);
       // The run may have given up its concurrency slot while an inner step waited for a child.
       await this.#slot.take();
       state.context = watch?.context.end(name);

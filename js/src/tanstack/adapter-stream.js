@@ -1,7 +1,6 @@
 // An adapter of TanStack AI talks to one provider of models, and streams each reply as chunks (AG-UI events). This file
 // reads such a stream and its last chunk, which has the token usage or the error.
 import { iterate } from "../event-sources/source-iteration.js";
-import { countsOf } from "../event-sources/token-usage.js";
 import { unlessAborted } from "../platform/timers.js";
 
 /**
@@ -32,17 +31,6 @@ export async function* untilAborted(chunks, signal) {
 export const isEnd = ({ type }) => type === "RUN_FINISHED" || type === "RUN_ERROR";
 
 /**
- * Returns the usage entries of a model call: its provider, its model, and the tokens in its last chunk. Without tokens,
- * there is still one entry, which names the model.
- * @param {any} adapter
- * @param {any} [end]
- */
-export function usageOf({ provider, name, model }, end) {
-  const counts = countsOf(end?.usage);
-  return (counts.length > 0 ? counts : [{}]).map((tokens) => ({ provider: provider ?? name, model, ...tokens }));
-}
-
-/**
  * Returns the error of a RUN_ERROR. That chunk has no field for the HTTP status. TanStack's adapters have it in the
  * code, at the start of the message, or in the provider's JSON inside the message.
  * @param {any} chunk
@@ -51,7 +39,7 @@ export function errorOf(chunk) {
   const { message = chunk.error?.message, code = chunk.error?.code } = chunk;
   const match = /^([45]\d\d)$/.exec(code) ?? /^([45]\d\d) /.exec(message) ?? /"code": ?([45]\d\d)\b/.exec(message);
   const status = match?.[1];
-  return Object.assign(new Error(message), { code }, status && { status: Number(status) });
+  return Object.assign(new Error(message), { code }, status ? { status: Number(status) } : {});
 }
 
 /**
@@ -66,3 +54,16 @@ export function failureIfIncomplete(chunks, options) {
   const error = new Error("the reply of the model ended before it was complete");
   return { error, chunk: { type: "RUN_ERROR", runId, threadId, message: error.message, code: "incomplete-stream" } };
 }
+
+/**
+ * Returns an adapter in which some methods are replaced.
+ * @param {any} adapter
+ * @param {Record<string | symbol, unknown>} methods
+ */
+export const withMethods = (adapter, methods) =>
+  new Proxy(adapter, {
+    get(_, name) {
+      if (Object.hasOwn(methods, name)) return methods[name];
+      return typeof adapter[name] === "function" ? adapter[name].bind(adapter) : adapter[name];
+    },
+  });

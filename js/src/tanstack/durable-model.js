@@ -5,7 +5,8 @@
 // the step is what the adapter sends. The conversation gets what `chat` yields after its middleware.
 import { attachmentFieldsOf } from "../conversation/prompt-attachment-hashes.js";
 import { digest } from "../platform/digest.js";
-import { errorOf, failureIfIncomplete, isEnd, untilAborted, usageOf } from "./adapter-stream.js";
+import { errorOf, failureIfIncomplete, isEnd, untilAborted, withMethods } from "./adapter-stream.js";
+import { metered } from "./counted-adapter.js";
 import { withCutOffResults, withMayRunMark } from "./cut-off-results.js";
 import { withEarlyEndings } from "./early-endings.js";
 import { beginModelStep } from "./open-model-step.js";
@@ -54,13 +55,7 @@ export class DurableModel {
    * @param {any} adapter
    */
   adapter(adapter) {
-    const chatStream = (/** @type {any} */ options) => this.#call(adapter, options);
-    return new Proxy(adapter, {
-      get(_, name) {
-        if (name === "chatStream") return chatStream;
-        return typeof adapter[name] === "function" ? adapter[name].bind(adapter) : adapter[name];
-      },
-    });
+    return withMethods(adapter, { chatStream: (/** @type {any} */ options) => this.#call(adapter, options) });
   }
 
   /**
@@ -99,7 +94,6 @@ export class DurableModel {
     const recorder = new ReplyRecorder(attempt);
     this.#recorder = recorder;
     this.hasRun = true;
-    attempt.usage = usageOf(adapter);
     // These fields name the attachments of the prompt. From them, later runs learn which ones the model accepts.
     attempt.mark = await attachmentFieldsOf(options.messages, adapter.model);
     /** @type {any[]} */
@@ -112,10 +106,10 @@ export class DurableModel {
       if (this.#steps.storesInstructions) await attempt.storeInstructions(options);
       // Tool call ids can repeat in a conversation. `withNumberedCalls` makes them unique for the provider.
       const messages = withNumberedCalls(withCutOffResults(options.messages, this.#begunIds));
-      const stream = adapter.chatStream({ ...options, messages });
-      for await (const sent of withEarlyEndings(untilAborted(stream, attempt.step.signal), options)) {
+      const send = () =>
+        withEarlyEndings(untilAborted(adapter.chatStream({ ...options, messages }), attempt.step.signal), options);
+      for await (const sent of metered(attempt.usage, adapter, options, send)) {
         const chunk = withMayRunMark(await correctIds(sent), options.tools);
-        if (isEnd(chunk) && chunk.usage) attempt.usage = usageOf(adapter, chunk);
         if (chunk.type === "RUN_ERROR") {
           failure = { error: errorOf(chunk), chunk };
           break;

@@ -3,7 +3,7 @@
 // reply settles it at the end.
 import { withTexts } from "../records/text-deduplication.js";
 import { StepFailed } from "../steps/errors.js";
-import { isEnd, usageOf } from "./adapter-stream.js";
+import { TanstackReport } from "../usage/tanstack-report.js";
 /** @import { AgentLoopSteps } from "../steps/agent-loop-steps.js" */
 /** @import { Attempt } from "../types.js" */
 
@@ -66,7 +66,11 @@ function beginOnce(steps, adapter, signal) {
       pulled: true, // the step advances only while `chat` reads
       recall: withTexts, // restores the texts that `fitted` has replaced
       endsWith: signal,
-      usageOf: (chunks) => usageOf(adapter, chunks.findLast(isEnd)),
+      usageOf(chunks) {
+        const report = new TanstackReport(adapter);
+        for (const chunk of chunks) report.add(chunk);
+        return report.entries();
+      },
     });
     stored.then(resolve, reject);
   });

@@ -4,6 +4,7 @@
 // TanStack wants an offset for every chunk. A chunk that is not stored gets the last real offset with a unique suffix,
 // such as `17+1.2`. Reading ignores the suffix.
 import { RunlogError, hasCode } from "../errors.js";
+import { isStepRecord } from "../events.js";
 import { pause } from "../platform/timers.js";
 import { findWriter, isNotice, openWriter } from "./stream-writer.js";
 /** @import { Client } from "../types.js" */
@@ -60,7 +61,7 @@ export function streamDurability(log, run, { attach = false, offset }) {
       if (attach) return [];
       try {
         for await (const { offset, event } of log.tail(runId, { live: false }))
-          chunks.push({ offset: String(offset), chunk: event });
+          if (!isStepRecord(event)) chunks.push({ offset: String(offset), chunk: event });
       } catch (error) {
         if (!hasCode(error, "run_not_found")) throw error;
       }
@@ -97,7 +98,7 @@ async function* readChunks(log, runId, after, signal) {
   for (;;) {
     try {
       for await (const { offset, event } of log.tail(runId, { after: last, signal }))
-        yield { offset: String(offset), chunk: event };
+        if (!isStepRecord(event)) yield { offset: String(offset), chunk: event };
       return;
     } catch (error) {
       if (signal?.aborted) return;

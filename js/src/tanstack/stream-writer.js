@@ -8,9 +8,9 @@
 //   - TanStack wants an offset for every chunk. A chunk that is not stored gets the last real offset with a unique
 //     suffix, such as `17+1.2`. Reading ignores the suffix
 import { hasCode } from "../errors.js";
-import { withAllUsage } from "../event-sources/token-usage.js";
 import { serializeEvent } from "../lease/append-size-limits.js";
 import { dropHeldRun, findHeldRun } from "../lease/held-run-registry.js";
+import { SourceUsage } from "../usage/source-usage.js";
 /** @import { Client, HeldRun } from "../types.js" */
 
 /**
@@ -61,12 +61,7 @@ export class StreamWriter {
    * @type {any}
    */
   #heldBackFinish;
-  /**
-   * The RUN_FINISHED that sums the usage of all turns so far. Unlike `#heldBackFinish`, it stays when more chunks
-   * follow.
-   * @type {any}
-   */
-  #usageSoFar;
+  #usage = new SourceUsage();
   /** The offset of the last stored event. */
   #lastOffset = -1;
   /** Counts the chunks that have got an offset without being stored. */
@@ -79,6 +74,8 @@ export class StreamWriter {
   constructor(log, heldRun) {
     this.#log = log;
     this.#heldRun = heldRun;
+    heldRun.onRelease ??= () =>
+      hasCode(heldRun.signal.reason, "cancelled") ? this.#usage.recordsAfterCut().map(serializeEvent) : [];
   }
 
   /**
@@ -90,9 +87,9 @@ export class StreamWriter {
   async append(chunks, notices) {
     const events = this.#begun ? [] : this.#begin(chunks, notices);
     const indexesInEvents = chunks.map((chunk) => {
-      const event = this.#eventToStore(chunk);
-      if (event === undefined) return undefined;
-      events.push(this.#log._tenant.sentEvent(event));
+      const toStore = this.#eventsToStore(chunk);
+      if (toStore.length === 0) return undefined;
+      events.push(...toStore.map((event) => this.#log._tenant.sentEvent(event)));
       return events.length - 1;
     });
     const firstOffset = await this.#write(events);
@@ -128,21 +125,20 @@ export class StreamWriter {
   }
 
   /**
-   * Returns the event for the next chunk, or undefined if the chunk is not stored now.
+   * Returns the events to store for the next chunk. The last one is the chunk itself.
    * @param {any} chunk
    */
-  #eventToStore(chunk) {
+  #eventsToStore(chunk) {
     // Drop the start of each turn, and all that follows a RUN_ERROR.
-    if (this.#failed || chunk.type === "RUN_STARTED") return undefined;
+    if (this.#failed || chunk.type === "RUN_STARTED" || this.#usage.take(chunk)) return [];
     this.#heldBackFinish = undefined;
     if (chunk.type === "RUN_FINISHED") {
       // Hold it back: only `close` knows that this was the last turn.
-      this.#usageSoFar = { ...withAllUsage(this.#usageSoFar, chunk), ...this.#ids };
-      this.#heldBackFinish = this.#usageSoFar;
-      return undefined;
+      this.#heldBackFinish = { ...chunk, ...this.#ids };
+      return [];
     }
     this.#failed = chunk.type === "RUN_ERROR";
-    return this.#failed ? withAllUsage(this.#usageSoFar, chunk) : chunk;
+    return this.#failed ? this.#usage.lastEvents(chunk) : [chunk];
   }
 
   /** Returns `LAST+EPOCH.COUNT`. The lease's epoch keeps it unique if another host takes the run over. */
@@ -171,11 +167,12 @@ export class StreamWriter {
     if (heldRun.over) return;
     try {
       heldRun.signal.throwIfAborted();
-      if (this.#heldBackFinish) await heldRun.append([serializeEvent(this.#heldBackFinish)]);
+      if (this.#heldBackFinish) await heldRun.append(this.#usage.lastEvents(this.#heldBackFinish).map(serializeEvent));
       await heldRun.flush();
       // The chat was stopped, so cancel the run. `release(0)` gives other hosts no time to take the run over, so it
       // ends at once.
       if (!this.#heldBackFinish && !this.#failed) {
+        await heldRun.append(this.#usage.recordsAfterCut().map(serializeEvent));
         await this.#log.cancel(heldRun.runId, { withinMs: 0 });
         await heldRun.release(0);
       }

@@ -6,11 +6,13 @@
 import { attachmentFieldsOf } from "../../conversation/prompt-attachment-hashes.js";
 import { unlessAborted } from "../../platform/timers.js";
 import { StepFailed, thrownIn } from "../../steps/errors.js";
+import { hookedCallOfCaller } from "../../usage/ai-sdk-hook.js";
+import { AiSdkReport, statusOf } from "../../usage/ai-sdk-report.js";
+import { finishAfterError } from "./finish-after-error.js";
 import { ModelReplyStream } from "./model-reply-stream.js";
 import { withShortId, withNumberedCalls } from "./provider-call-ids.js";
 import { ReplyRecorder } from "./reply-recorder.js";
 import { restoreReply } from "./stored-reply-decoding.js";
-import { usageOf, finishAfterError } from "./token-usage.js";
 /** @import { Recorded } from "./reply-recorder.js" */
 /** @import { AgentLoop } from "./agent-loop.js" */
 
@@ -81,6 +83,7 @@ class ModelCall {
    * the SDK's usual retries apply.
    */
   start() {
+    hookedCallOfCaller()?.giveUp(); // the step counts this call
     return new Promise((respond, reject) => {
       this.#respond = respond;
       this.#sendReply().then(
@@ -110,8 +113,11 @@ class ModelCall {
   async #runStep() {
     // The tool results that no tool has returned, such as denials, must be in the log before the next reply.
     await this.#loop.resultsStored;
-    const usageOfReply = (/** @type {Recorded} */ { parts = [] }) =>
-      parts.flatMap(({ type, usage }) => (type === "finish" ? usageOf(this.#model, usage) : []));
+    const usageOfReply = (/** @type {Recorded} */ { parts = [] }) => {
+      const report = new AiSdkReport(this.#model);
+      for (const part of parts) report.add(part);
+      return report.entries();
+    };
     for (;;) {
       try {
         return await this.#loop.steps.model((attempt) => this.#callProvider(attempt), {
@@ -138,18 +144,30 @@ class ModelCall {
     this.#calledProvider = true;
     const { abortSignal } = this.#options;
     abortSignal.throwIfAborted();
-    // Until the tokens are known, the usage has only the name of the model.
-    attempt.usage = [usageOf(this.#model)];
     // The record names the attachments of the prompt, so that later runs can find one that the provider has rejected.
     attempt.mark = await attachmentFieldsOf(this.#options.prompt, this.#model.modelId);
     if (this.#loop.steps.storesInstructions)
       await attempt.storeInstructions({ model: this.#model.modelId, ...this.#options });
 
-    // Send the request. From then on, the SDK has a stream.
-    const { stream, ...response } = await unlessAborted(
-      Promise.resolve(this.#model.doStream({ ...this.#options, prompt: withNumberedCalls(this.#options.prompt) })),
-      abortSignal,
-    );
+    const meter = attempt.usage.begin(new AiSdkReport(this.#model));
+    // Only the `raw` parts have all that the provider bills, such as the tier.
+    const options = { ...this.#options, prompt: withNumberedCalls(this.#options.prompt), includeRawChunks: true };
+    const send = async () => this.#model.doStream(options);
+    const result = await unlessAborted(send(), abortSignal).catch((error) => {
+      meter.reject(statusOf(error));
+      throw error;
+    });
+    return this.#readReply(attempt, meter, result);
+  }
+
+  /**
+   * Reads the provider's stream. From here on, the SDK has a stream, too.
+   * @param {import("../../steps/attempt.js").Attempt} attempt
+   * @param {import("../../usage/call-meter.js").CallMeter} meter
+   * @param {any} result of `doStream`
+   */
+  async #readReply(attempt, meter, { stream, ...response }) {
+    meter.add(response);
     const reader = stream.getReader();
     const recorder = new ReplyRecorder(attempt, this.#loop, String(this.#model.provider));
     this.#openSdkStream(response, (reason) => reader.cancel(reason).catch(() => {}));
@@ -157,11 +175,12 @@ class ModelCall {
       for (;;) {
         const next = await reader.read();
         if (next.done) break;
-        const { type, error, usage } = next.value;
-        if (type === "finish") attempt.usage = [usageOf(this.#model, usage)];
+        const { type, error } = next.value;
+        meter.add(next.value);
+        if (type === "raw" && !this.#options.includeRawChunks) continue;
         if (type === "error") {
           const finish = await finishAfterError(reader);
-          if (finish) attempt.usage = [usageOf(this.#model, finish.usage)];
+          if (finish) meter.add(finish);
           throw error;
         }
         // A provider's tool call id can be too long for the log.
@@ -169,10 +188,12 @@ class ModelCall {
         this.#forwardOrBuffer(recorder.add(part));
       }
       this.#liveReply = recorder.end();
+      meter.finish();
       // If the value and the events are too large for one append, `fitted` replaces long texts with references to the
       // events.
       return attempt.fitted({ ...this.#liveReply, ...attempt.mark });
     } finally {
+      meter.cut();
       reader.cancel().catch(() => {});
     }
   }

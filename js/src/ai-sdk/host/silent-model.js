@@ -1,3 +1,5 @@
+import { hookedCallOfCaller } from "../../usage/ai-sdk-hook.js";
+
 /**
  * Returns a stub model with an empty reply. With it, the SDK makes a result without a request to the provider.
  * @param {any} model
@@ -10,5 +12,9 @@ export function silentModel({ specificationVersion, provider, modelId }) {
     },
   });
   const supportedUrls = { "*/*": [/^/] }; // so the SDK downloads no file
-  return { specificationVersion, provider, modelId, supportedUrls, doStream: async () => ({ stream }) };
+  const doStream = async () => {
+    hookedCallOfCaller()?.giveUp();
+    return { stream };
+  };
+  return { specificationVersion, provider, modelId, supportedUrls, doStream };
 }

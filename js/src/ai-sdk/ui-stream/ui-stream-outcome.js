@@ -1,6 +1,7 @@
 // The UI message stream of the Vercel AI SDK reports its outcome in several chunks: approval requests, metadata and the
 // finish reason. An AG-UI run has all that in its last event. This file collects those chunks, and builds that event.
-import { usageByModel } from "../../records/terminal-event.js";
+import { countsOf } from "../../usage/ai-sdk-report.js";
+import { entryOf, sumsByModel } from "../../usage/entries.js";
 import { metadataOf } from "../messages/event-metadata.js";
 
 export class StreamOutcome {
@@ -42,10 +43,11 @@ export class StreamOutcome {
 
   /**
    * Returns RUN_FINISHED or RUN_ERROR. If the user must approve a call, the run waits for the decision.
-   * @param {any[] | undefined} steps the model calls. Without them, the token usage comes from the message's metadata
+   * @param {import("../../types.js").Usage[] | undefined} entries of the model calls. Without them, the message's
+   *   metadata can have their sum
    * @param {(toolCallId: string) => boolean} isWithdrawn
    */
-  terminalEvent(steps, isWithdrawn) {
+  terminalEvent(entries, isWithdrawn) {
     const finishReason = this.#finishReason;
     if (finishReason === "error")
       return {
@@ -57,9 +59,8 @@ export class StreamOutcome {
     const interrupts = [...this.#approvals.values()].filter(
       (/** @type {any} */ { toolCallId }) => !isWithdrawn(toolCallId),
     );
-    const modelCalls = steps ?? [{ usage: this.#metadata?.totalUsage ?? this.#metadata?.usage }];
-    const callsWithUsage = modelCalls.filter(({ usage }) => typeof usage?.totalTokens === "number");
-    const usage = usageByModel(callsWithUsage.map(usageOf));
+    const sum = this.#metadata?.totalUsage ?? this.#metadata?.usage;
+    const usage = sumsByModel(entries ?? [entryOf({}, countsOf(sum ?? {}))]);
     return {
       type: "RUN_FINISHED",
       ...(interrupts.length > 0 && { outcome: { type: "interrupt", interrupts } }),
@@ -80,17 +81,6 @@ function interruptOf({ approvalId: id, toolCallId, reason: message, signature, i
     ...metadataOf({ signature, inputSchemaInput }),
   };
 }
-
-/** @param {any} step */
-const usageOf = ({ model, usage }) => ({
-  provider: model?.provider,
-  model: model?.modelId,
-  inputTokens: usage.inputTokens,
-  outputTokens: usage.outputTokens,
-  totalTokens: usage.totalTokens,
-  reasoningTokens: usage.outputTokenDetails?.reasoningTokens,
-  cachedInputTokens: usage.inputTokenDetails?.cacheReadTokens,
-});
 
 /**
  * Merges objects at all depths, as the SDK does with the metadata of a message.

@@ -8,6 +8,7 @@ import { shownTextOf } from "../../records/failed-tool-results.js";
 import { metadataOf } from "../messages/event-metadata.js";
 import { outputMetadata } from "../messages/tool-result-metadata.js";
 import { PartTranslator } from "./ui-parts-to-ag-ui.js";
+import { ResultCalls } from "./ui-result-calls.js";
 import { StreamOutcome } from "./ui-stream-outcome.js";
 
 /**
@@ -20,25 +21,31 @@ export async function* agentEvents(source, runId) {
   if (typeof runId !== "string" || runId === "")
     throw new TypeError("agentEvents: give the id of the run. The message ids begin with it");
   const isResult = typeof source?.toUIMessageStream === "function";
-  const stream = isResult ? chunksWithoutExceptions(source) : source;
+  const calls = isResult ? new ResultCalls() : undefined;
+  const stream = calls ? chunksWithoutExceptions(source, calls) : source;
   const translation = new UIStreamTranslator(runId);
   const chunks = { [Symbol.asyncIterator]: () => /** @type {AsyncIterator<any>} */ (iterate(stream)) };
   for await (const chunk of chunks) {
+    if (calls) yield* calls.takeRecords(chunk);
     yield* translation.of(chunk);
     if (translation.ended) return;
   }
-  yield* translation.end(isResult ? await source.steps : undefined);
+  const entries = calls?.finish(await source.steps);
+  if (calls) yield* calls.takeRecords();
+  yield* translation.end(entries);
 }
 
 /**
  * Yields the UI message stream of a result of `streamText`, with the text for readers in place of a tool's exception.
  * @param {any} result
+ * @param {ResultCalls} calls gets the parts, because the chunks have no usage
  */
-async function* chunksWithoutExceptions(result) {
+async function* chunksWithoutExceptions(result, calls) {
   /** @type {Map<string, string>} */
   const shownTexts = new Map();
   // The SDK calls this for each part before it sends the part's chunk, which has only a text.
   const messageMetadata = (/** @type {any} */ { part }) => {
+    calls.add(part);
     if (part.type === "tool-error" && !part.providerExecuted) shownTexts.set(part.toolCallId, shownTextOf(part.error));
     // The SDK's error for an invalid call quotes what the program's `repairToolCall` has thrown.
     if (part.type === "tool-call" && part.error?.name === "AI_ToolCallRepairError")
@@ -127,12 +134,12 @@ class UIStreamTranslator {
 
   /**
    * Yields the last events of the run.
-   * @param {any[]} [steps] the model calls, if the source is a result of `streamText`
+   * @param {import("../../types.js").Usage[]} [entries] of the model calls, if the source is a result of `streamText`
    * @returns {Generator<any, void, void>}
    */
-  *end(steps) {
+  *end(entries) {
     yield* this.#parts.endAll();
-    yield this.#outcome.terminalEvent(steps, (toolCallId) => this.#parts.calls.isWithdrawn(toolCallId));
+    yield this.#outcome.terminalEvent(entries, (toolCallId) => this.#parts.calls.isWithdrawn(toolCallId));
   }
 
   /**

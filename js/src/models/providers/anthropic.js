@@ -6,7 +6,7 @@
 // such as `message_start`, are stored as they came, except `ping`. A block frame is the only frame without a `type`.
 import { tryParseJson } from "../../json.js";
 import { isBuiltInBlock, readExtras } from "./anthropic-tools-and-sources.js";
-import { emptyObject, objectsIn, overlay, sum, textIn } from "./provider-json.js";
+import { objectsIn, textIn } from "./provider-json.js";
 import { namedEvent } from "./sse.js";
 /** @import { Format, Json, Piece } from "../../types.js" */
 
@@ -46,13 +46,10 @@ export const anthropic = {
 
   // Converts the stored frames into the body of a reply without a stream. The functions below read such a body.
   bodyOf(frames) {
-    // The first event and a later one both report tokens. For each field, the newer value counts.
-    const usage = emptyObject();
-    for (const frame of frames) overlay(usage, frame.message?.usage ?? frame.usage ?? {});
     // The first event has content of its own if code that runs at the provider calls a tool.
     const message = frames[0]?.message;
     const blocks = frames.filter(({ type }) => !type).map(blockOf);
-    return { ...message, content: [...objectsIn(message?.content), ...blocks], usage };
+    return { ...message, content: [...objectsIn(message?.content), ...blocks] };
   },
   isReply: ({ content }) => Array.isArray(content),
   piecesOf: ({ content }) => objectsIn(content).flatMap(piecesIn),
@@ -61,19 +58,6 @@ export const anthropic = {
       .filter(({ type }) => type === "tool_use")
       .map(({ id, name, input, json }) => ({ id, name, args: json || JSON.stringify(input) })),
   extrasOf: readExtras,
-  usageOf({ model, usage }) {
-    // A reply can take several passes of a model, such as a compaction. Only `iterations` has the tokens of them all.
-    const passes = objectsIn(usage?.iterations?.length > 0 ? usage.iterations : [usage ?? {}]);
-    return passes.map((pass, index) => ({
-      model: pass.model ?? model,
-      inputTokens: sum(pass.input_tokens, pass.cache_read_input_tokens, pass.cache_creation_input_tokens),
-      outputTokens: pass.output_tokens,
-      // Only the whole reply has a count of thinking tokens. It goes to the last pass, so that it counts once.
-      reasoningTokens: index === passes.length - 1 ? usage?.output_tokens_details?.thinking_tokens : undefined,
-      cachedInputTokens: pass.cache_read_input_tokens,
-      cacheWriteInputTokens: pass.cache_creation_input_tokens,
-    }));
-  },
 };
 
 /**

@@ -4,7 +4,7 @@
 // A reply has a list of `choices`, which are alternatives. Usually there is only one, and only the first one counts.
 import { readExtras } from "./chat-completions-tools-and-sources.js";
 import { ChunkJoiner, bodyOf, deltaPatterns, generateStream, piecesIn } from "./chat-completions-stream.js";
-import { objectsIn, outputTokensOf, textIn } from "./provider-json.js";
+import { objectsIn, textIn } from "./provider-json.js";
 import { dataEvent, done } from "./sse.js";
 /** @import { Format, Json } from "../../types.js" */
 
@@ -21,7 +21,6 @@ export const chat = {
   piecesOf: ({ choices }) => piecesIn(choices[0]?.message),
   callsOf: ({ choices }) => objectsIn(choices[0]?.message?.tool_calls).map(callOf),
   extrasOf: readExtras,
-  usageOf,
 
   newJoiner: () => new ChunkJoiner(),
   bodyOf,
@@ -50,24 +49,3 @@ const callOf = ({ id, type, function: called, custom }) =>
   custom && (type === "custom" || !called)
     ? { id, name: custom.name, args: JSON.stringify(custom.input) }
     : { id, name: called?.name, args: called?.arguments };
-
-/** @type {Format["usageOf"]} */
-function usageOf({ model, usage, x_groq }) {
-  const used = usage ?? x_groq?.usage ?? {};
-  const { completion_tokens: output, total_tokens: total, prompt_tokens_details: details } = used;
-  // Mistral counts audio only in the total
-  const input = used.prompt_audio_seconds ? total - output : used.prompt_tokens;
-  return [
-    {
-      model,
-      inputTokens: input,
-      outputTokens: outputTokensOf(input, output, total),
-      totalTokens: total,
-      reasoningTokens: used.completion_tokens_details?.reasoning_tokens,
-      // Each server has its own field for the tokens that came from its cache.
-      cachedInputTokens:
-        details?.cached_tokens ?? used.prompt_cache_hit_tokens ?? used.cached_tokens ?? used.num_cached_tokens,
-      cacheWriteInputTokens: details?.cache_write_tokens,
-    },
-  ];
-}

@@ -4,7 +4,7 @@
 // A reply has `candidates`, which are alternatives, each with a list of parts. Only the first candidate counts.
 import { readExtras } from "./gemini-tools-and-sources.js";
 import { ChunkJoiner, chunksOf, deltaPatterns, partsOf, pieceOf } from "./gemini-stream.js";
-import { objectsIn, sum, textIn } from "./provider-json.js";
+import { objectsIn, textIn } from "./provider-json.js";
 import { dataEvent } from "./sse.js";
 /** @import { Format, Json } from "../../types.js" */
 
@@ -21,7 +21,6 @@ export const gemini = {
   piecesOf: ({ candidates }) => partsOf(candidates?.[0]).map(pieceOf),
   callsOf: ({ candidates }) => partsOf(candidates?.[0]).filter(isWholeCall).map(callOf),
   extrasOf: readExtras,
-  usageOf,
 
   // A stream is joined into one response, which has the form of a reply without a stream.
   newJoiner: () => new ChunkJoiner(),
@@ -71,20 +70,3 @@ const isWholeCall = ({ functionCall: call }) => call?.name && !call.willContinue
 
 /** @param {Json} part */
 const callOf = ({ functionCall: call }) => ({ id: call.id, name: call.name, args: JSON.stringify(call.args ?? {}) });
-
-/** @type {Format["usageOf"]} */
-function usageOf({ modelVersion, usageMetadata: usage }) {
-  const input = sum(usage?.promptTokenCount, usage?.toolUsePromptTokenCount);
-  const total = usage?.totalTokenCount;
-  return [
-    {
-      model: modelVersion,
-      inputTokens: input,
-      // The output includes the thinking. So it is all that is not input, or else the sum of the two counts.
-      outputTokens: total ? total - (input ?? 0) : sum(usage?.candidatesTokenCount, usage?.thoughtsTokenCount),
-      totalTokens: total,
-      reasoningTokens: usage?.thoughtsTokenCount,
-      cachedInputTokens: usage?.cachedContentTokenCount,
-    },
-  ];
-}

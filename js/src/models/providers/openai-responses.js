@@ -6,7 +6,7 @@
 import { readExtras } from "./openai-responses-tools-and-sources.js";
 import { generateStream } from "./openai-responses-stream-generation.js";
 import { EventJoiner, deltaPatterns, piecesIn } from "./openai-responses-stream.js";
-import { objectsIn, outputTokensOf, textIn } from "./provider-json.js";
+import { objectsIn, textIn } from "./provider-json.js";
 import { namedEvent } from "./sse.js";
 /** @import { Format, Json } from "../../types.js" */
 
@@ -24,17 +24,6 @@ export const responses = {
   piecesOf: ({ output }) => objectsIn(output).flatMap(piecesIn),
   callsOf: ({ output }) => objectsIn(output).filter(isCall).map(callOf),
   extrasOf: readExtras,
-  usageOf: ({ model, usage }) => [
-    {
-      model,
-      inputTokens: usage?.input_tokens,
-      outputTokens: outputTokensOf(usage?.input_tokens, usage?.output_tokens, usage?.total_tokens),
-      totalTokens: usage?.total_tokens,
-      reasoningTokens: usage?.output_tokens_details?.reasoning_tokens,
-      cachedInputTokens: usage?.input_tokens_details?.cached_tokens,
-      cacheWriteInputTokens: usage?.input_tokens_details?.cache_write_tokens,
-    },
-  ],
   // The reply repeats these fields of the request. They are not stored, but filled in again from the request.
   echoedFields: [
     "instructions",

@@ -28,27 +28,6 @@ export const pickFields = (object, isWanted) =>
   Object.fromEntries(Object.entries(object).filter(([name, value]) => value !== null && isWanted(name)));
 
 /**
- * Adds the token counts that a provider has reported. It returns undefined if there are none.
- * @param {...unknown} counts
- */
-export const sum = (...counts) =>
-  counts.some(Number.isFinite)
-    ? counts.reduce((/** @type {number} */ total, count) => total + (Number(count) || 0), 0)
-    : undefined;
-
-/**
- * Returns the output tokens of a reply, with its reasoning. Some servers count reasoning only in the total.
- * @param {number | undefined} input
- * @param {number | undefined} output
- * @param {number | undefined} total
- */
-export function outputTokensOf(input, output, total) {
-  const reported = sum(input, output);
-  const totalHasMore = reported !== undefined && Number(total) > reported;
-  return totalHasMore ? Number(total) - (input ?? 0) : output;
-}
-
-/**
  * Returns an object for fields with any name, also `__proto__`.
  * @returns {Json}
  */

@@ -2,6 +2,7 @@
 import { isObject } from "../json.js";
 import { warnOfUnknown } from "../options/option-checks.js";
 import { checkName, optionError } from "../options/value-checks.js";
+import { textFields } from "./entries.js";
 /** @import { Usage } from "../types.js" */
 
 /**
@@ -9,11 +10,11 @@ import { checkName, optionError } from "../options/value-checks.js";
  * @param {any} usage
  * @returns {Usage}
  */
-export function usageOf(usage) {
+export function checkedUsage(usage) {
   if (!isObject(usage)) throw optionError("the argument of usage", "an object with model and inputTokens", usage);
   const given = Object.entries(usage).filter(([, value]) => value !== undefined && value !== null);
   for (const [name, value] of given) {
-    if (name === "provider" || name === "model") checkName(`usage.${name}`, value);
+    if (textFields.includes(name)) checkName(`usage.${name}`, value);
     else if (!Number.isSafeInteger(value) || value < 0)
       throw optionError(`usage.${name}`, "a whole number that is 0 or more", value);
   }

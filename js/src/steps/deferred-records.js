@@ -1,19 +1,25 @@
 // Each step writes a start record, which tells later hosts that it has begun. Its function usually need not wait for
 // that write. So the record is *deferred*: it goes with the run's next append, which for a quick step is that of its
-// own outcome.
+// own outcome. The usage records of model calls are deferred in the same way.
 /** @import { HeldRun, Timer } from "../types.js" */
 
-/** A start record that nobody waits for is sent after this time at the latest. */
+/**
+ * @typedef {Object} DeferredRecord
+ * @property {string} event
+ * @property {() => void} onStored
+ */
+
+/** A record that nobody waits for is sent after this time at the latest. */
 const deferMs = 20;
-/** Start records only join an append of at most this size. So they never make it too large for a node or a proxy. */
+/** Deferred records only join an append of at most this size. So they never make it too large for a node or a proxy. */
 const maxSharedEvents = 500;
 const maxSharedChars = 250_000;
 
-/** The serialized start records that wait for the next append of a run. */
-export class DeferredStartRecords {
+/** The records that wait for the next append of a run. */
+export class DeferredRecords {
   #heldRun;
   #flush;
-  /** @type {string[]} */
+  /** @type {DeferredRecord[]} */
   #records = [];
   /** When the first of them was added. */
   #oldestAt = 0;
@@ -22,8 +28,9 @@ export class DeferredStartRecords {
    * @type {Timer | undefined}
    */
   #timer;
-  /** The number of records that were taken, and are not in the log yet. */
-  #inFlight = 0;
+  /** The number of start records that are not in the log yet, whether they were taken or not. */
+  #unstoredStarts = 0;
+  #onStartStored = () => void this.#unstoredStarts--;
 
   /**
    * @param {HeldRun} heldRun
@@ -38,30 +45,37 @@ export class DeferredStartRecords {
     return this.#records.length === 0;
   }
 
-  /** @param {string} record */
+  /** @param {string} event a start record */
+  addStart(event) {
+    this.#unstoredStarts++;
+    this.add({ event, onStored: this.#onStartStored });
+  }
+
+  /** @param {DeferredRecord} record */
   add(record) {
+    if (this.isEmpty) this.#oldestAt = performance.now();
     this.#records.push(record);
-    if (this.#records.length === 1) this.#oldestAt = performance.now();
     if (this.#timer === undefined) this.#timer = setTimeout(this.#flushIfOverdue, deferMs);
   }
 
-  /** Removes and returns the records. Call `markStored` when they are in the log. */
+  /** @param {DeferredRecord} record */
+  drop(record) {
+    const index = this.#records.indexOf(record);
+    if (index >= 0) this.#records.splice(index, 1);
+    return index >= 0;
+  }
+
+  /** Removes and returns the records. Call their `onStored` when they are in the log. */
   take() {
-    this.#inFlight += this.#records.length;
     return this.#records.splice(0);
   }
 
-  /** @param {number} count */
-  markStored(count) {
-    this.#inFlight -= count;
-  }
-
-  /** Takes the records for the last append of a host. It returns none if that could leave a gap. */
+  /** Takes the start records for the last append of a host. It returns none if that could leave a gap. */
   takeForLastAppend() {
+    const starts = this.take().flatMap(({ event, onStored }) => (onStored === this.#onStartStored ? [event] : []));
     // An earlier start record that is still in flight may never be stored. The log would then have only later ones.
-    const hasNoGap = this.#inFlight === 0;
-    const records = this.take();
-    return hasNoGap && fitTogether(records) ? records : [];
+    const hasNoGap = this.#unstoredStarts === starts.length;
+    return hasNoGap && fitTogether(starts) ? starts : [];
   }
 
   #flushIfOverdue = () => {
@@ -74,7 +88,7 @@ export class DeferredStartRecords {
 }
 
 /**
- * Reports whether start records and other events may share one append.
+ * Reports whether deferred records and other events may share one append.
  * @param {string[]} events
  */
 export const fitTogether = (events) =>

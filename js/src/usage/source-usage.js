@@ -1,0 +1,109 @@
+// Collects the usage of an agent that returns events. Its model calls show in three ways:
+//
+//   usage records, as `agentEvents` yields them           they are kept
+//   a RUN_FINISHED or RUN_ERROR of TanStack AI            it ends one call, and becomes a usage record
+//   any other RUN_FINISHED or RUN_ERROR with `usage`      it can be the sum of several calls, and stays a sum
+//
+// The records are stored at the end of the run. After a takeover, the agent calls its models again while its events are
+// compared with the log, and nothing can be inserted there. Also, a host takes a run with step records for one whose
+// tools do not run twice.
+import { stepRecord } from "../events.js";
+import { isObject } from "../json.js";
+import { randomHex } from "../platform/random-ids.js";
+import { isUsageRecord } from "./call-meter.js";
+import { sumsByModel } from "./entries.js";
+import { TanstackReport, isOfTanstack } from "./tanstack-report.js";
+/** @import { Json, Usage } from "../types.js" */
+
+/** Returns the id of a call. A source does not know the epoch of its host. */
+export const randomCallId = () => randomHex(16);
+
+export class SourceUsage {
+  /**
+   * The newest record of each call.
+   * @type {Map<string, Json>}
+   */
+  #records = new Map();
+  /**
+   * The `usage` of each end whose calls have no records.
+   * @type {Usage[][]}
+   */
+  #sums = [];
+  /** Whether records have come since the last end. That end's `usage` then only repeats them. */
+  #hasNewRecords = false;
+  #report = new TanstackReport();
+
+  /**
+   * Reads the next event, and reports whether it is a usage record, which the caller must not store now.
+   * @param {any} event
+   */
+  take(event) {
+    if (isUsageRecord(event)) {
+      this.#records.set(event.event.modelCall, event.event);
+      this.#hasNewRecords = true;
+      return true;
+    }
+    if (!isObject(event)) return false;
+    this.#report.add(event);
+    if (event.type === "RUN_FINISHED" || event.type === "RUN_ERROR") this.#addEnd(event);
+    return false;
+  }
+
+  /**
+   * Returns the last events of the run: the records, and the terminal event with the sums of all calls.
+   * @param {Json} end
+   */
+  lastEvents(end) {
+    const ofRecords = [...this.#records.values()].flatMap((record) => record.usage ?? record.pending ?? []);
+    const usage = sumsByModel([...ofRecords, ...this.#sums.flat()]);
+    const isOnlySum = this.#records.size === 0 && this.#sums.length === 1;
+    if (isOnlySum) return [{ ...end, usage: this.#sums[0] }];
+    if (this.#records.size === 0) return [this.#sums.length > 0 ? { ...end, usage } : end];
+    return [...this.#recordEvents(), { ...end, usage: usage.length > 0 ? usage : undefined }];
+  }
+
+  /** Returns the records of a source that was cut off. A call may have been sent that no event has shown yet. */
+  recordsAfterCut() {
+    if (this.#records.size === 0) return [];
+    const isMarked = [...this.#records.values()].some(({ usage, partial }) => !usage || partial);
+    if (!isMarked) this.#addRecord({ usage: this.#report.entries(), partial: true });
+    return this.#recordEvents();
+  }
+
+  /** @param {Json} end */
+  #addEnd(end) {
+    const report = this.#report;
+    const hasFailed = end.type === "RUN_ERROR";
+    if (isOfTanstack(end)) {
+      // `chat` also sends a RUN_FINISHED without a call, for example to ask for an approval.
+      if (hasFailed || report.hasOutput || report.hasCounts)
+        this.#addRecord({ usage: report.entries(), partial: (hasFailed && !report.hasCounts) || undefined });
+    } else if (!this.#hasNewRecords) {
+      if (Array.isArray(end.usage)) this.#sums.push(end.usage.filter(isObject));
+      else if (hasFailed || report.hasOutput) this.#addUncounted(hasFailed);
+    }
+    this.#hasNewRecords = false;
+    this.#report = new TanstackReport();
+  }
+
+  /** @param {boolean} hasFailed */
+  #addUncounted(hasFailed) {
+    // As long as no end has `usage`, the node marks the reply by itself.
+    if (this.#records.size > 0 || this.#sums.length > 0)
+      this.#addRecord({ usage: [{}], partial: hasFailed || undefined });
+  }
+
+  /** @param {Json} state */
+  #addRecord(state) {
+    const modelCall = randomCallId();
+    this.#records.set(modelCall, { modelCall, ...state });
+  }
+
+  #recordEvents() {
+    // The node ignores the terminal event of a run with records.
+    for (const usage of this.#sums.splice(0)) this.#addRecord({ usage });
+    return [...this.#records.values()].map(({ pending, ...record }) =>
+      stepRecord(record.usage ? record : { ...record, usage: pending, partial: true }),
+    );
+  }
+}
