@@ -77,7 +77,9 @@ func (c *interruptCloser) close(ctx context.Context, interrupt event.Interrupt) 
 	if err == nil {
 		// The empty Request keeps the end of this run from looking like the response to a client's prompt.
 		input := translation.AnswerInput(c.thread, id, interrupt.InterruptID, closing.status, closing.payload, &translation.Request{})
-		err = c.writeRun(ctx, id, completedRun(c.thread, id, c.newestRun, input, closing.toolResults...))
+		events := completedRun(c.thread, id, c.newestRun, input, closing.toolResults...)
+		// The agent would have reported its tokens at the end of the turn.
+		err = c.writeRun(ctx, id, translation.WithLostTokens(events))
 	}
 	if errors.Is(err, event.ErrInterruptNotPending) {
 		return nil // a client has decided meanwhile, and that run will end as cancelled

@@ -85,7 +85,9 @@ func (s *Scribe) Ask(thread event.ThreadID, interrupt string, params json.RawMes
 		"metadata", object("acp", params))
 	outcome := object("type", "interrupt", "interrupts", []json.RawMessage{object(fields...)})
 	out = append(out, s.Close()...)
-	return append(out, event.Event{Raw: object("type", "RUN_FINISHED", "threadId", string(thread), "runId", string(s.run), "outcome", outcome)})
+	// The last run of the turn has all its tokens.
+	end := object("type", "RUN_FINISHED", "threadId", string(thread), "runId", string(s.run), "outcome", outcome, "usage", []usage{})
+	return append(out, event.Event{Raw: end})
 }
 
 // Asked returns the id of the turn's last interrupt, and the agent's request that has raised it.

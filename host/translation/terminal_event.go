@@ -74,8 +74,9 @@ func (s *Scribe) Fail(code string, err error) []event.Event {
 	if errors.As(err, &agentErr) {
 		fields = []any{"type", "RUN_ERROR", "message", explain(agentErr), "code", code, "rawEvent", agentErr}
 	}
+	out := s.Interrupt(code)
 	fields = append(fields, s.usageFields(nil)...)
-	return append(s.Interrupt(code), event.Event{Raw: object(fields...)})
+	return append(out, event.Event{Raw: object(fields...)})
 }
 
 // explain returns the message of an agent's error. Many agents say only "Internal error" there, and put the cause

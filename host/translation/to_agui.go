@@ -31,6 +31,8 @@ type Scribe struct {
 	lastInterrupt raisedInterrupt
 	stopped       bool  // the user has stopped the turn
 	used          usage // the sum of what the chunks of the turn have reported. Qwen Code reports its tokens only there
+	wasCutOff     bool  // the agent's work in this turn was stopped or has failed, so its last call has no counts
+	owesUsage     bool  // an earlier run of the turn has left its tokens to the last one
 
 	broken   bool            // the agent has reported an error outside its response: see readCodexStatus
 	lastText json.RawMessage // the last chunk, which then describes the error
@@ -53,6 +55,7 @@ func NewScribe(run event.RunID, epoch event.Epoch) *Scribe {
 func (s *Scribe) Continue(run event.RunID, epoch event.Epoch) *Scribe {
 	next := NewScribe(run, epoch)
 	next.calls, next.waiting, next.lastInterrupt, next.stopped, next.used = s.calls, s.waiting, s.lastInterrupt, s.stopped, s.used
+	next.wasCutOff, next.owesUsage = s.wasCutOff, true
 	return next
 }
 

@@ -61,6 +61,7 @@ func (s *Scribe) resultID(c *call) string {
 // Interrupt ends the open message and the inputs of calls, and adds a result to each call that has none. It lists the interrupted
 // calls in s.cut, so that the agent can be told about them after a restart.
 func (s *Scribe) Interrupt(reason string) []event.Event {
+	s.wasCutOff = true
 	out := s.Close()
 	for _, c := range slices.Clone(s.waiting) {
 		if c.consent == rejected {

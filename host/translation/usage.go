@@ -1,11 +1,13 @@
 package translation
 
 import (
-	"cmp"
 	"encoding/json"
+
+	"github.com/runlog/runlog/event"
 )
 
-// This file converts the token counts that agents report into the usage of AG-UI.
+// This file converts the token counts that agents report into the usage of AG-UI. ACP has only the sum of a turn, and no single
+// calls. So the sum is in the event that ends the turn.
 
 // tokens are the token counts of ACP.
 type tokens struct {
@@ -26,6 +28,8 @@ type usage struct {
 	Reasoning   uint64 `json:"reasoningTokens,omitempty"`
 	CachedRead  uint64 `json:"cachedInputTokens,omitempty"`
 	CachedWrite uint64 `json:"cacheWriteInputTokens,omitempty"`
+
+	isPartial bool // the turn has used further tokens, which the agent has not counted
 }
 
 // add adds the `usage` of an object, if it has one.
@@ -34,7 +38,13 @@ type usage struct {
 // separately. Reasoning differs in the same way. The total shows which counts are separate.
 func (u *usage) add(object json.RawMessage) {
 	var t tokens
-	_ = json.Unmarshal(fieldsOf(object)["usage"], &t) // a count that is not a number stays 0
+	reported := fieldsOf(object)["usage"]
+	if absent(reported) {
+		return
+	}
+	err := json.Unmarshal(reported, &t) // a count that is not a number stays 0
+	counts := fieldsOf(reported)
+	u.isPartial = u.isPartial || err != nil || absent(counts["inputTokens"]) || absent(counts["outputTokens"])
 	cached, base := t.CachedRead+t.CachedWrite, t.Input+t.Output
 	// The cached tokens are separate if the total counts them in addition, or if they exceed the input. For example, input 10,
 	// output 5, cached 100 and total 115 give an input of 110. The same test follows for reasoning and the output.
@@ -45,23 +55,41 @@ func (u *usage) add(object json.RawMessage) {
 		t.Output += t.Thought
 	}
 	u.Input, u.Output = u.Input+t.Input, u.Output+t.Output
-	u.Total += cmp.Or(t.Input+t.Output, t.Total) // an agent may know only the total
+	u.Total += max(t.Input+t.Output, t.Total) // a larger total tells the node that tokens are missing
 	u.Reasoning, u.CachedRead, u.CachedWrite = u.Reasoning+t.Thought, u.CachedRead+t.CachedRead, u.CachedWrite+t.CachedWrite
 }
 
-// usageFields returns the name and the value of the field `usage` for the event that ends a turn, or nil if the agent has
-// reported no tokens. response is the agent's response to the prompt, if there is one.
+// uncounted is an entry without counts. It tells the node that the sum lacks tokens.
+type uncounted struct {
+	Model string `json:"model,omitempty"`
+}
+
+// usageFields returns the name and the value of the field `usage` for the event that ends a turn, or nil if nothing is known about
+// its tokens. response is the agent's response to the prompt, if there is one.
 func (s *Scribe) usageFields(response json.RawMessage) []any {
 	var u usage
 	// The counts in the response have priority. Without them, use s.used: the sum of what the turn's chunks have reported.
 	if u.add(response); u.Total == 0 {
 		u = s.used
 	}
-	if u.Total == 0 {
+	var entries []any
+	if u.Model = onlyModel(response); u.Total > 0 {
+		entries = append(entries, u)
+	}
+	if u.isPartial || s.wasCutOff || s.owesUsage && u.Total == 0 {
+		entries = append(entries, uncounted{u.Model})
+	}
+	if entries == nil {
 		return nil
 	}
-	u.Model = onlyModel(response)
-	return []any{"usage", []usage{u}}
+	return []any{"usage", entries}
+}
+
+// WithLostTokens changes the last of a run's events. It then says that a turn has ended whose tokens no run has.
+func WithLostTokens(run []event.Event) []event.Event {
+	last := &run[len(run)-1]
+	last.Raw = withField(last.Raw, "usage", encode([]uncounted{{}}))
+	return run
 }
 
 // onlyModel returns the model of a turn that has used only one. Claude Code, Codex and Gemini CLI list the models in _meta.

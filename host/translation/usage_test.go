@@ -3,6 +3,7 @@ package translation
 import (
 	"encoding/json"
 	"errors"
+	"strings"
 	"testing"
 
 	"github.com/runlog/runlog/event"
@@ -30,6 +31,10 @@ func TestUsageOfResponses(t *testing.T) {
 			`{"usage":{"inputTokens":3,"outputTokens":5,"cachedReadTokens":1000,"thoughtTokens":null},"_meta":{"quota":{"model_usage":[{"model":"a"},{"model":"b"}]}}}`,
 			`[{"inputTokens":1003,"outputTokens":5,"totalTokens":1008,"cachedInputTokens":1000}]`},
 		{"only a total", `{"usage":{"inputTokens":0,"outputTokens":0,"totalTokens":70}}`, `[{"inputTokens":0,"outputTokens":0,"totalTokens":70}]`},
+		{"a missing count", `{"usage":{"inputTokens":3,"outputTokens":null}}`, `[{"inputTokens":3,"outputTokens":0,"totalTokens":3},{}]`},
+		{"a stopped turn",
+			`{"stopReason":"cancelled","usage":{"inputTokens":3,"outputTokens":5},"_meta":{"quota":{"model_usage":[{"model":"m"}]}}}`,
+			`[{"model":"m","inputTokens":3,"outputTokens":5,"totalTokens":8},{"model":"m"}]`},
 		{"no counts", `{"usage":"many","_meta":7}`, ""},
 	} {
 		if got := usageAtEnd(NewScribe("r", 1).Finish("t", json.RawMessage(c.response))); got != c.want {
@@ -50,10 +55,16 @@ func TestUsageOfChunks(t *testing.T) {
 	if got := usageAtEnd(s.Finish("t", object())); got != want {
 		t.Errorf("finished: %s", got)
 	}
-	if got := usageAtEnd(s.Fail("agent_failed", errors.New("no"))); got != want {
+	if got := usageAtEnd(s.Fail("agent_failed", errors.New("no"))); got != strings.TrimSuffix(want, "]")+",{}]" {
 		t.Errorf("failed: %s", got)
 	}
 	if got := usageAtEnd(s.Next("next", 1).Finish("t", object())); got != "" {
 		t.Errorf("the next turn: %s", got)
+	}
+}
+
+func TestTurnWithoutCountsMarksItsLastRun(t *testing.T) {
+	if got := usageAtEnd(NewScribe("r", 1).Continue("r+1", 1).Finish("t", object())); got != "[{}]" {
+		t.Errorf("the usage is %s", got)
 	}
 }
