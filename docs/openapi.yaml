@@ -3098,6 +3098,7 @@ components:
         error: {type: string}
         stack: {type: string}
         usage: {type: array, description: "The tokens of all attempts by model, without the steps inside it.", items: {type: object, additionalProperties: true}}
+        tokensIncomplete: {type: boolean, description: A model call of the step has ended without usable final counts.}
         told: {type: string, description: "A key of the tree's told, if the host stores instructions."}
         answer:
           type: object

@@ -65,6 +65,8 @@ type Step struct {
 	Stack string `json:"stack,omitempty"`
 	// Usage has the tokens of all attempts in the form of AG-UI, by model. It does not include the steps inside.
 	Usage []json.RawMessage `json:"usage,omitempty"`
+	// TokensIncomplete says that a model call of the step has ended without usable final counts.
+	TokensIncomplete bool `json:"tokensIncomplete,omitempty"`
 	// Told is a key of [StepTree.Told]. It is set for a model call whose host stores instructions.
 	Told string `json:"told,omitempty"`
 	// Answer is the reply of a model call, if an adapter, the durable fetch or the durable transport has stored it.

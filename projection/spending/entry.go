@@ -2,6 +2,7 @@ package spending
 
 import (
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -44,6 +45,14 @@ func entriesOf(usage []byte) (entries []entry) {
 		}
 	}
 	return entries
+}
+
+// LacksTokens reports whether an object in a list of usage does not have all tokens of a finished call.
+func LacksTokens(usage []byte) bool {
+	return slices.ContainsFunc(entriesOf(usage), func(e entry) bool {
+		_, isFaulty := e.fault()
+		return isFaulty
+	})
 }
 
 func entryOf(object []byte) (e entry) {

@@ -19,7 +19,8 @@ type step struct {
 	awaitsRetry        bool         // an attempt has failed, and the next one has not begun
 	resultAt           event.Offset // of the TOOL_CALL_RESULT that has its value, or 0
 	tokens             tokens
-	innerHasUsageNotes bool // a step inside it has tokens in its notes; see [step.addTokens]
+	pendingCalls       map[string]event.Epoch // the model calls that were sent and have not ended, by their ids
+	innerHasUsageNotes bool                   // a step inside it has tokens in its notes; see [step.addTokens]
 }
 
 // begin starts an attempt, and clears the step's outcome. There can be one, because a failed step runs again when the step around

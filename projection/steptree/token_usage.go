@@ -4,7 +4,9 @@ import (
 	"encoding/json"
 	"slices"
 
+	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/scan"
+	"github.com/runlog/runlog/projection/spending"
 )
 
 // This file adds up the tokens of each step, by model.
@@ -21,6 +23,39 @@ type tokens []modelTokens
 type modelTokens struct {
 	provider, model string
 	counts          map[string]int64
+}
+
+const (
+	// maxPendingCalls is far more model calls than one step has in flight.
+	maxPendingCalls = 64
+	maxCallIDBytes  = 64
+)
+
+// addModelCall applies a record of a model call.
+func (s *step) addModelCall(f fields, epoch event.Epoch) {
+	id := cut(f.text("modelCall"), maxCallIDBytes)
+	if f["usage"] != nil {
+		delete(s.pendingCalls, id)
+		s.TokensIncomplete = s.TokensIncomplete || string(f["partial"]) == "true" || spending.LacksTokens(f["usage"])
+		s.addTokens(f)
+		return
+	}
+	if s.pendingCalls == nil {
+		s.pendingCalls = make(map[string]event.Epoch)
+	}
+	if len(s.pendingCalls) < maxPendingCalls {
+		s.pendingCalls[id] = epoch
+	}
+}
+
+// hasLostCall reports whether the host of a pending call can no longer report its end.
+func (s *step) hasLostCall(run *event.Run) bool {
+	for _, epoch := range s.pendingCalls { // in any order
+		if run.Ended || epoch < run.Epoch {
+			return true
+		}
+	}
+	return false
 }
 
 // addTokens adds the tokens of a model call or an attempt. f has the fields of its record, and the tokens are in "usage". Older client

@@ -47,7 +47,7 @@ func (b *Builder) Add(r event.Record) {
 	}
 	// The record of a model call names its step.
 	if s := b.named[f.text("in")]; s != nil {
-		b.change(s, func() { s.addTokens(f) })
+		b.change(s, func() { s.addModelCall(f, r.Epoch) })
 	}
 	b.addToStep(r, f)
 }
@@ -156,7 +156,7 @@ func (b *Builder) Tree(run Run) (event.StepTree, error) {
 			s.Attempts[attempt].Host = b.hosts[s.Attempts[attempt].Epoch]
 		}
 		out := s.Step
-		out.Usage = s.tokens.list()
+		out.Usage, out.TokensIncomplete = s.tokens.list(), s.TokensIncomplete || s.hasLostCall(&b.run)
 		var err error
 		if out.Status, err = b.status(s, run); err != nil {
 			return event.StepTree{}, err

@@ -79,6 +79,28 @@ func TestTokensOfOlderPackagesCountOnce(t *testing.T) {
 	}
 }
 
+func TestStepSaysThatItLacksTokens(t *testing.T) {
+	const call, counts = `{"modelCall":"1-1","in":"m#1",`, `[{"model":"x","inputTokens":1,"outputTokens":2}]`
+	const sent = call + `"pending":[{"model":"x"}]}`
+	for _, c := range []struct {
+		status  event.Status
+		records []string
+		want    bool
+	}{
+		{event.StatusCompleted, []string{sent, call + `"usage":` + counts + `}`}, false},
+		{event.StatusFailed, []string{sent, call + `"usage":[]}`}, false},
+		{event.StatusRunning, []string{sent}, false},
+		{event.StatusRunning, []string{sent, "takeover"}, true},
+		{event.StatusLost, []string{sent}, true},
+		{event.StatusCancelled, []string{call + `"usage":` + counts + `,"partial":true}`}, true},
+		{event.StatusCompleted, []string{call + `"usage":[{"model":"x","inputTokens":1}]}`}, true},
+	} {
+		if got := treeOf(c.status, append([]string{`{"begin":"m#1"}`}, c.records...)...).Steps[0].TokensIncomplete; got != c.want {
+			t.Errorf("%s after %s: %v", c.status, c.records, got)
+		}
+	}
+}
+
 func TestLongRunKeepsItsFailuresAndItsEnd(t *testing.T) {
 	contents := []string{`{"begin":"bad#1"}`, `{"step":"bad#1","error":"no"}`, `{"begin":"loop#1"}`}
 	const n = 5000

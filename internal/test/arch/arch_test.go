@@ -57,7 +57,7 @@ var parts = map[string][]string{
 
 	"projection/runtrace": {"event", "event/scan", "projection", "projection/spending", "internal/traceparent"},
 	"projection/spending": {"event", "event/encoding", "event/scan", "internal/modelcall"},
-	"projection/steptree": {"event", "event/scan"},
+	"projection/steptree": {"event", "event/scan", "projection/spending"},
 
 	"fsm/badgerdb": {},
 	"fsm/index":    {"event", "event/encoding", "projection/words", "internal/durable"},
