@@ -3,9 +3,11 @@
 import { html, nothing } from "./libraries/lit-html/lit-html.js";
 import { stripControls } from "./text/safe-html.js";
 import { briefId, number, short } from "./text/format.js";
+import { incompleteTokens } from "./incomplete-tokens.js";
 import { tokensInWords } from "./token-counts.js";
 
 /** @import { Drawn, Summary } from "./types.d.ts" */
+/** @import { Owner } from "./incomplete-tokens.js" */
 
 /**
  * The first cell of a row: the title if there is one, and the id.
@@ -40,17 +42,25 @@ function toolCallCount(s) {
   return html`${failed}${number(s.toolCalls)}`;
 }
 
-/** @param {Summary | undefined} s */
-function tokenCount(s) {
-  if (!s?.inputTokens && !s?.outputTokens) return none;
+/**
+ * @param {Summary | undefined} s
+ * @param {Owner} owner
+ */
+function tokenCount(s, owner) {
+  if (!s?.inputTokens && !s?.outputTokens) return s?.tokensIncomplete ? incompleteTokens("unknown", owner) : none;
   const cached = s.cachedInputTokens ? html`<span class="below">${short(s.cachedInputTokens)} cached</span>` : nothing;
-  return html`<span title=${tokensInWords([s])}>${short(s.inputTokens)} / ${short(s.outputTokens)}</span>${cached}`;
+  const text = `${short(s.inputTokens)} / ${short(s.outputTokens)}`;
+  if (s.tokensIncomplete) return html`${incompleteTokens(`≥ ${text}`, owner)}${cached}`;
+  return html`<span title=${tokensInWords([s])}>${text}</span>${cached}`;
 }
 
-/** @param {Summary | undefined} s */
-export const summaryCells = (s) => html`
+/**
+ * @param {Summary | undefined} s
+ * @param {Owner} owner the run or the thread of the summary
+ */
+export const summaryCells = (s, owner) => html`
   <td class="number wide">${toolCallCount(s)}</td>
-  <td class="number wide">${tokenCount(s)}</td>`;
+  <td class="number wide">${tokenCount(s, owner)}</td>`;
 
 /**
  * A large number with its name, for a list of the class "figures".

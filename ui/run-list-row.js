@@ -34,7 +34,7 @@ export function runRow(r, changed, error) {
     ${agentCell(r.agent)}
     <td class=${error ? "error" : nothing} title=${hostTitle}>${status(r)}${detailLine}
       ${error ? html`<div title=${error}>${error}</div>` : nothing}</td>
-    ${summaryCells(r.summary)}
+    ${summaryCells(r.summary, { runId: r.runId })}
     <td class="number wider">${number(r.tail)}</td>
     <td class="number wide">${durationMs === undefined ? html`<span class="dim">–</span>` : duration(durationMs)}</td>
     <td>${isSilent ? html`<span class="warn">silent for ${roughly(silenceMs)}</span>` : ago(r.updatedAt)}</td></tr>`;

@@ -22,6 +22,8 @@ const route = {
     lease: "lease",
     agent: "agent",
     callerRunId: "children of",
+    tool: "runs that called",
+    inheritMetadata: "with their children and resumed runs",
     minDurationMs: "runs that lasted at least",
   },
   hidesChildren: true,

@@ -132,7 +132,7 @@ const threadRow = (t) => {
   return html`<tr data-thread-id=${t.threadId}>
         ${nameCell}
         ${agentCell(t.agent)}<td class="number wide">${number(t.runs)}</td>
-        ${summaryCells(t.summary)}
+        ${summaryCells(t.summary, { threadId: t.threadId })}
         <td class="ids wide">${t.activeRuns.map(
           (id) => html`<a
           href="/ui/runs/${encodeURIComponent(id)}">${id}</a> `,

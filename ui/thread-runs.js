@@ -4,7 +4,8 @@ import { whoIs } from "./api/permissions.js";
 import { relatives } from "./run/related-runs.js";
 import { titleCell } from "./list-cells.js";
 import { ago, count } from "./text/format.js";
-import { tokensInWords } from "./token-counts.js";
+import { incompleteTokens } from "./incomplete-tokens.js";
+import { markedTokens } from "./token-counts.js";
 import { status } from "./wait-status.js";
 
 /** @import { Interrupt, Run, Summary } from "./types.d.ts" */
@@ -47,10 +48,11 @@ function runRow(run, summary, pendingInterrupts) {
  * Returns a text such as "3 runs · 5 tool calls · ". It ends with a separator, because a link follows it.
  * @param {(Summary | undefined)[]} summaries of all runs
  * @param {number} calls
+ * @param {string} threadId
  */
-export function totals(summaries, calls) {
-  return (
-    [count(summaries.length, "run"), count(calls, "tool call"), tokensInWords(summaries)].filter(Boolean).join(" · ") +
-    " · "
-  );
+export function totals(summaries, calls, threadId) {
+  const isIncomplete = summaries.some((summary) => summary?.tokensIncomplete);
+  const words = markedTokens(summaries, isIncomplete);
+  const tokens = words ? html`${isIncomplete ? incompleteTokens(words, { threadId }) : words} · ` : nothing;
+  return html`${count(summaries.length, "run")} · ${count(calls, "tool call")} · ${tokens}`;
 }

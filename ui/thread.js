@@ -104,7 +104,7 @@ class ThreadView {
     return html`<section class="run" data-thread-id=${frame.id} ?data-silent=${isJob}>
       ${this.#header()}
       ${metadataChips(thread.metadata, "/ui/threads", "title")}
-      <div class="now"><p class="dim">${summaries?.complete ? totals([...summaries.byRun.values()], summaries.toolCalls) : nothing}
+      <div class="now"><p class="dim">${summaries?.complete ? totals([...summaries.byRun.values()], summaries.toolCalls, thread.threadId) : nothing}
         <a href="/ui/stats?${new URLSearchParams({ threadId: frame.id, last: "all" })}">By tool and model</a></p></div>
       ${this.cards.draw(interrupts.filter((entry) => !isDecided(entry)))}
       <div class="columns" data-tab="thread">

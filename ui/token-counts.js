@@ -1,7 +1,9 @@
-// Tokens in words. The input tokens include the cached ones.
+// Tokens in words. The input tokens include the cached ones. A sum that lacks tokens begins with "≥".
+import { html } from "./libraries/lit-html/lit-html.js";
 import { number } from "./text/format.js";
+import { gapsInWords, tokenGaps } from "./usage-gaps.js";
 
-/** @import { Tokens } from "./types.d.ts" */
+/** @import { Cost, Tokens, TokenSum } from "./types.d.ts" */
 
 /**
  * Adds up token counts. Hosts write these fields, so a field can have any type.
@@ -28,3 +30,29 @@ export function tokensInWords(list) {
   const cachedText = cached > 0 ? ` (${number(cached)} cached)` : "";
   return `${number(input)} input${cachedText} and ${number(output)} output tokens`;
 }
+
+/**
+ * `tokensInWords` for a sum that can lack tokens: "≥ 1,000 input and 20 output tokens", or "unknown tokens".
+ * @param {(Partial<Tokens> | undefined)[]} list
+ * @param {boolean | undefined} isIncomplete
+ */
+export function markedTokens(list, isIncomplete) {
+  const words = tokensInWords(list);
+  if (!isIncomplete) return words;
+  return words ? `≥ ${words}` : "unknown tokens";
+}
+
+/**
+ * Says what an incomplete sum lacks: "no token count for some replies of openai/my-model".
+ * @param {Pick<TokenSum, "gaps"> | undefined} sum
+ */
+export const missingTokens = (sum) => gapsInWords(tokenGaps(sum?.gaps)) || "no count for some tokens";
+
+/**
+ * The tokens of a row of the statistics. Such a row has its gaps only in its cost.
+ * @param {{tokensIncomplete?: boolean, cost?: Cost}} row
+ * @param {string} text the number
+ * @param {Pick<TokenSum, "gaps"> | undefined} [sum] has the gaps
+ */
+export const tokenAmount = (row, text, sum = row.cost) =>
+  row.tokensIncomplete ? html`<span class="warn" title="Incomplete: ${missingTokens(sum)}">≥ ${text}</span>` : text;

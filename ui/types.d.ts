@@ -35,7 +35,7 @@ export interface Run {
   open?: { messages: string[]; toolCalls: string[] };
   metadata?: (Metadata & { import?: { file?: string; digest?: string; durationMs?: number } }) | null;
   summary?: Summary;
-  usage?: Usage[] | null;
+  recorded?: { startedAt?: number; durationMs?: number };
   createdBy?: Creator;
   retryOf?: string;
   firstRunId?: string;
@@ -142,6 +142,7 @@ export interface Step {
   error?: string;
   stack?: string;
   usage?: Usage[];
+  tokensIncomplete?: boolean;
   /** A key of the `told` of its run. */
   told?: string;
   answer?: ModelReply;
@@ -162,6 +163,19 @@ export interface Tokens {
   cachedInputTokens?: number;
 }
 
+/** A sum of tokens that says what it lacks. */
+export interface TokenSum extends Tokens {
+  complete: boolean;
+  gaps?: Gap[];
+}
+
+/** Something that a sum of tokens or a cost lacks. */
+export interface Gap {
+  model?: string;
+  reason: string;
+  detail?: string;
+}
+
 /** A run that waits for its turn in a thread. */
 export interface Queued extends Run {
   messages?: Message[];
@@ -169,6 +183,7 @@ export interface Queued extends Run {
 
 /** What a list says about a run or a thread. */
 export interface Summary extends Tokens {
+  tokensIncomplete?: boolean;
   title?: string;
   toolCalls: number;
   failedToolCalls: number;
@@ -189,6 +204,7 @@ export interface Stats {
   waits?: { [reason: string]: number };
   tools: ToolStats[];
   usage: UsageStats[];
+  tokens?: Pick<TokenSum, "complete" | "gaps">;
   since: number;
   complete: boolean;
   archivedRuns?: number;
@@ -201,8 +217,7 @@ export interface Stats {
 export interface Cost {
   usd: number;
   complete: boolean;
-  unpricedModels?: string[];
-  unmeteredModels?: string[];
+  gaps?: Gap[];
 }
 
 export interface Percentiles {
@@ -213,6 +228,7 @@ export interface Percentiles {
 }
 
 export interface Subtotal extends Tokens, Percentiles {
+  tokensIncomplete?: boolean;
   runs: { [status: string]: number };
   toolCalls: number;
   failedToolCalls: number;
@@ -249,6 +265,7 @@ export interface Usage extends Tokens {
 }
 
 export interface UsageStats extends Usage {
+  tokensIncomplete?: boolean;
   cost?: Cost;
   priceKey?: string;
   /** Marks the sum of the models beyond the limit. */
@@ -256,7 +273,8 @@ export interface UsageStats extends Usage {
 }
 
 export interface RunUsage {
-  withChildren: Tokens;
+  own: TokenSum;
+  withChildren: TokenSum;
   cost?: { own: Cost; withChildren: Cost };
 }
 

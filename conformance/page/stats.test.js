@@ -193,8 +193,12 @@ test("the groups rank the customers with their children, and the causes lead to 
   await accessible(page);
 
   await page.getByRole("link", { name: "globex" }).click();
-  await page.getByText("That list lacks the resumed runs and children").waitFor();
+  await page.locator(".chip", { hasText: "customer = globex" }).waitFor();
   assert.deepEqual(await rows(page, "Groups", 2), [["globex", "$10.40"]]);
+  await bars(page).last().click();
+  await page.locator(".chip", { hasText: "with their children and resumed runs" }).waitFor();
+  assert.equal((await rows(page, "Runs", 1)).length, 4);
+  await page.goBack();
   await page.goBack();
   await page.getByRole("button", { name: "Tenant" }).click();
   await page.getByText("no tenant").waitFor();
@@ -327,7 +331,77 @@ for (const isDark of [false, true]) {
     assert.equal(await page.locator(":focus").innerText(), "429 Too many tokens");
     await page.keyboard.press("Shift+Tab");
     await page.keyboard.press("Enter");
-    await page.waitForURL(`**/ui/runs?since=${since}&until=${since + 12 * hour}&agent=support&children=all`);
+    await page.waitForURL(
+      `**/ui/runs?since=${since}&until=${since + 12 * hour}&agent=support&children=all&inheritMetadata=true`,
+    );
     assert.deepEqual(errors, []);
   });
 }
+
+/** @type {(content: object) => object} */
+const record = (content) => ({ type: "RAW", source: "runlog.record", event: content });
+
+test("the row of an agent, its page and the list behind a bar have the same runs", async () => {
+  const payment = await Writer.create("payment", { threadId: "payments" });
+  await payment.add(...call("c", "pay", "{}"), result("c", "paid"), { type: "RUN_FINISHED", usage: [] });
+  const log = runlog(cluster.urls);
+  void log.serve(
+    async (run) => {
+      await run.call("helper", {});
+    },
+    { agent: "planner" },
+  );
+  void log.serve((run) => run.step("model", (step) => step.usage(usage("large", 2000)[0])));
+  await log.ask({}, { runId: "plan", threadId: "plans", agent: "planner" });
+  await until("the end", async () => (await api("/v1/runs/plan")).ended);
+  await log.close();
+
+  const { page, url, errors } = await open("/ui/stats?last=7d&threadPrefix=plans");
+  const row = [["planner", "$2.20", "2,100", "2"]];
+  assert.deepEqual(await rows(page, "Groups", 4), row);
+  await page.getByRole("link", { name: "planner" }).click();
+  await page.locator(".chip", { hasText: "agent planner" }).waitFor();
+  assert.deepEqual(await rows(page, "Groups", 4), row);
+  await bars(page).last().click();
+  assert.equal((await rows(page, "Runs", 1)).length, 2);
+  await page.goto(`${url}/ui/stats?last=7d&tool=pay`);
+  await bars(page).last().click();
+  assert.equal((await rows(page, "Runs", 1)).length, 1);
+  await accessible(page);
+  assert.deepEqual(errors, []);
+});
+
+test("incomplete tokens are marked with their model and reason, with and without prices", async () => {
+  const [entry] = usage("large", 1000);
+  const run = await Writer.create("cut", { threadId: "cuts" });
+  await run.add(
+    record({ begin: "model#1" }),
+    record({ modelCall: "1-1", in: "model#1", usage: [entry] }),
+    record({ modelCall: "1-2", in: "model#1", usage: [{ provider: "example", model: markup }], partial: true }),
+    record({ step: "model#1", value: 1 }),
+    { type: "RUN_FINISHED", usage: [entry] },
+  );
+  const reason = `no final count for a call of example/${markup} that was stopped or broke off`;
+  for (const url of cluster.urls.slice(0, 2)) {
+    await fetch(`${url}/v1/runs?limit=1&consistency=linearizable`);
+    const { page, errors } = await open("/ui/runs?threadId=cuts", { url });
+    const cell = page.getByRole("link", { name: "≥ 1,000 / 100" });
+    await cell.hover();
+    await until("the reason", async () => (await cell.getAttribute("title")) === `Incomplete: ${reason}`);
+    await cell.click();
+    await page.locator(".facts").getByText("≥ 1,000 input and 100 output tokens").waitFor();
+    await page.locator(".facts").getByText(reason).waitFor();
+    await page.getByText("≥ 1,000 in / 100 out").waitFor();
+    await page.goto(`${url}/ui/threads?prefix=cuts`);
+    await cell.waitFor();
+    await page.goto(`${url}/ui/threads/cuts`);
+    await page.getByRole("link", { name: "≥ 1,000 input and 100 output tokens" }).click();
+    await page.locator(".note").getByText(reason).waitFor();
+    assert.equal(await page.locator('[data-figure="Input tokens"] dd').innerText(), "≥ 1,000");
+    assert.ok((await rows(page, "Groups", 3))[0].includes("≥ 1,100"));
+    await page.locator('[data-measure="Tokens"]').getByText("≥ 1,100").waitFor();
+    assert.equal(await page.locator("main img").count(), 0);
+    await accessible(page);
+    assert.deepEqual(errors, []);
+  }
+});

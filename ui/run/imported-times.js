@@ -20,8 +20,11 @@ export const importOf = (run) => (run.metadata?.import?.digest ? run.metadata.im
  * @param {Run} run
  * @param {number} now
  */
-export const durationOf = (run, now) =>
-  importOf(run) ? importOf(run)?.durationMs : (run.endedAt ?? now) - run.startedAt;
+export function durationOf(run, now) {
+  // The imports of earlier versions have their duration only in the metadata.
+  const recorded = run.recorded ?? importOf(run);
+  return recorded ? recorded.durationMs : (run.endedAt ?? now) - run.startedAt;
+}
 
 /**
  * Returns the time of each event, or undefined if the run has no such times. An event without a timestamp has the time

@@ -72,6 +72,7 @@ function asAttempts(steps) {
     stack,
     attempts: steps.flatMap((s) => s.attempts),
     usage: steps.flatMap((s) => s.usage ?? []),
+    tokensIncomplete: steps.some((s) => s.tokensIncomplete),
   };
 }
 

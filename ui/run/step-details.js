@@ -59,13 +59,14 @@ function attemptsPart(step, spans) {
 }
 
 /** @param {Step} step */
-function modelPart({ usage }) {
-  if (!usage?.length) return nothing;
+function modelPart({ usage = [], tokensIncomplete }) {
+  if (usage.length === 0 && !tokensIncomplete) return nothing;
   const lines = usage.map(
     (u) =>
       html`<p><span class="name">${u?.model}</span> <span class="dim">${u?.provider}</span> ${tokensInWords([u])}</p>`,
   );
-  return part("Model", lines);
+  const gap = html`<p class="warn">The tokens are incomplete: a call of this step has no final count.</p>`;
+  return part("Model", html`${lines}${tokensIncomplete ? gap : nothing}`);
 }
 
 /** @param {Step} step */

@@ -68,7 +68,8 @@ export function gist(step, call) {
 function modelText(step) {
   const { inputTokens: input, outputTokens: output, cachedInputTokens: cached } = sumOf(step.usage ?? []);
   const cachedText = cached > 0 ? ` (${short(cached)} cached)` : "";
-  const tokens = input + output > 0 ? `${short(input)} in${cachedText} / ${short(output)} out` : "";
+  let tokens = input + output > 0 ? `${short(input)} in${cachedText} / ${short(output)} out` : "";
+  if (step.tokensIncomplete) tokens = tokens ? `≥ ${tokens}` : "unknown tokens";
   return [models(step).join(", "), tokens, step.answer && replyLine(step.answer)].filter(Boolean).join(" · ");
 }
 

@@ -235,7 +235,7 @@ export class RunView {
     Object.assign(present.moment.run, { lease, wait, skipped, takenBy, cancelRequested, stoppedBy, callerStatus });
     present.outline.name(run);
     this.data.children.reload();
-    if (this.data.children.value?.runs.length) this.data.usage.reload();
+    if (!run.ended || this.data.children.value?.runs.length) this.data.usage.reload();
     this.frame.draw();
   }
 

@@ -9,15 +9,15 @@ import { downloadMarkdown } from "../markdown-download.js";
 import { metadataChips } from "../metadata-chips.js";
 import { may, whoIs } from "../api/permissions.js";
 import { post, runPath } from "../api/request.js";
-import { ago, count, epochMark } from "../text/format.js";
-import { tokensInWords } from "../token-counts.js";
+import { ago, count, dateAndTime, epochMark } from "../text/format.js";
+import { markedTokens, missingTokens } from "../token-counts.js";
 import { agentLink, jobFacts, status } from "../wait-status.js";
 import { endingFacts } from "./stop-reason.js";
 import { relatives } from "./related-runs.js";
 import { importOf } from "./imported-times.js";
 import { otherRunLinks } from "./calls-across-runs.js";
 
-/** @import { Cost, Run, Step } from "../types.d.ts" */
+/** @import { Cost, Run, Step, TokenSum } from "../types.d.ts" */
 /** @import { Moment } from "./at-offset.js" */
 /** @import { RunView } from "./view-controller.js" */
 
@@ -90,9 +90,11 @@ async function cancel(view) {
  */
 export function originLine(view, { run, offset }) {
   const imported = importOf(run);
-  if (imported) return html`${count(offset, "event")} · imported from ${imported.file} ${ago(run.startedAt)}`;
+  const recorded = run.recorded?.startedAt ? ` · recorded on ${dateAndTime(run.recorded.startedAt)}` : "";
+  if (imported)
+    return html`${count(offset, "event")} · imported from ${imported.file} ${ago(run.startedAt)}${recorded}`;
   const host = run.lease ? html`${epochMark(run.epoch)} ${holder(view)} · ` : nothing;
-  return html`${host}${count(offset, "event")} · began ${ago(run.startedAt)}`;
+  return html`${host}${count(offset, "event")} · began ${ago(run.startedAt)}${recorded}`;
 }
 
 /**
@@ -116,24 +118,38 @@ export function facts(view, steps) {
 }
 
 /**
- * The tokens of the run, also with its children, and their cost. The node knows only the present cost.
+ * The tokens of the run, also with its children, and their cost. The node knows only the present sums. An earlier
+ * moment shows the tokens of its steps.
  * @param {RunView} view
  * @param {Step[]} steps at the shown moment
  */
-function usageFacts({ run, moment, at, data }, steps) {
-  const { ended } = moment.run;
-  const tokens = tokensInWords(ended && Array.isArray(run.usage) ? run.usage : steps.flatMap((s) => s.usage ?? []));
+function usageFacts({ moment, at, data }, steps) {
+  const { ended, epoch } = moment.run;
+  const ofSteps = markedTokens(
+    steps.flatMap((s) => s.usage ?? []),
+    steps.some((s) => s.tokensIncomplete),
+  );
+  if (at !== null && !ended) return ofSteps ? html`<p>${ofSteps} in the steps so far</p>` : nothing;
   // `want` starts the request the first time and for each new key. It returns undefined until a response is there.
+  const usage = data.usage.want(`${ended} ${epoch} ${ofSteps}`);
   const hasChildren = at === null && (data.children.want("")?.runs.length ?? 0) > 0;
-  const lacksPrices = data.usage.value && !data.usage.value.cost;
-  const hasCost = at === null && tokens !== "" && !lacksPrices;
-  const usage = hasChildren || hasCost ? data.usage.want(`${ended} ${tokens}`) : undefined;
-  const familyTokens = hasChildren ? tokensInWords([usage?.withChildren]) : "";
-  const own = html`<p>${tokens}${estimate(usage?.cost?.own)}</p>`;
-  const family = html`<p data-with-children>With children: ${familyTokens}${estimate(usage?.cost?.withChildren)}</p>`;
-  return html`${tokens ? own : nothing}${familyTokens ? family : nothing}`;
+  const own = usage && spending(usage.own, usage.cost?.own);
+  const family = usage && hasChildren && spending(usage.withChildren, usage.cost?.withChildren);
+  const familyLine = family ? html`<p data-with-children>With children: ${family}</p>` : nothing;
+  return html`${own ? html`<p>${own}</p>` : nothing}${familyLine}`;
 }
 
-/** @param {Cost | undefined} cost */
-const estimate = (cost) =>
-  cost ? html` · estimated cost <span class=${cost.complete ? nothing : "warn"}>${costWithGaps(cost)}</span>` : nothing;
+/**
+ * Tokens and their cost, with what they lack. It returns undefined if nothing was used.
+ * @param {TokenSum} sum
+ * @param {Cost | undefined} cost
+ */
+function spending(sum, cost) {
+  const words = markedTokens([sum], !sum.complete);
+  if (!words && !cost?.usd && (cost?.complete ?? true)) return undefined;
+  // The gaps of a cost include those of its tokens.
+  const gaps = cost ? "" : ` (${missingTokens(sum)})`;
+  const tokens = sum.complete ? words || "no tokens" : html`<span class="warn">${words}${gaps}</span>`;
+  if (!cost) return tokens;
+  return html`${tokens} · estimated cost <span class=${cost.complete ? nothing : "warn"}>${costWithGaps(cost)}</span>`;
+}

@@ -53,6 +53,7 @@ export const ofEvents = {
  */
 function formatValue(name, value) {
   if (name === "since" || name === "until") return dateAndTime(Number(value));
+  if (name === "inheritMetadata") return value === "true" ? "" : value;
   return name === "minDurationMs" ? duration(Number(value)) : value;
 }
 

@@ -3,7 +3,7 @@ import { html, nothing } from "../libraries/lit-html/lit-html.js";
 import { costAmount } from "../cost.js";
 import { number, short } from "../text/format.js";
 import { stripControls } from "../text/safe-html.js";
-import { tokensInWords } from "../token-counts.js";
+import { tokenAmount, tokensInWords } from "../token-counts.js";
 import { shareBar } from "./charts.js";
 import { groupAddress, groupingName, groupingTitle } from "./grouping.js";
 import { maxGroups } from "./page-sum.js";
@@ -97,7 +97,7 @@ export class GroupTable {
     return html`<tr data-group=${g.value ?? nothing}>
       <td>${this.#name(g, by)}<div class="narrow">${bar}</div></td><td class="drawing wide">${bar}</td>
       ${hasCost ? costCell : nothing}
-      <td class="number" title=${tokensInWords([g])}>${short(tokenCount(g))}</td>
+      <td class="number" title=${tokensInWords([g])}>${tokenAmount(g, short(tokenCount(g)))}</td>
       <td class="number">${number(runCount(g))}</td>
       <td class="number failures">${failures(failureCount(g), runCount(g))}</td>
       <td class="number wider">${number(g.toolCalls)}</td>

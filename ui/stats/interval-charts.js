@@ -20,7 +20,6 @@ export class IntervalCharts {
    */
   constructor(frame, filters, intervals, query) {
     this.frame = frame;
-    this.query = query;
     this.axis = new TimeAxis(intervals, query);
     const shown = this.axis.intervals;
     // Each move of the pointer draws the view again, so all that it does not change is computed here.
@@ -41,7 +40,9 @@ export class IntervalCharts {
     const { since, until } = this.axis.covered(interval);
     const query = filters.forLink({ since: String(since), until: String(until), children: "all" });
     query.delete("last");
-    query.delete("tool");
+    // The statistics count children and resumed runs under the values of their work. A list does that only on request.
+    if ([...query.keys()].some((name) => name === "agent" || name.startsWith("metadata.")))
+      query.set("inheritMetadata", "true");
     const numbers = this.measures.map(({ name, total, parts }) =>
       [`${name} ${total(interval)}`, ...Object.values(parts(interval))].join(", "),
     );
@@ -59,7 +60,7 @@ export class IntervalCharts {
         ${this.measures.map((measure, i) => html`${readout(measure, interval)}${this.plots[i]}`)}
         ${axis.draw()}</div></figure>
       <p class="dim hint">The period covers only a part of a hatched ${axis.unit}.
-        A click on a bar opens its runs.${this.#differencesOfTheList()}</p>`;
+        A click on a bar opens its runs.</p>`;
   }
 
   /** @param {number} index */
@@ -80,13 +81,6 @@ export class IntervalCharts {
   #select(index) {
     this.selected = index;
     this.frame.draw();
-  }
-
-  /** GET /v1/runs lacks two parameters of the statistics. */
-  #differencesOfTheList() {
-    const inherited = " That list lacks the resumed runs and children that only inherit the metadata.";
-    const tool = " That list is not filtered by tool.";
-    return (this.query.has("inheritMetadata") ? inherited : "") + (this.query.has("tool") ? tool : "");
   }
 }
 

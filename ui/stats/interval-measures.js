@@ -1,6 +1,7 @@
 // What the charts over time show. Each measure draws all intervals, and puts one interval into words.
 import { costInWords, dollars, gapsOf } from "../cost.js";
 import { duration, number, percent, short } from "../text/format.js";
+import { missingTokens } from "../token-counts.js";
 import { barPlot, durationPlot } from "./interval-plots.js";
 import { runCount, tokenCount, tokenParts } from "./subtotal.js";
 
@@ -57,9 +58,15 @@ const toolCalls = {
 /** @type {Measure} */
 const tokens = {
   name: "Tokens",
-  plot: (intervals) => barPlot(intervals.map(tokenParts), short),
-  total: (interval) => short(tokenCount(interval)),
-  parts: (interval) => inWords(tokenParts(interval)),
+  plot(intervals) {
+    const incomplete = intervals.map((interval) => Boolean(interval.tokensIncomplete));
+    return barPlot(intervals.map(tokenParts), short, incomplete);
+  },
+  total: (interval) => `${interval.tokensIncomplete ? "≥ " : ""}${short(tokenCount(interval))}`,
+  parts: (interval) => ({
+    ...inWords(tokenParts(interval)),
+    ...(interval.tokensIncomplete && { unpriced: missingTokens(interval.cost) }),
+  }),
 };
 
 /** @type {Measure} */

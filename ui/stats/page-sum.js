@@ -1,4 +1,5 @@
 // Adds up the pages of GET /v1/stats. Each page covers other runs.
+import { joinGaps } from "../usage-gaps.js";
 import { runCount, tokenCount } from "./subtotal.js";
 
 /** @import { Cost, GroupStats, Percentiles, Stats, Subtotal, Tokens, ToolStats, UsageStats } from "../types.d.ts" */
@@ -22,6 +23,10 @@ export function addPage(newer, older, by) {
     waits: addCounts(newer.waits, older.waits),
     tools: merge(newer.tools, older.tools, (t) => JSON.stringify([t.name, t.rest]), addTools),
     usage: merge(newer.usage, older.usage, (u) => JSON.stringify([u.provider, u.model, u.rest]), addUsage),
+    tokens: {
+      complete: Boolean(newer.tokens?.complete && older.tokens?.complete),
+      gaps: joinGaps(newer.tokens?.gaps, older.tokens?.gaps),
+    },
     cost: addCosts(newer.cost, older.cost),
     archivedRuns: (newer.archivedRuns ?? 0) + (older.archivedRuns ?? 0),
     since: older.since,
@@ -113,11 +118,14 @@ const addUsage = (a, b) => ({
   priceKey: a.priceKey ?? b.priceKey,
 });
 
-/** @type {(a: Tokens, b: Tokens) => Tokens} */
+/** @typedef {Tokens & {tokensIncomplete?: boolean}} MarkedTokens */
+
+/** @type {(a: MarkedTokens, b: MarkedTokens) => MarkedTokens} */
 const addTokens = (a, b) => ({
   inputTokens: a.inputTokens + b.inputTokens,
   outputTokens: a.outputTokens + b.outputTokens,
   cachedInputTokens: (a.cachedInputTokens ?? 0) + (b.cachedInputTokens ?? 0),
+  tokensIncomplete: a.tokensIncomplete || b.tokensIncomplete,
 });
 
 /**
@@ -141,13 +149,9 @@ function addCosts(a, b) {
   return {
     usd: (a?.usd ?? 0) + (b?.usd ?? 0),
     complete: Boolean(a?.complete && b?.complete),
-    unpricedModels: union(a?.unpricedModels, b?.unpricedModels),
-    unmeteredModels: union(a?.unmeteredModels, b?.unmeteredModels),
+    gaps: joinGaps(a?.gaps, b?.gaps),
   };
 }
-
-/** @type {(a?: string[], b?: string[]) => string[]} */
-const union = (a = [], b = []) => [...new Set([...a, ...b])].sort();
 
 /**
  * Percentiles cannot be added up. They stay only if all durations are on one page.

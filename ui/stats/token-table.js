@@ -2,15 +2,16 @@
 import { html, nothing } from "../libraries/lit-html/lit-html.js";
 import { costAmount } from "../cost.js";
 import { number } from "../text/format.js";
+import { tokenAmount } from "../token-counts.js";
 import { highest, legend, stackedBar } from "./charts.js";
 import { tokenCount, tokenParts } from "./subtotal.js";
 
-/** @import { UsageStats } from "../types.d.ts" */
+/** @import { Gap, Stats, UsageStats } from "../types.d.ts" */
 
 const pricesLink = html`<a href="/docs/reference/api.md#prices">How the cost is estimated</a>.`;
 
-/** @param {UsageStats[]} usage */
-export function tokenTable(usage) {
+/** @param {Stats} stats */
+export function tokenTable({ usage, tokens }) {
   if (usage.length === 0)
     return html`<h2>Tokens</h2><p
       class="dim">No run has reported tokens. A host reports them as <code>usage</code> in RUN_FINISHED, in RUN_ERROR, or with a step.</p>`;
@@ -22,7 +23,9 @@ export function tokenTable(usage) {
   const costHeads = columns.cost
     ? html`<th scope="col" class="number">Cost</th><th scope="col" class="price">Price of</th>`
     : nothing;
-  const rows = usage.toSorted((a, b) => tokenCount(b) - tokenCount(a)).map((u) => modelRow(u, most, columns));
+  const rows = usage
+    .toSorted((a, b) => tokenCount(b) - tokenCount(a))
+    .map((u) => modelRow(u, most, columns, tokens?.gaps));
   const kinds = [...(columns.cached ? ["cached"] : []), "input", "output"];
   const hint = html`Start the nodes with <code>--prices FILE</code> to see what these tokens cost.`;
   return html`<div class="caption"><h2>Tokens</h2>${legend(kinds)}</div>
@@ -37,18 +40,23 @@ export function tokenTable(usage) {
  * @param {UsageStats} usage
  * @param {number} most the number of tokens that fills a bar
  * @param {{cached: boolean, cost: boolean}} columns which of these the table has
+ * @param {Gap[]} [gaps] of all tokens
  */
-function modelRow(usage, most, columns) {
+function modelRow(usage, most, columns, gaps = []) {
   const { model, provider, inputTokens, outputTokens, cachedInputTokens = 0 } = usage;
   const bar = stackedBar(tokenParts(usage), most);
   const modelName = model
     ? html`<span class="id">${model}</span>`
     : html`<span class="dim">${usage.rest ? "all other models" : "no name"}</span>`;
-  const cachedCell = columns.cached ? html`<td class="number">${number(cachedInputTokens)}</td>` : nothing;
+  // A gap has the provider only up to its first dot.
+  const name = `${provider ? `${provider.split(".")[0]}/` : ""}${model ?? ""}`;
+  const amount = (/** @type {number} */ n) =>
+    tokenAmount(usage, number(n), { gaps: gaps.filter((gap) => (gap.model ?? "") === name) });
+  const cachedCell = columns.cached ? html`<td class="number">${amount(cachedInputTokens)}</td>` : nothing;
   return html`<tr data-model=${model ?? ""}>
     <td>${modelName} <span class="provider">${provider}</span><div class="narrow">${bar}</div></td>
-    <td class="number">${number(inputTokens)}</td>${cachedCell}
-    <td class="number">${number(outputTokens)}</td><td class="drawing wide">${bar}</td>
+    <td class="number">${amount(inputTokens)}</td>${cachedCell}
+    <td class="number">${amount(outputTokens)}</td><td class="drawing wide">${bar}</td>
     ${columns.cost ? costCells(usage) : nothing}</tr>`;
 }
 

@@ -3,7 +3,7 @@ import { html, nothing } from "../libraries/lit-html/lit-html.js";
 import { costAmount, gapsOf } from "../cost.js";
 import { figure } from "../list-cells.js";
 import { number, percent, short } from "../text/format.js";
-import { sumOf } from "../token-counts.js";
+import { missingTokens, sumOf, tokenAmount } from "../token-counts.js";
 import { awaited } from "../wait-status.js";
 import { legend, stackedBar } from "./charts.js";
 import { runCount } from "./subtotal.js";
@@ -11,11 +11,17 @@ import { runCount } from "./subtotal.js";
 /** @import { Stats } from "../types.d.ts" */
 
 /** @param {Stats} stats */
-export function totals(stats) {
-  const { cost } = stats;
-  const costNote =
-    cost && !cost.complete ? html`<p class="note">The cost is incomplete: there is ${gapsOf(cost)}.</p>` : nothing;
-  return html`${figures(stats)}${costNote}${statuses(stats)}`;
+export const totals = (stats) => html`${figures(stats)}${gapNote(stats)}${statuses(stats)}`;
+
+/** @param {Stats} stats */
+function gapNote({ tokens, cost }) {
+  const lacksTokens = tokens?.complete === false;
+  let text;
+  // The gaps of a cost include those of its tokens.
+  if (cost && !cost.complete)
+    text = `${lacksTokens ? "The tokens and the cost are" : "The cost is"} incomplete: there is ${gapsOf(cost)}.`;
+  else if (lacksTokens) text = `The tokens are incomplete: there is ${missingTokens(tokens)}.`;
+  return text ? html`<p class="note">${text}</p>` : nothing;
 }
 
 /**
@@ -26,11 +32,13 @@ export function totals(stats) {
 const sum = (list, value) => list.reduce((total, item) => total + value(item), 0);
 
 /** @param {Stats} stats */
-function figures({ runs, tools, usage, cost }) {
+function figures({ runs, tools, usage, tokens: total, cost }) {
   const calls = sum(tools, (t) => t.calls);
   const failed = sum(tools, (t) => t.failed);
   const used = sumOf(usage);
-  const tokens = (/** @type {number} */ n) => html`<span title=${number(n)}>${short(n)}</span>`;
+  const marks = { tokensIncomplete: total?.complete === false };
+  const tokens = (/** @type {number} */ n) =>
+    html`<span title=${number(n)}>${tokenAmount(marks, short(n), total)}</span>`;
   const cachedShare =
     used.inputTokens > 0 ? html` <small>(${percent(used.cachedInputTokens, used.inputTokens)})</small>` : nothing;
   const failedFigure = figure(

@@ -107,7 +107,7 @@ class StatsView {
       <div class="caption"><h2>Who ${stats.cost ? "costs" : "uses"} most</h2>
         ${groupingChoice(by, (chosen) => this.#chooseGrouping(chosen))}</div>
       ${whenCounted(this.grouped, groupTable)}
-      ${this.toolTable.draw(stats.tools)}${tokenTable(stats.usage)}`;
+      ${this.toolTable.draw(stats.tools)}${tokenTable(stats)}`;
   }
 }
 
@@ -121,7 +121,6 @@ function selectionOf(filters) {
   // A time that is no number stays as it is, so that the node names the mistake.
   if (Number(query.get("until") ?? Infinity) > now) query.set("until", String(now));
   if (!query.has("since")) query.set("since", String(Math.max(0, Number(query.get("until")) - day) || 0));
-  if ([...query.keys()].some((name) => name.startsWith("metadata."))) query.set("inheritMetadata", "true");
   return query;
 }
 
