@@ -83,7 +83,7 @@ func (n *testNode) apply(c event.Command) event.Result {
 	n.now++
 	first := cmp.Or(n.leader, n.Machine)
 	entry := &raft.Log{Index: first.Applied() + 1, Term: 1, Type: raft.LogCommand}
-	entry.Data = event.AppendEntry(nil, event.Entry{Time: n.now, Commands: []event.Command{c}})
+	entry.Data = event.AppendEntry(nil, event.Entry{Time: n.now, Commands: []event.Command{event.AtLevel(c, first.Roster().Level)}})
 	result := first.Apply(entry).([]event.Result)[0]
 	if n.leader != nil {
 		if n.missing = append(n.missing, entry); !n.lagging {

@@ -42,6 +42,14 @@ func TestGroupsShowOnlyWhatTheCredentialMayRead(t *testing.T) {
 	ofChild, onlyChild := "threadId="+url.QueryEscape(child), `{"may":["read"],"run":"`+child+`"}`
 	h.has(stats(`{"may":["read"],"prefix":"acme:"}`, ofChild+"&by=metadata.user"), "groups.#.value", `["ana"]`)
 	h.has(stats(`{"may":["read"],"prefix":"acme:"}`, ofChild+"&metadata.user=ana&inheritMetadata=true&by=tenant"), "groups.#.value", `["acme"]`)
+	h.has(stats(`{"may":["read"],"prefix":"acme:"}`, "metadata.user=ana"), "runs.failed", "1", "runs.running", "1")
+	h.has(stats(`{"may":["read"],"prefix":"acme:"}`, "metadata.user=ana&inheritMetadata=false"), "runs.failed", "1", "runs.running", "0")
+	list := func(grant, query string) httpResponse {
+		return h.must(200, "GET", "/v1/runs?metadata.user=ana"+query, "", "Authorization", "Bearer "+ticketOf(t, root, "["+grant+"]"))
+	}
+	h.has(list(`{"may":["read"],"prefix":"acme:"}`, ""), "runs.#.runId", `["acme:r"]`)
+	h.has(list(`{"may":["read"],"prefix":"acme:"}`, "&inheritMetadata=true"), "runs.#.runId", `["`+child+`","acme:r"]`)
+	h.has(list(`{"may":["read"],"prefix":"acme:r/"}`, "&inheritMetadata=true"), "runs", `[]`)
 	h.has(stats(onlyChild, "by=metadata.user"), "groups.#", "1", "groups.0.value", "")
 	h.has(stats(onlyChild, "metadata.user=ana&inheritMetadata=true&by=tenant"), "groups", "[]")
 	h.has(stats(`{"may":["read"],"prefix":"globex:"}`, "by=tenant&interval=hour"), "groups", "[]", "intervals", "[]")
