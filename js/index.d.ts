@@ -231,7 +231,7 @@ export interface Options {
   onRetry?: (error: RunlogError) => void;
   /**
    * With `false`, this client does not wrap `process.emit`. An unhandled error of an agent then ends the process. It
-   * also registers no hook in the AI SDK, so the calls of that SDK inside a step do not count. Default: true.
+   * also registers no hook in the AI SDK, so the calls of that SDK inside a tool do not count. Default: true.
    */
   globalHooks?: boolean;
 }

@@ -25,6 +25,7 @@ import { StepFailed, StepInterrupted } from "./src/steps/errors.js";
 import { checkExpectedApprovals } from "./src/steps/run-conversation.js";
 import { PublicError } from "./src/steps/public-error.js";
 import { Execution } from "./src/steps/execution.js";
+import { hookAiSdk } from "./src/usage/ai-sdk-hook.js";
 /**
  * @import { AgentOrName, CheckOptions, Client, HandlerOptions, HeldRun, Options, RecordOptions, ServeContext,
  *   ServeOptions } from "./src/types.js"
@@ -106,6 +107,7 @@ export class Runlog extends PageClient {
       tenant,
       globalHooks: flagOf("globalHooks", globalHooks ?? true) ?? false,
     };
+    if (this.#settings.globalHooks) hookAiSdk();
     this.#isInvocation = urls instanceof Runlog;
     this.#root = urls instanceof Runlog ? urls : this;
     this._leases = new Leases(this._nodes, { holder, leaseMs, takeoverMs });

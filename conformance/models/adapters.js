@@ -18,8 +18,8 @@ const inputSchema = z.object({ euros: z.number() });
 
 /** The models of the AI SDK, by the names that `historyFor` has for their APIs. */
 export const aiSdkModels = {
-  openai: (url) => createOpenAI({ apiKey, baseURL: `${url}/v1` }).chat("m"),
-  responses: (url) => createOpenAI({ apiKey, baseURL: `${url}/v1` }).responses("m"),
+  openai: (url, model = "m") => createOpenAI({ apiKey, baseURL: `${url}/v1` }).chat(model),
+  responses: (url, model = "m") => createOpenAI({ apiKey, baseURL: `${url}/v1` }).responses(model),
   anthropic: (url) => createAnthropic({ apiKey, baseURL: `${url}/v1` })("m"),
   gemini: (url) => createGoogleGenerativeAI({ apiKey, baseURL: `${url}/v1beta` })("m"),
 };

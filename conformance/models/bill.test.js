@@ -50,7 +50,7 @@ function callOf(below, { api, tier, lifetime }, hidden) {
 async function startHost(agent, options) {
   const [releasing, crashing] = [new AbortController(), new AbortController()];
   const host = runlog(cluster.urls, {
-    leaseMs: options.runId ? undefined : options.leaseMs,
+    leaseMs: options.leaseMs,
     fetch: (input, init) =>
       crashing.signal.aborted ? Promise.resolve(new Response("", { status: 403 })) : fetch(input, init),
   });
@@ -98,7 +98,12 @@ async function play(path, api, trouble, seed) {
       bill += chargeFor(call);
       reach(++requests);
       const reply = { text: "Some words.", ...reports[api](call, requests) };
-      const withCall = { ...reply, calls: [{ name: "charge", args: { euros: 1 } }] };
+      // TanStack's adapter for Gemini does not end a text that precedes a tool call.
+      const withCall = {
+        ...reply,
+        text: api === "gemini" ? undefined : reply.text,
+        calls: [{ name: "charge", args: { euros: 1 } }],
+      };
       return [...Array(isInner || path.hasOwnLoop ? 0 : rounds).fill(withCall), reply];
     },
   });
@@ -116,9 +121,9 @@ async function play(path, api, trouble, seed) {
 
   const { runId } = await startHost(firstAgent, { leaseMs: trouble === "crash" ? 1000 : undefined });
   if (!(await log.run(runId)).ended) await startHost(agent, { runId });
-  const { status } = await log.run(runId);
+  const { status, error } = await log.run(runId);
   const { cost } = await (await fetch(`${cluster.urls[0]}/v1/runs/${runId}/usage?consistency=linearizable`)).json();
-  return { runId, status, bill, cost: cost?.own ?? { usd: 0, complete: true } };
+  return { runId, status, error, bill, cost: cost?.own ?? { usd: 0, complete: true } };
 }
 
 for (const [pathIndex, [name, path]] of Object.entries(paths).entries()) {
@@ -128,10 +133,10 @@ for (const [pathIndex, [name, path]] of Object.entries(paths).entries()) {
         for (let round = 0; round < seeds * troubles.length; round++) {
           const trouble = troubles[round % troubles.length];
           const seed = 1_000_000 * pathIndex + 100_000 * apiIndex + round;
-          const { runId, status, bill, cost } = await play(path, api, trouble, seed);
+          const { runId, status, error, bill, cost } = await play(path, api, trouble, seed);
           const { records } = await (await fetch(`${cluster.urls[0]}/v1/runs/${runId}/records`)).json();
           const calls = records.map(({ event }) => event.event).filter(({ modelCall }) => modelCall);
-          const facts = JSON.stringify({ seed, trouble, status, bill, cost, calls });
+          const facts = JSON.stringify({ seed, trouble, status, error, bill, cost, calls });
           if (trouble === "none") assert.equal(status, "completed", facts);
           if (trouble === "none" || trouble === "HTTP error") assert.equal(cost.complete, true, facts);
           if (cost.complete) assert.ok(Math.abs(cost.usd - bill) < 1e-5, facts);

@@ -7,11 +7,12 @@ import { counted } from "@runlog/client/tanstack";
 import { chat, toolDefinition } from "@tanstack/ai";
 import { generateText, streamText } from "ai";
 import { z } from "zod";
-import { adapters, aiSdkOptions, tanStackAdapters } from "../adapters.js";
+import { adapters, aiSdkModels, aiSdkOptions, tanStackAdapters } from "../adapters.js";
 import { clients } from "../libraries.js";
 
 /** The prompt of the call inside the tool. */
 export const innerPrompt = "Summarize.";
+const retry = { attempts: 3, delayMs: 1 };
 const user = (content) => [{ role: "user", content }];
 
 /** Sends one request with the provider's own library. */
@@ -37,6 +38,8 @@ async function request({ api, url, tier: service_tier, stream }, fetch, content)
 
 const aiSdkSettings = (setup, charge) => ({
   ...aiSdkOptions({ ...setup, charge }),
+  // The package for OpenAI sends a tier only to the models that it knows.
+  ...(["openai", "responses"].includes(setup.api) && { model: aiSdkModels[setup.api](setup.url, "gpt-5") }),
   maxRetries: 1,
   providerOptions: { openai: { store: false, serviceTier: setup.tier } },
 });
@@ -58,9 +61,9 @@ const tanStackSettings = ({ api, tier, lifetime }) => ({
 export const paths = {
   fetchFor: {
     async agent(run, setup) {
-      await request(setup, fetchFor(run, { delayMs: 1 }), "One.");
-      await run.step("tool", (step) => setup.inTool(() => request(setup, fetchFor(step, { delayMs: 1 }), innerPrompt)));
-      await request(setup, fetchFor(run, { delayMs: 1 }), "Two.");
+      await request(setup, fetchFor(run, { retry }), "One.");
+      await run.step("tool", (step) => setup.inTool(() => request(setup, fetchFor(step, { retry }), innerPrompt)));
+      await request(setup, fetchFor(run, { retry }), "Two.");
     },
     hasOwnLoop: true,
   },
@@ -70,20 +73,20 @@ export const paths = {
         ...aiSdkSettings(setup, () => setup.inTool(() => askAiSdk(setup))),
         prompt: "Go.",
       }),
-    hidesInTool: { openai: ["tier"] },
+    hidesInTool: { openai: ["downgrade"], gemini: ["model"] },
   },
   agentEvents: {
     agent: (run, setup) =>
       agentEvents(
         streamText({
-          ...aiSdkSettings(setup, () => setup.inTool()),
+          ...aiSdkSettings(setup, () => setup.inTool(() => askAiSdk(setup))),
           prompt: "Go.",
           abortSignal: run.signal,
           onError() {},
         }),
         run.runId,
       ),
-    hides: { openai: ["tier"] },
+    hides: { openai: ["downgrade"], gemini: ["model"] },
   },
   "TanStack AI": {
     agent(run, setup) {
@@ -92,6 +95,7 @@ export const paths = {
           chat({
             ...tanStackSettings(setup),
             adapter: counted(step, tanStackAdapters[setup.api](setup.url)),
+            threadId: step.key,
             messages: user(innerPrompt),
           }),
         );

@@ -26,8 +26,12 @@ export async function recordSource(nodes, heldRun, source, options) {
   const reader = new SourceReader(nodes, heldRun, options);
   /** @type {AsyncQueue<string>} */
   const queue = new AsyncQueue(maxQueuedEvents);
-  const stopListening = onAbort(heldRun.signal, (reason) => queue.fail(reason));
-  heldRun.onRelease = () => (hasCode(heldRun.signal.reason, "cancelled") ? reader.usageAfterCut() : []);
+  const stopListening = onAbort(heldRun.signal, (reason) => {
+    queue.fail(reason);
+    // Take the records now, before the source reacts to the signal.
+    const records = hasCode(reason, "cancelled") ? reader.usageAfterCut() : [];
+    heldRun.onRelease = () => records;
+  });
   // This is not awaited, because an agent that does not listen to the signal may never end.
   const reading = reader.readInto(queue, source);
 

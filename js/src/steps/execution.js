@@ -21,7 +21,6 @@ import { Journal } from "../records/journal.js";
 import { finishedEvent } from "../records/terminal-event.js";
 import { currentScope, followAgent, isBound, runHandleOf } from "../runtime/async-context.js";
 import { containUnhandledErrors } from "../runtime/unhandled-errors.js";
-import { hookAiSdk } from "../usage/ai-sdk-hook.js";
 import { RunUsage } from "../usage/run-usage.js";
 import { spentSoFar } from "../usage/usage-so-far.js";
 import { plainJson } from "../value-codec.js";
@@ -275,10 +274,7 @@ export class Execution {
   /** Installs the hooks that only an agent with steps needs. */
   #installHooks() {
     const heldRun = this.#heldRun;
-    if (this.#options.globalHooks) {
-      containUnhandledErrors(this.remains);
-      hookAiSdk();
-    }
+    if (this.#options.globalHooks) containUnhandledErrors(this.remains);
     heldRun.onRelease = () => eventsBeforeRelease(heldRun, this.#appendQueue, this.#functions, this.modelCalls);
     heldRun.separateAppendsOnRelease = () => resultsBeforeRelease(heldRun, this, this.#functions);
   }

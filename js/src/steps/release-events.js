@@ -15,8 +15,9 @@ import { serializeEvent } from "../lease/append-size-limits.js";
  * @param {import("../usage/run-usage.js").RunUsage} modelCalls
  */
 export function eventsBeforeRelease(heldRun, appendQueue, functions, modelCalls) {
+  const usageRecords = modelCalls.takeForLastAppend();
   const startRecords = appendQueue.takeDeferred();
-  return [...startRecords, ...modelCalls.takeForLastAppend(), ...stopEvents(heldRun, functions).map(serializeEvent)];
+  return [...startRecords, ...usageRecords, ...stopEvents(heldRun, functions).map(serializeEvent)];
 }
 
 /**

@@ -1,14 +1,24 @@
 // Counts the calls that the AI SDK makes inside a step, such as `generateText` in a tool. It uses a global integration
 // of the SDK's telemetry, which version 7 has. The async context says to which step a call belongs.
+// Outside steps, it notes what `agentEvents` needs (ai-sdk-operations.js).
 //
 // The durable fetch and `invoke` make a step of a call, and count it there. They take such a call away from the hook.
 // It could not tell a stored reply from a billed one.
 import { isCutOff } from "../ai-sdk/host/cut-off-reply-check.js";
 import { sharedByCopies } from "../platform/process-state.js";
-import { currentHookedCall, currentMarks, scopeAt, withHookedCall } from "../runtime/async-context.js";
+import {
+  AsyncLocalStorage,
+  currentHookedCall,
+  currentMarks,
+  scopeAt,
+  withHookedCall,
+} from "../runtime/async-context.js";
+import { operationOf } from "./ai-sdk-operations.js";
 import { AiSdkReport, countsOf, statusOf } from "./ai-sdk-report.js";
 /** @import { Json } from "../types.js" */
 /** @import { AttemptUsage } from "./attempt-usage.js" */
+
+/** @typedef {Pick<AttemptUsage, "begin"> & Partial<Pick<AttemptUsage, "noteHooked">>} Owner counts calls: an attempt or an operation */
 
 /** A call that the hook counts. */
 export class HookedCall {
@@ -18,7 +28,7 @@ export class HookedCall {
   #meter;
 
   /**
-   * @param {AttemptUsage} usage
+   * @param {Owner} usage
    * @param {Json} event of the SDK, with the model and the id of the operation
    */
   constructor(usage, event) {
@@ -51,7 +61,7 @@ export class HookedCall {
   finish(result) {
     if (this.#meter.hasEnded) return result;
     const { inputTokens, outputTokens } = countsOf(result.usage ?? {});
-    this.#usage.noteHooked({ operation: this.#operation, inputTokens, outputTokens });
+    this.#usage.noteHooked?.({ operation: this.#operation, inputTokens, outputTokens });
     this.#meter.add(result);
     this.#meter.finish();
     return result;
@@ -89,21 +99,54 @@ export class HookedCall {
 /**
  * The open calls of `generateObject` and `streamObject`, by the ids of their operations. The SDK only reports their
  * start and their end.
- * @type {WeakMap<AttemptUsage, Map<string, HookedCall>>}
+ * @type {WeakMap<Owner, Map<string, HookedCall>>}
  */
 const objectCalls = sharedByCopies("objectCalls", new WeakMap());
 
-/** Returns what counts the calls of the running step. There is none outside steps, and in the step of a model call. */
+/**
+ * Has the id of the outermost operation whose tool is running. The context of steps cannot have it, because that is
+ * turned off while agents only return events.
+ * @type {{ getStore(): string | undefined, run<T>(id: string, work: () => T): T } | undefined}
+ */
+const toolContext = AsyncLocalStorage && sharedByCopies("aiSdkToolContext", new AsyncLocalStorage());
+
+/**
+ * Returns what counts the calls of the running code. The step of a model call counts that call by itself.
+ * @returns {Owner | undefined}
+ */
 function usageOfCaller() {
   const scope = scopeAt(currentMarks().at(-1));
-  return scope?.outer?.isModelCall ? undefined : scope?.usage;
+  if (scope?.outer) return scope.outer.isModelCall ? undefined : scope.usage;
+  const id = toolContext?.getStore();
+  return id === undefined ? undefined : operationOf(id);
+}
+
+/**
+ * Sends the request of a call outside steps and tools, and notes what the parts of its operation will not show.
+ * @param {Json} event
+ */
+async function observe(event) {
+  const operation = operationOf(event.callId);
+  try {
+    const result = await event.execute();
+    operation.tiers.push(result.request?.body?.service_tier);
+    return result;
+  } catch (error) {
+    operation.begin(new AiSdkReport(event)).reject(statusOf(error));
+    throw error;
+  }
 }
 
 const integration = {
   /** @param {Json} event */
   executeLanguageModelCall(event) {
     const usage = usageOfCaller();
-    return usage ? new HookedCall(usage, event).run(event.execute) : event.execute();
+    return usage ? new HookedCall(usage, event).run(event.execute) : observe(event);
+  },
+
+  /** @param {Json} event */
+  executeTool({ callId, execute }) {
+    return toolContext && !usageOfCaller() ? toolContext.run(callId, execute) : execute();
   },
 
   /** @param {Json} event */

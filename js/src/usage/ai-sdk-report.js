@@ -111,11 +111,13 @@ export function countsOf(usage) {
 }
 
 /**
- * Returns the HTTP status of an error of the SDK, also after its retries.
+ * Returns the HTTP status of an error of the SDK, or 0. After retries, it returns the lowest of all attempts.
  * @param {any} error
- * @returns {number | undefined}
  */
-export const statusOf = (error) => (error?.lastError ?? error)?.statusCode;
+export function statusOf(error) {
+  const statuses = [error?.errors ?? error].flat().map((attempt) => attempt?.statusCode ?? 0);
+  return statuses.length > 0 ? Math.min(...statuses) : 0;
+}
 
 /** @param {unknown} body an object, or its JSON */
 const objectIn = (body) => [typeof body === "string" ? tryParseJson(body) : body].find(isObject);

@@ -21,7 +21,7 @@ export class RunUsage {
   #open = new Map();
   /**
    * The newest record of each call, until it is known to be in the log.
-   * @type {Map<string, DeferredRecord>}
+   * @type {Map<string, DeferredRecord & { step: string }>}
    */
   #unconfirmed = new Map();
   /** Whether the host has given its last records to the log. */
@@ -80,13 +80,17 @@ export class RunUsage {
     this.#isClosed = true;
   }
 
-  /**
-   * Returns the records for the last append of a host that has stopped. One of them can be in an append whose outcome
-   * is unknown. It is then stored twice, and counts once.
-   */
+  /** Returns the records for the last append of a host that has stopped. Call it before the deferred records are taken. */
   takeForLastAppend() {
     this.close();
-    return [...this.#unconfirmed.values()].map(({ event }) => event);
+    return [...this.#unconfirmed].map(([id, { event, step }]) => {
+      if (this.#dropUnsent(id)) return event;
+      // The outcome of its append is unknown, and a second record would count the call twice. So only mark the sum.
+      const usage = this.#byCall.get(id)?.map(({ provider, model }) => ({ provider, model }));
+      return serializeEvent(
+        stepRecord({ modelCall: this.#nextId(), in: step, usage, partial: usage?.length ? true : undefined }),
+      );
+    });
   }
 
   /**
@@ -109,8 +113,9 @@ export class RunUsage {
    */
   #write(id, step, state) {
     this.#byCall.set(id, state.usage ?? state.pending ?? []);
-    /** @type {DeferredRecord} */
+    /** @type {DeferredRecord & { step: string }} */
     const record = {
+      step,
       event: serializeEvent(stepRecord({ modelCall: id, in: step, ...state })),
       onStored: () => this.#unconfirmed.get(id) === record && this.#unconfirmed.delete(id),
     };

@@ -5,11 +5,11 @@
 //   any other RUN_FINISHED or RUN_ERROR with `usage`      it can be the sum of several calls, and stays a sum
 //
 // The records are stored at the end of the run. After a takeover, the agent calls its models again while its events are
-// compared with the log, and nothing can be inserted there. Also, a host takes a run with step records for one whose
-// tools do not run twice.
+// compared with the log, and nothing can be inserted there.
 import { stepRecord } from "../events.js";
 import { isObject } from "../json.js";
 import { randomHex } from "../platform/random-ids.js";
+import { errorOf } from "../tanstack/adapter-stream.js";
 import { isUsageRecord } from "./call-meter.js";
 import { sumsByModel } from "./entries.js";
 import { TanstackReport, isOfTanstack } from "./tanstack-report.js";
@@ -32,6 +32,10 @@ export class SourceUsage {
   /** Whether records have come since the last end. That end's `usage` then only repeats them. */
   #hasNewRecords = false;
   #report = new TanstackReport();
+  /** Whether a RUN_STARTED has come since the last end. */
+  #hasStarted = false;
+  /** Whether the records were handed out. That happens only once, or their calls would count twice. */
+  #hasHandedOut = false;
 
   /**
    * Reads the next event, and reports whether it is a usage record, which the caller must not store now.
@@ -44,6 +48,10 @@ export class SourceUsage {
       return true;
     }
     if (!isObject(event)) return false;
+    if (event.type === "RUN_STARTED") {
+      this.#addUnended();
+      this.#hasStarted = true;
+    }
     this.#report.add(event);
     if (event.type === "RUN_FINISHED" || event.type === "RUN_ERROR") this.#addEnd(event);
     return false;
@@ -54,6 +62,7 @@ export class SourceUsage {
    * @param {Json} end
    */
   lastEvents(end) {
+    this.#addUnended();
     const ofRecords = [...this.#records.values()].flatMap((record) => record.usage ?? record.pending ?? []);
     const usage = sumsByModel([...ofRecords, ...this.#sums.flat()]);
     const isOnlySum = this.#records.size === 0 && this.#sums.length === 1;
@@ -65,6 +74,8 @@ export class SourceUsage {
   /** Returns the records of a source that was cut off. A call may have been sent that no event has shown yet. */
   recordsAfterCut() {
     if (this.#records.size === 0) return [];
+    // It is unknown whether the log has the records, so only mark the sum.
+    if (this.#hasHandedOut) return [stepRecord({ modelCall: randomCallId(), usage: [{}], partial: true })];
     const isMarked = [...this.#records.values()].some(({ usage, partial }) => !usage || partial);
     if (!isMarked) this.#addRecord({ usage: this.#report.entries(), partial: true });
     return this.#recordEvents();
@@ -76,13 +87,25 @@ export class SourceUsage {
     const hasFailed = end.type === "RUN_ERROR";
     if (isOfTanstack(end)) {
       // `chat` also sends a RUN_FINISHED without a call, for example to ask for an approval.
-      if (hasFailed || report.hasOutput || report.hasCounts)
+      const hasBegun = report.hasOutput || report.hasCounts;
+      if (hasFailed && !hasBegun && errorOf(end).status) this.#addRecord({ usage: [] });
+      else if (hasFailed || hasBegun)
         this.#addRecord({ usage: report.entries(), partial: (hasFailed && !report.hasCounts) || undefined });
     } else if (!this.#hasNewRecords) {
       if (Array.isArray(end.usage)) this.#sums.push(end.usage.filter(isObject));
       else if (hasFailed || report.hasOutput) this.#addUncounted(hasFailed);
     }
     this.#hasNewRecords = false;
+    this.#hasStarted = false;
+    this.#report = new TanstackReport();
+  }
+
+  /** Marks a reply that has begun, and has had no end of its own. */
+  #addUnended() {
+    if (this.#hasNewRecords || !(this.#hasStarted || this.#report.hasOutput)) return;
+    if (this.#report.hasProvider) this.#addRecord({ usage: this.#report.entries(), partial: true });
+    else this.#addUncounted(true);
+    this.#hasStarted = false;
     this.#report = new TanstackReport();
   }
 
@@ -100,6 +123,7 @@ export class SourceUsage {
   }
 
   #recordEvents() {
+    this.#hasHandedOut = true;
     // The node ignores the terminal event of a run with records.
     for (const usage of this.#sums.splice(0)) this.#addRecord({ usage });
     return [...this.#records.values()].map(({ pending, ...record }) =>

@@ -6,6 +6,8 @@ import { entryOf, withParts, withoutFilledZeros } from "./entries.js";
 import { itemCounts } from "./provider-report.js";
 /** @import { Json } from "../types.js" */
 
+const outputTypes = /^((TEXT|REASONING)_MESSAGE_(CONTENT|CHUNK)|TOOL_CALL_(START|CHUNK))$/;
+
 /** Collects the usage of one call. The chunks come from an adapter, or from `chat`. */
 export class TanstackReport {
   /** @type {{ provider?: string, api?: string, model?: string }} */
@@ -34,7 +36,7 @@ export class TanstackReport {
 
   /** @param {Json} chunk */
   add({ type, model, usage, metadata }) {
-    if (/^(TEXT_MESSAGE|REASONING|TOOL_CALL)_/.test(type) && type !== "TOOL_CALL_RESULT") this.hasOutput = true;
+    if (outputTypes.test(type)) this.hasOutput = true;
     if (type === "TOOL_CALL_START") this.#searches.push(...objectsIn([metadata?.openai?.webSearchCall]));
     if (!this.#source.provider && isObject(metadata?.tanstack?.source)) this.#source = metadata.tanstack.source;
     this.#model = model || metadata?.tanstack?.model || this.#model;
@@ -44,6 +46,10 @@ export class TanstackReport {
 
   get hasCounts() {
     return this.#usage !== undefined;
+  }
+
+  get hasProvider() {
+    return this.#source.provider !== undefined;
   }
 
   entries() {

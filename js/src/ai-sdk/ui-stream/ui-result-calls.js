@@ -1,6 +1,8 @@
 // Makes the usage records for a result of `streamText`. Its parts have the counts of each model call, which the SDK
-// calls a step. But only `result.steps` names the provider, at the end. So the calls stay pending until then.
+// calls a step. But only `result.steps` names the provider, at the end. So the calls stay pending until then,
+// and for ever after an error or an abort.
 import { stepRecord } from "../../events.js";
+import { takeOperation } from "../../usage/ai-sdk-operations.js";
 import { AiSdkReport, statusOf } from "../../usage/ai-sdk-report.js";
 import { CallMeter } from "../../usage/call-meter.js";
 import { randomCallId } from "../../usage/source-usage.js";
@@ -49,21 +51,19 @@ export class ResultCalls {
    */
   finish(steps) {
     this.#current?.meter.cut();
-    return this.#finished.flatMap(({ report, meter }, index) => {
+    const { hiddenCalls = [], tiers = [] } = takeOperation(steps[0]?.callId) ?? {};
+    const shown = this.#finished.flatMap(({ report, meter }, index) => {
       report.setModel(steps[index]?.model);
+      if (tiers[index]) meter.add({ request: { body: { service_tier: tiers[index] } } });
       meter.finish();
       return report.entries();
     });
+    for (const state of hiddenCalls) this.#records.push(stepRecord({ modelCall: randomCallId(), ...state }));
+    return [...shown, ...hiddenCalls.flatMap(({ usage, pending }) => usage ?? pending ?? [])];
   }
 
-  /**
-   * Removes and returns the new records.
-   * @param {{ type: string }} [nextChunk]
-   */
-  takeRecords(nextChunk) {
-    // These two end the run, and `result.steps` does not come.
-    if (nextChunk?.type === "error" || nextChunk?.type === "abort")
-      for (const { meter } of this.#finished) meter.finish();
+  /** Removes and returns the new records. */
+  takeRecords() {
     return this.#records.splice(0);
   }
 

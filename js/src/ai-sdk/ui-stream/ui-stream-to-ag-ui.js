@@ -26,7 +26,7 @@ export async function* agentEvents(source, runId) {
   const translation = new UIStreamTranslator(runId);
   const chunks = { [Symbol.asyncIterator]: () => /** @type {AsyncIterator<any>} */ (iterate(stream)) };
   for await (const chunk of chunks) {
-    if (calls) yield* calls.takeRecords(chunk);
+    if (calls) yield* calls.takeRecords();
     yield* translation.of(chunk);
     if (translation.ended) return;
   }

@@ -1,0 +1,167 @@
+// The usage records of single cases. bill.test.js has random chats.
+import assert from "node:assert/strict";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { describe, it } from "node:test";
+import { createOpenAI } from "@ai-sdk/openai";
+import { runlog } from "@runlog/client";
+import { agentEvents, invoke } from "@runlog/client/ai-sdk";
+import { fetchFor } from "@runlog/client/models";
+import { counted } from "@runlog/client/tanstack";
+import { chat } from "@tanstack/ai";
+import { embed, generateObject, generateText, streamText } from "ai";
+import { z } from "zod";
+import { releasedPackage } from "../../js/tests/releases.js";
+import { adapters, aiSdkOptions, tanStackAdapters } from "./adapters.js";
+import { apiKey } from "./libraries.js";
+import { cluster, mock, play, recordsOf } from "./stage.js";
+
+const prompt = "Go.";
+const withTool = [{ text: "Wait.", calls: [{ name: "charge", args: { euros: 1 } }] }, { text: "Done." }];
+const usageOf = async (runId) => (await (await fetch(`${cluster.url}/v1/runs/${runId}/usage`)).json()).own;
+
+/** Returns the input tokens of each billed call. The mock reports 100. */
+const billed = ({ records }) => records.flatMap(({ usage = [] }) => usage.map(({ inputTokens }) => inputTokens));
+
+describe("a call inside a step counts once", () => {
+  const modelWith = (url, fetch) => createOpenAI({ apiKey, baseURL: `${url}/v1`, fetch }).chat("m");
+  const schema = z.object({});
+  const messages = [{ role: "user", content: prompt }];
+  const tokensOf = ({ usage: { inputTokens, outputTokens } }) => ({ inputTokens, outputTokens });
+  const cases = {
+    generateText: (url) => generateText({ model: modelWith(url), prompt }),
+    streamText: (url) => streamText({ model: modelWith(url), prompt }).text,
+    generateObject: (url) => generateObject({ model: modelWith(url), prompt, schema }),
+    embed() {
+      const doEmbed = async () => ({ embeddings: [[1]], usage: { tokens: 100 }, warnings: [] });
+      return embed({ model: { specificationVersion: "v4", provider: "p", modelId: "e", doEmbed }, value: prompt });
+    },
+    "generateText with fetchFor": (url, step) => generateText({ model: modelWith(url, fetchFor(step)), prompt }),
+    "generateObject with fetchFor": (url, step) =>
+      generateObject({ model: modelWith(url, fetchFor(step)), prompt, schema }),
+    "generateText with step.usage": async (url, step) =>
+      step.usage(tokensOf(await generateText({ model: modelWith(url), prompt }))),
+    invoke: (url, step, run) => invoke(run, streamText, { model: modelWith(url), prompt }),
+    "chat of TanStack AI": (url, step) =>
+      chat({ adapter: counted(step, tanStackAdapters.openai(url)), threadId: step.key, messages, stream: false }),
+    "chat with an outputSchema": (url, step) =>
+      chat({
+        adapter: counted(step, tanStackAdapters.openai(url)),
+        threadId: step.key,
+        messages,
+        outputSchema: schema,
+      }),
+  };
+  for (const [name, ask] of Object.entries(cases)) {
+    it(name, async () => {
+      const { url } = mock.script({ turns: [{ text: "{}" }] });
+      const run = await play((run) => run.step("ask", async (step) => void (await ask(url, step, run))));
+      assert.deepEqual([run.error, billed(run), (await usageOf(run.runId)).complete], [undefined, [100], true]);
+    });
+  }
+
+  it("the sum of several calls in step.usage adds nothing, and other counts do", async () => {
+    const options = aiSdkOptions({ api: "openai", url: mock.script({ turns: withTool }).url, charge: () => "ok" });
+    const run = await play((run) =>
+      run.step("ask", async (step) => {
+        const { totalUsage: usage } = await generateText({ ...options, prompt });
+        step.usage({ inputTokens: 7, outputTokens: 1 });
+        step.usage(tokensOf({ usage }));
+      }),
+    );
+    assert.deepEqual(billed(run), [100, 100, 7]);
+  });
+});
+
+it("run.usage says that a broken attempt is missing, and has its early counts", async () => {
+  const { url } = mock.script({ faults: [{ cut: 3 }] });
+  const { result } = await play(async (run) => {
+    const before = await run.usage("before");
+    const body = JSON.stringify({ model: "m", stream: true, messages: [{ role: "user", content: prompt }] });
+    const fetch = fetchFor(run, { retry: { attempts: 2, delayMs: 1 } });
+    await (await fetch(`${url}/v1/messages`, { method: "POST", body })).text();
+    return [before, await run.usage("after")];
+  });
+  assert.deepEqual(
+    result.map(({ inputTokens, complete, gaps }) => [inputTokens, complete, gaps]),
+    [
+      [0, true, []],
+      [200, false, [{ model: "anthropic/m", reason: "unfinished" }]],
+    ],
+  );
+});
+
+it("a background response is one call, which is unfinished until a poll finds its reply", async () => {
+  const usage = { input_tokens: 100, output_tokens: 1 };
+  const provider = async (_, { method }) =>
+    Response.json({
+      id: "r",
+      output: [],
+      ...(method === "POST" ? { status: "queued" } : { status: "completed", usage }),
+    });
+  for (const polls of [0, 2]) {
+    const { runId } = await play(async (run) => {
+      const fetch = fetchFor(run, { fetch: provider });
+      const body = JSON.stringify({ model: "m", input: prompt, background: true });
+      await fetch(`${mock.url}/v1/responses`, { method: "POST", body });
+      for (let n = 0; n < polls; n++) await fetch(`${mock.url}/v1/responses/r`, { method: "GET" });
+    });
+    const { inputTokens, complete } = await usageOf(runId);
+    assert.deepEqual([inputTokens, complete], polls > 0 ? [100, true] : [0, false]);
+  }
+});
+
+it("the records of a quick call share the append of its step", async () => {
+  const appends = [];
+  const log = runlog(cluster.url, {
+    fetch: (input, init) => (appends.push(String(init?.body)), fetch(input, init)),
+  });
+  const agent = (run) => run.step("ask", (step) => step.usage({ inputTokens: 1, outputTokens: 1 }));
+  await (
+    await log.record(agent)
+  ).done;
+  await log.close();
+  assert.deepEqual(
+    appends.filter((body) => body.includes("modelCall")).map((body) => body.includes("tookMs")),
+    [true],
+  );
+});
+
+it("agentEvents keeps the finished calls of a run that is stopped", async () => {
+  const { url } = mock.script({ turns: withTool, faults: [null, { hang: 4 }] });
+  const options = aiSdkOptions({ api: "anthropic", url, charge: () => "ok" });
+  const { runId, done } = await cluster.log.record((run) =>
+    agentEvents(streamText({ ...options, prompt, abortSignal: run.signal }), run.runId),
+  );
+  for await (const { event } of cluster.log.tail(runId)) if (event.delta === "Done") await cluster.log.cancel(runId);
+  await done;
+  const { inputTokens, complete } = await usageOf(runId);
+  assert.deepEqual([inputTokens, complete], [200, false]);
+});
+
+describe("a host of the last release", () => {
+  const withRelease = async (t) => {
+    const dir = mkdtempSync(join(tmpdir(), "runlog-release-"));
+    const load = releasedPackage(dir);
+    const log = (await load("index")).runlog(cluster.url);
+    t.after(() => log.close().finally(() => rmSync(dir, { recursive: true })));
+    return { log, load };
+  };
+
+  it("continues a run with usage records, and both calls count", async (t) => {
+    const { log, load } = await withRelease(t);
+    const { url, requests } = mock.script({ turns: withTool });
+    const { runId } = await play((run, stop) =>
+      adapters["AI SDK"](run, { api: "anthropic", url, charge: stop }, { prompt }),
+    );
+    const options = { ...aiSdkOptions({ api: "anthropic", url, charge: () => "ok" }), prompt };
+    const { invoke } = await load("ai-sdk");
+    const { status } = await (await log.record((run) => invoke(run, streamText, options), { runId })).done;
+    assert.deepEqual(
+      [status, requests.length, (await log.run(runId)).usage[0].inputTokens, (await usageOf(runId)).inputTokens],
+      ["completed", 2, 200, 200],
+    );
+    assert.ok((await recordsOf(runId)).some(({ modelCall }) => modelCall));
+  });
+});
