@@ -7,7 +7,7 @@ import socket
 import ssl
 import subprocess
 import time
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, suppress
 from pathlib import Path
 from typing import Any
@@ -18,8 +18,10 @@ REPOSITORY = Path(__file__).resolve().parents[2]
 
 
 class Cluster:
-    def __init__(self, binary: str, folder: Path, *, secure: bool = False, size: int = 3) -> None:
-        self.binary, self.folder, self.secure = binary, folder, secure
+    def __init__(
+        self, binary: str, folder: Path, *, secure: bool = False, size: int = 3, flags: Sequence[str] = ()
+    ) -> None:
+        self.binary, self.folder, self.secure, self._flags = binary, folder, secure, flags
         ports = free_ports(2 * size)
         self._http = [f"127.0.0.1:{port}" for port in ports[:size]]
         self._raft = [f"127.0.0.1:{port}" for port in ports[size:]]
@@ -64,7 +66,7 @@ class Cluster:
         flags += [f"--secure={self.folder}/pki/n{node}"] if self.secure else []
         with open(self.folder / f"n{node}.log", "ab") as output:
             self.processes[node] = subprocess.Popen(
-                [self.binary, "serve", *flags, *extra_flags], stdout=output, stderr=output
+                [self.binary, "serve", *flags, *self._flags, *extra_flags], stdout=output, stderr=output
             )
 
     def kill(self, node: int) -> None:

@@ -1,6 +1,7 @@
 """The fixtures of all tests. RUNLOG_BINARY names the runlog program; without it, the program is built."""
 
 import asyncio
+import json
 import os
 import subprocess
 from collections.abc import AsyncIterator, Iterator
@@ -10,6 +11,7 @@ import pytest
 
 import neighbours
 import runlog
+from billing_provider import PRICE_FILE
 from cluster import REPOSITORY, Cluster
 from last_release import LastRelease
 from stage import Stage
@@ -40,6 +42,15 @@ def cluster(binary: str, tmp_path_factory: pytest.TempPathFactory) -> Iterator[C
 @pytest.fixture(scope="session")
 def secure_cluster(binary: str, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
     with Cluster(binary, tmp_path_factory.mktemp("secure"), secure=True) as started:
+        yield started
+
+
+@pytest.fixture(scope="session")
+def priced_cluster(binary: str, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
+    """A node with the prices of `billing_provider.py`."""
+    folder = tmp_path_factory.mktemp("priced")
+    (folder / "prices.json").write_text(json.dumps(PRICE_FILE))
+    with Cluster(binary, folder, size=1, flags=[f"--prices={folder}/prices.json"]) as started:
         yield started
 
 

@@ -371,7 +371,8 @@ class Run(Generic[RunInput]):
             return await spent_so_far(self._execution)
 
         step = run_step(self._execution, escape_step_name(name), read, StepOptions(is_matched_by_task=True))
-        return cast(UsageSoFar, await self._in_host_loop(step))
+        # The record of an older run has only the counts, and nobody knows what they lack.
+        return cast(UsageSoFar, {"complete": False, "gaps": []} | await self._in_host_loop(step))
 
     def is_replaying(self) -> bool:
         """Returns whether an earlier host has got further than the caller is now, in the agent or in the caller's step.

@@ -128,6 +128,8 @@ class Attempt:
         """Whether a new host runs the step again if it is cut off."""
         self.is_model_call = False
         """Whether the step stores and publishes a model's reply. Then its requests need no steps of their own."""
+        self.open_framework_calls: set[object] = set()
+        """The running model calls in or below this step that a framework reports. A transport must not count them."""
         self.prompt_mark: JsonObject = {}
         """Fields for a model call's record that name the prompt's attachments, in case the provider rejects one."""
         self.result_metadata: JsonObject | None = None

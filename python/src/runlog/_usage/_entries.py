@@ -33,6 +33,7 @@ FURTHER_COUNTS = (
     "webFetches",
 )
 """The other counts that a node knows."""
+_MAX_TEXT_CHARS = 256  # a record shares its append with others, so a provider's text must not make it too large
 
 
 @dataclass(frozen=True)
@@ -52,17 +53,21 @@ def entry_of(requested: Requested, report: JsonObject) -> JsonObject:
     body = requested.body
     model = _first_text(report.get("model"), requested.model)
     requested_model = _first_text(report.get("requestedModel"), requested.model)
-    requested_tier = "fast" if body.get("speed") == "fast" else body.get("service_tier") or body.get("serviceTier")
+    is_fast = (report.get("speed") or body.get("speed")) == "fast"
+    tiers = (body.get("service_tier"), object_in(body, "serviceTier").get("type"), body.get("serviceTier"))
     names = {
         "provider": _first_text(requested.provider),
         "model": model,
         "requestedModel": requested_model if requested_model != model else None,
-        "tier": _first_text(report.get("tier"), requested_tier),
+        "tier": "fast" if is_fast else _first_text(report.get("tier"), *tiers),
         "region": _first_text(report.get("region"), body.get("inference_geo")),
     }
     counts = {name: count for name, count in report.items() if name not in TEXT_FIELDS and is_count(count)}
-    if not counts.get("totalTokens") and counts.keys() >= {"inputTokens", "outputTokens"}:
-        counts["totalTokens"] = counts["inputTokens"] + counts["outputTokens"]
+    if counts.keys() >= {"inputTokens", "outputTokens"}:
+        parts = counts["inputTokens"] + counts["outputTokens"]
+        counts["totalTokens"] = counts.get("totalTokens") or parts
+        if counts["totalTokens"] == parts + counts.get("reasoningTokens", 0):  # some count it apart from the output
+            counts["outputTokens"] = counts["totalTokens"] - counts["inputTokens"]
     if counts.get("cacheWriteInputTokens") and "cacheWrite1hInputTokens" not in counts:
         counts |= _writes_by_lifetime(requested, counts["cacheWriteInputTokens"])
     entry: JsonObject = {name: text for name, text in names.items() if text}
@@ -89,7 +94,7 @@ def without_filled_zeros(report: JsonObject, *, has_output: bool) -> JsonObject:
 
 
 def _first_text(*values: object) -> str | None:
-    return next((value for value in values if isinstance(value, str) and value), None)
+    return next((value[:_MAX_TEXT_CHARS] for value in values if isinstance(value, str) and value), None)
 
 
 def _writes_by_lifetime(requested: Requested, writes: int) -> JsonObject:

@@ -73,14 +73,16 @@ def gemini_report(response: JsonObject) -> JsonObject:
     usage = object_in(response, "usageMetadata")
     input = with_parts(usage.get("promptTokenCount"), usage.get("toolUsePromptTokenCount"))
     thoughts, total = usage.get("thoughtsTokenCount"), usage.get("totalTokenCount")
-    # Gemini leaves out a count of 0. Only the total shows that this is the reason.
-    has_no_candidates = total is not None and total == with_parts(input, thoughts)
+    # Gemini leaves out a count of 0. Only the total shows that, and whether the candidates include the thoughts.
+    has_no_candidates = is_count(total) and total == with_parts(input, thoughts)
+    candidates = usage.get("candidatesTokenCount", 0 if has_no_candidates else None)
+    includes_thoughts = is_count(total) and total == with_parts(input, candidates) and is_count(candidates)
     groundings = [object_in(candidate, "groundingMetadata") for candidate in dicts_in(response.get("candidates"))]
     return {
         "model": response.get("modelVersion"),
         "tier": usage.get("trafficType") or usage.get("serviceTier"),
         "inputTokens": input,
-        "outputTokens": with_parts(usage.get("candidatesTokenCount", 0 if has_no_candidates else None), thoughts),
+        "outputTokens": candidates if includes_thoughts else with_parts(candidates, thoughts),
         "totalTokens": total,
         "reasoningTokens": thoughts,
         "cachedInputTokens": usage.get("cachedContentTokenCount"),
@@ -130,6 +132,8 @@ def _anthropic_pass(message: JsonObject, counts: JsonObject) -> JsonObject:
     reads, writes = counts.get("cache_read_input_tokens"), counts.get("cache_creation_input_tokens")
     report = {
         "model": counts.get("model") or message.get("model"),
+        "tier": usage.get("service_tier"),
+        "speed": usage.get("speed"),
         "region": usage.get("inference_geo"),
         "inputTokens": with_parts(counts.get("input_tokens"), reads, writes),
         "outputTokens": counts.get("output_tokens"),
@@ -138,10 +142,8 @@ def _anthropic_pass(message: JsonObject, counts: JsonObject) -> JsonObject:
         "cacheWrite1hInputTokens": _writes_for_an_hour(object_in(counts, "cache_creation")),
     }
     if counts.get("type") == "advisor_message":  # the model and the speed of the request are not the advisor's
-        return report | {"requestedModel": report["model"], "tier": usage.get("service_tier") or "standard"}
-    return report | {
-        "tier": "fast" if usage.get("speed") == "fast" else usage.get("service_tier") or usage.get("speed")
-    }
+        return report | {"requestedModel": report["model"], "speed": "standard"}
+    return report
 
 
 def _writes_for_an_hour(writes_by_lifetime: JsonObject) -> Any:

@@ -44,6 +44,7 @@ class HandlerGroup(BaseCallbackHandler):
     on_chain_end = _forwarded("on_chain_end")
     on_chain_error = _forwarded("on_chain_error")
     on_chat_model_start = _forwarded("on_chat_model_start")
+    on_llm_start = _forwarded("on_llm_start")
     on_llm_new_token = _forwarded("on_llm_new_token")
     on_llm_end = _forwarded("on_llm_end")
     on_llm_error = _forwarded("on_llm_error")

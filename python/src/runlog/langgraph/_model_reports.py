@@ -1,7 +1,7 @@
 """Reads the usage of a model call from what LangChain passes on. `_usage/_entries.py` describes the reports.
 
 A reply without a stream has the provider's own counts. A stream has only LangChain's, which lack some billed work. The
-content of the reply shows that work. It is counted from there, or gets a count that makes the cost incomplete.
+content of the reply shows that work. It is counted from there, or makes the sums incomplete.
 """
 
 from collections import Counter
@@ -24,16 +24,10 @@ from .._usage._provider_reports import (
 from ._stream_end_detection import is_end
 
 _OPENAI = ("openai", "azure")
+_GOOGLE = ("google_genai", "google_vertexai")
 _TIERS = ("priority", "flex")  # LangChain names the details of OpenAI's counts after these
-# By the name of a provider's tool, or the type of a block. Anthropic bills the last three as further passes of a model.
-_COUNT_BY_BLOCK = {
-    "web_search": "webSearches",
-    "web_fetch": "webFetches",
-    "file_search": "fileSearches",
-    "advisor": "advisorCalls",
-    "compaction": "compactions",
-    "fallback": "fallbacks",
-}
+_COUNT_BY_TOOL = {"web_search": "webSearches", "web_fetch": "webFetches", "file_search": "fileSearches"}
+_FURTHER_PASSES = ("advisor", "compaction", "fallback")  # Anthropic bills these apart from the reply's own counts
 
 
 def requested_by(settings: JsonObject, parameters: JsonObject, prompt: list[BaseMessage]) -> Requested:
@@ -47,8 +41,8 @@ def requested_by(settings: JsonObject, parameters: JsonObject, prompt: list[Base
 class ReplyUsage:
     """What one attempt at a model call has reported so far."""
 
-    def __init__(self, provider: str | None) -> None:
-        self._provider = provider
+    def __init__(self, requested: Requested) -> None:
+        self._provider, self._prompt = requested.provider, requested.body["messages"]
         self.has_streamed = False
         """Whether a chunk has arrived."""
         self._has_ended = False
@@ -86,19 +80,26 @@ class ReplyUsage:
         report = without_filled_zeros(report, has_output=has_output)
         if self._provider in _OPENAI and "status" not in metadata:  # only Responses has a status
             report = with_surplus_as_output(report)
-        return [report | names | (self._tool_counts(reply) if reply else {})]
+        if not reply:
+            return [report | names]
+        blocks = _blocks_of(reply)
+        passes_without_counts: list[JsonObject] = [{} for block in blocks if _kind_of(block) in _FURTHER_PASSES]
+        is_of_openai = self._provider in _OPENAI  # its counts include a compaction
+        return [*(() if is_of_openai else passes_without_counts), report | names | self._tool_counts(blocks, metadata)]
 
-    def _tool_counts(self, reply: BaseMessage) -> JsonObject:
-        """Counts the work of the provider's own tools, in each `output_version` of LangChain."""
-        blocks = dicts_in(reply.content, reply.additional_kwargs.get("tool_outputs"))
-        blocks = [object_in(block, "value") if block.get("type") == "non_standard" else block for block in blocks]
+    def _tool_counts(self, blocks: list[JsonObject], metadata: JsonObject) -> JsonObject:
+        """Counts the work of the provider's own tools, and other content with a price of its own."""
         if self._provider in _OPENAI:
             return openai_tool_counts([_as_openai_item(block) for block in blocks])
-        if grounding := object_in(reply.response_metadata, "grounding_metadata"):
-            return {"webSearches": count_of_queries(grounding.get("web_search_queries"))} | _image_count(blocks)
+        # The tokens of images and audio have their own prices. LangChain reports them only for OpenAI.
+        counts = {"imageGenerations": sum(block.get("type") in ("image", "image_url") for block in blocks)}
+        if self._provider in _GOOGLE:
+            queries = object_in(metadata, "grounding_metadata").get("web_search_queries")
+            audio_inputs = sum(map(_has_audio, dicts_in(*self._prompt)))
+            return counts | {"webSearches": count_of_queries(queries), "audioInputs": audio_inputs}
         failed = {_call_id_of(block) for block in blocks if _is_failed_result(block)}
         kinds = (_kind_of(block) for block in blocks if block.get("id", "") not in failed)
-        return {**Counter(_COUNT_BY_BLOCK[kind] for kind in kinds if kind in _COUNT_BY_BLOCK)} | _image_count(blocks)
+        return counts | Counter(_COUNT_BY_TOOL[kind] for kind in kinds if kind in _COUNT_BY_TOOL)
 
 
 def is_from_cache(reply: BaseMessage | None) -> bool:
@@ -135,6 +136,12 @@ def _sum_of(details: JsonObject, *suffixes: str) -> int | None:
     return sum(counts) if counts else None
 
 
+def _blocks_of(reply: BaseMessage) -> list[JsonObject]:
+    """Returns the blocks of a reply, in each `output_version` of LangChain."""
+    blocks = dicts_in(reply.content, reply.additional_kwargs.get("tool_outputs"))
+    return [object_in(block, "value") if block.get("type") == "non_standard" else block for block in blocks]
+
+
 def _as_openai_item(block: JsonObject) -> JsonObject:
     """Turns LangChain's standard blocks back into output items of Responses."""
     if block.get("type") == "server_tool_call":
@@ -156,6 +163,6 @@ def _is_failed_result(block: JsonObject) -> bool:
     return block.get("status") == "error" or "error_code" in object_in(block, "content")
 
 
-def _image_count(blocks: list[JsonObject]) -> JsonObject:
-    """The tokens of an image have their own price, and LangChain does not say how many they are."""
-    return {"imageGenerations": sum(block.get("type") in ("image", "image_url") for block in blocks)}
+def _has_audio(block: JsonObject) -> bool:
+    kinds = (block.get("type"), str(block.get("mime_type")).partition("/")[0])
+    return "audio" in kinds or "video" in kinds

@@ -24,6 +24,8 @@ from .._events import step_record
 from .._records._exception_codec import cause_of
 from .._records._failures import attempt_fields
 from .._rejected_attachments import prompt_mark_of
+from .._runtime._thread_origins import context_of_caller
+from .._step import Attempt
 from .._steps._scope import escape_step_name
 from .._usage._entries import Requested
 from .._usage._model_calls import ModelCall
@@ -53,6 +55,8 @@ class _ModelStep:
     call: ModelCall
     """The latest attempt. A broken stream is followed by a second one."""
     usage: ReplyUsage
+    enclosing: list[Attempt]
+    """The steps inside which the model was called."""
 
 
 class UsageRecorder(BaseCallbackHandler):
@@ -83,7 +87,12 @@ class UsageRecorder(BaseCallbackHandler):
         self._execution.writer.defer(step_record(self._execution.with_host_name_once({"begin": name})))
         requested = requested_by(settings, details.get("invocation_params") or {}, messages[0])
         call = self._execution.model_calls.begin(name, requested)
-        self._steps[run_id] = _ModelStep(name, time.monotonic(), mark, requested, call, ReplyUsage(requested.provider))
+        enclosing = context_of_caller().run(list, self._execution.scopes.enclosing())
+        self._steps[run_id] = _ModelStep(
+            name, time.monotonic(), mark, requested, call, ReplyUsage(requested), enclosing
+        )
+        for attempt in enclosing:
+            attempt.open_framework_calls.add(run_id)
 
         if self._stores_instructions:
             system = [one.content for one in messages[0] if _is_instruction(one)]
@@ -91,13 +100,17 @@ class UsageRecorder(BaseCallbackHandler):
             request |= {**(details.get("invocation_params") or {}), "system": system}
             self._execution.store_instructions(name, request)
 
+    def on_llm_start(self, serialized: Any, prompts: Any, **details: Any) -> None:
+        """Is called for a model that completes a text, and has no messages."""
+        self.on_chat_model_start(serialized, [[]], **details)
+
     def on_llm_new_token(self, token: Any, *, chunk: Any = None, run_id: uuid.UUID, **_: Any) -> None:
         step = self._steps.get(run_id)
         if step and isinstance(chunk, ChatGenerationChunk) and step.usage.add(chunk) and not step.call.has_early_counts:
             step.call.count_early(step.usage.reports())
 
     def on_llm_error(self, error: BaseException, *, run_id: uuid.UUID, **details: Any) -> None:
-        if not (step := self._steps.pop(run_id, None)):
+        if not (step := self._take_step(run_id)):
             return
         if not step.usage.has_streamed and has_reached_no_model(error):
             step.call.end_as_free()
@@ -108,7 +121,7 @@ class UsageRecorder(BaseCallbackHandler):
             self._add_outcome(step, attempt_fields(error) | {"cause": _cause_of(error)} | step.mark)
 
     def on_llm_end(self, response: LLMResult, *, run_id: uuid.UUID, **_: Any) -> None:
-        if not (step := self._steps.pop(run_id, None)):
+        if not (step := self._take_step(run_id)):
             return
         reply = _first_message(response)
         if is_from_cache(reply):
@@ -124,7 +137,7 @@ class UsageRecorder(BaseCallbackHandler):
         if step := self._steps.get(run_id):
             step.call.end(step.usage.reports(), is_final=step.usage.has_final_counts)
             step.call = self._execution.model_calls.begin(step.name, step.requested)
-            step.usage = ReplyUsage(step.requested.provider)
+            step.usage = ReplyUsage(step.requested)
 
     def store_rest(self) -> None:
         """Stores the records that still wait for an append of the graph, even if the run was cancelled."""
@@ -132,6 +145,13 @@ class UsageRecorder(BaseCallbackHandler):
         while outcomes:
             append = writer.add_after_stop if writer.held_run.has_stopped else writer.stream
             append(step_record(outcomes.pop(0)))
+
+    def _take_step(self, run_id: uuid.UUID) -> _ModelStep | None:
+        """Forgets a call that has ended."""
+        step = self._steps.pop(run_id, None)
+        for attempt in step.enclosing if step else ():
+            attempt.open_framework_calls.discard(run_id)
+        return step
 
     def _add_outcome(self, step: _ModelStep, outcome: JsonObject) -> None:
         """The store's next append takes the record."""

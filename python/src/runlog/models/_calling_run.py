@@ -14,7 +14,7 @@ from .._runtime._open_steps import bound_to
 from .._runtime._task_factory import working_runs
 from .._runtime._thread_origins import context_of_caller
 from .._runtime._threads import running_loop, wait_in
-from .._step import current_attempt
+from .._step import Attempt, current_attempt
 from .._steps._execution import Execution
 from .._steps._framework import current_framework
 from .._warnings import warn_once
@@ -60,8 +60,18 @@ def run_for_model_request() -> Run[Any] | None:
     # `enclosing` is a generator that reads context variables, so it must be consumed in the caller's context.
     enclosing_attempts = context.run(list, run._execution.scopes.enclosing())
     if current_framework in context or any(attempt.is_model_call for attempt in enclosing_attempts):
-        return None  # an adapter or another transport stores the reply, and counts its tokens
+        return None  # a graph's state, an adapter or another transport stores the reply
     return run
+
+
+def attempt_that_counts_request() -> Attempt | None:
+    """For a request to a model that passes through: returns the caller's step, unless the call is counted already."""
+    context = context_of_caller()
+    run, attempt = context.get(run_of_agent), context.get(current_attempt)
+    if not run or not attempt or attempt.open_framework_calls:
+        return None
+    enclosing_attempts = context.run(list, run._execution.scopes.enclosing())
+    return None if any(enclosing.is_model_call for enclosing in enclosing_attempts) else attempt
 
 
 def wait_for(run: Run[Any], work: Coroutine[Any, Any, T], what: str, advice: str) -> T:

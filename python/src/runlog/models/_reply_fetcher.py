@@ -73,7 +73,7 @@ async def fetch_reply(
 ) -> StoredReply:
     """Returns the value for the step record. The text of the reply is published while it arrives."""
     message_id = attempt.text.id
-    exchange = Exchange(request, attempt, LiveEvents(None if is_silent else attempt), _call_of(request, attempt))
+    exchange = Exchange(request, attempt, LiveEvents(None if is_silent else attempt), begin_call(request, attempt))
     try:
         stored = await _send_and_count_tokens(exchange, send)
     except asyncio.CancelledError:
@@ -104,7 +104,7 @@ async def fetch_reply(
     return stored | {"model": request.model, "messageId": message_id}
 
 
-def _call_of(request: ModelRequest, attempt: Attempt) -> ModelCall:
+def begin_call(request: ModelRequest, attempt: Attempt) -> ModelCall:
     """Begins a model call. A poll only continues the call that has queued its response."""
     if polled := request.polled_response:
         return ModelCall(attempt.model_calls, _id_of_call(polled), attempt.name, _requested_by(request))

@@ -16,7 +16,7 @@ from ._httpx_client_cache import package_of
 from ._providers._stale_thinking import EarlierThinking
 from ._request_recognition import ModelRequest, is_unsupported_bedrock_call, model_request, poll_request, polled_id
 
-_HEADERS_ABOUT_BODY = ("content-length", "content-encoding", "transfer-encoding")
+HEADERS_ABOUT_BODY = ("content-length", "content-encoding", "transfer-encoding")
 
 
 class PreparedRequest(NamedTuple):
@@ -64,7 +64,7 @@ def _without_stale_thinking(run: Run[Any], request: Any, parsed: ModelRequest) -
 
 
 def _with_body(request: Any, body: JsonObject) -> PreparedRequest:
-    headers = [(name, value) for name, value in request.headers.multi_items() if name not in _HEADERS_ABOUT_BODY]
+    headers = [(name, value) for name, value in request.headers.multi_items() if name not in HEADERS_ABOUT_BODY]
     content = json.dumps(body).encode()
     new_request = package_of(request).Request(
         request.method, request.url, headers=headers, content=content, extensions=request.extensions

@@ -16,7 +16,9 @@ from .._errors import RunlogError, StepFailed
 from .._option_names import flag_of
 from .._retry import Backoff, Retry
 from .._runtime._threads import in_loop, in_thread
-from ._calling_run import run_for_model_request, wait_for
+from .._step import Attempt
+from ._calling_run import attempt_that_counts_request, run_for_model_request, wait_for
+from ._counted_pass_through import pass_through_async, pass_through_blocking
 from ._failures import ModelError, SdkResponse, response_for_error
 from ._httpx_client_cache import HttpxClientCache, package_of
 from ._model_call import Settings, respond
@@ -74,7 +76,7 @@ class DurableTransport(_AnyTransport):  # type: ignore[misc]
         except RunlogError as error:
             return error_response(request, error)
         if not run or not parsed:
-            return await client.send(request, stream=True)
+            return await pass_through_async(client, request, None if run else _counting_attempt(request))
         # Inside another step, a poll for an OpenAI background response is first sent without a step. Otherwise a retry
         # would replay "in_progress" forever. A poll that finds the response finished is repeated below as a step.
         if is_poll_without_step(run, request, parsed):
@@ -104,7 +106,7 @@ class DurableTransport(_AnyTransport):  # type: ignore[misc]
         except RunlogError as error:
             return error_response(request, error)
         if not run or not parsed:
-            return client.send(request, stream=True)
+            return pass_through_blocking(client, request, None if run else _counting_attempt(request))
         if is_poll_without_step(run, request, parsed):
             response = client.send(request)
             if not is_finished(parsed, response):
@@ -145,6 +147,10 @@ class DurableTransport(_AnyTransport):  # type: ignore[misc]
 def error_response(request: Any, error: Exception) -> Any:
     """Returns a response after which an SDK does not repeat its request."""
     return _httpx_response(request, response_for_error(error))
+
+
+def _counting_attempt(request: Any) -> Attempt | None:
+    return attempt_that_counts_request() if may_call_model(request) else None
 
 
 def _httpx_response(request: Any, response: SdkResponse) -> Any:
