@@ -46,7 +46,7 @@ func shortened(text string, limit int) string {
 // of an attempt besides its error.
 func (s *step) size() int {
 	n := len(s.Name) + len(s.Label) + len(s.Parent) + len(s.ToolCallID) + len(s.Error) + len(s.Stack) + len(s.tokens)*maxUsageBytes
-	n += len(s.pendingCalls) * maxCallIDBytes
+	n += len(s.pendingCalls) * (maxCallIDBytes + maxUsageBytes)
 	if s.Result != nil {
 		n += len(*s.Result)
 	}

@@ -19,7 +19,7 @@ type step struct {
 	awaitsRetry        bool         // an attempt has failed, and the next one has not begun
 	resultAt           event.Offset // of the TOOL_CALL_RESULT that has its value, or 0
 	tokens             tokens
-	pendingCalls       map[string]event.Epoch // the model calls that were sent and have not ended, by their ids
+	pendingCalls       map[string]pendingCall // the model calls that were sent and have not ended, by their ids
 	innerHasUsageNotes bool                   // a step inside it has tokens in its notes; see [step.addTokens]
 }
 

@@ -31,27 +31,40 @@ const (
 	maxCallIDBytes  = 64
 )
 
+// pendingCall is a model call that was sent and has not ended.
+type pendingCall struct {
+	epoch           event.Epoch
+	provider, model string
+}
+
 // addModelCall applies a record of a model call.
 func (s *step) addModelCall(f fields, epoch event.Epoch) {
 	id := cut(f.text("modelCall"), maxCallIDBytes)
 	if f["usage"] != nil {
+		// A free call, such as one that got an HTTP error, has no entry. Its step still names the model.
+		entries := scan.Elements(f["usage"])
+		if _, hasEntry := entries.Next(); !hasEntry && s.pendingCalls[id].model != "" {
+			s.tokens.of(s.pendingCalls[id].provider, s.pendingCalls[id].model)
+		}
 		delete(s.pendingCalls, id)
 		s.TokensIncomplete = s.TokensIncomplete || string(f["partial"]) == "true" || spending.LacksTokens(f["usage"])
 		s.addTokens(f)
 		return
 	}
 	if s.pendingCalls == nil {
-		s.pendingCalls = make(map[string]event.Epoch)
+		s.pendingCalls = make(map[string]pendingCall)
 	}
 	if len(s.pendingCalls) < maxPendingCalls {
-		s.pendingCalls[id] = epoch
+		entries := scan.Elements(f["pending"])
+		entry, _ := entries.Next()
+		s.pendingCalls[id] = pendingCall{epoch, nameIn(entry, "provider"), nameIn(entry, "model")}
 	}
 }
 
 // hasLostCall reports whether the host of a pending call can no longer report its end.
 func (s *step) hasLostCall(run *event.Run) bool {
-	for _, epoch := range s.pendingCalls { // in any order
-		if run.Ended || epoch < run.Epoch {
+	for _, call := range s.pendingCalls { // in any order
+		if run.Ended || call.epoch < run.Epoch {
 			return true
 		}
 	}
@@ -83,23 +96,30 @@ func (s *step) addTokens(f fields) {
 	}
 }
 
-// add adds one usage object to the sum of its model. To limit the size, it shortens names, and ignores models beyond maxModels.
+// add adds one usage object to the sum of its model.
 func (t *tokens) add(usage []byte) {
-	text := func(name string) string { return cut(textOf(scan.Field(usage, name)), 256) }
-	provider, model := text("provider"), text("model")
+	counts := t.of(nameIn(usage, "provider"), nameIn(usage, "model"))
+	for _, name := range usageFields {
+		if value := scan.Field(usage, name); counts != nil && value != nil && !scan.IsNull(value) {
+			counts[name] += fields{name: value}.number(name) // parsed like a number in a step record
+		}
+	}
+}
+
+// of returns the counts of a model, and adds the model if it is new. To limit the size, it returns nil beyond maxModels.
+func (t *tokens) of(provider, model string) map[string]int64 {
 	at := slices.IndexFunc(*t, func(m modelTokens) bool { return m.provider == provider && m.model == model })
 	if at < 0 && len(*t) == maxModels {
-		return
+		return nil
 	}
 	if at < 0 {
 		at, *t = len(*t), append(*t, modelTokens{provider, model, map[string]int64{}})
 	}
-	for _, name := range usageFields {
-		if value := scan.Field(usage, name); value != nil && !scan.IsNull(value) {
-			(*t)[at].counts[name] += fields{name: value}.number(name) // parsed like a number in a step record
-		}
-	}
+	return (*t)[at].counts
 }
+
+// nameIn returns the shortened provider or model of a usage object.
+func nameIn(usage []byte, field string) string { return cut(textOf(scan.Field(usage, field)), 256) }
 
 // list returns the sums in the form of AG-UI's usage.
 func (t tokens) list() (list []json.RawMessage) {

@@ -101,6 +101,14 @@ func TestStepSaysThatItLacksTokens(t *testing.T) {
 	}
 }
 
+func TestStepNamesTheModelOfAFreeCall(t *testing.T) {
+	const call = `{"modelCall":"1-1","in":"m#1",`
+	step := treeOf(event.StatusFailed, `{"begin":"m#1"}`, call+`"pending":[{"model":"x"}]}`, call+`"usage":[]}`).Steps[0]
+	if len(step.Usage) != 1 || string(step.Usage[0]) != `{"model":"x"}` {
+		t.Errorf("the usage is %s", step.Usage)
+	}
+}
+
 func TestLongRunKeepsItsFailuresAndItsEnd(t *testing.T) {
 	contents := []string{`{"begin":"bad#1"}`, `{"step":"bad#1","error":"no"}`, `{"begin":"loop#1"}`}
 	const n = 5000
