@@ -3117,7 +3117,7 @@ components:
         required: [reason]
         properties:
           model: {type: string, description: "As provider/model. Absent if the log does not say whose tokens are missing."}
-          reason: {type: string, description: "Such as unfinished or no_price. The reference of costs has all reasons, and new ones can come."}
+          reason: {type: string, description: "Such as unfinished or no_price. The page HTTP API lists the reasons, and new ones can come."}
           detail: {type: string, description: "The tier, or the field of the count."}
     Tokens:
       type: object

@@ -74,7 +74,8 @@ const takenOver = `
 140 1 {"type":"TOOL_CALL_START","toolCallId":"c","toolCallName":"book"}
 140 1 {"type":"TOOL_CALL_ARGS","toolCallId":"c","delta":"{\"secret\":1}"}
 140 1 {"type":"TOOL_CALL_END","toolCallId":"c"}
-140 1 {"step":"model#1","value":"secret","tookMs":15,"usage":[{"provider":"openai.chat","model":"gpt","inputTokens":7,"outputTokens":3}]}
+140 1 {"modelCall":"1-1","in":"model#1","usage":[{"provider":"openai.chat","model":"gpt","inputTokens":4,"outputTokens":3}]}
+140 1 {"step":"model#1","value":"secret","tookMs":15,"usage":[{"provider":"openai.chat","model":"gpt","inputTokens":3}]}
 141 1 {"begin":"%changed:x#1"}
 141 1 {"step":"%changed:x#1","value":true}
 150 1 {"begin":"tool:c#1"}

@@ -109,6 +109,15 @@ func TestStepNamesTheModelOfAFreeCall(t *testing.T) {
 	}
 }
 
+func TestModelCallsCountInTheirStep(t *testing.T) {
+	const call = `{"modelCall":"1-1","in":"a#1/m#1",`
+	steps := treeOf(event.StatusCompleted, `{"begin":"a#1"}`, `{"begin":"a#1/m#1"}`, call+`"pending":[{"model":"x","inputTokens":5}]}`,
+		call+`"usage":[{"model":"x","inputTokens":5,"outputTokens":2}]}`, `{"step":"a#1/m#1"}`, `{"step":"a#1"}`).Steps
+	if got := fmt.Sprintf("%s %s", steps[0].Usage, steps[1].Usage); got != `[] [{"inputTokens":5,"model":"x","outputTokens":2}]` {
+		t.Error(got)
+	}
+}
+
 func TestLongRunKeepsItsFailuresAndItsEnd(t *testing.T) {
 	contents := []string{`{"begin":"bad#1"}`, `{"step":"bad#1","error":"no"}`, `{"begin":"loop#1"}`}
 	const n = 5000
