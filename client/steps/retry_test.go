@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -34,14 +35,14 @@ func TestRetryOfATool(t *testing.T) {
 				}
 				return nil, fmt.Errorf("error %d", step.Attempt)
 			}), steps.NoRepeat)
-			if _, failed := errors.AsType[*steps.Error](err); failed {
+			if failure, failed := errors.AsType[*steps.Error](err); failed && strings.Contains(failure.Error(), "error 4") {
 				return nil
 			}
 			return err
 		})
 		s.wantStatus("r", event.StatusCompleted)
 		s.close(v)
-		s.wantTranscript("user: r", "assistant:  → f({})", "tool: error 4")
+		s.wantTranscript("user: r", "assistant:  → f({})", "tool: The tool failed.")
 		if len(keys) != 1 || len(began) != 4 || s.state().Epoch != 2 {
 			s.Fatalf("%d attempts with %d keys in %d epochs", len(began), len(keys), s.state().Epoch)
 		}

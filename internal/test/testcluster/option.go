@@ -1,7 +1,6 @@
 package testcluster
 
 import (
-
 	"github.com/runlog/runlog/gateway"
 	"github.com/runlog/runlog/raftlog"
 	"github.com/runlog/runlog/server"
