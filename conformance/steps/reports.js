@@ -79,19 +79,23 @@ export const reports = {
     await stop(host);
   },
 
-  async "each attempt has its own tokens, and the end of the run has all"(office) {
+  async "each model call has its own record, and the end of the run has all"(office) {
     const inner = [step("good", { tokens: 10 }), step("bad", { tokens: 100, fails: true, retry: twice })];
     const { run, job } = await office.ask([step("outer", { tokens: 1000, inner }), step("free")]);
     job.openAll();
     const host = office.serve();
     await run.ended("completed");
-    assert.deepEqual((await run.records()).filter(({ begin }) => !begin).map(tokensOf), [
-      usageOf(1, 10),
-      usageOf(1, 100),
-      usageOf(1, 100),
-      usageOf(1, 1000),
-      undefined,
-    ]);
+    const records = /** @type {any[]} */ (await run.records()).filter(({ usage }) => usage);
+    assert.deepEqual(
+      records.map((record) => [record.in, tokensOf(record)]).sort(),
+      [
+        ["outer#1", usageOf(1, 1000)],
+        ["outer#1/bad#1", usageOf(1, 100)],
+        ["outer#1/bad#1", usageOf(1, 100)],
+        ["outer#1/good#1", usageOf(1, 10)],
+      ].sort(),
+    );
+    assert.equal(new Set(records.flatMap(({ modelCall }) => modelCall ?? [])).size, 4);
     assert.deepEqual(tokensOf((await run.events()).at(-1)), usageOf(4, 1210));
     await stop(host);
   },
@@ -119,8 +123,8 @@ export const reports = {
     const host = office.serve();
     assert.deepEqual(tokensOf(await run.ended("completed")), usageOf(1, 10));
     const sums = {
-      before: { inputTokens: 10, outputTokens: 1, cachedInputTokens: 2, totalTokens: 11 },
-      after: { inputTokens: 1110, outputTokens: 3, cachedInputTokens: 6, totalTokens: 1113 },
+      before: { inputTokens: 10, outputTokens: 1, cachedInputTokens: 2, totalTokens: 11, complete: true, gaps: [] },
+      after: { inputTokens: 1110, outputTokens: 3, cachedInputTokens: 6, totalTokens: 1113, complete: true, gaps: [] },
     };
     const records = await run.records();
     for (const [label, sum] of Object.entries(sums)) {

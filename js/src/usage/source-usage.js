@@ -34,6 +34,8 @@ export class SourceUsage {
   #report = new TanstackReport();
   /** Whether a RUN_STARTED has come since the last end. */
   #hasStarted = false;
+  /** Whether the last event is the result of a tool. */
+  #endsWithResult = false;
   /** Whether the records were handed out. That happens only once, or their calls would count twice. */
   #hasHandedOut = false;
 
@@ -52,6 +54,7 @@ export class SourceUsage {
       this.#addUnended();
       this.#hasStarted = true;
     }
+    this.#endsWithResult = event.type === "TOOL_CALL_RESULT";
     this.#report.add(event);
     if (event.type === "RUN_FINISHED" || event.type === "RUN_ERROR") this.#addEnd(event);
     return false;
@@ -62,6 +65,8 @@ export class SourceUsage {
    * @param {Json} end
    */
   lastEvents(end) {
+    // TanStack AI then calls the model again, and yields nothing if that reply breaks off before its first text.
+    this.#hasStarted ||= this.#endsWithResult && this.#records.size > 0;
     this.#addUnended();
     const ofRecords = [...this.#records.values()].flatMap((record) => record.usage ?? record.pending ?? []);
     const usage = sumsByModel([...ofRecords, ...this.#sums.flat()]);
