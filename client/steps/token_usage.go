@@ -41,11 +41,13 @@ type Usage struct {
 	TotalTokens int `json:"totalTokens,omitempty"`
 	// WebSearches are those that the provider has made and bills.
 	WebSearches int `json:"webSearches,omitempty"`
+	// WebFetches is the number of pages that the provider has read. They cost only their tokens.
+	WebFetches int `json:"webFetches,omitempty"`
 }
 
 func (u *Usage) hasNegativeCount() bool {
 	return min(u.InputTokens, u.OutputTokens, u.CachedInputTokens, u.ReasoningTokens, u.CacheWriteInputTokens, u.CacheWrite1hInputTokens,
-		u.AudioInputTokens, u.AudioOutputTokens, u.ImageOutputTokens, u.TotalTokens, u.WebSearches) < 0
+		u.AudioInputTokens, u.AudioOutputTokens, u.ImageOutputTokens, u.TotalTokens, u.WebSearches, u.WebFetches) < 0
 }
 
 // Usage records one model call. It counts for the run also if the attempt or the run fails. For a call that has ended without
