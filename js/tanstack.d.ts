@@ -32,8 +32,8 @@ export declare function invoke(
 ): Promise<string>;
 
 /**
- * Returns a text adapter whose model calls count for the run. A tool that calls `chat` passes the `step` of its context.
- * Without a step, as outside `invoke`, it returns the adapter as it is.
+ * Returns a text adapter whose model calls count for the run. A tool that calls `chat` passes the `step` of its
+ * context. Without a step, as outside `invoke`, it returns the adapter as it is.
  */
 export declare function counted<Adapter extends object>(step: Step | undefined, adapter: Adapter): Adapter;
 

@@ -46,13 +46,19 @@ function callOf(below, { api, tier, lifetime }, hidden) {
   };
 }
 
+/** With this response to all requests, a host stores nothing more, and does not try again. */
+const fenced = () =>
+  Response.json(
+    { status: 409, code: "fenced", title: "Fenced", detail: "the host has crashed" },
+    { status: 409, headers: { "content-type": "application/problem+json" } },
+  );
+
 /** Begins the run on a host. `crash` cuts the host off from the cluster, and `release` lets it give the run up. */
 async function startHost(agent, options) {
   const [releasing, crashing] = [new AbortController(), new AbortController()];
   const host = runlog(cluster.urls, {
     leaseMs: options.leaseMs,
-    fetch: (input, init) =>
-      crashing.signal.aborted ? Promise.resolve(new Response("", { status: 403 })) : fetch(input, init),
+    fetch: (input, init) => (crashing.signal.aborted ? Promise.resolve(fenced()) : fetch(input, init)),
   });
   const controls = { release: () => releasing.abort(), crash: () => (crashing.abort(), releasing.abort()) };
   const { runId, done } = await host.record((run) => agent(run, controls), {

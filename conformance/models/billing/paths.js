@@ -1,6 +1,6 @@
 // One agent for each way in which a model call reaches a run. Each has the tool `charge`, which can ask a model, too.
 //
-// An agent gets its run and a chat: `{ api, url, tier, lifetime, stream, inTool }`. `inTool(ask)` is the work of the tool.
+// An agent gets its run and a chat: `{ api, url, tier, lifetime, stream, inTool }`. `inTool` is the tool's work.
 import { agentEvents } from "@runlog/client/ai-sdk";
 import { fetchFor } from "@runlog/client/models";
 import { counted } from "@runlog/client/tanstack";

@@ -74,9 +74,12 @@ export class SourceReader {
     queue.end();
   }
 
-  /** Returns the serialized usage records of a source that has not come to its end. */
-  usageAfterCut() {
-    return this.#usage.recordsAfterCut().map(serializeEvent);
+  /**
+   * Returns the serialized usage records of a source that has not come to its end.
+   * @param {boolean} [isCancelled]
+   */
+  usageAfterCut(isCancelled) {
+    return this.#usage.recordsAfterCut(isCancelled).map(serializeEvent);
   }
 
   closeSource() {

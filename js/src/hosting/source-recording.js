@@ -29,7 +29,7 @@ export async function recordSource(nodes, heldRun, source, options) {
   const stopListening = onAbort(heldRun.signal, (reason) => {
     queue.fail(reason);
     // Take the records now, before the source reacts to the signal.
-    const records = hasCode(reason, "cancelled") ? reader.usageAfterCut() : [];
+    const records = hasCode(reason, "cancelled") ? reader.usageAfterCut(true) : [];
     heldRun.onRelease = () => records;
   });
   // This is not awaited, because an agent that does not listen to the signal may never end.

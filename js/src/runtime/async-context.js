@@ -60,12 +60,20 @@ export function followAgent() {
   agents.count++;
   return () => {
     agents.count--;
-    try {
-      if (agents.count === 0) storage.disable?.();
-    } catch {
-      // Cloudflare Workers has the method, but it throws. The tracking then stays on, which only costs time.
-    }
+    if (agents.count === 0) turnOff(storage);
   };
+}
+
+/**
+ * Turns an AsyncLocalStorage off until its next `run`.
+ * @param {{ disable?(): void }} unused
+ */
+export function turnOff(unused) {
+  try {
+    unused.disable?.();
+  } catch {
+    // Cloudflare Workers has the method, but it throws. The tracking then stays on, which only costs time.
+  }
 }
 
 /**

@@ -6,19 +6,16 @@
 // It could not tell a stored reply from a billed one.
 import { isCutOff } from "../ai-sdk/host/cut-off-reply-check.js";
 import { sharedByCopies } from "../platform/process-state.js";
-import {
-  AsyncLocalStorage,
-  currentHookedCall,
-  currentMarks,
-  scopeAt,
-  withHookedCall,
-} from "../runtime/async-context.js";
-import { operationOf } from "./ai-sdk-operations.js";
+import { currentHookedCall, currentMarks, scopeAt, withHookedCall } from "../runtime/async-context.js";
+import { inToolOf, operationOf, operationOfTool } from "./ai-sdk-operations.js";
 import { AiSdkReport, countsOf, statusOf } from "./ai-sdk-report.js";
 /** @import { Json } from "../types.js" */
 /** @import { AttemptUsage } from "./attempt-usage.js" */
 
-/** @typedef {Pick<AttemptUsage, "begin"> & Partial<Pick<AttemptUsage, "noteHooked">>} Owner counts calls: an attempt or an operation */
+/**
+ * An attempt or an operation, which counts calls.
+ * @typedef {Pick<AttemptUsage, "begin"> & Partial<Pick<AttemptUsage, "noteHooked">>} Owner
+ */
 
 /** A call that the hook counts. */
 export class HookedCall {
@@ -104,21 +101,18 @@ export class HookedCall {
 const objectCalls = sharedByCopies("objectCalls", new WeakMap());
 
 /**
- * Has the id of the outermost operation whose tool is running. The context of steps cannot have it, because that is
- * turned off while agents only return events.
- * @type {{ getStore(): string | undefined, run<T>(id: string, work: () => T): T } | undefined}
- */
-const toolContext = AsyncLocalStorage && sharedByCopies("aiSdkToolContext", new AsyncLocalStorage());
-
-/**
  * Returns what counts the calls of the running code. The step of a model call counts that call by itself.
  * @returns {Owner | undefined}
  */
 function usageOfCaller() {
   const scope = scopeAt(currentMarks().at(-1));
   if (scope?.outer) return scope.outer.isModelCall ? undefined : scope.usage;
-  const id = toolContext?.getStore();
-  return id === undefined ? undefined : operationOf(id);
+  return operationOfTool();
+}
+
+/** Reports whether the running code belongs to an agent with steps, which does not use `agentEvents`. */
+function usesSteps() {
+  return currentMarks().at(-1)?.run.steps.deref()?.used === true;
 }
 
 /**
@@ -141,12 +135,13 @@ const integration = {
   /** @param {Json} event */
   executeLanguageModelCall(event) {
     const usage = usageOfCaller();
-    return usage ? new HookedCall(usage, event).run(event.execute) : observe(event);
+    if (usage) return new HookedCall(usage, event).run(event.execute);
+    return usesSteps() ? event.execute() : observe(event);
   },
 
   /** @param {Json} event */
   executeTool({ callId, execute }) {
-    return toolContext && !usageOfCaller() ? toolContext.run(callId, execute) : execute();
+    return usesSteps() || operationOfTool() ? execute() : inToolOf(callId, execute);
   },
 
   /** @param {Json} event */
@@ -174,7 +169,8 @@ const integration = {
 /** Registers the hook, as the SDK's `registerTelemetry` does. So this package need not import the SDK. */
 export function hookAiSdk() {
   const hook = sharedByCopies("aiSdkHook", integration); // only one copy of this package may count a call
-  const integrations = /** @type {any} */ (globalThis.AI_SDK_TELEMETRY_INTEGRATIONS ??= []);
+  const runtime = /** @type {any} */ (globalThis);
+  const integrations = (runtime.AI_SDK_TELEMETRY_INTEGRATIONS ??= []);
   if (!integrations.includes(hook)) integrations.push(hook);
 }
 

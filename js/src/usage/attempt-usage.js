@@ -7,7 +7,7 @@ import { checkedUsage } from "./step-usage-check.js";
 /** @import { Report } from "./call-meter.js" */
 /** @import { RunUsage } from "./run-usage.js" */
 
-/** @typedef {{ operation: string, inputTokens?: number, outputTokens?: number }} HookedCall with the SDK's own counts */
+/** @typedef {{ operation: string, inputTokens?: number, outputTokens?: number }} HookedCall as the SDK counts it */
 
 export class AttemptUsage {
   #run;

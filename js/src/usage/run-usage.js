@@ -80,7 +80,7 @@ export class RunUsage {
     this.#isClosed = true;
   }
 
-  /** Returns the records for the last append of a host that has stopped. Call it before the deferred records are taken. */
+  /** Returns the records for the last append of a stopped host. Call it before the deferred records are taken. */
   takeForLastAppend() {
     this.close();
     return [...this.#unconfirmed].map(([id, { event, step }]) => {

@@ -34,6 +34,7 @@ export class SourceUsage {
   #report = new TanstackReport();
   /** Whether a RUN_STARTED has come since the last end. */
   #hasStarted = false;
+  #hasReply = false;
   /** Whether the last event is the result of a tool. */
   #endsWithResult = false;
   /** Whether the records were handed out. That happens only once, or their calls would count twice. */
@@ -56,6 +57,7 @@ export class SourceUsage {
     }
     this.#endsWithResult = event.type === "TOOL_CALL_RESULT";
     this.#report.add(event);
+    this.#hasReply ||= event.type?.startsWith?.("TEXT_MESSAGE_") || this.#report.hasOutput;
     if (event.type === "RUN_FINISHED" || event.type === "RUN_ERROR") this.#addEnd(event);
     return false;
   }
@@ -76,9 +78,13 @@ export class SourceUsage {
     return [...this.#recordEvents(), { ...end, usage: usage.length > 0 ? usage : undefined }];
   }
 
-  /** Returns the records of a source that was cut off. A call may have been sent that no event has shown yet. */
-  recordsAfterCut() {
-    if (this.#records.size === 0) return [];
+  /**
+   * Returns the records of a source that was cut off. A call may have been sent that no event has shown yet.
+   * @param {boolean} [isCancelled] the source may then wait for its first reply. The node marks only one that has begun
+   */
+  recordsAfterCut(isCancelled) {
+    const showsCalls = this.#records.size > 0 || this.#sums.length > 0 || this.#report.hasProvider;
+    if (!showsCalls && (!isCancelled || this.#hasReply)) return [];
     // It is unknown whether the log has the records, so only mark the sum.
     if (this.#hasHandedOut) return [stepRecord({ modelCall: randomCallId(), usage: [{}], partial: true })];
     const isMarked = [...this.#records.values()].some(({ usage, partial }) => !usage || partial);
