@@ -32,7 +32,7 @@ var ErrInterrupted = errors.New("the step was cut off, and must not run again")
 type Error struct {
 	// Step is the numbered name of the step, such as "model#2".
 	Step string
-	// Text is the text of the function's error. For a tool, it is the result that the call has got.
+	// Text is the text of the function's error. For a tool, it is what the model gets as the call's result.
 	Text string
 	// Code is "step_timeout" after a timeout, or "result_not_stored". For a [Call], it can also be "question_expired", or
 	// the code with which the child has failed. Otherwise it is empty.

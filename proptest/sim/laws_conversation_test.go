@@ -4,10 +4,12 @@ package sim
 
 import (
 	"encoding/json"
+	"errors"
 	"slices"
 	"strings"
 
 	"github.com/runlog/runlog/client"
+	"github.com/runlog/runlog/client/steps"
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/proptest/sim/program"
 )
@@ -107,7 +109,7 @@ func checkTools(c court, r *run, outcomes []*outcome) {
 		o := all[len(all)-1]
 		want := o.value
 		if o.failure != nil {
-			want = o.failure.Text
+			want = resultForReaders(o.failure)
 		} else if o.JSON {
 			raw, _ := json.Marshal(word{o.value, true}) // it is plain data
 			want = string(raw)
@@ -124,6 +126,15 @@ func checkTools(c court, r *run, outcomes []*outcome) {
 			c.objects(r.thread, "the tool history of %s has %+v for %v", r.id, calls, o)
 		}
 	}
+}
+
+// resultForReaders returns what readers get for a tool's failure: runlog's own texts, but never the program's.
+func resultForReaders(failure *steps.Error) string {
+	hasTimedOut := failure.Code == event.CodeStepTimeout && failure.RunID == ""
+	if hasTimedOut || failure.Code == event.CodeResultNotStored || errors.Is(failure, steps.ErrInterrupted) {
+		return failure.Text
+	}
+	return event.ToolFailedText
 }
 
 // checkUserMessages: a branch has messages of the user once and in order, and all that its agents have received.

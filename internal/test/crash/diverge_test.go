@@ -13,6 +13,7 @@ import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/fsm"
 	"github.com/runlog/runlog/internal/test/await"
+	"github.com/runlog/runlog/raftlog/datadir"
 )
 
 // TestDivergedNodeRepairsItself gives a node an older state of its own to which the next entry was applied
@@ -40,7 +41,7 @@ func TestDivergedNodeRepairsItself(t *testing.T) {
 	if err := os.Rename(old, state); err != nil {
 		t.Fatal(err)
 	}
-	applyWrongly(t, state)
+	applyWrongly(t, state, datadir.ReadTermHistory(odd.Dir))
 
 	s := Supervise(t, odd, "--bootstrap", g.Members())
 	await.Until(t, "the state is replaced", func() bool { return strings.Contains(string(s.logSince(t, 0)), "repairing this node") })
@@ -57,15 +58,22 @@ func TestDivergedNodeRepairsItself(t *testing.T) {
 	}
 }
 
-// applyWrongly applies an entry that is not in the log to the state of a stopped node.
-func applyWrongly(t *testing.T, dir string) {
+// applyWrongly applies an entry that is not in the log to the state of a stopped node. The entry has the term of the real one,
+// because another term would be a sign of another log, and not of a faulty state.
+func applyWrongly(t *testing.T, dir string, terms datadir.TermHistory) {
 	t.Helper()
 	m, err := fsm.Open(fsm.Config{Dir: dir, Fatal: func(err error) { t.Error(err) }})
 	if err != nil {
 		t.Fatal(err)
 	}
 	wrong := event.AppendEntry(nil, event.Entry{Commands: []event.Command{event.ReleaseLock{Name: "nobody's"}}})
-	m.Apply(&raft.Log{Index: m.Applied() + 1, Term: 1, Type: raft.LogCommand, Data: wrong})
+	entry := &raft.Log{Index: m.Applied() + 1, Term: 1, Type: raft.LogCommand, Data: wrong}
+	for _, start := range terms {
+		if start.After.Index < entry.Index {
+			entry.Term = start.Term
+		}
+	}
+	m.Apply(entry)
 	if err := m.Close(); err != nil {
 		t.Fatal(err)
 	}
