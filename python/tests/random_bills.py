@@ -14,10 +14,8 @@ import pytest
 import runlog
 from billing_provider import BillingProvider
 from cluster import Cluster
-from seeds import seeds
 from stage import user_input
 
-_CHATS = 12
 _FAULTS = ("overloaded", "cut", "stop", "crash", "no counts", "release", "overloaded")
 
 
@@ -92,7 +90,9 @@ class Chat:
         self._cluster.http.put(path, json={"leaseMs": 1000}, headers=epoch).raise_for_status()
 
 
-async def check_bills(cluster: Cluster, agent_for: Callable[[Chat], Any], *, hidden: Collection[str] = ()) -> None:
+async def check_bills(
+    cluster: Cluster, seeds: range, agent_for: Callable[[Chat], Any], *, hidden: Collection[str] = ()
+) -> None:
     """Plays the chats at once. `BillingProvider` describes `hidden`."""
 
     async def check(seed: int) -> None:
@@ -102,7 +102,7 @@ async def check_bills(cluster: Cluster, agent_for: Callable[[Chat], Any], *, hid
                 await chat.play(agent_for(chat))
         _compare(chat, cluster.get("/v1/stats", threadId=chat.thread_id))
 
-    for error in await asyncio.gather(*map(check, seeds(_CHATS)), return_exceptions=True):
+    for error in await asyncio.gather(*map(check, seeds), return_exceptions=True):
         if error:
             raise error
 

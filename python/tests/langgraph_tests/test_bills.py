@@ -22,6 +22,7 @@ from cluster import Cluster
 from random_bills import Chat, check_bills
 from runlog.langgraph import invoke
 from runlog.models import transport_for
+from seeds import seeds
 from stage import Stage
 
 
@@ -95,7 +96,7 @@ async def test_the_cost_is_the_bill_or_incomplete(priced_cluster: Cluster, model
         graph = StateGraph(MessagesState).add_sequence([research, reply]).set_entry_point("research").compile()
         return lambda run: invoke(run, graph)
 
-    await check_bills(priced_cluster, agent_for, hidden=hidden)
+    await check_bills(priced_cluster, seeds(12), agent_for, hidden=hidden)
 
 
 def _model(*chunks: dict[str, Any], **options: Any) -> ChatOpenAI:

@@ -14,6 +14,7 @@ import runlog
 from cluster import Cluster, free_ports
 from random_bills import Chat, check_bills
 from runlog.models import transport_for
+from seeds import seeds
 from stage import Stage, until
 
 MESSAGES = {"model": "m", "messages": []}
@@ -75,7 +76,7 @@ async def test_the_cost_is_the_bill_or_incomplete(priced_cluster: Cluster, call:
 
         return agent
 
-    await check_bills(priced_cluster, agent_for)
+    await check_bills(priced_cluster, seeds(12), agent_for)
 
 
 def _calls(stage: Stage, run_id: str) -> list[dict[str, Any]]:

@@ -9,6 +9,7 @@ from agents import Agent, ModelSettings, OpenAIChatCompletionsModel, OpenAIRespo
 from cluster import Cluster
 from random_bills import Chat, check_bills
 from runlog.openai_agents import invoke
+from seeds import seeds
 
 pytestmark = pytest.mark.short
 set_tracing_disabled(True)
@@ -29,4 +30,4 @@ async def test_the_cost_is_the_bill_or_incomplete(priced_cluster: Cluster, model
         expert = Agent("expert", **options).as_tool("expert", "Knows.", custom_output_extractor=output_of)
         return lambda run: invoke(run, Agent("writer", tools=[expert], **options))
 
-    await check_bills(priced_cluster, agent_for, hidden=["body: router", "body: tier"])
+    await check_bills(priced_cluster, seeds(12), agent_for, hidden=["body: router", "body: tier"])

@@ -8,7 +8,7 @@ import json
 from collections.abc import Iterator
 
 from ..._api_types import JsonObject
-from ..._events import to_text
+from ..._events import object_in, to_text
 from ..._usage._provider_reports import gemini_report
 from .._api_format import ApiFormat, ConversationEntry, ModelMessage, SentCall, ToolCall, ToolResult, UserMessage
 from .._stream_compaction import DeltaPatterns
@@ -35,6 +35,7 @@ class GeminiFormat(ApiFormat):
         self._top_level_fields: JsonObject = {}  # such as `usageMetadata`
         self._candidates: dict[int, JsonObject] = {}
         self._text_count = 0
+        self._usage: JsonObject = {}  # of all frames, because the last one can lack a count
 
     def conversation(self) -> Iterator[ConversationEntry]:
         for message in objects_in(self.request["contents"]):
@@ -48,6 +49,7 @@ class GeminiFormat(ApiFormat):
 
     def read_frame(self, frame: JsonObject) -> None:
         overlay(self._top_level_fields, without(frame, "candidates"))
+        overlay(self._usage, object_in(frame, "usageMetadata"))
         for candidate in frame.get("candidates") or ():
             index = candidate.get("index") or 0
             merge_candidate(self._candidates.setdefault(index, {}), candidate)
@@ -82,7 +84,7 @@ class GeminiFormat(ApiFormat):
         return extras_in(self._merged_response())
 
     def usage_reports(self) -> list[JsonObject]:
-        return [gemini_report(self._merged_response())]
+        return [gemini_report(self._merged_response() | {"usageMetadata": self._usage})]
 
     def _merged_response(self) -> JsonObject:
         candidates = [candidate for _, candidate in sorted(self._candidates.items())]
