@@ -52,6 +52,7 @@ function agentOf({ script = [], options }, witness) {
     const { turn, tries } = witness.prompt({
       prompt: prompt.map(withOneFormOfDenials).map(withSortedResults),
       ...settings,
+      includeRawChunks: undefined, // `invoke` always asks for them, to read the usage
     });
     return script[turn]?.(tries) ?? say("answer ", fresh());
   });
