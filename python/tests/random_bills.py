@@ -1,6 +1,7 @@
 """Random chats whose cost must be the provider's bill, or say that it is incomplete. Without a fault, it is complete.
 
-A third of the chats has no fault. In the others, a reply can fail, be stopped, or lose its host.
+A reply can fail, be stopped, or lose its host. A third of the chats has no fault. Another third has only one, so that no
+other fault makes the cost incomplete.
 """
 
 import asyncio
@@ -16,7 +17,7 @@ from billing_provider import BillingProvider
 from cluster import Cluster
 from stage import user_input
 
-_FAULTS = ("overloaded", "cut", "stop", "crash", "no counts", "release", "overloaded")
+_FAULTS = ("cut", "stop", "crash", "cut", "no counts", "release", "overloaded", "overloaded")
 
 
 class Chat:
@@ -37,7 +38,7 @@ class Chat:
 
     async def between_calls(self, _: object = None) -> None:
         """The agent calls this after a model call. The host can die here."""
-        if self._meets_fault():
+        if self.seed % 3 == 2 and self._meets_fault():
             self.faults.append("crash between calls")
             await self._crash()
             await asyncio.Event().wait()
@@ -62,12 +63,13 @@ class Chat:
                 return self._host.result()
 
     def _meets_fault(self) -> bool:
-        return self.seed % 3 > 0 and len(self.faults) < 3 and self._rng.random() < 0.35
+        return len(self.faults) < (0, 1, 3)[self.seed % 3] and self._rng.random() < 0.4
 
     def _next_fault(self) -> Any:
         if not self._meets_fault():
             return None
-        fault = self._rng.choice(_FAULTS) if self.faults else _FAULTS[self.seed % len(_FAULTS)]  # a few seeds have all
+        is_single = self.seed % 3 == 1  # these take turns, so that a few seeds have all
+        fault = _FAULTS[self.seed // 3 % len(_FAULTS)] if is_single else self._rng.choice(_FAULTS)
         self.faults.append(fault)
         return self._disturb(fault) if fault in ("stop", "crash", "release") else fault
 

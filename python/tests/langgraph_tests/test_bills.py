@@ -96,7 +96,7 @@ async def test_the_cost_is_the_bill_or_incomplete(priced_cluster: Cluster, model
         graph = StateGraph(MessagesState).add_sequence([research, reply]).set_entry_point("research").compile()
         return lambda run: invoke(run, graph)
 
-    await check_bills(priced_cluster, seeds(12), agent_for, hidden=hidden)
+    await check_bills(priced_cluster, seeds(18), agent_for, hidden=hidden)
 
 
 def _model(*chunks: dict[str, Any], **options: Any) -> ChatOpenAI:
@@ -137,6 +137,22 @@ async def test_the_counts_of_a_stream(stage: Stage, chunks: list[Any], counts: t
     run_id = (await stage.turn(lambda run: invoke(run, _graph(node)))).run_id
     [[entry]] = [record["usage"] for record in stage.cluster.step_records(run_id) if "usage" in record]
     assert (entry["model"], entry.get("inputTokens"), entry.get("outputTokens")) == ("small", *counts)
+
+
+async def test_a_stream_that_breaks_after_its_counts_is_not_final(stage: Stage) -> None:
+    """The content of the stream is lost, and only that shows some billed work."""
+    chunks = "".join(f"data: {json.dumps({'choices': []} | one)}\n\n" for one in (TEXT, END, _counts(7, 5)))
+    whole = {"choices": [{"message": {"role": "assistant", "content": "Hi"}}], **_counts(7, 6)}
+    replies = iter([httpx.Response(200, text=f"{chunks}data: {{\n\n"), httpx.Response(200, json=whole)])
+    http = httpx.AsyncClient(transport=httpx.MockTransport(lambda _: next(replies)))
+    model = ChatOpenAI(api_key="none", base_url="http://127.0.0.1", http_async_client=http)
+
+    async def node(_: MessagesState, config: RunnableConfig) -> None:
+        await model.ainvoke("Hello", config)
+
+    run_id = (await stage.turn(lambda run: invoke(run, _graph(node)))).run_id
+    ends = [record for record in stage.cluster.step_records(run_id) if "usage" in record]
+    assert [(end["usage"][0]["outputTokens"], "partial" in end) for end in ends] == [(5, True), (6, False)]
 
 
 async def test_a_reply_from_the_cache_is_free(stage: Stage) -> None:

@@ -76,7 +76,7 @@ async def test_the_cost_is_the_bill_or_incomplete(priced_cluster: Cluster, call:
 
         return agent
 
-    await check_bills(priced_cluster, seeds(12), agent_for)
+    await check_bills(priced_cluster, seeds(18), agent_for)
 
 
 def _calls(stage: Stage, run_id: str) -> list[dict[str, Any]]:

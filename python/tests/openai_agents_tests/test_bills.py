@@ -30,4 +30,4 @@ async def test_the_cost_is_the_bill_or_incomplete(priced_cluster: Cluster, model
         expert = Agent("expert", **options).as_tool("expert", "Knows.", custom_output_extractor=output_of)
         return lambda run: invoke(run, Agent("writer", tools=[expert], **options))
 
-    await check_bills(priced_cluster, seeds(12), agent_for, hidden=["body: router", "body: tier"])
+    await check_bills(priced_cluster, seeds(18), agent_for, hidden=["body: router", "body: tier"])

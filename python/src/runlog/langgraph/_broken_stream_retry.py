@@ -57,6 +57,8 @@ def _checked(result: ChatResult, model: BaseChatModel, options: dict[str, Any], 
     """Raises if a reply lacks its refusal only because runlog has made it stream."""
     is_lost = any(map(has_lost_refusal, result.generations)) and handlers_in(options.get("run_manager"), StreamEndCheck)
     if is_lost and without_stream(model, options, is_async=is_async):
+        for recorder in handlers_in(options["run_manager"], UsageRecorder):
+            recorder.count_discarded(options["run_manager"].run_id, result.generations[0].message)
         raise StreamEndedEarly("the model's stream lacks the text of its refusal")
     return result
 

@@ -48,8 +48,6 @@ class ReplyUsage:
         self._has_ended = False
         self._names: JsonObject = {}  # LangChain would concatenate those that several chunks have
         self._counts: UsageMetadata | None = None
-        self.has_final_counts = False
-        """Whether the stream has brought counts with its end."""
 
     def add(self, chunk: ChatGenerationChunk) -> bool:
         """Takes the next chunk of a stream, and returns whether it has early counts."""
@@ -63,7 +61,6 @@ class ReplyUsage:
             return False
         # The chunks of OpenAI's APIs have the counts so far. LangChain would add them up.
         self._counts = counts if self._provider in _OPENAI else add_usage(self._counts, counts)
-        self.has_final_counts = self._has_ended
         return not self._has_ended
 
     def reports(self, reply: BaseMessage | None = None, llm_output: JsonObject | None = None) -> list[JsonObject]:

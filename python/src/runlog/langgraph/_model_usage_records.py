@@ -132,10 +132,15 @@ class UsageRecorder(BaseCallbackHandler):
         value = ({"message": _preview_of(reply)} if has_preview else {}) | step.mark
         self._add_outcome(step, {"value": value or None})
 
+    def count_discarded(self, run_id: uuid.UUID, reply: BaseMessage) -> None:
+        """Ends an attempt whose reply is whole, but is requested again."""
+        if step := self._steps.get(run_id):
+            step.call.end(step.usage.reports(reply), is_final=True)
+
     def restart(self, run_id: uuid.UUID) -> None:
         """Ends the attempt whose stream has broken, and begins another. The provider bills both."""
         if step := self._steps.get(run_id):
-            step.call.end(step.usage.reports(), is_final=step.usage.has_final_counts)
+            step.call.end(step.usage.reports(), is_final=False)
             step.call = self._execution.model_calls.begin(step.name, step.requested)
             step.usage = ReplyUsage(step.requested)
 
