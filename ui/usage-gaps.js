@@ -22,8 +22,9 @@ const ofTokens = {
 /** @type {Texts} */
 const ofCostOnly = {
   no_price: (models) => `no price for ${models}`,
-  unpriced_tier: (models, tier) => `no price for the tier or region ${tier} of ${models}`,
-  unpriced_count: (models, count) => `no price for the ${count} of ${models}`,
+  unpriced_tier: (models, tier) => `no price for the tier or region "${tier}" of ${models}`,
+  unpriced_count: (models, count) =>
+    `no price for the ${count.replace(/[A-Z]|\d+/g, " $&").toLowerCase()} of ${models}`,
   summed_calls: (models) => `only a sum of the calls of ${models}, whose price depends on the size of each`,
   too_many_models: () => "a run with more models than the node can price",
 };
@@ -46,7 +47,7 @@ export function gapsInWords(gaps = []) {
     const models = listOf(same.map((gap) => gap.model ?? ""));
     return texts.get(reason)?.(models, stripControls(detail)) ?? `a gap of the kind ${reason} for ${models}`;
   });
-  return parts.join(", and ");
+  return parts.length > 1 ? `${parts.slice(0, -1).join("; ")}; and ${parts.at(-1)}` : parts.join("");
 }
 
 /** @param {string[]} models */

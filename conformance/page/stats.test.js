@@ -400,6 +400,7 @@ test("incomplete tokens are marked with their model and reason, with and without
     assert.equal(await page.locator('[data-figure="Input tokens"] dd').innerText(), "≥ 1,000");
     assert.ok((await rows(page, "Groups", 3))[0].includes("≥ 1,100"));
     await page.locator('[data-measure="Tokens"]').getByText("≥ 1,100").waitFor();
+    assert.match((await bars(page).getAttribute("title")) ?? "", /^Incomplete: no (final )?count/);
     assert.equal(await page.locator("main img").count(), 0);
     await accessible(page);
     assert.deepEqual(errors, []);

@@ -3,7 +3,7 @@
 // with the focus, and otherwise those of the newest one with runs.
 import { html, nothing } from "../libraries/lit-html/lit-html.js";
 import { legend } from "./charts.js";
-import { measuresOf } from "./interval-measures.js";
+import { gapsOfInterval, measuresOf } from "./interval-measures.js";
 import { runCount } from "./subtotal.js";
 import { TimeAxis } from "./time-axis.js";
 
@@ -46,7 +46,11 @@ export class IntervalCharts {
     const numbers = this.measures.map(({ name, total, parts }) =>
       [`${name} ${total(interval)}`, ...Object.values(parts(interval))].join(", "),
     );
-    return { href: `/ui/runs?${query}`, label: [this.axis.name(interval), ...numbers].join(". ") };
+    return {
+      href: `/ui/runs?${query}`,
+      label: [this.axis.name(interval), ...numbers].join(". "),
+      gaps: gapsOfInterval(interval),
+    };
   }
 
   draw() {
@@ -71,7 +75,7 @@ export class IntervalCharts {
       this.#select(index);
     };
     // Without an address, the element is no link and takes no focus.
-    return html`<a href=${link?.href ?? nothing} aria-label=${link?.label ?? nothing}
+    return html`<a href=${link?.href ?? nothing} aria-label=${link?.label ?? nothing} title=${link?.gaps || nothing}
       tabindex=${link ? (index === this.tabStop ? 0 : -1) : nothing} ?data-selected=${index === this.selected}
       ?data-partial=${this.axis.covered(this.axis.intervals[index]).isPartial}
       @pointerenter=${() => this.#select(index)} @focus=${onFocus}></a>`;

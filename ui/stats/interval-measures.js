@@ -65,7 +65,7 @@ const tokens = {
   total: (interval) => `${interval.tokensIncomplete ? "≥ " : ""}${short(tokenCount(interval))}`,
   parts: (interval) => ({
     ...inWords(tokenParts(interval)),
-    ...(interval.tokensIncomplete && { unpriced: missingTokens(interval.cost) }),
+    ...(interval.tokensIncomplete && { unpriced: "incomplete" }),
   }),
 };
 
@@ -79,7 +79,7 @@ const cost = {
     return barPlot(bars, (usd) => dollars(usd).replace(/\.00$/, ""), incomplete);
   },
   total: (interval) => costInWords(costOf(interval)),
-  parts: (interval) => ({ ...(!costOf(interval).complete && { unpriced: gapsOf(costOf(interval)) }) }),
+  parts: (interval) => ({ ...(!costOf(interval).complete && { unpriced: "incomplete" }) }),
 };
 
 /** @type {Measure} */
@@ -97,6 +97,15 @@ const durations = {
     return { median: "median", slowest: `99 % within ${duration(p99Ms)}` };
   },
 };
+
+/**
+ * Says what the sums of an interval lack, or returns "". The text is too long for the legend of a chart.
+ * @param {IntervalStats} interval
+ */
+export function gapsOfInterval({ cost, tokensIncomplete }) {
+  if (cost && !cost.complete) return `Incomplete: ${gapsOf(cost)}`;
+  return tokensIncomplete ? `Incomplete: ${missingTokens(cost)}` : "";
+}
 
 /**
  * The measures of these intervals. They have a cost only if the node has prices.
