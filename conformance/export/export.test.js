@@ -18,25 +18,35 @@ const lines = (/** @type {string} */ text) =>
     .map((line) => JSON.parse(line));
 
 /**
- * Returns the events of the corpus (see internal/test/corpus), and of the cases for the export.
+ * Returns the events of the corpus (see internal/test/corpus).
  * @returns {unknown[][]}
  */
 function recordings() {
   const recorded = process.env.RUNLOG_CORPUS ? [join(process.env.RUNLOG_CORPUS, "real-runs.ndjson")] : [];
   const own = ["ag-ui-golden", "generated-runs"].map((name) => join(root, `internal/test/corpus/${name}.ndjson`));
-  const runs = [...own, ...recorded].flatMap((file) => lines(readFileSync(file, "utf8")));
+  const all = [...own, ...recorded].flatMap((file) => lines(readFileSync(file, "utf8")));
+  return all.filter(({ name }) => name !== overlapping).map(({ events }) => events);
+}
+
+/**
+ * Appends a run for each case of the export. An import would refuse them, because they have parts that no model gets.
+ * @returns {Promise<{ runId: string, threadId: string }[]>}
+ */
+function appendCases() {
   const cases = join(root, "projection/testdata/export");
-  const conversations = readdirSync(cases).map((name) =>
-    lines(readFileSync(join(cases, name), "utf8").split(/^-- .* --$/m)[1]),
+  return Promise.all(
+    readdirSync(cases).map(async (name) => {
+      const ids = { runId: name, threadId: name };
+      const messages = lines(readFileSync(join(cases, name), "utf8").split(/^-- .* --$/m)[1]);
+      const events = [{ type: "MESSAGES_SNAPSHOT", messages }, { type: "RUN_FINISHED" }];
+      const request = { method: "POST", headers: { "content-type": "application/json" } };
+      for (const [path, body] of Object.entries({ "": { ...ids, grammar: "lenient" }, [`/${name}/events`]: events })) {
+        const response = await fetch(`${cluster.urls[0]}/v1/runs${path}`, { ...request, body: JSON.stringify(body) });
+        assert.ok(response.ok, await response.text());
+      }
+      return ids;
+    }),
   );
-  return [
-    ...runs.filter(({ name }) => name !== overlapping).map(({ events }) => events),
-    ...conversations.map((messages) => [
-      { type: "RUN_STARTED" },
-      { type: "MESSAGES_SNAPSHOT", messages },
-      { type: "RUN_FINISHED" },
-    ]),
-  ];
 }
 
 // The files are below node_modules, so that the type checker finds the packages.
@@ -52,13 +62,16 @@ const files = recordings().map((events, i) => {
 let cluster;
 /** @type {{ runId: string, threadId: string, added: number }[]} */
 let imported;
+/** @type {{ runId: string, threadId: string }[]} */
+let runs;
 const runlog = (/** @type {string[]} */ ...args) =>
   execFileSync(cluster.binary, [...args, "--server", cluster.urls.join(",")], { encoding: "utf8" });
-const threads = () => [...new Set(imported.map(({ threadId }) => threadId))];
+const threads = () => [...new Set(runs.map(({ threadId }) => threadId))];
 
 before(async () => {
   cluster = await startCluster();
   imported = lines(runlog("import", "-o", "json", ...files));
+  runs = [...imported, ...(await appendCases())];
 });
 after(async () => {
   await cluster?.stop();
@@ -155,7 +168,7 @@ test("responses accepts every thread", async () => {
 
 test("in Markdown, each result is a code block", async () => {
   let results = 0;
-  for (const { runId } of imported) {
+  for (const { runId } of runs) {
     const blocks = [];
     const document = new Parser().parse(await get("runs", runId, "markdown"));
     for (let node = document.firstChild; node; node = node.next) {
