@@ -1,7 +1,7 @@
 """Random chats whose cost must be the provider's bill, or say that it is incomplete. Without a fault, it is complete.
 
-A reply can fail, be stopped, or lose its host. A third of the chats has no fault. Another third has only one, so that no
-other fault makes the cost incomplete.
+A reply can fail, be stopped, or lose its host. A third of the chats has no fault. Another third has only one, so that
+no other fault makes the cost incomplete.
 """
 
 import asyncio
