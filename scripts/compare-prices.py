@@ -98,7 +98,8 @@ def compare(url: str) -> None:
         calls = [{"provider": provider, "model": model} | counts for _, provider, model in models]
         verdicts: collections.Counter[str] = collections.Counter()
         with ThreadPoolExecutor(8) as pool:
-            for (key, provider, _), ours in zip(models, pool.map(functools.partial(node_cost, url), calls), strict=True):
+            costs = pool.map(functools.partial(node_cost, url), calls)
+            for (key, provider, _), ours in zip(models, costs, strict=True):
                 theirs = litellm_cost(key, provider, counts)
                 verdicts[verdict(ours, theirs)] += 1
                 if verdict(ours, theirs) == "differ":
