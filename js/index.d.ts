@@ -527,6 +527,8 @@ export type Summary = {
   inputTokens: number;
   outputTokens: number;
   cachedInputTokens?: number;
+  /** The providers may have billed more tokens. */
+  tokensIncomplete?: true;
 };
 
 /** A credential of a secure cluster: the id of its key, and the `sub` of a ticket. */
@@ -715,6 +717,8 @@ export interface Subtotal {
   outputTokens: number;
   /** A part of `inputTokens`. */
   cachedInputTokens: number;
+  /** The providers may have billed more tokens. */
+  tokensIncomplete?: true;
   /** It is absent if the node has no prices. */
   cost?: CostEstimate;
   /** Percentiles of the time from a run's creation to its end. They are absent if no run has ended. */
@@ -757,12 +761,22 @@ export interface Stats {
     outputTokens: number;
     cachedInputTokens?: number;
     cacheWriteInputTokens?: number;
+    /** The providers may have billed more tokens. */
+    tokensIncomplete?: true;
     cost?: CostEstimate;
     /** The entry of the node's prices that has matched. */
     priceKey?: string;
     /** Marks the sum of the models that have no row of their own. Its names are empty. */
     rest?: true;
   }[];
+  /** The sums of all models. `complete` is false if the providers may have billed more, and `gaps` says why. */
+  tokens: {
+    inputTokens: number;
+    outputTokens: number;
+    cachedInputTokens?: number;
+    complete: boolean;
+    gaps?: UsageGap[];
+  };
   /** It is absent if the node has no prices. */
   cost?: CostEstimate;
   /** The oldest first, without gaps. The period can cover only a part of the first and of the last one. */
