@@ -119,7 +119,12 @@ export const features = [
   ["log.thread", "Client.thread", "client.Client.Thread"],
   ["log.history", "Client.history", "client.Client.Branch client.PageQuery"],
   ["log.search", "Client.search", "client.Client.Search event.SearchQuery event.RunFilter"],
-  ["log.stats", "Client.stats", "client.Client.StatsBy event.StatsQuery event.RunFilter"],
+  [
+    "log.stats",
+    "Client.stats",
+    "client.Client.StatsBy event.StatsQuery event.RunFilter",
+    { inheritMetadata: { go: "OwnValues" } },
+  ],
   [
     "log.threads",
     "Client.threads",
