@@ -116,6 +116,8 @@ type Catalog struct {
 	rows       []byte
 	details    []byte // nil before [Catalog.ReadDetails]
 	detailsErr error
+	window     []byte // the part of the details that was read last
+	windowAt   int64
 }
 
 type section struct {
@@ -246,6 +248,9 @@ func (s *Catalog) Detail(row int) (Detail, error) {
 	return d, nil
 }
 
+// readBackBytes is how much is read before a single detail. Scans go backwards, and the runs of one work are often neighbours.
+const readBackBytes = 1 << 10
+
 // encodedDetail returns the stored detail of a row. It begins where the detail of the row before ends.
 func (s *Catalog) encodedDetail(row int) ([]byte, error) {
 	// A row ends with two uint32 fields, and at counts back from the row's end. At 8 is the end of the detail in its section,
@@ -261,10 +266,15 @@ func (s *Catalog) encodedDetail(row int) ([]byte, error) {
 	if s.details != nil {
 		return s.details[from:to], nil
 	}
-	encoded := make([]byte, to-from)
-	if err := s.readAt(encoded, s.sections[detailSection].offset+from); err != nil {
-		return nil, err
+	if from < s.windowAt || to > s.windowAt+int64(len(s.window)) {
+		at := max(0, from-readBackBytes)
+		window := make([]byte, to-at)
+		if err := s.readAt(window, s.sections[detailSection].offset+at); err != nil {
+			return nil, err
+		}
+		s.window, s.windowAt = window, at
 	}
+	encoded := s.window[from-s.windowAt : to-s.windowAt]
 	if checksum(encoded) != field(row, 4) {
 		return nil, s.damage("the checksum of a row is wrong")
 	}
