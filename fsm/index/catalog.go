@@ -205,6 +205,9 @@ func (s *Catalog) read(which int, buf []byte) ([]byte, error) {
 // Len returns the number of rows.
 func (s *Catalog) Len() int { return len(s.rows) / rowBytes }
 
+// RowsSize returns the bytes of the rows, which the catalog keeps in memory.
+func (s *Catalog) RowsSize() int { return len(s.rows) }
+
 // Size returns the size of the stored catalog in bytes.
 func (s *Catalog) Size() int64 { return s.sections[listSection].offset + s.sections[listSection].size }
 

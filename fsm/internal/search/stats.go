@@ -75,7 +75,8 @@ type statsRequest struct {
 	withoutHost map[event.WaitReason]uint64 // the open runs that have no host, by the reason
 
 	deferred   deferredRuns // see stats_start_order.go
-	prefetched int          // the next runs that need no prefetch
+	revisited  revisitedCatalogs
+	prefetched int // the next runs that need no prefetch
 
 	reserve  func(bytes int) error // waits for memory
 	reserved int                   // the bytes of the response for which it has memory
@@ -103,7 +104,7 @@ func (c *statsRequest) result(stoppedAt *event.Time) event.Stats {
 
 // reserveMemory waits until the node has the memory for the response so far.
 func (c *statsRequest) reserveMemory() error {
-	size := c.sum.Size() + c.pricing.size() + c.groups.size() + len(c.deferred)*deferredRunBytes
+	size := c.sum.Size() + c.pricing.size() + c.groups.size() + len(c.deferred)*deferredRunBytes + c.revisited.bytes
 	if size <= c.reserved {
 		return nil
 	}

@@ -84,16 +84,44 @@ func (c *statsRequest) byStart(runs foundSequence) foundSequence {
 }
 
 // findAgain sets r to a run that was put aside.
-func (sc *scan) findAgain(run *deferredRun, r *foundRun) (exists bool, err error) {
+func (c *statsRequest) findAgain(run *deferredRun, r *foundRun) (exists bool, err error) {
 	if run.slot != nil {
-		if cat := sc.catalogOf(run.slot); cat != nil {
+		if cat := c.revisit(run.slot); cat != nil {
 			r.setToRow(cat, int(run.row), run.recorded, run.imported)
 			return true, nil
 		}
 	}
 	*r = foundRun{sid: run.sid}
-	if exists, err = sc.readHead(r); exists {
-		*r = *sc.found(r.head)
+	if exists, err = c.readHead(r); exists {
+		*r = *c.found(r.head)
 	}
 	return exists, err
+}
+
+// maxRevisitedBytes is enough for the catalogs of about 200,000 runs.
+const maxRevisitedBytes = 64 << 20
+
+// revisitedCatalogs are those of the runs that were put aside. Runs that were imported in any order jump between all of them, so
+// the few catalogs that a scan keeps are not enough.
+type revisitedCatalogs struct {
+	bySlot map[*indexSlot]*scannedCatalog
+	bytes  int
+}
+
+// revisit is [scan.catalogOf] for a run that was put aside.
+func (c *statsRequest) revisit(slot *indexSlot) *scannedCatalog {
+	kept := &c.revisited
+	if cat := kept.bySlot[slot]; cat != nil {
+		return cat
+	}
+	cat := c.catalogOf(slot)
+	if cat == nil || kept.bytes >= maxRevisitedBytes {
+		return cat
+	}
+	if kept.bySlot == nil {
+		kept.bySlot = make(map[*indexSlot]*scannedCatalog)
+	}
+	kept.bySlot[slot] = cat
+	kept.bytes += cat.RowsSize() + int(min(cat.DetailsSize(), maxDetailsBytes))
+	return cat
 }
