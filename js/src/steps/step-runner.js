@@ -132,7 +132,7 @@ export class StepRunner {
     const timeout = stepCall.timeoutMs !== undefined || stepCall.endsWith ? new StepTimeout(stepCall) : undefined;
     const { signal } = timeout ?? stepCall.scope;
     const innerScope = new Scope(this.#execution, signal, outer);
-    innerScope.usage = new AttemptUsage(this.#execution.modelCalls, stepCall.name);
+    innerScope.usage = new AttemptUsage(this.#execution.modelCalls, stepCall.name, stepCall.scope.usage);
     const attempt = new Attempt(this.#appendQueue, innerScope, {
       id: `${runId}-${epoch}-${++this.#attempts}`,
       name: stepCall.name,

@@ -1,27 +1,32 @@
 // Counts the model calls of one attempt of a step.
 //
 // The hook of the AI SDK (ai-sdk-hook.js) counts a call by itself. The step's function may report the same call with
-// `step.usage`, and it must count once. So a report is dropped if it has the same input and output tokens as calls
-// that the hook has counted in this attempt, and that no other report has matched.
+// `step.usage`, and it must count once. So a report is dropped if it has the same tokens as calls that the hook has
+// counted in this attempt or in a step inside it, and that no other report has matched.
 import { checkedUsage } from "./step-usage-check.js";
 /** @import { Report } from "./call-meter.js" */
+/** @import { Usage } from "./entries.js" */
 /** @import { RunUsage } from "./run-usage.js" */
 
 /** @typedef {{ operation: string, inputTokens?: number, outputTokens?: number }} HookedCall as the SDK counts it */
+/** @typedef {HookedCall & { step: string, isMatched?: boolean }} NotedCall the attempts around a call share it */
 
 export class AttemptUsage {
   #run;
   #step;
-  /** @type {HookedCall[]} */
-  #unmatched = [];
+  #outer;
+  /** @type {NotedCall[]} */
+  #hooked = [];
 
   /**
    * @param {RunUsage} run
    * @param {string} step its full name
+   * @param {AttemptUsage} [outer] of the step around it
    */
-  constructor(run, step) {
+  constructor(run, step, outer) {
     this.#run = run;
     this.#step = step;
+    this.#outer = outer;
   }
 
   /**
@@ -35,7 +40,9 @@ export class AttemptUsage {
 
   /** @param {HookedCall} call */
   noteHooked(call) {
-    this.#unmatched.push(call);
+    const noted = { ...call, step: this.#step };
+    this.#hooked.push(noted);
+    for (let outer = this.#outer; outer; outer = outer.#outer) outer.#hooked.push(noted);
   }
 
   /**
@@ -44,21 +51,43 @@ export class AttemptUsage {
    */
   report(given) {
     const entry = checkedUsage(given);
-    const calls = this.#unmatched;
+    const calls = (this.#hooked = this.#hooked.filter(({ isMatched }) => !isMatched));
     // The SDK gives the tokens of one call, and those of all calls of one operation, such as `generateText`.
     const candidates = [
       ...calls.map((call) => [call]),
-      ...calls.map(({ operation }) => calls.filter((call) => call.operation === operation)),
+      ...groupsOf(calls, "operation"),
+      ...groupsOf(calls, "step"),
       calls,
     ];
-    const matched = candidates.find(
-      (some) =>
-        some.length > 0 &&
-        /** @type {const} */ (["inputTokens", "outputTokens"]).every(
-          (kind) => some.reduce((sum, call) => sum + (call[kind] ?? 0), 0) === (entry[kind] ?? 0),
-        ),
-    );
-    if (matched) this.#unmatched = calls.filter((call) => !matched.includes(call));
-    else this.#run.add(this.#step, entry);
+    const matched = candidates.find((some) => some.length > 0 && isSumOf(some, entry));
+    if (!matched) this.#run.add(this.#step, entry);
+    for (const call of matched ?? []) call.isMatched = true;
   }
+}
+
+/**
+ * @param {NotedCall[]} calls
+ * @param {"operation" | "step"} field
+ */
+function groupsOf(calls, field) {
+  /** @type {Map<string, NotedCall[]>} */
+  const groups = new Map();
+  for (const call of calls) {
+    const group = groups.get(call[field]) ?? [];
+    group.push(call);
+    groups.set(call[field], group);
+  }
+  return groups.values();
+}
+
+/**
+ * Reports whether an entry has the tokens of these calls. It may have only one of the counts, or only their total.
+ * @param {HookedCall[]} calls
+ * @param {Usage} entry
+ */
+function isSumOf(calls, { inputTokens, outputTokens, totalTokens }) {
+  const input = calls.reduce((sum, call) => sum + (call.inputTokens ?? 0), 0);
+  const output = calls.reduce((sum, call) => sum + (call.outputTokens ?? 0), 0);
+  if (inputTokens === undefined && outputTokens === undefined) return totalTokens === input + output;
+  return (inputTokens ?? input) === input && (outputTokens ?? output) === output;
 }
