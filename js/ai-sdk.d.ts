@@ -261,7 +261,7 @@ export declare function answerOf<Message extends UIMessage = UIMessage>(
  * Returns the UI message stream of the Vercel AI SDK as AG-UI events for `record`. The message ids begin with the id of
  * the run and are numbered, so that a second execution gives the same ids. With `onTakeover: "continue"`, `record` adds
  * the epoch to ids that an earlier host has used. The result of `streamText` instead of the stream also gives the
- * usage of each model call, in step records among the events.
+ * usage of each model call. If the events pass through JSON on their way to `record`, only the sums remain.
  *
  * The finish reason `error` fails the run, and a call that needs an approval ends it as `waiting`. Attempts that the
  * SDK resets, calls that are cut off, and arguments from before a repair are withdrawn. Data, files and sources become

@@ -42,6 +42,18 @@ describe("a call inside a step counts once", () => {
       generateObject({ model: modelWith(url, fetchFor(step)), prompt, schema }),
     "generateText with step.usage": async (url, step) =>
       step.usage(tokensOf(await generateText({ model: modelWith(url), prompt }))),
+    "step.usage with only the input": async (url, step) =>
+      step.usage({ inputTokens: (await generateText({ model: modelWith(url), prompt })).usage.inputTokens }),
+    "step.usage with only the total": async (url, step) =>
+      step.usage({ totalTokens: (await generateText({ model: modelWith(url), prompt })).usage.totalTokens }),
+    "step.usage around the step of the call": async (url, step) =>
+      step.usage(await step.step("inner", async () => tokensOf(await generateText({ model: modelWith(url), prompt })))),
+    async "agentEvents with step.emit"(url, step, run) {
+      for await (const event of agentEvents(streamText({ model: modelWith(url), prompt }), run.runId)) {
+        if (event.type === "RUN_FINISHED") step.usage(event.usage[0]);
+        else step.emit(event);
+      }
+    },
     invoke: (url, step, run) => invoke(run, streamText, { model: modelWith(url), prompt }),
     "chat of TanStack AI": (url, step) =>
       chat({ adapter: counted(step, tanStackAdapters.openai(url)), threadId: step.key, messages, stream: false }),
@@ -138,6 +150,18 @@ it("agentEvents keeps the finished calls of a run that is stopped", async () => 
   await done;
   const { inputTokens, complete } = await usageOf(runId);
   assert.deepEqual([inputTokens, complete], [200, false]);
+});
+
+it("agentEvents yields no step record, and copies of its events keep each call", async () => {
+  const options = aiSdkOptions({ api: "openai", url: mock.script({ turns: withTool }).url, charge: () => "ok" });
+  let sent = "";
+  const run = await play(async function* ({ runId }) {
+    for await (const event of agentEvents(streamText({ ...options, prompt }), runId)) {
+      sent += JSON.stringify(event);
+      yield { ...event, timestamp: 1 };
+    }
+  });
+  assert.deepEqual([sent.includes("modelCall"), billed(run)], [false, [100, 100]]);
 });
 
 describe("a host of the last release", () => {

@@ -76,7 +76,7 @@ export async function* asOneRun(events, { runId, threadId }, { tenant, begun, in
     const type = event?.type;
     if (!begun) yield start(type === "RUN_STARTED" ? event : undefined);
     begun = true;
-    if (usage.take(event)) continue;
+    usage.add(event);
     if (type === "RUN_ERROR") {
       yield* usage.lastEvents(tenant.sentEvent(event));
       return;

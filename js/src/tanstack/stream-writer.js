@@ -130,7 +130,9 @@ export class StreamWriter {
    */
   #eventsToStore(chunk) {
     // Drop the start of each turn, and all that follows a RUN_ERROR.
-    if (this.#failed || this.#usage.take(chunk) || chunk.type === "RUN_STARTED") return [];
+    if (this.#failed) return [];
+    this.#usage.add(chunk);
+    if (chunk.type === "RUN_STARTED") return [];
     this.#heldBackFinish = undefined;
     if (chunk.type === "RUN_FINISHED") {
       // Hold it back: only `close` knows that this was the last turn.

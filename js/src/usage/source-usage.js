@@ -1,6 +1,6 @@
 // Collects the usage of an agent that returns events. Its model calls show in three ways:
 //
-//   usage records, as `agentEvents` yields them           they are kept
+//   usage records behind the events of `agentEvents`      they are kept
 //   a RUN_FINISHED or RUN_ERROR of TanStack AI            it ends one call, and becomes a usage record
 //   any other RUN_FINISHED or RUN_ERROR with `usage`      it can be the sum of several calls, and stays a sum
 //
@@ -10,10 +10,16 @@ import { stepRecord } from "../events.js";
 import { isObject } from "../json.js";
 import { randomHex } from "../platform/random-ids.js";
 import { errorOf } from "../tanstack/adapter-stream.js";
-import { isUsageRecord } from "./call-meter.js";
 import { sumsByModel } from "./entries.js";
 import { TanstackReport, isOfTanstack } from "./tanstack-report.js";
 /** @import { Json, Usage } from "../types.js" */
+
+/**
+ * The property of an event with a function that removes and returns the new usage records of its source. The records
+ * are no events, because a program may send those to a browser or to `step.emit`. A spread keeps a symbol, and JSON
+ * drops it. Then the sums of the terminal event count.
+ */
+export const usageRecordsSymbol = Symbol.for("@runlog/client/1/usageRecords");
 
 /** Returns the id of a call. A source does not know the epoch of its host. */
 export const randomCallId = () => randomHex(16);
@@ -24,6 +30,11 @@ export class SourceUsage {
    * @type {Map<string, Json>}
    */
   #records = new Map();
+  /**
+   * The functions that events have had under `usageRecordsSymbol`.
+   * @type {Set<() => Json[]>}
+   */
+  #recordSources = new Set();
   /**
    * The `usage` of each end whose calls have no records.
    * @type {Usage[][]}
@@ -41,16 +52,16 @@ export class SourceUsage {
   #hasHandedOut = false;
 
   /**
-   * Reads the next event, and reports whether it is a usage record, which the caller must not store now.
+   * Reads the next event.
    * @param {any} event
    */
-  take(event) {
-    if (isUsageRecord(event)) {
-      this.#records.set(event.event.modelCall, event.event);
-      this.#hasNewRecords = true;
-      return true;
+  add(event) {
+    if (!isObject(event)) return;
+    const takeRecords = /** @type {any} */ (event)[usageRecordsSymbol];
+    if (takeRecords) {
+      this.#recordSources.add(takeRecords);
+      this.#keep(takeRecords());
     }
-    if (!isObject(event)) return false;
     if (event.type === "RUN_STARTED") {
       this.#addUnended();
       this.#hasStarted = true;
@@ -59,7 +70,6 @@ export class SourceUsage {
     this.#report.add(event);
     this.#hasReply ||= event.type?.startsWith?.("TEXT_MESSAGE_") || this.#report.hasOutput;
     if (event.type === "RUN_FINISHED" || event.type === "RUN_ERROR") this.#addEnd(event);
-    return false;
   }
 
   /**
@@ -67,6 +77,7 @@ export class SourceUsage {
    * @param {Json} end
    */
   lastEvents(end) {
+    this.#keepRemaining();
     // TanStack AI then calls the model again, and yields nothing if that reply breaks off before its first text.
     this.#hasStarted ||= this.#endsWithResult && this.#records.size > 0;
     this.#addUnended();
@@ -83,6 +94,7 @@ export class SourceUsage {
    * @param {boolean} [isCancelled] the source may then wait for its first reply. The node marks only one that has begun
    */
   recordsAfterCut(isCancelled) {
+    this.#keepRemaining();
     const showsCalls = this.#records.size > 0 || this.#sums.length > 0 || this.#report.hasProvider;
     if (!showsCalls && (!isCancelled || this.#hasReply)) return [];
     // It is unknown whether the log has the records, so only mark the sum.
@@ -90,6 +102,17 @@ export class SourceUsage {
     const isMarked = [...this.#records.values()].some(({ usage, partial }) => !usage || partial);
     if (!isMarked) this.#addRecord({ usage: this.#report.entries(), partial: true });
     return this.#recordEvents();
+  }
+
+  /** @param {Json[]} records */
+  #keep(records) {
+    for (const record of records) this.#records.set(record.modelCall, record);
+    this.#hasNewRecords ||= records.length > 0;
+  }
+
+  /** Keeps the records that were made after the last event of their source. */
+  #keepRemaining() {
+    for (const takeRecords of this.#recordSources) this.#keep(takeRecords());
   }
 
   /** @param {Json} end */

@@ -1,11 +1,10 @@
 // Makes the usage records for a result of `streamText`. Its parts have the counts of each model call, which the SDK
 // calls a step. But only `result.steps` names the provider, at the end. So the calls stay pending until then,
 // and for ever after an error or an abort.
-import { stepRecord } from "../../events.js";
 import { takeOperation } from "../../usage/ai-sdk-operations.js";
 import { AiSdkReport, statusOf } from "../../usage/ai-sdk-report.js";
 import { CallMeter } from "../../usage/call-meter.js";
-import { randomCallId } from "../../usage/source-usage.js";
+import { randomCallId, usageRecordsSymbol } from "../../usage/source-usage.js";
 
 /** @typedef {{ report: AiSdkReport, meter: CallMeter }} Call */
 
@@ -19,6 +18,7 @@ export class ResultCalls {
   #finished = [];
   /** @type {object[]} */
   #records = [];
+  #takeRecords = () => this.#records.splice(0);
   /** Whether the stream has shown a call. The first one begins with the stream. */
   #hasStarted = false;
 
@@ -58,20 +58,23 @@ export class ResultCalls {
       meter.finish();
       return report.entries();
     });
-    for (const state of hiddenCalls) this.#records.push(stepRecord({ modelCall: randomCallId(), ...state }));
+    for (const state of hiddenCalls) this.#records.push({ modelCall: randomCallId(), ...state });
     return [...shown, ...hiddenCalls.flatMap(({ usage, pending }) => usage ?? pending ?? [])];
   }
 
-  /** Removes and returns the new records. */
-  takeRecords() {
-    return this.#records.splice(0);
+  /**
+   * Yields the events with a link to the records, for the host that stores them.
+   * @param {Iterable<object>} events
+   */
+  *linked(events) {
+    for (const event of events) yield { ...event, [usageRecordsSymbol]: this.#takeRecords };
   }
 
   #begin() {
     this.#current?.meter.cut();
     const modelCall = randomCallId();
     const report = new AiSdkReport();
-    const meter = new CallMeter(report, (state) => this.#records.push(stepRecord({ modelCall, ...state })));
+    const meter = new CallMeter(report, (state) => this.#records.push({ modelCall, ...state }));
     return (this.#current = { report, meter });
   }
 }

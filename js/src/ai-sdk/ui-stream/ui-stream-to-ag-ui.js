@@ -25,14 +25,12 @@ export async function* agentEvents(source, runId) {
   const stream = calls ? chunksWithoutExceptions(source, calls) : source;
   const translation = new UIStreamTranslator(runId);
   const chunks = { [Symbol.asyncIterator]: () => /** @type {AsyncIterator<any>} */ (iterate(stream)) };
+  const linked = (/** @type {Iterable<any>} */ events) => calls?.linked(events) ?? events;
   for await (const chunk of chunks) {
-    if (calls) yield* calls.takeRecords();
-    yield* translation.of(chunk);
+    yield* linked(translation.of(chunk));
     if (translation.ended) return;
   }
-  const entries = calls?.finish(await source.steps);
-  if (calls) yield* calls.takeRecords();
-  yield* translation.end(entries);
+  yield* linked(translation.end(calls?.finish(await source.steps)));
 }
 
 /**
