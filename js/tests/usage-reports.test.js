@@ -111,6 +111,10 @@ describe("TanStack AI", () => {
     }
   });
 
+  it("does not hide a missing count behind its 0 and its total", () => {
+    assert.deepEqual(entriesOf(new TanstackReport(), end(0, {})), [{ outputTokens: 50 }]);
+  });
+
   it("takes the lifetime of cache writes from the request, if that has only one", () => {
     for (const [lifetimes, expected] of /** @type {Array<[string[], unknown[]]>} */ ([
       [["5m"], [undefined, undefined]],

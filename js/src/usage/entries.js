@@ -91,16 +91,17 @@ export function withParts(count, ...parts) {
 
 /**
  * Removes the zeros with which a framework replaces missing counts. Each prompt has tokens, and so has each output.
+ * The framework's total goes with them. It would tell the node that the missing count is 0.
  * @param {Json} report
  * @param {boolean} hasOutput
  * @returns {Json}
  */
-export const withoutFilledZeros = (report, hasOutput) => ({
-  ...report,
-  inputTokens: report.inputTokens || undefined,
-  outputTokens: report.outputTokens || (report.inputTokens && !hasOutput ? report.outputTokens : undefined),
-  totalTokens: report.totalTokens || undefined,
-});
+export function withoutFilledZeros(report, hasOutput) {
+  const inputTokens = report.inputTokens || undefined;
+  const outputTokens = report.outputTokens || (inputTokens && !hasOutput ? report.outputTokens : undefined);
+  const hasBoth = inputTokens !== undefined && outputTokens !== undefined;
+  return { ...report, inputTokens, outputTokens, totalTokens: (hasBoth && report.totalTokens) || undefined };
+}
 
 /**
  * Adds entries up for a terminal event: by provider and model, and with only the fields of AG-UI. It leaves out the

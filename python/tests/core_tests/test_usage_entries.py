@@ -4,7 +4,7 @@ from typing import Any
 
 import pytest
 
-from runlog._usage._entries import Requested, entry_of
+from runlog._usage._entries import Requested, entry_of, without_filled_zeros
 from runlog._usage._provider_reports import anthropic_reports, chat_report, gemini_report, responses_report
 
 COUNTS = {"inputTokens": 10, "outputTokens": 2, "totalTokens": 12}
@@ -95,3 +95,8 @@ def test_an_advisor_has_neither_the_model_nor_the_speed_of_the_request() -> None
     reports = anthropic_reports({"model": "m", "usage": USAGE | {"iterations": iterations, "speed": "fast"}})
     entries = [entry_of(Requested(None, "m", {"speed": "fast"}), report) for report in reports]
     assert entries == [{"model": "large", **COUNTS}, {"model": "m", "tier": "fast", **COUNTS}]
+
+
+@pytest.mark.parametrize(("missing", "known"), [("inputTokens", "outputTokens"), ("outputTokens", "inputTokens")])
+def test_a_total_does_not_hide_a_missing_count(missing: str, known: str) -> None:
+    assert without_filled_zeros({missing: 0, known: 2, "totalTokens": 2}, has_output=True) == {known: 2}

@@ -89,8 +89,11 @@ def without_filled_zeros(report: JsonObject, *, has_output: bool) -> JsonObject:
     """Removes the zeros with which a framework replaces missing counts. Each prompt and each output has tokens."""
     if not report.get("inputTokens") and not report.get("outputTokens"):
         return {name: value for name, value in report.items() if value}
-    is_missing = {"inputTokens": not report.get("inputTokens"), "outputTokens": has_output}
-    return {name: value for name, value in report.items() if value or not is_missing.get(name)}
+    for name in ("inputTokens", "outputTokens") if has_output else ("inputTokens",):
+        if not report.get(name):
+            # The framework's total would tell the node that the missing count is 0.
+            return {field: value for field, value in report.items() if field not in (name, "totalTokens")}
+    return report
 
 
 def _first_text(*values: object) -> str | None:
