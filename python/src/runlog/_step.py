@@ -25,6 +25,7 @@ from ._lease._run_writer import RunWriter
 from ._option_names import with_checked_methods
 from ._records._steps_of_earlier_resumes import StepOrigin
 from ._records._unordered_replay import UnorderedReplay
+from ._usage._counted_calls import CountedCall, take_reported
 from ._usage._model_calls import ModelCalls
 from ._usage._step_usage_check import checked_usage
 
@@ -75,8 +76,12 @@ class Step:
 
         The fields are `provider`, `model`, `tier`, `inputTokens`, `outputTokens`, `cachedInputTokens`, `webSearches`
         and so on. `inputTokens` includes the cached ones. Without it or `outputTokens`, the sums are incomplete.
+
+        A call of a LangChain model that runlog has counted in this step, with the same tokens, counts only once.
         """
-        self._work.model_calls.add_finished(self._work.name, checked_usage(tokens))
+        entry = checked_usage(tokens)
+        if not take_reported(self._work.counted_calls, entry):
+            self._work.model_calls.add_finished(self._work.name, entry)
 
     def emit(self, *events: dict[str, Any]) -> None:
         """Adds AG-UI events. They are stored with the step's result, or never."""
@@ -122,6 +127,8 @@ class Attempt:
         """Callbacks that run when the function has ended. They can still add to `notes`."""
         self.record_fields: JsonObject = {}
         """What an integration adds to the record with which the step ends."""
+        self.counted_calls: list[CountedCall] = []
+        """The model calls in or below this step that an integration has counted."""
 
         # What kind of step it is.
         self.repeat = True

@@ -28,8 +28,8 @@ class ModelCalls:
         self._numbers = itertools.count(1)
         self._lock = threading.Lock()
 
-    def begin(self, step: str, requested: Requested, id: str | None = None) -> "ModelCall":
-        """Records that a call is sent. It needs an `id` only if another host can end it."""
+    def begin(self, step: str | None, requested: Requested, id: str | None = None) -> "ModelCall":
+        """Records that a call is sent, in a step or outside all. It needs an `id` only if another host can end it."""
         call = ModelCall(self, id or self._next_id(), step, requested)
         self.write(call.id, step, {"pending": [entry_of(requested, {})]})
         return call
@@ -38,7 +38,7 @@ class ModelCalls:
         """Records a call that the program has made and counted itself."""
         self.write(self._next_id(), step, {"usage": [entry]})
 
-    def write(self, id: str, step: str, fields: JsonObject) -> None:
+    def write(self, id: str, step: str | None, fields: JsonObject) -> None:
         """Writes a record of a call, unless the call has ended."""
         with self._lock:
             if id in self._journal.ended_model_calls:
@@ -46,7 +46,8 @@ class ModelCalls:
             if "usage" in fields:
                 self._journal.ended_model_calls.add(id)
                 self._journal.usage += fields["usage"]
-            self._writer.defer(step_record({"modelCall": id, "in": step, **fields}), also_after_stop=True)
+            place = {"in": step} if step else {}
+            self._writer.defer(step_record({"modelCall": id, **place, **fields}), also_after_stop=True)
 
     def _next_id(self) -> str:
         return f"{self._writer.held_run.epoch}-{next(self._numbers)}"
@@ -55,7 +56,7 @@ class ModelCalls:
 class ModelCall:
     """A call that was sent. Only its first end counts. `_entries.py` describes the reports."""
 
-    def __init__(self, calls: ModelCalls, id: str, step: str, requested: Requested) -> None:
+    def __init__(self, calls: ModelCalls, id: str, step: str | None, requested: Requested) -> None:
         self._calls, self.id, self._step, self._requested = calls, id, step, requested
         self.has_early_counts = False
         """Whether `count_early` has written its record."""

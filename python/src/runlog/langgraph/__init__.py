@@ -24,8 +24,10 @@ These files take part in running a graph:
     _steps_in_nodes.py        how `run.step` and the waits behave inside a node
     _node_attempts.py         counts the attempts of a node with a `retry_policy`
     _renamed_steps.py         stops a retried subgraph before it repeats a finished step
-    _model_usage_records.py   the tokens of each model call
-    _model_reports.py         reads them from what LangChain passes on
+    _model_usage_records.py   a step and the tokens of each model call
+    _calls_outside_invoke.py  the tokens of the agent's other calls of LangChain's models
+    _call_meter.py            writes the usage records for both
+    _model_reports.py         reads the tokens from what LangChain passes on
     _broken_stream_retry.py   repeats a model call whose stream has broken
     _stream_end_detection.py  notices that a model's stream has ended too early
     _drain.py                 stops a graph where a new host loses no work
@@ -82,6 +84,7 @@ keeps readers from getting a graph's result twice.
     _transcript/_result_marks.py        remembers both for other hosts and later runs
 """
 
+from . import _calls_outside_invoke  # noqa: F401 (it registers its hook)
 from ._invoke import checkpointer, invoke
 from ._tool_node_wrapper import durable_tools
 

@@ -19,7 +19,6 @@ from langchain_core.messages import AIMessage, BaseMessage
 from langchain_core.outputs import ChatGenerationChunk, LLMResult
 
 from .._api_types import JsonObject
-from .._breaks import has_reached_no_model
 from .._events import step_record
 from .._records._exception_codec import cause_of
 from .._records._failures import attempt_fields
@@ -28,8 +27,8 @@ from .._runtime._thread_origins import context_of_caller
 from .._step import Attempt
 from .._steps._scope import escape_step_name
 from .._usage._entries import Requested
-from .._usage._model_calls import ModelCall
-from ._model_reports import ReplyUsage, is_from_cache, requested_by
+from ._call_meter import CallMeter, first_message
+from ._model_reports import requested_by
 from ._namespaces import node_names
 from ._state._state_lineage import GRAPH_STEP
 from ._state._state_store import StateStore
@@ -52,9 +51,8 @@ class _ModelStep:
     mark: JsonObject
     """Fields for the record, by which later runs learn which attachments the model has accepted or rejected."""
     requested: Requested
-    call: ModelCall
+    meter: CallMeter
     """The latest attempt. A broken stream is followed by a second one."""
-    usage: ReplyUsage
     enclosing: list[Attempt]
     """The steps inside which the model was called."""
 
@@ -86,11 +84,9 @@ class UsageRecorder(BaseCallbackHandler):
         mark = prompt_mark_of(self._execution, user_messages, settings.get("ls_model_name"))
         self._execution.writer.defer(step_record(self._execution.with_host_name_once({"begin": name})))
         requested = requested_by(settings, details.get("invocation_params") or {}, messages[0])
-        call = self._execution.model_calls.begin(name, requested)
         enclosing = context_of_caller().run(list, self._execution.scopes.enclosing())
-        self._steps[run_id] = _ModelStep(
-            name, time.monotonic(), mark, requested, call, ReplyUsage(requested), enclosing
-        )
+        meter = self._begin_call(name, requested, enclosing)
+        self._steps[run_id] = _ModelStep(name, time.monotonic(), mark, requested, meter, enclosing)
         for attempt in enclosing:
             attempt.open_framework_calls.add(run_id)
 
@@ -106,16 +102,13 @@ class UsageRecorder(BaseCallbackHandler):
 
     def on_llm_new_token(self, token: Any, *, chunk: Any = None, run_id: uuid.UUID, **_: Any) -> None:
         step = self._steps.get(run_id)
-        if step and isinstance(chunk, ChatGenerationChunk) and step.usage.add(chunk) and not step.call.has_early_counts:
-            step.call.count_early(step.usage.reports())
+        if step and isinstance(chunk, ChatGenerationChunk):
+            step.meter.add(chunk)
 
     def on_llm_error(self, error: BaseException, *, run_id: uuid.UUID, **details: Any) -> None:
         if not (step := self._take_step(run_id)):
             return
-        if not step.usage.has_streamed and has_reached_no_model(error):
-            step.call.end_as_free()
-        else:
-            step.call.end(step.usage.reports(_first_message(details.get("response"))), is_final=False)
+        step.meter.fail(error, details.get("response"))
         # A call that is cancelled because the run has stopped is not a failure, and gets no outcome.
         if isinstance(error, Exception) or not self._execution.held_run.has_stopped:
             self._add_outcome(step, attempt_fields(error) | {"cause": _cause_of(error)} | step.mark)
@@ -123,11 +116,8 @@ class UsageRecorder(BaseCallbackHandler):
     def on_llm_end(self, response: LLMResult, *, run_id: uuid.UUID, **_: Any) -> None:
         if not (step := self._take_step(run_id)):
             return
-        reply = _first_message(response)
-        if is_from_cache(reply):
-            step.call.end_as_free()
-        else:
-            step.call.end(step.usage.reports(reply, response.llm_output), is_final=True)
+        step.meter.finish(response)
+        reply = first_message(response)
         has_preview = self._stores_instructions and isinstance(reply, AIMessage)
         value = ({"message": _preview_of(reply)} if has_preview else {}) | step.mark
         self._add_outcome(step, {"value": value or None})
@@ -135,14 +125,13 @@ class UsageRecorder(BaseCallbackHandler):
     def count_discarded(self, run_id: uuid.UUID, reply: BaseMessage) -> None:
         """Ends an attempt whose reply is whole, but is requested again."""
         if step := self._steps.get(run_id):
-            step.call.end(step.usage.reports(reply), is_final=True)
+            step.meter.discard(reply)
 
     def restart(self, run_id: uuid.UUID) -> None:
         """Ends the attempt whose stream has broken, and begins another. The provider bills both."""
         if step := self._steps.get(run_id):
-            step.call.end(step.usage.reports(), is_final=False)
-            step.call = self._execution.model_calls.begin(step.name, step.requested)
-            step.usage = ReplyUsage(step.requested)
+            step.meter.discard(None)
+            step.meter = self._begin_call(step.name, step.requested, step.enclosing)
 
     def store_rest(self) -> None:
         """Stores the records that still wait for an append of the graph, even if the run was cancelled."""
@@ -150,6 +139,9 @@ class UsageRecorder(BaseCallbackHandler):
         while outcomes:
             append = writer.add_after_stop if writer.held_run.has_stopped else writer.stream
             append(step_record(outcomes.pop(0)))
+
+    def _begin_call(self, name: str, requested: Requested, enclosing: list[Attempt]) -> CallMeter:
+        return CallMeter(self._execution.model_calls.begin(name, requested), requested, enclosing)
 
     def _take_step(self, run_id: uuid.UUID) -> _ModelStep | None:
         """Forgets a call that has ended."""
@@ -184,11 +176,3 @@ def _preview_of(reply: AIMessage) -> JsonObject:
         for call in reply.tool_calls[:_PREVIEW_CALLS]
     ]
     return {"content": reply.text[:_PREVIEW_CHARS], "tool_calls": calls}
-
-
-def _first_message(response: LLMResult | None) -> Any:
-    """Returns the message of a model's first choice. Each choice has the tokens of the whole call."""
-    for choices in response.generations if response else ():
-        for choice in choices:
-            return getattr(choice, "message", None)
-    return None

@@ -28,13 +28,23 @@ def is_in_job() -> bool:
 
 
 def in_context(
-    job: Callable[..., Any], context: Context, on_stop: Callable[..., Any], on_call: Callable[..., Any] | None = None
+    job: Callable[..., Any],
+    context: Context,
+    on_stop: Callable[..., Any],
+    on_call: Callable[..., Any] | None = None,
+    kept: ContextVar[Any] | None = None,
 ) -> Callable[..., Any]:
     """Wraps a job so that each call runs in a copy of `context`.
 
     `on_call` runs first, in the caller's own context. If it returns a value, the call returns that, and the job does
-    not run. It and `on_stop` get the positional arguments of the call.
+    not run. It and `on_stop` get the positional arguments of the call. The variable `kept` has the caller's value.
     """
+
+    def new_context() -> Context:
+        copied = context.copy()
+        if kept:
+            copied.run(kept.set, kept.get())
+        return copied
 
     def call(arguments: tuple[Any, ...], named: dict[str, Any]) -> Any:
         _job_runner.set(_task_or_thread())
@@ -45,11 +55,11 @@ def in_context(
         if on_call and (refusal := on_call(*arguments)) is not None:
             return refusal
         try:
-            result = context.copy().run(call, arguments, named)
+            result = new_context().run(call, arguments, named)
         except asyncio.CancelledError:
             return on_stop(*arguments)
         if inspect.isawaitable(result):
-            return _awaited_in(context.copy(), result, lambda: on_stop(*arguments))
+            return _awaited_in(new_context(), result, lambda: on_stop(*arguments))
         return result
 
     @functools.wraps(job)

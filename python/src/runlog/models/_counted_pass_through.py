@@ -10,6 +10,7 @@ from typing import Any
 
 from .._breaks import has_reached_no_model
 from .._step import Attempt
+from .._usage._hooked_calls import take_hooked_calls
 from ._failures import ModelError
 from ._httpx_client_cache import package_of
 from ._live_events import LiveEvents
@@ -23,6 +24,7 @@ async def pass_through_async(client: Any, request: Any, attempt: Attempt | None)
     parsed = model_request(request, await request.aread()) if attempt else None
     if not attempt or not parsed:
         return await client.send(request, stream=True)
+    take_hooked_calls()
     exchange = Exchange(parsed, attempt, LiveEvents(), begin_call(parsed, attempt))
     with _ending_call_on_error(exchange):
         return _counted(request, await client.send(request, stream=True), exchange)
@@ -33,6 +35,7 @@ def pass_through_blocking(client: Any, request: Any, attempt: Attempt | None) ->
     parsed = model_request(request, request.read()) if attempt else None
     if not attempt or not parsed:
         return client.send(request, stream=True)
+    take_hooked_calls()
     exchange = Exchange(parsed, attempt, LiveEvents(), begin_call(parsed, attempt))
     with _ending_call_on_error(exchange):
         return _counted(request, client.send(request, stream=True), exchange)

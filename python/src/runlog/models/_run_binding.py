@@ -19,6 +19,7 @@ from .._runtime._open_steps import bound_to
 from .._runtime._thread_origins import context_of_caller
 from .._step import Attempt, Step, current_attempt
 from .._steps._framework import current_framework
+from .._usage._hooked_calls import hooked_calls
 from ._context_switching import in_context
 from ._tools._expected_tool_calls import TOOL_NAME
 from ._tools._skipped_call_check import SkippedCallCheck
@@ -86,7 +87,8 @@ def transport_for(
         run._execution.singleton(TransportUse)
     check = functools.partial(check_owner, context, is_silent=silent)
     for name in ("handle_request", "handle_async_request"):
-        setattr(durable, name, in_context(getattr(durable, name), context, on_stop=_reject_request, on_call=check))
+        bound = in_context(getattr(durable, name), context, on_stop=_reject_request, on_call=check, kept=hooked_calls)
+        setattr(durable, name, bound)
     return durable
 
 

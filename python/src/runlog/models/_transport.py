@@ -17,6 +17,7 @@ from .._option_names import flag_of
 from .._retry import Backoff, Retry
 from .._runtime._threads import in_loop, in_thread
 from .._step import Attempt
+from .._usage._hooked_calls import take_hooked_calls
 from ._calling_run import attempt_that_counts_request, run_for_model_request, wait_for
 from ._counted_pass_through import pass_through_async, pass_through_blocking
 from ._failures import ModelError, SdkResponse, response_for_error
@@ -77,6 +78,7 @@ class DurableTransport(_AnyTransport):  # type: ignore[misc]
             return error_response(request, error)
         if not run or not parsed:
             return await pass_through_async(client, request, None if run else _counting_attempt(request))
+        take_hooked_calls()
         # Inside another step, a poll for an OpenAI background response is first sent without a step. Otherwise a retry
         # would replay "in_progress" forever. A poll that finds the response finished is repeated below as a step.
         if is_poll_without_step(run, request, parsed):
@@ -107,6 +109,7 @@ class DurableTransport(_AnyTransport):  # type: ignore[misc]
             return error_response(request, error)
         if not run or not parsed:
             return pass_through_blocking(client, request, None if run else _counting_attempt(request))
+        take_hooked_calls()
         if is_poll_without_step(run, request, parsed):
             response = client.send(request)
             if not is_finished(parsed, response):
