@@ -1,7 +1,8 @@
 """Records the usage of one attempt at a model call, from what the SDK passes on.
 
 A stream has the provider's own reply: the events of Responses, or the raw chunks of Chat Completions. A reply without a
-stream has only the SDK's counts, and names neither its model nor its tier. Those of the request count then.
+stream has the SDK's counts, and only `_response_span.py` can find its model and its tier. Without these, it gets the
+prices of the request, and a count that makes the cost incomplete. A router may have let another model reply.
 """
 
 from types import TracebackType
@@ -17,6 +18,7 @@ from .._usage._model_calls import ModelCall
 from .._usage._provider_reports import chat_report, responses_report, with_surplus_as_output
 
 _LAST_EVENTS = ("response.completed", "response.incomplete", "response.failed")
+_FIELDS_OF_REPLY = ("model", "service_tier", "usage", "tool_usage")
 
 
 def requested_by(model: str, settings: Any, prompt: Any) -> Requested:
@@ -63,11 +65,14 @@ class CallUsage:
             has_counts = self._chat is None and getattr(event.response, "usage", None) is not None
             self._call.end([self._report()], is_final=has_whole_reply or has_counts)
 
-    def add_response(self, response: ModelResponse) -> None:
-        """Takes a reply that came as a whole."""
+    def add_response(self, response: ModelResponse, provider_reply: Any) -> None:
+        """Takes a reply that came as a whole, and the provider's form of it or None."""
         usage = {name: _json_of(value) for name, value in vars(response.usage).items()}
-        report = responses_report({"usage": usage, "output": [_tool_fields_of(item) for item in response.output]})
-        report = without_filled_zeros(report, has_output=bool(response.output))
+        reply = {name: _json_of(getattr(provider_reply, name, None)) for name in _FIELDS_OF_REPLY}
+        reply |= {"usage": usage, "output": [_tool_fields_of(item) for item in response.output]}
+        report = without_filled_zeros(responses_report(reply), has_output=bool(response.output))
+        if provider_reply is None:
+            report["repliesOfUnknownModel"] = 1
         is_chat = response.response_id is None
         self._call.end([with_surplus_as_output(report) if is_chat else report], is_final=True)
 
@@ -83,8 +88,7 @@ class CallUsage:
     def _report(self) -> JsonObject:
         if self._chat is not None:
             return chat_report(self._chat)
-        names = ("model", "service_tier", "usage", "tool_usage")
-        response = {name: _json_of(getattr(self._response, name, None)) for name in names}
+        response = {name: _json_of(getattr(self._response, name, None)) for name in _FIELDS_OF_REPLY}
         items = getattr(self._response, "output", None) or self._items
         report = responses_report(response | {"output": [_tool_fields_of(item) for item in items]})
         return without_filled_zeros(report, has_output=bool(items))

@@ -100,7 +100,7 @@ class DurableModel(ModelProxy):
             return await stream.read(self.original.stream_response(*request.positional, **request.named), on_event)
 
         async def unstreamed() -> JsonObject:
-            return stream.value_of(await self.original.get_response(*request.positional, **request.named))
+            return await stream.read_whole(self.original.get_response(*request.positional, **request.named))
 
         preferred, fallback = (unstreamed, streamed) if is_retry else (streamed, unstreamed)
         try:

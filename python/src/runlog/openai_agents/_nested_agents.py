@@ -143,7 +143,7 @@ class _InnerModel(ModelProxy):
         request = self.request_of(arguments, options)
 
         async def call_model(stream: ModelStream) -> JsonObject:
-            return stream.value_of(await self.original.get_response(*request.positional, **request.named))
+            return await stream.read_whole(self.original.get_response(*request.positional, **request.named))
 
         return response_of(await self._step(request, call_model))
 

@@ -4,7 +4,7 @@ A broken stream must not be stored as a reply. With Chat Completions, the SDK ca
 the connection ended early. So this module also watches the raw chunks, through a monkey patch.
 """
 
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator, Awaitable, Callable
 from typing import Any
 
 from agents import Model, ModelBehaviorError, ModelResponse
@@ -16,6 +16,7 @@ from ._call_usage import CallUsage
 from ._chunk_reader_patch import chunk_reader
 from ._private_api import turn_decision
 from ._reply_codec import reply_value, turn_of
+from ._response_span import with_provider_reply
 
 # Errors inside a stream that are worth a retry. Without a stream, the provider's client would retry them itself.
 _TRANSIENT_CODES = ("server_error", "rate_limit_exceeded")
@@ -61,9 +62,10 @@ class ModelStream:
         # A model can also say whether the agent's turn ends. `turn_of` stores that in the value, too.
         return reply_value(response.id, model, output, response.usage) | turn_of(turn_decision(self.end))
 
-    def value_of(self, response: ModelResponse) -> JsonObject:
-        """Returns the value of the step for a reply that came as a whole."""
-        self._usage.add_response(response)
+    async def read_whole(self, call: Awaitable[ModelResponse]) -> JsonObject:
+        """Awaits a call without a stream, and returns the value of the step."""
+        response, provider_reply = await with_provider_reply(call)
+        self._usage.add_response(response, provider_reply)
         return reply_value(response.response_id, self._name, response.output, response.usage) | turn_of(response)
 
     def _add(self, event: Any) -> None:
