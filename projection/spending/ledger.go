@@ -79,7 +79,8 @@ func (l *Ledger) RecordedUsage() json.RawMessage {
 	l.abandonCalls()
 	var sums billBuilder
 	for _, it := range l.recorded.result().Items {
-		if it.total != (modelcall.Counts{}) {
+		// A call without counts has not used 0 tokens. But runs up to level 18 keep the rows that they have always had.
+		if it.total != (modelcall.Counts{}) || !l.hasCallRecords {
 			sums.item(modelcall.Names{Provider: it.Provider, Model: it.Model}).total.Add(&it.total)
 		}
 	}
@@ -175,6 +176,8 @@ func (l *Ledger) addSums(record *stepRecord) {
 		for i := range entries {
 			if e := &entries[i]; e.tokens() > 0 || record.hasSucceeded && !hasTokens {
 				l.addReported(e, true)
+			} else {
+				l.recorded.item(e.names)
 			}
 		}
 	default:
