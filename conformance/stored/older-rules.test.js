@@ -24,7 +24,9 @@ const column = (list, field) => list.map((entry) => entry[field]);
  * @param {unknown} expected
  */
 async function becomes(read, expected) {
-  await until("the new result", async () => isDeepStrictEqual(await read(), expected)).catch(() => {});
+  // A read can fail meanwhile, because the node replaces the files of the tables.
+  const isThere = async () => isDeepStrictEqual(await read().catch(() => undefined), expected);
+  await until("the new result", isThere).catch(() => {});
   assert.deepEqual(await read(), expected);
 }
 
