@@ -152,6 +152,15 @@ it("agentEvents keeps the finished calls of a run that is stopped", async () => 
   assert.deepEqual([inputTokens, complete], [200, false]);
 });
 
+it("agentEvents marks a call that is stopped before its reply", async () => {
+  const sent = Promise.withResolvers();
+  const model = createOpenAI({ apiKey, baseURL: mock.url, fetch: () => new Promise(() => sent.resolve()) }).chat("m");
+  const { runId, done } = await cluster.log.record((run) => agentEvents(streamText({ model, prompt }), run.runId));
+  await sent.promise;
+  await cluster.log.cancel(runId);
+  assert.deepEqual([(await done).status, (await usageOf(runId)).complete], ["cancelled", false]);
+});
+
 it("agentEvents yields no step record, and copies of its events keep each call", async () => {
   const options = aiSdkOptions({ api: "openai", url: mock.script({ turns: withTool }).url, charge: () => "ok" });
   let sent = "";

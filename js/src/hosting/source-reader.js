@@ -79,7 +79,12 @@ export class SourceReader {
    * @param {boolean} [isCancelled]
    */
   usageAfterCut(isCancelled) {
-    return this.#usage.recordsAfterCut(isCancelled).map(serializeEvent);
+    const records = this.#usage.recordsAfterCut(isCancelled);
+    // A source that waits for its first reply has yielded nothing, and the log takes no record before RUN_STARTED.
+    const { runId, threadId, tail } = this.#heldRun;
+    const needsStart = records.length > 0 && this.#iterator && !this.hasEvents && tail === 0;
+    const start = needsStart ? [{ type: "RUN_STARTED", input: this.#options.input, threadId, runId }] : [];
+    return [...start, ...records].map(serializeEvent);
   }
 
   closeSource() {
