@@ -96,10 +96,13 @@ test("Back shows a page again only with the credential that has loaded it", asyn
   const tab = await Tab.open("/ui/runs/acme:run");
   await tab.signIn(acme.key);
   await tab.shows("secret of acme");
-  await tab.leave();
-  await tab.run("history.back()");
-  await tab.shows("secret of acme");
-  assert.equal(await tab.run("window.isOldCopy"), true, "the browser has not used its cache");
+  // A browser is free to drop a page from its cache, and sometimes does on a busy machine.
+  await until("a page from the browser's cache", async () => {
+    await tab.leave();
+    await tab.run("history.back()");
+    await tab.shows("secret of acme");
+    return tab.run("window.isOldCopy");
+  });
 
   await tab.leave();
   await tab.run(`[...document.querySelectorAll("button")].find((b) => b.innerText === "Sign out").click()`);
