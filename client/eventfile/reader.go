@@ -10,9 +10,8 @@ import (
 	"math/bits"
 	"strings"
 
-	"github.com/runlog/runlog/internal/textfile"
-
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/textfile"
 )
 
 // This file has the [Reader]. It detects the form of the input (JSON objects, arrays of them, or server-sent events), decodes
@@ -213,7 +212,7 @@ func (c *lineCounter) Read(p []byte) (int, error) {
 	if c.overLimit() {
 		return 0, fmt.Errorf("the event is larger than the limit of %d bytes", event.MaxEventBytes)
 	}
-	n, err := c.r.Read(p)
+	n, err := readPastWhiteSpace(c.r, p)
 	// first is the bit for p[0]. Grow the bit set to cover all new bytes, and then set the bit of each line break.
 	first := c.read - c.counted&^63
 	c.breaks = append(c.breaks, make([]uint64, int((first+int64(n))/64)+1-len(c.breaks))...)
@@ -231,6 +230,21 @@ func (c *lineCounter) Read(p []byte) (int, error) {
 		c.err = err
 	}
 	return n, err
+}
+
+// readPastWhiteSpace reads until p is full or has more than white space. After each read, the JSON decoder scans the white
+// space before an event again, so short reads of a long gap would take quadratic time. No event ends with white space, so
+// none is delayed.
+func readPastWhiteSpace(r io.Reader, p []byte) (int, error) {
+	filled := 0
+	for {
+		n, err := r.Read(p[filled:])
+		onlySpace := len(bytes.TrimLeft(p[filled:filled+n], whiteSpace)) == 0
+		filled += n
+		if err != nil || !onlySpace || filled == len(p) {
+			return filled, err
+		}
+	}
 }
 
 // overLimit reports whether more bytes were read for the current event than an event can have. It allows 1 MiB more,

@@ -146,6 +146,19 @@ func TestLongGap(t *testing.T) {
 	}
 }
 
+// TestShortReadsOfAGap: the decoder gets a gap in one read, however the input has cut it. The read ends at the first other byte.
+func TestShortReadsOfAGap(t *testing.T) {
+	t.Parallel()
+	gap := strings.Repeat(" \r\n\t", 100)
+	for size, want := range map[int]string{64: gap[:64], 1000: gap + "{"} {
+		counter := &lineCounter{r: iotest.OneByteReader(strings.NewReader(gap + first))}
+		p := make([]byte, size)
+		if n, err := counter.Read(p); err != nil || string(p[:n]) != want {
+			t.Errorf("a buffer of %d bytes: got %d bytes and %v, want %d bytes", size, n, err, len(want))
+		}
+	}
+}
+
 // TestReadError: an error of the input is not reported as an incomplete event.
 func TestReadError(t *testing.T) {
 	t.Parallel()

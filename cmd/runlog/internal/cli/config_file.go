@@ -8,9 +8,9 @@ import (
 	"os"
 	"strings"
 
-	"github.com/runlog/runlog/internal/textfile"
-
 	"github.com/alecthomas/kong"
+
+	"github.com/runlog/runlog/internal/textfile"
 )
 
 // ConfigFile is the path of a JSON file with flags, for example {"id": "n1", "data": "/var/lib/runlog"}. A list
