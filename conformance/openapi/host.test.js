@@ -180,7 +180,8 @@ test("the guide's host begins no step after it has lost its run, and serves the 
   const charge = await shop.held();
   await shop.send("POST", "/r/lease", { holder: "other", agent: "shop", leaseMs: 600_000, steal: true, ifEpoch: 1 });
   charge.end("1");
-  await shop.ask("next");
+  // In the thread of the lost run, a message would wait for that run.
+  await shop.send("POST", "", { runId: "next", threadId: "another", agent: "shop", input: { messages } });
   assert.equal(await shop.status("next"), "completed");
   assert.deepEqual(
     shop.calls.map(({ service }) => service),
