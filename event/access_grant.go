@@ -94,7 +94,7 @@ func ParseGrants(raw []byte) ([]Grant, error) {
 			return nil, fmt.Errorf("have the unknown field %s; a grant has may, and prefix, thread, run or stream. It can have runs, with agent, onBusy, limit, priority and metadata", field)
 		}
 		if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
-			// From Go 1.27 on, the path begins with the index of the grant.
+			// The path begins with the index of the grant.
 			if field := strings.TrimLeft(wrong.Field, "0123456789."); strings.HasPrefix(field, "runs") {
 				return nil, fmt.Errorf("have a wrong type in %s", field)
 			}

@@ -2,14 +2,9 @@
 # Runs the Go tests of the first two tiers with the race detector. Its arguments go to go test. With --compile as the first one,
 # it only compiles the tests.
 #
-# In Go 1.26, all timers of a testing/synctest bubble share one context of the race detector. If two timers fire on
-# different threads, the detector itself can crash. Go 1.27 has one context for each processor. The go command
-# downloads this version if necessary. Remove this script when go.mod requires Go 1.27.
-#
 # -race also checks each conversion of an unsafe pointer. Badger converts one for each step in its memtables, so this
 # check is off there. Races are still found there.
 set -euo pipefail
-export GOTOOLCHAIN=go1.27.3
 export GORACE=${GORACE:-atexit_sleep_ms=0} # each test binary would otherwise sleep for a second at its end
 flags=(-race -tags 'e2e,nomsgpack' -gcflags='github.com/dgraph-io/...=-d=checkptr=0')
 if [ "${1:-}" = --compile ]; then

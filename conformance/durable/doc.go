@@ -8,5 +8,5 @@
 //
 // With -reference it tests the protocol's own reference server instead.
 //
-// It needs Node 20 or later and npm. conformance/run starts it.
+// It needs Node.js and npm. conformance/run starts it.
 package main

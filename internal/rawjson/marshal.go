@@ -1,5 +1,3 @@
-//go:build go1.27 && goexperiment.jsonv2
-
 package rawjson
 
 import (
@@ -8,7 +6,7 @@ import (
 	jsonv2 "encoding/json/v2"
 )
 
-// Since Go 1.27, a json.Encoder escapes U+2028 and U+2029 in raw JSON, and it has no setting against that.
+// A json.Encoder escapes U+2028 and U+2029 in raw JSON, and it has no setting against that.
 var options = jsonv2.JoinOptions(json.DefaultOptionsV1(), jsontext.EscapeForHTML(false), jsontext.EscapeForJS(false))
 
 // Marshal is like json.Marshal, but does not escape <, >, &, U+2028 and U+2029 in raw JSON.

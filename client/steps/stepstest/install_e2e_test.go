@@ -30,14 +30,14 @@ export GIT_ALLOW_PROTOCOL=file GOPRIVATE=github.com/runlog GOSUMDB=off GOPROXY="
 export PATH="$(go env GOROOT)/bin:$PATH" GOTOOLCHAIN=local GOMODCACHE="$PWD/modules" GOFLAGS="$GOFLAGS -modcacherw -trimpath -buildvcs=false -mod=mod"
 cd program
 go mod init example.com/program
-go mod edit -go=1.26.0
+go mod edit -go=1.27.0
 cp ../repository/examples/steps/main.go .
 go get github.com/runlog/runlog/client
 go build -o program .
 sed -n '/^\/\/ bakery_test.go/,/^}/p' ../repository/docs/howto/test.md >bakery_test.go
 go test -vet=off -v . | grep -e '--- PASS'
 test -f "$(go list -m -f '{{.Dir}}' github.com/runlog/runlog)/LICENSE"
-grep -x 'go 1.26.0' go.mod
+grep -x 'go 1.27.0' go.mod
 mkdir node
 cp "$SOURCE/client/steps/stepstest/testdata/node.go" node
 go run ./node >printed
