@@ -72,11 +72,11 @@ steps: ## test the rules of steps with all pairs of languages and more random pr
 
 lives: ## play random lives of a chat in the app of the guide, with SQLite and Postgres (LIVES=300 FIRST=1)
 	conformance/install apps
-	PATH="$$(scripts/node22.sh):$$PATH" LIVES=$(or $(LIVES),300) FIRST=$(or $(FIRST),1) node --experimental-vm-modules conformance/apps/life.test.js
+	LIVES=$(or $(LIVES),300) FIRST=$(or $(FIRST),1) node --experimental-vm-modules conformance/apps/life.test.js
 
 chats: ## play random chats with and without summaries (CHATS=5 FIRST=1)
 	conformance/install models
-	PATH="$$(scripts/node22.sh):$$PATH" CHATS=$(or $(CHATS),5) FIRST=$(or $(FIRST),1) node conformance/models/summaries.test.js
+	CHATS=$(or $(CHATS),5) FIRST=$(or $(FIRST),1) node conformance/models/summaries.test.js
 
 ##@ Test with other people's programs
 

@@ -58,7 +58,6 @@ lint_suite() { # a suite of conformance/run
 }
 
 test_javascript() { # file
-  PATH=$(scripts/node22.sh):$PATH
   cd "$(dirname "$1")"
   node --experimental-vm-modules --test --test-force-exit --test-reporter=dot "$(basename "$1")"
 }

@@ -7,7 +7,7 @@
 # Each request has one message of 256 bytes, and each stream has one writer. Each round measures the
 # servers in turn. Every measurement uses a new server, and nothing else runs meanwhile. runlog is a cluster
 # of three nodes, which syncs to disk on a majority before it acknowledges. The reference server is one
-# process. Writers send to the leader, or with -a to all nodes. Needs Go, Node 20 or later, and npm.
+# process. Writers send to the leader, or with -a to all nodes. Needs Go, Node 26 or later, and npm.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 

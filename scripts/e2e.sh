@@ -11,7 +11,7 @@
 #   conformance  published clients, real agents, a browser and S3 servers. SUITES="js steps" selects suites of conformance/run
 #   python       the Python package
 #
-# Needs Go, the git history, Node 20 or later, npm, micromamba, and uv or python3 with venv.
+# Needs Go, the git history, Node 26 or later, npm, micromamba, and uv or python3 with venv.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 [ $# -gt 0 ] || set -- go mutations conformance python

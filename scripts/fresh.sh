@@ -43,7 +43,6 @@ test_go() { # package
 
 test_javascript() { # file
   [[ $1 != conformance/* ]] || conformance/install "$(cut -d / -f 2 <<<"$1")"
-  PATH=$(scripts/node22.sh):$PATH
   cd "$(dirname "$1")"
   case $1 in
   conformance/durable/*) go run . -only node -t 'Property-Based' ;;

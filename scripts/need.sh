@@ -5,7 +5,7 @@
 #   scripts/need.sh node chromium micromamba
 #
 # Three names are not programs: `history` is the whole git history, `namespaces` the right to create a network namespace, and `jdk`
-# a JDK 17 or later.
+# a JDK 25 or later.
 # For `uv`, a python3 with venv is enough, because python/environment can then install uv.
 set -euo pipefail
 
@@ -19,24 +19,22 @@ releases() {
 has() {
 	case $1 in
 	chromium) [ -x "${CHROMIUM:-/usr/bin/chromium}" ] ;;
-	node) node -e 'process.exit(parseInt(process.versions.node) >= 20 ? 0 : 1)' ;;
+	node) node -e 'process.exit(parseInt(process.versions.node) >= 26 ? 0 : 1)' ;;
 	history) releases ;;
-	jdk) javac --release 17 --version ;;
+	jdk) javac --release 25 --version ;;
 	namespaces) [ "$UID" = 0 ] || unshare --net --map-root-user true ;;
 	uv) command -v uv || python3 -c 'import ensurepip, venv' ;;
 	*) command -v "$1" ;;
 	esac >/dev/null 2>&1
 }
 
-# packages prints Debian's packages for a program, or nothing.
+# packages prints Debian's packages for a program, or nothing. Debian's Node.js and JDK are too old.
 packages() {
 	case $1 in
-	chromium | curl | git | make | npm | python3) echo "$1" ;;
+	chromium | curl | git | make | python3) echo "$1" ;;
 	gcc) echo gcc libc6-dev ;;
 	ip) echo iproute2 ;;
-	jdk) echo default-jdk-headless ;;
 	mvn) echo maven ;;
-	node) echo nodejs ;;
 	ps) echo procps ;;
 	uv) echo python3-venv ;;
 	esac
@@ -48,9 +46,10 @@ advice() {
 	chromium) echo "set CHROMIUM to the path of Chrome or Chromium. On Debian: sudo apt-get install chromium" ;;
 	go) echo "install it from https://go.dev/dl/" ;;
 	history) releases 2>&1 ;;
+	jdk) echo "install a JDK 25 or later from https://adoptium.net" ;;
 	micromamba) echo "see https://mamba.readthedocs.io/en/latest/installation/micromamba-installation.html" ;;
 	namespaces) echo "allow user namespaces. On Ubuntu: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0" ;;
-	node | npm) echo "install Node.js 20 or later from https://nodejs.org" ;;
+	node | npm) echo "install Node.js 26 or later from https://nodejs.org" ;;
 	uv) echo "install it from https://docs.astral.sh/uv/, or: sudo apt-get install python3-venv" ;;
 	*) echo "sudo apt-get install $(packages "$1")" ;;
 	esac

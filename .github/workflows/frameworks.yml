@@ -24,8 +24,6 @@ jobs:
           fetch-depth: 0 # tests build earlier commits
           persist-credentials: false
       - uses: ./.github/actions/prepare
-        with:
-          node-version: 22
       - run: make "$TARGET"
         env:
           TARGET: frameworks-${{ matrix.language }}

@@ -50,6 +50,10 @@ jobs:
           fetch-depth: 0
           persist-credentials: false
       - uses: ./.github/actions/prepare
+      - uses: actions/setup-java@v5 # for the generated Java clients
+        with:
+          distribution: temurin
+          java-version: 25
       - run: make prerelease STEPS="$STEP"
         env:
           STEP: ${{ matrix.step }}

@@ -14,7 +14,7 @@ const short = [
   { file: "invoke.test.js", names: ["in a tool of noRepeat", "end the run as waiting"] },
 ];
 /**
- * The last one needs Node 22, and the packages of its suite.
+ * The last one needs the packages of its suite.
  * @type {Scenes[]}
  */
 const slow = [

@@ -1,6 +1,6 @@
 // The manual's copy of the runs in SQLite and its import of old chats, on three real nodes.
 import assert from "node:assert/strict";
-import { execFile, execFileSync, spawn } from "node:child_process";
+import { execFile, spawn } from "node:child_process";
 import { mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, it } from "node:test";
@@ -12,7 +12,6 @@ import { blocksOf, firstBlock, repository } from "./manual.js";
 import { kill, startCluster, until } from "./stage.js";
 
 const run = promisify(execFile);
-const node22 = join(execFileSync(join(repository, "scripts/node22.sh"), { encoding: "utf8" }).trim(), "node");
 
 /** @type {import("./stage.js").Cluster} */
 let cluster;
@@ -60,7 +59,7 @@ const write = (user, count) =>
 /** Returns the rows of the copy. It has none before the program has made its table. */
 async function table() {
   const query = `JSON.stringify(new (require("node:sqlite").DatabaseSync)("runs.db", { readOnly: true }).prepare("SELECT * FROM runs").all())`;
-  const { stdout } = await run(node22, ["-p", query], { cwd: cluster.dir }).catch(() => ({ stdout: "[]" }));
+  const { stdout } = await run(process.execPath, ["-p", query], { cwd: cluster.dir }).catch(() => ({ stdout: "[]" }));
   return new Set(JSON.parse(stdout));
 }
 
@@ -83,7 +82,7 @@ async function untilEqual(count) {
 it("the copy is exact after kills, an erasure, a purge, patches and two restores of one backup", async (t) => {
   const program = firstBlock("docs/howto/projection.md", "js", cluster.urls);
   writeFileSync(join(cluster.dir, "copy.mjs"), program);
-  const start = () => spawn(node22, ["--no-warnings", "copy.mjs"], { cwd: cluster.dir, stdio: "inherit" });
+  const start = () => spawn(process.execPath, ["copy.mjs"], { cwd: cluster.dir, stdio: "inherit" });
   await write("old", 60);
   let copy = start();
   t.after(() => kill(copy));
@@ -135,7 +134,7 @@ it("an imported chat reaches no host, and keeps its messages", async () => {
   void log.serve(({ threadId }) => void served.push(threadId), { onEnd() {} });
   const ask = async (/** @type {string} */ threadId) => log.result((await log.ask({}, { threadId })).runId);
   await ask("before");
-  for (let n = 0; n < 2; n++) await run(node22, ["import.mjs"], { cwd: cluster.dir });
+  for (let n = 0; n < 2; n++) await run(process.execPath, ["import.mjs"], { cwd: cluster.dir });
   await ask("after");
   assert.deepEqual(served, ["before", "after"]);
   const messages = toUIMessages(await log.history("acme:old-chat"));

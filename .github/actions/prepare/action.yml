@@ -1,11 +1,6 @@
 name: Prepare the machine
 description: Installs the tools that the checks need, and restores the newest build of main.
 
-inputs:
-  node-version:
-    description: The version of Node.js. The default is the oldest that the package supports.
-    default: "20"
-
 runs:
   using: composite
   steps:
@@ -27,14 +22,11 @@ runs:
         restore-keys: build-
     - uses: actions/setup-node@v6
       with:
-        node-version: ${{ inputs.node-version }}
+        node-version: 26
     # python/environment installs its own version of uv, with the python3 of this machine.
     - uses: mamba-org/setup-micromamba@v2
       with:
         init-shell: none
-    - name: Install the npm that wrote the lock files
-      shell: bash
-      run: npm install --global npm@11
     - name: Let the tests of faults and agents create their own networks
       shell: bash
       run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0

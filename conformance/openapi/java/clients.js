@@ -1,4 +1,4 @@
-// Generates Java clients with openapi-generator, and runs Main.java with each. It needs a JDK 17 or later, and Maven.
+// Generates Java clients with openapi-generator, and runs Main.java with each. It needs a JDK 25 or later, and Maven.
 // .ci/prerelease runs it:
 //
 //   node --test conformance/openapi/java/clients.js
