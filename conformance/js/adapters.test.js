@@ -884,7 +884,7 @@ describe("older versions of the AI SDK", () => {
   for (const [what, message, ...args] of /** @type {Array<[string, RegExp, ...Parameters<typeof pay>]>} */ ([
     [
       "6 with toolApproval",
-      /ignores toolApproval.*Node.js 22/,
+      /ignores toolApproval.*Install version 7/,
       "6",
       (sdk, options) => [sdk.streamText, { ...options, toolApproval }],
     ],

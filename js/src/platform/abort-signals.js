@@ -40,7 +40,7 @@ const childrenOf = perObject((/** @type {AbortSignal} */ parent) => {
 
 /**
  * Returns a controller that also aborts with a signal of a run. It lives as long as that signal. `AbortSignal.any` is
- * not used here, because in Node.js 20 its signal lives for ever if somebody leaves a listener on it.
+ * not used here, because frontends need not have it.
  * @param {AbortSignal} parent
  */
 export function childController(parent) {

@@ -17,7 +17,7 @@ import { isApprovedBy, isRestricted } from "../../conversation/interrupts-and-de
 export function checkApprovals({ toolApproval, tools = {} }, step) {
   // Version 7 passes `toolsContext`. The versions before it that know `needsApproval` pass `experimental_context`.
   if ("toolsContext" in step) return;
-  const advice = "Install version 7, which needs Node.js 22. With Node.js 20, `npm install ai` installs version 6";
+  const advice = "Install version 7";
   if (toolApproval)
     throw new TypeError(
       `invoke: this version of the package ai ignores toolApproval, so tools would run without an approval. ${advice}`,

@@ -63,11 +63,18 @@ async function* eventsOf(body) {
     if (line.trimEnd().endsWith("}") && tryParseJson(bare.join("\n"))) events.push({ data: bare.splice(0).join("\n") });
   }
 
+  // The parser gets only whole lines. It silently drops a line outside the standard form that arrives in parts.
+  let unfinished = "";
   for await (const text of textChunks(body)) {
-    parser.feed(text);
+    const end = Math.max(text.lastIndexOf("\n"), text.lastIndexOf("\r")) + 1;
+    if (end > 0) {
+      parser.feed(unfinished + text.slice(0, end));
+      unfinished = "";
+    }
+    unfinished += text.slice(end);
     yield* events.splice(0);
   }
-  parser.feed("\n\n"); // the SDKs accept a last event without an empty line
+  parser.feed(`${unfinished}\n\n`); // the SDKs accept a last event without an empty line
   yield* events;
   if (bare.length > 0) yield { data: bare.join("\n") };
 }
