@@ -59,9 +59,8 @@ it("a global dispatcher gets the requests, also if it is set later", async (t) =
   const log = checkedClient(url);
   await (await fetch(url)).text();
   const global = /** @type {any} */ (globalThis);
-  const keys = [1, 2].map((version) => Symbol.for(`undici.globalDispatcher.${version}`));
-  const key = keys.findLast((it) => global[it]) ?? assert.fail("fetch has no dispatcher");
-  const plain = global[key];
+  const key = Symbol.for("undici.globalDispatcher.2");
+  const plain = global[key] ?? assert.fail("fetch has no dispatcher");
   const Agent = plain.constructor;
   t.after(() => (global[key] = plain));
   for (const dispatcher of [

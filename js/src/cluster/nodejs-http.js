@@ -42,15 +42,15 @@ export const isUnwrappedNodeFetch = (fetch) =>
   runtime.process?.getBuiltinModule !== undefined &&
   Function.prototype.toString.call(fetch).includes("internal/deps/undici");
 
-/** `fetch` in Node.js is the library undici. It keeps its "dispatcher", which sends the requests, under these keys. */
-const dispatcherKeys = [1, 2].map((version) => Symbol.for(`undici.globalDispatcher.${version}`));
+/** `fetch` in Node.js is the library undici. It keeps its "dispatcher", which sends the requests, under this key. */
+const dispatcherKey = Symbol.for("undici.globalDispatcher.2");
 const isDefaultDispatcherCached = perObject(isDefaultDispatcher);
 
 /**
  * Reports whether the program has configured `fetch`: with `setGlobalDispatcher`, or with a proxy from the environment.
  */
 export const hasCustomDispatcher = () =>
-  dispatcherKeys.some((key) => runtime[key] && !isDefaultDispatcherCached(runtime[key]));
+  runtime[dispatcherKey] !== undefined && !isDefaultDispatcherCached(runtime[dispatcherKey]);
 
 /**
  * Reports whether a dispatcher is the default one that undici creates. If that is not certain, it reports false.
