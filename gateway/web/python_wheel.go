@@ -28,7 +28,7 @@ Version: %s
 Summary: Record the runs of AI agents in runlog, follow them live, and continue them after a crash.
 License-Expression: Apache-2.0
 License-File: LICENSE
-Requires-Python: >=3.10
+Requires-Python: >=3.13
 Requires-Dist: h11<1,>=0.14
 Requires-Dist: httpx<1,>=0.28
 Provides-Extra: handler

@@ -6,7 +6,7 @@ import functools
 import sys
 import time
 from collections.abc import Awaitable
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 from typing import Any, NoReturn
 
 from natives import Probe, natives
@@ -97,7 +97,7 @@ class Interpreter:
             case "quick":
                 await self._report(it, run.step(it["name"], functools.partial(_quick, it), **_options(it)))
             case "nap":
-                end = datetime.fromtimestamp(it["until"] / 1000, timezone.utc) if "until" in it else it["ms"] / 1000
+                end = datetime.fromtimestamp(it["until"] / 1000, UTC) if "until" in it else it["ms"] / 1000
                 await run.sleep(it["name"], end)
                 tell(job, "got", label=it["label"], value=None, at=time.time() * 1000)
             case "inbox":
@@ -180,24 +180,20 @@ class Interpreter:
             step.tool_call(call_id, "f", {"word": word})
         step.emit({"type": "CUSTOM", "name": it["label"], "value": word})
         if it.get("asks"):
-            end = datetime.now(timezone.utc) + timedelta(milliseconds=it["expiresMs"]) if "expiresMs" in it else None
+            end = datetime.now(UTC) + timedelta(milliseconds=it["expiresMs"]) if "expiresMs" in it else None
             self._run.interrupt(
                 it["label"], message=word, needs=it.get("needs"), expects=it.get("expects"), expires_at=end
             )
 
     async def _parallel(self, it: Json) -> None:
-        if sys.version_info >= (3, 11) and it.get("cancels"):
+        if it.get("cancels"):
             async with asyncio.TaskGroup() as group:
                 for branch in it["branches"]:
                     group.create_task(self.perform(branch))
             return
         tasks = [asyncio.create_task(self.perform(branch)) for branch in it["branches"]]
         self._tasks += tasks
-        try:
-            await asyncio.gather(*tasks, return_exceptions=not it.get("eager"))
-        finally:
-            if it.get("cancels"):  # as TaskGroup does, which Python 3.10 lacks
-                await _cancel(tasks)
+        await asyncio.gather(*tasks, return_exceptions=not it.get("eager"))
         for task in tasks:
             task.result()
 

@@ -28,7 +28,7 @@ func entries(js declarations) []entry {
 		{address: "queues.md#call", js: "call", python: "_run.call", golang: "steps.Child"},
 		{address: "queues.md#schedule", js: "schedule", python: "_client.schedule", golang: "event.SchedulePlan"},
 		{address: "steps.md#step-and-tool", js: "step,tool", python: "_run.step,_run.tool", golang: "steps.Option"},
-		{address: "steps.md#retry-policy-and-backoff", js: "the retry of a step", python: "_retry._Attempts,_retry.Retry", golang: "steps.Retry"},
+		{address: "steps.md#retry-policy-and-backoff", js: "the retry of a step", python: "_retry.Retry", golang: "steps.Retry"},
 		{address: "steps.md#defer", js: "defer", python: "_run.defer"},
 		{address: "steps.md#usage", js: "usage"},
 		{address: "steps.md#retries-of-a-run", js: "retry", python: "_client.retry"},

@@ -1,11 +1,11 @@
 """The public types of the cluster's responses. They are dicts with the fields of the HTTP API.
 
-Times are milliseconds. Python 3.10 has no NotRequired, so a private base class has the fields that are always there.
+Times are milliseconds.
 
 "Answers" is an older word for responses. The file keeps that name, because pickles store the module of a class.
 """
 
-from typing import TYPE_CHECKING, Any, Literal, TypedDict, overload
+from typing import TYPE_CHECKING, Any, Literal, NotRequired, TypedDict, overload
 
 from ._ask import Limit, OnBusy, Priority
 
@@ -13,15 +13,12 @@ EndStatus = Literal["completed", "waiting", "failed", "cancelled", "lost"]
 RunStatus = Literal["running", EndStatus]
 
 
-class _UsageGap(TypedDict):
-    reason: Literal["unfinished", "host_lost", "no_counts", "total_above_parts", "no_usage", "too_many_models"]
-
-
-class UsageGap(_UsageGap, total=False):
+class UsageGap(TypedDict):
     """Why a sum lacks tokens. `model` has the form `provider/model`."""
 
-    model: str
-    detail: str
+    reason: Literal["unfinished", "host_lost", "no_counts", "total_above_parts", "no_usage", "too_many_models"]
+    model: NotRequired[str]
+    detail: NotRequired[str]
 
 
 class UsageSoFar(TypedDict):
@@ -49,51 +46,42 @@ class ToolCall(TypedDict):
     function: _Function
 
 
-class _Message(TypedDict):
-    id: str
-    role: Literal["user", "assistant", "tool", "system", "developer", "reasoning", "activity"]
-
-
-class Message(_Message, total=False):
+class Message(TypedDict):
     """An AG-UI message."""
 
-    content: Any
+    id: str
+    role: Literal["user", "assistant", "tool", "system", "developer", "reasoning", "activity"]
+    content: NotRequired[Any]
     """A text, or a list of parts such as images. An activity has a dict."""
-    name: str
-    toolCalls: list[ToolCall]
-    toolCallId: str
-    error: str
-    activityType: str
-    encryptedValue: str
-    metadata: dict[str, Any]
+    name: NotRequired[str]
+    toolCalls: NotRequired[list[ToolCall]]
+    toolCallId: NotRequired[str]
+    error: NotRequired[str]
+    activityType: NotRequired[str]
+    encryptedValue: NotRequired[str]
+    metadata: NotRequired[dict[str, Any]]
 
 
-class _Interrupt(TypedDict):
+class Interrupt(TypedDict):
+    """An interrupt of an agent, with its decision."""
+
     interruptId: str
     runId: str
     status: Literal["pending", "resolved", "cancelled", "expired"]
     interrupt: dict[str, Any]
-
-
-class Interrupt(_Interrupt, total=False):
-    """An interrupt of an agent, with its decision."""
-
-    response: Any
-    byRunId: str
-    answeredBy: dict[str, str]
-    toolCall: _Function
+    response: NotRequired[Any]
+    byRunId: NotRequired[str]
+    answeredBy: NotRequired[dict[str, str]]
+    toolCall: NotRequired[_Function]
     """In `Run.history`, if that run resolves the interrupt: the call as the approver has seen it, without any edit."""
 
 
-class _Page(TypedDict, total=False):
-    nextCursor: str
-
-
-class History(_Page):
+class History(TypedDict):
     """One branch of a conversation. It has `nextCursor` if older turns are left out."""
 
     messages: list[Message]
     interrupts: list[Interrupt]
+    nextCursor: NotRequired[str]
 
 
 _TextsOfRun = Literal["runId", "threadId", "agent", "grammar", "priority", "stoppedBy"]
@@ -162,16 +150,13 @@ class FixedValues(TypedDict, total=False):
     metadata: dict[str, Any]
 
 
-class _Grant(TypedDict):
-    may: list[Literal["read", "write", "create", "delete", "keys", "observe", "backup", "operate"]]
-
-
-class Grant(_Grant, total=False):
+class Grant(TypedDict):
     """A permission, and the `thread`, `run`, `stream` or `prefix` that it applies to."""
 
-    thread: str
-    run: str
-    epoch: int
-    stream: str
-    prefix: str
-    runs: FixedValues
+    may: list[Literal["read", "write", "create", "delete", "keys", "observe", "backup", "operate"]]
+    thread: NotRequired[str]
+    run: NotRequired[str]
+    epoch: NotRequired[int]
+    stream: NotRequired[str]
+    prefix: NotRequired[str]
+    runs: NotRequired[FixedValues]

@@ -1,11 +1,10 @@
 """The shapes of the HTTP API's JSON that the package reads and writes. `_answers` has those that users see.
 
 docs/openapi.yaml describes the API in full. Each type here lists only the fields that the package uses. They are plain
-dicts at run time, and nothing validates them. A field of a type with `total=False` can be missing. Times are
-milliseconds.
+dicts at run time, and nothing validates them. Times are milliseconds.
 """
 
-from typing import Any, TypedDict
+from typing import Any, NotRequired, TypedDict
 
 JsonObject = dict[str, Any]
 """An object whose fields are not fixed here, such as an event, a message or a step record."""
@@ -14,16 +13,13 @@ Query = dict[str, object]
 """The parameters of a URL. Those that are None are left out."""
 
 
-class _Producer(TypedDict):
+class AppendNumbers(TypedDict):
+    """What makes an append safe to repeat: its producer's numbers, and the epoch of the run's lease, if it has one."""
+
     producerId: str
     producerEpoch: int
     producerSeq: int
-
-
-class AppendNumbers(_Producer, total=False):
-    """What makes an append safe to repeat: its producer's numbers, and the epoch of the run's lease, if it has one."""
-
-    runEpoch: int
+    runEpoch: NotRequired[int]
 
 
 class AppendResult(TypedDict, total=False):
@@ -44,16 +40,13 @@ class EventEnvelope(TypedDict):
     event: JsonObject
 
 
-class _EventsPage(TypedDict):
+class EventsPage(TypedDict):
+    """GET /v1/runs/{id}/events."""
+
     events: list[EventEnvelope]
     tail: int
     ended: bool
-
-
-class EventsPage(_EventsPage, total=False):
-    """GET /v1/runs/{id}/events."""
-
-    next: int
+    next: NotRequired[int]
     """Only with `records=false`."""
 
 
@@ -61,22 +54,19 @@ StepRecordRow = tuple[int, int, int, JsonObject]
 """The offset, the epoch, the time and the content of a step record. At run time it is a JSON array, and so a list."""
 
 
-class _RecordsPage(TypedDict):
+class RecordsPage(TypedDict):
+    """GET /v1/runs/{id}/records. Only the first page has the fields about other runs."""
+
     records: list[StepRecordRow]
     next: int
     tail: int
-
-
-class RecordsPage(_RecordsPage, total=False):
-    """GET /v1/runs/{id}/records. Only the first page has the fields about other runs."""
-
-    earlier: list[JsonObject]
+    earlier: NotRequired[list[JsonObject]]
     """If an unfinished earlier run has resumed the same interrupt: the steps of that run."""
-    retried: list[JsonObject]
+    retried: NotRequired[list[JsonObject]]
     """For a retry: the records of the failed runs."""
-    retriedCalls: list[str]
+    retriedCalls: NotRequired[list[str]]
     """The ids of the tool calls that the failed runs have made."""
-    retriedResults: list[str]
+    retriedResults: NotRequired[list[str]]
     """The ids of those calls whose results stay."""
 
 
@@ -93,18 +83,15 @@ class ChangesPage(TypedDict):
     next: int
 
 
-class _ThreadPage(TypedDict):
+class ThreadPage(TypedDict):
+    """GET /v1/threads/{id}, without its messages."""
+
     runs: list[JsonObject]
     """The newest first."""
     interrupts: list[JsonObject]
     cursor: str
-
-
-class ThreadPage(_ThreadPage, total=False):
-    """GET /v1/threads/{id}, without its messages."""
-
-    activeRun: JsonObject | None
-    nextCursor: str
+    activeRun: NotRequired[JsonObject | None]
+    nextCursor: NotRequired[str]
 
 
 class LeasedRun(TypedDict, total=False):

@@ -16,7 +16,7 @@ from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Mappin
 from contextlib import aclosing
 from datetime import datetime, timedelta
 from types import EllipsisType
-from typing import TYPE_CHECKING, Any, Literal, TypedDict, cast, overload
+from typing import Any, Literal, TypedDict, Unpack, cast, overload
 
 from ._answers import Grant, History, RunInfo, ThreadInfo
 from ._api_types import AppendNumbers, Query
@@ -70,9 +70,6 @@ from ._typed import (
     typed_id,
 )
 from ._values._unset_fields import can_have_unset, restore_unset
-
-if TYPE_CHECKING:
-    from typing_extensions import Unpack
 
 
 class _RunOptions(TypedDict, total=False):
@@ -248,7 +245,7 @@ class Client:
         agent: TypedAgent[Input, Result],
         idle: float | None = None,
         result: Literal[True] = True,
-        **options: "Unpack[_HostOptions]",
+        **options: Unpack[_HostOptions],
     ) -> None: ...
     @overload
     async def serve(
@@ -258,7 +255,7 @@ class Client:
         agent: str | None = None,
         idle: float | None = None,
         result: bool = False,
-        **options: "Unpack[_HostOptions]",
+        **options: Unpack[_HostOptions],
     ) -> None: ...
     async def serve(
         self,
@@ -298,7 +295,7 @@ class Client:
         agent: TypedAgent[Input, Result],
         work: float,
         result: Literal[True] = True,
-        **options: "Unpack[_HandlerOptions]",
+        **options: Unpack[_HandlerOptions],
     ) -> WakeHandler: ...
     @overload
     def handler(
@@ -308,7 +305,7 @@ class Client:
         work: float,
         agent: str | None = None,
         result: bool = False,
-        **options: "Unpack[_HandlerOptions]",
+        **options: Unpack[_HandlerOptions],
     ) -> WakeHandler: ...
     def handler(
         self,
@@ -408,12 +405,10 @@ class Client:
 
     @overload
     async def ask(
-        self, input: Input, *, agent: TypedAgent[Input, Result], **options: "Unpack[_AskOptions]"
+        self, input: Input, *, agent: TypedAgent[Input, Result], **options: Unpack[_AskOptions]
     ) -> RunId[Result]: ...
     @overload
-    async def ask(
-        self, input: dict[str, Any], *, agent: str | None = None, **options: "Unpack[_AskOptions]"
-    ) -> str: ...
+    async def ask(self, input: dict[str, Any], *, agent: str | None = None, **options: Unpack[_AskOptions]) -> str: ...
     async def ask(
         self,
         input: Any,
@@ -529,7 +524,7 @@ class Client:
         *,
         cron: str,
         agent: TypedAgent[Input, Any],
-        **options: "Unpack[_ScheduleOptions]",
+        **options: Unpack[_ScheduleOptions],
     ) -> dict[str, Any]: ...
     @overload
     async def schedule(
@@ -539,7 +534,7 @@ class Client:
         *,
         cron: str,
         agent: str | None = None,
-        **options: "Unpack[_ScheduleOptions]",
+        **options: Unpack[_ScheduleOptions],
     ) -> dict[str, Any]: ...
     async def schedule(
         self,

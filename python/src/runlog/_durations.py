@@ -4,7 +4,7 @@ The package takes seconds, and the log has milliseconds since 1970.
 """
 
 import math
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 
 from ._clock import Clock
 
@@ -60,7 +60,7 @@ def end_of(time: float | timedelta | datetime, clock: Clock) -> int:
 
 def iso_text(time: datetime) -> str:
     """Returns a time as AG-UI writes it."""
-    return _with_zone(time).astimezone(timezone.utc).isoformat(timespec="milliseconds").replace("+00:00", "Z")
+    return _with_zone(time).astimezone(UTC).isoformat(timespec="milliseconds").replace("+00:00", "Z")
 
 
 def _with_zone(time: datetime) -> datetime:

@@ -109,9 +109,8 @@ def message_of(error: BaseException) -> str:
 
 
 def exceptions_in(error: BaseException) -> tuple[BaseException, ...]:
-    """Returns the exceptions in a group. In Python 3.10, groups come from the package `exceptiongroup`."""
-    is_group = any(cls.__name__ == "BaseExceptionGroup" for cls in type(error).__mro__)
-    return tuple(getattr(error, "exceptions", ())) if is_group else ()
+    """Returns the exceptions in a group."""
+    return error.exceptions if isinstance(error, BaseExceptionGroup) else ()
 
 
 NOT_THE_AGENTS_FAULT = ("unreachable", "unavailable", "overloaded", "closed")

@@ -76,8 +76,9 @@ class WakeHandler:
             # While the wake is checked, move away from a node that does not respond. It could use up all the time.
             probing = asyncio.create_task(avoid_silent_nodes(invocation.nodes))
             try:
-                await asyncio.wait_for(self._accept(wake, session, invocation), deadline - time.monotonic())
-            except asyncio.TimeoutError:
+                async with asyncio.timeout(deadline - time.monotonic()):
+                    await self._accept(wake, session, invocation)
+            except TimeoutError:
                 raise Refusal(503, _TOO_LATE) from None
             finally:
                 probing.cancel()

@@ -1,16 +1,11 @@
 """Rejects the options that a function does not have, and suggests the one that was probably meant."""
 
-import asyncio
 import difflib
 import functools
 import inspect
 import re
-import sys
 from collections.abc import Callable, Collection, Iterable
-from typing import Any, TypeVar, cast
-
-F = TypeVar("F", bound=Callable[..., Any])
-C = TypeVar("C", bound=type)
+from typing import Any, cast
 
 # What other systems and the other packages call an option.
 _OTHER_NAMES = {
@@ -79,7 +74,7 @@ def check_names(what: str, given: Iterable[object], known: Collection[str]) -> N
             raise TypeError(f"{what} has no option {name!r}. Use {_ADVICE.get(meant, meant)}{unit}")
 
 
-def with_checked_options(fn: F) -> F:
+def with_checked_options[F: Callable[..., Any]](fn: F) -> F:
     """Adds the right name to Python's error for an unknown keyword. It still comes at the call, not at the `await`."""
     known = {name: one.annotation for name, one in inspect.signature(fn).parameters.items() if name != "self"}
     flags = [name for name, annotation in known.items() if annotation in (bool, bool | None)]
@@ -95,14 +90,11 @@ def with_checked_options(fn: F) -> F:
         return fn(*arguments, **options)
 
     if inspect.iscoroutinefunction(fn):  # mocks check this to decide whether a method is async
-        if sys.version_info >= (3, 12):
-            inspect.markcoroutinefunction(checking)
-        else:
-            vars(checking)["_is_coroutine"] = vars(asyncio.coroutines)["_is_coroutine"]
+        inspect.markcoroutinefunction(checking)
     return cast(F, checking)
 
 
-def with_checked_methods(cls: C) -> C:
+def with_checked_methods[C: type](cls: C) -> C:
     """Applies `with_checked_options` to the constructor and the public methods of a class."""
     for name, attribute in [*vars(cls).items()]:
         if inspect.isfunction(attribute) and (name == "__init__" or not name.startswith("_")):

@@ -6,7 +6,7 @@ import random
 from collections.abc import Callable
 from dataclasses import dataclass
 from datetime import timedelta
-from typing import Any, TypedDict
+from typing import Any, NotRequired, TypedDict
 
 from ._cluster._nodes import logger
 from ._durations import seconds_of
@@ -17,11 +17,7 @@ from ._runtime._exit_guard import is_accident
 _MAX_DELAY = 3600.0
 
 
-class _Attempts(TypedDict):  # Python 3.10 has no NotRequired
-    attempts: int
-
-
-class Retry(_Attempts, total=False):
+class Retry(TypedDict):
     """A step has up to `attempts` attempts, with the first one. `delay` is the first pause, by default 1 second.
 
     The pause doubles, with jitter, up to one hour. The attribute `retry_after_ms` of an exception replaces it.
@@ -30,8 +26,9 @@ class Retry(_Attempts, total=False):
     TimeoutError whose `code` is `step_timeout`.
     """
 
-    delay: float | timedelta
-    when: Callable[[Any], object]
+    attempts: int
+    delay: NotRequired[float | timedelta]
+    when: NotRequired[Callable[[Any], object]]
 
 
 @dataclass(frozen=True)

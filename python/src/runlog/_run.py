@@ -6,8 +6,8 @@ import inspect
 import os
 from collections.abc import Awaitable, Callable, Collection, Coroutine
 from contextvars import ContextVar
-from datetime import datetime, timedelta, timezone
-from typing import TYPE_CHECKING, Any, Generic, Literal, TypedDict, TypeVar, cast, get_args, overload
+from datetime import UTC, datetime, timedelta
+from typing import TYPE_CHECKING, Any, Literal, TypedDict, Unpack, cast, get_args, overload
 
 from ._answers import EndStatus, History, Interrupt, Message, UsageSoFar
 from ._api_types import JsonObject
@@ -39,13 +39,7 @@ from ._typed import (
 from ._unset_input_fields import input_fields, without_unset
 from ._values._unset_fields import restore_unset
 
-T = TypeVar("T")
-
-if TYPE_CHECKING:  # the TypeVar of Python 3.10 has no default
-    import typing_extensions
-    from typing_extensions import Unpack
-
-    RunInput = typing_extensions.TypeVar("RunInput", default=dict[str, Any])
+if TYPE_CHECKING:
 
     class _Messages:
         """Only for type checkers: makes the type of `Run.messages` depend on the type of the run's input.
@@ -61,7 +55,7 @@ if TYPE_CHECKING:  # the TypeVar of Python 3.10 has no default
         def __set__(self, run: object, messages: list[Any]) -> None: ...
 
 else:
-    RunInput, _Messages = TypeVar("RunInput"), list[Message]
+    _Messages = list[Message]
 
 _REJECTION_PAUSE = 0.02  # seconds
 # Most steps have only defaults, so their options are built once.
@@ -80,7 +74,7 @@ class _CallOptions(TypedDict, total=False):
 
 
 @with_checked_methods
-class Run(Generic[RunInput]):
+class Run[RunInput = dict[str, Any]]:
     """The argument of an agent. That of a TypedAgent is a `Run[Input]`.
 
     After a takeover, the agent is called again from its start. So code outside steps must have no effects, and must
@@ -129,7 +123,7 @@ class Run(Generic[RunInput]):
         self.caller_run_id = in_program(held_run.run.get("callerRunId"))
         self.caller_status = held_run.run.get("callerStatus")
         ms = held_run.run.get("scheduledAt")
-        self.scheduled_at = None if ms is None else datetime.fromtimestamp(ms / 1000, timezone.utc)
+        self.scheduled_at = None if ms is None else datetime.fromtimestamp(ms / 1000, UTC)
 
     if not TYPE_CHECKING:
 
@@ -169,12 +163,12 @@ class Run(Generic[RunInput]):
         }
 
     @overload
-    async def step(
-        self, name: str, fn: Callable[[Step], Awaitable[T]], *, repeat: bool = True, **options: "Unpack[_Attempts]"
+    async def step[T](
+        self, name: str, fn: Callable[[Step], Awaitable[T]], *, repeat: bool = True, **options: Unpack[_Attempts]
     ) -> T: ...
     @overload
-    async def step(
-        self, name: str, fn: Callable[[Step], T], *, repeat: bool = True, **options: "Unpack[_Attempts]"
+    async def step[T](
+        self, name: str, fn: Callable[[Step], T], *, repeat: bool = True, **options: Unpack[_Attempts]
     ) -> T: ...
     async def step(
         self,
@@ -207,25 +201,25 @@ class Run(Generic[RunInput]):
         return await self._in_host_loop(run_step(self._execution, escape_step_name(name), fn, options))
 
     @overload
-    async def tool(
+    async def tool[T](
         self,
         call_id: str,
         fn: Callable[[Step], Awaitable[T]],
         *,
         repeat: Literal[True] = True,
-        **options: "Unpack[_Attempts]",
+        **options: Unpack[_Attempts],
     ) -> T: ...
     @overload
-    async def tool(
-        self, call_id: str, fn: Callable[[Step], T], *, repeat: Literal[True] = True, **options: "Unpack[_Attempts]"
+    async def tool[T](
+        self, call_id: str, fn: Callable[[Step], T], *, repeat: Literal[True] = True, **options: Unpack[_Attempts]
     ) -> T: ...
     @overload
-    async def tool(
-        self, call_id: str, fn: Callable[[Step], Awaitable[T]], *, repeat: bool = True, **options: "Unpack[_Attempts]"
+    async def tool[T](
+        self, call_id: str, fn: Callable[[Step], Awaitable[T]], *, repeat: bool = True, **options: Unpack[_Attempts]
     ) -> T | str: ...
     @overload
-    async def tool(
-        self, call_id: str, fn: Callable[[Step], T], *, repeat: bool = True, **options: "Unpack[_Attempts]"
+    async def tool[T](
+        self, call_id: str, fn: Callable[[Step], T], *, repeat: bool = True, **options: Unpack[_Attempts]
     ) -> T | str: ...
     async def tool(
         self,
@@ -283,11 +277,11 @@ class Run(Generic[RunInput]):
 
     @overload
     async def call(
-        self, name: str, input: Input, *, agent: TypedAgent[Input, Result], **options: "Unpack[_CallOptions]"
+        self, name: str, input: Input, *, agent: TypedAgent[Input, Result], **options: Unpack[_CallOptions]
     ) -> Result: ...
     @overload
     async def call(
-        self, name: str, input: dict[str, Any], *, agent: str | None = None, **options: "Unpack[_CallOptions]"
+        self, name: str, input: dict[str, Any], *, agent: str | None = None, **options: Unpack[_CallOptions]
     ) -> Any: ...
     async def call(
         self,
@@ -425,7 +419,7 @@ class Run(Generic[RunInput]):
             is_matched_by_task=call_id is None,
         )
 
-    async def _in_host_loop(self, work: Coroutine[Any, Any, T]) -> T:
+    async def _in_host_loop[T](self, work: Coroutine[Any, Any, T]) -> T:
         """Awaits work in the host's event loop, unless the caller may not use the run."""
         held_run = self._execution.held_run
         if held_run.pid != os.getpid():

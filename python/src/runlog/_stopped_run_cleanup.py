@@ -108,7 +108,7 @@ async def _report_stop(hosted: HostedRun, reason: RunlogError) -> Stop:
     except RunlogError as error:
         if (reason.code, error.code) == ("cancelled", "run_deleted"):  # as by `delete_thread` with `cancel`
             return Stop("cancelled")
-    except asyncio.TimeoutError:
+    except TimeoutError:
         pass
     # The timeout of a run reaches its host as a cancel. Only the error of the ended run tells them apart.
     if (run.get("error") or {}).get("code") == RUN_TIMEOUT:

@@ -14,11 +14,12 @@ from ._values._round_trip_check import check_arrival
 from ._values._typed_json_encoding import to_json
 from ._values._unset_fields import describe_unset
 
+# These are invariant. With type parameters, a type checker would infer covariance, and then accept any input.
 Input = TypeVar("Input")
 Result = TypeVar("Result")
 
 
-class TypedAgent(Generic[Input, Result]):
+class TypedAgent(Generic[Input, Result]):  # noqa: UP046
     """The name of an agent with the types of its input and its result. Pass it as `agent`, instead of the name.
 
     The input is a dataclass, a pydantic model, a TypedDict or a dict. Input and result travel as plain JSON, so the
@@ -50,7 +51,7 @@ class TypedAgent(Generic[Input, Result]):
         return f"TypedAgent({self.name!r}, {self._input!r}, {self._result!r})"
 
 
-class RunId(str, Generic[Result]):
+class RunId[Result](str):
     """The id of a run: a `str` whose attributes have what `Client.ask` or `Client.retry` knows about the run."""
 
     agent: TypedAgent[Any, Result]

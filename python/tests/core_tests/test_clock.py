@@ -1,6 +1,6 @@
 """The clock of a run, when the clocks of hosts and nodes are wrong."""
 
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 from types import SimpleNamespace
 
 import pytest
@@ -42,5 +42,5 @@ def test_a_leap_of_the_log_does_not_shorten_a_wait() -> None:
 @pytest.mark.usefixtures("host")
 @pytest.mark.parametrize(("ahead", "moved"), [(HOUR, HOUR), (1000, 0), (-HOUR, 0)])
 def test_an_interrupt_never_expires_early(ahead: int, moved: int) -> None:
-    expiry = datetime(2030, 1, 1, tzinfo=timezone.utc)
+    expiry = datetime(2030, 1, 1, tzinfo=UTC)
     assert Clock({"now": NOW, "clock": NOW + ahead}, 0).for_cluster(expiry) == expiry + timedelta(milliseconds=moved)

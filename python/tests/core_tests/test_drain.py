@@ -50,7 +50,7 @@ async def test_a_step_that_is_held_back_has_no_timeout(stage: Stage) -> None:
             asyncio.get_running_loop().call_later(0.05, timed_out.set)
             try:
                 await asyncio.wait_for(step(run, "quick"), 0.01 if run.epoch == 1 else None)
-            except asyncio.TimeoutError:
+            except TimeoutError:
                 ledger.note("timeout")
 
         await asyncio.gather(run.step("slow", slow), impatient())

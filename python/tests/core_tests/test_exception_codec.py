@@ -10,9 +10,6 @@ import pytest
 import runlog
 from runlog._records._failures import error_fields, error_of, run_failure_record
 
-if sys.version_info < (3, 11):
-    from exceptiongroup import ExceptionGroup
-
 
 class CardDeclined(Exception):
     made = 0

@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 pytestmark = pytest.mark.skipif(sys.version_info < (3, 14), reason="annotations are lazy since 3.14")
 
 
-class Status(str, enum.Enum):
+class Status(str, enum.Enum):  # noqa: UP042 (unlike a StrEnum, its str is not its value)
     PAID = "paid"
 
 

@@ -1,6 +1,6 @@
 """No option is ignored in silence."""
 
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from typing import Any
 from unittest import mock
 
@@ -65,7 +65,7 @@ async def test_a_value_that_would_count_as_another_one_is_rejected(stage: Stage)
 
 
 async def test_a_datetime_from_long_ago_is_no_duration(stage: Stage) -> None:
-    long_ago = datetime(1970, 1, 2, tzinfo=timezone.utc)
+    long_ago = datetime(1970, 1, 2, tzinfo=UTC)
     run_id = await stage.log.ask({}, thread_id=stage.thread_id, start_at=long_ago)
     assert [run["runId"] async for run in stage.log.runs(thread_id=stage.thread_id, since=long_ago)] == [run_id]
 

@@ -4,7 +4,7 @@ import asyncio
 import contextlib
 import threading
 import time
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 from typing import Any
 
 import pytest
@@ -69,7 +69,7 @@ async def test_an_idle_host_first_executes_the_whole_queue(stage: Stage) -> None
 
 
 async def test_a_run_waits_for_its_time(stage: Stage) -> None:
-    tomorrow = datetime.now(timezone.utc).replace(microsecond=0) + timedelta(days=1)
+    tomorrow = datetime.now(UTC).replace(microsecond=0) + timedelta(days=1)
     later = await stage.ask("later", thread_id=f"{stage.thread_id}-later", start_at=tomorrow)
     assert await wait_of(stage, later) == {"for": "time", "until": tomorrow.timestamp() * 1000}
     soon = time.time() + 0.3

@@ -74,7 +74,7 @@ async def test_a_timeout_expires_again_and_its_step_does_not_run(stage: Stage) -
         await until(ledger.entries)  # the limit must not pass before the first host has begun the step
         try:
             return await asyncio.wait_for(slow, 0.2)
-        except asyncio.TimeoutError:
+        except TimeoutError:
             return await run.step("fallback", lambda _: "fallback")
 
     outcome = await stage.twice(agent)

@@ -196,12 +196,9 @@ def test_a_step_gives_the_base_of_a_class_that_needs_its_constructor() -> None:
 
 
 def test_a_step_ignores_an_alias_that_cannot_be_read() -> None:
-    class TypeAliasType:  # Python 3.10 has no `type` statement
-        @property
-        def __value__(self) -> Any:
-            raise NameError("Day")
+    type Day = OnlyForTypeCheckers  # noqa: F821
 
-    def work() -> list[TypeAliasType()]: ...
+    def work() -> list[Day]: ...
 
     text, shape = ResultCodec(work).write([DAY])
     assert ResultCodec(work).read("work", json.loads(text), shape) == [DAY]

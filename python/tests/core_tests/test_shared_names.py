@@ -1,7 +1,6 @@
 """Parallel tasks share the name of a step, and wait outside steps. Each must get its own result on a new host."""
 
 import asyncio
-import sys
 import threading
 import time
 from collections.abc import Awaitable, Callable
@@ -25,8 +24,6 @@ async def gather(work: Work) -> None:
 
 
 async def task_group(work: Any) -> None:
-    if sys.version_info < (3, 11):
-        return await gather(work)
     async with asyncio.TaskGroup() as group:
         for item in ITEMS:
             group.create_task(work(item))

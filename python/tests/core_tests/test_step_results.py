@@ -7,7 +7,7 @@ import enum
 import functools
 import json
 from dataclasses import dataclass, field
-from datetime import date, datetime, time, timedelta, timezone
+from datetime import UTC, date, datetime, time, timedelta
 from decimal import Decimal
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -22,14 +22,14 @@ import runlog
 from runlog._values._step_results import ResultCodec
 from stage import Stage
 
-NOW = datetime(2030, 1, 2, 3, 4, 5, 6, timezone.utc)
+NOW = datetime(2030, 1, 2, 3, 4, 5, 6, UTC)
 
 
 class Color(enum.Enum):
     RED = (255, 0, 0)
 
 
-class Size(str, enum.Enum):
+class Size(str, enum.Enum):  # noqa: UP042 (unlike a StrEnum, its str is not its value)
     LARGE = "l"
 
 

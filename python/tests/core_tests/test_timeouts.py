@@ -1,7 +1,6 @@
 """Steps that wait inside the timeouts and task groups of asyncio. These differ between the versions of Python."""
 
 import asyncio
-import sys
 from typing import Any
 
 import anyio
@@ -10,8 +9,6 @@ import pytest
 import ledger
 import runlog
 from stage import DAY, Stage
-
-needs_3_11 = pytest.mark.skipif(sys.version_info < (3, 11), reason="asyncio.timeout and TaskGroup are new in 3.11")
 
 
 async def _wait_for(work: Any) -> None:
@@ -26,10 +23,10 @@ async def _timeout(work: Any) -> None:
 async def _anyio(work: Any) -> None:
     with anyio.move_on_after(0.3):
         await work
-    raise asyncio.TimeoutError
+    raise TimeoutError
 
 
-@pytest.mark.parametrize("limit", [_wait_for, _anyio, pytest.param(_timeout, marks=needs_3_11)])
+@pytest.mark.parametrize("limit", [_wait_for, _anyio, _timeout])
 @pytest.mark.short
 async def test_a_timeout_keeps_the_run_and_expires_on_each_host(stage: Stage, limit: Any) -> None:
     async def agent(run: runlog.Run) -> None:
@@ -47,7 +44,6 @@ async def test_a_timeout_keeps_the_run_and_expires_on_each_host(stage: Stage, li
     assert ledger.entries() == ["expired on host 1"] * 2 + ["expired on host 2"] * 2
 
 
-@needs_3_11
 async def test_a_timeout_that_expires_while_the_host_decides_prevents_the_release(stage: Stage) -> None:
     async def agent(run: runlog.Run) -> int:
         async def expire(timeout: Any, turns: int) -> None:
@@ -67,13 +63,12 @@ async def test_a_timeout_that_expires_while_the_host_decides_prevents_the_releas
     assert await stage.served(agent) == 1
 
 
-@needs_3_11
 async def test_a_task_group_waits_without_a_host_and_cancels_its_rest(stage: Stage) -> None:
     async def agent(run: runlog.Run) -> Any:
         if "fails" in run.input:
             await stage.released(parent, "calls")
             raise ValueError
-        with pytest.raises(ExceptionGroup) as raised:  # noqa: F821, PT012
+        with pytest.raises(ExceptionGroup) as raised:  # noqa: PT012
             async with asyncio.TaskGroup() as group:
                 group.create_task(run.sleep("long", DAY))
                 group.create_task(run.call("child", {"fails": True}))

@@ -5,18 +5,15 @@ import enum
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from datetime import date
-from typing import Annotated, Any, Generic, Literal, NewType, TypeVar
+from typing import Annotated, Any, Literal, NewType, NotRequired, TypedDict
 
 import pydantic
 import pytest
-from typing_extensions import NotRequired, TypedDict
 
 import runlog
 from runlog._values._annotations import from_json
 from runlog._values._typed_json_encoding import to_json
 from stage import Stage, resume_input
-
-T = TypeVar("T")
 
 
 class Depth(enum.Enum):
@@ -35,7 +32,7 @@ class DatedTopic(Topic):
 
 
 @dataclass
-class Page(Generic[T]):
+class Page[T]:
     items: list[T]
 
 

@@ -6,7 +6,7 @@ import gc
 import math
 import time
 import weakref
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta, timezone
 from typing import Any
 
 import pytest
@@ -27,7 +27,7 @@ async def test_the_forms_of_a_time(stage: Stage) -> None:
         await run.sleep("seconds", 0.05)
         await run.sleep("timedelta", timedelta(milliseconds=50))
         await run.sleep("datetime", datetime.now(timezone(timedelta(hours=-7))) + timedelta(milliseconds=50))
-        await run.sleep("past", datetime(1950, 1, 1, tzinfo=timezone.utc))
+        await run.sleep("past", datetime(1950, 1, 1, tzinfo=UTC))
         await run.sleep("deadline that has passed", began - time.time())
         assert await run.inbox("late", wait=timedelta(seconds=-1)) == []
         assert await run.inbox("empty", wait=timedelta(milliseconds=50)) == []

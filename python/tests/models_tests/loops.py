@@ -4,7 +4,6 @@ import asyncio
 from collections.abc import Awaitable, Callable
 from typing import Any
 
-import anyio
 import pytest
 import uvloop
 
@@ -14,8 +13,6 @@ from stage import Stage
 
 
 def eager_loop() -> asyncio.AbstractEventLoop:
-    if not hasattr(asyncio, "eager_task_factory"):
-        pytest.skip("eager tasks are new in 3.12")
     loop = asyncio.new_event_loop()
     loop.set_task_factory(asyncio.eager_task_factory)
     return loop
@@ -31,4 +28,4 @@ def play(cluster: Cluster, new_loop: Any, scene: Callable[[Stage], Awaitable[Non
         async with runlog.Client(cluster.urls) as log:
             await scene(Stage(cluster, log))
 
-    anyio.run(main, backend_options={"loop_factory": new_loop})  # asyncio.run has this option only since 3.12
+    asyncio.run(main(), loop_factory=new_loop)

@@ -8,7 +8,6 @@ from typing import Any
 
 import httpx
 import pytest
-from meeting import Meeting
 
 from callers_scope import CallersTransport
 from runlog import RunlogError
@@ -24,7 +23,7 @@ class Chat:
 
     def __init__(self, stage: Stage, monkeypatch: pytest.MonkeyPatch) -> None:
         self.stage, self.prompt, self.trips, self.bytes = stage, "none", ["claim"], 0
-        self.together, self.barrier, fetch = tuple[str, ...](), Meeting(2), Nodes._fetch
+        self.together, self.barrier, fetch = tuple[str, ...](), asyncio.Barrier(2), Nodes._fetch
 
         async def counting(nodes: Nodes, request: Any) -> Any:
             path = request.path.partition("?")[0]

@@ -13,7 +13,6 @@ import httpx
 import pytest
 from fastapi.concurrency import run_in_threadpool
 from loops import in_each_loop, play
-from meeting import Meeting
 from workers import Workers
 
 import runlog
@@ -120,15 +119,15 @@ class Process:
 @pytest.mark.parametrize("first", ["tenant", "outsider"])
 def test_no_word_reaches_another_log(cluster: Cluster, new_loop: Any, first: str) -> None:
     async def scene(stage: Stage) -> None:
-        process, meeting = Process(), Meeting(3)
+        process, barrier = Process(), asyncio.Barrier(3)
 
         async def agent(run: runlog.Run) -> None:
             word = run.messages[0]["content"]
 
             async def inside(step: runlog.Step) -> None:
                 await process.use(f"{word} inside", step)
-                await meeting.wait()
-                await meeting.wait()
+                await barrier.wait()
+                await barrier.wait()
 
             await run.step("inside", inside)
             await process.use(f"{word} before", run)
@@ -139,9 +138,9 @@ def test_no_word_reaches_another_log(cluster: Cluster, new_loop: Any, first: str
             await process.use(f"{OUTSIDER} first")
         runs = {word: await stage.ask(word, thread_id=f"{stage.thread_id}:{word}") for word in TENANTS}
         async with stage.serving(agent, idle=DAY):
-            await asyncio.wait_for(meeting.wait(), 60)
+            await asyncio.wait_for(barrier.wait(), 60)
             await process.use(f"{OUTSIDER} during")
-            await meeting.wait()
+            await barrier.wait()
             for word, run_id in runs.items():
                 await stage.released(run_id, "message")
                 await stage.ask("Go on", thread_id=f"{stage.thread_id}:{word}", on_busy="enqueue")

@@ -98,11 +98,11 @@ class Connections:
             await loop.create_connection(lambda: connection, host, port, **options)
 
         # The caller's context variables refer to its run. An empty context keeps a pooled connection from holding that
-        # run in memory.
-        task = contextvars.Context().run(asyncio.create_task, connect())
+        # run in memory. It also keeps the timer from counting as a timeout of the agent.
+        task = asyncio.create_task(connect(), context=contextvars.Context())
         timer = loop.call_later(CONNECT_TIME, task.cancel, context=contextvars.Context())
         try:
-            await asyncio.wait([task])  # before Python 3.12, wait_for can lose a cancel of the caller
+            await asyncio.wait([task])
             if task.cancelled():
                 raise TimeoutError(f"no connection within {CONNECT_TIME:.0f} seconds")
             task.result()

@@ -1,11 +1,9 @@
 """Adds the tenant's prefix to the ids that a program sends, and removes it from those that the program receives."""
 
 from collections.abc import Callable, Collection
-from typing import TypeVar, cast
+from typing import cast
 
 from .._api_types import JsonObject, Query
-
-T = TypeVar("T")
 
 _RUN_ID_FIELDS = ("runId", "parentRunId", "byRunId", "callerRunId", "takenBy", "retryOf", "firstRunId", "lastRunId")
 _ID_FIELDS = (*_RUN_ID_FIELDS, "resultRunId", "threadId", "scheduleId", "runIds", "activeRuns")
@@ -22,11 +20,11 @@ class Tenant:
             raise ValueError(f'a tenant is the part of an id before the first ":", not {name!r}')
         self.prefix = "" if name is None else f"{name.removesuffix(':')}:"
 
-    def in_cluster(self, id: T) -> T:
+    def in_cluster[T](self, id: T) -> T:
         """Returns the id that the cluster has. An id that has its tenant already stays as it is."""
         return cast(T, self.prefix + id) if isinstance(id, str) and not id.startswith(self.prefix) else id
 
-    def in_program(self, id: T) -> T:
+    def in_program[T](self, id: T) -> T:
         """Returns the id that the program sees. This is the reverse of `in_cluster`."""
         if not self.prefix or not isinstance(id, str):
             return id
@@ -52,7 +50,7 @@ class Tenant:
         """Returns the fields of a request with the ids of the cluster."""
         return self._translated(fields, _ID_FIELDS, self.in_cluster)
 
-    def received(self, response: T) -> T:
+    def received[T](self, response: T) -> T:
         """Returns a run, a thread, an interrupt or another response with the ids of the program."""
         if not self.prefix or not isinstance(response, dict):
             return response

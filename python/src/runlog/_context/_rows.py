@@ -6,13 +6,12 @@ would replace what the database has. The ORMs are looked up among the loaded mod
 
 import sys
 import weakref
-from typing import Any, TypeVar
+from typing import Any
 
-_Class = TypeVar("_Class", bound=type)
 _declared = weakref.WeakSet[type]()
 
 
-def stored_elsewhere(cls: _Class) -> _Class:
+def stored_elsewhere[Class: type](cls: Class) -> Class:
     """Declares that the objects of a class, and of its subclasses, have their state outside the context.
 
     runlog then never stores or restores their fields, as with the rows of SQLAlchemy, SQLModel and Django. Use it as a

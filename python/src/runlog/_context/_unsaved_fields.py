@@ -48,7 +48,7 @@ def fingerprint(value: Any) -> str:
     if type(value) in (int, float, decimal.Decimal):
         return str(decimal.Decimal(str(value)).normalize(decimal.Context(prec=decimal.MAX_PREC)))
     if isinstance(value, datetime.datetime) and value.tzinfo:
-        value = value.astimezone(datetime.timezone.utc)
+        value = value.astimezone(datetime.UTC)
     try:
         return json.dumps(to_json(value), sort_keys=True)
     except (TypeError, ValueError):

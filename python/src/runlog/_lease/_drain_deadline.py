@@ -8,11 +8,9 @@ last requests, such as the releases.
 import asyncio
 import time
 from collections.abc import Callable, Coroutine
-from typing import Any, TypeVar
+from typing import Any
 
 from .._cluster._nodes import Nodes
-
-T = TypeVar("T")
 
 _LAST_REQUEST_TIME = 10.0
 # After the deadline of a drain, its last requests are cancelled once no run has been released for this many seconds.
@@ -47,10 +45,10 @@ class DrainDeadline:
         self._tasks: set[asyncio.Task[Any]] = set()
         self._is_overdue = False
 
-    async def send(self, requests: Coroutine[Any, Any, T], within: float = _LAST_REQUEST_TIME) -> T:
+    async def send[T](self, requests: Coroutine[Any, Any, T], within: float = _LAST_REQUEST_TIME) -> T:
         """Returns the result of the requests.
 
-        It raises asyncio.TimeoutError after `within`, or when a drain is overdue.
+        It raises TimeoutError after `within`, or when a drain is overdue.
         """
         task = asyncio.create_task(requests)
         self._tasks.add(task)
@@ -62,7 +60,7 @@ class DrainDeadline:
             self._tasks.remove(task)
             task.cancel()
         if not task.done() or task.cancelled():
-            raise asyncio.TimeoutError
+            raise TimeoutError
         return task.result()
 
     def abort_when_stalled(self, unreleased: Callable[[], int], earlier_count: int | None = None) -> None:

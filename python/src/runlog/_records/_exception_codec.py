@@ -27,7 +27,7 @@ MAX_TEXT_BYTES = 32 << 10
 _MAX_VALUE_CHARACTERS = 2000
 _MAX_ATTRIBUTES = 32
 _MAX_EXCEPTIONS = 10  # in a group and the groups inside it
-_GROUP_MODULES = ("builtins", "exceptiongroup")
+_GROUP_MODULES = ("builtins", "exceptiongroup")  # an old record can have the class `exceptiongroup:ExceptionGroup`
 
 
 def cause_of(error: BaseException, max_exceptions: int = _MAX_EXCEPTIONS) -> JsonObject:

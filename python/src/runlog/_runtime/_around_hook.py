@@ -7,7 +7,7 @@ suppress an exception, and an exception that it raises is only logged. `attempt`
 import asyncio
 from collections.abc import Awaitable, Callable
 from contextlib import AbstractAsyncContextManager, AbstractContextManager, AsyncExitStack
-from typing import Any, TypeVar
+from typing import Any
 
 from .._cluster._nodes import logger
 from .._lease._held_run import HeldRun
@@ -15,10 +15,8 @@ from .._step import Attempt
 from ._exit_guard import is_accident
 from ._task_factory import cancel_count
 
-T = TypeVar("T")
 
-
-def hooked_in_thread(
+def hooked_in_thread[T](
     held_run: HeldRun | None, attempt: Attempt | None, work: Callable[[], T], *, is_executor_job: bool = False
 ) -> T:
     """Calls a function inside the hook of a run, in a worker thread.
@@ -48,7 +46,7 @@ def hooked_in_thread(
             _report(held_run, error, raised)
 
 
-async def hooked_in_task(held_run: HeldRun, attempt: Attempt | None, work: Callable[[], Awaitable[T]]) -> T:
+async def hooked_in_task[T](held_run: HeldRun, attempt: Attempt | None, work: Callable[[], Awaitable[T]]) -> T:
     """Awaits some work inside the hook of a run."""
     if not held_run.around_hook:
         return await work()
@@ -87,10 +85,10 @@ async def _enter(manager: object) -> AsyncExitStack:
     return stack
 
 
-def _is_failure_of_hook(error: BaseException, cancels_before: int | None) -> bool:
+def _is_failure_of_hook(error: BaseException, cancels_before: int) -> bool:
     """Returns False for a real request to stop, such as a cancel or KeyboardInterrupt."""
     if isinstance(error, asyncio.CancelledError):  # if nobody has cancelled the task meanwhile, the hook has raised it
-        return cancels_before is not None and cancels_before == cancel_count()
+        return cancels_before == cancel_count()
     return is_accident(error)
 
 

@@ -13,8 +13,8 @@ from ._task_factory import TaskCancel, current_run
 
 # The names of the timer callbacks that implement timeouts.
 _CALLBACKS = (
-    "_on_timeout",  # asyncio.timeout and async_timeout
-    "_release_waiter",  # asyncio.wait_for and asyncio.wait
+    "_on_timeout",  # asyncio.timeout, asyncio.wait_for and async_timeout
+    "_release_waiter",  # asyncio.wait
     "_handle_timeout",  # asyncio.as_completed
     "_timeout",  # anyio
 )

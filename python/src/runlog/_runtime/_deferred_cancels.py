@@ -6,12 +6,10 @@ halfway. These functions catch the cancel, so that it can be raised when the wor
 
 import asyncio
 from collections.abc import Awaitable, Callable, Coroutine
-from typing import Any, TypeVar
-
-T = TypeVar("T")
+from typing import Any
 
 
-async def uninterrupted(work: Coroutine[Any, Any, T], hurry: Callable[[], None] = lambda: None) -> T:
+async def uninterrupted[T](work: Coroutine[Any, Any, T], hurry: Callable[[], None] = lambda: None) -> T:
     """Finishes work even if the caller is cancelled meanwhile, and raises that cancel at the end.
 
     After a cancel, it calls `hurry`, with which the caller can make the work end sooner.

@@ -74,10 +74,7 @@ def _queue_of_as_completed(callback: Any) -> "asyncio.Queue[Any] | None":
 
     `as_completed` never removes its callbacks. So only a reader at this queue shows that somebody still waits.
     """
-    if "ascompleted" not in getattr(callback, "__qualname__", "").lower().replace("_", ""):
+    if type(getattr(callback, "__self__", None)).__name__ != "_AsCompletedIterator":
         return None
-    if owner := getattr(callback, "__self__", None):  # since Python 3.13
-        used = [*vars(owner).values()]
-    else:
-        used = [cell.cell_contents for cell in callback.__closure__ or ()]
+    used = vars(callback.__self__).values()
     return next((one for one in used if isinstance(one, asyncio.Queue)), None)

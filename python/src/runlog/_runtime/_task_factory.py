@@ -4,8 +4,8 @@ One process hosts many runs, so the tasks of one agent must not harm the process
 
 - wraps the coroutine, so that `sys.exit()` fails only the task;
 - gives it a path (`_task_paths.py`), by which a new host finds the task's steps;
-- replaces `cancel` (`TaskCancel`), to count cancels. It also lets the process exit if a task ignores its cancel after
-  its work is *given up*: its run has stopped, or nobody needs the outcome of its step;
+- replaces `cancel` (`TaskCancel`), which lets the process exit if a task ignores its cancel after its work is
+  *given up*: its run has stopped, or nobody needs the outcome of its step;
 - lets `_lost_race_detection.py` observe whether anybody still awaits the task.
 
 The module also has the helpers that build on this: `cancel_count`, `cancel_again` and `freeze`.
@@ -13,7 +13,6 @@ The module also has the helpers that build on this: `cancel_count`, `cancel_agai
 
 import asyncio
 import contextlib
-import sys
 import weakref
 from collections.abc import Coroutine
 from contextvars import ContextVar, copy_context
@@ -49,13 +48,10 @@ def this_task() -> asyncio.Task[Any]:
     return task
 
 
-def cancel_count() -> int | None:
-    """Returns how often the current task was cancelled, if that is known."""
+def cancel_count() -> int:
+    """Returns how often the current task was cancelled."""
     task = asyncio.current_task()
-    if sys.version_info >= (3, 11):
-        return task.cancelling() if task else None
-    # Python 3.10 does not count cancels, so only a task with our `TaskCancel` has a count.
-    return task.cancel.count if task and isinstance(task.cancel, TaskCancel) else None
+    return task.cancelling() if task else 0  # the garbage collector can close a coroutine outside all tasks
 
 
 def cancel_again(cancel: asyncio.CancelledError) -> None:
@@ -69,13 +65,10 @@ def cancel_again(cancel: asyncio.CancelledError) -> None:
     task = this_task()
 
     def repeat() -> None:
-        if sys.version_info >= (3, 11):
-            # A timeout whose block has ended has reset this count. `uncancel` keeps the cancel from counting twice.
-            if task.cancelling():
-                task.uncancel()
-                task.cancel(*cancel.args)
-        elif not cancel.args:  # the cancels of anyio have a text, and it repeats them itself
-            task.cancel()
+        # A timeout whose block has ended has reset this count. `uncancel` keeps the cancel from counting twice.
+        if task.cancelling():
+            task.uncancel()
+            task.cancel(*cancel.args)
 
     task.get_loop().call_soon(repeat)
 
@@ -134,14 +127,11 @@ class TaskCancel:
     """Replaces a task's method `cancel`. A task whose work is given up must not delay the exit of the process."""
 
     def __init__(self, task: asyncio.Task[Any], held_run: HeldRun, attempt: Attempt | None) -> None:
-        self.count = 0
-        """Python 3.10 does not count cancels."""
         self._task, self._held_run, self._attempt = weakref.ref(task), held_run, attempt
 
     def __call__(self, msg: Any = None) -> bool:
         if not (task := self._task()) or task.done():
             return False
-        self.count += 1
         if self._is_given_up():
             disown(task)  # the end of asyncio.run does not wait for it
         return type(task).cancel(task, msg)

@@ -11,7 +11,7 @@ import types
 from collections.abc import Callable, Iterable
 from concurrent.futures import Future, ThreadPoolExecutor
 from contextvars import Context, ContextVar, copy_context
-from typing import Any, TypeVar
+from typing import Any
 
 from .._lease._held_run import HeldRun
 from .._step import current_attempt
@@ -19,8 +19,6 @@ from ._around_hook import hooked_in_thread
 from ._job_pools import submit_job
 from ._task_factory import current_run
 from ._task_paths import current_task_path, path_for_function
-
-T = TypeVar("T")
 
 # The context of the agent code that has given this thread its work. A job with its own context has no origin.
 _origin: ContextVar[Context | None] = ContextVar("runlog_origin", default=None)
@@ -92,7 +90,7 @@ def _submit_to_own_pool(held_run: HeldRun, context: Context, work: Callable[[], 
     return submit_job(held_run, attempt, in_new_context, pool_size)
 
 
-def _track_job(held_run: HeldRun, job: Future[T]) -> Future[T]:
+def _track_job[T](held_run: HeldRun, job: Future[T]) -> Future[T]:
     """Counts a job as a running function of the run until it ends. A cancel ends only the wait, not the thread."""
     end = held_run.functions.begin()
     job.add_done_callback(lambda _: end())
@@ -113,7 +111,7 @@ def _run_with_origin(thread: threading.Thread, context: Context) -> Callable[[],
     return types.MethodType(run, thread)
 
 
-def _with_origin(context: Context, job: Callable[[], T]) -> T:
+def _with_origin[T](context: Context, job: Callable[[], T]) -> T:
     """Calls a job with `context` as the origin of the current thread."""
     token = _origin.set(context)
     try:

@@ -9,7 +9,7 @@ import concurrent.futures
 import contextlib
 from collections.abc import Callable, Coroutine
 from contextvars import copy_context
-from typing import Any, TypeVar
+from typing import Any
 
 from .._errors import Exited
 from .._step import current_attempt
@@ -19,10 +19,8 @@ from ._task_factory import current_run
 from ._thread_origins import context_of_caller
 from ._worker_threads import idle_thread
 
-T = TypeVar("T")
 
-
-async def in_thread(work: Callable[[], T]) -> T:
+async def in_thread[T](work: Callable[[], T]) -> T:
     """Runs a function in an idle thread or in a new one, with the caller's context and inside the hook `around`.
 
     The event loop's executor has only a few threads, and also resolves the names of the nodes. Blocking tools must not
@@ -74,7 +72,7 @@ def running_loop() -> asyncio.AbstractEventLoop | None:
         return None
 
 
-def wait_in(loop: asyncio.AbstractEventLoop, work: Coroutine[Any, Any, T]) -> T:
+def wait_in[T](loop: asyncio.AbstractEventLoop, work: Coroutine[Any, Any, T]) -> T:
     """Runs a coroutine in the event loop of another thread, and blocks until it has a result."""
     try:
         return asyncio.run_coroutine_threadsafe(work, loop).result()
@@ -82,7 +80,7 @@ def wait_in(loop: asyncio.AbstractEventLoop, work: Coroutine[Any, Any, T]) -> T:
         raise asyncio.CancelledError from None
 
 
-async def in_loop(loop: asyncio.AbstractEventLoop, work: Coroutine[Any, Any, T]) -> T:
+async def in_loop[T](loop: asyncio.AbstractEventLoop, work: Coroutine[Any, Any, T]) -> T:
     """Awaits a coroutine in an event loop, which can be that of another thread. It gets the caller's context."""
     if asyncio.get_running_loop() is loop:
         return await work

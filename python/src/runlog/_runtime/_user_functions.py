@@ -9,7 +9,7 @@ To *cut off* an attempt is to cancel its function and the steps inside it, and t
 import asyncio
 import inspect
 from collections.abc import Awaitable, Callable
-from typing import Any, TypeVar
+from typing import Any
 
 from .._errors import Exited
 from .._lease._held_run import HeldRun
@@ -22,8 +22,6 @@ from ._exit_guard import is_accident
 from ._open_steps import OpenSteps
 from ._task_factory import cancel_count
 from ._threads import in_thread
-
-T = TypeVar("T")
 
 
 async def call(fn: Callable[[Step], Any], step: Step) -> Any:
@@ -52,7 +50,7 @@ async def call(fn: Callable[[Step], Any], step: Step) -> Any:
             value.close()  # the hook has raised at its entry, so nothing has awaited the coroutine
 
 
-async def run_attached(attempt: Attempt, work: Callable[[], Awaitable[T]]) -> T:
+async def run_attached[T](attempt: Attempt, work: Callable[[], Awaitable[T]]) -> T:
     """Does the work of an attempt in the caller's task. Each failure of the work is an Exception."""
     held_run = attempt.writer.held_run
     held_run.raise_if_stopped()
@@ -63,13 +61,12 @@ async def run_attached(attempt: Attempt, work: Callable[[], Awaitable[T]]) -> T:
             return await contain_exits(work())
     except asyncio.CancelledError as error:
         # Pass a real cancel on. If the task's cancel count is unchanged, the function has raised the error by itself.
-        # Python 3.10 may have no count (None). Then each cancel counts as real.
-        if cancels_before is None or cancels_before != cancel_count() or held_run.has_stopped or attempt.is_cut_off:
+        if cancels_before != cancel_count() or held_run.has_stopped or attempt.is_cut_off:
             raise
         raise _nobody_has_cancelled() from error
 
 
-async def run_detached(
+async def run_detached[T](
     open_steps: OpenSteps, held_run: HeldRun, attempt: Attempt, work: Callable[[], Awaitable[T]], timeout: float | None
 ) -> T:
     """Like `run_attached`, but in a task of its own. So the attempt can end although its work does not.
@@ -92,7 +89,7 @@ async def run_detached(
     return _outcome_of(held_run, attempt, task, cancel)
 
 
-async def contain_exits(work: Awaitable[T]) -> T:
+async def contain_exits[T](work: Awaitable[T]) -> T:
     """Awaits user code, and wraps a failure that is not an Exception, such as SystemExit, in `Exited`."""
     try:
         return await work
@@ -146,7 +143,9 @@ async def _wait_for_task(
     return cancel
 
 
-def _outcome_of(held_run: HeldRun, attempt: Attempt, task: asyncio.Task[T], cancel: asyncio.CancelledError | None) -> T:
+def _outcome_of[T](
+    held_run: HeldRun, attempt: Attempt, task: asyncio.Task[T], cancel: asyncio.CancelledError | None
+) -> T:
     """Returns the result of a detached attempt. It has none after a cancel, a cut-off or the stop of its run."""
     if cancel or attempt.is_cut_off or held_run.has_stopped:
         raise cancel or asyncio.CancelledError

@@ -10,7 +10,7 @@ import asyncio
 import itertools
 import time
 from collections.abc import Callable, Sequence
-from typing import Any, TypeVar
+from typing import Any
 
 from .._api_types import JsonObject
 from .._cluster._history import read_branch
@@ -38,8 +38,6 @@ from ._framework import current_framework
 from ._scope import Scopes
 from ._wait_requests import WaitRequests
 from ._wait_scheduler import WaitScheduler
-
-T = TypeVar("T")
 
 note_readers: dict[str, Callable[["Execution"], object]] = {}
 """By the field of a note: the singleton that reads it. A host may skip all other code that would create it."""
@@ -242,7 +240,7 @@ class Execution:
         if self.held_run.is_read_only and not self.scopes.agent.has_unreplayed_steps:
             await self.wait_until_step_may_begin()
 
-    def singleton(self, make: Callable[["Execution"], T]) -> T:
+    def singleton[T](self, make: Callable[["Execution"], T]) -> T:
         """Returns this run's single instance of a class, and creates it at the first call."""
         instance: T = self.integrations.get(make) or self.integrations.setdefault(make, make(self))
         return instance

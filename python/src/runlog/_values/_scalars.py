@@ -25,7 +25,7 @@ def _base64(data: bytes) -> str:
 _SCALARS = (  # the first match wins, so a subclass comes before its base
     Scalar(bytes, _base64, lambda text: base64.b64decode(text, validate=True)),
     Scalar(bytearray, _base64, lambda text: bytearray(base64.b64decode(text, validate=True))),
-    Scalar(datetime, datetime.isoformat, lambda text: datetime.fromisoformat(text.replace("Z", "+00:00"))),
+    Scalar(datetime, datetime.isoformat, datetime.fromisoformat),
     Scalar(date, date.isoformat, date.fromisoformat),
     Scalar(time, time.isoformat, time.fromisoformat),
     Scalar(timedelta, timedelta.total_seconds, lambda seconds: timedelta(seconds=seconds)),

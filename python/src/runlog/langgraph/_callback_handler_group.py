@@ -4,13 +4,11 @@ LangChain spends time on each handler for each token, even if the handler ignore
 """
 
 from collections.abc import Callable
-from typing import Any, TypeVar
+from typing import Any
 
 from langchain_core.callbacks import BaseCallbackHandler
 
 from .._cluster._nodes import logger
-
-H = TypeVar("H", bound=BaseCallbackHandler)
 
 
 def _forwarded(event: str) -> Callable[..., None]:
@@ -54,7 +52,7 @@ class HandlerGroup(BaseCallbackHandler):
     on_retriever_start = _forwarded("on_retriever_start")
 
 
-def handlers_in(callback_manager: object, cls: type[H]) -> list[H]:
+def handlers_in[H: BaseCallbackHandler](callback_manager: object, cls: type[H]) -> list[H]:
     """Returns the handlers of a class that a callback manager of LangChain has in groups."""
     groups = (group for group in getattr(callback_manager, "handlers", ()) if isinstance(group, HandlerGroup))
     return [handler for group in groups for handler in group.handlers if isinstance(handler, cls)]

@@ -80,8 +80,8 @@ class DrainHandler(BaseCallbackHandler):
         """
         around = self._nodes_around(namespace)
         if namespace and not around:
-            # No running node fits the namespace. That happens in Python 3.10, where LangGraph does not know in which
-            # async node it is. Any node could then be around it, so a cut-off is safe only if no node runs at all.
+            # No running node fits the namespace. That happens outside the code of nodes, as in a callback handler.
+            # Any node could then be around it, so a cut-off is safe only if no node runs at all.
             return not self._must_finish
         return not any(self._must_finish.get(node) for node in around) and self._contexts.can_cut_off(around)
 

@@ -2,11 +2,9 @@
 
 import asyncio
 from collections.abc import Callable, Coroutine
-from typing import Any, TypeVar
+from typing import Any
 
 from .._runtime._threads import running_loop, wait_in
-
-T = TypeVar("T")
 
 
 def require_thread(loop: asyncio.AbstractEventLoop) -> None:
@@ -15,7 +13,7 @@ def require_thread(loop: asyncio.AbstractEventLoop) -> None:
         raise RuntimeError("async code must use the async methods of a graph, such as ainvoke and aget_state")
 
 
-def wait_for(loop: asyncio.AbstractEventLoop, work: Callable[[], Coroutine[Any, Any, T]]) -> T:
+def wait_for[T](loop: asyncio.AbstractEventLoop, work: Callable[[], Coroutine[Any, Any, T]]) -> T:
     """Runs a coroutine in the event loop, and returns its result."""
     require_thread(loop)
     return wait_in(loop, work())

@@ -1,7 +1,6 @@
 """Fails a run before the retry of a node repeats a finished step under another name.
 
-LangGraph gives a subgraph or a `task` a new namespace in each attempt of the node that calls it. And in Python 3.10,
-the steps of a node have no namespace, so their count cannot begin again.
+LangGraph gives a subgraph or a `task` a new namespace in each attempt of the node that calls it.
 """
 
 from .._errors import RunlogError
@@ -9,8 +8,7 @@ from .._steps._execution import Execution
 from ._namespaces import node_names
 from ._node_attempts import attempts_of_caller
 
-_FOR_SUBGRAPH = "Give retry_policy only to the node or task that calls the step, and not to one around it."
-_FOR_OLD_PYTHON = "Use Python 3.11 or later, or replace retry_policy with the option retry of the step that can fail."
+_REMEDY = "Give retry_policy only to the node or task that calls the step, and not to one around it."
 
 
 def check_is_no_repeat(execution: Execution, step: str) -> None:
@@ -20,14 +18,10 @@ def check_is_no_repeat(execution: Execution, step: str) -> None:
         for other_namespace, other_name in map(_split, attempt.finished_before):
             if other_name != name or node_names(other_namespace) != node_names(namespace):
                 continue
-            if other_namespace == namespace:
-                remedy = None if ":" in namespace else _FOR_OLD_PYTHON  # only a checkpoint's id has no colon
-            else:
-                is_inside = all(one.startswith(f"{node}|") for one in (namespace, other_namespace))
-                remedy = _FOR_SUBGRAPH if is_inside else None
-            if remedy:
+            is_inside = all(one.startswith(f"{node}|") for one in (namespace, other_namespace))
+            if is_inside and other_namespace != namespace:
                 cause = f"The retry of the node {node_names(node)[-1]} would repeat the finished step {name}."
-                raise execution.fail(RunlogError("steps_diverged", f"{cause} {remedy}"))
+                raise execution.fail(RunlogError("steps_diverged", f"{cause} {_REMEDY}"))
 
 
 def _split(step: str) -> tuple[str, str]:

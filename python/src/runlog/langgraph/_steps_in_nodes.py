@@ -39,5 +39,5 @@ def current_namespace(store: StateStore) -> str:
         return str(get_config()["configurable"]["checkpoint_ns"])
     except KeyError:  # a logging filter calls this between two nodes, and a chain has called the graph
         return ""
-    except RuntimeError:  # in Python 3.10, LangGraph does not know in which async node it is
+    except RuntimeError:  # the caller is outside the code of all nodes, for example in a callback handler
         return store.state.newest_checkpoint(store.execution.held_run.thread_id) or ""

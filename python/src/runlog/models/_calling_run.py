@@ -6,7 +6,7 @@ variables of the run that has started it, whichever run a job comes from.
 """
 
 from collections.abc import Coroutine
-from typing import Any, NoReturn, TypeVar
+from typing import Any, NoReturn
 
 from .._errors import RunlogError
 from .._run import Run, run_of_agent
@@ -19,8 +19,6 @@ from .._steps._execution import Execution
 from .._steps._framework import current_framework
 from .._warnings import warn_once
 from ._unused_transport_warning import TransportUse
-
-T = TypeVar("T")
 
 ADVICE = "Name the run or the step with transport_for and bind_to_run"
 
@@ -74,7 +72,7 @@ def attempt_that_counts_request() -> Attempt | None:
     return None if any(enclosing.is_model_call for enclosing in enclosing_attempts) else attempt
 
 
-def wait_for(run: Run[Any], work: Coroutine[Any, Any, T], what: str, advice: str) -> T:
+def wait_for[T](run: Run[Any], work: Coroutine[Any, Any, T], what: str, advice: str) -> T:
     """Does some work in the host's event loop, and blocks the caller's thread until then."""
     execution = run._execution
     # An exception if no step may begin any more, because the run has stopped. Its event loop may then end, too.

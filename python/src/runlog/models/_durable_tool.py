@@ -7,7 +7,7 @@ import inspect
 import uuid
 from collections.abc import Awaitable, Callable, Coroutine
 from datetime import timedelta
-from typing import Any, TypeVar, overload
+from typing import Any, overload
 
 from .._durations import timeout_of
 from .._errors import StepFailed
@@ -30,13 +30,11 @@ from ._tools._tool_invocation import CALL_ID, ToolInvocation
 from ._tools._tool_step_choice import choose_tool_step
 from ._tools._unmatched_errors import UnmatchedErrors
 
-F = TypeVar("F", bound=Callable[..., Any])
-
 
 @overload
-def durable_tool(fn: F, /) -> F: ...
+def durable_tool[F: Callable[..., Any]](fn: F, /) -> F: ...
 @overload
-def durable_tool(
+def durable_tool[F: Callable[..., Any]](
     *,
     name: str | None = None,
     repeat: bool = True,

@@ -10,12 +10,10 @@ import sys
 import threading
 from collections.abc import AsyncGenerator, Callable, Coroutine
 from http.cookiejar import CookieJar, DefaultCookiePolicy
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 from .._runtime._thread_origins import outside_runs
 from .._runtime._threads import running_loop
-
-T = TypeVar("T")
 
 _LIMITS = {"max_connections": 1000, "max_keepalive_connections": 100}  # as in the SDKs
 
@@ -62,7 +60,7 @@ class HttpxClientCache:
             await anext(client.closing)
         return client
 
-    async def call_outside_run(self, send: Callable[..., Coroutine[Any, Any, T]], *arguments: Any) -> T:
+    async def call_outside_run[T](self, send: Callable[..., Coroutine[Any, Any, T]], *arguments: Any) -> T:
         """Calls `send` without the run's context variables.
 
         In Python 3.15, a pooled connection would otherwise keep the variables of the run that has opened it.
@@ -91,7 +89,7 @@ class HttpxClientCache:
         return running_loop() if class_name == "AsyncClient" and self._user_transport is None else None
 
 
-async def _close_with_loop(client: Any) -> AsyncGenerator[None, None]:
+async def _close_with_loop(client: Any) -> AsyncGenerator[None]:
     """Closes a client when its event loop ends. It relies on `asyncio.run`, which closes all async generators."""
     try:
         yield

@@ -8,7 +8,7 @@ import hashlib
 import json
 import re
 from collections.abc import Iterable
-from typing import Any, NamedTuple, TypedDict
+from typing import Any, NamedTuple, NotRequired, TypedDict
 
 from .._api_types import JsonObject
 from .._events import dicts_in, parse_object
@@ -43,16 +43,13 @@ _SECRET_NAME = re.compile("auth|key|token|secret|cookie|sig|credential|^code$", 
 _SHORTEST_SECRET = 8  # a shorter word, such as "Bearer", is not redacted
 
 
-class _RequiredBackgroundFields(TypedDict):
+class BackgroundResponse(TypedDict):
+    """The field `background` of a stored reply. `hasEnded` says that a poll has found the end."""
+
     id: str
     model: str
     isSilent: bool  # whether the reply is kept out of the conversation
-
-
-class BackgroundResponse(_RequiredBackgroundFields, total=False):
-    """The field `background` of a stored reply. `hasEnded` says that a poll has found the end."""
-
-    hasEnded: bool
+    hasEnded: NotRequired[bool]
 
 
 class Digests(NamedTuple):

@@ -9,7 +9,7 @@ import inspect
 from collections.abc import Callable, Collection
 from contextvars import Context
 from datetime import timedelta
-from typing import Any, NoReturn, TypeVar, cast
+from typing import Any, NoReturn, cast
 
 from .._errors import RunlogError
 from .._option_names import with_checked_options
@@ -26,8 +26,6 @@ from ._tools._skipped_call_check import SkippedCallCheck
 from ._transport import DurableTransport, error_response
 from ._unused_transport_warning import TransportUse
 from ._wrong_owner_check import check_owner
-
-T = TypeVar("T", bound=Callable[..., Any])
 
 _STOPPED = "the run or the step of this job has stopped on this host"
 
@@ -92,7 +90,7 @@ def transport_for(
     return durable
 
 
-def bind_to_run(job: T, place: Run[Any] | Step | None, /) -> T:
+def bind_to_run[T: Callable[..., Any]](job: T, place: Run[Any] | Step | None, /) -> T:
     """Returns a function that works in a run or a step, whichever task or thread calls it.
 
         tools = [bind_to_run(charge, run)]

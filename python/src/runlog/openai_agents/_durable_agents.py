@@ -10,7 +10,7 @@ each turn, because MCP servers list theirs only then.
 import copy
 import dataclasses
 from collections.abc import Callable
-from typing import Any, TypeVar
+from typing import Any
 
 from agents import Agent, FunctionTool, Handoff, Model, ModelProvider, RunConfig, RunContextWrapper, RunState, handoff
 
@@ -23,10 +23,8 @@ from ._model_proxy import ModelProxy
 from ._private_api import current_agent, replace_current_agent, replace_open_calls
 from ._unsupported_features import check_agent
 
-T = TypeVar("T")
 
-
-def original_of(value: T) -> T:
+def original_of[T](value: T) -> T:
     """Returns the user's agent, tool or handoff for a copy, and any other value as it is."""
     return getattr(value, ORIGINAL, value)
 
@@ -123,7 +121,7 @@ class DurableAgents:
         return _link_to_original(original, durable_handoff(self._invocation, original, self.agent))
 
 
-def _link_to_original(original: T, copied: T) -> T:
+def _link_to_original[T](original: T, copied: T) -> T:
     setattr(copied, ORIGINAL, original)
     return copied
 

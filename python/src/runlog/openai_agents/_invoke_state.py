@@ -9,7 +9,7 @@ import asyncio
 from collections.abc import Callable, Coroutine
 from contextvars import ContextVar
 from dataclasses import dataclass, field, replace
-from typing import Any, TypeVar
+from typing import Any
 
 from agents import Agent, RunConfig
 
@@ -23,8 +23,6 @@ from .._steps._function_step import StepOptions, run_step
 from .._tool_call_ids import logged_id
 from ._cut_off_warnings import CutOffWarnings
 from ._delayed_events import DelayedEvents
-
-F = TypeVar("F", bound=Callable[..., Any])
 
 _OWNER = "_runlog_invocation"
 
@@ -87,7 +85,7 @@ class Invocation:
         """Whether a guardrail can reject the final output of the agent that has the turn."""
         return bool(self.agent.output_guardrails or self.config.output_guardrails)
 
-    def mark_durable(self, function: F) -> F:
+    def mark_durable[F: Callable[..., Any]](self, function: F) -> F:
         """Marks a wrapper function as durable for this invocation, so that it is not wrapped a second time."""
         setattr(function, _OWNER, self)
         return function

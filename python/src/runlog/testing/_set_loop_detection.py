@@ -7,7 +7,6 @@ replay the run. But all hosts of a crash test share one process. So this file in
 import asyncio
 import gc
 import operator
-import sys
 from collections.abc import Iterator
 from typing import Any
 
@@ -54,8 +53,7 @@ def _randomized_iterators_of(task: asyncio.Task[Any]) -> Iterator[Any]:
 
 def _values_in_frame_of(coroutine: Any) -> list[Any]:
     """The garbage collector lists what a frame refers to, including the hidden iterator of a `for` loop."""
-    # From Python 3.11 on, the coroutine itself holds the values of its frame.
-    values = gc.get_referents(coroutine if sys.version_info >= (3, 11) else coroutine.cr_frame)
+    values = gc.get_referents(coroutine)  # the coroutine itself holds the values of its frame
     wrapping_iterators = [value for value in values if isinstance(value, enumerate | zip | map | filter)]
     return values + gc.get_referents(*wrapping_iterators)
 

@@ -10,7 +10,7 @@ import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import suppress
 from pickle import UnpicklingError
-from typing import Any, ParamSpec, TypeVar
+from typing import Any
 
 from langchain_core.runnables import RunnableConfig
 from langchain_core.runnables.config import merge_configs
@@ -21,9 +21,6 @@ from langgraph.pregel import Pregel
 from ..._api_types import JsonObject
 from .._private_api import PREVIOUS, is_transcript_pointer
 from ._comparable_message import chat_messages_in
-
-P = ParamSpec("P")
-T = TypeVar("T")
 
 _FIRST_CHECKPOINTS = {"step": -1}  # a filter for the first checkpoint of each namespace, which has this step
 # The errors of a checkpoint that cannot be deserialized. Other errors, such as an outage, must fail the run.
@@ -152,7 +149,7 @@ class OldCheckpointer:
         return {"configurable": self._settings | location["configurable"]}
 
 
-async def _read(
+async def _read[**P, T](
     awaiting: Callable[P, Awaitable[T]], blocking: Callable[P, T], *arguments: P.args, **options: P.kwargs
 ) -> T:
     """Calls the async method of a checkpointer, with the synchronous one as a fallback, as SqliteSaver needs."""
