@@ -51,12 +51,12 @@ class Chat:
         async with httpx.AsyncClient(transport=CallersTransport(httpx.MockTransport(self.answer))) as http:
             await http.post("http://127.0.0.1/v1/chat/completions", json=body)
 
-    async def turn(self, content: Any, *together: str, **options: Any) -> list[str]:
+    async def turn(self, content: Any, *together: str, status: str = "completed", **options: Any) -> list[str]:
         """Two requests in `together` wait for each other. So they are one trip, or the turn never ends."""
         self.prompt, self.trips, self.bytes, self.together, self.asked = "", ["claim"], 0, together, asyncio.Event()
         run_id = await self.stage.ask(user_input(content), **options)
         await asyncio.wait_for(self.asked.wait(), 300)
-        assert await self.stage.status(run_id) == "completed"
+        assert await self.stage.status(run_id) == status
         return self.trips
 
 
@@ -98,8 +98,8 @@ async def test_a_picture_reaches_another_model_until_that_rejects_it(stage: Stag
 
     await stage.turn(lambda run: run.step("draw", draw))
     async with stage.serving(chat.agent):
-        for has_picture in (True, False):
-            await chat.turn("What is it?")
+        for has_picture, status in ((True, "failed"), (False, "completed")):
+            await chat.turn("What is it?", status=status)
             assert (url in chat.prompt) == has_picture
 
 

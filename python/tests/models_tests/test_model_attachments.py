@@ -80,7 +80,7 @@ async def test_the_failure_of_a_step(stage: Stage, step: str, status: int | None
 async def test_a_model_reads_no_images(stage: Stage, asked: Any, named: Any, failures: int, wanted: Any) -> None:
     thread = Thread(stage)
 
-    async def agent(run: Any) -> None:
+    async def agent(run: Any) -> str:
         thread.prompts = []
         for model, name in zip(asked, named, strict=True):
             try:
@@ -88,6 +88,7 @@ async def test_a_model_reads_no_images(stage: Stage, asked: Any, named: Any, fai
             except openai.BadRequestError:
                 if failures:
                     raise
+        return "handled"  # without a result, the run would fail after a failed last call
 
     for turn, images in enumerate(["GOOD", "", ""]):
         await stage.turn(agent, with_images(images), "failed" if turn < failures else "completed")
