@@ -146,6 +146,11 @@ def _result(state: dict[str, Any]) -> str:
     return plain([*map(essence, state["messages"]), values])
 
 
+def _billed_tokens(since: int) -> int:
+    """Returns the input tokens of all replies. A provider also bills a reply that a killed host has lost."""
+    return 100 * ledger.entries()[since:].count("answered")
+
+
 def _seen(case: Case, since: int, results: list[str], shown: list[Any], tokens: int) -> Seen:
     entries = [plain(entry) for entry in ledger.entries()[since:]]
     prompts, calls = (Counter(one for one in entries if one.startswith(kind)) for kind in ("prompt", "tool"))
@@ -192,8 +197,7 @@ async def alone(case: Case) -> Seen:
             for one in (state.values or {}).get("messages", ())
             if one.type != "human" or one.id in questions
         }
-    tokens = 100 * ledger.entries()[since:].count("answered")
-    return _seen(case, since, results, [visible(one, case) for one in shown.values()], tokens)
+    return _seen(case, since, results, [visible(one, case) for one in shown.values()], _billed_tokens(since))
 
 
 async def with_runlog(stage: Stage, case: Case, deaths: "Deaths | None" = None, *, moves: bool = False) -> Seen:
@@ -236,6 +240,12 @@ async def to_end(stage: Stage, agent: Any, run_id: str) -> runlog.Outcome:
     raise AssertionError("the hosts make no progress")
 
 
+def _calls_with_counts(events: list[bytes]) -> list[str]:
+    return [
+        json.loads(one)["event"]["modelCall"] for one in events if b'"modelCall"' in one and b'"inputTokens"' in one
+    ]
+
+
 class Deaths:
     """Kills a host while it waits for a record or the end of the run, once for each state that the log can have.
 
@@ -245,21 +255,27 @@ class Deaths:
     def __init__(self, monkeypatch: pytest.MonkeyPatch) -> None:
         self.run: runlog.Run | None = None
         self.points: set[Any] = set()
+        self.uncounted_calls: set[tuple[str, str]] = set()
+        """The model calls whose first counts were in an append that a kill has prevented."""
+        counted_calls: set[tuple[str, str]] = set()
         steps: set[Any] = set()
         send = AppendSender._send
 
         async def send_or_die(sender: AppendSender, events: list[bytes], *, was_batched: bool) -> None:
             last, append = json.loads(events[-1]), sender._queue.oldest
+            calls = {(sender._held_run.run_id, call) for call in _calls_with_counts(events)}
             is_point = last["type"] in ("RAW", "RUN_FINISHED") and (append.waiters or append.includes_next)
             if is_point and self.run and sender is self.run._execution.writer._sender:
                 state = self.run._execution.integrations[StateStore].state
                 stored = (sum(map(len, one.values())) for one in (state.checkpoints, state.writes))
                 if (point := (self.run.run_id, *stored, len(state.tool_results), len(steps))) not in self.points:
                     self.points.add(point)
+                    self.uncounted_calls |= calls - counted_calls
                     raise runlog.RunlogError("killed", "the test has killed the host")
                 record = last.get("event", {})
                 names = [(edge, record.get(edge, "%graph")) for edge in ("begin", "step")]
                 steps.update((self.run.run_id, *name) for name in names if not name[1].startswith("%graph"))
+            counted_calls.update(calls)
             await send(sender, events, was_batched=was_batched)
 
         monkeypatch.setattr(AppendSender, "_send", send_or_die)
@@ -271,13 +287,16 @@ async def compare(stage: Stage, case: Case, monkeypatch: pytest.MonkeyPatch) -> 
     expected = await alone(case)
     assert vars(await with_runlog(stage, case)) == vars(expected)
 
+    since = len(ledger.entries())
     killed = await with_runlog(stage, case, deaths := Deaths(monkeypatch))
     assert len(deaths.points) > 3
     assert (killed.results, killed.transcript) == (expected.results, expected.transcript)
     for work, once in ((killed.prompts, expected.prompts), (killed.calls, expected.calls)):
         assert work.keys() == once.keys()
         assert case.is_parallel or work <= once + once  # only what was cut off runs again
-    assert case.is_parallel or killed.input_tokens == expected.input_tokens
+    assert case.is_parallel or killed.input_tokens == _billed_tokens(since) - 100 * len(deaths.uncounted_calls)
+    if killed.input_tokens != _billed_tokens(since):
+        assert not stage.cluster.get("/v1/stats", threadId=stage.thread_id)["tokens"]["complete"]
 
 
 async def compare_move(stage: Stage, case: Case, deaths: Deaths | None = None) -> None:
