@@ -159,7 +159,10 @@ func (c *conformance) check(status int, method, path, body string, headers ...st
 		req.Header.Set(headers[i], headers[i+1])
 	}
 	req.URL.Scheme, req.URL.Host, req.Host = "", "", "" // the server in the document is "/"
-	if body != "" && req.Header.Get("Content-Type") == "" {
+	if body == "" {
+		// The creation of an empty stream names the stream's type. The validator would look for a body of that type.
+		req.Header.Del("Content-Type")
+	} else if req.Header.Get("Content-Type") == "" {
 		req.Header.Set("Content-Type", "application/json")
 	}
 	route, params, err := c.router.FindRoute(req)
