@@ -214,9 +214,7 @@ describe("failures of the model", () => {
     });
   }
 
-  it("a timeout of the SDK fails the run, also if the provider does not listen", async (t) => {
-    // The mock keeps the signals. Node.js 20 collects one that only AbortSignal.any has, and it never aborts.
-    t.mock.method(AbortSignal, "timeout");
+  it("a timeout of the SDK fails the run, also if the provider does not listen", async () => {
     const never = () => /** @type {Promise<never>} */ (new Promise(() => {}));
     for (const settings of [
       { model: inTurn(text("half", never)), timeout: { chunkMs: 50 } },

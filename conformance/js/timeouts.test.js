@@ -181,7 +181,8 @@ for (const [name, framework] of Object.entries(frameworks)) {
 it("the total time of the AI SDK ends a tool that ignores its signal, and the time for tools leaves that to the tool", async () => {
   const invoke = (/** @type {Run} */ run, /** @type {Agent["tools"]} */ tools, /** @type {object} */ timeout) =>
     frameworks["the AI SDK"]({ aiSdk, tanstack }, run, { plan: [["find"]], tools, options: { timeout } });
-  assert.equal((await hosted((run) => invoke(run, { find: never }, { totalMs: 500 }))).status, "failed");
+  for (const timeout of [{ totalMs: 500 }, { totalMs: 500, toolMs: 20 }])
+    assert.equal((await hosted((run) => invoke(run, { find: never }, timeout))).status, "failed");
   const find = (/** @type {any} */ { abortSignal }) =>
     new Promise((resolve) =>
       abortSignal.aborted ? resolve("a part") : abortSignal.addEventListener("abort", () => resolve("a part")),

@@ -106,7 +106,9 @@ export async function invoke(run, agent, given = {}) {
     }
 
     // Start the SDK, with the approvers' edits applied, and with each model call and tool call as a step.
-    followTimeouts(loop, options.abortSignal, options.timeout ?? agent.settings?.timeout);
+    loop.steps.endWith(options.abortSignal);
+    const timeout = options.timeout ?? agent.settings?.timeout;
+    loop.hasSdkToolTimeout = (timeout?.toolMs ?? timeout?.tools) !== undefined;
     const edits = new EditedCalls(execution.approved, readHistory, flagOf("allowUntrustedEdits", allowUntrustedEdits));
     // For each edited call, the events that write its new input to the log.
     loop.edits = edits.events;
@@ -152,21 +154,6 @@ function cachedHistoryReader(run) {
     history ??= run[executionSymbol].approved.historyOf(run);
     return history;
   };
-}
-
-/**
- * Makes the loop end when the caller's signal aborts, or when the total timeout is over. This uses a second timer,
- * because Node.js 20 can garbage-collect that of the SDK.
- * @param {AgentLoop} loop
- * @param {AbortSignal | undefined} signal
- * @param {number | { totalMs?: number, toolMs?: number, tools?: object } | undefined} timeout
- */
-function followTimeouts(loop, signal, timeout) {
-  const { totalMs, toolMs, tools } = typeof timeout === "number" ? { totalMs: timeout } : (timeout ?? {});
-  // If the SDK has a timeout for single tools, the abort of one tool must not end the whole loop.
-  loop.hasSdkToolTimeout = (toolMs ?? tools) !== undefined;
-  loop.steps.endWith(signal);
-  if (typeof totalMs === "number") loop.steps.endWith(AbortSignal.timeout(totalMs));
 }
 
 /**
