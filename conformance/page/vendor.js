@@ -22,7 +22,8 @@ const files = Object.entries({
   "ansi_up/LICENSE": "ansi_up/LICENSE",
   "ansi_up/ansi_up.js": "ansi_up/ansi_up.js",
   "eventsource-parser/LICENSE": "eventsource-parser/LICENSE",
-  "eventsource-parser/eventsource-parser.js": "eventsource-parser/dist/index.js",
+  "eventsource-parser/eventsource-parser.js": "eventsource-parser/dist/parse.js",
+  "eventsource-parser/errors.js": "eventsource-parser/dist/errors.js",
   "highlight.js/LICENSE": "highlight.js/LICENSE",
   "highlight.js/highlight.js": "highlight.js/es/highlight.min.js",
   "highlight.js/nginx.js": "highlight.js/es/languages/nginx.min.js",
@@ -36,7 +37,7 @@ const modules = Object.entries({
   "marked/marked": 'export * from "marked";',
   "dompurify/dompurify": 'export { default } from "dompurify";',
   "ansi_up/ansi_up": 'export * from "ansi_up";',
-  "eventsource-parser/eventsource-parser": 'export * from "eventsource-parser";',
+  "eventsource-parser/eventsource-parser": 'export { createParser } from "eventsource-parser";',
   "highlight.js/highlight": "declare const hljs: any; export default hljs;", // its build for browsers has no types
   "highlight.js/nginx": "declare const nginx: unknown; export default nginx;",
 });
