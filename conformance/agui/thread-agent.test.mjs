@@ -62,6 +62,15 @@ async function echo(run, rest) {
   if (question.includes("pizza")) run.interrupt("order", { message: "Order it?" });
 }
 
+test("it works in React Native, where an HttpAgent distrusts fetch", async (t) => {
+  serve(t, "native");
+  Object.assign(navigator, { product: "ReactNative" });
+  t.after(() => delete navigator.product);
+  const agent = tab("native");
+  await ask(agent, "hello");
+  assert.equal(shown(agent), "hello|re:hello");
+});
+
 test("a second tab joins the reply, and messages during a reply wait for their turn", async (t) => {
   const { proceed } = serve(t, "talk");
   const [first, second] = [tab("talk"), tab("talk")];

@@ -129,7 +129,8 @@ export class ThreadAgent extends HttpAgent {
  * @param {() => Promise<Response>} respond
  */
 function eventsOf({ maxEnforcedEntries }, input, respond) {
-  return new HttpAgent({ url: "", fetch: respond, maxEnforcedEntries }).run(input);
+  // In React Native, an HttpAgent refuses a `fetch` that may follow redirects. `respond` returns only runlog's events.
+  return new HttpAgent({ url: "", fetch: respond, fetchHonorsManualRedirect: true, maxEnforcedEntries }).run(input);
 }
 
 /**
