@@ -349,7 +349,12 @@ describe("a stream that has not ended", { concurrency: true }, () => {
       if (!takenOver) await untilLive(runId);
       controller.abort();
       for await (const _ of stream) assert.fail("a chunk");
-      return step("after", () => "went on");
+      const result = await step("after", () => "went on");
+      // The library does not wait for the step of its request. A host that stops in this tick would leave it unfinished.
+      await until(async () =>
+        (await (await fetch(`${cluster.url}/v1/runs/${runId}/records`)).text()).includes("model_aborted"),
+      );
+      return result;
     });
     assert.deepEqual([run.result, said(run), model.requests.length], ["went on", [], 1]);
   });
