@@ -1,10 +1,10 @@
 // Sets up OpenTelemetry as a program does.
 import { context, trace } from "@opentelemetry/api";
 import { AsyncLocalStorageContextManager } from "@opentelemetry/context-async-hooks";
-import { BasicTracerProvider } from "@opentelemetry/sdk-trace-base";
+import { TracerProvider } from "@opentelemetry/sdk-trace";
 
 context.setGlobalContextManager(new AsyncLocalStorageContextManager().enable());
-trace.setGlobalTracerProvider(new BasicTracerProvider());
+trace.setGlobalTracerProvider(new TracerProvider());
 
 export const tracer = trace.getTracer("test");
 
