@@ -161,6 +161,31 @@ it("agentEvents marks a call that is stopped before its reply", async () => {
   assert.deepEqual([(await done).status, (await usageOf(runId)).complete], ["cancelled", false]);
 });
 
+for (const lost of ["RUN_STARTED", "TEXT_MESSAGE_START"]) {
+  it(`a source marks a call that is stopped while its ${lost} is on the way to the log`, async () => {
+    const held = Promise.withResolvers();
+    let isHeld = false;
+    // The first append with this event never arrives.
+    const log = runlog(cluster.url, {
+      fetch(input, init) {
+        if (isHeld || !String(init?.body).includes(lost)) return fetch(input, init);
+        isHeld = true;
+        held.resolve();
+        return new Promise((_, reject) => init.signal.addEventListener("abort", () => reject(init.signal.reason)));
+      },
+    });
+    const { runId, done } = await log.record(async function* ({ runId, threadId }) {
+      yield { type: "RUN_STARTED", runId, threadId };
+      yield { type: "TEXT_MESSAGE_START", messageId: "m", role: "assistant" };
+      await new Promise(() => {});
+    });
+    await held.promise;
+    await cluster.log.cancel(runId);
+    assert.deepEqual([(await done).status, (await usageOf(runId)).complete], ["cancelled", false]);
+    await log.close();
+  });
+}
+
 it("agentEvents yields no step record, and copies of its events keep each call", async () => {
   const options = aiSdkOptions({ api: "openai", url: mock.script({ turns: withTool }).url, charge: () => "ok" });
   let sent = "";

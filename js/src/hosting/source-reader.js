@@ -31,6 +31,8 @@ export class SourceReader {
   /** @type {AsyncIterator<any> | Iterator<any> | undefined} */
   #iterator;
   /** @type {any} */
+  #firstEvent;
+  /** @type {any} */
   lastEvent;
   /**
    * Set if reading the source has thrown.
@@ -79,12 +81,14 @@ export class SourceReader {
    * @param {boolean} [isCancelled]
    */
   usageAfterCut(isCancelled) {
-    const records = this.#usage.recordsAfterCut(isCancelled);
-    // A source that waits for its first reply has yielded nothing, and the log takes no record before RUN_STARTED.
+    return this.#usage.recordsAfterCut(isCancelled).map(serializeEvent);
+  }
+
+  /** Returns the serialized RUN_STARTED of a source whose start the log may lack, as a list with at most one event. */
+  missingStart() {
     const { runId, threadId, tail } = this.#heldRun;
-    const needsStart = records.length > 0 && this.#iterator && !this.hasEvents && tail === 0;
-    const start = needsStart ? [{ type: "RUN_STARTED", input: this.#options.input, threadId, runId }] : [];
-    return [...start, ...records].map(serializeEvent);
+    if (tail > 0 || !this.#iterator) return [];
+    return [serializeEvent(this.#firstEvent ?? { type: "RUN_STARTED", input: this.#options.input, threadId, runId })];
   }
 
   closeSource() {
@@ -140,6 +144,7 @@ export class SourceReader {
   /** @param {any} event */
   #track(event) {
     if (!this.hasEvents && this.#replays) this.#heldRun.replay(); // begins the comparison with the log
+    this.#firstEvent ??= event;
     this.lastEvent = event;
   }
 

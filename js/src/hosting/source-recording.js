@@ -47,6 +47,8 @@ export async function recordSource(nodes, heldRun, source, options) {
   } catch (error) {
     queue.fail(error);
     reader.closeSource();
+    // The log takes no usage record before RUN_STARTED. If an earlier append with it arrives first, this one is rejected.
+    if (hasCode(heldRun.signal.reason, "cancelled")) await heldRun.appendLast(reader.missingStart(), 1).catch(() => {});
     // An invalid event fails the run. After any other error, this host only stops working on it.
     if (!heldRun.signal.aborted && isRefusedEvent(error))
       return failRun(heldRun, error).catch((appendError) => leaveRun(nodes, heldRun, appendError, reading));

@@ -45,7 +45,6 @@ export class SourceUsage {
   #report = new TanstackReport();
   /** Whether a RUN_STARTED has come since the last end. */
   #hasStarted = false;
-  #hasReply = false;
   /** Whether the last event is the result of a tool. */
   #endsWithResult = false;
   /** Whether the records were handed out. That happens only once, or their calls would count twice. */
@@ -68,7 +67,6 @@ export class SourceUsage {
     }
     this.#endsWithResult = event.type === "TOOL_CALL_RESULT";
     this.#report.add(event);
-    this.#hasReply ||= event.type?.startsWith?.("TEXT_MESSAGE_") || this.#report.hasOutput;
     if (event.type === "RUN_FINISHED" || event.type === "RUN_ERROR") this.#addEnd(event);
   }
 
@@ -91,12 +89,12 @@ export class SourceUsage {
 
   /**
    * Returns the records of a source that was cut off. A call may have been sent that no event has shown yet.
-   * @param {boolean} [isCancelled] the source may then wait for its first reply. The node marks only one that has begun
+   * @param {boolean} [isCancelled] the log may then lack the start of a reply, by which the node would mark the sum
    */
   recordsAfterCut(isCancelled) {
     this.#keepRemaining();
     const showsCalls = this.#records.size > 0 || this.#sums.length > 0 || this.#report.hasProvider;
-    if (!showsCalls && (!isCancelled || this.#hasReply)) return [];
+    if (!showsCalls && !isCancelled) return [];
     // It is unknown whether the log has the records, so only mark the sum.
     if (this.#hasHandedOut) return [stepRecord({ modelCall: randomCallId(), usage: [{}], partial: true })];
     const isMarked = [...this.#records.values()].some(({ usage, partial }) => !usage || partial);
