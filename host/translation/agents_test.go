@@ -186,6 +186,7 @@ func TestUpdatesCarryOnlyChanges(t *testing.T) {
 		"output and a code":  {call(running+","+says("out")) + more(done+`,"rawOutput":{"code":0}`) + end, `call sh {"n":1}|result "out\n{\"code\":0}"|RUN_FINISHED`},
 		"late input":         {call(running) + more(done+`,"rawInput":{"n":2}`) + end, `call sh {"n":2}|result ""|RUN_FINISHED`},
 		"input after answer": {ask + answer("y") + more(done+`,"rawInput":{"path":"b"}`) + end, `call rm {"path":"b"}|result ""|RUN_FINISHED`},
+		"title after answer": {ask + answer("y") + more(done+`,"title":"Shell: rm"`) + end, `call rm {"path":"a"}|result ""|RUN_FINISHED`},
 		"late title":         {call(`"title":"Preparing"`) + more(done+`,"title":"Read a.txt"`) + end, `call Read a.txt {}|result ""|RUN_FINISHED`},
 		"only a question":    {ask + answer("y") + more(done+","+says("gone")) + end, `call rm {"path":"a"}|result "gone"|RUN_FINISHED`},
 		"only an update":     {more(done+`,"title":"ls",`+says("a")) + end, `call ls {}|result "a"|RUN_FINISHED`},

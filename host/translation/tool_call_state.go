@@ -98,9 +98,10 @@ func (c *call) arguments() string {
 // the first one, unless it only repeats the input: then the first one usually names the tool.
 func (c *call) displayName() string {
 	switch {
-	// Use the agent's name, unless the log already has the call (loggedInput is set) under another name. A late name is ignored,
-	// because the call would have to be written again only to show it.
-	case c.name != "" && (c.loggedInput == "" || c.loggedName == c.name):
+	case c.loggedInput != "":
+		// The log has the whole call. After an approval, a start with another name would be a second call.
+		return c.loggedName
+	case c.name != "":
 		return c.name
 	case c.title != "" && !jsonContains(c.arguments(), c.title):
 		return c.title
