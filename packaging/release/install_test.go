@@ -46,7 +46,7 @@ func TestInstall(t *testing.T) {
 	for name, script := range map[string]string{
 		"npm, the command":     npm + `"$DIST"/*.tgz; node_modules/.bin/runlog a b`,
 		"npm, the function":    npm + `"$DIST"/*.tgz; "$(node -p 'require("@runlog/cli").binaryPath()')" a b`,
-		"npm, before execve":   npm + `"$DIST"/*.tgz; echo 'delete process.execve' >old.js; node -r ./old.js node_modules/@runlog/cli/runlog.js a b`,
+		"npm, without execve":  npm + `"$DIST"/*.tgz; echo 'delete process.execve' >old.js; node -r ./old.js node_modules/@runlog/cli/runlog.js a b`,
 		"npm, only the binary": npm + `"$DIST"/runlog-cli-` + p.OS + `*.tgz; node_modules/.bin/runlog a b`,
 		"pip, the command":     pip + `--target site; site/bin/runlog a b`,
 		"pip, a target":        pip + `--target site; export PYTHONPATH=site; ` + find,

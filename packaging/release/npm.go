@@ -42,7 +42,7 @@ func (r *release) npmLauncher(license []byte) error {
 	}
 	return r.npm("@runlog/cli", map[string]any{
 		"main": "index.js", "types": "index.d.ts", "bin": map[string]string{"runlog": "runlog.js"},
-		"engines": map[string]string{"node": ">=20"}, "optionalDependencies": binaries,
+		"engines": map[string]string{"node": ">=26"}, "optionalDependencies": binaries,
 	}, append(files, file{"LICENSE", 0o644, license}))
 }
 

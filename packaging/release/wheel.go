@@ -31,7 +31,7 @@ func (r *release) wheel(p platform, binary, license, notices []byte) error {
 	name := "runlog_cli-" + version
 	info := name + ".dist-info/"
 	metadata := fmt.Appendf(nil, "Metadata-Version: 2.4\nName: runlog-cli\nVersion: %s\nSummary: %s\nLicense-Expression: Apache-2.0\n"+
-		"License-File: LICENSE\nLicense-File: NOTICES.txt\nRequires-Python: >=3.10\n", version, binarySummary)
+		"License-File: LICENSE\nLicense-File: NOTICES.txt\nRequires-Python: >=3.13\n", version, binarySummary)
 	wheelFile := []byte("Wheel-Version: 1.0\nGenerator: runlog\nRoot-Is-Purelib: false\n")
 	for _, tag := range wheelTags[p] {
 		wheelFile = fmt.Appendf(wheelFile, "Tag: py3-none-%s\n", tag)

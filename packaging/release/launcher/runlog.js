@@ -12,7 +12,7 @@ function fail(error) {
 }
 
 /**
- * Acts as if the binary were this process. Node.js before 22.15 cannot replace itself.
+ * Acts as if the binary were this process. It is for runtimes that cannot replace themselves.
  * @param {string} binary
  * @param {string[]} args
  */
