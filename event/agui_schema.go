@@ -1,6 +1,6 @@
 package event
 
-// The tables below describe what the published AG-UI client accepts (npm @ag-ui/core 1.0.5: the validators behind
+// The tables below describe what the published AG-UI client accepts (npm @ag-ui/core 1.0.7: the validators behind
 // @ag-ui/core/schemas, and the compatibility step that @ag-ui/client runs before them). If a field is missing or has
 // the wrong form, the client stops reading the run. It ignores fields, messages and parts that it does not know.
 // conformance/agui compares these tables with the client, field by field.

@@ -38,7 +38,7 @@
 //
 // # The transcript has what the published client shows
 //
-// [KindTranscript] computes, record by record, the messages of "the published client", which is npm @ag-ui/client 1.0.5. It
+// [KindTranscript] computes, record by record, the messages of "the published client", which is npm @ag-ui/client 1.0.7. It
 // includes the client's enforcement (unknown fields are dropped), its chunk expansion (transformChunks) and its reducer
 // (defaultApplyEvents). It does not include its verifier, because the events of a strict run were checked when they were
 // appended.
