@@ -15,6 +15,7 @@ from ._cluster._tenant import Tenant
 from ._hosted_run_state import Host
 from ._read_only_replay import ReadOnlyReplay, ReplayResult
 from ._run import Agent
+from ._runtime._own_tasks import start_task
 
 _MAX_PARALLEL_REPLAYS = 16
 
@@ -85,7 +86,7 @@ async def _start_replay(
     await slots.acquire()
     replay = ReadOnlyReplay(host, run, agent)
     replay.slot_freed.add_done_callback(lambda _: slots.release())
-    return asyncio.create_task(replay.run())
+    return start_task(replay.run())
 
 
 def _warn_if_all_left_out(left_out_by_agent: Counter[str | None]) -> None:

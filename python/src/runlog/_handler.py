@@ -15,6 +15,7 @@ from typing import NamedTuple
 from ._cluster._nodes import logger
 from ._errors import RunlogError
 from ._lease._drain_deadline import avoid_silent_nodes
+from ._runtime._own_tasks import start_task
 from ._session import Session
 from ._wakes import Refusal, Wake, require_cryptography
 
@@ -74,7 +75,7 @@ class WakeHandler:
         # Each invocation has a session of its own, so that its drain affects no other work of the client.
         async with session.invocation() as invocation:
             # While the wake is checked, move away from a node that does not respond. It could use up all the time.
-            probing = asyncio.create_task(avoid_silent_nodes(invocation.nodes))
+            probing = start_task(avoid_silent_nodes(invocation.nodes))
             try:
                 async with asyncio.timeout(deadline - time.monotonic()):
                     await self._accept(wake, session, invocation)

@@ -23,6 +23,7 @@ from ._run_ending import build_completion, finish_steps, store_failure
 from ._run_startup import start_up
 from ._runtime._around_hook import hooked_in_task
 from ._runtime._deferred_cancels import uninterrupted
+from ._runtime._own_tasks import start_task
 from ._runtime._task_factory import current_run, watch_tasks, working_runs
 from ._runtime._thread_origins import watch_threads
 from ._runtime._user_functions import contain_exits
@@ -91,7 +92,7 @@ class Hosting:
         # The agent's task gets a context that names the run. Tasks and threads that the agent starts inherit it.
         context = copy_context()
         context.run(current_run.set, self._held_run)
-        return context.run(asyncio.create_task, self._work(agent))
+        return context.run(start_task, self._work(agent))
 
     async def _work(self, agent: Agent) -> Outcome:
         """Calls the agent, and stores the end of the run. It raises CancelledError if the run has stopped."""

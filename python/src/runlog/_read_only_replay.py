@@ -23,6 +23,7 @@ from ._lease._held_run import HeldRun
 from ._lease._leases import Leases
 from ._records._early_calls import REORDERED
 from ._run import Agent, Run
+from ._runtime._own_tasks import start_task
 from ._steps._execution import Execution
 
 # A replay is slow when the pause between two polls for its end has grown beyond so many seconds.
@@ -67,7 +68,7 @@ class ReadOnlyReplay(AppendBatcher):
 
     async def run(self) -> ReplayResult | None:
         """Replays the run up to the end of its records. Returns None if the run is skipped."""
-        hosting = asyncio.create_task(Hosting(self._host, self._held_run).run(self._call))
+        hosting = start_task(Hosting(self._host, self._held_run).run(self._call))
         try:
             await self._wait_for_end_of_records(hosting)
         finally:

@@ -14,6 +14,7 @@ from ._api_types import JsonObject
 from ._cluster._api_paths import run_path
 from ._errors import RunlogError
 from ._hosted_run_state import HostedRun
+from ._runtime._own_tasks import start_task
 
 _POLL_INTERVAL = 0.5  # between two reads of the run
 _MAX_END_DELAY = 10.0  # seconds. By default, a host has as long to end a run after a cancel
@@ -46,7 +47,7 @@ async def _await_functions_while(
 
     returned = hosted.held_run.functions.returned()
     if not returned.done():
-        polling = asyncio.create_task(poll())
+        polling = start_task(poll())
         try:
             await asyncio.wait([returned, polling], timeout=within, return_when=asyncio.FIRST_COMPLETED)
         finally:

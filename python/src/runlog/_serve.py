@@ -20,6 +20,7 @@ from ._lease._concurrency_slots import ConcurrencySlots
 from ._lease._held_run import HeldRun
 from ._lease._leases import Leases
 from ._runtime._deferred_cancels import uninterrupted
+from ._runtime._own_tasks import start_task
 
 _SHORTEST_WAIT = 0.25  # a claim may wait so long while runs are in progress, even if `idle` is shorter
 _LAST_CLAIM_GRACE_TIME = 10.0  # for so long after its idle time, a host still waits for the response to its last claim
@@ -65,7 +66,7 @@ class Serving:
 
     async def _claim_until_stop(self) -> None:
         """Claims runs until the host is idle or the client stops. An idle host also ends if its last claim hangs."""
-        claiming = asyncio.create_task(self._claim_until_idle())
+        claiming = start_task(self._claim_until_idle())
         ends: list[asyncio.Future[Any]] = [claiming, self._leases.stopping]
         try:
             while not any(end.done() for end in ends):
@@ -107,7 +108,7 @@ class Serving:
     async def _wait_for_free_slot(self) -> None:
         if self._slots.free:
             return
-        heartbeats = asyncio.create_task(self._send_heartbeats())
+        heartbeats = start_task(self._send_heartbeats())
         try:
             await self._slots.until(lambda free: free > 0)
         finally:
@@ -133,7 +134,7 @@ class Serving:
         if held_run.claim and stays_without_work:
             held_run.stay_time = (held_run.claim.get("stayMs") or 0) / 1000
         self._slots.request(held_run)
-        task = asyncio.create_task(self._execute(held_run))
+        task = start_task(self._execute(held_run))
         self._tasks[task] = held_run
         task.add_done_callback(self._on_task_done)
 

@@ -26,6 +26,7 @@ from ._cluster._level_check import LevelCheck
 from ._cluster._nodes import Nodes
 from ._errors import RunlogError
 from ._lease._leases import Leases
+from ._runtime._own_tasks import start_task
 from ._runtime._threads import in_loop
 from ._steps._test_clock import TestClockFollower
 from ._wakes import WakeVerifier
@@ -149,8 +150,7 @@ class Session:
         """Calls `stop_leases`, a drain or a close, for this session and in the event loop of each invocation."""
         self._is_stopped = True
         tasks = [
-            asyncio.create_task(in_loop(loop, stop_leases(session.leases)))
-            for session, loop in [*self._invocations.items()]
+            start_task(in_loop(loop, stop_leases(session.leases))) for session, loop in [*self._invocations.items()]
         ]
         await stop_leases(self.leases)
         if tasks:

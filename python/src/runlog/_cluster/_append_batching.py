@@ -20,6 +20,7 @@ from typing import cast
 from .._api_types import AppendNumbers, AppendResult
 from .._errors import RunlogError
 from .._events import BY_ALIAS, dicts_in
+from .._runtime._own_tasks import start_task
 from ._api_paths import run_path
 from ._nodes import Nodes
 from ._proxy_rejected_writes import look_up_append
@@ -196,7 +197,7 @@ class AppendBatcher:
             for append in batch.pending.values():
                 append.on_batch_result(None)
 
-        sender = asyncio.create_task(send_batch(self._nodes, batch, self._pause_batching))
+        sender = start_task(send_batch(self._nodes, batch, self._pause_batching))
         sender.add_done_callback(on_done)
         self._senders.add(sender)
 

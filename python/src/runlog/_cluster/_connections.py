@@ -14,6 +14,7 @@ from typing import Any
 import h11
 import httpx
 
+from .._runtime._own_tasks import start_task
 from ._http import CONNECT_TIME, MAX_IDLE_CONNECTIONS, InvalidRequest, NoAnswer, Request, Response
 from ._http_connection import HttpConnection
 
@@ -99,7 +100,7 @@ class Connections:
 
         # The caller's context variables refer to its run. An empty context keeps a pooled connection from holding that
         # run in memory. It also keeps the timer from counting as a timeout of the agent.
-        task = asyncio.create_task(connect(), context=contextvars.Context())
+        task = start_task(connect(), context=contextvars.Context())
         timer = loop.call_later(CONNECT_TIME, task.cancel, context=contextvars.Context())
         try:
             await asyncio.wait([task])

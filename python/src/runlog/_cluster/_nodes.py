@@ -20,6 +20,7 @@ import httpx
 from .._api_types import JsonObject, Query
 from .._errors import RunlogError
 from .._events import to_bytes, without_none
+from .._runtime._own_tasks import start_task
 from ._access import Access
 from ._api_paths import milliseconds
 from ._connections import Connections
@@ -250,7 +251,7 @@ class Nodes:
             return False
 
         probe_count = 1 if self.count > 1 else _PROBES_OF_ONE_ADDRESS
-        silences = await asyncio.gather(*(is_silent() for _ in range(probe_count)))
+        silences = await asyncio.gather(*(start_task(is_silent()) for _ in range(probe_count)))
         if any(silences):
             self.switch_from(url)
             await self._transport.abandon(url)

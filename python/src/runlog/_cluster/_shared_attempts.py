@@ -1,11 +1,12 @@
 """Lets equal reads that begin at the same time share their attempts. Each read keeps its own retries and deadline."""
 
 import asyncio
-from collections.abc import Awaitable, Callable
+from collections.abc import Callable, Coroutine
 
+from .._runtime._own_tasks import start_task
 from ._http import Request, Response
 
-Fetch = Callable[[Request], Awaitable[tuple[Response, bytes]]]
+Fetch = Callable[[Request], Coroutine[None, None, tuple[Response, bytes]]]
 
 
 class SharedAttempts:
@@ -23,7 +24,7 @@ class SharedAttempts:
             await asyncio.wait([attempt])
             if not attempt.cancelled():
                 return attempt.result()
-        self._attempts[key] = asyncio.ensure_future(self._fetch(request))
+        self._attempts[key] = start_task(self._fetch(request))
         try:
             return await self._attempts[key]
         finally:

@@ -12,6 +12,7 @@ from typing import Protocol
 from .._cluster._api_paths import milliseconds
 from .._cluster._nodes import POLL_TIME, Nodes
 from .._errors import RunlogError
+from .._runtime._own_tasks import start_task
 
 _SHORT_RUN_TIME = 0.05  # a run that ends within this time causes no request
 _MIN_POLL_TIME = 0.1  # a node that shuts down responds at once, which must not cause a busy loop
@@ -39,7 +40,7 @@ class CancelWatch:
         if held_run.run_id in self._reported_at:  # the cancel has overtaken the response with the lease
             held_run.cancel()
         if self._task is None or self._task.done():
-            self._task = asyncio.create_task(self._watch_all())
+            self._task = start_task(self._watch_all())
 
     async def close(self) -> None:
         """Ends the open request."""

@@ -7,7 +7,6 @@ agent goes on. The node does not hand `r1` out at once. It responds with `expire
 - repeats the claim with the token otherwise. That *confirms* that it can take `r1`.
 """
 
-import asyncio
 import contextlib
 import math
 import time
@@ -20,6 +19,7 @@ from .._cluster._api_paths import milliseconds, run_path
 from .._cluster._conversation_cache import MIN_CONVERSATION_BYTES
 from .._cluster._nodes import POLL_TIME, Nodes
 from .._errors import RunlogError
+from .._runtime._own_tasks import start_task
 from .._warnings import warn_once
 from ._concurrency_slots import ConcurrencySlots
 
@@ -78,7 +78,7 @@ class Claims:
         """
         key = self._pending_key = self._pending_key or uuid.uuid4()
         count = min(slots.free, self._next_count, _MAX_RUNS)
-        ending = asyncio.create_task(self._end_early(key, slots, count))
+        ending = start_task(self._end_early(key, slots, count))
         try:
             runs = await self._send(key, count, wait, math.inf)
         finally:

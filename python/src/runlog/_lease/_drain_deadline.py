@@ -11,6 +11,7 @@ from collections.abc import Callable, Coroutine
 from typing import Any
 
 from .._cluster._nodes import Nodes
+from .._runtime._own_tasks import start_task
 
 _LAST_REQUEST_TIME = 10.0
 # After the deadline of a drain, its last requests are cancelled once no run has been released for this many seconds.
@@ -50,7 +51,7 @@ class DrainDeadline:
 
         It raises TimeoutError after `within`, or when a drain is overdue.
         """
-        task = asyncio.create_task(requests)
+        task = start_task(requests)
         self._tasks.add(task)
         # This retrieves a late exception, which asyncio would log otherwise.
         task.add_done_callback(lambda _: task.cancelled() or task.exception())

@@ -18,6 +18,7 @@ from .._api_types import JsonObject, LeasedRun
 from .._cluster._api_paths import milliseconds, run_path
 from .._cluster._nodes import Nodes
 from .._errors import RunlogError
+from .._runtime._own_tasks import start_task
 from ._acquisition import LeaseRequests, WantedRun, retry_while_busy
 from ._cancel_watch import CancelWatch
 from ._drain_deadline import DrainDeadline, avoid_silent_nodes
@@ -164,7 +165,7 @@ class Leases:
     def begin_drain(self, within: float) -> None:
         """Takes no more runs, and starts no more steps. It releases the runs that are left after `within`."""
         self._stop_taking_runs("draining")
-        self._silent_node_watch = self._silent_node_watch or asyncio.create_task(avoid_silent_nodes(self._nodes))
+        self._silent_node_watch = self._silent_node_watch or start_task(avoid_silent_nodes(self._nodes))
         if within < math.inf:
             asyncio.get_running_loop().call_later(within, self._end_drain)
 

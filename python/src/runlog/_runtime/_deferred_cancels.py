@@ -8,6 +8,8 @@ import asyncio
 from collections.abc import Awaitable, Callable, Coroutine
 from typing import Any
 
+from ._own_tasks import start_task
+
 
 async def uninterrupted[T](work: Coroutine[Any, Any, T], hurry: Callable[[], None] = lambda: None) -> T:
     """Finishes work even if the caller is cancelled meanwhile, and raises that cancel at the end.
@@ -16,7 +18,7 @@ async def uninterrupted[T](work: Coroutine[Any, Any, T], hurry: Callable[[], Non
 
     A caller can be cancelled twice, for example when asyncio.run and `serve` both end.
     """
-    task, cancel = asyncio.create_task(work), None
+    task, cancel = start_task(work), None
     while not task.done():
         cancel = await catch_cancel(asyncio.wait([task])) or cancel
         if cancel:

@@ -20,6 +20,7 @@ from ._around_hook import hooked_in_task
 from ._deferred_cancels import catch_cancel
 from ._exit_guard import is_accident
 from ._open_steps import OpenSteps
+from ._own_tasks import start_task
 from ._task_factory import cancel_count
 from ._threads import in_thread
 
@@ -75,7 +76,7 @@ async def run_detached[T](
     for its cleanup.
     """
     attempt.is_detached = True  # the steps inside it then get tasks of their own, too
-    task = asyncio.create_task(run_attached(attempt, work))
+    task = start_task(run_attached(attempt, work))
     task.add_done_callback(lambda _: task.cancelled() or task.exception())  # marks the exception as retrieved
     with open_steps.running(attempt.name, attempt, task):
         cancel = await _wait_for_task(held_run, attempt, task, timeout)

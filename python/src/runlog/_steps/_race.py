@@ -14,6 +14,7 @@ from typing import Any
 
 from .._runtime._deferred_cancels import catch_cancel
 from .._runtime._lost_race_detection import unwatch
+from .._runtime._own_tasks import start_task
 from .._runtime._task_factory import cancel_again, this_task
 from .._runtime._task_paths import current_task_path, path_for_task
 from ._execution import Execution
@@ -145,7 +146,7 @@ def _start(execution: Execution, branch: Awaitable[Any]) -> Racer:
             if path:
                 path.end()
 
-    racer = asyncio.create_task(run(this_task()))
+    racer = start_task(run(this_task()))
     execution.race_tasks.add(racer)  # the host cancels these tasks when it is done with the run
     racer.add_done_callback(execution.race_tasks.remove)
     racer.add_done_callback(_has_returned)  # nobody else retrieves the exception of a loser

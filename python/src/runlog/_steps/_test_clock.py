@@ -14,6 +14,7 @@ from .._cluster._api_paths import milliseconds
 from .._cluster._nodes import Nodes
 from .._errors import RunlogError
 from .._lease._held_run import HeldRun
+from .._runtime._own_tasks import start_task
 from ._wait_scheduler import WaitScheduler
 
 _WAIT = 20.0  # seconds for which the node keeps the request open
@@ -34,7 +35,7 @@ class TestClockFollower:
             self._runs[held_run] = get_scheduler
             # The long poll can report a skip before the response that gives the run to this host has arrived.
             held_run.clock.skip_to(self._skipped)
-            self._task = self._task or asyncio.create_task(self._follow())
+            self._task = self._task or start_task(self._follow())
 
     def forget(self, held_run: HeldRun) -> None:
         """Removes a run. After the last run, it ends the long poll."""

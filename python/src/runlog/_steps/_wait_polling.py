@@ -16,6 +16,7 @@ from collections.abc import Callable, Collection, Iterable, Mapping
 from .._api_types import JsonObject
 from .._clock import Clock
 from .._cluster._nodes import POLL_TIME
+from .._runtime._own_tasks import start_task
 from ._open_waits import OpenWaits
 from ._wait import Wait, warn_of_held_message
 from ._wait_requests import WaitRequests, conditions_of
@@ -67,7 +68,7 @@ class WaitPoller:
             self._polled_inboxes = inboxes
             self._has_unpolled_children = False
             self._polled_node = self._requests.nodes.current
-            self._poll_task = asyncio.create_task(self._poll(inboxes))
+            self._poll_task = start_task(self._poll(inboxes))
             self._poll_task.add_done_callback(lambda _: self._notify())
         return is_needed
 

@@ -22,6 +22,7 @@ from .._errors import RunlogError, describe
 from .._lease._drain_gate import DrainGate
 from .._lease._held_run import HeldRun
 from .._records._event_loop_turns import let_code_run
+from .._runtime._own_tasks import start_task
 from ._concurrency_slot import RunSlots
 from ._idle_release import IdleRelease
 from ._open_waits import OpenWaits
@@ -67,7 +68,7 @@ class WaitScheduler:
         self._open.add(wait)
         self.activity.begin_wait(wait.name)
         if self._task is None:
-            self._task = asyncio.create_task(self._run_rounds())
+            self._task = start_task(self._run_rounds())
             self._held_run.drain_began.add_done_callback(lambda _: self._changed.set())
         try:
             if await wait.ended is Ending.ABANDONED:

@@ -13,6 +13,7 @@ from contextvars import Context, ContextVar
 from typing import Any
 
 from .._records._event_loop_turns import let_code_run
+from .._runtime._own_tasks import start_task
 from .._runtime._threads import running_loop
 
 # The task or thread in which the wrapped job itself runs.
@@ -97,7 +98,7 @@ def _start(work: Awaitable[Any]) -> asyncio.Future[Any]:
         _job_runner.set(_task_or_thread())
         return await work
 
-    task = asyncio.create_task(as_job())
+    task = start_task(as_job())
     task.add_done_callback(lambda _: work.close())  # the task can be cancelled before it begins
     return task
 

@@ -14,6 +14,7 @@ from .._changed_messages import check_unchanged
 from .._cluster._prompt_reads import read_prompt
 from .._rejected_attachments import read_ahead, read_rejected
 from .._run import Run
+from .._runtime._own_tasks import start_task
 from .._steps._execution import Execution
 from .._steps._held_results import publish_own_results
 from ._providers._stale_thinking import EarlierThinking, is_as_signed, without_thinking
@@ -103,7 +104,7 @@ async def _read(execution: Execution, query: JsonObject, conversation: list[Json
     results_query = {"resultsHead": results_end.get("runId"), "resultsAt": results_end.get("at")}
     query = query | execution.branch_query | results_query
     # While the prompt is read, prefetch the data that `read_rejected` needs.
-    ahead = asyncio.create_task(read_ahead(execution, conversation))
+    ahead = start_task(read_ahead(execution, conversation))
     try:
         prompt = await read_prompt(nodes, held_run.thread_id, query, conversation, held_run.retry_timeout)
         await ahead

@@ -12,6 +12,7 @@ from collections.abc import AsyncGenerator, Callable, Coroutine
 from http.cookiejar import CookieJar, DefaultCookiePolicy
 from typing import Any, NamedTuple
 
+from .._runtime._own_tasks import start_task
 from .._runtime._thread_origins import outside_runs
 from .._runtime._threads import running_loop
 
@@ -70,7 +71,7 @@ class HttpxClientCache:
         work = send(*arguments)
         if self._user_transport is not None:
             return await work
-        return await outside_runs().run(asyncio.create_task, work)
+        return await outside_runs().run(start_task, work)
 
     def _new_client(self, package: Any, class_name: str) -> Any:
         # Runs share a client. With cookies, a redirect would get those of other users.

@@ -12,6 +12,7 @@ from typing import Any
 from agents import MessageOutputItem, RunResult
 
 from .._api_types import JsonObject
+from .._runtime._own_tasks import start_task
 from .._step import Attempt, Step
 from .._steps._execution import Execution
 from .._steps._function_step import run_step
@@ -61,7 +62,7 @@ class DelayedEvents:
             for call_id, attempt in self.tool_attempts.items()
             if _needs_timeout_record(attempt)
         ]
-        await asyncio.gather(*timeouts)
+        await asyncio.gather(*map(start_task, timeouts))
         await self.fail()
 
     async def _publish_reply(self, reply: JsonObject) -> None:

@@ -17,6 +17,7 @@ from pydantic_core import to_json
 
 from .._api_types import JsonObject
 from .._errors import StepInterrupted
+from .._runtime._own_tasks import start_task
 from .._runtime._thread_origins import context_of_caller
 from .._steps._execution import Execution
 from .._steps._scope import escape_step_name
@@ -166,7 +167,7 @@ class _InnerModel(ModelProxy):
 
             return await stream.read(self.original.stream_response(*request.positional, **request.named), on_event)
 
-        step = asyncio.create_task(self._step(request, call_model))
+        step = start_task(self._step(request, call_model))
         step.add_done_callback(lambda _: events.put_nowait(None))
         try:
             while event := await events.get():

@@ -12,6 +12,7 @@ from .._cluster._run_reads import read_events
 from .._cluster._step_record_reads import read_step_records
 from .._earlier_turn_records import cache_of
 from .._records._steps_of_earlier_resumes import with_content
+from .._runtime._own_tasks import start_task
 from .._steps._execution import Execution
 from ._reply_layout import LAYOUT, layout_in
 from ._stopped_reply import STOPPED_ITEMS
@@ -25,7 +26,7 @@ async def stored_items(execution: Execution, messages: list[JsonObject]) -> dict
     await execution.read_branch_runs()
     run_ids = [run_id for run_id in execution.branch["runIds"] if run_id in newest_replies]
     reads = [_items_of_run(execution, run_id, newest_replies[run_id]) for run_id in run_ids]
-    return {item["id"]: item for items in await asyncio.gather(*reads) for item in items}
+    return {item["id"]: item for items in await asyncio.gather(*map(start_task, reads)) for item in items}
 
 
 def _newest_reply_by_run(messages: list[JsonObject]) -> dict[str, JsonObject]:

@@ -12,6 +12,7 @@ from collections.abc import Iterable
 from typing import NamedTuple
 
 from .._run import Run
+from .._runtime._own_tasks import start_task
 from ._stuck_trials import describe_open_steps, why_stuck
 from ._test_cluster import LONGEST_SKIP, TestCluster, jump
 from ._trial import Trial
@@ -70,7 +71,7 @@ class TrialScheduler:
             await trial.start()
             for name in trial.agents.keys() - self._serve_task_by_agent.keys():
                 agent = functools.partial(self._work, name)
-                self._serve_task_by_agent[name] = asyncio.create_task(self._cluster.log.serve(agent, agent=name))
+                self._serve_task_by_agent[name] = start_task(self._cluster.log.serve(agent, agent=name))
 
     async def endings(self) -> dict[Trial, Ending]:
         """Returns as soon as some trials have ended."""

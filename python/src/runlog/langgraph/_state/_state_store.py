@@ -18,6 +18,7 @@ from typing import Any
 
 from ..._api_types import JsonObject
 from ..._cluster._api_paths import run_path
+from ..._runtime._own_tasks import start_task
 from ..._steps._execution import Execution
 from .._resume._decision_consent import Decisions
 from .._resume._failed_resumes import FailedResumes
@@ -184,7 +185,7 @@ class StateStore:
         self.deferred_operations = []
         # Join the batch that waits for its append, or else open a new one.
         if not (self._open_batch and self._open_batch.join(commit)):
-            commit.stored = asyncio.create_task(self._store_batch(commit))
+            commit.stored = start_task(self._store_batch(commit))
             self._open_batch = commit
         await asyncio.shield(self._open_batch.stored)
 
