@@ -125,6 +125,7 @@ apps = false
         telemetry: { enabled: false },
         general: { disableAutoUpdate: true, disableUpdateNag: true },
         memory: { enableManagedAutoMemory: false },
+        tools: { approvalMode: "default" }, // without this setting, it does not ask before an edit
       },
     }),
     shell: (command) => ({

@@ -109,7 +109,7 @@ const scenes = [
       const result = await chat.onlyCall("exit 3");
       assert.match(String(result.content), /7042/);
       // The other agents report such a command as completed.
-      assert.equal(result.metadata?.failed === true, ["claude", "codex"].includes(chat.name));
+      assert.equal(result.metadata?.failed === true, ["claude", "codex", "qwen"].includes(chat.name));
     },
   },
   {
