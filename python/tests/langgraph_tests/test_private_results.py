@@ -121,7 +121,8 @@ def react_agent() -> Any:
 
 
 def agent_with(*middleware: Any, tools: Any = (customer, orders, refund), **options: Any) -> Any:
-    return create_agent(Noting(**options), [*tools], middleware=[*middleware])
+    # Another test may have let a builder read these tools. Without durable_tools, they would then count as dropped.
+    return create_agent(Noting(**options), [one.model_copy() for one in tools], middleware=[*middleware])
 
 
 HOOKS = {
