@@ -54,6 +54,15 @@ it("the option fetch, a replaced fetch and `connect` use fetch", async (t) => {
   assert.deepEqual(byFetch(), [true, true, true, true, false]);
 });
 
+it("a Node.js whose dispatcher the package cannot read uses fetch", async (t) => {
+  const { url, byFetch } = await mock(t);
+  const version = /** @type {PropertyDescriptor} */ (Object.getOwnPropertyDescriptor(process.versions, "node"));
+  Object.defineProperty(process.versions, "node", { ...version, value: "24.0.0" });
+  t.after(() => Object.defineProperty(process.versions, "node", version));
+  await checkedClient(url).run("r");
+  assert.deepEqual(byFetch(), [true]);
+});
+
 it("a global dispatcher gets the requests, also if it is set later", async (t) => {
   const { url, byFetch } = await mock(t);
   const log = checkedClient(url);

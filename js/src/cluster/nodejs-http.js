@@ -34,12 +34,13 @@ const highWaterBytes = 1 << 16;
 const agents = {};
 
 /**
- * Reports whether this is the `fetch` of Node.js, which no mock, tracer or framework has wrapped.
+ * Reports whether this is the `fetch` of Node.js, which no mock, tracer or framework has wrapped. Before
+ * version 26, it reports false: `dispatcherKey` differs there, so requests would bypass the program's proxy.
  * @param {unknown} fetch
  */
 export const isUnwrappedNodeFetch = (fetch) =>
   typeof fetch === "function" &&
-  runtime.process?.getBuiltinModule !== undefined &&
+  Number.parseInt(runtime.process?.versions?.node) >= 26 &&
   Function.prototype.toString.call(fetch).includes("internal/deps/undici");
 
 /** `fetch` in Node.js is the library undici. It keeps its "dispatcher", which sends the requests, under this key. */
