@@ -95,6 +95,7 @@ def test_the_table_in_the_documentation() -> None:
     )
 
 
+@pytest.mark.short
 @since("langgraph", "1.2")
 async def test_error_handler(stage: Stage, monkeypatch: pytest.MonkeyPatch) -> None:
     async def fails(state: MessagesState) -> None:
