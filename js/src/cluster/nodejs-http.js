@@ -40,7 +40,8 @@ const agents = {};
  */
 export const isUnwrappedNodeFetch = (fetch) =>
   typeof fetch === "function" &&
-  Number.parseInt(runtime.process?.versions?.node) >= 26 &&
+  runtime.process?.getBuiltinModule !== undefined &&
+  Number.parseInt(runtime.process.versions?.node) >= 26 &&
   Function.prototype.toString.call(fetch).includes("internal/deps/undici");
 
 /** `fetch` in Node.js is the library undici. It keeps its "dispatcher", which sends the requests, under this key. */
