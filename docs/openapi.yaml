@@ -3234,6 +3234,7 @@ components:
         endedAt: {$ref: "#/components/schemas/Number"}
         value: {description: What the child's agent has returned.}
         unset: {description: "The field unset of the child's last step record: the fields of a typed value that were not set."}
+        types: {type: array, items: {}, description: "The fields of the value that JSON has dropped, as the child's host has listed them."}
         error: {type: string, description: Why the call has no value.}
         code: {type: string, description: "step_timeout, question_expired, or the code of the child's RUN_ERROR."}
         cause: {type: object, additionalProperties: true, description: "The cause in the child's failure record, or else that failure without its stack."}
@@ -3292,6 +3293,7 @@ components:
         outcome: {}
         usage: {description: "That of the terminal event. If a failed, lost or cancelled run has none there, GET of the run adds that of its step records."}
         result: {}
+        resultTypes: {type: array, items: {}, description: "The value of runlog.types in the metadata of RUN_FINISHED: the fields of the result that JSON has dropped."}
         cancelRequested: {type: boolean}
         grammar: {type: string, enum: [strict, lenient]}
         open:

@@ -137,6 +137,8 @@ type Call struct {
 	Error string          `json:"error,omitempty"`
 	// Unset tells the caller's host which fields of Value were not set: see [UnsetOfResult].
 	Unset json.RawMessage `json:"unset,omitempty"`
+	// Types tells the caller's host which fields of Value JSON has dropped: see [TypesKey].
+	Types json.RawMessage `json:"types,omitempty"`
 	// Code is [CodeStepTimeout], [CodeInterruptExpired], or the code of the child's RUN_ERROR.
 	Code string `json:"code,omitempty"`
 	// Cause is the exception that has ended the child's agent: see [CauseOfFailure]. It comes from a step record, so only the
@@ -175,6 +177,13 @@ const UnsetKey = "runlog.unset"
 // UnsetOfResult returns the same description as [UnsetKey] has, but for the result of an agent. raw is the agent's last step
 // record. For any other event, it returns nil.
 func UnsetOfResult(raw []byte) json.RawMessage { return recordField(raw, "unset") }
+
+// TypesKey is a field of the metadata of a RUN_FINISHED. JSON drops the getters of a JavaScript object. So the host lists those of
+// the result here, and a reader can fail when it reads one. The cluster does not read the list.
+const TypesKey = "runlog.types"
+
+// TypesOfResult returns the same list as [TypesKey] has, for the value of [Returned]. For any other event, it returns nil.
+func TypesOfResult(raw []byte) json.RawMessage { return recordField(raw, "types") }
 
 // TakenEventName is the name of the CUSTOM event that brings the messages of a queued run into the run that takes them. Its
 // value is {"runId", "messages"}.

@@ -1142,6 +1142,8 @@ export type RunDetails = {
   pendingInterrupts?: number;
   /** Of the RUN_FINISHED. */
   result?: unknown;
+  /** The fields of `result` that JSON has dropped. The method `result` throws if you read one. */
+  resultTypes?: unknown[];
   /** Of the RUN_ERROR. */
   error?: { message?: string; code?: string };
   metadata?: Record<string, any>;

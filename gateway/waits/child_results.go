@@ -82,7 +82,7 @@ func (api *API) addState(ctx context.Context, c *event.Call, size *int) error {
 		c.RunID, c.Ended, c.Error = event.RunID(c.ThreadID), true, "the child was deleted, or never created"
 	case ended && *size < maxValuesBytes:
 		err = api.addOutcome(ctx, c)
-		*size += len(c.Value) + len(c.Unset) + len(c.Error) + len(c.Cause)
+		*size += len(c.Value) + len(c.Unset) + len(c.Types) + len(c.Error) + len(c.Cause)
 	}
 	if errors.Is(err, event.ErrRunDeleted) { // the next request shows a child that was deleted just now
 		return nil
@@ -118,8 +118,9 @@ func (api *API) addOutcome(ctx context.Context, c *event.Call) error {
 		// If the result is a typed object, Unset lists its fields that were not set. JSON alone would lose that.
 		c.Unset = event.UnsetOfResult(record)
 		// Use the value that the agent has returned, or else the result in RUN_FINISHED, or else null.
-		if c.Value = event.Returned(record); c.Value == nil {
-			c.Value = run.Result
+		c.Value, c.Types = event.Returned(record), event.TypesOfResult(record)
+		if c.Value == nil {
+			c.Value, c.Types = run.Result, run.ResultTypes
 		}
 		if c.Value == nil {
 			c.Value = []byte("null")

@@ -1,32 +1,37 @@
 // `JSON.stringify` silently drops getters, and the content of objects such as a Map. This module finds that in the
-// input or the result of a run. A getter only gets a warning: it is often computed from the stored fields, and the
-// reader, who can use another language, may not need it.
-import { warnOnce } from "./warnings.js";
+// input or the result of a run.
 
 /**
- * Returns a replacer for one call of `JSON.stringify`. It changes nothing. It throws for an object whose content would
- * be lost, and warns once about each set of getters.
- * @param {string} what names the value in the messages
- * @returns {(key: string, value: unknown) => unknown}
+ * Throws for an object whose content JSON drops.
+ * @param {string} what names the whole value in the error
+ * @param {string} key of the part. It is empty for the value itself
+ * @param {unknown} part
  */
-export function lossWatcher(what) {
-  let hasLostGetters = false; // the parts of such an object often have getters, too
-  return (key, value) => {
-    if (typeof value !== "object" || value === null || Array.isArray(value) || ArrayBuffer.isView(value)) return value;
-    const type = emptiedTypeOf(value);
-    if (type) throw notJsonError(what, key, type);
-    const getters = hasLostGetters ? "" : lostGettersOf(value).join(", ");
-    if (getters) {
-      hasLostGetters = true;
-      const where = key ? `the field ${JSON.stringify(key)} of ${what}` : what;
-      warnOnce(
-        `${where} loses these fields, because JSON drops getters: ${getters}. Copy the fields that you need into a plain object`,
-        `getters ${getters}`,
-      );
-    }
-    return value;
-  };
+export function rejectLostContent(what, key, part) {
+  const type = isRecord(part) && emptiedTypeOf(part);
+  if (type) throw notJsonError(what, key, type);
 }
+
+/**
+ * Throws for an object with getters.
+ * @param {string} what names the whole value in the error
+ * @param {string} key of the part. It is empty for the value itself
+ * @param {unknown} part
+ */
+export function rejectLostGetters(what, key, part) {
+  const getters = isRecord(part) ? lostGettersOf(part).join(", ") : "";
+  if (!getters) return;
+  const where = key ? `the field ${JSON.stringify(key)} of ${what}` : what;
+  const advice = "Copy the fields that you need into a plain object";
+  throw new TypeError(`runlog: ${where} would lose these fields, because JSON drops getters: ${getters}. ${advice}`);
+}
+
+/**
+ * @param {unknown} value
+ * @returns {value is object}
+ */
+const isRecord = (value) =>
+  typeof value === "object" && value !== null && !Array.isArray(value) && !ArrayBuffer.isView(value);
 
 /**
  * Returns the error for a part of a value that JSON cannot hold.

@@ -1,6 +1,6 @@
 // JSON has only the enumerable fields of an object. It lacks getters, the message of an Error, and the content of a Map.
-// A step stores the names of these *lost* fields with its result. On each host, the decoded result then gets a guard
-// for each name, which throws when the agent reads it.
+// A step or an agent stores the names of these *lost* fields with its result. The decoded result then gets a guard for
+// each name, which throws when the program reads it.
 
 /** @typedef {[type: "lost", names: string[], paths: string[][]]} LostEntry the objects at these paths have lost the names */
 
@@ -106,8 +106,8 @@ export function guardLostFields(object, names) {
     const key = guardedMethods.get(name) ?? name;
     if (Object.hasOwn(object, key)) continue;
     const fail = () => {
-      const advice = "Let the step return plain objects and arrays with the fields that you need";
-      throw new TypeError(`runlog: the step has not stored ${name} of its result, because JSON drops it. ${advice}`);
+      const advice = "Let the step or the agent return plain objects and arrays with the fields that you need";
+      throw new TypeError(`runlog: the log has not stored ${name} of this result, because JSON drops it. ${advice}`);
     };
     const set = (/** @type {unknown} */ value) =>
       Object.defineProperty(object, key, { value, writable: true, enumerable: true });

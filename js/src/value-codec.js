@@ -1,12 +1,12 @@
 // Stores the results of steps as JSON, and restores them. JSON has no type for some values, such as bytes or a BigInt.
 // So `encode` also returns a list with the type and the path of each such value. For example, `{ id: 1n }` becomes
 // `{"id":"1"}` with the list `[["bigint", "id"]]`. The list also names the fields that JSON drops: see lost-fields.js.
-import { lossWatcher, notJsonError } from "./json-loss.js";
+import { notJsonError, rejectLostContent, rejectLostGetters } from "./json-loss.js";
 import { LostFields, guardLostFields } from "./lost-fields.js";
 
 /** @typedef {Array<[type: string, ...path: string[]] | import("./lost-fields.js").LostEntry>} Types */
 
-/** The metadata key under which a tool's result has its list of types. */
+/** The metadata key under which the result of a tool or a run has its list of types. */
 export const typesKey = "runlog.types";
 
 const { Buffer } = /** @type {any} */ (globalThis);
@@ -203,28 +203,58 @@ export const decodeForPrompt = (parsed, types) =>
   decode(parsed, Array.isArray(types) ? types.filter((entry) => entry?.[0] !== "lost") : undefined);
 
 /**
- * Returns a JSON copy of a value for another run, whose host may use another language. It throws if a part of the value
- * would lose its content.
+ * Throws for a part of a value that cannot go to another run, whose host may use another language.
+ * @param {string} what names the value in the error
+ * @param {string} key of the part
+ * @param {any} original the part
+ * @param {unknown} converted the result of its `toJSON`, or else the part
+ */
+function rejectNonJson(what, key, original, converted) {
+  const isBytes = Buffer?.isBuffer(original) || ArrayBuffer.isView(converted);
+  if (isBytes || [Map, Set, Promise].some((type) => converted instanceof type))
+    throw notJsonError(what, key, original.constructor.name);
+  rejectLostContent(what, key, converted);
+}
+
+/**
+ * Returns a JSON copy of a value for a child. It throws if a part of the value would be lost.
  * @param {string} what names the value in the error
  * @param {unknown} value
  * @returns {unknown}
  */
 export function plainJson(what, value) {
-  const checkLoss = lossWatcher(what);
   const json = JSON.stringify(value, function (key, converted) {
-    const isBytes = Buffer?.isBuffer(this[key]) || ArrayBuffer.isView(converted);
-    if (isBytes || [Map, Set, Promise].some((type) => converted instanceof type))
-      throw notJsonError(what, key, this[key].constructor.name);
-    return checkLoss(key, converted);
+    rejectNonJson(what, key, this[key], converted);
+    rejectLostGetters(what, key, converted);
+    return converted;
   });
   return JSON.parse(json ?? "null");
 }
 
 /**
- * Throws if JSON would drop the content of an object in a value.
+ * Returns a JSON copy of an agent's result. The agent has done its work, so a getter is no error here. `types` names
+ * it, and `decode` makes the copy throw if somebody reads it.
+ * @param {string} what names the value in the error
+ * @param {unknown} result
+ * @returns {{ value: unknown, types?: Types }}
+ */
+export function encodeResult(what, result) {
+  const json = JSON.stringify(result, function (key, converted) {
+    rejectNonJson(what, key, this[key], converted);
+    return converted;
+  });
+  return { value: JSON.parse(json ?? "null"), types: encode(result).types };
+}
+
+/**
+ * Throws if JSON would drop a part of a value.
  * @param {string} what
  * @param {unknown} value
  */
 export function checkJsonLoss(what, value) {
-  JSON.stringify(value, lossWatcher(what));
+  JSON.stringify(value, (key, part) => {
+    rejectLostContent(what, key, part);
+    rejectLostGetters(what, key, part);
+    return part;
+  });
 }

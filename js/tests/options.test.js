@@ -171,6 +171,11 @@ it("a call that would ignore or misread an argument has no effect", async () => 
   /** @type {any} */
   const loose = log;
   const threadId = "misread";
+  class Order {
+    get total() {
+      return 30;
+    }
+  }
   const ask = (/** @type {object} */ options, input = {}) => loose.ask(input, { threadId, ...options });
   /** @type {Array<[() => unknown, RegExp]>} */
   const mistakes = [
@@ -179,6 +184,7 @@ it("a call that would ignore or misread an argument has no effect", async () => 
     [() => ask({ takeoverMs: Infinity }), /for ask, the option takeoverMs must be a finite number/],
     [() => ask({ metadata: new Map([["user", "ana"]]) }), /for ask, the option metadata must be a plain object/],
     [() => ask({}, { tags: new Set(["a"]) }), /input of ask must be JSON, but its field "tags" has the type Set/],
+    [() => ask({}, { order: new Order() }), /"order" of the input of ask would lose these fields.*: total/],
     [() => loose.schedule("s", { tags: new Set(["a"]) }, { cron: "@daily" }), /"tags" has the type Set/],
     [() => loose.cancel("r", "a reason"), /the options of cancel must be an object/],
     [() => loose.serve(() => "private", { result: "false" }), /for serve, the option result must be true or false/],

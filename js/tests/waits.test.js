@@ -277,6 +277,33 @@ describe("steps that wait", { concurrency: true }, () => {
     assert.match(String(error), /the result of a child must be JSON, but its field "image" has the type Uint8Array/);
   });
 
+  for (const result of [false, true]) {
+    it(`throw only when a getter of a child's value is read, with result: ${result}`, async (t) => {
+      class Report {
+        pages = 3;
+        get text() {
+          return "lost";
+        }
+      }
+      const host = runlog(cluster.urls, { tenant: crypto.randomUUID() });
+      t.after(() => host.close());
+      const agent = async (/** @type {Context} */ run) => {
+        if (run.callerRunId) return { report: new Report() };
+        assert.throws(() => run.call("check", { report: new Report() }), /"report" of the input of call would lose/);
+        const { report } = /** @type {{ report: Report }} */ (await run.call("write"));
+        assert.deepEqual(report, { pages: 3 });
+        assert.throws(() => report.text, /has not stored text/);
+        return report;
+      };
+      void host.serve(agent, { result });
+      const outcome = host.result((await host.ask({})).runId);
+      if (!result) return assert.rejects(outcome, { code: "result_dropped" });
+      const report = /** @type {Report} */ (await outcome);
+      assert.deepEqual(report, { pages: 3 });
+      assert.throws(() => report.text, /has not stored text/);
+    });
+  }
+
   it("work with null for the options of their host", async () => {
     /** @type {any} */
     const host = runlog(cluster.urls, { tenant: crypto.randomUUID() });

@@ -4,6 +4,8 @@ import (
 	"context"
 	"slices"
 
+	"github.com/tidwall/gjson"
+
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/fsm/internal/state"
 	"github.com/runlog/runlog/fsm/stored"
@@ -99,8 +101,16 @@ func AddTerminal(ctx context.Context, s *state.RunRead, v *event.Run) error {
 	return err
 }
 
+var resultTypesPath = "metadata." + gjson.Escape(event.TypesKey)
+
 func fillTerminal(v *event.Run, raw []byte) {
 	v.Error, v.Outcome, v.Usage, v.Result = projection.Terminal(raw)
+	if v.Result == nil {
+		return
+	}
+	if types := gjson.GetBytes(raw, resultTypesPath); types.IsArray() {
+		v.ResultTypes = []byte(types.Raw)
+	}
 }
 
 // A page with more than fewRecords gets room for up to manyRecords at once. Otherwise a page of tokens would be copied many times.

@@ -2,6 +2,7 @@
 import { runPath } from "../cluster/api-paths.js";
 import { RunlogError, hasCode } from "../errors.js";
 import { pause } from "../platform/timers.js";
+import { decode } from "../value-codec.js";
 /** @import { Client, RunInfo } from "../types.js" */
 
 /** The field of a RUN_FINISHED's metadata which says that the agent has returned a value, and the event lacks it. */
@@ -39,7 +40,7 @@ export async function resultOf({ _nodes: nodes, _tenant: tenant }, runId, agent,
       throw new TypeError(`runlog: run ${runId} belongs to ${owner}, not to ${agent}`);
     }
     if (run.status === "completed") {
-      if (run.result !== undefined) return run.result;
+      if (run.result !== undefined) return decode(run.result, run.resultTypes);
       const query = `from=${run.terminalOffset}&limit=1&consistency=linearizable`;
       const path = runPath(tenant.inCluster(runId), `/events?${query}`);
       const { events } = await nodes.json(path, { signal, patienceMs: Infinity });

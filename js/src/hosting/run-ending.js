@@ -10,6 +10,7 @@ import { isRefusedEvent } from "../lease/held-run-errors.js";
 import { unlessAborted } from "../platform/timers.js";
 import { agentFailureOf } from "../records/failures.js";
 import { errorEvent } from "../records/terminal-event.js";
+import { typesKey } from "../value-codec.js";
 import { rejectFailedLastCall } from "./failed-last-call-check.js";
 /** @import { Execution, HeldRun, Nodes, Outcome } from "../types.js" */
 
@@ -32,13 +33,13 @@ export async function endRunWithSteps(nodes, heldRun, execution, agentResult, pu
     const result = await agentResult;
     if (isSource(result)) throw new TypeError("an agent that uses steps cannot return events. Use `step.emit`");
     const status = statusOf(finishedEvent);
-    const resultAsJson = storesResult(heldRun, status, publishesResult) ? await execution.answerOf(result) : undefined;
+    const encoded = storesResult(heldRun, status, publishesResult) ? await execution.answerOf(result) : undefined;
     // A result that somebody gets can be the agent's fallback for a failed model call. The caller of `record` gets each.
-    const deliveredResult = resultAsJson ?? (heldRun.served ? undefined : result);
+    const deliveredResult = encoded?.value ?? (heldRun.served ? undefined : result);
     if (status === "completed" && (deliveredResult ?? "") === "") await rejectFailedLastCall(nodes, heldRun, execution);
     const dropsResult = status === "completed" && !publishesResult && result !== undefined && result !== null;
-    const end = dropsResult ? withDroppedResult(finishedEvent) : finishedEvent;
-    const events = checkOneAppend(lastEventsOf(end, resultAsJson, publishesResult).map(serializeEvent));
+    const end = dropsResult ? withMetadata(finishedEvent, { [resultDroppedKey]: true }) : finishedEvent;
+    const events = checkOneAppend(lastEventsOf(end, encoded, publishesResult).map(serializeEvent));
     // The function of a step can still run after its step has ended.
     if (execution.hasFunctions) await awaitFunctions(heldRun, execution, status);
     await heldRun.appendWhole(events);
@@ -63,23 +64,25 @@ function storesResult(heldRun, status, publishesResult) {
   return (isChild || publishesResult) && status === "completed";
 }
 
-/** @param {{ metadata?: object }} finishedEvent */
-const withDroppedResult = (finishedEvent) => ({
-  ...finishedEvent,
-  metadata: { ...finishedEvent.metadata, [resultDroppedKey]: true },
-});
+/**
+ * @param {{ metadata?: object }} event
+ * @param {object} fields
+ */
+const withMetadata = (event, fields) => ({ ...event, metadata: { ...event.metadata, ...fields } });
 
 /**
  * Returns the events of the last append. A result that is not published goes into a step record, for the caller.
  * @param {object} finishedEvent the RUN_FINISHED
- * @param {unknown} result undefined if the log does not get it
+ * @param {{ value: unknown, types?: unknown } | undefined} result undefined if the log does not get it
  * @param {boolean | undefined} publishesResult
  * @returns {object[]}
  */
 function lastEventsOf(finishedEvent, result, publishesResult) {
-  if (publishesResult) return [{ ...finishedEvent, result }];
   if (result === undefined) return [finishedEvent];
-  return [stepRecord({ returned: result }), finishedEvent];
+  const { value, types } = result;
+  if (!publishesResult) return [stepRecord({ returned: value, types }), finishedEvent];
+  const end = types ? withMetadata(finishedEvent, { [typesKey]: types }) : finishedEvent;
+  return [{ ...end, result: value }];
 }
 
 /**

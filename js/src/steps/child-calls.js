@@ -9,6 +9,7 @@ import { turn } from "../platform/timers.js";
  * @property {boolean} ended
  * @property {number} [endedAt]
  * @property {unknown} [value]
+ * @property {import("../value-codec.js").Types} [types]
  * @property {string} [error]
  * @property {string} [runId]
  * @property {string} [code]

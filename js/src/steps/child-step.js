@@ -95,7 +95,7 @@ const outcomeOfDefer = ({ error, cause }) => (typeof error === "string" ? { erro
  * @param {Child} child that has ended
  * @param {Tenant} tenant
  */
-function outcomeOfCall({ value = null, error, cause, code, runId }, tenant) {
-  if (typeof error !== "string") return { value };
+function outcomeOfCall({ value = null, types, error, cause, code, runId }, tenant) {
+  if (typeof error !== "string") return { value, types };
   return { error, cause, code, runId: tenant.inProgram(runId) };
 }

@@ -23,7 +23,7 @@ import { currentScope, followAgent, isBound, runHandleOf } from "../runtime/asyn
 import { containUnhandledErrors } from "../runtime/unhandled-errors.js";
 import { RunUsage } from "../usage/run-usage.js";
 import { spentSoFar } from "../usage/usage-so-far.js";
-import { plainJson } from "../value-codec.js";
+import { encodeResult } from "../value-codec.js";
 import { AppendQueue } from "./append-queue.js";
 import { ApprovedCalls } from "./approved-call-checks.js";
 import { ApprovedCallOutcomes } from "./approved-call-outcomes.js";
@@ -321,14 +321,14 @@ export class Execution {
   }
 
   /**
-   * Returns the agent's result as JSON, for the calling run or client.
+   * Returns the agent's result as JSON with its lost fields, for the calling run or client.
    * @param {any} result
    */
   async answerOf(result) {
     const value = this.answers.has(result) ? await this.answers.get(result)?.() : result;
     if (value === undefined) return undefined;
     const isChild = this.#heldRun.claim?.callerRunId;
-    return plainJson(isChild ? "the result of a child" : "the result of the agent", value);
+    return encodeResult(isChild ? "the result of a child" : "the result of the agent", value);
   }
 
   /** Leaves the run to the other hosts if this one cannot follow its records. It reports whether it has done so. */

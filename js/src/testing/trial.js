@@ -196,5 +196,5 @@ export class Trial {
  */
 function comparableResult(execution, result) {
   const asText = () => inspect(result, { depth: null, maxArrayLength: null, maxStringLength: null, sorted: true });
-  return execution.answerOf(result).catch(asText);
+  return execution.answerOf(result).then((encoded) => encoded?.value, asText);
 }
