@@ -245,17 +245,30 @@ describe("between a tool and its mask", { concurrency: 4 }, () => {
   }
 });
 
-it("a result is withheld if onToolExecutionEnd throws", async () => {
-  const hook = { onToolExecutionEnd: () => assert.fail("the mask is down") };
-  for (const agent of [
-    (run, setup) => aiSdk(run, setup, hook),
-    (run, setup) => invoke(run, new ToolLoopAgent({ ...aiSdkOptions(setup), ...hook })),
-    (run, setup) => invoke(run, new ToolLoopAgent(aiSdkOptions(setup)), hook),
-  ]) {
-    const chat = new Chat(agent, returning);
-    await chat.host("completed", chat.asking("Pay."));
-    assert.deepEqual([await chat.tellsModel(), await chat.results()], [false, [withheld]]);
-  }
+for (const name of ["onToolExecutionEnd", "onChunk", "onStepEnd"]) {
+  it(`a result is withheld if ${name} throws`, async () => {
+    const hook = { [name]: () => setImmediate().then(() => assert.fail("the mask is down")) };
+    const agents = [
+      (run, setup) => aiSdk(run, setup, hook),
+      (run, setup) => invoke(run, new ToolLoopAgent({ ...aiSdkOptions(setup), ...hook })),
+      (run, setup) => invoke(run, new ToolLoopAgent(aiSdkOptions(setup)), hook),
+    ];
+    for (const agent of agents) {
+      const chat = new Chat(agent, returning);
+      await chat.host("completed", chat.asking("Pay."));
+      assert.deepEqual([await chat.tellsModel(), await chat.results()], [false, [withheld]]);
+    }
+  });
+}
+
+it("a result stays if onChunk throws only for other parts", async () => {
+  const onChunk = ({ chunk }) => assert.equal(chunk.type, "tool-result");
+  const chat = new Chat(
+    (run, setup) => aiSdk(run, setup, { onChunk }),
+    () => "paid",
+  );
+  await chat.host("completed", chat.asking("Pay."));
+  assert.deepEqual(await chat.results(), ["paid"]);
 });
 
 for (const name of ["onToolExecutionEnd", "onChunk"]) {

@@ -57,6 +57,7 @@ export class HeldCalls {
   execute(id, callTool, settings) {
     const { edit, ...options } = settings;
     this.#calls.set(id, settings);
+    this.hooks.unmaskedIds.delete(id); // a model can reuse the id of an earlier call
     const work = async (/** @type {Attempt} */ attempt) => ({ output: (await callTool(attempt)) ?? null });
     const output = this.#results.execute(id, work, options, { isKnown: true, edit }).then(
       (outcome) => outcome.output,
@@ -113,8 +114,8 @@ export class HeldCalls {
   #publishPart(part, hookEnded) {
     const id = part.toolCallId;
     const { edit = [], exact } = this.#take(id);
-    const isUnmasked = this.hooks.unmaskedIds.delete(id);
     const write = () => {
+      const isUnmasked = this.hooks.unmaskedIds.has(id);
       const { type, output, error } = part;
       if (type === "tool-error")
         return this.#results.publish(id, [...edit, failedResultEvent(id, error)], textOf(error));

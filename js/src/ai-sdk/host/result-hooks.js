@@ -11,6 +11,16 @@ const stepHooks = ["onStepEnd", "onStepFinish"];
 const toolHooks = ["onToolExecutionEnd", "experimental_onToolCallFinish"];
 const hooks = [...stepHooks, ...toolHooks, "onChunk"];
 
+/**
+ * Returns the calls whose results a hook has got.
+ * @param {any} event the argument of any of the hooks
+ * @returns {Array<{ toolCallId: string }>}
+ */
+function callsWithResultIn({ chunk, toolCall, toolResults }) {
+  if (chunk) return chunk.type === "tool-result" ? [chunk] : [];
+  return toolCall ? [toolCall] : toolResults;
+}
+
 /** Delays the results of one loop until the program's hooks have seen them. */
 export class ResultHooks {
   #publish;
@@ -51,20 +61,13 @@ export class ResultHooks {
   }
 
   /**
-   * Returns options of the SDK whose hooks for the end of a tool report their exceptions to `unmaskedIds`.
+   * Returns options of the SDK whose hooks for the end of a tool or a step report their exceptions to `unmaskedIds`.
    * @param {any} options
    */
   watched(options) {
-    const watch = (/** @type {string} */ name) => async (/** @type {any} */ event) => {
-      try {
-        await options[name](event);
-      } catch (error) {
-        this.unmaskedIds.add(event.toolCall.toolCallId);
-        throw error;
-      }
-    };
-    const names = toolHooks.filter((name) => options[name]);
-    return { ...options, ...Object.fromEntries(names.map((name) => [name, watch(name)])) };
+    const watched = { ...options };
+    for (const name of [...toolHooks, ...stepHooks]) if (options[name]) watched[name] = this.#watch(options[name]);
+    return watched;
   }
 
   /**
@@ -72,10 +75,23 @@ export class ResultHooks {
    * @param {(event: { chunk: object }) => unknown} onChunk
    */
   tracked(onChunk) {
+    const watched = this.#watch(onChunk);
     return (/** @type {{ chunk: object }} */ event) => {
-      const returned = onChunk(event);
+      const returned = watched(event);
       this.#chunkCalls.set(event.chunk, returned);
       return returned;
+    };
+  }
+
+  /** @param {(event: any) => unknown} hook */
+  #watch(hook) {
+    return async (/** @type {any} */ event) => {
+      try {
+        await hook(event);
+      } catch (error) {
+        for (const { toolCallId } of callsWithResultIn(event)) this.unmaskedIds.add(toolCallId);
+        throw error;
+      }
     };
   }
 
