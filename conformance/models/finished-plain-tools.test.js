@@ -132,6 +132,24 @@ it("a host fails inside an unfinished step, and skips a finished one", async () 
   assert.deepEqual([run.status, finished.mails], ["completed", 1]);
 });
 
+/** Returns an agent whose step fails once after its loop, and then makes another attempt. */
+const withSecondAttempt = (office, optionsOf = () => ({})) => {
+  const attempt = async (step) => {
+    await office.loop(step, optionsOf(office, step));
+    assert.equal(step.attempt, 2);
+  };
+  return (run) => run.step("loop", attempt, { retry: { attempts: 3, delayMs: 1 } });
+};
+
+it("the next attempt of a step fails, and a retry returns the result after the tool is wrapped", async () => {
+  const office = new Office();
+  const failed = await play(withSecondAttempt(office));
+  assert.deepEqual([failed.events.at(-1).code, office.mails], ["tool_not_durable", 1]);
+
+  const retry = await retried(failed, (run) => run.step("loop", (step) => office.loop(step, office.wrapped(step))));
+  assert.deepEqual([retry.status, office.results, office.mails], ["completed", ["mail 1"], 1]);
+});
+
 const passing = {
   "a listed name": (office) => ({ mayRepeat: [office.name] }),
   "a name that the request did not offer": () => ({ offered: "other", tool: () => "no such tool" }),
@@ -146,6 +164,10 @@ for (const [what, optionsOf] of Object.entries(passing)) {
     const { runId } = await cluster.log.retry(failed.runId);
     assert.equal((await play((run, stop) => agent(run).then(stop), { runId })).status, "released");
     assert.equal((await play(agent, { runId })).status, "completed");
+  });
+
+  it(`the next attempt of a step passes ${what}`, async () => {
+    assert.ifError((await play(withSecondAttempt(new Office(), optionsOf))).error);
   });
 }
 

@@ -34,7 +34,7 @@ export async function deliverReply(context, reply, digests, { isReplayed, record
   if (isNew) pairingOf(execution).expect(request, reply, { resultsDigest: digests.results, isReplayed });
   if (!isReplayed && reply.messageId !== undefined) skippedCallFactsOf(execution).lastReply = reply;
 
-  const preparing = prepareBody(context, reply, calls, record);
+  const preparing = prepareBody(context, reply, calls, { isReplayed, record });
   const stopKeepingRun = scope.keepRun(); // the host must not release the run as one that only waits
   const body = await preparing.finally(stopKeepingRun);
   trackThinking(context, reply, digests.setup);
@@ -67,12 +67,13 @@ const toolCallsOf = ({ request, isSilent }, reply) =>
  * @param {CallContext} context
  * @param {Reply} reply
  * @param {import("./tools/expected-tool-calls.js").ToolCall[]} calls
- * @param {{ retried?: boolean } | undefined} record of an earlier host
+ * @param {{ isReplayed: boolean, record?: { retried?: boolean } }} origin
  */
-async function prepareBody(context, reply, calls, record) {
+async function prepareBody(context, reply, calls, { isReplayed, record }) {
   const { execution, scope, request } = context;
   const origin = { replyId: reply.messageId, isFromFailedRun: record?.retried === true };
-  const expected = record && reply.messageId !== undefined ? await withCopiedResults(context, calls, origin) : calls;
+  const mayHaveCopies = isReplayed && reply.messageId !== undefined;
+  const expected = mayHaveCopies ? await withCopiedResults(context, calls, origin) : calls;
   await finishExtras(execution, request, reply); // the calls of built-in tools, sources and files that the log still lacks
   const body = await rebuildBody(request, reply);
   await expectedCallsOf(scope).expect(expected);

@@ -167,6 +167,37 @@ async def test_a_retry_passes(stage: Stage, providers: Providers, case: str) -> 
     await stage.take(agent, await stage.log.retry(await failed_after(stage, agent)))
 
 
+def with_second_attempt(office: Office, options_of: Callable[[Office, runlog.Run], dict[str, Any]]) -> Any:
+    """Returns an agent whose step fails once after its loop, and then makes another attempt."""
+
+    async def agent(run: runlog.Run) -> None:
+        async def attempt(step: runlog.Step) -> None:
+            await office.loop(step, **options_of(office, run))
+            assert step.attempt == 2
+
+        await run.step("loop", attempt, retry=runlog.Retry(attempts=3, delay=0.001))
+
+    return agent
+
+
+async def test_the_next_attempt_of_a_step_fails(stage: Stage, providers: Providers) -> None:
+    office = Office(providers)
+    failed = await stage.turn(with_second_attempt(office, lambda *_: {}), status="failed")
+    assert ((await stage.log.run(failed.run_id))["error"]["code"], office.mails) == ("tool_not_durable", 1)
+
+    async def wrapped(step: Any) -> list[str]:
+        tool = office.wrapped(step)
+        return await office.loop(step, lambda id, to: tool(to, tool_call_id=id))
+
+    retry = await stage.take(lambda run: run.step("loop", wrapped), await stage.log.retry(failed.run_id))
+    assert (retry.result, office.mails) == (["mail 1"], 1)
+
+
+@pytest.mark.parametrize("case", PASSING)
+async def test_the_next_attempt_of_a_step_passes(stage: Stage, providers: Providers, case: str) -> None:
+    await stage.turn(with_second_attempt(Office(providers), PASSING[case]))
+
+
 @pytest.mark.parametrize("names", ["mail", True, [1]])
 def test_may_repeat_takes_only_names(names: Any) -> None:
     with pytest.raises(TypeError, match="may_repeat"):

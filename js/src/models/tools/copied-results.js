@@ -3,8 +3,9 @@
 //
 //   - If `mail` is still not durable, the run fails before the library gets the reply.
 //   - If `mail` is durable by now, as in a retry after that failure, it returns "sent" and does not run.
+//
+// The next attempt of a step around the loop replays the reply in the same way, on the same host.
 import { isStepRecord } from "../../events.js";
-import { perObject } from "../../platform/per-object-cache.js";
 import { StepFailed } from "../../steps/errors.js";
 import { escaped } from "../../steps/step-names.js";
 import { failRun } from "../failure-reporting.js";
@@ -13,12 +14,18 @@ import { durableToolNames } from "./expected-tool-calls.js";
 import { mayHaveOffered } from "./offered-tools.js";
 import { pairingOf } from "./tool-result-pairing.js";
 import { resultKeyOf } from "./tool-result-storing.js";
-/** @import { Execution, Json } from "../../types.js" */
+/** @import { Execution, Json, Scope } from "../../types.js" */
 /** @import { CallContext } from "../model-call.js" */
 /** @import { ToolCall } from "./expected-tool-calls.js" */
 
 /**
- * Returns the calls of a reply from an earlier host, each with its copied result, if it has one. It fails the run if
+ * Each attempt of a step has its own scope, and so also sees the copies of the attempts before it.
+ * @type {WeakMap<Scope, Promise<Map<string, Json>>>}
+ */
+const copiesByScope = new WeakMap();
+
+/**
+ * Returns the calls of a replayed reply, each with its copied result, if it has one. It fails the run if
  * the tool of such a call would run again.
  * @param {CallContext} context
  * @param {ToolCall[]} calls
@@ -26,18 +33,20 @@ import { resultKeyOf } from "./tool-result-storing.js";
  * @returns {Promise<ToolCall[]>}
  */
 export async function withCopiedResults(context, calls, { replyId, isFromFailedRun }) {
-  const { execution } = context;
+  const { execution, scope } = context;
   // The journal of a retry lacks the keys of the failed runs' copies. It does say which results the retry keeps.
   const mayHaveCopy = (/** @type {ToolCall} */ { id }) =>
     execution.hasResultOfRequest(id) || (isFromFailedRun && pairingOf(execution).hadResultAtStart(id));
   const candidates = calls.filter((call) => mayHaveCopy(call) && mustNotRepeat(context, call.name));
   if (candidates.length === 0) return calls;
 
-  const results = await copiedResultsOf(execution);
+  const reading = copiesByScope.get(scope) ?? readCopiedResults(execution);
+  copiesByScope.set(scope, reading);
+  const results = await reading;
   return calls.map((call) => {
     const copiedResult = candidates.includes(call) ? results.get(resultKeyOf({ replyId, id: call.id })) : undefined;
     if (copiedResult && !durableToolNames.has(call.name))
-      throw failRun(context.scope, "tool_not_durable", notDurableText(call.name));
+      throw failRun(scope, "tool_not_durable", notDurableText(call.name));
     return { ...call, copiedResult };
   });
 }
@@ -63,10 +72,13 @@ function mustNotRepeat({ request, settings }, name) {
 
 /** @param {string} name of the tool */
 const notDurableText = (name) =>
-  `The tool ${name} has run on an earlier host, and would run again. Wrap it in durableTool, and retry the run. If it may run twice, as a handoff may, list it in the option mayRepeat of fetchFor.`;
+  `The tool ${name} has run already, and would run again. Wrap it in durableTool, and retry the run. If it may run twice, as a handoff may, list it in the option mayRepeat of fetchFor.`;
 
-/** Reads the copied results by their keys. It leaves out a placeholder, after which the call's tool got a step. */
-const copiedResultsOf = perObject(async (/** @type {Execution} */ execution) => {
+/**
+ * Reads the copied results by their keys. It leaves out a placeholder, after which the call's tool got a step.
+ * @param {Execution} execution
+ */
+async function readCopiedResults(execution) {
   /** @type {Map<string, Json>} */
   const results = new Map();
   /**
@@ -89,7 +101,7 @@ const copiedResultsOf = perObject(async (/** @type {Execution} */ execution) => 
     previous = toolError === undefined ? event : { ...previous, content: toolError };
   }
   return results;
-});
+}
 
 /** @param {Json} event of a tool call */
 const stepOfCall = ({ toolCallId }) => `tool:${escaped(toolCallId)}`;

@@ -5,6 +5,8 @@ log from the next request. Then A dies, and host B replays the reply. Its librar
 
 - If `mail` is still not durable, the run fails before the library gets the reply.
 - If `mail` is durable by now, as in a retry after that failure, it returns "sent" and does not run.
+
+The next attempt of a step around the loop replays the reply in the same way, on the same host.
 """
 
 from collections.abc import Collection, Iterable
@@ -30,7 +32,7 @@ class _Copy(NamedTuple):
 
 
 class CopiedResults:
-    """The results that earlier hosts have copied. Create it before this host copies any."""
+    """The results that the hosts of a run have copied."""
 
     def __init__(self, execution: Execution) -> None:
         self._execution = execution
@@ -39,6 +41,11 @@ class CopiedResults:
         self._positions: dict[str, _Copy] | None = None
         self.unclaimed: dict[str, JsonObject] = {}
         """The TOOL_CALL_RESULT of each replayed call, by its id, until a request of this host has a result for it."""
+
+    def add(self, call_id: str) -> None:
+        """Notes a copy that this host has stored."""
+        self._ids_with_result.add(call_id)
+        self._positions = None
 
     async def check_calls(self, calls: Iterable[ToolCall], request: JsonObject, may_repeat: Collection[str]) -> None:
         """Fails the run if a reply's call would run a finished tool again. The library is about to get that reply."""
@@ -54,7 +61,8 @@ class CopiedResults:
 
     async def _result_of(self, call_id: str) -> JsonObject | None:
         # If the call's tool has a step, the copy was only a placeholder.
-        if call_id not in self._ids_with_result or f"tool:{escape_step_name(call_id)}" in self._begun_steps:
+        has_step = call_id in self._execution.begun_calls or f"tool:{escape_step_name(call_id)}" in self._begun_steps
+        if has_step or call_id not in self._ids_with_result:
             return None
         if self._positions is None:
             self._positions = await _read_positions(self._execution)
@@ -94,7 +102,7 @@ def outcome_of_copy(result: JsonObject) -> Any:
 
 
 def _not_durable_error(name: str) -> RunlogError:
-    cause = f"The tool {name} has run on an earlier host, and would run again"
+    cause = f"The tool {name} has run already, and would run again"
     remedy = "Wrap it in durable_tool, and retry the run"
     exception = "If it may run twice, as a handoff may, list it in the option may_repeat of transport_for"
     return RunlogError("tool_not_durable", f"{cause}. {remedy}. {exception}")

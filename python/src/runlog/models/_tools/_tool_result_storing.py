@@ -61,6 +61,7 @@ async def store_result(execution: Execution, call: TrackedCall, sent: SentResult
     else:
         record = {"shown": copy_key, TOOL_ERROR: as_text(content)}
         await _append(execution, result_event(call.id, error, _FAILED), record)
+    execution.singleton(CopiedResults).add(call.id)
 
 
 def _only_repeats_earlier_run(execution: Execution, call: TrackedCall, sent: SentResult, content: object) -> bool:
