@@ -218,12 +218,12 @@ async def test_a_result_that_would_change_fails_its_run(stage: Stage) -> None:
     assert (outcome.status, "the field cents of the result of price" in str(outcome.error)) == ("failed", True)
 
 
-@pytest.mark.parametrize("factory", [int, lambda: 5])
-def test_a_typed_agent_warns_of_a_lost_factory(factory: Any, caplog: pytest.LogCaptureFixture) -> None:
-    _warned.clear()
+def test_a_defaultdict_must_keep_its_default() -> None:
     agent = agent_for(defaultdict[str, int])
-    input_to_json(agent._input(defaultdict(factory)), agent)
-    assert ("a defaultdict in the field value" in caplog.text) == (factory is not int)
+    for factory in (int, lambda: 0):
+        assert input_to_json(agent._input(defaultdict(factory, a=1)), agent) == {"value": {"a": 1}}
+    with pytest.raises(TypeError, match=r"the field value .* would arrive with another default"):
+        input_to_json(agent._input(defaultdict(lambda: 5)), agent)
 
 
 @pytest.mark.parametrize("part", [pydantic.SecretStr("a"), pydantic.HttpUrl("http://a.test"), deque(), float("inf")])

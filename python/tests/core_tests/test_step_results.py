@@ -6,6 +6,7 @@ import collections
 import enum
 import functools
 import json
+import threading
 from dataclasses import dataclass, field
 from datetime import UTC, date, datetime, time, timedelta
 from decimal import Decimal
@@ -144,6 +145,21 @@ def test_an_excluded_value_is_not_stored_and_no_default_replaces_it() -> None:
     assert ("4711" in record, "private" in record) == (False, False)
     assert (hasattr(ticket, "row"), hasattr(ticket, "note")) == (False, False)
     assert [stored(Ticket(seat="7A", row=1, **note))[0].note for note in ({}, {"note": ""})] == ["", ""]
+
+
+class Invoice(pydantic.BaseModel):
+    _total: int = 0
+    _discount: int = 0
+    _lock: Any = pydantic.PrivateAttr(default_factory=threading.Lock)
+
+
+def test_no_initial_value_replaces_a_private_attribute_that_has_changed() -> None:
+    original = Invoice()
+    original._total = 4711
+    invoice, record = stored(original)
+    assert ("4711" in record, hasattr(invoice, "_total")) == (False, False)
+    assert (invoice._discount, invoice._lock.locked()) == (0, False)
+    assert not hasattr(stored(invoice)[0], "_total")  # an outer step can return the result of an inner one
 
 
 class Prediction(pydantic.BaseModel):

@@ -13,11 +13,6 @@ BASES = (OrderedDict, dict, list, set, frozenset, tuple, str, bool, int, float)
 FACTORIES = {cls.__name__: cls for cls in (*BASES, Counter)}
 """The `default_factory` values that a stored defaultdict can keep, by name. Any other factory is lost."""
 
-LOST_FACTORY = (
-    "a defaultdict in %s arrives without its own factory, so a missing key can raise KeyError or give another value. "
-    "Use the class of its values as the factory, such as list or int"
-)
-
 
 def is_only_its_base(value: Any) -> bool:
     """Returns whether a value has no state beyond that of its built-in base class.

@@ -15,10 +15,8 @@ from typing import Any
 
 from .._api_types import JsonObject
 from .._events import to_text
-from .._warnings import warn_once
 from ._annotation_inspection import classes_in, field_annotations
 from ._annotations import from_json
-from ._built_in_subclasses import LOST_FACTORY
 from ._error_paths import Location, Part, parts_of
 from ._scalars import is_model
 from ._value_comparison import check_same_value, field_names_by_alias, fields_of, has_objects, model_fields_of
@@ -39,7 +37,7 @@ def check_arrival(value: Any, data: Any, annotation: Any, location: Location, *,
                 _check_readable_fields(value, data, cls, location)
     else:
         check_same_value(value, rebuilt, classes_in(annotation), location)
-        _warn_of_factories(value, rebuilt, location, set())
+        _check_factories(value, rebuilt, location, set())
 
 
 def _check_readable_fields(original: Any, data: JsonObject, cls: type, location: Location) -> None:
@@ -75,16 +73,16 @@ def _read_field(data: Any, cls: type, name: str) -> Any:
     return adapter.validate_json(to_text(data))
 
 
-def _warn_of_factories(original: Any, rebuilt: Any, location: Location, seen: set[int]) -> None:
-    """Warns of each defaultdict that has lost its factory. `==` does not compare factories."""
-    if (
-        isinstance(original, defaultdict)
-        and isinstance(rebuilt, defaultdict)
-        and original.default_factory != rebuilt.default_factory
-    ):
-        warn_once(LOST_FACTORY, str(location))
+def _check_factories(original: Any, rebuilt: Any, location: Location, seen: set[int]) -> None:
+    """Raises TypeError if a defaultdict arrives with another value for its missing keys. `==` does not compare that."""
+    factory, new_factory = (
+        one.default_factory if isinstance(one, defaultdict) else None for one in (original, rebuilt)
+    )
+    if factory and new_factory and factory is not new_factory and factory() != new_factory():
+        advice = "Use a dict, or name the factory in the annotation"
+        raise TypeError(f"{location} is a defaultdict that would arrive with another default. {advice}")
     seen.add(id(original))  # an excluded field can lead back to its owner
     rebuilt_parts = parts_of(rebuilt)
     for path, part in parts_of(original).items():
         if path in rebuilt_parts and id(part) not in seen and not isinstance(part, str | int | float):
-            _warn_of_factories(part, rebuilt_parts[path], Part(location, path), seen)
+            _check_factories(part, rebuilt_parts[path], Part(location, path), seen)

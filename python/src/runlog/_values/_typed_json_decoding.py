@@ -127,6 +127,7 @@ def _model_instance(cls: Any, data: Any, shape: JsonObject) -> Any:
         model.model_extra.update({name: value for name, value in data.items() if name not in cls.model_fields})
     for name in set(absent) - model.model_fields_set:  # `model_post_init` can have set one again
         vars(model).pop(name, None)
+        (model.__pydantic_private__ or {}).pop(name, None)
     return model
 
 

@@ -32,11 +32,15 @@ from .._api_types import JsonObject
 from .._events import as_text, to_text
 from .._records._class_names import class_name, is_made_on_demand, loaded_class
 from .._warnings import warn_once
-from ._built_in_subclasses import BASES, FACTORIES, LOST_FACTORY, is_only_its_base
+from ._built_in_subclasses import BASES, FACTORIES, is_only_its_base
 from ._scalars import is_model, scalar_of
 
 BUILT_IN_BY_NAME = {cls.__name__: cls for cls in (tuple, set, frozenset)}
 _COMMON_SUBCLASSES = (Counter, OrderedDict, defaultdict)
+_LOST_FACTORY = (
+    "a defaultdict in the result of a step arrives without its factory, so a missing key raises KeyError. Use the "
+    "class of its values as the factory, such as list or int"
+)
 _BASE_ONLY = (
     "a step returns %s, but the agent gets its built-in base class without the attributes. To keep them, return a "
     "dataclass"
@@ -108,7 +112,7 @@ class TypedJsonEncoder:
         if cls is defaultdict and value.default_factory in FACTORIES.values():
             return {"factory": value.default_factory.__name__}
         if isinstance(value, defaultdict) and value.default_factory:
-            warn_once(LOST_FACTORY, "the result of a step")
+            warn_once(_LOST_FACTORY)
         return {"subclass": self.classes.add(cls)}
 
     def _split_dict(self, value: dict[Any, Any]) -> tuple[JsonObject, JsonObject]:
@@ -162,7 +166,8 @@ class TypedJsonEncoder:
     def _split_model(self, model: Any) -> tuple[Any, JsonObject]:
         """Splits a pydantic model field by field. If a field is not data, the model writes its own JSON instead."""
         cls = type(model)
-        self.lost.update(f"{cls.__name__}.{name}" for name in _lost_private_attributes(model))
+        lost_private = _lost_private_attributes(model)
+        self.lost.update(f"{cls.__name__}.{name}" for name in lost_private)
         fields = [name for name, field in cls.model_fields.items() if not field.exclude and name in vars(model)]
         try:
             data, shape = self._split_dict({name: vars(model)[name] for name in fields} | (model.model_extra or {}))
@@ -171,8 +176,9 @@ class TypedJsonEncoder:
         else:
             if unset := sorted(data.keys() - model.model_fields_set):
                 shape["unset"] = unset
-            if absent := [name for name in cls.model_fields if name not in fields and not _has_default(model, name)]:
-                shape["absent"] = absent
+            absent = [name for name in cls.model_fields if name not in fields and not _has_default(model, name)]
+            if absent or lost_private:
+                shape["absent"] = absent + lost_private
         return data, shape | {"class": self.classes.add(cls)}
 
 
@@ -231,13 +237,17 @@ def _has_default(model: Any, name: str) -> bool:
 
 
 def _lost_private_attributes(model: Any) -> list[str]:
-    """Returns the private attributes that a model would lose, or get with other values, if rebuilt from its fields."""
-    if not (private := getattr(model, "__pydantic_private__", None)):
+    """Returns the private attributes that a model would lose, or get with other values, if rebuilt from its fields.
+
+    An attribute that differs in each new instance, such as a lock, is no loss.
+    """
+    if (private := getattr(model, "__pydantic_private__", None)) is None:
         return []
     try:
-        rebuilt = type(model).model_construct(**vars(model)).__pydantic_private__
-        return [name for name, value in private.items() if name not in rebuilt or rebuilt[name] != value]
-    except Exception:  # a warning must not fail a step
+        rebuilt, again = (type(model).model_construct(**vars(model)).__pydantic_private__ for _ in range(2))
+        changed = {name for name in private.keys() & rebuilt.keys() if private[name] != rebuilt[name] == again[name]}
+        return sorted(changed | (private.keys() ^ rebuilt.keys()))
+    except Exception:  # a comparison can raise, as that of an array does
         return [*private]
 
 
