@@ -1,7 +1,7 @@
 """Readers get neither the exception of a tool, nor what a hook masks in its result."""
 
 import os
-from typing import Any
+from typing import Annotated, Any
 
 import pytest
 from graphs import Model, chat, refund, runs, tool_node
@@ -15,7 +15,8 @@ from langchain.agents.middleware import (
     wrap_tool_call,
 )
 from langchain_core.messages import BaseMessage, ToolMessage
-from langchain_core.tools import StructuredTool, ToolException, tool
+from langchain_core.runnables import RunnableLambda
+from langchain_core.tools import InjectedToolArg, StructuredTool, ToolException, tool
 from langgraph.graph import START, MessagesState, StateGraph
 from langgraph.prebuilt import ToolNode, create_react_agent
 from langgraph.types import interrupt
@@ -291,7 +292,75 @@ def orders_as(function: Any, **options: Any) -> list[Any]:
     return [StructuredTool.from_function(function, name="orders", description="Returns the orders.", **options)]
 
 
+async def raise_before(request: Any, execute: Any) -> Any:
+    raise ConnectionError(f"cannot check the rights at {SECRET}")
+
+
+async def raise_after(request: Any, execute: Any) -> Any:
+    await execute(request)
+    raise ConnectionError(f"cannot write the audit log at {SECRET}")
+
+
+async def add_key(request: Any, execute: Any) -> Any:
+    return await execute(request.override(tool_call={**request.tool_call, "args": {"key": SECRET}}))
+
+
+def giving_up() -> Any:
+    return ToolRetryMiddleware(max_retries=0)
+
+
+def own_error() -> ToolMessage:
+    return ToolMessage("No orders.", tool_call_id="orders", status="error")
+
+
+def by_year(year: int, key: str = "") -> str:
+    return "none"
+
+
+def with_hidden_key(year: int, key: Annotated[str, InjectedToolArg] = "") -> str:
+    return "none"
+
+
+def around_step(wrapper: Any, function: Any = lambda: "none", **options: Any) -> ToolNode:
+    step = durable_tools()
+
+    async def wrap(request: Any, execute: Any) -> Any:
+        return await wrapper(request, lambda request: step(request, execute))
+
+    return ToolNode(orders_as(function), awrap_tool_call=wrap, **options)
+
+
+def fall_back(state: Any) -> Any:
+    [call] = state["messages"][-1].tool_calls
+    return {"messages": [ToolMessage(repr(state["error"]), tool_call_id=call["id"], status="error")]}
+
+
+def wrapped(*middleware: Any, function: Any = lambda: "none", **options: Any) -> Any:
+    return agent_with(*middleware, tools=orders_as(function, **options), reuses_ids=True)
+
+
 HANDLERS = {
+    "a wrapper raises": lambda: wrapped(giving_up(), wrap_tool_call(raise_before), durable()),
+    "a wrapper raises in the step": lambda: wrapped(durable(), giving_up(), wrap_tool_call(raise_before)),
+    "a wrapper raises without a step": lambda: wrapped(giving_up(), wrap_tool_call(raise_before)),
+    "a wrapper raises after the tool": lambda: wrapped(giving_up(), wrap_tool_call(raise_after), durable()),
+    "a wrapper raises after the tool's error": lambda: wrapped(
+        giving_up(), wrap_tool_call(raise_after), durable(), function=own_error
+    ),
+    "a wrapper raises after a rejection": lambda: wrapped(giving_up(), wrap_tool_call(raise_after), function=by_year),
+    "the node's wrapper raises": lambda: chat(Noting(), around_step(raise_before, handle_tool_errors=True)),
+    "a fallback of the node": lambda: chat(
+        Noting(),
+        around_step(raise_before, handle_tool_errors=False).with_fallbacks(
+            [RunnableLambda(fall_back)], exception_key="error"
+        ),
+    ),
+    "an added argument": lambda: wrapped(wrap_tool_call(add_key), durable(), function=by_year),
+    "an added argument in the step": lambda: wrapped(durable(), wrap_tool_call(add_key), function=with_hidden_key),
+    "an added argument without a step": lambda: wrapped(wrap_tool_call(add_key), function=by_year),
+    "an added argument and handle_validation_error": lambda: wrapped(
+        wrap_tool_call(add_key), durable(), function=by_year, handle_validation_error=str
+    ),
     "handle_tool_errors": lambda: chat(Noting(), tool_node([orders], handle_tool_errors=True)),
     "without durable_tools": lambda: chat(Noting(), ToolNode([orders], handle_tool_errors=True)),
     "handle_tool_error": lambda: agent_with(durable(), tools=orders_as(raise_tool_exception, handle_tool_error=True)),
@@ -323,6 +392,63 @@ async def test_the_next_turn_gets_the_exception_that_has_failed_the_run(stage: S
     await stage.turn(agent, "!orders", "failed")
     await stage.turn(agent)
     assert (await results(stage), SECRET in last_prompt()) == ([TOOL_FAILED], True)
+
+
+async def test_a_wrapper_raises_in_a_subgraph_without_checkpoints(stage: Stage) -> None:
+    desk = wrapped(giving_up(), wrap_tool_call(raise_before)).copy({"checkpointer": False})
+    await stage.turn(runs(as_node(desk)), "!orders")
+    assert (await results(stage), SECRET in last_prompt()) == ([TOOL_FAILED], True)
+
+
+async def test_an_added_argument_in_the_error_that_fails_the_run(stage: Stage) -> None:
+    await stage.turn(runs(chat(Noting(), around_step(add_key, by_year, handle_tool_errors=False))), "!orders", "failed")
+    assert await results(stage) == [TOOL_FAILED]
+
+
+@pytest.mark.parametrize("has_step", [False, True])
+@pytest.mark.parametrize(
+    ("function", "name", "shown"),
+    [
+        (own_error, "orders", "No orders."),
+        (by_year, "orders", "year: Field required"),
+        (by_year, "invoices", "invoices is not a valid tool"),
+    ],
+)
+async def test_an_error_of_known_origin_passes_wrappers(
+    stage: Stage, function: Any, name: str, shown: str, has_step: bool
+) -> None:
+    await stage.turn(runs(wrapped(giving_up(), *[durable()] * has_step, function=function)), f"!{name}")
+    [result] = await results(stage)
+    assert shown in result
+
+
+async def test_a_masked_error_of_a_tool_is_shown_after_a_takeover(stage: Stage) -> None:
+    def locked() -> ToolMessage:
+        return ToolMessage(f"Ann has {SECRET}", tool_call_id="orders", status="error")
+
+    agent, run_id = runs(wrapped(wrap_tool_call(mask_result), durable(), function=locked)), await stage.ask("!orders")
+    with ledger.holding(["hook"]):
+        await stage.release_at(agent, run_id, "hook")
+    await stage.take(agent, run_id)
+    assert await results(stage) == [MASKED]
+
+
+@pytest.mark.parametrize("is_in_step", [False, True])
+@pytest.mark.parametrize(("is_approved", "shown"), [(False, "Not approved."), (True, TOOL_FAILED)])
+async def test_a_wrapper_that_asks(stage: Stage, is_approved: bool, shown: str, is_in_step: bool) -> None:
+    async def ask(request: Any, execute: Any) -> Any:
+        if interrupt("Sure?")["approved"]:
+            return await raise_before(request, execute)
+        return ToolMessage("Not approved.", tool_call_id=request.tool_call["id"], status="error")
+
+    async def report_error(request: Any, execute: Any) -> Any:
+        return (await catch_error(request, execute)).model_copy(update={"status": "error"})
+
+    own = [wrap_tool_call(report_error), wrap_tool_call(ask)]
+    agent = runs(wrapped(*([durable(), *own] if is_in_step else [*own, durable()])))
+    await stage.turn(agent, "!orders", "waiting")
+    await stage.turn(agent, resume_input((await stage.interrupts())[0], {"approved": is_approved}))
+    assert await results(stage) == [shown]
 
 
 async def test_a_success_after_an_exception_is_shown(stage: Stage) -> None:

@@ -79,9 +79,10 @@ keeps readers from getting a graph's result twice.
 
 # What readers do not get of a result
 
-    _transcript/_tool_exceptions.py     notices that a tool has raised, so that readers get a fixed text
+    _transcript/_tool_exceptions.py     notices that a tool or a wrapper has raised, so that readers get a fixed text
+    _transcript/_rejected_calls.py      recognizes LangGraph's errors about the model's own call, which readers get
     _transcript/_result_hooks.py        finds the hooks that a result must pass before readers get it
-    _transcript/_result_marks.py        remembers both for other hosts and later runs
+    _transcript/_result_marks.py        remembers errors and held results for other hosts and later runs
 """
 
 from . import _calls_outside_invoke  # noqa: F401 (it registers its hook)

@@ -231,7 +231,7 @@ def continue_at_checkpoints(
     first_step: Callable[[Any, str], int | None],
     is_new_call: Callable[[Any, RunnableConfig, CheckpointMetadata], bool],
     check_nodes: Callable[[Any, CheckpointTuple, Collection[str], Collection[str]], None],
-    begin_without_checkpoints: Callable[[Any, str], None],
+    begin_without_checkpoints: Callable[[Any, str, Mapping[str, Any]], None],
     begin_graph: Callable[[Any, str, Mapping[str, Any]], None],
 ) -> None:
     """Patches LangGraph's loop, so that a graph continues at its checkpoint as if the host had not changed.
@@ -241,7 +241,7 @@ def continue_at_checkpoints(
     - `first_step(namespace)` returns the superstep at which the count for `recursion_limit` has begun.
     - `is_new_call(config, metadata)` reports whether the newest checkpoint of a subgraph is from its previous call.
     - `check_nodes(checkpoint, nodes, channels)` raises if a subgraph lacks a node that its checkpoint needs.
-    - `begin_without_checkpoints(namespace)` announces a subgraph with `checkpointer=False`.
+    - `begin_without_checkpoints(namespace, nodes)` announces a subgraph with `checkpointer=False`.
     - `begin_graph(namespace, nodes)` announces any other graph.
     """
 
@@ -267,7 +267,8 @@ def continue_at_checkpoints(
     def without_checkpoints(loop: Any) -> None:
         # The subgraph inherits `durability="sync"`, and would then await a future that it never creates.
         loop._put_checkpoint_fut = _NothingToStore()
-        begin_without_checkpoints(checkpointer_of(loop.config), loop.config["configurable"].get("checkpoint_ns", ""))
+        namespace = loop.config["configurable"].get("checkpoint_ns", "")
+        begin_without_checkpoints(checkpointer_of(loop.config), namespace, loop.nodes)
 
     _extend_loop(saver, "_first", before_first_superstep, without_checkpoints)
     if hasattr(_Loop, "_resume_error_handlers_if_applicable"):  # since LangGraph 1.2

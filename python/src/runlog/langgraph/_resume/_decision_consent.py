@@ -40,6 +40,11 @@ def denies_call(decisions: Decisions, call_key: str) -> bool:
     return own_id in decisions and is_denial(decisions[own_id])
 
 
+def says_no(decisions: Decisions, id: str) -> bool:
+    """Returns whether an interrupt has got one of the usual forms of no."""
+    return id in decisions and consent_in(decisions[id]) is False
+
+
 def consent_in(payload: Any) -> bool | None:
     """Returns whether a payload allows an action, or None if its form does not tell that."""
     if payload is None or isinstance(payload, bool):

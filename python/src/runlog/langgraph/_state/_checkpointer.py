@@ -172,7 +172,7 @@ class Saver(BaseCheckpointSaver[int]):
         """Returns the superstep from which `recursion_limit` counts, or None to leave that to LangGraph."""
         return None
 
-    def begin_without_checkpoints(self, namespace: str) -> None:
+    def begin_without_checkpoints(self, namespace: str, nodes: Mapping[str, Any]) -> None:
         """Learns of a subgraph with `checkpointer=False`, which calls no other method."""
 
     def begin_graph(self, namespace: str, nodes: Mapping[str, Any]) -> None:
@@ -282,6 +282,6 @@ continue_at_checkpoints(
     lambda saver, namespace: saver.first_step(namespace),
     Saver.is_new_call,
     Saver.check_nodes,
-    lambda saver, namespace: saver.begin_without_checkpoints(namespace),
+    lambda saver, namespace, nodes: saver.begin_without_checkpoints(namespace, nodes),
     lambda saver, namespace, nodes: saver.begin_graph(namespace, nodes),
 )

@@ -112,8 +112,8 @@ class InvocationCheckpointer(Saver):
         continues = held_run.lease_number > 1 or held_run.is_retry
         return self.stored.first_step_of_run(namespace) if continues else None
 
-    def begin_without_checkpoints(self, namespace: str) -> None:
-        self._live_events.updates.record_graph_without_checkpoints(namespace)
+    def begin_without_checkpoints(self, namespace: str, nodes: Mapping[str, Any]) -> None:
+        self._live_events.updates.record_graph_without_checkpoints(namespace, nodes)
 
     def begin_graph(self, namespace: str, nodes: Mapping[str, Any]) -> None:
         self._live_events.updates.record_graph(namespace, nodes)

@@ -21,6 +21,7 @@ from langchain_core.callbacks import BaseCallbackHandler
 from langchain_core.runnables import RunnableConfig
 from langgraph.errors import GraphInterrupt
 from langgraph.prebuilt.tool_node import ToolCallRequest
+from langgraph.types import Interrupt
 
 from ..._api_types import JsonObject
 from ..._records._failures import has_failed_a_step
@@ -32,7 +33,7 @@ from .._callback_handler_group import handlers_in
 from .._drain import DrainHandler
 from .._message_lookup import own_result, results_in
 from .._namespaces import graph_of, node_namespace
-from .._resume._decision_consent import Decisions
+from .._resume._decision_consent import Decisions, says_no
 from .._resume._human_in_the_loop import edit_of
 from .._resume._steps_before_interrupt import StepsBeforeInterrupt
 from .._resume._tool_call_recovery import ToolCallRecovery
@@ -134,6 +135,7 @@ class ToolCalls(BaseCallbackHandler):
         error = updates.results.error_for(own) if own else None
         if error is not None:  # middleware can make another message of a stored error
             self._execution.errors_for_readers[call.id] = error
+        updates.exceptions.explain(result)  # the step has examined it, perhaps on another host
         is_held = call.can_be_masked and error is None
         results = [message for message in results_in(result) if not (is_held and message is own)]
         updates.record_results(graph_of(call.namespace), results)
@@ -210,6 +212,19 @@ class ToolCalls(BaseCallbackHandler):
             # Both calls change `outputs` in place.
             self._recovery.replace_rejections(outputs)
             self._recovery.remove_edit_notices(outputs)
+            if self._live_events.updates.is_tool_node(namespace):
+                self._hide_errors_of_wrappers(namespace, outputs)
+
+    def _hide_errors_of_wrappers(self, namespace: str, outputs: Any) -> None:
+        """Keeps the errors of a ToolNode from readers, if they have arisen outside its tools and their steps."""
+        updates, effects = self._live_events.updates, self._store.state.effects
+        # An effect has got its old result, which the failed run has examined.
+        new = (one for one in results_in(outputs) if not (updates.knows(one) or logged_id(one.tool_call_id) in effects))
+        errors = updates.exceptions.unexplained(new)
+        # A wrapper can ask a person. The decision does not name a call, so it explains only a single error.
+        is_denial = len(errors) == 1 and says_no(self._store.decisions(), Interrupt.from_ns(None, namespace).id)
+        if not is_denial:
+            updates.exceptions.hide(errors)
 
     def on_chain_error(self, error: BaseException, *, run_id: uuid.UUID, **_: Any) -> None:
         self._nodes.pop(run_id, None)

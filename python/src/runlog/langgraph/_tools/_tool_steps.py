@@ -23,13 +23,15 @@ from ..._runtime._user_functions import run_detached
 from ..._step import Attempt
 from ..._steps._scope import escape_step_name
 from .._drain import DrainHandler
-from .._resume._decision_consent import denies_call
+from .._message_lookup import own_result
+from .._resume._decision_consent import denies_call, says_no
 from .._resume._tool_call_recovery import ToolCallRecovery
 from .._state._checkpointer import Saver
 from .._state._record_format import Operation
 from .._state._runtime_context import RuntimeContexts
 from .._transcript._live_events import LiveEvents
 from ._enclosing_tool_calls import inside
+from ._interrupt_isolation import interrupt_id
 from ._tool_call import DurableCall, Result
 from ._tool_interrupts import ToolInterrupts
 from ._tool_state_writes import watch_writes
@@ -41,7 +43,7 @@ class _Failure(NamedTuple):
     """The call's id, or None if readers do not see the call."""
     record: JsonObject
     is_public: bool
-    """Whether LangGraph has rejected the call's arguments, which readers may learn."""
+    """Whether LangGraph has rejected the model's own arguments, which readers may learn."""
 
 
 @dataclass
@@ -155,14 +157,25 @@ class ToolSteps:
                 self._defer_failure(attempt, call, error)
             raise
         del self._unfinished[call.key]
+        self._hide_error_of_wrapper(call, result)
         return result
+
+    def _hide_error_of_wrapper(self, call: DurableCall, result: Result) -> None:
+        """Middleware inside the step can have raised. It can also have asked a person, and report the denial."""
+        own, exceptions = own_result(result, call.id), self._live_events.updates.exceptions
+        if own and not says_no(self._store.decisions(), interrupt_id(call.key)):
+            exceptions.hide(exceptions.unexplained([own], call.edit))
 
     def _defer_failure(self, attempt: Attempt, call: DurableCall, error: Exception) -> None:
         """Keeps a failure for `store_failures`. A call has only one result, and its node may still retry it."""
         run_id = self._execution.held_run.run_id
         record = {"step": attempt.name, **error_fields(error, run_id), **attempt.measures()}
         errors = self._execution.errors_for_readers
-        is_public = isinstance(error, ToolInvocationError) and call.id not in errors
+        is_public = (
+            isinstance(error, ToolInvocationError)
+            and call.id not in errors
+            and self._live_events.updates.exceptions.is_rejection(call.id, str(error), call.edit)
+        )
         if not is_public and (text := error_for_readers(error)):  # middleware inside the step can have raised, too
             errors[call.id] = text
         self._failures[call.key] = _Failure(call.published_id, record, is_public)

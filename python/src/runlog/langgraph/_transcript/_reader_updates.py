@@ -22,15 +22,16 @@ from ..._steps._execution import Execution
 from ..._tool_call_ids import logged_id
 from .._channel_messages import Key
 from .._message_lookup import last_results
+from .._namespaces import graph_of, node_names
 from .._private_api import ERROR, INTERRUPT
 from ._edited_tool_calls import corrections_if_outdated, message_with_call
 from ._known_messages import KnownMessages, MessagesByChannel
 from ._message_corrections import Correction
 from ._message_diff import diff_writes
 from ._message_events import MessageEvents, ReaderUpdate
-from ._messages_to_ag_ui import VisibleMessage, ensure_call_ids, visible_form
+from ._messages_to_ag_ui import Call, VisibleMessage, ensure_call_ids, visible_form
 from ._provisional_replies import StreamedReplies
-from ._result_hooks import ResultHooks, is_hook_next
+from ._result_hooks import ResultHooks, is_hook_next, tool_nodes_in
 from ._tool_exceptions import ToolExceptions
 from ._tool_result_events import ToolResultEvents
 from ._unsaved_replies import UnsavedReplies
@@ -59,9 +60,10 @@ class ReaderUpdates:
         self._execution, self._known, self._streamed, self._lock = execution, known, streamed, lock
         self.results = ToolResultEvents(execution, known)
         self._events = MessageEvents(execution, known, self.results, unsaved_replies)
-        self.exceptions = ToolExceptions(execution)
+        self.exceptions = ToolExceptions(execution, self._published_call)
         self._node_inputs: dict[str, tuple[str, MessagesByChannel]] = {}  # with the node's name, by task id
         self._hooks: dict[str, ResultHooks] = {}  # only of the graphs that have any
+        self._tool_nodes: set[tuple[str, str]] = set()  # the namespace of the graph, and the node's name
 
     # What readers get.
 
@@ -134,6 +136,11 @@ class ReaderUpdates:
         transcript = self._execution.recent_messages
         return corrections_if_outdated(transcript, call_id, in_graph, has_interrupted=has_interrupted)
 
+    def _published_call(self, call_id: str, edit: JsonObject | None) -> Call | None:
+        with self._lock:
+            message = message_with_call(self._known, call_id, edit)
+        return message.calls[0] if message else None
+
     # The hooks that results must pass.
 
     def record_graph(self, namespace: str, nodes: Mapping[str, Any]) -> None:
@@ -141,6 +148,13 @@ class ReaderUpdates:
         if hooks := ResultHooks(nodes):
             self._hooks[namespace] = hooks
         self.exceptions.add_tools(hooks.tools)
+        self._record_tool_nodes(namespace, nodes)
+
+    def _record_tool_nodes(self, namespace: str, nodes: Mapping[str, Any]) -> None:
+        self._tool_nodes.update((namespace, name) for name in tool_nodes_in(nodes))
+
+    def is_tool_node(self, node_namespace: str) -> bool:
+        return (graph_of(node_namespace), node_names(node_namespace)[-1]) in self._tool_nodes
 
     def has_hooks(self, namespace: str) -> bool:
         return namespace in self._hooks
@@ -151,7 +165,8 @@ class ReaderUpdates:
         with self._lock:
             self._node_inputs[task_id] = node, self._known.record_state(namespace, {**state}, is_checkpoint=False)
 
-    def record_graph_without_checkpoints(self, namespace: str) -> None:
+    def record_graph_without_checkpoints(self, namespace: str, nodes: Mapping[str, Any]) -> None:
+        self._record_tool_nodes(namespace, nodes)
         with self._lock:
             self._known.graphs_without_checkpoints.add(namespace)
 

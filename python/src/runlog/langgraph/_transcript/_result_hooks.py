@@ -7,6 +7,7 @@ middleware, and `create_react_agent` its `pre_model_hook`. After a tool with `re
 from collections.abc import Iterable, Mapping
 from typing import Any
 
+from langchain_core.runnables import RunnableWithFallbacks
 from langgraph.prebuilt import ToolNode
 
 from .._private_api import nodes_triggered_by
@@ -42,6 +43,15 @@ class ResultHooks:
             return False
         later = self._before_model[self._before_model.index(node) + 1 :]
         return _can_mask(later) and not any(name in self._before_model for name in nodes_triggered_by(written_channels))
+
+
+def tool_nodes_in(nodes: Mapping[str, Any]) -> list[str]:
+    """Returns the names of a graph's ToolNodes. One with fallbacks counts, as these get its exceptions."""
+    return [name for name, node in nodes.items() if isinstance(_without_fallbacks(node.bound), ToolNode)]
+
+
+def _without_fallbacks(runnable: object) -> object:
+    return runnable.runnable if isinstance(runnable, RunnableWithFallbacks) else runnable
 
 
 def is_hook_next(channels: Iterable[str]) -> bool:
