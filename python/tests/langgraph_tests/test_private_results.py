@@ -147,6 +147,37 @@ async def test_pii_middleware(stage: Stage, is_first: bool) -> None:
     assert await results(stage) == ["Ann has [REDACTED_PASSWORD]"]
 
 
+def asking_inner(kind: str) -> list[Any]:
+    async def ask() -> str:
+        model = Model(label=SECRET)
+        if kind == "model":
+            return (await model.ainvoke("Who?")).text
+        inner = create_agent(model, [customer.model_copy()], middleware=[durable()])
+        return (await inner.ainvoke({"messages": ["!customer"]}))["messages"][-1].text
+
+    return [tool("ask", description="Asks.")(ask)]
+
+
+@pytest.mark.parametrize("is_subgraph", [False, True])
+@pytest.mark.parametrize("kind", ["model", "agent"])
+async def test_pii_middleware_makes_models_in_tools_private(stage: Stage, kind: str, is_subgraph: bool) -> None:
+    pii = PIIMiddleware("password", detector=SECRET, apply_to_tool_results=True)
+    graph = agent_with(pii, durable(), tools=asking_inner(kind))
+    agent, run_id = runs(as_node(graph) if is_subgraph else graph), await stage.ask("!ask")
+    point = f"{SECRET} {1 if kind == 'model' else 2}"
+    with ledger.holding([point]):
+        await stage.release_at(agent, run_id, point)
+    await stage.take(agent, run_id)
+    [result] = await results(stage)
+    assert result.startswith("[REDACTED_PASSWORD]")
+
+
+@pytest.mark.parametrize("hook", [PIIMiddleware("email"), before_model(mask_newest)], ids=["input", "own"])
+async def test_other_hooks_keep_a_subagent_live(stage: Stage, hook: Any) -> None:
+    outcome = await stage.turn(runs(agent_with(hook, durable(), tools=asking_inner("agent"))), "!ask")
+    assert any("subagentRunId" in event for event in await stage.events(outcome.run_id, "TEXT_MESSAGE_START"))
+
+
 @each_hook
 async def test_a_mask_holds_for_readers_also_after_a_takeover(stage: Stage, hook: str) -> None:
     agent = runs(HOOKS[hook]())

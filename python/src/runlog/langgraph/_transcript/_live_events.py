@@ -62,7 +62,8 @@ class LiveEvents(BaseCallbackHandler):
         self._running_nodes: dict[uuid.UUID, str] = {}  # their namespaces
         self._hidden_calls: dict[uuid.UUID, str] = {}  # the graph's namespace for model calls that readers lack
         self._in_tools: set[uuid.UUID | None] = set()  # the tools, and all that runs inside them
-        self._in_hooks: set[uuid.UUID | None] = set()  # the nodes of middleware, and all that runs inside them
+        # The nodes of middleware, those whose results PIIMiddleware masks, and all that runs inside them.
+        self._private: set[uuid.UUID | None] = set()
         # By task id: the messages that a middleware node has got, each with a copy that reveals in-place edits.
         self._middleware_inputs: dict[str, list[tuple[BaseMessage, VisibleMessage]]] = {}
 
@@ -71,6 +72,8 @@ class LiveEvents(BaseCallbackHandler):
         if not (namespace := node_namespace(details)):
             return  # this chain is not a node
         self._running_nodes[run_id] = namespace
+        if self.updates.has_private_tools(namespace):
+            self._private.add(run_id)
         graph = graph_of(namespace)
         if run_id in self._in_tools:
             self._subgraphs.record_in_tool(graph)
@@ -93,18 +96,18 @@ class LiveEvents(BaseCallbackHandler):
     def _record_start(self, run_id: uuid.UUID, details: dict[str, Any]) -> None:
         if details.get("parent_run_id") in self._in_tools:
             self._in_tools.add(run_id)
-        if self._is_in_hook(details):
-            self._in_hooks.add(run_id)
+        if self._is_private(details):
+            self._private.add(run_id)
 
-    def _is_in_hook(self, details: dict[str, Any]) -> bool:
+    def _is_private(self, details: dict[str, Any]) -> bool:
         """The namespace cannot tell this, because an inner graph with its own `thread_id` begins a new one."""
         node = str((details.get("metadata") or {}).get("langgraph_node"))
-        return node.endswith(_MIDDLEWARE_NODES) or details.get("parent_run_id") in self._in_hooks
+        return node.endswith(_MIDDLEWARE_NODES) or details.get("parent_run_id") in self._private
 
     def on_chat_model_start(self, serialized: Any, messages: Any, *, run_id: uuid.UUID, **details: Any) -> None:
         namespace = (details.get("metadata") or {}).get("langgraph_checkpoint_ns", "")
         # The model calls of middleware summarize or check messages, so their replies are not for readers.
-        if TAG_NOSTREAM in (details.get("tags") or ()) or self._is_in_hook(details):
+        if TAG_NOSTREAM in (details.get("tags") or ()) or self._is_private(details):
             self._hidden_calls[run_id] = graph_of(namespace)
             return
         subagent = self._subgraphs.subagent_at(graph_of(namespace))

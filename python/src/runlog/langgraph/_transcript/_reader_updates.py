@@ -31,7 +31,7 @@ from ._message_diff import diff_writes
 from ._message_events import MessageEvents, ReaderUpdate
 from ._messages_to_ag_ui import Call, VisibleMessage, ensure_call_ids, visible_form
 from ._provisional_replies import StreamedReplies
-from ._result_hooks import ResultHooks, is_hook_next, tool_nodes_in
+from ._result_hooks import ResultHooks, is_hook_next, masks_pii_in_results, tool_nodes_in
 from ._tool_exceptions import ToolExceptions
 from ._tool_result_events import ToolResultEvents
 from ._unsaved_replies import UnsavedReplies
@@ -64,6 +64,7 @@ class ReaderUpdates:
         self._node_inputs: dict[str, tuple[str, MessagesByChannel]] = {}  # with the node's name, by task id
         self._hooks: dict[str, ResultHooks] = {}  # only of the graphs that have any
         self._tool_nodes: set[tuple[str, str]] = set()  # the namespace of the graph, and the node's name
+        self._graphs_that_mask_pii: set[str] = set()
 
     # What readers get.
 
@@ -152,6 +153,12 @@ class ReaderUpdates:
 
     def _record_tool_nodes(self, namespace: str, nodes: Mapping[str, Any]) -> None:
         self._tool_nodes.update((namespace, name) for name in tool_nodes_in(nodes))
+        if masks_pii_in_results(nodes):
+            self._graphs_that_mask_pii.add(namespace)
+
+    def has_private_tools(self, node_namespace: str) -> bool:
+        """Reports whether a node's results are masked. A tool can return the text of a model, so that is private."""
+        return graph_of(node_namespace) in self._graphs_that_mask_pii and self.is_tool_node(node_namespace)
 
     def is_tool_node(self, node_namespace: str) -> bool:
         return (graph_of(node_namespace), node_names(node_namespace)[-1]) in self._tool_nodes

@@ -4,6 +4,7 @@ Each hook is a node of the agent's graph. Between the tools and the model, `crea
 middleware, and `create_react_agent` its `pre_model_hook`. After a tool with `return_direct`, `after_agent` runs.
 """
 
+import sys
 from collections.abc import Iterable, Mapping
 from typing import Any
 
@@ -48,6 +49,15 @@ class ResultHooks:
 def tool_nodes_in(nodes: Mapping[str, Any]) -> list[str]:
     """Returns the names of a graph's ToolNodes. One with fallbacks counts, as these get its exceptions."""
     return [name for name, node in nodes.items() if isinstance(_without_fallbacks(node.bound), ToolNode)]
+
+
+def masks_pii_in_results(nodes: Mapping[str, Any]) -> bool:
+    """Reports whether a graph has LangChain's `PIIMiddleware` with `apply_to_tool_results`."""
+    # LangChain is optional. An app that uses this middleware has imported it.
+    pii = getattr(sys.modules.get("langchain.agents.middleware"), "PIIMiddleware", None)
+    hooks = (getattr(node.bound, "func", None) for name, node in nodes.items() if name.endswith(_BEFORE_MODEL))
+    owners: Iterable[Any] = (getattr(hook, "__self__", None) for hook in hooks)
+    return pii is not None and any(isinstance(one, pii) and one.apply_to_tool_results for one in owners)
 
 
 def _without_fallbacks(runnable: object) -> object:
