@@ -67,12 +67,14 @@ func (b *billBuilder) addCounts(e *entry, isSum bool) *Item {
 }
 
 // addFinished adds an entry that claims to have final counts.
-func (b *billBuilder) addFinished(e *entry, isSum bool) *Item {
+func (b *billBuilder) addFinished(e *entry, isSum bool) {
 	it := b.addCounts(e, isSum)
 	if gap, isFaulty := e.fault(); isFaulty {
 		it.Gaps = withGap(it.Gaps, gap)
 	}
-	return it
+	for _, field := range e.others {
+		it.Gaps = withGap(it.Gaps, Gap{event.GapUnpricedCount, field})
+	}
 }
 
 // addUnfinished adds the entries of a call that has no final counts.

@@ -18,7 +18,8 @@ type entry struct {
 	isNumber [modelcall.Kinds]bool
 	total    uint64
 	hasTotal bool
-	others   []string // the fields of unknown counts above zero
+	noNumber string   // the field of a known count that has another value, such as a text
+	others   []string // the unknown fields that have a value
 }
 
 // maxOtherCounts is far more unknown counts than a call has.
@@ -84,9 +85,24 @@ func (e *entry) setCount(field, value []byte) {
 	n, isNumber := countOf(value)
 	if kind, isKnown := kindOf[string(field)]; isKnown {
 		e.counts[kind], e.isNumber[kind] = n, isNumber
-	} else if n > 0 && len(e.others) < maxOtherCounts {
+		if !isNumber && !isEmpty(value) {
+			e.noNumber = kind.Field()
+		}
+		return
+	}
+	// Not only a number can change the price: a text can name a tier, and an object can contain counts.
+	if (n > 0 || !isNumber && !isEmpty(value)) && len(e.others) < maxOtherCounts {
 		e.others = append(e.others, shortName(field))
 	}
+}
+
+// isEmpty reports whether a JSON value that is no number says nothing.
+func isEmpty(value []byte) bool {
+	switch string(value) {
+	case "null", "false", `""`, "{}", "[]":
+		return true
+	}
+	return false
 }
 
 // deriveFromTotal finds a missing count that can only be 0, such as the output of an embedding.
@@ -104,6 +120,9 @@ func (e *entry) fault() (gap Gap, isFaulty bool) {
 		if !e.isNumber[kind] {
 			return Gap{event.GapNoCounts, kind.Field()}, true
 		}
+	}
+	if e.noNumber != "" {
+		return Gap{event.GapNoCounts, e.noNumber}, true
 	}
 	if e.hasTotal && e.total > e.tokens() {
 		return Gap{Reason: event.GapTotalAboveParts}, true

@@ -191,10 +191,7 @@ func (l *Ledger) addReported(e *entry, isSum bool) {
 	if e.counts == (modelcall.Counts{}) && len(e.others) == 0 {
 		e.isNumber[modelcall.Input] = false
 	}
-	it := l.recorded.addFinished(e, isSum)
-	for _, field := range e.others {
-		it.Gaps = withGap(it.Gaps, Gap{event.GapUnpricedCount, field})
-	}
+	l.recorded.addFinished(e, isSum)
 }
 
 // noteCall notes that a record reports a model call. That record accounts for the reply, too.

@@ -61,6 +61,9 @@ const (
 	stopped  = `{"type":"RUN_FINISHED","outcome":{"type":"cancelled"}}`
 	failed   = `{"type":"RUN_ERROR","message":"x"}`
 	lost     = `{"type":"RUN_ERROR","code":"host_lost"}`
+
+	tokens     = `"inputTokens":10,"outputTokens":2,`
+	restOfAGUI = `"provider":"p","totalTokens":12,"reasoningTokens":1,"cachedInputTokens":1,"cacheWriteInputTokens":1`
 )
 
 func call(fields string) string { return `{"modelCall":"c","usage":[{"model":"m",` + fields + `}]}` }
@@ -97,7 +100,7 @@ var ledgerCases = map[string]struct {
 	"a larger part":       {[]string{call(`"inputTokens":10,"outputTokens":2,"cachedInputTokens":11`)}, "m 10+2, m no_counts inputTokens"},
 	"an unknown count":    {[]string{call(`"inputTokens":10,"outputTokens":2,"fileSearches":1,"codeExecutions":0,"webFetches":2`)}, "m 10+2, m unpriced_count fileSearches"},
 	"a larger claim":      {[]string{counted, finishedWith(`"inputTokens":20,"outputTokens":2`)}, "m 10+2, total_above_parts"},
-	"only a sum":          {[]string{text, finishedWith(`"inputTokens":10,"outputTokens":2,"ms":7`)}, "m sum 10+2"},
+	"only a sum":          {[]string{text, finishedWith(`"inputTokens":10,"outputTokens":2`)}, "m sum 10+2"},
 	"a sum with a hole":   {[]string{finishedWith(`"inputTokens":10`)}, "m sum 10+0, m no_counts outputTokens"},
 	"a sum after a crash": {[]string{text, takeover, finishedWith(`"inputTokens":10,"outputTokens":2`)}, "m sum 10+2, host_lost"},
 	"a reply":             {[]string{text, finished}, "no_usage"},
@@ -106,6 +109,13 @@ var ledgerCases = map[string]struct {
 	"a reply of a step":   {[]string{text, stepDone, finished}, ""},
 	"a user's message":    {[]string{`{"type":"TEXT_MESSAGE_START","role":"user"}`, finished}, ""},
 	"a snapshot":          {[]string{`{"type":"MESSAGES_SNAPSHOT","messages":[{"role":"user"},{"role":"assistant"}]}`, finished}, "no_usage"},
+
+	"a sum with a text":           {[]string{finishedWith(tokens + `"webSearches":"3"`)}, "m sum 10+2, m no_counts webSearches"},
+	"a sum with an unknown count": {[]string{finishedWith(tokens + `"cacheReadTokens":5`)}, "m sum 10+2, m unpriced_count cacheReadTokens"},
+	"a sum with an unknown text":  {[]string{finishedWith(tokens + `"serviceTier":"flex"`)}, "m sum 10+2, m unpriced_count serviceTier"},
+	"a sum with an object":        {[]string{finishedWith(tokens + `"details":{"cached":5}`)}, "m sum 10+2, m unpriced_count details"},
+	"a sum with empty fields":     {[]string{finishedWith(tokens + `"webSearches":null,"a":0.0,"b":null,"c":{}`)}, "m sum 10+2"},
+	"a sum with all of AG-UI":     {[]string{finishedWith(tokens + restOfAGUI)}, "m sum 10+2"},
 
 	"level 18: steps":          {[]string{oldSum, oldSum, finishedWith(`"inputTokens":20,"outputTokens":4`)}, "m sum 10+2, m sum 10+2"},
 	"level 18: more than them": {[]string{oldSum, finishedWith(`"inputTokens":20,"outputTokens":4`)}, "m sum 20+4"},
