@@ -35,7 +35,7 @@ type Ledger struct {
 // AddStepRecord reads a step record. The caller must have read it with its content, which ordinary reads hide.
 func (l *Ledger) AddStepRecord(r event.Record) {
 	l.followHost(r.Epoch)
-	l.hasStepRecords = true
+	l.hasStepRecords, l.signs.hasJustBegun = true, false
 	record := parseRecord(scan.Field(r.Raw, "event"))
 	switch {
 	case record.callID != nil:
@@ -59,9 +59,14 @@ func (l *Ledger) AddStepRecord(r event.Record) {
 // AddEvent reads an event that is no step record.
 func (l *Ledger) AddEvent(typ event.Type, r event.Record) {
 	l.followHost(r.Epoch)
-	if typ.Terminal() {
+	switch {
+	case typ.Terminal():
 		l.end(typ, r.Raw)
-	} else {
+	// Only an END can withdraw a text, so a host starts a finished one again for that. This is no new reply. But without records of
+	// calls, it can also be the only sign of a reply that has broken off before its first word.
+	case l.hasCallRecords && l.signs.hasJustBegun && isWithdrawal(typ, r.Raw):
+		l.signs.reply, l.signs.hasJustBegun = noCall, false
+	default:
 		l.signs.addEvent(typ, r.Raw)
 	}
 }

@@ -54,6 +54,8 @@ const (
 	early    = `{"modelCall":"1-1","pending":[{"model":"m","inputTokens":10}]}`
 	counted  = `{"modelCall":"1-1","usage":[{"model":"m","inputTokens":10,"outputTokens":2}]}`
 	text     = `{"type":"TEXT_MESSAGE_START","messageId":"a"}`
+	word     = `{"type":"TEXT_MESSAGE_CONTENT","messageId":"a","delta":"Hi"}`
+	takeBack = `{"type":"TEXT_MESSAGE_END","messageId":"a","metadata":{"runlog.withdrawn":true}}`
 	told     = `{"told":"model#1"}`
 	stepDone = `{"step":"s#1"}`
 	oldSum   = `{"step":"s#1","usage":[{"model":"m","inputTokens":10,"outputTokens":2}]}`
@@ -91,6 +93,9 @@ var ledgerCases = map[string]struct {
 	"a lost run":           {[]string{counted, stepDone, lost}, "m 10+2, host_lost"},
 	"lost after a release": {[]string{counted, `{"released":true}`, lost}, "m 10+2"},
 
+	"a text that is withdrawn later": {[]string{sent, text, word, counted, text, takeBack, failed}, "m 10+2"},
+	"a cut text without a record":    {[]string{counted, text, word, takeBack, text, takeBack, failed}, "m 10+2, unfinished"},
+
 	"a missing count":     {[]string{call(`"inputTokens":10`)}, "m 10+0, m no_counts outputTokens"},
 	"a null":              {[]string{call(`"inputTokens":null,"outputTokens":2`)}, "m 0+2, m no_counts inputTokens"},
 	"a text":              {[]string{call(`"inputTokens":"10","outputTokens":2`)}, "m 0+2, m no_counts inputTokens"},
@@ -123,6 +128,7 @@ var ledgerCases = map[string]struct {
 	"level 18: no counts":      {[]string{`{"step":"s#1","usage":[{"model":"m"}]}`, finished}, "m no_counts inputTokens"},
 	"level 18: an HTTP error":  {[]string{told, `{"retry":"s#1","error":"429","usage":[{"model":"m"}]}`, oldSum, finished}, "m sum 10+2"},
 	"level 18: a cut reply":    {[]string{told, text, `{"retry":"s#1","error":"cut"}`, oldSum, finished}, "m sum 10+2, unfinished"},
+	"level 18: an empty reply": {[]string{text, takeBack, `{"step":"s#1","error":"cut"}`, failed}, "unfinished"},
 	"level 18: a Stop":         {[]string{told, stopped}, "unfinished"},
 	"level 18: early counts":   {[]string{text, `{"usage":[{"model":"m","inputTokens":10}]}`, stopped}, "m sum 10+0, m unfinished"},
 }

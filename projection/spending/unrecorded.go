@@ -26,6 +26,8 @@ type signs struct {
 	mayRepeat bool
 	reply     replyState
 	hasReply  bool // the run has any message or call of the assistant
+	// hasJustBegun says that the last record is the start of a text, and the only sign of a call.
+	hasJustBegun bool
 }
 
 // changeHost notes that a new host has written its first record.
@@ -46,6 +48,7 @@ func (s *signs) hasLostItsHost(terminal []byte) bool {
 
 // addEvent reads an event that is neither a step record nor a terminal one.
 func (s *signs) addEvent(typ event.Type, raw []byte) {
+	s.hasJustBegun = typ == event.TypeTextMessageStart && s.reply == noCall
 	switch typ {
 	case event.TypeTextMessageStart, event.TypeTextMessageChunk:
 		if s.reply != replying && isOfAssistant(raw) {
@@ -67,6 +70,10 @@ func (s *signs) addEvent(typ event.Type, raw []byte) {
 func isOfAssistant(object []byte) bool {
 	role := textOf(scan.Field(object, "role"))
 	return role == nil || string(role) == "assistant"
+}
+
+func isWithdrawal(typ event.Type, raw []byte) bool {
+	return typ == event.TypeTextMessageEnd && string(scan.Field(scan.Field(raw, "metadata"), event.WithdrawnKey)) == "true"
 }
 
 func endsWithReply(messages []byte) bool {
