@@ -10,6 +10,8 @@ import { agentEvents, invoke } from "@runlog/client/ai-sdk";
 import { fetchFor } from "@runlog/client/models";
 import { counted } from "@runlog/client/tanstack";
 import { chat } from "@tanstack/ai";
+import { googleMapsTool, googleSearchRetrievalTool, googleSearchTool } from "@tanstack/ai-gemini/tools";
+import { codeInterpreterTool, fileSearchTool, imageGenerationTool, webSearchTool } from "@tanstack/ai-openai/tools";
 import { embed, generateObject, generateText, streamText } from "ai";
 import { z } from "zod";
 import { releasedPackage } from "../../js/tests/releases.js";
@@ -84,6 +86,27 @@ describe("a call inside a step counts once", () => {
     );
     assert.deepEqual(billed(run), [100, 100, 7]);
   });
+});
+
+it("TanStack AI marks a call that has a billed tool of the provider, unless its chunks show the use", async () => {
+  for (const [api, tool, expected] of [
+    ["responses", fileSearchTool({ type: "file_search", vector_store_ids: ["v"] }), 1],
+    ["responses", codeInterpreterTool({ type: "auto" }), 1],
+    ["responses", imageGenerationTool({}), 1],
+    ["responses", webSearchTool({ type: "web_search" }), undefined],
+    ["responses", { name: "file_search", description: "A tool of the program." }, undefined],
+    ["gemini", googleSearchTool(), 1],
+    ["gemini", googleSearchRetrievalTool(), 1],
+    ["gemini", googleMapsTool(), 1],
+  ]) {
+    const adapter = tanStackAdapters[api](mock.script({ turns: [{ text: "Hi." }] }).url);
+    const options = { messages: [{ role: "user", content: prompt }], tools: [tool], stream: false };
+    const { records } = await play((run) =>
+      run.step("ask", (step) => chat({ ...options, adapter: counted(step, adapter), threadId: step.key })),
+    );
+    const [entry] = records.flatMap(({ usage = [] }) => usage);
+    assert.deepEqual([entry.inputTokens, entry.toolsWithHiddenCalls], [100, expected], tool.name);
+  }
 });
 
 it("run.usage says that a broken attempt is missing, and has its early counts", async () => {

@@ -7,12 +7,25 @@ import { itemCounts } from "./provider-report.js";
 /** @import { Json } from "../types.js" */
 
 const outputTypes = /^((TEXT|REASONING)_MESSAGE_(CONTENT|CHUNK)|TOOL_CALL_(START|CHUNK))$/;
+/**
+ * The kinds of the providers' tools that have a price of their own, and whose calls the adapters drop. A request with
+ * one of them gets a count that the node cannot price, because no chunk says whether the model has used it.
+ */
+const hiddenToolKinds = new Set([
+  "openai.file_search",
+  "openai.code_interpreter",
+  "openai.image_generation",
+  "gemini.google_search",
+  "gemini.google_search_retrieval",
+  "gemini.google_maps",
+]);
 
 /** Collects the usage of one call. The chunks come from an adapter, or from `chat`. */
 export class TanstackReport {
   /** @type {{ provider?: string, api?: string, model?: string }} */
   #source;
   #body;
+  #toolsWithHiddenCalls;
   /** @type {Json | undefined} */
   #usage;
   /** @type {unknown} */
@@ -32,6 +45,7 @@ export class TanstackReport {
   constructor({ provider, name, api, model } = {}, { modelOptions, systemPrompts, messages, tools } = {}) {
     this.#source = { provider: provider ?? name, api, model };
     this.#body = { ...modelOptions, prompt: [systemPrompts, messages, tools] };
+    this.#toolsWithHiddenCalls = objectsIn(tools).filter((tool) => hiddenToolKinds.has(tool.metadata?.__kind)).length;
   }
 
   /** @param {Json} chunk */
@@ -55,7 +69,8 @@ export class TanstackReport {
   entries() {
     const { provider, model } = this.#source;
     const requested = { provider, model, body: this.#body, hidesCacheLifetimes: provider === "anthropic" };
-    const report = { model: this.#model, ...itemCounts(this.#searches), ...this.#counts() };
+    const ofTools = { ...itemCounts(this.#searches), toolsWithHiddenCalls: this.#toolsWithHiddenCalls };
+    const report = { model: this.#model, ...ofTools, ...this.#counts() };
     return [entryOf(requested, withoutFilledZeros(report, this.hasOutput))];
   }
 
