@@ -105,6 +105,25 @@ func TestTokensOfAStoppedAttemptCount(t *testing.T) {
 	})
 }
 
+func TestANegativeCountLeavesAGap(t *testing.T) {
+	onStage(t, func(s *stage) {
+		s.host(nil, func(ctx context.Context) error {
+			_, err := steps.Do(ctx, "model", func(_ context.Context, step *steps.Step) (any, error) {
+				step.Usage(steps.Usage{Provider: "p", Model: "m", InputTokens: 7, OutputTokens: -1})
+				return nil, nil
+			})
+			if err == nil {
+				s.Error("the step has not failed")
+			}
+			return nil
+		})
+		gaps := must(s.client.Usage(s.Context(), s.run, fresh.Read)).Own.Gaps
+		if len(gaps) != 1 || gaps[0].Model != "p/m" || gaps[0].Reason != event.GapNoCounts {
+			s.Errorf("the gaps are %+v", gaps)
+		}
+	})
+}
+
 func TestListOfInterrupts(t *testing.T) {
 	onStage(t, func(s *stage) {
 		s.host(nil, func(ctx context.Context) error {

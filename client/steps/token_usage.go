@@ -55,7 +55,8 @@ func (u *Usage) hasNegativeCount() bool {
 func (s *Step) Usage(u Usage) {
 	if u.hasNegativeCount() {
 		s.add(errors.New("a number of tokens must not be negative")) // the step fails when its function returns
-		return
+		// The provider has billed the call anyway. A record without counts makes the sums incomplete.
+		u = Usage{Provider: u.Provider, Model: u.Model}
 	}
 	s.recordCall(u)
 }

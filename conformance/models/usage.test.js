@@ -109,6 +109,17 @@ it("TanStack AI marks a call that has a billed tool of the provider, unless its 
   }
 });
 
+it("an invalid step.usage throws, and makes the sums incomplete", async () => {
+  const reports = ["10", 1.5, -1].map((inputTokens) => ({ provider: "p", model: "m", inputTokens, outputTokens: 2 }));
+  for (const report of [...reports, undefined]) {
+    const { runId, error } = await play((run) =>
+      run.step("ask", (step) => assert.throws(() => step.usage(report), /usage/)),
+    );
+    const gaps = (await usageOf(runId)).gaps?.map(({ model, reason }) => [model, reason]);
+    assert.deepEqual([error, gaps], [undefined, [[report && "p/m", "no_counts"]]]);
+  }
+});
+
 it("run.usage says that a broken attempt is missing, and has its early counts", async () => {
   const { url } = mock.script({ faults: [{ cut: 3 }] });
   const { result } = await play(async (run) => {

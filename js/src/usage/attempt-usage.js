@@ -3,6 +3,7 @@
 // The hook of the AI SDK (ai-sdk-hook.js) counts a call by itself. The step's function may report the same call with
 // `step.usage`, and it must count once. So a report is dropped if it has the same tokens as calls that the hook has
 // counted in this attempt or in a step inside it, and that no other report has matched.
+import { entryOf } from "./entries.js";
 import { checkedUsage } from "./step-usage-check.js";
 /** @import { Report } from "./call-meter.js" */
 /** @import { Usage } from "./entries.js" */
@@ -50,7 +51,7 @@ export class AttemptUsage {
    * @param {unknown} given
    */
   report(given) {
-    const entry = checkedUsage(given);
+    const entry = this.#checked(given);
     const calls = (this.#hooked = this.#hooked.filter(({ isMatched }) => !isMatched));
     // The SDK gives the tokens of one call, and those of all calls of one operation, such as `generateText`.
     const candidates = [
@@ -62,6 +63,19 @@ export class AttemptUsage {
     const matched = candidates.find((some) => some.length > 0 && isSumOf(some, entry));
     if (!matched) this.#run.add(this.#step, entry);
     for (const call of matched ?? []) call.isMatched = true;
+  }
+
+  /**
+   * The provider has billed the call of an invalid report, too. So it gets a record without counts before this throws.
+   * @param {any} given
+   */
+  #checked(given) {
+    try {
+      return checkedUsage(given);
+    } catch (error) {
+      this.#run.add(this.#step, entryOf({ provider: given?.provider, model: given?.model }, {}));
+      throw error;
+    }
   }
 }
 

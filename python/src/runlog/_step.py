@@ -27,7 +27,7 @@ from ._records._steps_of_earlier_resumes import StepOrigin
 from ._records._unordered_replay import UnorderedReplay
 from ._usage._counted_calls import CountedCall, take_reported
 from ._usage._model_calls import ModelCalls
-from ._usage._step_usage_check import checked_usage
+from ._usage._step_usage_check import checked_usage, names_in
 
 # The name of the step that summarizes a conversation. No step of a user has it, because `%` is escaped.
 SUMMARY_STEP = "%summary"
@@ -79,7 +79,12 @@ class Step:
 
         A call of a LangChain model that runlog has counted in this step, with the same tokens, counts only once.
         """
-        entry = checked_usage(tokens)
+        try:
+            entry = checked_usage(tokens)
+        except Exception:
+            # The provider has billed the call anyway. A record without counts makes the sums incomplete.
+            self._work.model_calls.add_finished(self._work.name, names_in(tokens))
+            raise
         if not take_reported(self._work.counted_calls, entry):
             self._work.model_calls.add_finished(self._work.name, entry)
 

@@ -23,6 +23,25 @@ async def test_the_end_of_a_run_has_only_the_fields_of_ag_ui(stage: Stage) -> No
     assert (await stage.events(run_id, "RUN_FINISHED"))[0]["usage"] == [TOKENS]
 
 
+@pytest.mark.parametrize(
+    ("report", "model"),
+    [
+        *((TOKENS | {"inputTokens": count}, "m") for count in ("10", 1.5, -1)),
+        ({"model": "m", "input_tokens": 10}, "m"),
+        (TOKENS | {"model": 7}, None),
+        (object(), None),
+    ],
+)
+async def test_an_invalid_report_makes_the_sums_incomplete(stage: Stage, report: Any, model: str | None) -> None:
+    def call(step: runlog.Step) -> None:
+        with pytest.raises((ValueError, TypeError, AttributeError)):
+            step.usage(report)
+
+    run_id = (await stage.turn(lambda run: run.step("model", call))).run_id
+    gaps = stage.cluster.get(f"/v1/runs/{run_id}/usage")["own"]["gaps"]
+    assert [(gap.get("model"), gap["reason"]) for gap in gaps] == [(model, "no_counts")]
+
+
 async def counts_twice(run: runlog.Run) -> None:
     entry = TOKENS | {"requestedModel": "auto", "tier": "flex", "webSearches": 2}
     await run.step("first", lambda step: step.usage(entry))

@@ -8,7 +8,7 @@ from .._api_types import JsonObject
 from .._events import without_none
 from .._option_names import check_names, meant_by
 from .._warnings import warn_once
-from ._entries import AG_UI_FIELDS, FURTHER_COUNTS, TEXT_FIELDS, TOKEN_FIELDS, is_count
+from ._entries import AG_UI_FIELDS, FURTHER_COUNTS, TEXT_FIELDS, TOKEN_FIELDS, Requested, entry_of, is_count
 
 _FIELDS = (*TEXT_FIELDS, *TOKEN_FIELDS, *FURTHER_COUNTS)
 
@@ -27,3 +27,9 @@ def checked_usage(tokens: JsonObject) -> JsonObject:
                 check_names("usage", [name], _FIELDS)
             warn_once("usage has no field %r, so a count above 0 makes the cost incomplete", name)
     return given
+
+
+def names_in(tokens: object) -> JsonObject:
+    """Returns an entry with only the provider and the model of an invalid argument, as far as it has them."""
+    given = tokens if isinstance(tokens, dict) else {}
+    return entry_of(Requested(given.get("provider"), given.get("model"), {}), {})
