@@ -174,6 +174,22 @@ async def test_a_model_without_messages_has_a_record(stage: Stage) -> None:
     assert [gap["reason"] for gap in stage.cluster.get(f"/v1/runs/{run_id}/usage")["own"]["gaps"]] == ["no_counts"]
 
 
+@pytest.mark.parametrize("in_graph", [False, True])
+async def test_a_stream_of_claude_has_the_region_of_its_model(stage: Stage, in_graph: bool) -> None:
+    claude = pytest.importorskip("langchain_anthropic").ChatAnthropic
+    provider = BillingProvider(random.Random(0), lambda: None)
+
+    async def ask(_: object) -> None:
+        options = {"api_key": "none", "base_url": provider.url, "max_tokens": 1000, "streaming": True}
+        model = claude(model="small", inference_geo="us", **options)
+        await model.ainvoke("Hello", tools=[{"type": "web_search_20250305", "name": "web_search"}])
+
+    async with provider.serving():
+        run_id = (await stage.turn(lambda run: invoke(run, _graph(ask)) if in_graph else ask(run))).run_id
+    ends = [record["usage"] for record in stage.cluster.step_records(run_id) if record.get("usage")]
+    assert {entries[-1].get("region") for entries in ends} == {"us"}
+
+
 async def test_audio_for_gemini_leaves_the_cost_open(priced_cluster: Cluster) -> None:
     google = pytest.importorskip("langchain_google_genai")
     provider = BillingProvider(random.Random(0), lambda: None)

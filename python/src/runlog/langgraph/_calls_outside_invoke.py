@@ -53,7 +53,8 @@ class _UsageHook(BaseCallbackHandler):
         enclosing = context.run(list, execution.scopes.enclosing())
         if any(attempt.is_model_call for attempt in enclosing):  # another adapter counts the call
             return
-        requested = requested_by(details.get("metadata") or {}, details.get("invocation_params") or {}, messages[0])
+        settings, parameters = details.get("metadata") or {}, details.get("invocation_params") or {}
+        requested = requested_by(serialized, settings, parameters, messages[0])
         call = execution.model_calls.begin(enclosing[0].name if enclosing else None, requested)
         meter = CallMeter(call, requested, enclosing)
         calls_of_run = execution.integrations.setdefault(_UsageHook, {})

@@ -30,10 +30,15 @@ _COUNT_BY_TOOL = {"web_search": "webSearches", "web_fetch": "webFetches", "file_
 _FURTHER_PASSES = ("advisor", "compaction", "fallback")  # Anthropic bills these apart from the reply's own counts
 
 
-def requested_by(settings: JsonObject, parameters: JsonObject, prompt: list[BaseMessage]) -> Requested:
-    """Takes the metadata, the `invocation_params` and the messages of a call."""
+def requested_by(
+    serialized: JsonObject | None, settings: JsonObject, parameters: JsonObject, prompt: list[BaseMessage]
+) -> Requested:
+    """Takes the serialized model, the metadata, the `invocation_params` and the messages of a call."""
     provider = settings.get("ls_provider")
     body = object_in(parameters, "model_kwargs") | {name: value for name, value in parameters.items() if value}
+    # ChatAnthropic leaves this field out of its parameters, and its stream drops the region of the reply.
+    if region := object_in(serialized or {}, "kwargs").get("inference_geo"):
+        body["inference_geo"] = region
     body |= object_in(body, "extra_body") | {"messages": [message.content for message in prompt]}
     return Requested(provider, settings.get("ls_model_name"), body, hides_cache_lifetimes=provider == "anthropic")
 

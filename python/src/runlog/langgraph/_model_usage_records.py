@@ -83,7 +83,7 @@ class UsageRecorder(BaseCallbackHandler):
         user_messages = [{"content": one.content} for one in messages[0] if one.type in ("human", "chat")]
         mark = prompt_mark_of(self._execution, user_messages, settings.get("ls_model_name"))
         self._execution.writer.defer(step_record(self._execution.with_host_name_once({"begin": name})))
-        requested = requested_by(settings, details.get("invocation_params") or {}, messages[0])
+        requested = requested_by(serialized, settings, details.get("invocation_params") or {}, messages[0])
         enclosing = context_of_caller().run(list, self._execution.scopes.enclosing())
         meter = self._begin_call(name, requested, enclosing)
         self._steps[run_id] = _ModelStep(name, time.monotonic(), mark, requested, meter, enclosing)
