@@ -67,6 +67,15 @@ describe("the reply of a provider", () => {
     const chunk = { candidates: [{ groundingMetadata: { webSearchQueries: ["a", "b"] } }] };
     assert.deepEqual(entriesOf(new ProviderReport({}), chunk, chunk), [{ webSearches: 2 }]);
   });
+
+  it("marks a reply of Gemini that has sources from Google Maps", () => {
+    const from = (/** @type {object[]} */ ...groundingChunks) => ({
+      candidates: [{ groundingMetadata: { groundingChunks } }],
+    });
+    const place = { maps: { placeId: "places/1" } };
+    assert.deepEqual(entriesOf(new ProviderReport({}), from(place, place), from()), [{ mapsGroundings: 1 }]);
+    assert.deepEqual(read(from({ web: { title: "A page" } })), [{}]);
+  });
 });
 
 describe("the AI SDK", () => {

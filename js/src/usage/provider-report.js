@@ -35,6 +35,8 @@ export class ProviderReport {
   #items = [];
   /** Gemini's search queries. A stream can repeat them. */
   #queries = new Set();
+  /** Whether Gemini's reply has a source from Google Maps, which has a price of its own. */
+  #usesMaps = false;
 
   /** @param {Requested} requested */
   constructor(requested) {
@@ -53,8 +55,10 @@ export class ProviderReport {
     if (isObject(usage)) overlay(this.usage, usage);
     if (frame.type === "response.output_item.done" && isObject(frame.item)) this.#items.push(frame.item);
     if (reply.output?.length > 0) this.#items = objectsIn(reply.output);
-    for (const { groundingMetadata } of objectsIn(reply.candidates))
+    for (const { groundingMetadata } of objectsIn(reply.candidates)) {
       for (const query of [groundingMetadata?.webSearchQueries].flat()) if (query) this.#queries.add(query);
+      this.#usesMaps ||= objectsIn(groundingMetadata?.groundingChunks).some(({ maps }) => isObject(maps));
+    }
   }
 
   get hasCounts() {
@@ -72,6 +76,7 @@ export class ProviderReport {
     reports[last] = {
       ...itemCounts(this.#items),
       ...(this.#queries.size > 0 && { webSearches: this.#queries.size }),
+      ...(this.#usesMaps && { mapsGroundings: 1 }),
       ...defined(reports[last]),
       ...defined({ webSearches: billedSearches }),
     };

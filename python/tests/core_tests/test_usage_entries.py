@@ -23,6 +23,11 @@ def marks(*lifetimes: str) -> dict[str, Any]:
     return {"system": [{"cache_control": {"type": "ephemeral", "ttl": ttl}} for ttl in lifetimes]}
 
 
+def grounded_in(*sources: str) -> dict[str, Any]:
+    chunks = [{source: {"title": "A source"}} for source in sources]
+    return {"usageMetadata": GEMINI, "candidates": [{"groundingMetadata": {"groundingChunks": chunks}}]}
+
+
 @pytest.mark.parametrize(
     ("read", "request_body", "reply", "differences"),
     [
@@ -69,6 +74,8 @@ def marks(*lifetimes: str) -> dict[str, Any]:
             {"usage": USAGE | {"cache_creation_input_tokens": 5}},
             WRITES | {"cacheWritesOfUnknownLifetime": 5},
         ),
+        (gemini_report, {}, grounded_in("maps", "web", "maps"), {"mapsGroundings": 1}),
+        (gemini_report, {}, grounded_in("web"), {}),
         (gemini_report, {}, {"usageMetadata": GEMINI | {"totalTokenCount": 50}}, {"totalTokens": 50}),
         (
             gemini_report,

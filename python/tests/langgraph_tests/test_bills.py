@@ -190,6 +190,23 @@ async def test_a_stream_of_claude_has_the_region_of_its_model(stage: Stage, in_g
     assert {entries[-1].get("region") for entries in ends} == {"us"}
 
 
+@pytest.mark.parametrize(("source", "count"), [("maps", 1), ("web", None)])
+async def test_a_reply_of_gemini_from_google_maps_is_marked(stage: Stage, source: str, count: int | None) -> None:
+    google = pytest.importorskip("langchain_google_genai")
+    grounding = {"groundingChunks": [{source: {"title": "A source"}}]}
+    candidate = {"content": {"parts": [{"text": "Hi"}]}, "finishReason": "STOP", "groundingMetadata": grounding}
+    reply = {"candidates": [candidate], "usageMetadata": {"promptTokenCount": 7, "candidatesTokenCount": 5}}
+    transport = httpx.MockTransport(lambda _: httpx.Response(200, text=f"data: {json.dumps(reply)}\n\n"))
+    options = {"api_key": "none", "base_url": "http://127.0.0.1", "client_args": {"transport": transport}}
+
+    async def node(_: MessagesState) -> None:
+        await google.ChatGoogleGenerativeAI(model="small", **options).ainvoke("Hello")
+
+    run_id = (await stage.turn(lambda run: invoke(run, _graph(node)))).run_id
+    [[entry]] = [record["usage"] for record in stage.cluster.step_records(run_id) if "usage" in record]
+    assert (entry["inputTokens"], entry.get("mapsGroundings")) == (7, count)
+
+
 async def test_audio_for_gemini_leaves_the_cost_open(priced_cluster: Cluster) -> None:
     google = pytest.importorskip("langchain_google_genai")
     provider = BillingProvider(random.Random(0), lambda: None)

@@ -91,7 +91,13 @@ def gemini_report(response: JsonObject) -> JsonObject:
         "audioOutputTokens": _tokens_of_modality(usage.get("candidatesTokensDetails"), "AUDIO"),
         "imageOutputTokens": _tokens_of_modality(usage.get("candidatesTokensDetails"), "IMAGE"),
         "webSearches": sum(count_of_queries(grounding.get("webSearchQueries")) for grounding in groundings),
+        "mapsGroundings": sum(uses_maps(grounding.get("groundingChunks")) for grounding in groundings),
     }
+
+
+def uses_maps(grounding_chunks: object) -> bool:
+    """Returns whether Gemini's reply has a source from Google Maps, which has a price of its own."""
+    return any(isinstance(chunk.get("maps"), dict) for chunk in dicts_in(grounding_chunks))
 
 
 def count_of_queries(queries: object) -> int:

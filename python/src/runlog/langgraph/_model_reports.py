@@ -19,6 +19,7 @@ from .._usage._provider_reports import (
     chat_report,
     count_of_queries,
     openai_tool_counts,
+    uses_maps,
     with_surplus_as_output,
 )
 from ._stream_end_detection import is_end
@@ -96,9 +97,12 @@ class ReplyUsage:
         # The tokens of images and audio have their own prices. LangChain reports them only for OpenAI.
         counts = {"imageGenerations": sum(block.get("type") in ("image", "image_url") for block in blocks)}
         if self._provider in _GOOGLE:
-            queries = object_in(metadata, "grounding_metadata").get("web_search_queries")
-            audio_inputs = sum(map(_has_audio, dicts_in(*self._prompt)))
-            return counts | {"webSearches": count_of_queries(queries), "audioInputs": audio_inputs}
+            grounding = object_in(metadata, "grounding_metadata")
+            return counts | {
+                "webSearches": count_of_queries(grounding.get("web_search_queries")),
+                "mapsGroundings": int(uses_maps(grounding.get("grounding_chunks"))),
+                "audioInputs": sum(map(_has_audio, dicts_in(*self._prompt))),
+            }
         failed = {_call_id_of(block) for block in blocks if _is_failed_result(block)}
         kinds = (_kind_of(block) for block in blocks if block.get("id", "") not in failed)
         return counts | Counter(_COUNT_BY_TOOL[kind] for kind in kinds if kind in _COUNT_BY_TOOL)
