@@ -75,6 +75,20 @@ describe("a call inside a step counts once", () => {
     });
   }
 
+  it("step.usage with the same tokens adds a call only if it names another model", async () => {
+    const choices = [{ index: 0, message: { role: "assistant", content: "Hi." }, finish_reason: "stop" }];
+    const reply = { model: "m-1", choices, usage: { prompt_tokens: 100, completion_tokens: 1 } };
+    const model = modelWith(mock.url, async () => Response.json(reply));
+    for (const [name, expected] of Object.entries({ m: [100], "m-1": [100], other: [100, 100] })) {
+      const run = await play((run) =>
+        run.step("ask", async (step) =>
+          step.usage({ model: name, ...tokensOf(await generateText({ model, prompt })) }),
+        ),
+      );
+      assert.deepEqual([run.error, billed(run)], [undefined, expected], name);
+    }
+  });
+
   it("the sum of several calls in step.usage adds nothing, and other counts do", async () => {
     const options = aiSdkOptions({ api: "openai", url: mock.script({ turns: withTool }).url, charge: () => "ok" });
     const run = await play((run) =>

@@ -9,6 +9,7 @@ import { sharedByCopies } from "../platform/process-state.js";
 import { currentHookedCall, currentMarks, scopeAt, withHookedCall } from "../runtime/async-context.js";
 import { inToolOf, operationOf, operationOfTool } from "./ai-sdk-operations.js";
 import { AiSdkReport, countsOf, statusOf } from "./ai-sdk-report.js";
+import { modelsIn } from "./entries.js";
 /** @import { Json } from "../types.js" */
 /** @import { AttemptUsage } from "./attempt-usage.js" */
 
@@ -22,6 +23,7 @@ export class HookedCall {
   #usage;
   #operation;
   #provider;
+  #report;
   #meter;
 
   /**
@@ -32,7 +34,8 @@ export class HookedCall {
     this.#usage = usage;
     this.#operation = event.callId;
     this.#provider = String(event.provider);
-    this.#meter = usage.begin(new AiSdkReport(event));
+    this.#report = new AiSdkReport(event);
+    this.#meter = usage.begin(this.#report);
   }
 
   /**
@@ -58,8 +61,9 @@ export class HookedCall {
   finish(result) {
     if (this.#meter.hasEnded) return result;
     const { inputTokens, outputTokens } = countsOf(result.usage ?? {});
-    this.#usage.noteHooked?.({ operation: this.#operation, inputTokens, outputTokens });
     this.#meter.add(result);
+    const models = this.#report.entries().flatMap(modelsIn);
+    this.#usage.noteHooked?.({ operation: this.#operation, models, inputTokens, outputTokens });
     this.#meter.finish();
     return result;
   }

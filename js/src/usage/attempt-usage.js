@@ -2,14 +2,21 @@
 //
 // The hook of the AI SDK (ai-sdk-hook.js) counts a call by itself. The step's function may report the same call with
 // `step.usage`, and it must count once. So a report is dropped if it has the same tokens as calls that the hook has
-// counted in this attempt or in a step inside it, and that no other report has matched.
-import { entryOf } from "./entries.js";
+// counted in this attempt or in a step inside it, and that no other report has matched. A report that names another
+// model is of another call.
+import { entryOf, modelsIn } from "./entries.js";
 import { checkedUsage } from "./step-usage-check.js";
 /** @import { Report } from "./call-meter.js" */
 /** @import { Usage } from "./entries.js" */
 /** @import { RunUsage } from "./run-usage.js" */
 
-/** @typedef {{ operation: string, inputTokens?: number, outputTokens?: number }} HookedCall as the SDK counts it */
+/**
+ * @typedef {Object} HookedCall as the SDK counts it
+ * @property {string} operation
+ * @property {unknown[]} models the requested one, and those that have replied
+ * @property {number} [inputTokens]
+ * @property {number} [outputTokens]
+ */
 /** @typedef {HookedCall & { step: string, isMatched?: boolean }} NotedCall the attempts around a call share it */
 
 export class AttemptUsage {
@@ -60,7 +67,7 @@ export class AttemptUsage {
       ...groupsOf(calls, "step"),
       calls,
     ];
-    const matched = candidates.find((some) => some.length > 0 && isSumOf(some, entry));
+    const matched = candidates.find((some) => some.length > 0 && isSumOf(some, entry) && hasModelOf(some, entry));
     if (!matched) this.#run.add(this.#step, entry);
     for (const call of matched ?? []) call.isMatched = true;
   }
@@ -92,6 +99,16 @@ function groupsOf(calls, field) {
     groups.set(call[field], group);
   }
   return groups.values();
+}
+
+/**
+ * Reports whether an entry names no model, or one of these calls.
+ * @param {HookedCall[]} calls
+ * @param {Usage} entry
+ */
+function hasModelOf(calls, entry) {
+  const named = modelsIn(entry);
+  return named.length === 0 || calls.some(({ models }) => named.some((name) => models.includes(name)));
 }
 
 /**

@@ -124,6 +124,12 @@ export function sumsByModel(entries) {
   return [...sums.values()];
 }
 
+/**
+ * Returns the names of the model that has replied and of the requested one, as far as an entry has them.
+ * @param {Usage} entry
+ */
+export const modelsIn = ({ model, requestedModel }) => [model, requestedModel].filter(Boolean);
+
 /** @param {...any} values */
 const firstText = (...values) =>
   values.find((value) => typeof value === "string" && value !== "")?.slice(0, maxTextChars);

@@ -78,6 +78,7 @@ class Step:
         and so on. `inputTokens` includes the cached ones. Without it or `outputTokens`, the sums are incomplete.
 
         A call of a LangChain model that runlog has counted in this step, with the same tokens, counts only once.
+        That does not hold if the report names another model.
         """
         try:
             entry = checked_usage(tokens)

@@ -163,6 +163,16 @@ async def test_a_reported_call_counts_once(stage: Stage, reports: Any, input_tok
     assert await _usage_of(stage, agent) == (input_tokens, True)
 
 
+@pytest.mark.parametrize("streams", [False, True])
+@pytest.mark.parametrize(("model", "input_tokens"), [("small", 7), ("large", 7), ("other", 14)])
+async def test_a_report_of_another_model_counts(stage: Stage, model: str, input_tokens: int, streams: bool) -> None:
+    async def work(step: runlog.Step) -> None:
+        await _model().ainvoke("Title", stream=streams)
+        step.usage({"model": model, "inputTokens": 7, "outputTokens": 5})
+
+    assert await _usage_of(stage, lambda run: run.step("title", work)) == (input_tokens, True)
+
+
 @pytest.mark.parametrize("report", [{"inputTokens": 14, "outputTokens": 10}, {"inputTokens": 14}, {"totalTokens": 24}])
 async def test_a_step_reports_the_calls_of_a_step_inside_it(stage: Stage, report: Any) -> None:
     async def inner(_: runlog.Step) -> None:

@@ -1,7 +1,7 @@
 """Keeps `step.usage` from counting a call again that an integration has counted.
 
 A report is dropped if it has the same tokens as calls that were counted in its attempt or in a step inside it, and that
-no other report has matched.
+no other report has matched. A report that names another model is of another call.
 """
 
 import threading
@@ -21,6 +21,8 @@ class CountedCall:
     model: str | None
     input: int = 0
     output: int = 0
+    replying_models: tuple[str, ...] = ()
+    """The names that the reply has had for its model. `model` is the requested one."""
 
     def add(self, input: int, output: int) -> None:
         """A stream can give the tokens in parts, and the program can report each part."""
@@ -34,7 +36,7 @@ def take_reported(counted: list[CountedCall], entry: JsonObject) -> bool:
     with _lock:
         calls = [call for call in counted if call.input or call.output]
         for some in (*([call] for call in calls), *_groups_of(calls, "model"), *_groups_of(calls, "step"), calls):
-            if some and _is_sum_of(some, entry):
+            if some and _is_sum_of(some, entry) and _has_model_of(some, entry):
                 for call in some:
                     call.input = call.output = 0
                 return True
@@ -46,6 +48,12 @@ def _groups_of(calls: list[CountedCall], field: str) -> Iterable[list[CountedCal
     for call in calls:
         groups.setdefault(getattr(call, field), []).append(call)
     return groups.values()
+
+
+def _has_model_of(calls: list[CountedCall], entry: JsonObject) -> bool:
+    """Returns whether an entry names no model, or one of these calls."""
+    named = {entry[field] for field in ("model", "requestedModel") if entry.get(field)}
+    return not named or any(named & {call.model, *call.replying_models} for call in calls)
 
 
 def _is_sum_of(calls: list[CountedCall], entry: JsonObject) -> bool:

@@ -5,6 +5,7 @@ from typing import Any
 from langchain_core.messages import BaseMessage
 from langchain_core.outputs import ChatGenerationChunk, LLMResult
 
+from .._api_types import JsonObject
 from .._breaks import has_reached_no_model
 from .._step import Attempt
 from .._usage._counted_calls import CountedCall
@@ -27,6 +28,7 @@ class CallMeter:
 
     def add(self, chunk: ChatGenerationChunk) -> None:
         """Takes the next chunk of a stream."""
+        self._note_model(chunk.message.response_metadata)
         self._note_tokens(chunk.message)
         if self._usage.add(chunk) and not self.call.has_early_counts:
             self.call.count_early(self._usage.reports())
@@ -34,6 +36,8 @@ class CallMeter:
     def finish(self, response: LLMResult, *, is_whole: bool = True) -> None:
         """Ends a call for which LangChain returns a reply."""
         reply = first_message(response)
+        self._note_model(reply.response_metadata if reply else {})
+        self._note_model(response.llm_output or {})
         if not self._has_noted_tokens:
             self._note_tokens(reply)
         if is_from_cache(reply):
@@ -51,6 +55,11 @@ class CallMeter:
     def discard(self, reply: BaseMessage | None) -> None:
         """Ends an attempt that another one follows. Without a reply, its stream has broken."""
         self.call.end(self._usage.reports(reply), is_final=reply is not None)
+
+    def _note_model(self, metadata: JsonObject) -> None:
+        name = metadata.get("model_name")
+        if isinstance(name, str) and name not in self._counted.replying_models:
+            self._counted.replying_models += (name,)
 
     def _note_tokens(self, message: BaseMessage | None) -> None:
         if counts := getattr(message, "usage_metadata", None):
