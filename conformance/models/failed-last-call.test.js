@@ -32,6 +32,13 @@ const inTurn =
 const reply = (run, ask) => ask(run, "Reply.");
 const title = (run, ask) => ask(run, "Title.", silent);
 
+/** Makes a call that fails only after another one has finished. */
+const during = (other) => async (run, ask) => {
+  const otherEnded = Promise.withResolvers();
+  const fetch = () => otherEnded.promise.then(() => new Response("{}", { status: 401 }));
+  await Promise.all([ask(run, "Reply, too.", { fetch }), other(run, ask).then(otherEnded.resolve)]);
+};
+
 /** The faults of the model, the agent, and how its run ends. */
 const cases = {
   "alone in the agent": [[401], reply, "failed"],
@@ -42,6 +49,8 @@ const cases = {
   "that is silent": [[null, 401], inTurn(reply, title), "completed"],
   "that is silent, in a step": [[401], (run, ask) => run.step("title", (step) => title(step, ask)), "completed"],
   "before another model's reply": [[401], inTurn(reply, (run, ask) => ask(run, "Again.")), "completed"],
+  "beside another model's reply": [[], during(reply), "completed"],
+  "beside a silent call": [[], during(title), "failed"],
   "before a step": [[401], inTurn(inStep, (run) => run.step("alert", () => {})), "completed"],
   "before a text of its own step": [
     [401],

@@ -9,8 +9,12 @@ import { errorOf } from "../records/failures.js";
 import { parseRow, recordsPath } from "../records/journal-requests.js";
 import { nameIn } from "../records/step-record.js";
 /** @import { Execution, Finished, HeldRun, Nodes } from "../types.js" */
+/** @import { Reply } from "../models/reply-record.js" */
 
-/** @typedef {{ offset: number, record: Finished }} Placed a record. Those of retried runs have the offset 0 */
+/**
+ * @typedef {{ offset: number, record: Finished & { begin?: string } }} Placed a record. Those of retried runs have the
+ *   offset 0
+ */
 
 /**
  * Throws if no step and no event has followed the last model call that has failed.
@@ -23,7 +27,7 @@ export async function rejectFailedLastCall(nodes, heldRun, execution) {
   if (name === undefined) return;
   const { records, tail } = await readRecords(nodes, heldRun);
   const at = indexOfFailure(records, name);
-  if (at < 0) return;
+  if (at < 0 || hasParallelReply(records.slice(0, at), name)) return;
 
   const { offset, record } = records[at];
   const later = records.slice(at + 1);
@@ -43,6 +47,18 @@ export async function rejectFailedLastCall(nodes, heldRun, execution) {
 function indexOfFailure(records, name) {
   const at = records.findLastIndex(({ record }) => record.step === name);
   return at >= 0 ? at : records.findIndex(({ record }) => record.notes?.some(({ failedCall }) => failedCall === name));
+}
+
+/**
+ * Reports whether readers have got another reply while a call was running. Only timing has put the failure last.
+ * @param {Placed[]} earlier the records before the failure
+ * @param {string} call
+ */
+function hasParallelReply(earlier, call) {
+  const start = earlier.findIndex(({ record }) => record.begin === call);
+  const isReply = (/** @type {Placed} */ { record }) =>
+    isModelCall(record.step ?? "") && /** @type {Reply | undefined} */ (record.value)?.messageId !== undefined;
+  return start >= 0 && earlier.slice(start).some(isReply);
 }
 
 /**

@@ -7,9 +7,12 @@ The call leaves the note `failedCall`, unless it is silent. The log says what ha
 The model calls of a graph are not replayed. So its note names the `invoke`, and a record `failedCall` marks its end.
 """
 
+from itertools import dropwhile
+
 from ._api_types import JsonObject
 from ._cluster._step_record_reads import read_step_records
 from ._errors import RunlogError
+from ._events import object_in
 from ._hosted_run_state import HostedRun
 from ._records._dropped_model_calls import is_model_call
 from ._records._failures import error_of
@@ -26,7 +29,7 @@ async def reject_failed_last_call(hosted: HostedRun) -> None:
     read = await read_step_records(execution.nodes, held_run.run_id, retry_timeout=held_run.retry_timeout)
     records = [stored["event"] for stored in read.retried] + [row[3] for row in read.rows]
     offsets = [0] * len(read.retried) + [row[0] for row in read.rows]
-    if (at := _index_of_failure(records, name)) is None:
+    if (at := _index_of_failure(records, name)) is None or _has_parallel_reply(records[:at], name):
         return
 
     has_later_event = read.tail - offsets[at] - 1 > sum(offset > 0 for offset in offsets[at + 1 :])
@@ -44,6 +47,12 @@ def _index_of_failure(records: list[JsonObject], name: str) -> int | None:
     if outcomes := [at for at, record in enumerate(records) if name in (record.get("step"), record.get("failedCall"))]:
         return outcomes[-1]
     return next((at for at, record in enumerate(records) if {"failedCall": name} in (record.get("notes") or ())), None)
+
+
+def _has_parallel_reply(earlier: list[JsonObject], call: str) -> bool:
+    """Returns whether readers have got another reply while a call was running. Only timing has put the failure last."""
+    since_start = dropwhile(lambda record: record.get("begin") != call, earlier)
+    return any(is_model_call(name_of(record)) and "messageId" in object_in(record, "value") for record in since_start)
 
 
 def _is_further_work(step: str, call: str) -> bool:

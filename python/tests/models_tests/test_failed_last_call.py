@@ -1,9 +1,11 @@
 """A run fails if nothing follows its last, failed model call."""
 
 import asyncio
+from collections.abc import Awaitable
 from contextlib import suppress
 from typing import Any
 
+import httpx
 import openai
 import pytest
 from libraries import Model, Providers
@@ -19,6 +21,22 @@ async def ask(model: Model, owner: Any, question: str, *, silent: bool = False) 
         await Model(model.url, lambda _: transport_for(owner, silent=silent)).say(question)
 
 
+async def fail_during(other_call: Awaitable[None], run: runlog.Run, model: Model) -> None:
+    """Makes a call that fails only after another one has finished."""
+    other_ended = asyncio.Event()
+
+    async def deny(_: httpx.Request) -> httpx.Response:
+        await other_ended.wait()
+        return httpx.Response(401, json={})
+
+    async with httpx.AsyncClient(transport=transport_for(run, httpx.MockTransport(deny))) as http:
+        request = {"model": "m", "messages": [{"role": "user", "content": "Reply, too"}]}
+        failing = asyncio.create_task(http.post(f"{model.url}/chat/completions", json=request))
+        await other_call
+        other_ended.set()
+        await failing
+
+
 async def perform(part: str, run: runlog.Run, model: Model) -> None:
     async def apologizes(step: runlog.Step) -> None:
         await ask(model, step, "Reply")
@@ -29,6 +47,8 @@ async def perform(part: str, run: runlog.Run, model: Model) -> None:
             await ask(model, run, part)
         case "title":
             await ask(model, run, part, silent=True)
+        case "beside-reply" | "beside-title":
+            await fail_during(ask(model, run, part, silent=part == "beside-title"), run, model)
         case "in-step":
             await run.step("chat", lambda step: ask(model, step, part))
         case "apology":
@@ -51,6 +71,8 @@ DENIED = {"status": 401}
         ([DENIED], "reply title", "failed"),
         ([None, DENIED], "reply title", "completed"),
         ([DENIED], "reply again", "completed"),
+        ([], "beside-reply", "completed"),
+        ([], "beside-title", "failed"),
         ([DENIED], "in-step alert", "completed"),
         ([DENIED], "apology", "completed"),
         ([DENIED], "reply interrupt", "waiting"),
