@@ -164,13 +164,15 @@ async def test_a_reported_call_counts_once(stage: Stage, reports: Any, input_tok
 
 
 @pytest.mark.parametrize("streams", [False, True])
-@pytest.mark.parametrize(("model", "input_tokens"), [("small", 7), ("large", 7), ("other", 14)])
-async def test_a_report_of_another_model_counts(stage: Stage, model: str, input_tokens: int, streams: bool) -> None:
+@pytest.mark.parametrize(("model", "is_complete"), [("small", True), ("large", True), ("other", False)])
+async def test_another_model_with_the_same_tokens_is_a_gap(
+    stage: Stage, model: str, is_complete: bool, streams: bool
+) -> None:
     async def work(step: runlog.Step) -> None:
         await _model().ainvoke("Title", stream=streams)
         step.usage({"model": model, "inputTokens": 7, "outputTokens": 5})
 
-    assert await _usage_of(stage, lambda run: run.step("title", work)) == (input_tokens, True)
+    assert await _usage_of(stage, lambda run: run.step("title", work)) == (7, is_complete)
 
 
 @pytest.mark.parametrize("report", [{"inputTokens": 14, "outputTokens": 10}, {"inputTokens": 14}, {"totalTokens": 24}])

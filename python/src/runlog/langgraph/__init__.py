@@ -83,6 +83,8 @@ keeps readers from getting a graph's result twice.
     _transcript/_rejected_calls.py      recognizes LangGraph's errors about the model's own call, which readers get
     _transcript/_result_hooks.py        finds the hooks that a result must pass before readers get it
     _transcript/_result_marks.py        remembers errors and held results for other hosts and later runs
+
+`_transcript/_failure_replies.py` does the same for a reply that quotes the exception of a model call.
 """
 
 from . import _calls_outside_invoke  # noqa: F401 (it registers its hook)

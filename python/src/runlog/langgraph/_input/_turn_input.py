@@ -26,6 +26,7 @@ from .._message_lookup import last_results, results_in
 from .._namespaces import Graph
 from .._state._invocation_checkpointer import InvocationCheckpointer
 from .._state._whole_channel_values import replaces_by_id, stores_its_value
+from .._transcript._failure_replies import FailureReplies
 from .._transcript._messages_to_ag_ui import result_for_readers
 from .._transcript._result_hooks import ResultHooks
 from ._conversation_tool_results import missing_results, newest_message_of
@@ -145,6 +146,7 @@ class TurnInput:
         They can be the whole transcript. That also has the replies of *workers*: subgraphs outside the chat, such as
         an agent inside a tool. The graph's model would take those for its own replies.
         """
+        in_state = [*map(FailureReplies(self._store.hidden_messages).as_published, in_state)]
         if self._keeps_messages:
             chat_messages = without_workers(messages, in_state, is_from_worker)
             return without_known(chat_messages, conversation, in_state)

@@ -21,6 +21,7 @@ from .._message_lookup import call_ids_in, field_of, messages_in, new_replies, r
 from .._namespaces import OUTERMOST
 from .._state._checkpointer import Saver
 from .._state._state_store import StateStore
+from .._transcript._failure_replies import FailureReplies
 from .._transcript._unsaved_replies import is_unsaved_reply
 from ._graph_input import from_conversation, is_same_reply, writing_run_of
 from ._worker_message_filter import is_from_worker
@@ -32,7 +33,8 @@ async def replies_missing_from_state(
     """Returns the graph's replies in the AG-UI `conversation` that the state's messages lack, the oldest first."""
     lacking: list[JsonObject] = []
     store, execution = saver.store, saver.store.execution
-    replies = _replies_after(_last_reply_of_turn(saver, in_state), store, conversation)
+    last = FailureReplies(store.hidden_messages).as_published(_last_reply_of_turn(saver, in_state))
+    replies = _replies_after(last, store, conversation)
     for run_id, of_run in groupby(reversed(replies), lambda reply: str(writing_run_of(reply, store.run_ids))):
         run = await find_run(execution.nodes, run_id, retry_timeout=execution.held_run.retry_timeout)
         if not run or run["status"] == "completed":
@@ -51,9 +53,10 @@ def graph_messages_for(
     Those have what providers add, such as signatures. With their ids, a subgraph with a memory gets no message twice.
     """
     originals = new_replies(_unfinished_messages(saver), known=in_state) if replies else []
+    published = FailureReplies(saver.store.hidden_messages).as_published
     for reply in replies:
         converted = from_conversation([reply], conversation)
-        at = next((at for at, original in enumerate(originals) if is_same_reply(reply, original)), None)
+        at = next((at for at, original in enumerate(originals) if is_same_reply(reply, published(original))), None)
         if at is None:
             yield from converted
             continue

@@ -17,6 +17,7 @@ from typing import Any, NamedTuple
 from langchain_core.messages import BaseMessage
 
 from .._channel_messages import Key, keyed_messages
+from ._failure_replies import FailureReplies
 from ._hidden_messages import HiddenMessages
 from ._message_corrections import Correction
 from ._messages_to_ag_ui import VisibleMessage, visible_form
@@ -48,6 +49,7 @@ class KnownMessages:
 
     def __init__(self, subgraphs: SubgraphVisibility, hidden: HiddenMessages) -> None:
         self.subgraphs, self.hidden = subgraphs, hidden
+        self.failures = FailureReplies(hidden)
         self.by_key: dict[Key, KnownMessage] = {}
         """The key is the id of the message. For a dictionary or tuple without one, it is Python's `id()`, an int."""
         self.graphs_without_checkpoints: set[str] = set()
@@ -127,13 +129,22 @@ class KnownMessages:
 
         A correction finds its message in the transcript by its content, and by the number of equal messages after it.
         """
-        before = self.by_key[key].visible
-        equal = [other for other, known in self.by_key.items() if known.visible == before and not self.is_hidden(known)]
+        if replacement is not None and self.failures.includes(key, self.by_key[key].visible):
+            self.failures.add_edited(key)
+        published = self.failures.for_readers
+        before = published(key, self.by_key[key].visible)
+        equal = [
+            other
+            for other, known in self.by_key.items()
+            if known.visible.role == before.role
+            and published(other, known.visible) == before
+            and not self.is_hidden(known)
+        ]
         # Int keys do not count, because `record_converted` can have added the same message again.
         later_duplicates = sum(isinstance(other, str) for other in equal[equal.index(key) + 1 :])
         if replacement is None:
             return Correction(id=str(key), before=before, later_duplicates=later_duplicates, after=None)
-        after = visible_form(replacement)
+        after = published(key, visible_form(replacement))
         return Correction(
             id=str(key), before=before, later_duplicates=later_duplicates, after=after, content=replacement.content
         )

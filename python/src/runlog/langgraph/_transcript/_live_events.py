@@ -60,7 +60,7 @@ class LiveEvents(BaseCallbackHandler):
         self.reply_errors: list[BaseException] = []
         """The errors of the model calls whose replies were meant for readers."""
         self._running_nodes: dict[uuid.UUID, str] = {}  # their namespaces
-        self._hidden_calls: dict[uuid.UUID, str] = {}  # the graph's namespace for model calls that readers lack
+        self._hidden_calls: dict[uuid.UUID, str] = {}  # the node's namespace for model calls that readers lack
         self._in_tools: set[uuid.UUID | None] = set()  # the tools, and all that runs inside them
         # The nodes of middleware, those whose results PIIMiddleware masks, and all that runs inside them.
         self._private: set[uuid.UUID | None] = set()
@@ -108,7 +108,7 @@ class LiveEvents(BaseCallbackHandler):
         namespace = (details.get("metadata") or {}).get("langgraph_checkpoint_ns", "")
         # The model calls of middleware summarize or check messages, so their replies are not for readers.
         if TAG_NOSTREAM in (details.get("tags") or ()) or self._is_private(details):
-            self._hidden_calls[run_id] = graph_of(namespace)
+            self._hidden_calls[run_id] = namespace
             return
         subagent = self._subgraphs.subagent_at(graph_of(namespace))
         # In a chat, the text of a subagent or of a model inside a tool is not the reply to the user.
@@ -132,12 +132,13 @@ class LiveEvents(BaseCallbackHandler):
             reply.provider_calls.finish(generation.message)
         elif self._subgraphs.has_chat:  # the reply has not streamed to readers
             # Keep it out of the transcript, together with the results of its tool calls.
-            self.updates.hide(self._hidden_calls.pop(run_id, ""), generation.message)
+            self.updates.hide(graph_of(self._hidden_calls.pop(run_id, "")), generation.message)
 
     def on_llm_error(self, error: BaseException, *, run_id: uuid.UUID, **details: Any) -> None:
         reply = self._replies.get(run_id)
         if reply and not reply.is_internal and details.get("parent_run_id") not in self._in_tools:
             self.reply_errors.append(error)
+        self.updates.model_errors.append((reply.namespace if reply else self._hidden_calls.pop(run_id, ""), error))
         self._replies.withdraw(run_id)
 
     def on_chain_end(self, outputs: Any, *, run_id: uuid.UUID, **_: Any) -> None:

@@ -116,7 +116,8 @@ class _Diff:
     def _remove_from_subagent(self, key: Key, old: KnownMessage) -> None:
         """Removes the newest message of a subagent with this text, so that readers do not see the text twice."""
         if is_text(old.visible):
-            removal = Correction(id=str(key), before=old.visible, later_duplicates=0, after=None, is_of_subagent=True)
+            before = self._known.failures.for_readers(key, old.visible)
+            removal = Correction(id=str(key), before=before, later_duplicates=0, after=None, is_of_subagent=True)
             self.changes.corrections.append(removal)
 
     def _is_internal_copy(self, old: KnownMessage, new: KnownMessage) -> bool:

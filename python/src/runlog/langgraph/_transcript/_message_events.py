@@ -21,6 +21,7 @@ from ..._events import of_subagent
 from ..._lease._live_message import LiveMessage
 from ..._steps._execution import Execution
 from .._input._worker_message_filter import WORKER_METADATA
+from ._failure_replies import quotes_any
 from ._known_messages import KnownMessages
 from ._message_corrections import Correction
 from ._message_diff import Changes, NewMessage
@@ -51,6 +52,7 @@ class MessageEvents:
     ) -> None:
         self._execution, self._results, self._unsaved_replies = execution, results, unsaved_replies
         self._subgraphs, self._hidden_messages = known.subgraphs, known.hidden
+        self._failures = known.failures
         self._has_real_reply = False
 
     def of_node(
@@ -77,6 +79,20 @@ class MessageEvents:
         if self._has_real_reply:
             update.events += self._unsaved_replies.take_withdrawals()
         return update
+
+    def mark_failure_replies(
+        self, changes: Changes, streamed: list[StreamedReply], errors: list[BaseException]
+    ) -> None:
+        """Takes a node's new messages, and the exceptions of the model calls that have failed in it."""
+        for message in (new.message for new in changes.new if isinstance(new.message, AIMessage)):
+            text = text_for_readers(message)
+            if quotes_any(text, errors) and not self._is_from_model(message, streamed):
+                self._failures.add(text)
+
+    def _is_from_model(self, message: AIMessage, streamed: list[StreamedReply]) -> bool:
+        """An id counts only for a model that does not stream, because middleware can add to a reply's text."""
+        visible, source = visible_form(message), _source_of(message, streamed)
+        return visible in self._hidden_messages or (source is not None and source.text in ("", visible.text))
 
     def of_passed_hooks(self, namespace: str, results: list[ToolMessage]) -> ReaderUpdate:
         """Returns the events for the results that an agent's hooks have passed."""
@@ -123,7 +139,7 @@ class MessageEvents:
 
     def _assistant_events(self, namespace: str, new: NewMessage, source: StreamedReply | None) -> list[JsonObject]:
         """Returns the events that end the text of a message, and those of its tool calls."""
-        visible = visible_form(new.message)
+        visible = self._failures.for_readers(new.message.id, visible_form(new.message))
         self._has_real_reply |= bool(visible.text)
         if not source and not visible.calls and self._unsaved_replies.is_left_by_earlier_run(visible.text):
             return []  # readers still have this text, for example as a draft that is approved now

@@ -97,17 +97,17 @@ def interrupt_text(value: Any) -> str:
     return value if isinstance(value, str) else json.dumps(_as_json(value), ensure_ascii=False)
 
 
-def result_for_caller(state: Any, stand_in_for: Callable[[ToolMessage], str | None]) -> Any:
+def result_for_caller(state: Any, stand_in_for: Callable[[BaseMessage], str | None]) -> Any:
     """Returns what the caller of a child run gets for a final state: the structured response, or the last reply.
 
-    Readers can get it, too. So `stand_in_for` must replace a tool's result that they may not see.
+    Readers can get it, too. So `stand_in_for` must replace a message that they may not see.
     """
     if isinstance(state, dict) and state.get("structured_response") is not None:
         return _as_json(state["structured_response"])
     messages = state.get("messages") if isinstance(state, dict) else None
     if isinstance(messages, list) and messages and isinstance(messages[-1], BaseMessage):
         last = messages[-1]
-        return (isinstance(last, ToolMessage) and stand_in_for(last)) or text_for_readers(last)
+        return stand_in_for(last) or text_for_readers(last)
     return _as_json(state)
 
 

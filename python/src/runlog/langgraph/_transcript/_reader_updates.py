@@ -65,6 +65,8 @@ class ReaderUpdates:
         self._hooks: dict[str, ResultHooks] = {}  # only of the graphs that have any
         self._tool_nodes: set[tuple[str, str]] = set()  # the namespace of the graph, and the node's name
         self._graphs_that_mask_pii: set[str] = set()
+        self.model_errors: list[tuple[str, BaseException]] = []
+        """The exceptions of model calls, each with the namespace of its node."""
 
     # What readers get.
 
@@ -89,6 +91,8 @@ class ReaderUpdates:
             reply_ids = {reply.id_in_graph for reply in replies}
             # This also adds the written messages to the known ones.
             changes = diff_writes(self._known, namespace, writes, node_input=node_input, reply_ids=reply_ids)
+            if errors := [error for place, error in self.model_errors if task_id and task_id in place]:
+                self._events.mark_failure_replies(changes, replies, errors)
             self._streamed.finish(replies)  # they are no longer provisional
             hooks = self._hooks.get(namespace)
             if hooks and hooks.are_skipped(node, (channel for channel, _ in writes)):

@@ -66,7 +66,7 @@ class ToolResultEvents:
         if text is not None:
             self.marks.add(result, "error")
             return text
-        return TOOL_FAILED if self.marks.has(result, "error") else None
+        return TOOL_FAILED if self.marks.is_error(result) else None
 
     def end_errors(self, written: Any) -> None:
         """Takes the writes of a node. Their calls are over, so the next call with such an id has not raised."""
