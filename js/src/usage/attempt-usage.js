@@ -2,8 +2,8 @@
 //
 // The hook of the AI SDK (ai-sdk-hook.js) counts a call by itself. The step's function may report the same call with
 // `step.usage`, and it must count once. So a report is dropped if it has the same tokens as calls that the hook has
-// counted in this attempt or in a step inside it, and that no other report has matched. A report that names another
-// model is of another call.
+// counted in this attempt or in a step inside it, and that no other report has matched. If such a report names another
+// model, that can be another call or another name for the same one. Then the sums say that they may lack a call.
 import { entryOf, modelsIn } from "./entries.js";
 import { checkedUsage } from "./step-usage-check.js";
 /** @import { Report } from "./call-meter.js" */
@@ -67,8 +67,9 @@ export class AttemptUsage {
       ...groupsOf(calls, "step"),
       calls,
     ];
-    const matched = candidates.find((some) => some.length > 0 && isSumOf(some, entry) && hasModelOf(some, entry));
-    if (!matched) this.#run.add(this.#step, entry);
+    const withSameTokens = candidates.filter((some) => some.length > 0 && isSumOf(some, entry));
+    const matched = withSameTokens.find((some) => hasModelOf(some, entry));
+    if (!matched) this.#run.add(this.#step, withSameTokens.length > 0 ? withoutCounts(entry) : entry);
     for (const call of matched ?? []) call.isMatched = true;
   }
 
@@ -80,7 +81,7 @@ export class AttemptUsage {
     try {
       return checkedUsage(given);
     } catch (error) {
-      this.#run.add(this.#step, entryOf({ provider: given?.provider, model: given?.model }, {}));
+      this.#run.add(this.#step, withoutCounts(given));
       throw error;
     }
   }
@@ -100,6 +101,12 @@ function groupsOf(calls, field) {
   }
   return groups.values();
 }
+
+/**
+ * Returns an entry that makes the sums incomplete.
+ * @param {any} report
+ */
+const withoutCounts = (report) => entryOf({ provider: report?.provider, model: report?.model }, {});
 
 /**
  * Reports whether an entry names no model, or one of these calls.

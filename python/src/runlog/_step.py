@@ -78,7 +78,7 @@ class Step:
         and so on. `inputTokens` includes the cached ones. Without it or `outputTokens`, the sums are incomplete.
 
         A call of a LangChain model that runlog has counted in this step, with the same tokens, counts only once.
-        That does not hold if the report names another model.
+        If the report names another model, the sums are incomplete.
         """
         try:
             entry = checked_usage(tokens)
@@ -86,8 +86,8 @@ class Step:
             # The provider has billed the call anyway. A record without counts makes the sums incomplete.
             self._work.model_calls.add_finished(self._work.name, names_in(tokens))
             raise
-        if not take_reported(self._work.counted_calls, entry):
-            self._work.model_calls.add_finished(self._work.name, entry)
+        if (uncounted := take_reported(self._work.counted_calls, entry)) is not None:
+            self._work.model_calls.add_finished(self._work.name, uncounted)
 
     def emit(self, *events: dict[str, Any]) -> None:
         """Adds AG-UI events. They are stored with the step's result, or never."""

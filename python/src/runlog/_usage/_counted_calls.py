@@ -1,7 +1,8 @@
 """Keeps `step.usage` from counting a call again that an integration has counted.
 
 A report is dropped if it has the same tokens as calls that were counted in its attempt or in a step inside it, and that
-no other report has matched. A report that names another model is of another call.
+no other report has matched. If such a report names another model, that can be another call or another name for the same
+one. Then the sums say that they may lack a call.
 """
 
 import threading
@@ -9,6 +10,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 
 from .._api_types import JsonObject
+from ._step_usage_check import names_in
 
 _lock = threading.Lock()  # the attempts around a call share it, and each can report from its own thread
 
@@ -31,16 +33,18 @@ class CountedCall:
             self.output += output
 
 
-def take_reported(counted: list[CountedCall], entry: JsonObject) -> bool:
-    """Returns whether a report is that of one call, of those of one model or one step, or of all. It takes these."""
+def take_reported(counted: list[CountedCall], entry: JsonObject) -> JsonObject | None:
+    """Takes the calls of a report: one call, those of one model or one step, or all. Returns what is left to record."""
     with _lock:
         calls = [call for call in counted if call.input or call.output]
-        for some in (*([call] for call in calls), *_groups_of(calls, "model"), *_groups_of(calls, "step"), calls):
-            if some and _is_sum_of(some, entry) and _has_model_of(some, entry):
+        candidates = (*([call] for call in calls), *_groups_of(calls, "model"), *_groups_of(calls, "step"), calls)
+        with_same_tokens = [some for some in candidates if some and _is_sum_of(some, entry)]
+        for some in with_same_tokens:
+            if _has_model_of(some, entry):
                 for call in some:
                     call.input = call.output = 0
-                return True
-    return False
+                return None
+    return names_in(entry) if with_same_tokens else entry
 
 
 def _groups_of(calls: list[CountedCall], field: str) -> Iterable[list[CountedCall]]:

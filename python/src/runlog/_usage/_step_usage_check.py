@@ -30,6 +30,6 @@ def checked_usage(tokens: JsonObject) -> JsonObject:
 
 
 def names_in(tokens: object) -> JsonObject:
-    """Returns an entry with only the provider and the model of an invalid argument, as far as it has them."""
+    """Returns an entry with only the provider and the model of a report, as far as it has them."""
     given = tokens if isinstance(tokens, dict) else {}
     return entry_of(Requested(given.get("provider"), given.get("model"), {}), {})
