@@ -75,17 +75,18 @@ describe("a call inside a step counts once", () => {
     });
   }
 
-  it("step.usage with the same tokens adds a call only if it names another model", async () => {
+  it("step.usage with the same tokens is a gap if it names another model", async () => {
     const choices = [{ index: 0, message: { role: "assistant", content: "Hi." }, finish_reason: "stop" }];
     const reply = { model: "m-1", choices, usage: { prompt_tokens: 100, completion_tokens: 1 } };
     const model = modelWith(mock.url, async () => Response.json(reply));
-    for (const [name, expected] of Object.entries({ m: [100], "m-1": [100], other: [100, 100] })) {
+    for (const [name, isComplete] of Object.entries({ m: true, "m-1": true, other: false })) {
       const run = await play((run) =>
         run.step("ask", async (step) =>
           step.usage({ model: name, ...tokensOf(await generateText({ model, prompt })) }),
         ),
       );
-      assert.deepEqual([run.error, billed(run)], [undefined, expected], name);
+      const { inputTokens, complete } = await usageOf(run.runId);
+      assert.deepEqual([run.error, inputTokens, complete], [undefined, 100, isComplete], name);
     }
   });
 
@@ -244,6 +245,24 @@ it("agentEvents yields no step record, and copies of its events keep each call",
     }
   });
   assert.deepEqual([sent.includes("modelCall"), billed(run)], [false, [100, 100]]);
+});
+
+it("the ends of a source are added up only if that loses nothing", async () => {
+  const plain = { model: "m", inputTokens: 100, outputTokens: 1 };
+  const usageAfter = async (second) => {
+    const ends = [plain, second].flatMap((entry) => [
+      { type: "RUN_STARTED", threadId: "t", runId: "r" },
+      { type: "RUN_FINISHED", threadId: "t", runId: "r", usage: [entry] },
+    ]);
+    return (await play(() => ends)).events.at(-1).usage;
+  };
+  assert.deepEqual(await usageAfter(plain), [{ model: "m", inputTokens: 200, outputTokens: 2 }]);
+  for (const second of [
+    { ...plain, webSearches: 3 },
+    { ...plain, tier: "priority" },
+    { model: "m", inputTokens: 5 },
+  ])
+    assert.deepEqual(await usageAfter(second), [plain, second]);
 });
 
 describe("a host of the last release", () => {

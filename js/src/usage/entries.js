@@ -125,6 +125,15 @@ export function sumsByModel(entries) {
 }
 
 /**
+ * Reports whether `sumsByModel` keeps all that an entry says, including that it lacks a count.
+ * @param {Usage} entry
+ */
+export const isSummable = (entry) =>
+  isCount(entry.inputTokens) &&
+  isCount(entry.outputTokens) &&
+  Object.keys(entry).every((name) => name === "provider" || name === "model" || tokenFields.includes(name));
+
+/**
  * Returns the names of the model that has replied and of the requested one, as far as an entry has them.
  * @param {Usage} entry
  */

@@ -10,7 +10,7 @@ import { stepRecord } from "../events.js";
 import { isObject } from "../json.js";
 import { randomHex } from "../platform/random-ids.js";
 import { errorOf } from "../tanstack/adapter-stream.js";
-import { sumsByModel } from "./entries.js";
+import { isSummable, sumsByModel } from "./entries.js";
 import { TanstackReport, isOfTanstack } from "./tanstack-report.js";
 /** @import { Json, Usage } from "../types.js" */
 
@@ -80,10 +80,13 @@ export class SourceUsage {
     this.#hasStarted ||= this.#endsWithResult && this.#records.size > 0;
     this.#addUnended();
     const ofRecords = [...this.#records.values()].flatMap((record) => record.usage ?? record.pending ?? []);
-    const usage = sumsByModel([...ofRecords, ...this.#sums.flat()]);
-    const isOnlySum = this.#records.size === 0 && this.#sums.length === 1;
-    if (isOnlySum) return [{ ...end, usage: this.#sums[0] }];
-    if (this.#records.size === 0) return [this.#sums.length > 0 ? { ...end, usage } : end];
+    const ofEnds = this.#sums.flat();
+    const usage = sumsByModel([...ofRecords, ...ofEnds]);
+    if (this.#records.size === 0) {
+      if (this.#sums.length === 0) return [end];
+      // The node then prices the terminal event, so that must keep a tier or the number of searches.
+      return [{ ...end, usage: this.#sums.length > 1 && ofEnds.every(isSummable) ? usage : ofEnds }];
+    }
     return [...this.#recordEvents(), { ...end, usage: usage.length > 0 ? usage : undefined }];
   }
 
