@@ -1,5 +1,6 @@
 // `JSON.stringify` silently drops getters, and the content of objects such as a Map. This module finds that in the
 // input or the result of a run.
+import { isGetter } from "./lost-fields.js";
 
 /**
  * Throws for an object whose content JSON drops.
@@ -68,7 +69,7 @@ function lostGettersOf(value) {
     for (const name of Object.getOwnPropertyNames(owner)) {
       if (Object.prototype.propertyIsEnumerable.call(value, name) || name.startsWith("_") || lost.includes(name))
         continue;
-      if (Object.getOwnPropertyDescriptor(owner, name)?.get) lost.push(name);
+      if (isGetter(Object.getOwnPropertyDescriptor(owner, name))) lost.push(name);
     }
   }
   return lost;

@@ -2,7 +2,10 @@
 // A step or an agent stores the names of these *lost* fields with its result. The decoded result then gets a guard for
 // each name, which throws when the program reads it.
 
-/** @typedef {[type: "lost", names: string[], paths: string[][]]} LostEntry the objects at these paths have lost the names */
+/**
+ * @typedef {[type: "lost", names: string[], paths: string[][], others?: string[]]} LostEntry the objects at these paths
+ *   have lost the names. `others` has those that were no getters
+ */
 
 /** Stands for `Symbol.iterator` in a list of names. */
 const iterator = "Symbol.iterator";
@@ -13,6 +16,18 @@ const guardedMethods = new Map(
     ["toString", "toString"],
   ]),
 );
+
+/**
+ * The guards that stand for a method or a hidden value, such as Stripe's `lastResponse`.
+ * @type {WeakSet<object>}
+ */
+const guardsOfOthers = new WeakSet();
+
+/**
+ * Reports whether a property is a getter, or the guard of one.
+ * @param {PropertyDescriptor | undefined} descriptor
+ */
+export const isGetter = (descriptor) => descriptor?.get !== undefined && !guardsOfOthers.has(descriptor.get);
 
 /** Collects the lost fields of the objects in one value. */
 export class LostFields {
@@ -37,8 +52,9 @@ export class LostFields {
 
     const names = [...own, ...inherited.filter((name) => !Object.hasOwn(object, name))];
     if (names.length === 0) return;
-    const key = JSON.stringify(names);
-    const entry = this.#entries.get(key) ?? ["lost", names, []];
+    const others = names.filter((name) => !isGetter(descriptorOf(object, guardedMethods.get(name) ?? name)));
+    const key = JSON.stringify([names, others]);
+    const entry = this.#entries.get(key) ?? ["lost", names, [], others];
     this.#entries.set(key, entry);
     entry[2].push(pathOf());
   }
@@ -47,6 +63,15 @@ export class LostFields {
     return [...this.#entries.values()];
   }
 }
+
+/**
+ * Returns the descriptor of an own or an inherited property.
+ * @param {object | null} owner
+ * @param {PropertyKey} key
+ * @returns {PropertyDescriptor | undefined}
+ */
+const descriptorOf = (owner, key) =>
+  owner ? (Object.getOwnPropertyDescriptor(owner, key) ?? descriptorOf(Object.getPrototypeOf(owner), key)) : undefined;
 
 /**
  * Returns the own fields that JSON leaves out: those that are not enumerable, and the named ones of an array.
@@ -100,8 +125,9 @@ function isData(owner, name) {
  * Makes a decoded object throw when its lost fields are read. The guards are not enumerable, and can be overwritten.
  * @param {object} object
  * @param {string[]} names
+ * @param {string[]} [others] those that were no getters
  */
-export function guardLostFields(object, names) {
+export function guardLostFields(object, names, others = []) {
   for (const name of names) {
     const key = guardedMethods.get(name) ?? name;
     if (Object.hasOwn(object, key)) continue;
@@ -112,6 +138,8 @@ export function guardLostFields(object, names) {
     const set = (/** @type {unknown} */ value) =>
       Object.defineProperty(object, key, { value, writable: true, enumerable: true });
     // A library can look for a method without calling it.
-    Object.defineProperty(object, key, { get: guardedMethods.has(name) ? () => fail : fail, set, configurable: true });
+    const get = guardedMethods.has(name) ? () => fail : fail;
+    if (others.includes(name)) guardsOfOthers.add(get);
+    Object.defineProperty(object, key, { get, set, configurable: true });
   }
 }

@@ -169,7 +169,8 @@ export function decode(parsed, types) {
   // The list has outer values first. Inner values must be restored before them, while their paths are still valid.
   for (const entry of [...types].reverse()) {
     try {
-      if (entry[0] === "lost") for (const path of entry[2]) guardLostFields(partAt(root.value, path), entry[1]);
+      if (entry[0] === "lost")
+        for (const path of entry[2]) guardLostFields(partAt(root.value, path), entry[1], entry[3]);
       else restoreType(root, entry);
     } catch {
       continue; // the entry does not fit the JSON

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 import { runInNewContext } from "node:vm";
-import { decode, encode } from "../src/value-codec.js";
+import { decode, encode, plainJson } from "../src/value-codec.js";
 import { random } from "./stage.js";
 
 const back = (/** @type {ReturnType<typeof encode>} */ { json, types }) =>
@@ -57,6 +57,23 @@ it("a result throws for each part that JSON has dropped, also after an outer ste
   assert.deepEqual(once.replies[0], { id: 7, text: "own" });
   assert.equal(back(encode(new Map([[1, new Reply()]]), true)).get(1).id, 7);
   assert.throws(() => back(encode(new Map([[1, new Reply()]]), true)).get(1).text, /has not stored text/);
+});
+
+it("the result of a step can be the input of a run if its original can", () => {
+  class Money {
+    cents = 5;
+    toString() {
+      return "5 cents";
+    }
+  }
+  const charge = Object.defineProperty({ amount: new Money() }, "lastResponse", { value: { requestId: "r1" } });
+  const reply = Object.defineProperty({}, "text", { get: () => "Hi" });
+  const throughStep = (/** @type {unknown} */ value) => back(encode(value));
+  for (const pass of [(/** @type {unknown} */ value) => value, throughStep]) {
+    assert.deepEqual(plainJson("the input", pass(pass(charge))), { amount: { cents: 5 } });
+    assert.throws(() => plainJson("the input", pass(pass(reply))), /JSON drops getters: text/);
+  }
+  assert.throws(() => throughStep(charge).lastResponse, /has not stored lastResponse/);
 });
 
 it("a result that loses nothing has no list of types", () => {
