@@ -13,6 +13,7 @@ import { chat } from "@tanstack/ai";
 import { googleMapsTool, googleSearchRetrievalTool, googleSearchTool } from "@tanstack/ai-gemini/tools";
 import { codeInterpreterTool, fileSearchTool, imageGenerationTool, webSearchTool } from "@tanstack/ai-openai/tools";
 import { embed, generateObject, generateText, streamText } from "ai";
+import OpenAI from "openai";
 import { z } from "zod";
 import { releasedPackage } from "../../js/tests/releases.js";
 import { adapters, aiSdkOptions, tanStackAdapters } from "./adapters.js";
@@ -31,7 +32,22 @@ describe("a call inside a step counts once", () => {
   const schema = z.object({});
   const messages = [{ role: "user", content: prompt }];
   const tokensOf = ({ usage: { inputTokens, outputTokens } }) => ({ inputTokens, outputTokens });
+  const vectors = {
+    model: "e",
+    data: [{ embedding: [1], index: 0 }],
+    usage: { prompt_tokens: 100, total_tokens: 100 },
+  };
+  const embeddingsOf = (owner) => ({ apiKey, fetch: fetchFor(owner, { fetch: async () => Response.json(vectors) }) });
+  const embedWithOpenAI = (owner) =>
+    new OpenAI(embeddingsOf(owner)).embeddings.create({ model: "e", input: prompt, encoding_format: "float" });
   const cases = {
+    "OpenAI's embeddings with fetchFor": async (_, step) =>
+      assert.deepEqual((await embedWithOpenAI(step)).data, vectors.data),
+    "OpenAI's embeddings with the run's fetch": (_, step, run) => embedWithOpenAI(run),
+    "OpenAI's embeddings with step.usage": async (_, step) =>
+      step.usage({ model: "e", inputTokens: (await embedWithOpenAI(step)).usage.prompt_tokens }),
+    "embed with fetchFor": (_, step) =>
+      embed({ model: createOpenAI(embeddingsOf(step)).embedding("e"), value: prompt }),
     generateText: (url) => generateText({ model: modelWith(url), prompt }),
     streamText: (url) => streamText({ model: modelWith(url), prompt }).text,
     generateObject: (url) => generateObject({ model: modelWith(url), prompt, schema }),
@@ -121,6 +137,19 @@ it("TanStack AI marks a call that has a billed tool of the provider, unless its 
     );
     const [entry] = records.flatMap(({ usage = [] }) => usage);
     assert.deepEqual([entry.inputTokens, entry.toolsWithHiddenCalls], [100, expected], tool.name);
+  }
+});
+
+it("a request for embeddings is free after an HTTP error, and a gap if it breaks off or has no counts", async () => {
+  for (const [fetch, isComplete] of [
+    [async () => Response.json({}, { status: 429 }), true],
+    [() => Promise.reject(new TypeError("terminated")), false],
+    [async () => Response.json({ data: [] }), false],
+  ]) {
+    const ask = (step) =>
+      fetchFor(step, { fetch })(`${mock.url}/embeddings`, { method: "POST", body: '{"model":"e"}' });
+    const { runId } = await play((run) => run.step("search", (step) => Promise.allSettled([ask(step)]).then(() => {})));
+    assert.equal((await usageOf(runId)).complete, isComplete);
   }
 });
 

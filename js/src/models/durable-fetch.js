@@ -8,12 +8,13 @@
 import { turn } from "../platform/timers.js";
 import { boundTo } from "../runtime/async-context.js";
 import { hookedCallOfCaller } from "../usage/ai-sdk-hook.js";
+import { countEmbeddings } from "../usage/embeddings.js";
 import { isPlainPoll, isUnfinished, readRetrieval } from "./background-responses.js";
 import { readOptions } from "./durable-fetch-options.js";
 import { callerOf, endedText, marksOf } from "./run-binding.js";
 import { usageErrorResponse, runEndedResponse } from "./failure-reporting.js";
 import { ModelCall } from "./model-call.js";
-import { addressOf, readRequest } from "./request-recognition.js";
+import { addressOf, asksForEmbeddings, readRequest } from "./request-recognition.js";
 import { withoutStaleThinking } from "./providers/stale-thinking.js";
 import { fetchUseOf } from "./unused-fetch-warning.js";
 import { checkOwner } from "./wrong-owner-check.js";
@@ -74,7 +75,12 @@ function buildFetch(options) {
       if (!isInStep) return usageErrorResponse(unsupportedFormatText);
       fetchUseOf(execution).hasRequest = true;
     }
-    if (!request) return send(init);
+    if (!request) {
+      // The AI SDK's hook counts in the sender's step, which can be inside the step of this fetch.
+      const { usage } = typeof sender === "object" && sender.execution === execution ? sender.scope : scope;
+      const isCounted = usage && asksForEmbeddings(input, init);
+      return isCounted ? countEmbeddings(usage, init?.body, () => send(init)) : send(init);
+    }
 
     // 3. Make it a step, which also counts its tokens.
     hookedCall?.giveUp();

@@ -74,6 +74,10 @@ export async function readRequest(input, init) {
 }
 
 /** @type {(input: any, init?: RequestInit) => boolean} */
+export const asksForEmbeddings = (input, init) =>
+  /\/embeddings\/?$/.test(addressOf(input).url?.pathname ?? "") && isPost(input, init);
+
+/** @type {(input: any, init?: RequestInit) => boolean} */
 const isPost = (input, init) => (init?.method ?? input.method)?.toUpperCase() === "POST";
 
 /** @type {(input: any, init?: RequestInit) => Pick<ModelRequest, "headers" | "signal">} */

@@ -9,6 +9,7 @@ import { sharedByCopies } from "../platform/process-state.js";
 import { currentHookedCall, currentMarks, scopeAt, withHookedCall } from "../runtime/async-context.js";
 import { inToolOf, operationOf, operationOfTool } from "./ai-sdk-operations.js";
 import { AiSdkReport, countsOf, statusOf } from "./ai-sdk-report.js";
+import { takeCountedEmbeddings } from "./embeddings.js";
 import { modelsIn } from "./entries.js";
 /** @import { Json } from "../types.js" */
 /** @import { AttemptUsage } from "./attempt-usage.js" */
@@ -166,7 +167,9 @@ const integration = {
   /** @param {Json} event */
   onEmbedEnd(event) {
     const usage = usageOfCaller();
-    if (usage) new HookedCall(usage, event).finish({ usage: { inputTokens: event.usage?.tokens, outputTokens: 0 } });
+    const inputTokens = event.usage?.tokens;
+    if (!usage || takeCountedEmbeddings(usage, inputTokens)) return;
+    new HookedCall(usage, event).finish({ usage: { inputTokens, outputTokens: 0 } });
   },
 };
 

@@ -2,6 +2,7 @@
 
 import asyncio
 from collections.abc import AsyncIterator
+from contextlib import suppress
 from typing import Any
 
 import anthropic
@@ -108,6 +109,43 @@ async def test_a_request_without_a_connection_is_free(stage: Stage) -> None:
         await http.post(f"http://127.0.0.1:{free_ports(1)[0]}/messages", json=MESSAGES)
 
     assert [call["usage"] for call in _calls(stage, (await stage.turn(agent)).run_id)] == [[], []]
+
+
+@pytest.mark.parametrize("way", ["async", "blocking", "reported"])
+async def test_embeddings_in_a_step_count_once(stage: Stage, way: str) -> None:
+    reply = {"model": "e", "data": [{"embedding": [1.0], "index": 0}], "usage": {"prompt_tokens": 9, "total_tokens": 9}}
+    provider = httpx.MockTransport(lambda _: httpx.Response(200, json=reply))
+    url, request = "http://127.0.0.1/v1/embeddings", {"model": "e", "input": "Tides"}
+
+    async def search(step: runlog.Step) -> None:
+        transport = transport_for(step, provider)
+        if way == "blocking":
+            response = await asyncio.to_thread(httpx.Client(transport=transport).post, url, json=request)
+        else:
+            response = await httpx.AsyncClient(transport=transport).post(url, json=request)
+        assert response.json() == reply
+        if way == "reported":
+            step.usage({"model": "e", "inputTokens": 9})
+
+    run_id = (await stage.turn(lambda run: run.step("search", search))).run_id
+    own = stage.cluster.get(f"/v1/runs/{run_id}/usage")["own"]
+    assert (own["inputTokens"], own["complete"]) == (9, True)
+
+
+@pytest.mark.parametrize(("status", "is_complete"), [(429, True), (200, False), (None, False)])
+async def test_embeddings_without_counts(stage: Stage, status: int | None, is_complete: bool) -> None:
+    def provider(_: httpx.Request) -> httpx.Response:
+        if status is None:
+            raise httpx.ReadError("The connection has broken")
+        return httpx.Response(status, json={})
+
+    async def search(step: runlog.Step) -> None:
+        http = httpx.AsyncClient(transport=transport_for(step, httpx.MockTransport(provider)))
+        with suppress(httpx.ReadError):
+            await http.post("http://127.0.0.1/v1/embeddings", json={"model": "e"})
+
+    run_id = (await stage.turn(lambda run: run.step("search", search))).run_id
+    assert stage.cluster.get(f"/v1/runs/{run_id}/usage")["own"]["complete"] == is_complete
 
 
 async def test_a_background_response_is_pending_until_a_poll_finds_its_end(stage: Stage) -> None:

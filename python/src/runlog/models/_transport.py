@@ -20,6 +20,7 @@ from .._step import Attempt
 from .._usage._hooked_calls import take_hooked_calls
 from ._calling_run import attempt_that_counts_request, run_for_model_request, wait_for
 from ._counted_pass_through import pass_through_async, pass_through_blocking
+from ._embeddings import counting_embeddings, steps_around_embeddings
 from ._failures import ModelError, SdkResponse, response_for_error
 from ._httpx_client_cache import HttpxClientCache, package_of
 from ._model_call import Settings, respond
@@ -68,6 +69,9 @@ class DurableTransport(_AnyTransport):  # type: ignore[misc]
     async def handle_async_request(self, request: Any) -> Any:
         """An asynchronous client calls this."""
         client = await self._clients.get_async(package_of(request))
+        if attempts := steps_around_embeddings(request):
+            with counting_embeddings(attempts, await request.aread()) as count:
+                return count(await client.send(request))
         parsed = None  # stays None if the request is no model call
         try:
             run = run_for_model_request() if may_call_model(request) else None
@@ -100,6 +104,9 @@ class DurableTransport(_AnyTransport):  # type: ignore[misc]
     def handle_request(self, request: Any) -> Any:
         """A synchronous client calls this."""
         client = self._clients.get(package_of(request), "Client")
+        if attempts := steps_around_embeddings(request):
+            with counting_embeddings(attempts, request.read()) as count:
+                return count(client.send(request))
         parsed = None
         try:
             run = run_for_model_request() if may_call_model(request) else None
