@@ -8,6 +8,7 @@ import (
 	"flag"
 	"fmt"
 	"math/rand/v2"
+	"regexp"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -156,6 +157,7 @@ func (p *pair) compare(r request, nodes ...int) {
 		got := p.archiving.send(node, r)
 		switch {
 		case got.same(want):
+		case hasOnlyTokens(got) && got.status == want.status && withoutGaps(got.body) == withoutGaps(want.body):
 		case mayFail && got.is(503, event.CodeArchiveUnavailable) && got.took <= 10*time.Second:
 		case mayFail && got.cut && strings.HasPrefix(want.body, got.body):
 		default:
@@ -163,6 +165,16 @@ func (p *pair) compare(r request, nodes ...int) {
 		}
 	}
 }
+
+// hasOnlyTokens reports whether a node says that it has not indexed a run of a usage. That read never waits for the archive (see
+// TestBucketFails), and a run's pointer has its tokens, but not its gaps.
+func hasOnlyTokens(a answer) bool {
+	return strings.Contains(a.body, `{"reason":"`+string(event.GapNotIndexed)+`"}`)
+}
+
+var gapsOfSum = regexp.MustCompile(`,"complete":(true|false)(,"gaps":\[[^\]]*\])?`)
+
+func withoutGaps(usage string) string { return gapsOfSum.ReplaceAllString(usage, "") }
 
 // difference shows the first position at which two texts differ.
 func difference(got, want string) string {
