@@ -574,6 +574,46 @@ paths:
                   names: {type: array, items: {type: string}}
                   omitted: {type: integer, format: int64}
         default: {$ref: "#/components/responses/Problem"}
+  /v1/runs/{runId}/private-list:
+    parameters:
+      - $ref: "#/components/parameters/RunId"
+    get:
+      operationId: getPrivateList
+      tags: [runs]
+      summary: The private list with which this run begins, as the earlier runs of its branch have saved it.
+      description: >-
+        Needs write, also on the runs from which the items come. Once the run has saved, the response has its first save. A retry
+        gets that of its failed run. A list can have 1,048,576 items and 256 MiB.
+      parameters:
+        - {name: name, in: query, description: The name of the list., schema: {type: string}}
+        - {name: known, in: query, description: "The id of a save whose items the host has. The response can then refer to them.", schema: {type: string}}
+        - $ref: "#/components/parameters/MinToken"
+        - $ref: "#/components/parameters/MinOffset"
+        - $ref: "#/components/parameters/Consistency"
+      responses:
+        "200":
+          description: The list.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [parts]
+                properties:
+                  id: {type: string, description: The save that has this list. It is missing if the branch has none.}
+                  parts:
+                    type: array
+                    description: The pieces of the list, in order.
+                    items:
+                      type: object
+                      properties:
+                        items: {type: array, items: {}}
+                        known: {type: array, items: {type: integer}, description: "The start and the end of a range of the known list."}
+                  partial: {type: boolean, description: "Items are missing, because their runs are deleted or purged."}
+                  begun: {type: boolean, description: The save is the first one of this run.}
+                  saves: {type: integer, description: How often this run has saved outside steps.}
+                  needsRun: {type: string, description: The oldest run that a save on top of this list needs.}
+                  overdue: {type: boolean, description: "Retention keeps that run only for the list, so the next save should have all items."}
+        default: {$ref: "#/components/responses/Problem"}
   /v1/runs/{runId}/tool-errors:
     parameters:
       - $ref: "#/components/parameters/RunId"

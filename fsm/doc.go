@@ -9,7 +9,7 @@
 //   - state holds the data at one index, in layers and under one lock.
 //   - rules decides how a command changes the state. No other package does.
 //   - read has a reader for each subject, such as [RunReader] and [ThreadReader], and the leader's [Deadlines].
-//   - project has the [ProjectionReader] and the [RetryReader].
+//   - project has the [ProjectionReader], the [RetryReader] and the [PrivateListReader].
 //   - search has the [Finder].
 //
 // A machine embeds all readers, so it has their methods. Their documentation is in those packages:
@@ -31,5 +31,6 @@
 // read (a wrong checksum, a known run without its record), the node stops. It never returns "not found" in this case.
 //
 // Readers get step records without their content. The only exceptions are [read.RunReader.StepRecords],
-// [read.ThreadReader.ThreadStepRecords], [project.ProjectionReader.EarlierSteps] and [read.RunReader.WholeRecords].
+// [read.ThreadReader.ThreadStepRecords], [project.ProjectionReader.EarlierSteps], [project.PrivateListReader.PrivateList] and
+// [read.RunReader.WholeRecords].
 package fsm

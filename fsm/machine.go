@@ -25,6 +25,7 @@ type Machine struct {
 	read.LeaseReader
 	read.WaitReader
 	project.RetryReader
+	project.PrivateListReader
 	read.AccessReader
 	project.ProjectionReader
 	search.Finder
@@ -88,6 +89,7 @@ func newMachine(cfg Config) *Machine {
 	m.AccessReader = read.NewAccessReader(s)
 	m.ProjectionReader = project.NewProjectionReader(s, &m.projections, cfg.CheckpointBytes, m.metrics.checkpoints, cfg.Logger)
 	m.RetryReader = project.NewRetryReader(&m.ProjectionReader)
+	m.PrivateListReader = project.NewPrivateListReader(&m.ProjectionReader)
 	m.Finder = search.NewFinder(s, searchIndex, &m.searchSettings, m.Applied)
 	m.indexer = search.NewIndexer(&m.Finder)
 	m.Deadlines = read.NewDeadlines(s, &m.flusher.ended)

@@ -15,6 +15,7 @@ import (
 	"github.com/runlog/runlog/gateway/replica"
 	"github.com/runlog/runlog/gateway/request"
 	"github.com/runlog/runlog/projection"
+	"github.com/runlog/runlog/projection/privatelist"
 )
 
 // Reader is the part of a node's own state that has the events of runs.
@@ -31,6 +32,8 @@ type Reader interface {
 	EarlierSteps(ctx context.Context, id event.RunID) (event.EarlierSteps, error)
 	// RetriedSteps is for a run that retries a failed one. It returns the step records that the retry takes over, and their runs.
 	RetriedSteps(ctx context.Context, retry event.RunID) (event.RetriedSteps, []event.RunID, error)
+	// PrivateList returns the private list with which a run begins. known names a save whose items the caller has.
+	PrivateList(ctx context.Context, id event.RunID, name, known string) (privatelist.List, error)
 	// Watch subscribes to changes of a run. The run need not exist yet.
 	Watch(id event.RunID) flow.Watch
 	// Fold computes a projection from the events before at, for the snapshot of a client that joins.
@@ -61,6 +64,7 @@ func (api *API) Routes(route request.Router) {
 	route(http.MethodGet, "/v1/runs/:runId/events", access.Run(event.MayRead), api.getEvents)
 	route(http.MethodGet, "/v1/runs/:runId/records", access.Run(event.MayWrite), api.getStepRecords)
 	route(http.MethodGet, "/v1/runs/:runId/steps", access.Run(event.MayWrite), api.getSteps)
+	route(http.MethodGet, "/v1/runs/:runId/private-list", access.Run(event.MayWrite), api.getPrivateList)
 }
 
 // Limits for reads of events.

@@ -30,6 +30,7 @@ func readsOfRun(run string, at int) []request {
 		get(p+"/events?live=false", sse...), get(p+"/events?live=false&from="+offset, sse...),
 		get(p+"/events?live=false&join=snapshot", sse...), get(p+"/events?live=false&join=snapshot&scope=run", sse...),
 		get(p + "/records"), get(p + "/steps"), get(p + "/markdown"), get(p + "/first-input"), get(p + "/tool-errors"),
+		get(p + "/private-list?name=chat"),
 		get(stream), get(fmt.Sprintf("%s?offset=%020d", stream, at)), get("/streams/runs/" + run),
 		get(p + "/transcript?scope=thread"), get(p + "/transcript?scope=branch"), get(p + "/transcript?messages=1"),
 		get(p + "/transcript?scope=branch&summarized=true&aboveChars=100"), get(p + "/transcript?scope=branch&summarized=true"),

@@ -6,5 +6,5 @@
 // It reads the state as package read does, and never changes replicated data. It keeps the newest transcripts in a
 // [Cache], and gives checkpoints to the flusher. Both belong to this node, and can be computed again.
 //
-// Package fsm has aliases for [ProjectionReader] and [RetryReader], so their exported methods are public.
+// Package fsm embeds [ProjectionReader], [RetryReader] and [PrivateListReader], so their exported methods are public.
 package project

@@ -324,6 +324,7 @@ func (c *conformance) stepRecords() {
 	c.check(200, "GET", "/v1/runs/steps/usage", "")
 	c.check(200, "GET", "/v1/runs/steps/kept-failures", "")
 	c.check(200, "GET", "/v1/runs/steps/tool-errors", "")
+	c.check(200, "GET", "/v1/runs/steps/private-list?name=chat", "")
 	c.check(200, "GET", "/v1/runs/steps/first-input", "")
 	c.check(200, "GET", "/v1/threads/steps/records?limit=1", "")
 	c.check(200, "GET", "/v1/runs/steps/transcript?scope=branch", "")

@@ -78,6 +78,7 @@ var routes = map[string]Route{
 	"PATCH /v1/runs/:runId":             {Fields: words("metadata retainMs")},
 	"POST /v1/runs/:runId/cancel":       {Fields: words("reason withinMs questions")},
 	"GET /v1/runs/:runId/kept-failures": {Query: words(freshRun)},
+	"GET /v1/runs/:runId/private-list":  {Query: words("name known", freshRun)},
 	"POST /v1/runs/:runId/retry":        {Fields: words("force from retryKept")},
 	"GET /v1/runs/:runId/first-input":   {Query: words(fresh)},
 	"POST /v1/runs/:runId/wait":         {Fields: words("until message calls waitMs")},

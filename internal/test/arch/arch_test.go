@@ -55,6 +55,8 @@ var parts = map[string][]string{
 	"projection/export":  {"event", "event/scan"},
 	"projection/earlier": {"event", "internal/rawjson", "event/scan", "projection"},
 
+	"projection/privatelist": {"event", "event/scan"},
+
 	"projection/runtrace": {"event", "event/scan", "projection", "projection/spending", "internal/traceparent"},
 	"projection/spending": {"event", "event/encoding", "event/scan", "internal/modelcall"},
 	"projection/steptree": {"event", "event/scan", "projection/spending"},
@@ -67,7 +69,7 @@ var parts = map[string][]string{
 	"fsm/internal/state":       {"event", "fsm/badgerdb", "fsm/stored", "internal/memory"},
 	"fsm/internal/rules":       {"event", "projection", "fsm/badgerdb", "fsm/stored", "fsm/internal/state"},
 	"fsm/internal/read":        {"event", "projection", "projection/spending", "fsm/badgerdb", "fsm/index", "fsm/stored", "fsm/upkeep", "fsm/internal/state", "internal/timetable", "internal/memory"},
-	"fsm/internal/project":     {"event", "projection", "projection/earlier", "fsm/stored", "fsm/internal/read", "fsm/internal/state", "internal/memory"},
+	"fsm/internal/project":     {"event", "projection", "projection/earlier", "projection/privatelist", "fsm/stored", "fsm/internal/read", "fsm/internal/state", "internal/memory"},
 	"fsm/internal/search":      {"event", "projection", "projection/spending", "projection/words", "fsm/index", "fsm/stored", "fsm/internal/read", "fsm/internal/state", "internal/memory", "internal/modelcall", "internal/prices", "internal/timetable"},
 	"fsm/internal/machinetest": {"event", "fsm", "fsm/internal/state"},
 
@@ -117,7 +119,7 @@ var parts = map[string][]string{
 	"gateway/replay":   {"event", "gateway/internal/createhint", "event/alignment", "raftlog", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica"},
 	"gateway/streams":  {"event", "gateway/internal/createhint", "gateway/internal/names", "raftlog", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica", "internal/rawjson", "internal/sse"},
 	"gateway/runs":     {"event", "gateway/internal/hosthistory", "gateway/internal/summary", "gateway/attachment", "gateway/known", "projection", "projection/export", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica", "gateway/leases", "internal/rawjson"},
-	"gateway/tail":     {"event", "event/scan", "gateway/attachment", "projection", "projection/steptree", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica", "internal/rawjson", "internal/sse"},
+	"gateway/tail":     {"event", "event/scan", "gateway/attachment", "projection", "projection/privatelist", "projection/steptree", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica", "internal/memory", "internal/rawjson", "internal/sse"},
 	"gateway/threads":  {"event", "gateway/internal/hosthistory", "gateway/internal/summary", "gateway/attachment", "gateway/known", "projection", "projection/export", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica", "gateway/leases", "gateway/runs", "gateway/tail", "internal/memory", "internal/rawjson", "internal/sse"},
 	"gateway/skip":     {"event", "gateway/access", "gateway/response", "gateway/flow", "gateway/request"},
 	"gateway/search":   {"event", "projection/words", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica", "internal/timetable"},
