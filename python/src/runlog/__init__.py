@@ -7,6 +7,7 @@ import importlib
 from typing import TYPE_CHECKING
 
 from ._answers import Grant, History, Interrupt, Message, RunInfo, ThreadInfo, ToolCall, UsageGap, UsageSoFar
+from ._approvals import Approval
 from ._around_option import Scope
 from ._ask import Limit, Priority
 from ._check import Checked, Diverged, Reordered
@@ -15,13 +16,16 @@ from ._context._rows import stored_elsewhere
 from ._errors import Cause, PublicError, RunlogError, StepFailed, StepInterrupted
 from ._handler import WakeAnswer, WakeHandler
 from ._hosting import Outcome
+from ._private_list import PrivateList
 from ._retry import Retry
 from ._run import Run, current_run
 from ._step import Step, current_step
 from ._summary import Summarize
 from ._typed import RunId, TypedAgent
+from ._usage._reported_calls import ReportedCall
 
 __all__ = [
+    "Approval",
     "Cause",
     "Checked",
     "Client",
@@ -33,8 +37,10 @@ __all__ = [
     "Message",
     "Outcome",
     "Priority",
+    "PrivateList",
     "PublicError",
     "Reordered",
+    "ReportedCall",
     "Retry",
     "Run",
     "RunId",
@@ -61,6 +67,6 @@ if not TYPE_CHECKING:  # type checkers would accept every name
 
     def __getattr__(name: str) -> object:
         """Imports an integration, and so its framework, at the first use."""
-        if name in ("langgraph", "models", "openai_agents"):
+        if name in ("langgraph", "models", "openai_agents", "pydantic_ai"):
             return importlib.import_module(f"{__name__}.{name}")
         raise AttributeError(f"module {__name__!r} has no attribute {name!r}")

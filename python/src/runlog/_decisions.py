@@ -132,6 +132,13 @@ def unclear_error(interrupt_id: str) -> RunlogError:
     return RunlogError("unclear_decision", f'{cause} Send {{"approved": true}} or {{"approved": false}}.')
 
 
+def untrusted_edit_error(interrupt_id: str) -> RunlogError:
+    """Returns the error for an edit that the node has not marked as trusted."""
+    cause = f"The decision about the interrupt {interrupt_id} has an edit, which may come from a browser."
+    remedy = "Send it with ask and the permission write, or give invoke the option allow_untrusted_edits."
+    return RunlogError("edit_not_supported", f"{cause} {remedy}")
+
+
 def skipped_call_error(interrupt_id: str, advice: str) -> RunlogError:
     """Returns the error for an approved call that was not executed, as when the code invokes another agent."""
     remedy = f"{advice} Then approve the interrupt {interrupt_id} again, or cancel it."

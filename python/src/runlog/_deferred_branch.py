@@ -51,7 +51,7 @@ class DeferredBranch(dict[str, Any]):
 
     async def read_recent(self, known: str) -> list[JsonObject]:
         """Reads the messages that are new or changed since an earlier transcript, which had this field `known`."""
-        with self._stopping_in_outage():
+        with stopping_in_outage(self._held_run):
             transcript = await read_branch(self._nodes, self._held_run.first_run_id, known=known)
         self["known"] = transcript.get("known")
         self.recent = [*transcript["messages"]]
@@ -61,7 +61,7 @@ class DeferredBranch(dict[str, Any]):
         """Reads the messages without blocking, unless they are there."""
         if "messages" in self:
             return
-        with self._stopping_in_outage():
+        with stopping_in_outage(self._held_run):
             held_run = self._held_run
             self._add(await self._cache.read_branch(self._nodes, held_run.thread_id, held_run.first_run_id))
 
@@ -70,7 +70,7 @@ class DeferredBranch(dict[str, Any]):
         if "messages" in self:
             return
         # The caller can be in the event loop, so the request needs another loop, in another thread.
-        with self._stopping_in_outage(), ThreadPoolExecutor(1) as pool:
+        with stopping_in_outage(self._held_run), ThreadPoolExecutor(1) as pool:
             self._add(pool.submit(contextvars.copy_context().run, asyncio.run, self._read_in_this_loop()).result())
 
     async def _read_in_this_loop(self) -> JsonObject:
@@ -85,15 +85,15 @@ class DeferredBranch(dict[str, Any]):
         self["known"] = transcript.get("known")
         self.recent = None
 
-    @contextmanager
-    def _stopping_in_outage(self) -> Iterator[None]:
-        """Leaves the run to the next host, as a failed read before the agent's start does."""
-        held_run = self._held_run
-        try:
-            yield
-        except RunlogError as error:
-            if error.code in NOT_THE_AGENTS_FAULT and running_loop() is held_run.loop:
-                held_run.stop(error)
-            elif error.code in NOT_THE_AGENTS_FAULT:
-                held_run.loop.call_soon_threadsafe(held_run.stop, error)
-            raise
+
+@contextmanager
+def stopping_in_outage(held_run: HeldRun) -> Iterator[None]:
+    """Leaves the run to the next host if a read fails, as a failed read before the agent's start does."""
+    try:
+        yield
+    except RunlogError as error:
+        if error.code in NOT_THE_AGENTS_FAULT and running_loop() is held_run.loop:
+            held_run.stop(error)
+        elif error.code in NOT_THE_AGENTS_FAULT:
+            held_run.loop.call_soon_threadsafe(held_run.stop, error)
+        raise

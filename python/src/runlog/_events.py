@@ -1,6 +1,7 @@
 """Builds the AG-UI events and step records that this package writes, and encodes and reads their JSON."""
 
 import json
+from collections.abc import Sequence
 from typing import Any, NoReturn
 
 from ._api_types import JsonObject
@@ -45,6 +46,9 @@ HELD = "%held"
 HELD_RESULT = "heldResult"
 """The field of a tool's record with the result that its call gets if no hook passes the real one."""
 
+HELD_VALUE = "heldValue"
+"""The field of a tool's record with its value, if a node could make a result for readers from the field `value`."""
+
 HELD_GUARD = "%held"
 """The name of a step or a graph's node that no agent has. A host of level 18 diverges at it.
 
@@ -76,6 +80,16 @@ def to_bytes(value: Any) -> bytes:
 def step_record(fields: JsonObject) -> JsonObject:
     """Returns the event that carries a step record."""
     return {"type": "RAW", "source": "runlog.record", "event": fields}
+
+
+def copy_of_events(events: Sequence[JsonObject]) -> list[JsonObject]:
+    """Checks the events of a program, and copies them, because it may change them later."""
+    if not all(isinstance(event, dict) for event in events):
+        raise TypeError(f"emit takes dictionaries, each as an argument of its own. {BY_ALIAS}")
+    if any(event.get("type") == "RAW" and event.get("source") == "runlog.record" for event in events):
+        raise TypeError("emit does not take step records")
+    copies: list[JsonObject] = json.loads(to_text(events))
+    return copies
 
 
 def call_events(

@@ -3,20 +3,36 @@
 import asyncio
 import functools
 import inspect
+import json
 import os
 from collections.abc import Awaitable, Callable, Collection, Coroutine
 from contextvars import ContextVar
+from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 from typing import TYPE_CHECKING, Any, Literal, TypedDict, Unpack, cast, get_args, overload
 
 from ._answers import EndStatus, History, Interrupt, Message, UsageSoFar
 from ._api_types import JsonObject
+from ._approvals import Approval, read_approvals
 from ._ask import Limit, checked_limit
+from ._cluster._api_paths import run_path
 from ._cluster._tenant import Tenant
+from ._context._change_tracker import change_tracker_of
 from ._decisions import read_interrupts
+from ._deferred_branch import stopping_in_outage
 from ._durations import end_of, iso_text, seconds_left, timeout_ms, timeout_of
-from ._events import copy_of_json, expects_metadata, needs_metadata, with_metadata, without_none
-from ._option_names import with_checked_methods
+from ._events import (
+    copy_of_events,
+    copy_of_json,
+    expects_metadata,
+    needs_metadata,
+    to_text,
+    with_metadata,
+    without_none,
+)
+from ._option_names import flag_of, with_checked_methods
+from ._private_list import PrivateList, recall
+from ._published_events import PublishedEvents
 from ._retry import Backoff, Retry
 from ._run_input import build_first_input, build_input
 from ._runtime._thread_origins import context_of_caller
@@ -65,6 +81,7 @@ _DEFAULT_OPTIONS = StepOptions(keeps_types=True, is_matched_by_task=True)
 class _Attempts(TypedDict, total=False):
     retry: Retry | None
     timeout: float | timedelta | None
+    context: object
 
 
 class _CallOptions(TypedDict, total=False):
@@ -162,6 +179,40 @@ class Run[RunInput = dict[str, Any]]:
             "interrupts": cast(list[Interrupt], [*map(self._tenant.received, interrupts)]),
         }
 
+    async def state(self) -> Any:
+        """Returns AG-UI's shared state as the earlier runs of this branch have left it, or else an empty dict."""
+        return await self._in_host_loop(_read_state(self._execution))
+
+    async def recall(self, name: str, *, partial: bool = False) -> PrivateList:
+        """Returns the list that the earlier runs of this branch have saved, such as a framework's own history.
+
+        Readers never see it. If an earlier run with some of its items is gone, this raises RunlogError with the code
+        `run_deleted`. With `partial`, it returns the items that were stored after that run. Each call with one name
+        returns the same object.
+        """
+        if not isinstance(name, str):
+            raise TypeError(f"the name of a list must be a str, not {type(name).__name__}")
+        return await self._in_host_loop(recall(self._execution, name, partial=flag_of(partial, "partial")))
+
+    async def approvals(self, *, allow_untrusted_edits: bool = False) -> list[Approval]:
+        """Returns this run's decisions about the interrupts with a tool call that ask for an approval.
+
+        These have `expects`, or the reason `tool_call`. The run fails, even if the agent catches the error, if one is
+        unclear, approves a replaced call, or has an edit that may come from a browser.
+        """
+        allows_edits = flag_of(allow_untrusted_edits, "allow_untrusted_edits")
+        return await self._in_host_loop(read_approvals(self._execution, allow_untrusted_edits=allows_edits))
+
+    async def emit(self, key: str, *events: dict[str, Any]) -> None:
+        """Stores AG-UI events at once, unless a host of this run or of a retried run has used the key.
+
+        This is no step, so its place in the order of the agent's steps may differ on a new host. It leaves out the
+        TOOL_CALL_RESULT of a call that has one.
+        """
+        if not isinstance(key, str):
+            raise TypeError("run.emit takes a key before its events")
+        await self._in_host_loop(self._execution.singleton(PublishedEvents).publish(key, copy_of_events(events)))
+
     @overload
     async def step[T](
         self, name: str, fn: Callable[[Step], Awaitable[T]], *, repeat: bool = True, **options: Unpack[_Attempts]
@@ -178,6 +229,7 @@ class Run[RunInput = dict[str, Any]]:
         repeat: bool = True,
         retry: Retry | None = None,
         timeout: float | timedelta | None = None,
+        context: object = None,
     ) -> Any:
         """Calls `fn` and stores its result. If the result is stored already, it only returns it.
 
@@ -196,8 +248,11 @@ class Run[RunInput = dict[str, Any]]:
 
         `timeout` limits each attempt. `fn` is then cancelled, and the attempt fails with the code `step_timeout`, also
         if `fn` goes on. With `repeat=False`, no further attempt follows, and this raises StepInterrupted.
+
+        What `fn` changes in the plain data of the object `context` is stored with its outcome. A host that skips the
+        step makes the same changes in its object.
         """
-        options = self._options(repeat, None, retry, timeout)
+        options = self._with_context(self._options(repeat, None, retry, timeout), context, name)
         return await self._in_host_loop(run_step(self._execution, escape_step_name(name), fn, options))
 
     @overload
@@ -229,13 +284,14 @@ class Run[RunInput = dict[str, Any]]:
         repeat: bool = True,
         retry: Retry | None = None,
         timeout: float | timedelta | None = None,
+        context: object = None,
     ) -> Any:
         """Performs a step whose result is also the result of a tool call.
 
         With `repeat=False`, a call that was cut off returns the text `{"status":"interrupted","reason":"host_lost"}`.
         After a timeout, its `reason` is `timeout`.
         """
-        options = self._options(repeat, call_id, retry, timeout)
+        options = self._with_context(self._options(repeat, call_id, retry, timeout), context, call_id)
         return await self._in_host_loop(run_step(self._execution, f"tool:{escape_step_name(call_id)}", fn, options))
 
     async def sleep(self, name: str, time: float | timedelta | datetime) -> None:
@@ -385,6 +441,8 @@ class Run[RunInput = dict[str, Any]]:
         needs: Literal["write"] | None = None,
         expires_at: datetime | None = None,
         expects: Literal["approval"] | None = None,
+        response_schema: dict[str, Any] | None = None,
+        metadata: dict[str, Any] | None = None,
     ) -> None:
         """Raises an interrupt. When the agent returns, the run ends as `waiting`. The next `input` has the decision.
 
@@ -392,15 +450,16 @@ class Run[RunInput = dict[str, Any]]:
         write to the thread can decide. After `expires_at`, the interrupt can only be cancelled.
 
         With `expects`, the cluster rejects a resolved decision unless `approved` in its payload is a boolean.
+        `response_schema` and `metadata` are for the frontend.
         """
         if not isinstance(expires_at, datetime | None):
             raise TypeError(f"expires_at must be a datetime with a time zone, not {expires_at!r}")
         expiry = expires_at and iso_text(self._execution.held_run.clock.for_cluster(expires_at))
-        given = {"message": message, "toolCallId": tool_call_id, "expiresAt": expiry}
+        given = {"message": message, "toolCallId": tool_call_id, "expiresAt": expiry, "responseSchema": response_schema}
         details = {name: value for name, value in given.items() if value}
         requirements = needs_metadata(needs) | expects_metadata(expects)
-        interrupt = with_metadata({"id": id, "reason": reason, **details}, requirements)
-        context_of_caller().run(self._execution.add_note, {"interrupt": interrupt})
+        interrupt = with_metadata({"id": id, "reason": reason, **details}, (metadata or {}) | requirements)
+        context_of_caller().run(self._execution.add_note, {"interrupt": json.loads(to_text(interrupt))})
 
     def _options(
         self, repeat: bool, call_id: str | None, retry: Retry | None, timeout: float | timedelta | None
@@ -418,6 +477,14 @@ class Run[RunInput = dict[str, Any]]:
             keeps_types=True,
             is_matched_by_task=call_id is None,
         )
+
+    def _with_context(self, options: StepOptions, context: object, label: str) -> StepOptions:
+        if context is None:
+            return options
+        if options.backoff != _DEFAULT_OPTIONS.backoff:  # the record of a failed attempt has no changes
+            raise TypeError("a step cannot have both context and retry. Retry an inner step instead")
+        tracker = change_tracker_of(self._execution, context)
+        return replace(options, watching=lambda attempt: tracker.watching(attempt, label), on_replay=tracker.restore)
 
     async def _in_host_loop[T](self, work: Coroutine[Any, Any, T]) -> T:
         """Awaits work in the host's event loop, unless the caller may not use the run."""
@@ -453,6 +520,13 @@ def with_typed_input(fn: "Agent", agent: AnyAgent | None) -> "Agent":
         return await fn(run)
 
     return with_input
+
+
+async def _read_state(execution: Execution) -> Any:
+    held_run = execution.held_run
+    with stopping_in_outage(held_run):
+        path = run_path(held_run.first_run_id, "/state")
+        return (await execution.nodes.read(path, scope="branch", at=0, retry_timeout=held_run.retry_timeout))["state"]
 
 
 def _are_end_statuses(values: Collection[str]) -> bool:

@@ -10,23 +10,24 @@ for a framework or a model's API.
 """
 
 import hashlib
-import json
 import time
 from collections import Counter
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager, nullcontext
 from contextvars import Context, ContextVar, copy_context
-from typing import Any
+from typing import Any, Literal
 
 from ._api_types import JsonObject
-from ._events import BY_ALIAS, WITHDRAWN, call_events, to_text
+from ._events import WITHDRAWN, call_events, copy_of_events
 from ._lease._live_message import LiveMessage
 from ._lease._run_writer import RunWriter
 from ._option_names import with_checked_methods
 from ._records._steps_of_earlier_resumes import StepOrigin
 from ._records._unordered_replay import UnorderedReplay
 from ._usage._counted_calls import CountedCall, take_reported
+from ._usage._entries import Requested
 from ._usage._model_calls import ModelCalls
+from ._usage._reported_calls import ReportedCall
 from ._usage._step_usage_check import checked_usage, names_in
 
 # The name of the step that summarizes a conversation. No step of a user has it, because `%` is escaped.
@@ -89,13 +90,27 @@ class Step:
         if (uncounted := take_reported(self._work.counted_calls, entry)) is not None:
             self._work.model_calls.add_finished(self._work.name, uncounted)
 
+    def model_call(self, provider: str | None, model: str | None) -> ReportedCall:
+        """Counts the model call inside a `with` block. If that is cut off, the run's sums say that they are incomplete.
+
+        A call is free if it raises before its reply begins, with an HTTP error or because it has got no connection.
+        """
+        return ReportedCall(self._work.model_calls.begin(self._work.name, Requested(provider, model, {})))
+
     def emit(self, *events: dict[str, Any]) -> None:
         """Adds AG-UI events. They are stored with the step's result, or never."""
-        if not all(isinstance(event, dict) for event in events):
-            raise TypeError(f"emit takes dictionaries, each as an argument of its own. {BY_ALIAS}")
-        if any(event.get("type") == "RAW" and event.get("source") == "runlog.record" for event in events):
-            raise TypeError("emit does not take step records")
-        self._work.events += json.loads(to_text(events))  # a copy, because the caller may change the events later
+        self._work.events += copy_of_events(events)
+
+    def hold_result(self) -> None:
+        """In `Run.tool`: keeps the value from readers. Give the call its TOOL_CALL_RESULT later, with `Run.emit`.
+
+        So a hook can still mask the result. If the run ends first, readers learn that it is withheld.
+        """
+        self._work.result_mode = "held"
+
+    def leave_open(self) -> None:
+        """In `Run.tool`: the call gets no result, because it waits, as for an approval. Readers never get the value."""
+        self._work.result_mode = "open"
 
 
 class Attempt:
@@ -151,6 +166,8 @@ class Attempt:
         """What readers get instead of a tool's value, if a framework has made that value from an exception."""
         self.keeps_text = False
         """Whether its text stays in the transcript although it fails."""
+        self.result_mode: Literal["value", "held", "open"] = "value"
+        """What the call of a tool gets: see `Step.hold_result` and `Step.leave_open`."""
         self.withholds_result = False
         """Whether a tool's value stays in its record. The integration then gives the call a result later."""
 

@@ -4,7 +4,11 @@ Callers can share an append, which saves requests. But a rejection then concerns
 lower limits.
 """
 
+from typing import Any
+
+from .._api_types import JsonObject
 from .._errors import RunlogError
+from .._events import to_bytes
 
 # The node's limits for one append: its events, their nesting, its largest event, and all others together.
 MAX_EVENTS = 1000
@@ -40,3 +44,14 @@ def check_size(events: list[bytes]) -> None:
         raise RunlogError("too_large", f"an event has {max(sizes)} bytes, and the limit is 16 MiB")
     if sum(sizes) - max(sizes) > _MAX_OTHER_BYTES:
         raise RunlogError("too_large", "the events of one append, without the largest one, have more than 1 MiB")
+
+
+def check_event(event: JsonObject) -> None:
+    """Rejects an event that is too large or too deep for any node."""
+    check_size([to_bytes(event)])
+    level: list[Any] = [event]
+    for _ in range(_MAX_DEPTH):
+        parts = (part for value in level for part in (value.values() if isinstance(value, dict) else value))
+        if not (level := [part for part in parts if isinstance(part, dict | list)]):
+            return
+    raise RunlogError("too_large", f"an event can have {_MAX_DEPTH} levels of objects and arrays")

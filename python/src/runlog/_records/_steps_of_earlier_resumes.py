@@ -13,12 +13,12 @@ from .._api_types import JsonObject, ThreadRecord
 from .._cluster._nodes import Nodes
 from .._cluster._run_reads import read_event
 from .._cluster._step_record_reads import record_content
-from .._events import HELD, TOOL_ERROR, TOOL_FAILED, WITHHELD
+from .._events import HELD, HELD_VALUE, TOOL_ERROR, TOOL_FAILED, WITHHELD
 from ._scope_history import name_of, scope_of
 from ._text_deduplication import with_texts
 
 # The fields of a record that `copy_of_outcome` copies.
-_OUTCOME = ("value", "error", "interrupted", "notes", "context", "shape", "code", "cause", "stack", "runId")
+_OUTCOME = ("value", HELD_VALUE, "error", "interrupted", "notes", "context", "shape", "code", "cause", "stack", "runId")
 _OUTCOME_OF_WAITS = ("unset", "dismissed")  # of a child, and of a race
 
 

@@ -10,7 +10,7 @@ from collections.abc import Awaitable
 from typing import Any
 
 from .._api_types import JsonObject
-from .._events import TOOL_ERROR, as_text, result_event, to_text
+from .._events import HELD, HELD_RESULT, HELD_VALUE, TOOL_ERROR, WITHHELD, as_text, result_event, to_text
 from .._records._failures import attempt_fields
 from .._records._text_deduplication import with_text_references
 from .._retry import Backoff
@@ -37,6 +37,9 @@ class AttemptRecorder:
         events = attempt.success_events()
         if result_call_id is None:
             record = attempt.record(value=json.loads(text))
+        elif attempt.result_mode != "value":
+            record = self._record_without_result(result_call_id, json.loads(text))
+            events.append(guard_record())
         elif attempt.error_for_readers is not None:
             record = attempt.record(value=json.loads(text), **{TOOL_ERROR: as_text(json.loads(text))})
             events.append(result_event(result_call_id, attempt.error_for_readers, {"failed": True}))
@@ -81,6 +84,19 @@ class AttemptRecorder:
         record = {"retry": attempt.name, **clock.wait_fields(until), **attempt_fields(error), **measures}
         await self._await_append(record, execution.commit(attempt.failure_events(), record))
         execution.journal.add_record(record)
+        return record
+
+    def _record_without_result(self, call_id: str, value: Any) -> JsonObject:
+        """Returns the record of a tool that has held its result, or has left its call open."""
+        journal, is_held = self._execution.journal, self._attempt.result_mode == "held"
+        fields = {"value": value}
+        if journal.resumes_interrupts or call_id not in journal.has_result_by_call_id:
+            # If the interrupt reopens, a node makes the call's result from `value`.
+            fields = {"value": WITHHELD if is_held else {HELD: {"paused": True}}, HELD_VALUE: value}
+        if not is_held:
+            return self._attempt.record(**fields)
+        record = self._attempt.record(**fields, **{HELD_RESULT: result_event(call_id, WITHHELD)})
+        journal.held_results[call_id] = record  # a cancel can arrive while the record is stored
         return record
 
     def _encode(self, value: Any, codec: ResultCodec | None) -> tuple[str, object]:

@@ -8,6 +8,7 @@ the final failure, or with `retry`. After `retry`, the step waits and begins the
 import asyncio
 import functools
 from collections.abc import Callable
+from contextlib import AbstractContextManager, nullcontext
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
@@ -49,6 +50,8 @@ class StepOptions:
     """Whether parallel tasks may share the name. The names of tools and of integrations say what the step is for."""
     holds_result: bool = False
     """Whether a tool's call gets its result later, because a hook can mask it. See `_held_results.py`."""
+    watching: Callable[[Attempt], AbstractContextManager[None]] = lambda _: nullcontext()
+    """Surrounds each call of the function."""
 
 
 async def run_step(
@@ -121,7 +124,8 @@ class _FunctionStep(StepCall):
         recorder = AttemptRecorder(self.execution, attempt, self._call_id)
         await self._store_begin(attempt, begin)
         try:
-            value = await self._call_function(attempt)
+            with self._options.watching(attempt):
+                value = await self._call_function(attempt)
         except BaseException as error:
             if isinstance(error, Exception) and self._is_outcome(error):
                 return _AttemptEnd(await self._store_error(recorder, attempt, error), error)

@@ -19,7 +19,7 @@ from typing import Any
 
 from .._api_types import JsonObject
 from .._errors import RunlogError
-from .._events import copy_of_json, step_record
+from .._events import HELD_VALUE, copy_of_json, step_record
 from .._records._failures import error_of, failed_result
 from .._records._replay_order import ReplayOrder
 from .._records._steps_of_earlier_resumes import EarlierStep, value_of
@@ -231,7 +231,7 @@ class StepCall(ABC):
         if record.get("interrupted") or "error" in record:
             raise error_of(record, self.execution.held_run.run_id, raised)
         is_record_of_tool = "result" in record
-        return value_of(record) if is_record_of_tool else copy_of_json(record.get("value"))
+        return value_of(record) if is_record_of_tool else copy_of_json(record.get(HELD_VALUE, record.get("value")))
 
     async def _reject_if_too_late(self) -> None:
         """Raises if no step may begin any more. It also stops the run of an agent that ignores the fatal error."""

@@ -56,7 +56,7 @@ def entry_of(requested: Requested, report: JsonObject) -> JsonObject:
     is_fast = (report.get("speed") or body.get("speed")) == "fast"
     tiers = (body.get("service_tier"), object_in(body, "serviceTier").get("type"), body.get("serviceTier"))
     names = {
-        "provider": _first_text(requested.provider),
+        "provider": _first_text(report.get("provider"), requested.provider),
         "model": model,
         "requestedModel": requested_model if requested_model != model else None,
         "tier": "fast" if is_fast else _first_text(report.get("tier"), *tiers),

@@ -4,7 +4,7 @@ An approval lets its sender run the call that the model has made. An edit lets i
 """
 
 from ..._cluster._run_reads import has_trusted_edits
-from ..._errors import RunlogError
+from ..._decisions import untrusted_edit_error
 from .._state._state_store import StateStore
 
 
@@ -14,6 +14,4 @@ async def check_senders_of_edits(store: StateStore) -> None:
     edited = store.run_decisions.with_edits(store.resume_values())
     if not edited or await has_trusted_edits(execution.nodes, execution.held_run.first_run_id):
         return
-    cause = f"The decision about the interrupt {edited[0]} has an edit, which may come from a browser."
-    remedy = "Send it with ask and the permission write, or give invoke the option allow_untrusted_edits."
-    raise execution.fail(RunlogError("edit_not_supported", f"{cause} {remedy}"))
+    raise execution.fail(untrusted_edit_error(edited[0]))
