@@ -37,6 +37,8 @@ Provides-Extra: langgraph
 Requires-Dist: langgraph<2,>=1.1.3; extra == 'langgraph'
 Provides-Extra: openai-agents
 Requires-Dist: openai-agents<1,>=0.10.5; extra == 'openai-agents'
+Provides-Extra: pydantic-ai
+Requires-Dist: pydantic-ai-slim[ag-ui]<3,>=2.85; extra == 'pydantic-ai'
 Description-Content-Type: text/markdown
 
 `

@@ -172,6 +172,7 @@ def _tool_to_call(request: Json, messages: list[Json]) -> str | None:
 def _chat(request: Json, passes: list[Pass], id: str, is_stream: bool) -> Any:
     [one] = passes
     head = {"id": id, "created": 1, "model": one.model, "service_tier": one.tier or "default"}
+    head["object"] = "chat.completion.chunk" if is_stream else "chat.completion"
     usage = {
         "prompt_tokens": one.input,
         "completion_tokens": one.output,
