@@ -37,13 +37,13 @@ from ._client_arguments import (
 from ._cluster._access import read_access
 from ._cluster._api_paths import milliseconds, run_path, schedule_path, thread_path
 from ._cluster._change_feed import EDITS, follow_changes, sync_runs
+from ._cluster._event_streams import follow_thread
 from ._cluster._history import read_history, read_state
 from ._cluster._nodes import Nodes, logger
 from ._cluster._paginated_lists import read_rows
 from ._cluster._run_filter import Metadata, RunFilter, query_of
 from ._cluster._run_reads import find_run, read_completed, read_events, read_unset_of_result
 from ._cluster._tenant import Tenant
-from ._cluster._thread_tail import follow_thread
 from ._durations import seconds_of
 from ._errors import RunlogError
 from ._events import to_bytes

@@ -14,10 +14,10 @@ import runlog
 from runlog._cluster import _api_paths, _nodes, _proxy_rejection_detection, _retry_policy
 from runlog._cluster._access import Access
 from runlog._cluster._connections import Connections
+from runlog._cluster._event_streams import follow_thread
 from runlog._cluster._http import ProxyTransport, Request, Response, Silence
 from runlog._cluster._level_check import LevelCheck
 from runlog._cluster._nodes import Nodes
-from runlog._cluster._thread_tail import follow_thread
 from stage import until
 
 

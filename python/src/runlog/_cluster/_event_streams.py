@@ -1,13 +1,13 @@
-"""Follows the events of a thread across its runs, with server-sent events.
+"""Follows the events of a thread or a run, with server-sent events.
 
-The id of each event is a cursor, which is a position in the thread. If a connection fails, the next one begins after
+The id of an event is a cursor, which is a position in the stream. If a connection fails, the next one begins after
 the last cursor, so that no event is lost or repeated.
 """
 
 import asyncio
 import json
 import random
-from collections.abc import AsyncIterator
+from collections.abc import AsyncGenerator, AsyncIterator, Callable
 from urllib.parse import urlencode
 
 from .._api_types import JsonObject
@@ -21,13 +21,17 @@ _MIN_PAUSE, _MAX_PAUSE, _MAX_DOUBLINGS = 0.02, 2.0, 7  # of the backoff between 
 _FAILURES_BEFORE_WARNING, _FAILURES_BETWEEN_WARNINGS = 7, 30
 
 
-async def follow_thread(nodes: Nodes, thread_id: str, cursor: str) -> AsyncIterator[tuple[str, JsonObject]]:
+def follow_thread(nodes: Nodes, thread_id: str, cursor: str) -> AsyncIterator[tuple[str, JsonObject]]:
+    """Follows a thread across its runs."""
+    return follow(nodes, lambda after: thread_path(thread_id, f"/events?{urlencode({'after': after})}"), cursor)
+
+
+async def follow(nodes: Nodes, path_after: Callable[[str], str], cursor: str) -> AsyncGenerator[tuple[str, JsonObject]]:
     """Yields cursor and event for ever. After a failure, it continues on another node."""
     # The streak counts the responses in a row that come from a proxy, and not from runlog.
     failures, proxy_responses = 0, ProxyResponseStreak()
     while True:
-        path = thread_path(thread_id, f"/events?{urlencode({'after': cursor})}")
-        async with nodes.event_stream(path) as response:
+        async with nodes.event_stream(path_after(cursor)) as response:
             if response is None:  # the node has not responded
                 proxy_responses.reset()
             elif not response.has_events:

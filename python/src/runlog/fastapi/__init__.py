@@ -1,0 +1,6 @@
+"""The route of an AG-UI frontend, for FastAPI and Starlette. It serves the agents of each adapter."""
+
+from ._chat_response import chat_response
+from ._hosting import hosting
+
+__all__ = ["chat_response", "hosting"]
