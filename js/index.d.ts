@@ -847,6 +847,26 @@ export interface RecordContext extends StepRunner {
    * another branch.
    */
   history(): Promise<History>;
+  /**
+   * Returns a list that the earlier runs of this branch have saved, such as a framework's own history. Readers never
+   * see it. It throws `run_deleted` if the list needs a run that is gone, unless `partial` accepts the rest.
+   */
+  recall<Item = any>(name: string, options?: { partial?: boolean }): Promise<PrivateList<Item>>;
+}
+
+/** What `run.recall` returns. */
+export interface PrivateList<Item = any> {
+  /** What the earlier runs of the branch have saved last. Each host of the run gets the same, and may change it. */
+  readonly items: Item[];
+  /** Whether items are missing, because an earlier run was deleted. */
+  readonly isPartial: boolean;
+  /**
+   * Replaces the list for later runs. The items are JSON, and only the new ones are stored. It does not wait.
+   *
+   * Inside a step, the save is stored with the step's result, or never. Otherwise it goes with the run's next append.
+   * That holds after a failure, too, and for 2 s after a Stop.
+   */
+  save(items: readonly Item[]): void;
 }
 
 /**

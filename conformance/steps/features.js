@@ -162,6 +162,11 @@ export const features = [
   ["run.usage", "Run.usage", "steps.UsageSoFar"],
   ["run.interrupt", "Run.interrupt", "steps.Interrupt steps.Question", { needs: { go: "NeedsWrite" } }],
   ["run.history", "Run.history", "steps.History"],
+  [
+    "run.recall",
+    "Run.recall",
+    instead("steps.Conversation.Messages", "no framework with a history of its own runs on this package"),
+  ],
   ["run.runId", "Run.run_id", "event.Run.RunID"],
   ["run.threadId", "Run.thread_id", "event.Run.ThreadID"],
   ["run.agent", "Run.agent", "event.Run.Agent"],
@@ -210,5 +215,11 @@ export const onlyPython = {
   "Client.append": "log.record",
   "Client.drain_on": "process.on with log.drain",
   "Run.race": "Promise.race",
+  "Run.approvals": "the adapters of the package, which check approvals themselves",
+  "Run.emit": "step.emit",
+  "Run.state": "the adapters of the package, which read the shared state themselves",
+  "Step.hold_result": "the adapters of the package, which hold a result back themselves",
+  "Step.leave_open": "leaveCallsOpen",
+  "Step.model_call": "step.usage",
   "Client.state": "the STATE_SNAPSHOT of log.connect",
 };

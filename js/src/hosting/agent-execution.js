@@ -41,6 +41,7 @@ export async function recordRun(nodes, heldRun, execution, agent, options) {
     // The work has stopped, for example after a cancel or a lost lease. So no further step may begin.
     execution.forbid();
     closeUnreadSource(agentResult);
+    await execution.privateLists?.storeAfterCancel(agentResult);
     // Settles when the agent's code can have no further effect.
     const codeEnded = execution.used ? execution.functionsReturned() : agentResult;
     return leaveRun(nodes, heldRun, error, codeEnded);

@@ -279,7 +279,7 @@ export class HeldRun {
   /**
    * Stores events after the work has stopped. It can be called only once with each `number`.
    * @param {string[]} events
-   * @param {number} [number]
+   * @param {number | string} [number]
    */
   appendLast(events, number) {
     return this.#writer.appendLast(events, number);

@@ -92,7 +92,7 @@ export class RunWriter {
    * Stores events after the work has stopped. It uses another producer, because the outcome of the last append may be
    * unknown. Each `number` has its own producer, and can be used only once.
    * @param {string[]} events
-   * @param {number} [number]
+   * @param {number | string} [number]
    */
   async appendLast(events, number = 0) {
     if (events.length === 0) return;

@@ -126,6 +126,7 @@ export const optionNames = /** @type {const} */ ({
   inbox: ["waitMs", "signal"],
   call: ["agent", "limit", "timeoutMs", "metadata"],
   defer: ["agent", "limit", "on"],
+  recall: ["partial"],
   interrupt: ["reason", "message", "toolCallId", "expiresAt", "needs", "expects"],
   usage: [
     "provider",

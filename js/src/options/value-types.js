@@ -17,7 +17,7 @@ const kinds = [
   [/^(?:lease|takeover|expiresIn)Ms$/, "a finite number", Number.isFinite, (value) => value === Infinity],
   [/Ms$|^maxTakeovers$/, "a number", (value) => typeof value === "number" && !Number.isNaN(value)],
   [
-    /^(?:live|edits|result|summary|newBranch|paused|attach|allowUntrustedInstructions|allowUntrustedEdits)$/,
+    /^(?:live|edits|result|summary|newBranch|paused|attach|partial|allowUntrustedInstructions|allowUntrustedEdits)$/,
     "true or false",
     (value) => typeof value === "boolean",
     (value) => typeof value === "string", // "false" would turn the option on

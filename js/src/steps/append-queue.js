@@ -28,7 +28,7 @@ export class AppendQueue {
    */
   #openAppend;
   hasMadeStartRecord = false;
-  /** The start records and usage records that are not queued yet. */
+  /** The records that are not queued yet. */
   #deferred;
 
   /** @param {import("../lease/held-run.js").HeldRun} heldRun */
@@ -67,11 +67,12 @@ export class AppendQueue {
   }
 
   /**
-   * Writes a usage record with the next append, or soon.
+   * Writes a record of usage or of a private list with the next append, or soon.
    * @param {DeferredRecord} record
    */
-  deferUsage(record) {
-    this.#deferred.add(record);
+  deferRecord(record) {
+    if (fitTogether([record.event])) this.#deferred.add(record);
+    else this.stream(asLive([record])[0]);
   }
 
   /**
@@ -199,7 +200,7 @@ export class AppendQueue {
 
 /**
  * Wraps deferred records as live events. After the log has rejected an event, the later ones with the same `source` are
- * dropped. So each record gets its own source.
+ * dropped. So a record has its own source by default.
  * @param {DeferredRecord[]} records
  */
-const asLive = (records) => records.map(({ event, onStored }) => ({ event, source: {}, isDeferred: true, onStored }));
+const asLive = (records) => records.map((record) => ({ source: {}, isDeferred: true, ...record }));

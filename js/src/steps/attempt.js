@@ -12,6 +12,7 @@ import { markSymbol } from "./scope.js";
 import { StreamedMessages } from "./streamed-messages.js";
 import { isOfSummary } from "./summary-steps.js";
 /** @import { AppendQueue, Json, Kind, Metadata, Scope, Step } from "../types.js" */
+/** @import { LiveSource } from "./live-events.js" */
 
 /** One call of the function of a step. It streams the messages, and collects the other events for the record. */
 export class Attempt {
@@ -22,6 +23,8 @@ export class Attempt {
    * @type {string[]}
    */
   #emittedEvents = [];
+  /** @type {Array<{ event: string, source: LiveSource }> | undefined} */
+  #records;
   #isClosed = false;
   #toolCallIdsOfRun;
   #name;
@@ -70,6 +73,7 @@ export class Attempt {
   constructor(appendQueue, scope, { id, name, toolCallIdsOfRun, storedInstructions, key, attempt, signal, usage }) {
     /** The record of the step keeps the notes of this scope. */
     this.innerScope = scope;
+    scope.attempt = this;
     /** Counts the model calls of the function. */
     this.usage = usage;
     this.#name = name;
@@ -166,6 +170,15 @@ export class Attempt {
     for (const { type, toolCallId } of events) if (type === "TOOL_CALL_START") this.#toolCallIdsOfRun.add(toolCallId);
   }
 
+  /**
+   * Adds the save of a private list to the append of the record.
+   * @param {string} event
+   * @param {LiveSource} source of the records on which it builds
+   */
+  addRecord(event, source) {
+    (this.#records ??= []).push({ event, source });
+  }
+
   /** The number of events that were emitted. */
   get emitted() {
     return this.#emittedEvents.length;
@@ -190,6 +203,7 @@ export class Attempt {
   /** Marks the function as ended. Later output, for example from a timer, is dropped. */
   close() {
     this.#isClosed = true;
+    this.innerScope.attempt = undefined;
     this.cost = { tookMs: Math.round(performance.now() - this.#beganAt) };
   }
 
@@ -198,7 +212,11 @@ export class Attempt {
     if (this.refused) throw this.refused;
     // A cancel leaves it unknown whether this append is stored, and a second START would look like a new call.
     if (!this.step.signal.aborted) this.finishedProviderCalls = undefined;
-    return [...this.#messages.endEvents(), ...this.#emittedEvents];
+    const records = (this.#records ?? []).map(({ event, source }) => {
+      if (source.refused) throw source.refused;
+      return event;
+    });
+    return [...records, ...this.#messages.endEvents(), ...this.#emittedEvents];
   }
 
   /** Returns the appends for a cancel that comes before the record. One append keeps the order of the calls. */

@@ -1,12 +1,13 @@
 // Each step writes a start record, which tells later hosts that it has begun. Its function usually need not wait for
 // that write. So the record is *deferred*: it goes with the run's next append, which for a quick step is that of its
-// own outcome. The usage records of model calls are deferred in the same way.
+// own outcome. The records of usage and of private lists are deferred in the same way.
 /** @import { HeldRun, Timer } from "../types.js" */
 
 /**
  * @typedef {Object} DeferredRecord
  * @property {string} event
  * @property {() => void} onStored
+ * @property {import("./live-events.js").LiveSource} [source]
  */
 
 /** A record that nobody waits for is sent after this time at the latest. */

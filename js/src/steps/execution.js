@@ -38,6 +38,7 @@ import { InboxStep } from "./inbox-step.js";
 import { Inbox } from "./inbox.js";
 import { OpenSteps } from "./open-steps.js";
 import { PendingSteps } from "./pending-steps.js";
+import { PrivateLists } from "./private-lists.js";
 import { eventsBeforeRelease, resultsBeforeRelease } from "./release-events.js";
 import { createReplayOrder } from "./replay-order-factory.js";
 import { ResultsAwaitingRequests } from "./results-awaiting-requests.js";
@@ -94,6 +95,11 @@ export class Execution {
   #stopTrackingScopes;
   /** @type {Promise<History & { resume?: Json[] }> | undefined} */
   #cachedHistory;
+  /**
+   * Set if the agent has called `run.recall`.
+   * @type {PrivateLists | undefined}
+   */
+  privateLists;
 
   /** Whether the run has an agent function, and not just an iterable of events. */
   hasAgent = false;
@@ -432,6 +438,16 @@ export class Execution {
   history() {
     this.#cachedHistory ??= readHistoryAndDecisions(this.#nodes, this.#heldRun, this.#journal);
     return this.#cachedHistory;
+  }
+
+  /**
+   * Implements `run.recall`.
+   * @param {string} name
+   * @param {boolean} acceptsPartial
+   */
+  recall(name, acceptsPartial) {
+    this.privateLists ??= new PrivateLists(this, this.#nodes, this.#heldRun, this.#appendQueue);
+    return this.privateLists.recall(name, acceptsPartial);
   }
 
   /**

@@ -12,7 +12,7 @@ import { expiryOf } from "./interrupt-expiry.js";
 /** @import { Attempt, Clock, Execution, PlainRunner, RecordContext, Scope } from "../types.js" */
 /** @import { RunningFunctions } from "./running-functions.js" */
 
-/** @typedef {PlainRunner & Pick<RecordContext, "interrupt" | "usage" | "isReplaying">} RunMethods */
+/** @typedef {PlainRunner & Pick<RecordContext, "interrupt" | "usage" | "recall" | "isReplaying">} RunMethods */
 
 /**
  * @param {Execution} execution
@@ -43,6 +43,11 @@ export function runMethodsOf(execution, functions) {
       rejectOptions("run.usage", extra);
       // The count is a step, so that a new host gets the same numbers.
       return methodsOfCaller().step(nameOf("usage", name), ({ signal }) => execution.readUsage(signal));
+    },
+
+    recall: (name, options) => {
+      const { partial = false } = checkOptions("recall", options);
+      return execution.recall(nameOf("recall", name), partial);
     },
 
     interrupt: (id, details) => {

@@ -92,6 +92,11 @@ export class Scope {
    * @type {import("../usage/attempt-usage.js").AttemptUsage | undefined}
    */
   usage;
+  /**
+   * The call of a step's function, while it runs.
+   * @type {Attempt | undefined}
+   */
+  attempt;
   /** Counts the steps that wait for their turn to return a result of an earlier host. They are not in `running`. */
   replaying = new WorkCounter();
   /** Rejects the steps that are called after this scope has stopped, or the run has ended. */

@@ -119,7 +119,7 @@ export class RunUsage {
       event: serializeEvent(stepRecord({ modelCall: id, in: step, ...state })),
       onStored: () => this.#unconfirmed.get(id) === record && this.#unconfirmed.delete(id),
     };
-    this.#appendQueue.deferUsage(record);
+    this.#appendQueue.deferRecord(record);
     this.#unconfirmed.set(id, record);
   }
 }
