@@ -13,9 +13,12 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// Command shows what happens to a run when its host crashes. It starts its own cluster, and each host is a
-// separate process.
+// Command shows what happens to a run when its host crashes. Each host is a separate process.
+//
+// Only the flag --server names a cluster. RUNLOG_SERVER and a configuration file often name one that is in production.
 type Command struct {
+	Server []string `help:"Use the cluster with these nodes, and leave the runs there. Default: a temporary cluster." type:"node" env:"-" file:"-" placeholder:"URL"`
+	cli.CredentialFile
 	NoTakeover bool `help:"No other host takes over. The cluster ends the run, and the next run of the thread can start."`
 }
 
@@ -24,12 +27,16 @@ const (
 	demoLease      = 1500 * time.Millisecond // of a host that is killed or paused: the demo waits for its end
 	finishingLease = 15 * time.Second        // of the other hosts
 	demoWindow     = 30 * time.Second        // how long a run without a lease waits for another host
+	cleanupTime    = 3 * time.Second         // for the cancels after a failure
 	// intoStep is how long a step has been running when its host is killed or paused.
 	intoStep = 400 * time.Millisecond
 )
 
 // Run shows the demo and returns an error if any result is wrong.
 func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
+	if len(c.Server) > 0 {
+		return c.playOnGivenCluster(ctx, t)
+	}
 	cluster, err := supervise.Local{}.Start()
 	if err != nil {
 		return err
@@ -38,25 +45,47 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 	if err := cluster.Ready(ctx); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithCancel(ctx)
-	d := newScenario(t, cluster.Nodes)
-	defer d.close()
-	defer cancel() // must run before d.close, which waits for the hosts
-	fmt.Fprintf(t.Out, "Three nodes are up. Lines behind %s are what a reader sees, live, on %s.\nUntil the demo ends, a browser shows the same: %s\n", d.gutter.mark(), d.reader.ID, cli.WebUIURL(d.reader.URL()))
-	play := d.takenOver
-	if c.NoTakeover {
-		play = d.nobodyTakesOver
+	on, err := temporaryCluster(cluster.Nodes)
+	if err != nil {
+		return err
 	}
-	if err := play(ctx); err != nil {
+	reader := cluster.Nodes[readerNode]
+	d := newScenario(t, on)
+	fmt.Fprintf(t.Out, "Three nodes are up. Lines behind %s are what a reader sees, live, on %s.\nUntil the demo ends, a browser shows the same: %s\n", d.gutter.mark(), reader.ID, cli.WebUIURL(reader.URL()))
+	if err := c.play(ctx, d); err != nil {
 		return err
 	}
 	return cluster.Stop()
 }
 
+func (c *Command) playOnGivenCluster(ctx context.Context, t *cli.Terminal) error {
+	on, err := givenCluster(ctx, t, cli.Connection{Server: c.Server, CredentialFile: c.CredentialFile})
+	if err != nil {
+		return err
+	}
+	d := newScenario(t, on)
+	fmt.Fprintf(t.Out, "Lines behind %s are what a reader sees, live. The runs stay in the cluster, under the agent %s.\n", d.gutter.mark(), on.agent)
+	if err = c.play(ctx, d); err != nil {
+		d.cancelRuns(ctx)
+	}
+	return err
+}
+
+// play shows the chosen scenario. All its hosts have ended when it returns.
+func (c *Command) play(ctx context.Context, d *scenario) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer d.close()
+	defer cancel() // must run before d.close, which waits for the hosts
+	if c.NoTakeover {
+		return d.nobodyTakesOver(ctx)
+	}
+	return d.takenOver(ctx)
+}
+
 // takenOver shows two cases. A host is killed in a tool, and another host finishes its run. A host is paused in a
 // reply, and wakes when another host has finished its run.
 func (d *scenario) takenOver(ctx context.Context) error {
-	killed := demoRun{id: "killed", thread: "t-killed", window: demoWindow}
+	killed := d.newRun("killed", "t-killed", demoWindow)
 	d.heading("A host is killed in the middle of a tool call")
 	first, err := d.startHostUntilStep(ctx, killed, "host A", didTool)
 	if err != nil {
@@ -70,7 +99,7 @@ func (d *scenario) takenOver(ctx context.Context) error {
 		return err
 	}
 
-	paused := demoRun{id: "paused", thread: "t-paused", window: demoWindow}
+	paused := d.newRun("paused", "t-paused", demoWindow)
 	d.heading("A host is paused in the middle of a reply, and wakes when another has finished its run")
 	if first, err = d.startHostUntilStep(ctx, paused, "host C", didReply); err != nil {
 		return err
@@ -115,20 +144,14 @@ func (d *scenario) startHostUntilStep(ctx context.Context, r demoRun, name, step
 	if err := d.until(ctx, name+" to acquire its run", a.has(didAcquire)); err != nil {
 		return nil, err
 	}
-	if err := d.follow(ctx, r.id); err != nil {
-		return nil, err
-	}
+	d.follow(ctx, r.id)
 	if err := d.until(ctx, name+" to begin its "+step, a.has(step)); err != nil {
 		return nil, err
 	}
 	since := time.Now()
-	cl, err := d.client()
-	if err != nil {
-		return nil, err
-	}
 	// A step does not wait for its start record. Without that record, the next host would not show a second attempt.
 	startIsStored := func() bool {
-		records, err := cl.StepRecords(ctx, r.id, client.Read{})
+		records, err := d.cluster.checker.StepRecords(ctx, r.id, client.Read{})
 		return err == nil && len(records) > 0 && bytes.Contains(records[len(records)-1].Raw, []byte(`"begin":`))
 	}
 	return a, d.until(ctx, "the "+step, func() bool { return time.Since(since) > intoStep && startIsStored() })
@@ -137,8 +160,7 @@ func (d *scenario) startHostUntilStep(ctx context.Context, r demoRun, name, step
 // nobodyTakesOver shows a host that is killed. The cluster ends the run, and the thread continues with a new
 // run.
 func (d *scenario) nobodyTakesOver(ctx context.Context) error {
-	// The takeover window is 0, so the cluster ends the run as soon as its lease has expired.
-	r := demoRun{id: "killed", thread: "talk"}
+	r := d.newRun("killed", "talk", d.cluster.shortestWindow())
 	d.heading("A host is killed in the middle of a tool call, and nobody takes over")
 	a, err := d.startHostUntilStep(ctx, r, "host A", didTool)
 	if err != nil {
@@ -155,7 +177,8 @@ func (d *scenario) nobodyTakesOver(ctx context.Context) error {
 	}
 	d.heading("The next turn of the same thread")
 	// With next: true, the host replies to the script's second user message.
-	next := demoRun{id: "next", thread: "talk", next: true}
+	next := d.newRun("next", "talk", demoWindow)
+	next.next = true
 	b, err := d.host(ctx, "host B", next)
 	if err != nil {
 		return err
@@ -163,14 +186,9 @@ func (d *scenario) nobodyTakesOver(ctx context.Context) error {
 	if err := d.until(ctx, "host B to acquire its run", b.has(didAcquire)); err != nil {
 		return err
 	}
-	if err := d.follow(ctx, next.id); err != nil {
-		return err
-	}
+	d.follow(ctx, next.id)
 	if err := d.untilEnd(ctx); err != nil {
 		return err
 	}
 	return d.checkStatus(ctx, next.id, event.StatusCompleted)
 }
-
-// readerOf returns the node that the reader uses. The hosts first use another one.
-func readerOf(nodes []supervise.Node) supervise.Node { return nodes[1] }

@@ -20,13 +20,14 @@ import (
 // parent, as one JSON object per line.
 type HostCommand struct {
 	cli.Connection
-	RunID      event.RunID    `name:"run" required:""`
-	ThreadID   event.ThreadID `name:"thread" required:""`
-	Holder     event.HolderID `required:""`
-	TakeOver   bool           `help:"Take the run over from another host, and continue it."`
-	Next       bool           `help:"Reply to the second user message of the script."`
-	StaysIn    string         `help:"The step that does not end before SIGCONT: tool or answer. So the host is still in it when it is killed or paused."`
-	LeaseMs    int64          `default:"1500"`
+	RunID      event.RunID     `name:"run" required:""`
+	ThreadID   event.ThreadID  `name:"thread" required:""`
+	Holder     event.HolderID  `required:""`
+	Agent      event.AgentName `help:"The name of the run's agent. Hosts of other agents do not get the run."`
+	TakeOver   bool            `help:"Take the run over from another host, and continue it."`
+	Next       bool            `help:"Reply to the second user message of the script."`
+	StaysIn    string          `help:"The step that does not end before SIGCONT: tool or answer. So the host is still in it when it is killed or paused."`
+	LeaseMs    int64           `default:"1500"`
 	TakeoverMs int64
 }
 
@@ -83,16 +84,25 @@ func (c *HostCommand) acquire(ctx context.Context) (*client.Handle, error) {
 	if err != nil {
 		return nil, err
 	}
+	lease := client.Takeover{Holder: c.Holder, LeaseMs: c.LeaseMs, Agent: c.Agent, Wait: 20 * time.Second}
 	if c.TakeOver {
-		return cl.Takeover(ctx, c.RunID, client.Takeover{Holder: c.Holder, LeaseMs: c.LeaseMs, Wait: 20 * time.Second})
+		return cl.Takeover(ctx, c.RunID, lease)
 	}
 	id, userMessage := "question-1", firstUserMessage
 	if c.Next {
 		id, userMessage = "question-2", nextUserMessage
 	}
-	return cl.Start(ctx, client.NewRun{
-		RunID: c.RunID, ThreadID: c.ThreadID, OnBusy: "reject",
-		Input:  fmt.Appendf(nil, `{"messages":[{"id":%q,"role":"user","content":%q}]}`, id, userMessage),
-		Holder: c.Holder, LeaseMs: c.LeaseMs, TakeoverMs: &c.TakeoverMs,
-	})
+	run := client.NewRun{
+		RunID: c.RunID, ThreadID: c.ThreadID, OnBusy: "reject", Agent: c.Agent, TakeoverMs: &c.TakeoverMs,
+		Input: fmt.Appendf(nil, `{"messages":[{"id":%q,"role":"user","content":%q}]}`, id, userMessage),
+	}
+	if c.Agent == "" {
+		run.Holder, run.LeaseMs = c.Holder, c.LeaseMs
+		return cl.Start(ctx, run)
+	}
+	// A run with the name of an agent is created without a lease.
+	if _, err := cl.CreateRun(ctx, run); err != nil {
+		return nil, err
+	}
+	return cl.Takeover(ctx, c.RunID, lease)
 }

@@ -16,19 +16,10 @@ import (
 // latest reads all that was acknowledged.
 var latest = client.View{Read: client.Read{Linearizable: true}}
 
-// client returns a client of the third node. The live reader uses another one, the second.
-func (d *scenario) client() (*client.Client, error) {
-	return client.New(client.Config{Servers: []string{d.nodes[2].URL()}, RetryFor: electionTime})
-}
-
 // checkTakeover prints the transcript of a run that was taken over. It returns an error unless the transcript has the plan of
 // the first host and the reply of the second, and the second host has skipped the finished steps.
 func (d *scenario) checkTakeover(ctx context.Context, run event.RunID, first, second *demoHost) error {
-	cl, err := d.client()
-	if err != nil {
-		return err
-	}
-	transcript, err := cl.Transcript(ctx, run, latest)
+	transcript, err := d.cluster.checker.Transcript(ctx, run, latest)
 	if err != nil {
 		return err
 	}
@@ -90,11 +81,7 @@ func (d *scenario) checkLost(ctx context.Context, run event.RunID) error {
 	if err := d.checkStatus(ctx, run, event.StatusLost); err != nil {
 		return err
 	}
-	cl, err := d.client()
-	if err != nil {
-		return err
-	}
-	tools, err := cl.Tools(ctx, run, latest)
+	tools, err := d.cluster.checker.Tools(ctx, run, latest)
 	if err != nil {
 		return err
 	}
@@ -108,11 +95,7 @@ func (d *scenario) checkLost(ctx context.Context, run event.RunID) error {
 }
 
 func (d *scenario) checkStatus(ctx context.Context, run event.RunID, want event.Status) error {
-	cl, err := d.client()
-	if err != nil {
-		return err
-	}
-	r, err := cl.Run(ctx, run, latest)
+	r, err := d.cluster.checker.Run(ctx, run, latest)
 	if err != nil {
 		return err
 	}

@@ -14,21 +14,19 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/cmd/runlog/internal/cli"
-	"github.com/runlog/runlog/cmd/runlog/internal/supervise"
 	"github.com/runlog/runlog/event"
 )
 
 // scenario has the means with which `runlog demo` plays a scenario. It starts and kills hosts, follows one run at a time, and
 // prints what the hosts report and what the reader gets. Only one goroutine may use it.
 type scenario struct {
-	out    io.Writer
-	gutter *gutter // puts a bar before the lines that the reader sees
-	screen *cli.Screen
-	nodes  []supervise.Node
-	reader supervise.Node // the node from which the run is read
+	out     io.Writer
+	gutter  *gutter // puts a bar before the lines that the reader sees
+	screen  *cli.Screen
+	cluster *demoCluster
 
+	runs     []event.RunID // all that the scenario has planned so far
 	hosts    []*demoHost
 	messages chan hostMessage
 	tail     <-chan arrival // the events of the followed run, as they arrive
@@ -62,9 +60,26 @@ func (r demoRun) takenOver() demoRun {
 	return r
 }
 
-func newScenario(t *cli.Terminal, nodes []supervise.Node) *scenario {
+func newScenario(t *cli.Terminal, cluster *demoCluster) *scenario {
 	g := &gutter{w: t.Out, colour: showsColours(t)}
-	return &scenario{out: t.Out, gutter: g, screen: cli.NewScreen(g), nodes: nodes, reader: readerOf(nodes), messages: make(chan hostMessage, 64)}
+	return &scenario{out: t.Out, gutter: g, screen: cli.NewScreen(g), cluster: cluster, messages: make(chan hostMessage, 64)}
+}
+
+// newRun gives a run and its thread their ids.
+func (d *scenario) newRun(name, thread string, window time.Duration) demoRun {
+	r := demoRun{id: event.RunID(d.cluster.idPrefix + name), thread: event.ThreadID(d.cluster.idPrefix + thread), window: window}
+	d.runs = append(d.runs, r.id)
+	return r
+}
+
+// cancelRuns ends the runs that a failed or interrupted demo has left open. They would wait for a host that never comes.
+func (d *scenario) cancelRuns(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTime)
+	defer cancel()
+	for _, id := range d.runs {
+		// Most have ended, or do not exist. If the cluster does not respond, it ends the others after their takeover window.
+		_, _ = d.cluster.checker.Cancel(ctx, id, "the demo has stopped", 0)
+	}
 }
 
 // close kills the remaining hosts and waits for all.
@@ -111,7 +126,8 @@ func (d *scenario) host(ctx context.Context, name string, r demoRun) (*demoHost,
 		lease = demoLease
 	}
 	args := []string{
-		"demo-host", "--server", supervise.URLs(d.nodes, ","), "--run", string(r.id), "--thread", string(r.thread), "--holder", strings.ReplaceAll(name, " ", "-"),
+		"demo-host", "--server", strings.Join(d.cluster.Server, ","), "--access=" + d.cluster.Access, "--agent=" + string(d.cluster.agent),
+		"--run=" + string(r.id), "--thread=" + string(r.thread), "--holder=" + d.cluster.idPrefix + strings.ReplaceAll(name, " ", "-"),
 		fmt.Sprintf("--lease-ms=%d", lease.Milliseconds()), fmt.Sprintf("--takeover-ms=%d", r.window.Milliseconds()), "--stays-in=" + r.stoppedIn,
 	}
 	if r.takeOver {
@@ -160,17 +176,16 @@ func (d *scenario) post(ctx context.Context, n hostMessage) {
 }
 
 // follow starts to read a run from its beginning.
-func (d *scenario) follow(ctx context.Context, run event.RunID) error {
-	cl, err := client.New(client.Config{Servers: []string{d.reader.URL()}, RetryFor: electionTime})
-	if err != nil {
-		return err
+func (d *scenario) follow(ctx context.Context, run event.RunID) {
+	if d.cluster.keepsRuns() {
+		d.say("web UI", cli.WebUIURL(d.cluster.Server[0], run))
 	}
 	tail := make(chan arrival, 16)
 	d.tail, d.read, d.ended, d.died = tail, nil, false, time.Time{}
 	d.screen = cli.NewScreen(d.gutter)
 	d.tails.Go(func() {
 		defer close(tail)
-		for rec, err := range cl.Tail(ctx, run, 0) {
+		for rec, err := range d.cluster.reader.Tail(ctx, run, 0) {
 			select {
 			case tail <- arrival{rec, err}:
 			case <-ctx.Done():
@@ -178,7 +193,6 @@ func (d *scenario) follow(ctx context.Context, run event.RunID) error {
 			}
 		}
 	})
-	return nil
 }
 
 // untilEnd prints events until the run has ended.
