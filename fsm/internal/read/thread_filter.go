@@ -128,7 +128,7 @@ func inChildThread(s *state.State, r *stored.Run) (isChild bool, err error) {
 // candidateThreads returns a small set that has all threads which the filter selects, or nil if it knows none.
 func candidateThreads(ctx context.Context, s *state.State, f *event.ThreadFilter) (among map[event.ThreadID]bool, err error) {
 	if !f.Metadata.IsZero() {
-		if among, err = labelledThreads(s, f.Metadata); among != nil || err != nil {
+		if among, err = LabelledThreads(s, f.Metadata); among != nil || err != nil {
 			return among, err
 		}
 	}
@@ -145,8 +145,8 @@ func candidateThreads(ctx context.Context, s *state.State, f *event.ThreadFilter
 	return among, nil
 }
 
-// labelledThreads is candidateThreads for a filter on metadata. Labels are the fields and values that the metadata must have.
-func labelledThreads(s *state.State, labels event.Labels) (among map[event.ThreadID]bool, err error) {
+// LabelledThreads returns a small set that has all threads whose metadata has these labels, or nil if it knows none.
+func LabelledThreads(s *state.State, labels event.Labels) (among map[event.ThreadID]bool, err error) {
 	among = make(map[event.ThreadID]bool)
 	var view *stored.View
 	// The index of labels in Badger does not have the changes since the last flush. So each thread whose metadata has changed

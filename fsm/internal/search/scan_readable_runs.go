@@ -21,10 +21,16 @@ import (
 
 // readable reports whether a caller may read the run.
 func readable(r read.ListedRun, may *event.Readable) bool {
-	return slices.Contains(may.Threads, r.Thread) || slices.Contains(may.Runs, r.ID) ||
-		slices.ContainsFunc(may.Prefixes, func(prefix string) bool {
-			return strings.HasPrefix(string(r.ID), prefix) || strings.HasPrefix(string(r.Thread), prefix)
-		})
+	return readableThread(r.Thread, may) || slices.Contains(may.Runs, r.ID) || hasGrantedPrefix(string(r.ID), may)
+}
+
+// readableThread reports whether a caller may read the thread. A grant can also cover a run without its thread.
+func readableThread(id event.ThreadID, may *event.Readable) bool {
+	return slices.Contains(may.Threads, id) || hasGrantedPrefix(string(id), may)
+}
+
+func hasGrantedPrefix(id string, may *event.Readable) bool {
+	return slices.ContainsFunc(may.Prefixes, func(prefix string) bool { return strings.HasPrefix(id, prefix) })
 }
 
 // untilCursor returns a cursor for a scan that wants only runs which were created before until. The runs that the cursor skips all
