@@ -68,13 +68,17 @@ func (s *search) isFull() bool {
 }
 
 func (s *search) run(ctx context.Context, from *searchCursor, deadline time.Time) error {
-	q, limit := &s.query, pageLimit{scan: s.scan, deadline: deadline}
+	limit := pageLimit{scan: s.scan, deadline: deadline}
 	// after is the stream id at which the scan begins. start finds it from the cursor.
 	after, err := s.start(ctx, from)
 	if err != nil {
 		return err
 	}
-	for r, err := range s.runs(ctx, s.may, &q.RunFilter, after) {
+	candidates, err := s.candidates(ctx, after)
+	if err != nil {
+		return err
+	}
+	for r, err := range candidates {
 		if err != nil {
 			return err
 		}
@@ -87,14 +91,18 @@ func (s *search) run(ctx context.Context, from *searchCursor, deadline time.Time
 			s.page.Cursor = at.String()
 			return nil
 		}
-		switch err := s.addHits(ctx, r, at); {
+		isSelected, err := s.hasMetadata(ctx, r)
+		if isSelected {
+			err = s.addHits(ctx, r, at)
+		}
+		switch {
 		// Only the archive has the run, and did not give it.
 		case errors.Is(err, errSkipped):
 			s.page.ArchivedRuns++
 		case err != nil:
 			return err
 		// A run that continues from the last page was counted there.
-		case at.passed == 0:
+		case isSelected && at.passed == 0:
 			s.page.ScannedRuns++
 		}
 		if s.page.Cursor != "" {
