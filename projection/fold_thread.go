@@ -17,6 +17,8 @@ type ThreadFold struct {
 	// Deleted is for the fold of a branch, too. It counts the deleted runs that the branch passes because the run after them names no
 	// parent. Their ids are not known any more.
 	Deleted uint64
+	// AfterDeleted has the runs of the branch that follow such deleted runs.
+	AfterDeleted []event.RunID
 }
 
 // ThreadRun is a run and the number of its events that were processed.

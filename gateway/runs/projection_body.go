@@ -168,6 +168,10 @@ func (part selection) appendBranch(dst []byte, branch *projection.ThreadFold) []
 		ids, _ := json.Marshal(projection.RunsOfNewest(branch, part.messages)) // they are strings
 		dst = append(append(dst, `,"messageRunIds":`...), ids...)
 		dst = projection.AppendRemovals(append(dst, `,"removals":`...), branch)
+		if len(branch.AfterDeleted) > 0 {
+			ids, _ := json.Marshal(branch.AfterDeleted)
+			dst = append(append(dst, `,"afterDeleted":`...), ids...)
+		}
 	}
 	if branch.Missing != "" {
 		dst = response.AppendString(append(dst, `,"missingRunId":`...), string(branch.Missing))

@@ -53,7 +53,7 @@ func (rd *ProjectionReader) foldBranchOnce(ctx context.Context, id event.RunID, 
 		err = rd.correctDenials(ctx, fold, all, runs, to)
 	}
 	out = projection.ThreadFold{Folds: []projection.Fold{fold}, Runs: threadRuns(runs), Missing: missing, Queued: queuedBefore(all, id)}
-	out.Deleted = deletedOnBranch(all, runs)
+	out.Deleted, out.AfterDeleted = deletedOnBranch(all, runs, 0)
 	out.Runs[len(runs)-1].Tail = to
 	return out, isCacheable(all, runs), err
 }

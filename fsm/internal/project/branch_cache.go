@@ -67,7 +67,8 @@ func (rd *ProjectionReader) BranchTranscript(ctx context.Context, id event.RunID
 		if continued, err := rd.continueBranch(ctx, t, run, at); err != nil {
 			t.fold = nil // it can be incomplete. The read below says whether the error lasts
 		} else if continued {
-			return projection.ThreadFold{Folds: []projection.Fold{t.fold}, Runs: t.branch.runs, Missing: t.branch.missing}, release, nil
+			b := &t.branch
+			return projection.ThreadFold{Folds: []projection.Fold{t.fold}, Runs: b.runs, Missing: b.missing, AfterDeleted: b.afterDeleted}, release, nil
 		}
 	}
 	// Otherwise compute the whole branch, without the entry's lock, and then put it into the cache.
@@ -84,7 +85,7 @@ func (rd *ProjectionReader) BranchTranscript(ctx context.Context, id event.RunID
 	if t.deleted != deleted || t.fold == nil || !t.isBeyond(end) {
 		// begun says that the fold has already begun the run at the cursor.
 		t.fold, t.at, t.begun, t.deleted = branch.Folds[0], end, true, deleted
-		t.branch = cachedBranch{head: run.SID, runs: branch.Runs, missing: branch.Missing}
+		t.branch = cachedBranch{head: run.SID, runs: branch.Runs, missing: branch.Missing, afterDeleted: branch.AfterDeleted}
 	}
 	return branch, release, nil
 }
@@ -155,6 +156,8 @@ func (rd *ProjectionReader) continueBranch(ctx context.Context, t *threadTranscr
 	// The chain begins with the old head, so it replaces the last of the cached runs.
 	t.branch.head, t.branch.runs = run.SID, append(t.branch.runs[:len(t.branch.runs)-1], threadRuns(chain)...)
 	t.branch.runs[len(t.branch.runs)-1].Tail = at
+	_, afterDeleted := deletedOnBranch(later, chain, later[0].Run.Ordinal)
+	t.branch.afterDeleted = append(t.branch.afterDeleted, afterDeleted...)
 	return true, nil
 }
 

@@ -66,21 +66,22 @@ func predecessor(turns []*state.RunRead, i int) event.RunID {
 }
 
 // deletedOnBranch counts the deleted runs that were created between a run without a parent and the run before it on the branch. It
-// would have followed them, unless they were skipped, which is not known any more. all are the runs of the thread.
-func deletedOnBranch(all, branch []*state.RunRead) (n uint64) {
-	if all[len(all)-1].Run.Ordinal < event.Ordinal(len(all)) {
-		return 0 // the thread has lost no run
+// would have followed them, unless they were skipped, which is not known any more. followers are these runs without a parent. all
+// are the runs of the thread from the position first on.
+func deletedOnBranch(all, branch []*state.RunRead, first event.Ordinal) (n uint64, followers []event.RunID) {
+	if all[len(all)-1].Run.Ordinal-first < event.Ordinal(len(all)) {
+		return 0, nil // the thread has lost no run
 	}
 	var counted uint64
 	for _, s := range branch {
 		existing, _ := slices.BinarySearchFunc(all, s, byCreation)
-		deletedBefore := uint64(s.Run.Ordinal) - uint64(existing)
+		deletedBefore := uint64(s.Run.Ordinal-first) - uint64(existing)
 		if s.Run.Parent == "" && deletedBefore > counted {
-			n += deletedBefore - counted
+			n, followers = n+deletedBefore-counted, append(followers, s.Run.ID)
 		}
 		counted = max(counted, deletedBefore) // a retry is newer than the runs that follow it
 	}
-	return n
+	return n, followers
 }
 
 func isRoot(r *stored.Run) bool { return r.Parent == r.ID }

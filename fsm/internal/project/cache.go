@@ -145,6 +145,8 @@ type cachedBranch struct {
 	head    stored.StreamID
 	runs    []projection.ThreadRun
 	missing event.RunID // the parent at which the branch stops because it was not found, or empty
+	// afterDeleted is [projection.ThreadFold.AfterDeleted].
+	afterDeleted []event.RunID
 }
 
 func newTranscriptCache(largeBytes int) *transcriptCache {
