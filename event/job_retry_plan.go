@@ -9,6 +9,8 @@ import "encoding/json"
 type RetryPlan struct {
 	// Input is that of the first run, without the messages, which the conversation has already. It can be nil.
 	Input json.RawMessage
+	// Existing is the run that retries the failed one already, if there is one. A new retry then only finds that run.
+	Existing RunID
 	// Leftover and Passed go into the [RetryNote].
 	Leftover Leftover
 	Passed   []RunID

@@ -25,37 +25,11 @@ import (
 
 // retryRun is POST /v1/runs/{runId}/retry. It creates the run that continues a failed one, or finds it.
 func (api *API) retryRun(c *gin.Context) error {
-	id, err := request.RunID(c)
-	if err != nil {
-		return err
-	}
 	note, err := readRetry(c)
 	if err != nil {
 		return err
 	}
-	ctx := c.Request.Context()
-	if err := api.State.Freshen(ctx); err != nil { // the run can have failed a moment ago
-		return err
-	}
-	failed, err := api.Reader.RunHead(ctx, id)
-	if err == nil {
-		err = access.Of(ctx).Thread(event.MayCreate, failed.ThreadID)
-	}
-	if err != nil {
-		return err
-	}
-	// Only writers of the thread may see the names of steps, and use the options that can repeat the effect of a step.
-	// errNotWriter is nil for a writer, and otherwise the error for using such an option.
-	errNotWriter := access.Of(ctx).Thread(event.MayWrite, failed.ThreadID)
-	if (note.Forced || note.From != "" || note.RetryKept) && errNotWriter != nil {
-		return errNotWriter
-	}
-	// A forced retry may pass over later runs of the thread that have done nothing.
-	note.MayPass = note.Forced
-	cmd, keptFailures, err := retryWith(ctx, api.Reader, api.Folds, &failed, note)
-	if refusal, ok := errors.AsType[*event.NotRetryable](err); ok && errNotWriter != nil {
-		refusal.Step, refusal.ChildRunID = "", ""
-	}
+	cmd, plan, isWriter, err := api.planRetry(c, note)
 	if err != nil {
 		return err
 	}
@@ -64,12 +38,44 @@ func (api *API) retryRun(c *gin.Context) error {
 	planned := event.RetryNoteOf(cmd.Started.Raw)
 	stored := planned
 	if err == nil && !res.Created {
-		stored, err = api.noteOfExisting(ctx, res, note)
+		stored, err = api.noteOfExisting(c.Request.Context(), res, note)
 	}
 	if err != nil {
 		return err
 	}
-	return api.respondWithRun(c, res, reportOfRetry(planned, stored, keptFailures, errNotWriter == nil))
+	return api.respondWithRun(c, res, reportOfRetry(planned, stored, plan.Doubts.Failed, isWriter))
+}
+
+// planRetry checks the caller's permissions, and builds the command that retries the run of the request's path.
+func (api *API) planRetry(c *gin.Context, note event.RetryNote) (cmd event.CreateRun, plan event.RetryPlan, isWriter bool, err error) {
+	id, err := request.RunID(c)
+	if err != nil {
+		return cmd, plan, false, err
+	}
+	ctx := c.Request.Context()
+	if err := api.State.Freshen(ctx); err != nil { // the run can have failed a moment ago
+		return cmd, plan, false, err
+	}
+	failed, err := api.Reader.RunHead(ctx, id)
+	if err == nil {
+		err = access.Of(ctx).Thread(event.MayCreate, failed.ThreadID)
+	}
+	if err != nil {
+		return cmd, plan, false, err
+	}
+	// Only writers of the thread may see the names of steps, and use the options that can repeat the effect of a step.
+	// errNotWriter is nil for a writer, and otherwise the error for using such an option.
+	errNotWriter := access.Of(ctx).Thread(event.MayWrite, failed.ThreadID)
+	if (note.Forced || note.From != "" || note.RetryKept) && errNotWriter != nil {
+		return cmd, plan, false, errNotWriter
+	}
+	// A forced retry may pass over later runs of the thread that have done nothing.
+	note.MayPass = note.Forced
+	cmd, plan, err = retryWith(ctx, api.Reader, api.Folds, &failed, note)
+	if refusal, ok := errors.AsType[*event.NotRetryable](err); ok && errNotWriter != nil {
+		refusal.Step, refusal.ChildRunID = "", ""
+	}
+	return cmd, plan, errNotWriter == nil, err
 }
 
 // maxFromBytes limits the name of the step from which a retry begins.

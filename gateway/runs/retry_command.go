@@ -33,25 +33,24 @@ func RetryKept(ctx context.Context, planner RetryPlanner, folds *flow.Folds, fai
 	return cmd, err
 }
 
-// retryWith builds the command for a retry with the options in note. It also returns the "kept failures": the failed steps that the
-// retry does not run again, although the log does not show whether the agent has handled them.
-func retryWith(ctx context.Context, planner RetryPlanner, folds *flow.Folds, failed *event.Run, note event.RetryNote) (cmd event.CreateRun, keptFailures []string, err error) {
+// retryWith builds the command for a retry with the options in note. The plan's Doubts.Failed are the "kept failures": the failed
+// steps that the retry does not run again, although the log does not show whether the agent has handled them.
+func retryWith(ctx context.Context, planner RetryPlanner, folds *flow.Folds, failed *event.Run, note event.RetryNote) (cmd event.CreateRun, plan event.RetryPlan, err error) {
 	// The note stores the rules for what a retry runs again, so that each of its hosts gets the same step records.
 	note.ByCause, note.ByCancel = true, true
 	// The prefix ends with the last ":" or "/": for "acme:jobs/7", it is "acme:jobs/".
 	prefix := string(failed.RunID[:strings.LastIndexAny(string(failed.RunID), ":/")+1])
 	cmd = event.CreateRun{Run: NewID(prefix, ""), Thread: failed.ThreadID, Parent: failed.RunID, Grammar: event.GrammarStrict, Retry: true, Force: note.Forced}
 	if len(cmd.Run) > event.MaxIDBytes {
-		return cmd, nil, response.Invalid("path", "runId", "leaves no room for the id of a retry after its last : or /")
+		return cmd, plan, response.Invalid("path", "runId", "leaves no room for the id of a retry after its last : or /")
 	}
 	// Planning reads the failed run. folds.Answer keeps that work within the node's limits for computing responses.
-	var plan event.RetryPlan
 	free, err := folds.Answer(ctx, func(ctx context.Context) (_ []byte, err error) {
 		plan, err = planner.PlanRetry(ctx, failed.RunID, cmd.Run, note)
 		return nil, err
 	})
 	if err != nil {
-		return cmd, nil, err
+		return cmd, plan, err
 	}
 	free()
 	note.Leftover = plan.Leftover // the messages and calls of the failed run that transcripts must leave out
@@ -64,5 +63,5 @@ func retryWith(ctx context.Context, planner RetryPlanner, folds *flow.Folds, fai
 	if err == nil {
 		err = copyDeferred(ctx, planner, &cmd)
 	}
-	return cmd, plan.Doubts.Failed, err
+	return cmd, plan, err
 }

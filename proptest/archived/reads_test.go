@@ -73,7 +73,7 @@ func lists(run, thread string) []request {
 	return []request{
 		get("/v1/runs?limit=1000"), get("/v1/runs?limit=1000&status=completed"), get("/v1/runs?limit=1000&threadId=" + thread),
 		get("/v1/threads?limit=1000"), get("/v1/streams"), get("/v1/changes?live=false&from=0", ndjson...),
-		{"HEAD", "/v1/stream/runs/" + run, "", nil}, get("/v1/runs/" + run + "/usage"), get("/v1/runs/" + run + "/kept-failures"),
+		{"HEAD", "/v1/stream/runs/" + run, "", nil}, get("/v1/runs/" + run + "/usage"), get("/v1/runs/" + run + "/kept-failures"), get("/v1/runs/" + run + "/retry"),
 	}
 }
 

@@ -44,6 +44,7 @@ func (rd *RetryReader) PlanRetry(ctx context.Context, failed, id event.RunID, no
 	}
 	// Doubts are the steps whose outcome the retry keeps, although that is only a guess. Add those whose children stay failed.
 	stayFailed, err := children.remainingFailures(ctx, draft.failedCalls, plan.Doubts)
+	plan.Existing = draft.existing
 	plan.Passed, plan.Doubts.Failed = draft.passed, append(plan.Doubts.Failed, stayFailed...)
 	return plan, err
 }
@@ -54,6 +55,7 @@ type retryDraft struct {
 	note event.RetryNote
 
 	plan        event.RetryPlan
+	existing    event.RunID   // the retry that the failed run has already
 	passed      []event.RunID // the later runs of the thread that the retry bypasses
 	causes      []awaitedCall // the steps in which the run has failed. Their children can prevent the retry
 	failedCalls []failedCall  // the steps whose children have failed
@@ -72,6 +74,9 @@ func (rd *RetryReader) fillDraft(d *retryDraft, log *earlierLog, chain []*earlie
 	d.passed = after.Passed
 	// If the failed run has a retry already, Apply returns that run. So the refusals that force overrides do not apply.
 	hasRetry := after.Retry != nil
+	if hasRetry {
+		d.existing = after.Retry.ID
+	}
 	d.note.Forced = d.note.Forced || hasRetry
 	if d.note.From != "" { // the request names a step that runs again, with all later ones
 		d.plan, err = rd.planFromStep(log, chain, d.id, d.note, cleanedUp)

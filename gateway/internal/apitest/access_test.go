@@ -459,7 +459,7 @@ func TestResponsesShowOnlyWhatTheCallerMayRead(t *testing.T) {
 		json, sse := []string{"Content-Type", "application/json"}, []string{"Accept", "text/event-stream"}
 		for _, r := range []row{
 			{"GET", "/v1/runs /v1/runs?holder=hidden-holder /v1/runs?threadId=globex:hidden-thread /v1/threads /v1/changes /v1/stream/_runs /v1/keys /v1/access /readyz /metrics /v1/cluster", "", [3]string{}, nil},
-			{"GET", "/v1/runs/ID:x /v1/runs/ID:x/transcript /v1/runs/ID:x/tools /v1/runs/ID:x/state /v1/runs/ID:x/outline /v1/runs/ID:x/usage /v1/runs/ID:x/kept-failures /v1/runs/ID:x/tool-errors /v1/runs/ID:x/markdown /v1/stream/runs/ID:x /v1/stream/ID:s /v1/stream/__ds/subscriptions/ID:sub", "", [3]string{}, nil},
+			{"GET", "/v1/runs/ID:x /v1/runs/ID:x/transcript /v1/runs/ID:x/tools /v1/runs/ID:x/state /v1/runs/ID:x/outline /v1/runs/ID:x/usage /v1/runs/ID:x/kept-failures /v1/runs/ID:x/retry /v1/runs/ID:x/tool-errors /v1/runs/ID:x/markdown /v1/stream/runs/ID:x /v1/stream/ID:s /v1/stream/__ds/subscriptions/ID:sub", "", [3]string{}, nil},
 			{"GET", "/v1/runs/ID:x/events?live=false /v1/threads/ID:hidden-thread/events?live=false", "", [3]string{}, sse},
 			{"POST", "/v1/runs", `{"runId":"ID:x"}`, [3]string{}, nil}, {"POST", "/v1/runs", `{"runId":"ID:x","holder":"thief"}`, [3]string{}, nil}, {"POST", "/v1/runs", `{"threadId":"acme:42","parentRunId":"ID:x"}`, [3]string{}, nil},
 			{"POST", "/v1/runs", `{"threadId":"initech:t","parentRunId":"ID:x"}`, [3]string{}, nil}, {"POST", "/v1/runs/ID:x/events", `{"type":"RUN_STARTED"}`, [3]string{}, nil},

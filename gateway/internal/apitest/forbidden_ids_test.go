@@ -31,7 +31,7 @@ func TestForbiddenIsUnknown(t *testing.T) {
 		method, below, body string
 		headers             []string
 	}{
-		{"GET", "", "", nil}, {"HEAD", "", "", nil}, {"GET", "/transcript", "", nil}, {"GET", "/tools", "", nil}, {"GET", "/markdown", "", nil}, {"GET", "/usage", "", nil}, {"GET", "/kept-failures", "", nil}, {"GET", "/first-input", "", nil}, {"GET", "/state?scope=thread", "", nil}, {"GET", "/outline", "", nil},
+		{"GET", "", "", nil}, {"HEAD", "", "", nil}, {"GET", "/transcript", "", nil}, {"GET", "/tools", "", nil}, {"GET", "/markdown", "", nil}, {"GET", "/usage", "", nil}, {"GET", "/kept-failures", "", nil}, {"GET", "/retry", "", nil}, {"GET", "/first-input", "", nil}, {"GET", "/state?scope=thread", "", nil}, {"GET", "/outline", "", nil},
 		{"GET", "/events", "", nil}, {"GET", "/events", "", sse}, {"GET", "/events?join=snapshot", "", sse}, {"GET", "?minOffset=1", "", nil},
 		{"POST", "/events", custom(1), nil}, {"POST", "/events", started(), nil}, {"POST", "/replay", "[" + started() + "]", nil},
 		{"PATCH", "", `{"metadata":{"a":1}}`, nil}, {"PATCH", "", `{"retainMs":1000}`, nil}, {"DELETE", "", "", nil},

@@ -267,6 +267,7 @@ func (c *conformance) retries() {
 	h.end("a", records(`{"begin":"a#1"}`, `{"step":"a#1","error":"e"}`, `{"begin":"b#1"}`)+agentFailed)
 	id := h.retry("a")
 	c.check(200, "POST", "/v1/runs/a/retry", "")
+	c.check(200, "GET", "/v1/runs/a/retry", "")
 	c.check(200, "POST", "/v1/claims", `{"holder":"h"}`)
 	c.check(200, "GET", "/v1/runs/"+id+"/records?earlier=true&retried=true", "")
 	c.check(200, "GET", "/v1/runs", "")
