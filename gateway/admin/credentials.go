@@ -26,8 +26,18 @@ func (api *API) secured(h request.Handler) request.Handler {
 	return h
 }
 
-// getAccess is GET /v1/access. It tells who is calling.
+// getAccess is GET /v1/access. It tells who is calling. With consistency=linearizable, it also shows that the node is up to date.
 func (api *API) getAccess(c *gin.Context) error {
+	q := request.NewQuery(c.Request)
+	isLinearizable := q.OneOf("consistency", "local", "local", "linearizable") == "linearizable"
+	if q.Err != nil {
+		return q.Err
+	}
+	if isLinearizable {
+		if err := api.State.Freshen(c.Request.Context()); err != nil {
+			return err
+		}
+	}
 	body := struct {
 		Open      bool          `json:"open"` // the node has no access control
 		Key       event.KeyID   `json:"key,omitempty"`

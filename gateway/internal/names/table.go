@@ -134,6 +134,7 @@ var routes = map[string]Route{
 	"GET /v1/streams": {Query: words("prefix", paged)},
 
 	// Access
+	"GET /v1/access":           {Query: words("consistency")},
 	"POST /v1/tickets":         {Fields: words("grants expiresInMs sub")},
 	"POST /v1/keys":            {Fields: words("grants expiresInMs name")},
 	"POST /v1/keys/:id/rotate": {Fields: words("graceMs")},
