@@ -1,5 +1,6 @@
 // The JSON of the HTTP API, as far as the web UI reads it. docs/openapi.yaml describes it completely.
 import type { TemplateResult } from "lit-html";
+import type { Follower } from "./api/follower.js";
 
 export type Status = "running" | "completed" | "waiting" | "cancelled" | "failed" | "lost";
 
@@ -10,7 +11,7 @@ export interface Run {
   ended: boolean;
   epoch: number;
   tail: number;
-  lease: { holder: string; leaseMs: number; state: "held" | "lapsed" | "released" } | null;
+  lease: { holder: string; leaseMs: number; state?: "held" | "lapsed" | "released" } | null;
   earlierHolders?: { epoch: number; holder: string }[];
   startedAt: number;
   updatedAt: number;
@@ -477,8 +478,14 @@ export interface Frame {
   show(title: string, view: () => Drawn, drawn?: () => void): void;
   /** Draws the web UI again. Many calls in one frame cost as much as one. */
   draw(): void;
-  /** Says whether the web UI follows live data. undefined: there is nothing to follow. */
-  live(connected: boolean | undefined): void;
+  /** Keeps the view's data current: calls load at once, unless isLoaded is set, and then again and again. */
+  follow(load: () => Promise<unknown>, options: { everyMs: number; isLoaded?: boolean }): Follower;
+  /** Repeats a load until it succeeds. The frame shows its errors. */
+  untilLoaded<V>(load: () => Promise<V>, signal?: AbortSignal): Promise<V>;
+  /** Says that a view which follows no changes loads its data anew. The frame shows the age of that data. */
+  startsSnapshot(): void;
+  /** Whether the frame warns that the data is out of date. */
+  readonly isStale: boolean;
   /** Shows a message for a few seconds. */
   notice(text: string): void;
   /** Shows why the web UI cannot show its data. If the cause is temporary, what is shown stays. */
