@@ -13,6 +13,8 @@ import { getExact, runPath } from "./api/request.js";
  * @property {string[]} [messageRunIds] the run that has brought each message
  * @property {{runId: string, messages: number}[]} [removals] how many messages of earlier runs a run has removed
  * @property {string[]} runIds the oldest first
+ * @property {string} [threadId] that of its head
+ * @property {string[]} [afterDeleted] its runs that directly follow deleted runs
  * @property {string} [missingRunId] a run that the branch follows, but that the thread does not have
  */
 
@@ -129,17 +131,26 @@ export class VersionNotes {
   }
 
   /**
-   * Links to the newest branch that contains a run. Its head is the newest run that descends from that run.
+   * Returns the head of the newest branch that contains a run, which is the newest run that descends from it. For the
+   * thread's newest branch, it returns undefined.
+   * @param {string} runId
+   */
+  headOf(runId) {
+    const descendants = new Set([runId]);
+    for (const [id, followed] of this.#follows) if (descendants.has(followed)) descendants.add(id);
+    const head = [...descendants].at(-1) ?? runId;
+    return head === [...this.#follows.keys()].at(-1) ? undefined : head;
+  }
+
+  /**
+   * Links to the newest branch that contains a run.
    * @param {string | undefined} runId
    * @param {string} text
    */
   #link(runId, text) {
     if (!runId) return nothing;
-    const descendants = new Set([runId]);
-    for (const [id, followed] of this.#follows) if (descendants.has(followed)) descendants.add(id);
-    const head = [...descendants].at(-1) ?? runId;
-    const isNewest = head === [...this.#follows.keys()].at(-1);
-    return html`<a href=${isNewest ? location.pathname : `?${new URLSearchParams({ head })}`}>${text}</a>`;
+    const head = this.headOf(runId);
+    return html`<a href=${head ? `?${new URLSearchParams({ head })}` : location.pathname}>${text}</a>`;
   }
 }
 
