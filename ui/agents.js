@@ -2,7 +2,7 @@
 import { html, nothing } from "./libraries/lit-html/lit-html.js";
 import { copyCurl, curl } from "./copy-button.js";
 import { mayAnywhere } from "./api/permissions.js";
-import { get, isTemporary, post, Problem } from "./api/request.js";
+import { get, post, Problem } from "./api/request.js";
 import { Schedules } from "./schedules.js";
 import { agentTable } from "./agent-table.js";
 
@@ -13,13 +13,9 @@ const pollMs = 2000;
 /** @param {Frame} frame */
 export async function open(frame) {
   const view = new AgentsView(frame);
-  await view.load();
+  await frame.untilLoaded(() => view.load());
+  view.follower = frame.follow(() => view.load(), { everyMs: pollMs, isLoaded: true });
   frame.show("Agents", () => view.draw());
-  for (;;) {
-    await new Promise((next) => setTimeout(next, pollMs));
-    // After a temporary error, the page only says that it is not live, and the next poll tries again.
-    if (!document.hidden) await view.load().catch((e) => (isTemporary(e) ? frame.live(false) : frame.fail(e)));
-  }
 }
 
 /** A credential may see only one of the two lists. The other one is then a Problem. */
@@ -28,24 +24,22 @@ class AgentsView {
   #agentList = { agents: [] };
   /** @type {SchedulePage | Problem} */
   #schedulePage = { schedules: [] };
-  /** Numbers the loads, so that the response to an earlier one can be dropped. */
-  #newestRequest = 0;
+  /** @type {Agent[]} the rows of the last drawing */
+  #drawnAgents = [];
+  /** @type {import("./api/follower.js").Follower | undefined} */
+  follower;
 
   /** @param {Frame} frame */
   constructor(frame) {
     this.frame = frame;
     /** @type {Schedules} */
-    this.schedules = new Schedules(frame.query, () => this.load().catch(frame.fail));
+    this.schedules = new Schedules(frame.query, () => this.follower?.reload());
   }
 
   async load() {
-    const request = ++this.#newestRequest;
     const responses = await Promise.all([getUnlessForbidden("/v1/agents"), getUnlessForbidden(this.schedules.path)]);
-    if (request !== this.#newestRequest) return; // somebody has paused, resumed or filtered meanwhile
     [this.#agentList, this.#schedulePage] = responses;
     if (this.#agentList instanceof Problem && this.#schedulePage instanceof Problem) throw this.#agentList;
-    this.frame.live(true);
-    this.frame.draw();
   }
 
   draw() {
@@ -58,13 +52,31 @@ class AgentsView {
         role="status">All agents are paused. No host gets a run, no schedule creates one, and no webhook is sent.</p>`
       : nothing;
     const table = agentList
-      ? agentTable(agentList.agents, allPaused, (paused, name) => this.#pauseButton(paused, name))
+      ? agentTable(this.#rows(agentList.agents), allPaused, (paused, name) => this.#pauseButton(paused, name))
       : html`<p class="dim">The list of agents needs the permission <code>observe</code>.</p>`;
     return html`<section class="agents">
       <div class="bar"><h1>Agents</h1><span class="space"></span>${copyCurl(() => curl("/v1/agents"))}${toggleAll}</div>
       ${pauseNote}
       ${table}
       ${this.schedules.draw(schedulePage, allPaused)}</section>`;
+  }
+
+  /**
+   * While the pointer is over the table, each row keeps its place, so that a click meets the agent that the user has
+   * aimed at. New agents then come last, and one that the node no longer lists stays without runs.
+   * @param {Agent[]} agents
+   */
+  #rows(agents) {
+    const isAimedAt = document.querySelector("table[aria-label=Agents]:hover");
+    const places = (isAimedAt ? this.#drawnAgents : []).map(({ agent }) => ({
+      agent,
+      hosts: 0,
+      running: 0,
+      oldestReadyMs: 0,
+    }));
+    // A later entry with the same key keeps the position of the first.
+    this.#drawnAgents = [...new Map([...places, ...agents].map((row) => [row.agent, row])).values()];
+    return this.#drawnAgents;
   }
 
   /**
@@ -75,8 +87,7 @@ class AgentsView {
     if (!mayAnywhere("operate")) return nothing;
     const { frame } = this;
     const verb = paused ? "Resume" : "Pause";
-    const onClick = () =>
-      this.#setPaused(!paused, name).catch((e) => (e instanceof Problem ? frame.notice(e.message) : frame.fail(e)));
+    const onClick = () => this.#setPaused(!paused, name).catch((e) => frame.notice(e.message));
     const label = name === undefined ? nothing : `${verb} ${name || "the runs without a name"}`;
     return html`<button aria-label=${label} @click=${onClick}>${verb}${name === undefined ? " all" : ""}</button>`;
   }
@@ -89,7 +100,7 @@ class AgentsView {
     if (name === undefined && !confirm(paused ? pauseAll : resumeAll)) return;
     const path = name === undefined ? "/v1/agents" : `/v1/agents/${encodeURIComponent(name)}`;
     await post(path, JSON.stringify({ paused }), "PATCH");
-    await this.load();
+    await this.follower?.reload();
   }
 }
 

@@ -1,13 +1,16 @@
-// The entry point of the web UI. It draws the frame around every view (navigation, connection state and errors), and
+// The entry point of the web UI. It draws the frame around every view (navigation, the data's age and errors), and
 // loads the view that the URL's path names.
 import { render, html, nothing } from "./libraries/lit-html/lit-html.js";
 import { listenForSlash, searchBox } from "./search/search-box.js";
 import { authorization, signIn, signOut } from "./api/credential.js";
-import { watchCredential } from "./api/credential-watch.js";
+import { guardRestoredPage } from "./api/credential-watch.js";
+import { Freshness } from "./api/freshness.js";
 import { loadPermissions } from "./api/permissions.js";
-import { isArchiveError, isTemporary, Problem } from "./api/request.js";
+import { isArchiveError, isTemporary, NoResponse, Problem } from "./api/request.js";
+import { ageMark, ageText, staleWarning } from "./age-mark.js";
 
 /** @import { Drawn, Frame } from "./types.d.ts" */
+/** @import { Age } from "./api/freshness.js" */
 
 const [, section = "", id = ""] = location.pathname.match(/\/ui\/?([^/]*)\/?([^/]*)/) ?? [];
 const root = /** @type {HTMLElement} */ (document.getElementById("app"));
@@ -16,12 +19,24 @@ const icon = new URL("./icon.svg", import.meta.url).pathname;
 const noticeMs = 6000;
 
 /**
- * What the page shows. `view` draws the main content, and `drawn` is called after each drawing. `live` says whether the
- * view's live data is connected. An `error` replaces the view, and a `notice` is shown beside it for a few seconds.
- * `rejected` says why the cluster no longer accepts the credential. It replaces all of these for good.
- * @type {{view?: () => Drawn, drawn?: () => void, live?: boolean, error?: unknown, notice?: string, rejected?: Problem}}
+ * What the page shows. `view` draws the main content, and `drawn` is called after each drawing. An `error` replaces the
+ * view, and a `notice` is shown beside it for a few seconds. `rejected` says why the cluster does not accept the
+ * credential. It replaces all of these for good.
+ * @type {{view?: () => Drawn, drawn?: () => void, error?: unknown, notice?: string, rejected?: Problem}}
  */
 const state = {};
+
+const freshness = new Freshness(() => {
+  const { failure } = freshness;
+  if (isRejection(failure)) frame.fail(failure);
+  else frame.draw();
+});
+
+/**
+ * @param {unknown} error
+ * @returns {error is Problem}
+ */
+const isRejection = (error) => error instanceof Problem && error.status === 401;
 
 /** @type {Frame} what each view gets in order to draw itself, and to report errors */
 const frame = {
@@ -30,17 +45,21 @@ const frame = {
   show(title, view, drawn) {
     if (state.rejected) return;
     document.title = `${title} · runlog`;
-    Object.assign(state, { view, drawn, error: undefined });
+    Object.assign(state, { view, drawn });
+    freshness.snapshotAt ??= Date.now();
     frame.draw();
   },
   draw() {
     // A long text that grows is expensive to format. So wait until `earliestDrawAt`, which `drawNow` sets.
     drawTimer ??= setTimeout(() => requestAnimationFrame(drawNow), Math.max(0, earliestDrawAt - performance.now()));
   },
-  live(connected) {
-    if (state.live === connected) return;
-    state.live = connected;
-    frame.draw();
+  follow: (load, options) => freshness.follow(load, options),
+  untilLoaded: (load, signal) => freshness.untilLoaded(load, signal),
+  startsSnapshot() {
+    freshness.snapshotAt = Date.now();
+  },
+  get isStale() {
+    return freshness.age.state === "stale";
   },
   notice(text) {
     state.notice = text;
@@ -55,43 +74,64 @@ const frame = {
     console.info(error);
     // A view that is shown already survives a temporary error.
     if (state.view && isTemporary(error)) {
-      frame.notice(isArchiveError(error) ? error.message : "The node does not respond at the moment. Try it again.");
+      if (!frame.isStale) frame.notice(noticeOf(error));
       return;
     }
+    freshness.stop();
     state.error = error;
-    state.drawn = undefined;
-    frame.live(undefined);
-    frame.draw();
+    if (!isRejection(error)) return frame.draw();
+    Object.assign(state, { rejected: error, notice: undefined });
+    document.title = "Sign in · runlog";
+    drawNow(); // a hidden tab gets no animation frame
   },
 };
+
+/** @param {unknown} error a temporary one */
+function noticeOf(error) {
+  const explainsItself = isArchiveError(error) || error instanceof NoResponse;
+  return explainsItself ? error.message : "The node does not respond at the moment. Try it again.";
+}
+
 /** @type {ReturnType<typeof setTimeout> | undefined} */
 let drawTimer;
 let earliestDrawAt = 0;
+let drawnAge = "";
 
 function drawNow() {
   drawTimer = undefined;
   const start = performance.now();
   const focused = /** @type {HTMLElement | null} */ (document.activeElement);
-  render(shell(), root);
+  const { age } = freshness;
+  const error = shownError(age);
+  drawnAge = ageText(age);
+  render(shell(age, error), root);
   // An element loses the focus when its list moves it.
   if (focused !== document.activeElement) focused?.focus({ preventScroll: true });
-  state.drawn?.();
+  if (!error) state.drawn?.();
   // Pause twice as long as this drawing took, so that drawing takes at most about a third of the time.
   earliestDrawAt = start + 3 * (performance.now() - start);
 }
 
-function connectionText() {
-  if (state.live === undefined || state.rejected) return "";
-  return state.live ? "live" : "reconnecting…";
+/**
+ * The error that replaces the view, if there is one.
+ * @param {Age} age
+ */
+function shownError(age) {
+  const waitsForArchive = !state.view && isArchiveError(age.error);
+  return state.rejected ?? state.error ?? freshness.failure ?? (waitsForArchive ? age.error : undefined);
 }
 
-function mainContent() {
-  if (state.rejected) return signIn(state.rejected);
-  if (state.error) return failure(state.error);
+/** @param {unknown} error */
+function mainContent(error) {
+  if (error) return failure(error);
   return state.view ? state.view() : html`<h1 class="empty">Loading…</h1>`;
 }
 
-const shell = () => html`
+/**
+ * @param {Age} age
+ * @param {unknown} error
+ */
+const shell = (age, error) => html`
   <a class="skip" href="#main">Skip to content</a>
   <header class="top">
     <a class="brand" href="/ui/"><img src=${icon} alt="" width="20" height="20">runlog</a>
@@ -105,11 +145,12 @@ const shell = () => html`
       ${link("/docs", "Manual", false)}
     </nav>
     ${searchBox(section === "search" ? frame.query : new URLSearchParams())}
-    <span class="connection" role="status" data-live=${String(state.live ?? "")}>${connectionText()}</span>
+    ${error ? nothing : ageMark(age)}
     ${authorization().authorization ? signOut() : nothing}
   </header>
-  <main id="main" tabindex="-1">${mainContent()}</main>
-  ${state.notice ? html`<p class="notice" role="alert">${state.notice}</p>` : nothing}`;
+  <main id="main" tabindex="-1" data-age=${age.state}>${mainContent(error)}</main>
+  <div class="overlays">${state.notice ? html`<p class="notice" role="alert">${state.notice}</p>` : nothing}
+    ${error ? nothing : staleWarning(age)}</div>`;
 
 /**
  * @param {string} href
@@ -134,13 +175,10 @@ function failure(error) {
 
 /** @param {Problem} problem */
 const archiveFailure = (problem) => {
-  const retryButton = isTemporary(problem)
-    ? html`<button class="primary" @click=${() => location.reload()}>Try again</button> `
-    : nothing;
   const title = isTemporary(problem) ? "The archive does not respond" : "The archive is damaged";
   return html`<section class="problem" role="alert">
-  <h1>${title}</h1><p>${problem.message}</p>
-  <p>${retryButton}<a href="/ui/cluster">The state of the archive</a></p></section>`;
+  <h1>${title}</h1><p>${problem.message}${isTemporary(problem) ? " The page also does that by itself." : ""}</p>
+  <p><a href="/ui/cluster">The state of the archive</a></p></section>`;
 };
 
 /** @param {string} part */
@@ -165,15 +203,16 @@ const views = {
 };
 
 listenForSlash();
-watchCredential(root, (problem) => {
-  Object.assign(state, { rejected: problem, drawn: undefined, notice: undefined });
-  document.title = "Sign in · runlog";
-  drawNow();
-});
+guardRestoredPage(root);
 frame.draw();
+// Data grows old without any event.
+setInterval(() => {
+  if (!document.hidden && ageText(freshness.age) !== drawnAge) frame.draw();
+}, 500);
+document.addEventListener("visibilitychange", frame.draw);
 // The cluster view uses no permissions, so it does not wait for them.
 if (Object.hasOwn(views, section))
-  Promise.all([views[section](), section === "cluster" || loadPermissions()])
+  Promise.all([views[section](), section === "cluster" || frame.untilLoaded(loadPermissions)])
     .then(([view]) => view.open(frame))
     .catch(frame.fail);
 else frame.fail(new Problem(404, { detail: `There is no page at ${location.pathname}.` }));

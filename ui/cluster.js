@@ -2,8 +2,8 @@
 import { html, nothing } from "./libraries/lit-html/lit-html.js";
 import { archive } from "./archive-status.js";
 import { copyCurl, curl } from "./copy-button.js";
-import { get, isTemporary, Problem } from "./api/request.js";
-import { count, number, roundDuration } from "./text/format.js";
+import { get, Problem } from "./api/request.js";
+import { clock, count, number, roundDuration } from "./text/format.js";
 
 /** @import { Archive, Frame } from "./types.d.ts" */
 
@@ -34,14 +34,13 @@ export async function open(frame) {
     [cluster, readiness, retention, archiveStatus] = await Promise.all([
       get("/v1/cluster"),
       // A node that is not ready responds with 503.
-      get("/readyz").catch((e) => (e instanceof Problem && e.body?.checks ? e.body : null)),
-      get("/v1/cluster/retention").catch(() => null),
-      get("/v1/cluster/archive").catch(() => null),
+      get("/readyz").catch((e) => (e instanceof Problem && e.body?.checks ? e.body : withoutPart(e))),
+      get("/v1/cluster/retention").catch(withoutPart),
+      get("/v1/cluster/archive").catch(withoutPart),
     ]);
-    frame.live(true);
-    frame.draw();
   };
-  await load();
+  await frame.untilLoaded(load);
+  const follower = frame.follow(load, { everyMs: pollMs, isLoaded: true });
   frame.show(
     "Cluster",
     () => html`
@@ -53,23 +52,33 @@ export async function open(frame) {
         scope="col" class="number wide">Applied entries</th><th scope="col" class="wide">State</th><th scope="col"
         class="wide">Version</th></tr></thead>
       <tbody>${cluster.nodes.map(node)}</tbody></table>
-    ${readiness ? readinessSection(readiness) : nothing}
+    ${readiness ? readinessSection(readiness, frame.isStale && !follower.isCurrent ? follower.loadedAt : undefined) : nothing}
     ${archiveStatus ? archive(archiveStatus) : nothing}
     ${retention ? html`<p class="dim">${retentionText(retention)} Cluster ${cluster.clusterId}.</p>` : nothing}`,
   );
-  setInterval(() => {
-    if (!document.hidden) load().catch((e) => (isTemporary(e) ? frame.live(false) : frame.fail(e)));
-  }, pollMs);
 }
 
-/** @param {Readiness} readiness */
-function readinessSection({ ready, checks }) {
+/**
+ * The view does without a part that the node refuses, as it does without a leader. A lost request fails the whole load.
+ * @param {unknown} error
+ */
+const withoutPart = (error) => (error instanceof Problem ? null : Promise.reject(error));
+
+/**
+ * @param {Readiness} readiness
+ * @param {number | undefined} lastSeenAt when the node has last responded, if it no longer does
+ */
+function readinessSection({ ready, checks }, lastSeenAt) {
   const items = checks.map((check) => {
     const failedMark = check.ok ? "" : html` <b class="bad">failed</b>`;
     return html`<li data-check=${check.name}
       data-ok=${String(check.ok)}><b>${check.name}</b>${check.detail}${failedMark}</li>`;
   });
-  return html`<h2>This node is ${ready ? "ready" : html`<span class="bad">not ready</span>`}</h2>
+  const state = ready ? "ready" : html`<span class="bad">not ready</span>`;
+  const heading = lastSeenAt
+    ? html`This node <span class="bad">does not respond</span>. It was ${state} at ${clock(lastSeenAt)}`
+    : html`This node is ${state}`;
+  return html`<h2>${heading}</h2>
     <ul class="checks">${items}</ul>`;
 }
 

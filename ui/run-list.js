@@ -4,34 +4,25 @@ import { repeat } from "./libraries/lit-html/directives/repeat.js";
 import { BulkActions } from "./bulk/dialog.js";
 import { FailureCauses } from "./list-failure-causes.js";
 import { copyCurl, curl } from "./copy-button.js";
-import { Filters, ofThread } from "./search/filters.js";
+import { Filters, ofRuns } from "./search/filters.js";
 import { threadsLink } from "./search/threads-by-metadata.js";
-import { followChanges, throttled } from "./api/change-feed.js";
+import { authorization } from "./api/credential.js";
+import { wakeOnChanges } from "./api/change-feed.js";
 import { summaryHeads } from "./list-cells.js";
 import { waits } from "./wait-status.js";
-import { RunListPages } from "./run-list-pages.js";
+import { PagedList } from "./paged-list.js";
 import { runRow } from "./run-list-row.js";
 
-/** @import { Frame } from "./types.d.ts" */
+/** @import { Frame, Run } from "./types.d.ts" */
 
 // The filters of this view. The type `Route` in search/filters.js explains the fields.
 const route = {
-  chipLabels: {
-    ...ofThread,
-    holder: "holder",
-    lease: "lease",
-    agent: "agent",
-    callerRunId: "children of",
-    tool: "runs that called",
-    inheritMetadata: "with their children and resumed runs",
-    minDurationMs: "runs that lasted at least",
-  },
+  chipLabels: ofRuns,
   hidesChildren: true,
   filtersWithControls: ["status", "prefix", "wait"],
   defaultPeriod: "all",
 };
 const statuses = ["running", "waiting", "completed", "failed", "lost", "cancelled"];
-const pageSize = 100;
 
 const interruptsNote = html`<p class="dim" role="note">These runs stay in the list after a decision. <a
   href="/ui/interrupts">Interrupts</a> has those that still need one.</p>`;
@@ -44,28 +35,14 @@ const pollMs = 5000;
  * Shows the list, and keeps it up to date.
  * @param {Frame} frame the web UI around this view. `frame.draw` draws the view again, and `frame.fail` shows an error
  */
-export async function open(frame) {
+export function open(frame) {
   const view = new RunListView(frame);
-  const { pages } = view;
   frame.show(
     "Runs",
     () => view.draw(),
     () => view.bulk.drawn(), // after each drawing: opens or closes the dialog of an action on many runs
   );
-
-  const reload = throttled(() => view.load(), frame.fail);
-  await followChanges(frame, ({ change, runId }) => {
-    // A reload keeps the older pages, so a deleted run must be removed here.
-    if (change === "deleted" || change === "purged") pages.remove(runId);
-    view.highlight(runId);
-    reload();
-  });
-  await view.load();
-  setInterval(() => {
-    if (document.hidden) return;
-    frame.draw(); // times count up
-    if (!pages.runs || pages.runs.some((run) => !run.ended)) reload(); // the change feed does not report new events
-  }, pollMs);
+  wakeOnChanges(view.follower, (change) => change && view.highlight(change.runId));
 }
 
 class RunListView {
@@ -77,23 +54,27 @@ class RunListView {
     this.frame = frame;
     this.causes = new FailureCauses(frame.draw);
     this.bulk = new BulkActions(frame);
-    this.pages = new RunListPages((runs) => {
-      this.causes.read(runs); // loads the errors of the failed runs, which the API's list lacks
-      frame.draw();
-    });
+    /** @type {PagedList<Run>} */
+    this.list = new PagedList(
+      "runs",
+      (run) => run.runId,
+      (run) => run.startedAt,
+    );
     this.filters = new Filters(frame.query, route, () => {
-      this.pages.clear();
+      this.list.clear();
       frame.draw();
-      this.load().catch(frame.fail);
+      this.follower.reload();
     });
+    this.follower = frame.follow(() => this.#load(), { everyMs: pollMs });
   }
 
   get #path() {
-    return `/v1/runs?${new URLSearchParams([...this.filters.forRequest(), ["summary", "true"], ["limit", String(pageSize)]])}`;
+    return `/v1/runs?${new URLSearchParams([...this.filters.forRequest(), ["summary", "true"]])}`;
   }
 
-  load() {
-    return this.pages.loadNewest(this.#path);
+  async #load() {
+    await this.list.load(this.#path);
+    this.causes.read(this.list.rows ?? []); // loads the errors of the failed runs, which the API's list lacks
   }
 
   /** @param {string} runId */
@@ -106,15 +87,18 @@ class RunListView {
   }
 
   draw() {
-    const { frame, filters, bulk, pages } = this;
-    const loadOlder = () => pages.loadOlder().catch(frame.fail);
+    const { frame, filters, bulk, list } = this;
+    const loadOlder = () => {
+      list.includeOlder();
+      this.follower.reload();
+    };
     // `filters.others` draws the filters that have no control in the toolbar.
     return html`
     ${this.#toolbar()}
     ${filters.others()}${threadsLink(frame.query)}${bulk.dialog()}
     ${frame.query.get("status") === "waiting" ? interruptsNote : nothing}
     ${this.#table()}
-    ${pages.nextPagePath ? html`<button @click=${loadOlder}>Older runs</button>` : nothing}`;
+    ${list.hasMore ? html`<button @click=${loadOlder}>Older runs</button>` : nothing}`;
   }
 
   #toolbar() {
@@ -149,7 +133,7 @@ class RunListView {
   }
 
   #table() {
-    const { runs } = this.pages;
+    const runs = this.list.rows;
     if (!runs) return html`<p class="empty">Loading…</p>`;
     if (runs.length === 0) return html`<div class="empty">${this.#emptyText()}</div>`;
     const rows = repeat(
@@ -165,9 +149,16 @@ class RunListView {
   }
 
   #emptyText() {
-    if (this.pages.nextPagePath) return "None of the newest runs matches.";
+    if (this.list.hasMore) return "None of the newest runs matches.";
     if (this.frame.query.size > 0) return "No run matches.";
     const command = curl("/v1/runs/hello/events", '[{"type":"RUN_STARTED"}]');
-    return html`No run yet. <code>runlog demo</code> shows one, and this command begins one:<pre>${command}</pre>`;
+    return html`No run yet. This command shows a run whose host dies:<pre>${demoCommand()}</pre>
+      <p>And this one begins a run:</p><pre>${command}</pre>`;
   }
+}
+
+function demoCommand() {
+  // The brackets of an IPv6 address are a pattern for a shell.
+  const server = location.origin.includes("[") ? `'${location.origin}'` : location.origin;
+  return `runlog demo --server ${server}${authorization().authorization ? " --access operator.json" : ""}`;
 }

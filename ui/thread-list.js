@@ -2,11 +2,11 @@
 import { html, nothing } from "./libraries/lit-html/lit-html.js";
 import { repeat } from "./libraries/lit-html/directives/repeat.js";
 import { copyCurl, curl } from "./copy-button.js";
-import { Filters } from "./search/filters.js";
+import { Filters, ofThreads } from "./search/filters.js";
 import { runsWithMetadata, threadsOf } from "./search/threads-by-metadata.js";
 import { titleIn } from "./metadata-chips.js";
-import { followChanges, throttled } from "./api/change-feed.js";
-import { get, withCursor } from "./api/request.js";
+import { wakeOnChanges } from "./api/change-feed.js";
+import { PagedList } from "./paged-list.js";
 import { agentCell, summaryCells, summaryHeads, titleCell } from "./list-cells.js";
 import { ago, number } from "./text/format.js";
 
@@ -23,69 +23,59 @@ import { ago, number } from "./text/format.js";
  * @property {Metadata} [metadata]
  */
 
+const pollMs = 5000;
+
 /** @param {Frame} frame */
-export async function open(frame) {
+export function open(frame) {
   const view = new ThreadListView(frame);
   frame.show("Threads", () => view.draw());
-  await followChanges(
-    frame,
-    throttled(() => view.load(), frame.fail),
-  );
-  await view.load();
+  wakeOnChanges(view.follower);
 }
 
 class ThreadListView {
-  /** @type {Row[] | undefined} */
-  #threads;
-  /** @type {string | undefined} */
-  #nextPagePath;
+  /** @type {PagedList<Row>} */
+  #list = new PagedList(
+    "threads",
+    (thread) => thread.threadId,
+    (thread) => thread.lastActivity,
+  );
   /**
    * A filter by metadata can also match the runs of a thread. Such threads get a second table, below the first.
    * @type {Run[]} the runs that match
    */
   #matchingRuns = [];
-  /** Rises with each change of the filters, so that a late response for the old filters is dropped. */
-  #filterVersion = 0;
 
   /** @param {Frame} frame */
   constructor(frame) {
     this.frame = frame;
-    const route = { chipLabels: {}, filtersWithControls: ["prefix"], hidesChildren: true, defaultPeriod: "all" };
+    const route = { chipLabels: ofThreads, filtersWithControls: ["prefix"], hidesChildren: true, defaultPeriod: "all" };
     this.filters = new Filters(frame.query, route, () => this.#filtersChanged());
+    this.follower = frame.follow(() => this.#load(), { everyMs: pollMs });
   }
 
   get #path() {
-    return `/v1/threads?${new URLSearchParams([...this.filters.forRequest(), ["summary", "true"], ["limit", "100"]])}`;
+    return `/v1/threads?${new URLSearchParams([...this.filters.forRequest(), ["summary", "true"]])}`;
   }
 
-  load() {
-    return this.#readPage(this.#path, []);
+  async #load() {
+    const query = String(this.frame.query);
+    const [matchingRuns] = await Promise.all([
+      runsWithMetadata(this.filters.forRequest()),
+      this.#list.load(this.#path),
+    ]);
+    if (query === String(this.frame.query)) this.#matchingRuns = matchingRuns;
   }
 
   #loadOlder() {
-    this.#readPage(this.#nextPagePath ?? "", this.#threads ?? []).catch(this.frame.fail);
-  }
-
-  /**
-   * @param {string} path
-   * @param {Row[]} rowsAbove
-   */
-  async #readPage(path, rowsAbove) {
-    const versionAtStart = this.#filterVersion;
-    const [page, matchingRuns] = await Promise.all([get(path), runsWithMetadata(this.filters.forRequest())]);
-    if (versionAtStart !== this.#filterVersion) return;
-    this.#matchingRuns = matchingRuns;
-    this.#threads = [...rowsAbove, ...page.threads];
-    this.#nextPagePath = withCursor(path, page.nextCursor);
-    this.frame.draw();
+    this.#list.includeOlder();
+    this.follower.reload();
   }
 
   #filtersChanged() {
-    this.#filterVersion++;
-    this.#threads = undefined;
-    this.#nextPagePath = undefined;
+    this.#list.clear();
+    this.#matchingRuns = [];
     this.frame.draw();
-    this.load().catch(this.frame.fail);
+    this.follower.reload();
   }
 
   draw() {
@@ -101,12 +91,12 @@ class ThreadListView {
         class="space"></span>${copyCurl(() => curl(this.#path))}</div>
     ${filters.others()}
     ${this.#table()}
-    ${this.#nextPagePath ? html`<button @click=${() => this.#loadOlder()}>Older threads</button>` : nothing}
-    ${this.#threads ? threadsOf(this.#matchingRuns, this.#threads) : nothing}`;
+    ${this.#list.hasMore ? html`<button @click=${() => this.#loadOlder()}>Older threads</button>` : nothing}
+    ${this.#list.rows ? threadsOf(this.#matchingRuns, this.#list.rows) : nothing}`;
   }
 
   #table() {
-    const threads = this.#threads;
+    const threads = this.#list.rows;
     if (!threads) return html`<p class="empty">Loading…</p>`;
     if (threads.length === 0)
       return this.#matchingRuns.length > 0 ? nothing : html`<p class="empty">${this.#emptyText()}</p>`;
@@ -119,7 +109,7 @@ class ThreadListView {
 
   #emptyText() {
     // A page can be empty and still have a next one, in which older threads may match.
-    if (this.#nextPagePath) return "None of the newest threads matches.";
+    if (this.#list.hasMore) return "None of the newest threads matches.";
     return this.frame.query.size > 0 ? "No thread matches." : "No thread yet.";
   }
 }

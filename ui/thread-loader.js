@@ -1,8 +1,8 @@
 // Reads what the thread view shows: the thread, the messages and tool calls of one branch, and the summaries of its
 // runs. A branch is the chain of runs that leads to one run. A run's summary is its title with its counts of tool calls
 // and tokens.
-import { inTurnOrder, readBranch } from "./thread-branch.js";
-import { get, getExact, runPath, threadPath } from "./api/request.js";
+import { inTurnOrder, readBranch, VersionNotes } from "./thread-branch.js";
+import { get, getExact, Problem, runPath, threadPath } from "./api/request.js";
 import { withOutcomes } from "./interrupts/call-outcome-loader.js";
 import { interruptEntries } from "./interrupts/entry.js";
 import { ToolCallLoader } from "./interrupts/tool-call-loader.js";
@@ -40,14 +40,28 @@ export class ThreadLoader {
 
   /** @returns {Promise<LoadedThread>} */
   async read() {
-    /** @type {Thread} */
-    const thread = await getExact(`${this.path}?messages=false`);
+    const thread = await this.#existingThread();
     thread.interrupts = await this.calls.addTo(thread);
     // Without a chosen head, the branch ends with the last run that had its turn. Queued and skipped runs had none.
     const lastRunId = this.head ?? (inTurnOrder(thread.runs).at(-1) ?? thread.activeRun)?.runId;
     const branch = await readBranch(lastRunId, this.#maxMessages);
+    if (this.head && branch.threadId !== thread.threadId) throw notInThread(this.head);
     const [calls, interrupts] = await Promise.all([this.#callsOf(thread, branch), this.#interruptsOf(thread, branch)]);
     return { thread, branch, calls, interrupts };
+  }
+
+  /**
+   * For the API, an unknown thread is an empty one.
+   * @returns {Promise<Thread>}
+   */
+  async #existingThread() {
+    // This node can lack a run that another one has just created.
+    for (const consistency of ["local", "linearizable"]) {
+      /** @type {Thread} */
+      const thread = await getExact(`${this.path}?messages=false&consistency=${consistency}`);
+      if (thread.runs.length > 0 || thread.activeRun || thread.queued?.length) return thread;
+    }
+    throw new Problem(404, { detail: "There is no thread with this id. It may have been deleted." });
   }
 
   /**
@@ -89,6 +103,22 @@ export class ThreadLoader {
   includeOlderMessages() {
     this.#maxMessages += messagesPerClick;
   }
+}
+
+/** @param {string} runId */
+const notInThread = (runId) => new Problem(404, { detail: `This thread has no run ${runId}.` });
+
+/**
+ * Returns the head of the newest branch that contains a run, or undefined if that is the thread's newest branch.
+ * @param {string} threadId
+ * @param {string} runId
+ */
+export async function headOfBranchWith(threadId, runId) {
+  /** @type {{runs: Run[]}} */
+  const { runs } = await get(`/v1/runs?${new URLSearchParams({ threadId, limit: "1000" })}`);
+  const isListed = (/** @type {Run[]} */ list) => list.some((run) => run.runId === runId);
+  if (isListed(runs) && !isListed(inTurnOrder(runs))) return undefined; // a queued or skipped run is on no branch
+  return new VersionNotes({ messages: [], runIds: [] }, runs).headOf(runId);
 }
 
 /**

@@ -1,20 +1,19 @@
 // The thread view: one branch of the conversation, with the thread's runs and interrupts. Editing a message or
 // regenerating a reply forks a thread into branches. `?head=RUN` chooses the branch that ends with that run, and
-// without it the view shows the newest one.
+// without it the view shows the newest one. `?run=RUN` chooses the newest branch that contains the run.
 import { html, nothing } from "./libraries/lit-html/lit-html.js";
 import { inTurnOrder } from "./thread-branch.js";
 import { copyCurl, curl } from "./copy-button.js";
 import { downloadMarkdown } from "./markdown-download.js";
 import { metadataChips } from "./metadata-chips.js";
-import { throttled } from "./api/change-feed.js";
+import { wakeOnEvents } from "./api/change-feed.js";
 import { LatestRequest } from "./api/latest-request.js";
-import { follow } from "./api/stream.js";
 import { decidedList, isDecided } from "./interrupts/resolved-list.js";
 import { InterruptCards } from "./interrupts/cards.js";
 import { ThreadTitle } from "./thread-title.js";
 import { ThreadTranscript } from "./thread-transcript.js";
 import { status } from "./wait-status.js";
-import { summariesOf, ThreadLoader } from "./thread-loader.js";
+import { headOfBranchWith, summariesOf, ThreadLoader } from "./thread-loader.js";
 import { runTable, totals } from "./thread-runs.js";
 
 /** @import { Frame } from "./types.d.ts" */
@@ -24,14 +23,27 @@ const pollMs = 3000;
 
 /** @param {Frame} frame */
 export async function open(frame) {
+  await resolveRunInAddress(frame);
   const loader = new ThreadLoader(frame.id, frame.query.get("head"));
-  const view = new ThreadView(frame, loader, await loader.read());
-  view.followThread();
+  const view = new ThreadView(frame, loader, await frame.untilLoaded(() => loader.read()));
   frame.show(
     frame.id,
     () => view.draw(),
     () => view.drawn(),
   );
+}
+
+/**
+ * Replaces `?run=` by the head of that run's branch.
+ * @param {Frame} frame
+ */
+async function resolveRunInAddress({ id, query, untilLoaded }) {
+  const runId = query.get("run");
+  if (!runId) return;
+  const head = await untilLoaded(() => headOfBranchWith(id, runId));
+  query.delete("run");
+  if (head) query.set("head", head);
+  history.replaceState(null, "", location.pathname + (query.size > 0 ? `?${query}` : ""));
 }
 
 class ThreadView {
@@ -52,40 +64,21 @@ class ThreadView {
     );
     /** Loads the title of each run, and its counts of tool calls and tokens. */
     this.summaries = new LatestRequest((/** @type {string} */ _) => summariesOf(frame.id), frame.draw, frame.fail);
-    this.reloadSoon = throttled(() => this.#load(), frame.fail);
-    this.cards = new InterruptCards(frame, this.reloadSoon);
-    this.title = new ThreadTitle(frame, () => this.#load());
+    this.follower = frame.follow(() => this.#load(), { everyMs: pollMs, isLoaded: true });
+    wakeOnEvents(this.follower, loader.path, () => this.loaded.thread.cursor);
+    this.cards = new InterruptCards(frame, () => this.follower.reload());
+    this.title = new ThreadTitle(frame, () => this.follower.reload());
   }
 
   async #load() {
     this.loaded = await this.loader.read();
-    this.frame.draw();
   }
 
   async #loadOlderMessages() {
     this.loader.includeOlderMessages();
-    await this.#load().catch(this.frame.fail);
+    await this.follower.reload();
     this.transcript.scroll.keepPosition();
     this.frame.draw();
-  }
-
-  /** Reloads the thread whenever it can have changed. */
-  followThread() {
-    let { cursor } = this.loaded.thread;
-    follow(
-      () => `${this.loader.path}/events?after=${encodeURIComponent(cursor)}`,
-      (events) => {
-        cursor = events[events.length - 1].id;
-        this.reloadSoon();
-      },
-      this.frame.live,
-    ).catch(this.frame.fail);
-    // No event reports that a run is ready or has got a host, or that an interrupt has expired.
-    setInterval(() => {
-      const { interrupts, activeRun } = this.loaded.thread;
-      const canExpire = interrupts.some((i) => i.status === "pending" && i.interrupt.expiresAt);
-      if (activeRun?.wait || canExpire) this.reloadSoon();
-    }, pollMs);
   }
 
   draw() {

@@ -34,19 +34,32 @@ export const awaited = (reason) => (Object.hasOwn(waits, reason) ? waits[reason]
  */
 export const either = (words) => new Intl.ListFormat("en-GB", { type: "disjunction" }).format(words);
 
+/** A run that waits for one of these has left its host on purpose, perhaps inside a tool. */
+export const plannedWaits = ["time", "message", "calls"];
+
+/**
+ * Reports whether the host of an open run is gone: its lease has expired, or it has released the run without a planned
+ * wait. Nobody works on the run's calls then.
+ * @param {Run} run
+ */
+export const hasLostHost = ({ lease, wait }) =>
+  lease?.state === "lapsed" || (lease?.state === "released" && !plannedWaits.includes(wait?.for ?? ""));
+
 /**
  * Draws the status of a run as a pill. Two statuses of the API would mislead, so they get other words:
- *   - A "running" run can be without a host. Then the pill says what the run waits for.
+ *   - A "running" run can be without a host. Then the pill says so, or what the run waits for.
  *   - A run that has ended with interrupts stays "waiting" after they are closed. Then it says "interrupt closed".
  * @param {Run} run
  */
-export function status({ status, ended, wait, skipped, takenBy, pendingInterrupts, stoppedBy }) {
+export function status(run) {
+  const { status, ended, wait, skipped, takenBy, pendingInterrupts, stoppedBy } = run;
   if (status === "failed" && stoppedBy === "timeout")
     return html`<span class="pill" data-status="failed">timed out</span>`;
   if (status === "waiting" && pendingInterrupts === 0)
     return html`<span class="pill" data-status="closed"
       title="Its interrupts were resolved or cancelled, or have expired. It waits for nothing">interrupt closed</span>`;
   if (status === "waiting") return html`<span class="pill" data-status="waiting">waits for a decision</span>`;
+  if (!ended && !wait && hasLostHost(run)) return html`<span class="pill" data-wait="host">has no host</span>`;
   if (ended || !wait) {
     // `takenBy`: the run was queued, and another run of its thread has taken over its messages.
     if (takenBy) return pill("taken");

@@ -156,8 +156,9 @@ test("the marks follow the rules of the search", async () => {
 test("a search follows cursors, and continues after a failed request", async () => {
   const { page, url } = await open("/ui/search");
   let requests = 0;
+  let isBusy = true;
   await page.route("**/v1/search?*", async (route) => {
-    if (++requests === 2) return route.fulfill({ status: 503, json: { detail: "the node is busy" } });
+    if (++requests > 1 && isBusy) return route.fulfill({ status: 503, json: { detail: "the node is busy" } });
     await route.continue({
       url: route
         .request()
@@ -174,8 +175,8 @@ test("a search follows cursors, and continues after a failed request", async () 
   await applied();
   await page.goto(`${url}/ui/search?q=needle&prefix=paged-`);
   await page.getByRole("alert").getByText("the node is busy").waitFor();
-  await page.getByRole("button", { name: "Search older runs" }).click();
-  await page.getByText("28 messages in the newest 28 runs.").waitFor();
+  isBusy = false;
+  await page.getByText("21 messages in the newest 21 runs.").waitFor();
   await page.getByRole("button", { name: "Search older runs" }).click();
   await page.getByText("30 messages in 30 runs.").waitFor();
   assert.deepEqual(
@@ -298,7 +299,6 @@ test("the web UI says what the archive has, and why it cannot be read", async ()
   await page.getByRole("link", { name: "Nobody has read this yet." }).click();
   await page.getByRole("alert").getByRole("heading", { name: "The archive does not respond" }).waitFor();
   renameSync(`${folder}-away`, folder);
-  await page.getByRole("button", { name: "Try again" }).click();
   await page.getByRole("log").getByText("Nobody has read this yet.").waitFor();
   await page.goto(`${url}/ui/search?q=nobody&prefix=cold`);
   await page.getByText("has read this yet.").first().waitFor();

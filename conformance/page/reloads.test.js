@@ -6,11 +6,13 @@ import { afterEach, beforeEach, mock, test } from "node:test";
 // The part of a browser that the modules use. lit-html calls createTreeWalker when it is imported.
 const document = Object.assign(new EventTarget(), { hidden: false, createTreeWalker() {} });
 Object.assign(globalThis, { document, sessionStorage: { getItem: () => null } });
-const { throttled } = await import("../../ui/api/change-feed.js");
+const { Follower } = await import("../../ui/api/follower.js");
+const { Problem } = await import("../../ui/api/request.js");
+const { follow } = await import("../../ui/api/stream.js");
 const { LatestRequest } = await import("../../ui/api/latest-request.js");
 const { LiveState } = await import("../../ui/run/live-state.js");
 
-beforeEach(() => mock.timers.enable({ apis: ["setTimeout"] }));
+beforeEach(() => mock.timers.enable({ apis: ["setTimeout", "Date"] }));
 afterEach(() => mock.reset());
 
 /**
@@ -29,7 +31,7 @@ function liveState() {
   /** @type {unknown[]} */
   const errors = [];
   /** @type {any} */
-  const frame = { draw() {}, live() {}, fail: (/** @type {unknown} */ error) => errors.push(error) };
+  const frame = { draw() {}, fail: (/** @type {unknown} */ error) => errors.push(error) };
   /** @type {any} */
   const outline = { tail: 0, epochs: [], add: () => outline.tail++, waitAt() {} };
   return { live: new LiveState(frame, "r", /** @type {any} */ ({ offset: 0 }), outline, 1), errors };
@@ -84,14 +86,68 @@ test("the reloads of a hidden tab share one load when it is visible again", asyn
   const hide = (/** @type {boolean} */ hidden) =>
     Object.assign(document, { hidden }).dispatchEvent(new Event("visibilitychange"));
   const load = mock.fn(async () => {});
-  const reload = throttled(load, assert.ifError);
-  reload();
+  const follower = new Follower(load, { everyMs: 500, isLoaded: true }, () => {});
+  follower.wake();
   hide(true);
+  await elapse(5000);
+  follower.wake();
   await elapse(1000);
-  reload();
-  await elapse(1000);
-  const whileHidden = load.mock.callCount();
+  const whileHidden = [load.mock.callCount(), follower.isCurrent];
   hide(false);
+  await elapse(100);
+  assert.deepEqual([...whileHidden, load.mock.callCount(), follower.isCurrent], [0, false, 1, true]);
+  follower.stop();
+});
+
+test("a follower is not current while its load hangs, and waits for that load", async () => {
+  const load = mock.fn(() => new Promise((done) => setTimeout(done, 20_000)));
+  const follower = new Follower(load, { everyMs: 1000, isLoaded: true }, () => {});
+  await elapse(10_000);
+  const whileLoading = follower.isCurrent;
+  await elapse(11_500);
+  assert.deepEqual([whileLoading, follower.isCurrent, load.mock.callCount()], [false, true, 1]);
+  follower.stop();
+});
+
+for (const [status, recovers] of /** @type {const} */ ([
+  [503, true],
+  [404, true],
+  [403, false],
+])) {
+  test(`a follower repeats its first load only if that can help: status ${status}`, async () => {
+    const load = mock.fn(async () => {});
+    load.mock.mockImplementationOnce(() => Promise.reject(new Problem(status, null)));
+    const follower = new Follower(load, { everyMs: 60_000 }, () => {});
+    await elapse(1000);
+    assert.deepEqual([follower.isCurrent, load.mock.callCount()], [recovers, recovers ? 2 : 1]);
+    follower.stop();
+  });
+}
+
+test("a stream that goes silent is opened again", async () => {
+  let opened = 0;
+  mock.method(globalThis, "fetch", async (/** @type {string} */ _, /** @type {RequestInit} */ { signal }) => {
+    if (++opened > 1) return new Response("data: 1\n\n");
+    return new Response(new ReadableStream({ start: (body) => signal?.addEventListener("abort", () => body.error()) }));
+  });
+  const ended = follow(
+    () => "/events",
+    () => true,
+  );
+  await elapse(15_000); // the time between two heartbeats
+  const beforeTimeout = opened;
+  await elapse(6000);
+  await ended;
+  assert.deepEqual([beforeTimeout, opened], [1, 2]);
+});
+
+test("a run whose events do not arrive is an error of its next load", async () => {
+  const { live } = liveState();
+  live.expect(3);
   await elapse(1000);
-  assert.deepEqual([whileHidden, load.mock.callCount()], [0, 1]);
+  live.expect(4);
+  await elapse(5000);
+  assert.throws(() => live.expect(4), /have not arrived/);
+  live.moment.offset = 4;
+  live.expect(4);
 });

@@ -12,15 +12,21 @@ export const cluster = await startCluster({ archive: true });
 const browser = await chromium.launch(launchOptions);
 
 /**
- * All pages share this session, so that they share its cache. It waits for three minutes, like `until`. It has no
- * motion, because a colour that is changing has no defined contrast.
+ * A session waits for three minutes, like `until`. It has no motion, because a colour that is changing has no defined
+ * contrast. It has six connections to each node.
  */
-export const session = await browser.newContext({
-  viewport: { width: 1280, height: 800 },
-  reducedMotion: "reduce",
-  ignoreHTTPSErrors: true,
-});
-session.setDefaultTimeout(180_000);
+export async function newSession() {
+  const context = await browser.newContext({
+    viewport: { width: 1280, height: 800 },
+    reducedMotion: "reduce",
+    ignoreHTTPSErrors: true,
+  });
+  context.setDefaultTimeout(180_000);
+  return context;
+}
+
+/** Most pages share this session, so that they share its cache. */
+export const session = await newSession();
 
 /** Closes the pages of a test. */
 export const closePages = () => Promise.all(session.pages().map((page) => page.close()));
@@ -157,10 +163,10 @@ export async function darkAndNarrow(page) {
 /**
  * Opens a page of a node. errors has what must not be there: errors of scripts, and requests to others.
  * @param {string} path
- * @param {{node?: number, url?: string, prepare?: (page: import("playwright-core").Page) => Promise<void>}} [options]
+ * @param {{node?: number, url?: string, context?: typeof session, prepare?: (page: import("playwright-core").Page) => Promise<void>}} [options]
  */
-export async function open(path, { node = 0, url = cluster.urls[node], prepare } = {}) {
-  const page = await session.newPage();
+export async function open(path, { node = 0, url = cluster.urls[node], context = session, prepare } = {}) {
+  const page = await context.newPage();
   /** @type {string[]} */
   const errors = [];
   const requests = /** @type {string[]} */ ([]);

@@ -285,7 +285,7 @@ test("a cancel of the list says how many interrupts stay open, and can cancel th
 });
 
 test("the list retries all runs of its filter, and names those that the cluster refuses", async () => {
-  for (const id of ["job-1", "job-2", "job-3"]) {
+  for (const id of ["job-1", "job-2", "job-3", "job-4"]) {
     const run = await Writer.create(id, { threadId: id });
     await run.add({ type: "RUN_ERROR", message: "The provider is down" });
   }
@@ -295,9 +295,13 @@ test("the list retries all runs of its filter, and names those that the cluster 
   const dialog = page.getByRole("dialog");
   await page.getByRole("button", { name: "Retry all…" }).click();
   assert.equal(await page.getByRole("button", { name: "Cancel all…" }).count(), 0);
-  await dialog.getByRole("button", { name: "Retry 3 runs" }).click();
-  await dialog.getByText("3 of 3 runs: 1 retried, 1 retried before, 1 refused.").waitFor();
-  await dialog.getByRole("link", { name: "job-3" }).waitFor();
+  await dialog.getByRole("heading", { name: "Retry 2 runs?" }).waitFor();
+  await dialog.getByText("Left out: 1 retried before, 1 cannot be retried.").waitFor();
+  assert.equal(await dialog.getByRole("listitem").innerText(), "job-3: its thread has gone on after it");
+  await ask("meanwhile", "Never mind", { threadId: "job-4" });
+  await dialog.getByRole("button", { name: "Retry 2 runs" }).click();
+  await dialog.getByText("2 of 2 runs: 1 retried, 1 refused.").waitFor();
+  assert.equal(await dialog.getByRole("listitem").innerText(), "job-4: its thread has gone on after it");
   const { runs } = await api("/v1/runs?threadId=job-1&consistency=linearizable");
   assert.equal(runs[0].retryOf, "job-1");
   assert.deepEqual(errors, []);

@@ -1,53 +1,43 @@
-// Follows the cluster's change feed, which reports when a run is created, acquired, ended and so on. The lists use it
-// to reload themselves.
-import { get } from "./request.js";
-import { follow, visible } from "./stream.js";
+// Wakes a follower as soon as a stream of the node reports a change. The follower also loads by itself, so a failure
+// of the stream is no error of the page.
+import { follow } from "./stream.js";
 
-/** @import { Change, Frame } from "../types.d.ts" */
-
-const minPauseMs = 200;
-const maxPauseMs = 10_000;
+/** @import { Change } from "../types.d.ts" */
+/** @import { Follower } from "./follower.js" */
 
 /**
- * Calls onChange for each change from now on. It returns as soon as it knows the current end of the feed. Load a list
- * only after that, so that no change falls between the list and the feed.
- * @param {Frame} frame
- * @param {(change: Change) => void} onChange
+ * Follows the cluster's change feed, which reports when a run is created, acquired, ended and so on.
+ * @param {Follower} follower
+ * @param {(change: Change | undefined) => void} [onChange] gets undefined after each gap, in which anything can have
+ *   changed
  */
-export async function followChanges(frame, onChange) {
-  let next = (await get("/v1/changes?from=tail&limit=1")).tail;
+export function wakeOnChanges(follower, onChange) {
+  const report = (/** @type {Change | undefined} */ change) => {
+    onChange?.(change);
+    follower.wake();
+  };
   follow(
-    () => `/v1/changes?from=${next}`,
+    () => "/v1/changes?from=tail",
     (events) => {
-      for (const { id, data } of events) {
-        next = Number(id) + 1;
-        onChange(data);
-      }
+      for (const { data } of events) report(data);
+      return follower.isStopped;
     },
-    frame.live, // shows whether the stream is connected
-  ).catch(frame.fail);
+    () => report(undefined),
+  ).catch(console.info);
 }
 
 /**
- * Returns a function that schedules a call of load. Calls during the pause share one load. The pause is ten times as
- * long as the last load took, within limits, so a slow cluster gets fewer requests. A hidden tab loads when it is
- * visible again.
- * @param {() => Promise<void>} load
- * @param {(error: unknown) => void} fail
+ * Follows the events of a thread.
+ * @param {Follower} follower
+ * @param {string} path of the thread
+ * @param {() => string} cursor returns that of the loaded thread
  */
-export function throttled(load, fail) {
-  let pause = minPauseMs;
-  let waiting = false;
-  return () => {
-    if (waiting) return;
-    waiting = true;
-    setTimeout(async () => {
-      await visible();
-      const start = performance.now();
-      waiting = false;
-      await load().catch(fail);
-      const loadMs = performance.now() - start;
-      pause = Math.min(maxPauseMs, Math.max(minPauseMs, 10 * loadMs));
-    }, pause);
-  };
+export function wakeOnEvents(follower, path, cursor) {
+  follow(
+    () => `${path}/events?after=${encodeURIComponent(cursor())}`,
+    () => {
+      follower.wake();
+      return follower.isStopped;
+    },
+  ).catch(console.info);
 }

@@ -37,7 +37,7 @@ export function signIn(problem) {
     <p>This cluster has access control. Enter a key, or a ticket that somebody made for you.</p>
     ${why ? html`<p class="bad" role="alert">${why}</p>` : nothing}
     <label>Key or ticket <input type="password" name="credential" autocomplete="off" spellcheck="false" required
-      autofocus></label>
+      autofocus @input=${checkCharacters}></label>
     <button class="primary">Sign in</button>
     <p class="dim">It stays in this tab until you close it.</p>
   </form>`;
@@ -50,6 +50,19 @@ export function signOut() {
     location.reload();
   };
   return html`<button class="quiet" @click=${removeCredential}>Sign out</button>`;
+}
+
+/**
+ * A browser cannot send other characters than those of ASCII as a credential. A word processor adds them to a copied key.
+ * @param {Event} e
+ */
+function checkCharacters(e) {
+  const input = /** @type {HTMLInputElement} */ (e.target);
+  const [wrong] = input.value.trim().match(/[^!-~]/u) ?? [];
+  const code = wrong?.codePointAt(0)?.toString(16).toUpperCase().padStart(4, "0");
+  input.setCustomValidity(
+    wrong ? `No key or ticket has the character ${wrong} (U+${code}). Copy it without quotes and spaces.` : "",
+  );
 }
 
 /** @param {SubmitEvent} e */

@@ -32,6 +32,18 @@ export class Problem extends Error {
   }
 }
 
+/** A request has got no response. The outcome of a write is then unknown. */
+export class NoResponse extends Error {
+  /**
+   * @param {boolean} isWrite
+   * @param {unknown} cause
+   */
+  constructor(isWrite, cause) {
+    const outcome = isWrite ? " It is not known whether your change was made." : "";
+    super(`The node does not respond.${outcome}`, { cause });
+  }
+}
+
 /**
  * Reports whether the same request can succeed later: the node is restarting, busy, or without a leader. An error that
  * is no Problem counts as a lost connection.
@@ -61,17 +73,53 @@ let clockLeadMs = 0;
 export const nodeTime = () => Date.now() + clockLeadMs;
 
 /**
+ * The requests that wait for the beginning of their response. The archive, statistics and downloads can be slow, so the
+ * time does not show whether one of them is lost. `checkNode` ends them if the node is silent.
+ * @type {Set<{stopper: AbortController, isWrite: boolean}>}
+ */
+const waiting = new Set();
+
+/** A node waits 5 s for its leader before it refuses a check. So a node that has not responded after this is silent. */
+const silentAfterMs = 7000;
+
+/** A browser has six connections to a node. With a stream and this many slow reads, a check is not even sent. */
+const readsThatBlock = 5;
+
+/** Checks that the node responds, has all writes of its cluster, and still accepts the credential. */
+export async function checkNode() {
+  const timeout = AbortSignal.timeout(silentAfterMs);
+  try {
+    await get("/v1/access?consistency=linearizable", timeout);
+  } catch (e) {
+    if (!timeout.aborted) throw e;
+    const reads = [...waiting].filter(({ isWrite }) => !isWrite);
+    if (reads.length < readsThatBlock) for (const { stopper } of waiting) stopper.abort();
+    throw new NoResponse(false, e);
+  }
+}
+
+/**
  * Sends a request and returns a successful response.
  * @param {string} path
  * @param {RequestInit} [init]
  */
 export async function send(path, init = {}) {
-  const response = await fetch(path, {
-    // After Back, a browser may answer from its cache without asking the node whether the credential is still valid.
-    cache: authorization().authorization ? "no-store" : "default",
-    ...init,
-    headers: { accept: "application/json", ...authorization(), .../** @type {{}} */ (init.headers) },
-  });
+  const request = { stopper: new AbortController(), isWrite: (init.method ?? "GET") !== "GET" };
+  waiting.add(request);
+  let response;
+  try {
+    response = await fetch(path, {
+      // After Back, a browser may answer from its cache without asking the node whether the credential is still valid.
+      cache: authorization().authorization ? "no-store" : "default",
+      ...init,
+      headers: { accept: "application/json", ...authorization(), .../** @type {{}} */ (init.headers) },
+      signal: AbortSignal.any([request.stopper.signal, ...(init.signal ? [init.signal] : [])]),
+    });
+  } catch (e) {
+    throw new NoResponse(request.isWrite, e);
+  } finally {
+    waiting.delete(request);
+  }
   clockLeadMs = Math.max(0, Date.parse(response.headers.get("date") ?? "") - Date.now()) || 0;
   if (response.ok) return response;
   let body = null;
@@ -83,20 +131,27 @@ export async function send(path, init = {}) {
   throw new Problem(response.status, body);
 }
 
+/** A proxy can lose one request while the node responds to all others. A read of JSON ends after this long. */
+const maxReadMs = 120_000;
+
+/** @param {AbortSignal} [signal] */
+const withReadLimit = (signal) => AbortSignal.any([AbortSignal.timeout(maxReadMs), ...(signal ? [signal] : [])]);
+
 /**
  * Returns JSON.
  * @param {string} path
  * @param {AbortSignal} [signal]
  * @returns {Promise<any>}
  */
-export const get = async (path, signal) => (await send(path, { signal })).json();
+export const get = async (path, signal) => (await send(path, { signal: withReadLimit(signal) })).json();
 
 /**
  * Returns JSON as it was sent, so that numbers keep all digits.
  * @param {string} path
  * @param {string} [accept]
  */
-export const getText = async (path, accept = "application/json") => (await send(path, { headers: { accept } })).text();
+export const getText = async (path, accept = "application/json") =>
+  (await send(path, { headers: { accept }, signal: withReadLimit() })).text();
 
 /**
  * Returns parsed JSON, and keeps long numbers exact. JSON.parse would round 12345678901234567890. Such a number becomes

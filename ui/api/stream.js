@@ -10,9 +10,9 @@ import { isTemporary, send } from "./request.js";
  * connection open, because browsers allow only six connections to a node.
  * @param {() => string} path returns the path that continues after the last event
  * @param {(events: {id: string, data: any}[]) => boolean | void} onEvents
- * @param {(connected: boolean) => void} onLive is called when the stream has connected, and when it has broken
+ * @param {() => void} [onOpen] is called each time that the stream has connected
  */
-export async function follow(path, onEvents, onLive) {
+export async function follow(path, onEvents, onOpen) {
   for (let wait = minRetryMs; ; wait = Math.min(2 * wait, maxRetryMs)) {
     await visible();
     const stop = new AbortController();
@@ -20,22 +20,27 @@ export async function follow(path, onEvents, onLive) {
       if (document.hidden) stop.abort();
     };
     document.addEventListener("visibilitychange", hide);
+    const abort = () => stop.abort();
+    let silence = setTimeout(abort, idleTimeoutMs);
     try {
       const response = await send(path(), { signal: stop.signal, headers: { accept: "text/event-stream" } });
       if (response.status === 204) return; // the end was read before
-      onLive(true);
-      for await (const events of eventBatches(/** @type {ReadableStream<Uint8Array>} */ (response.body), stop)) {
+      onOpen?.();
+      for await (const events of eventBatches(/** @type {ReadableStream<Uint8Array>} */ (response.body))) {
+        clearTimeout(silence);
+        silence = setTimeout(abort, idleTimeoutMs);
+        if (events.length === 0) continue;
         wait = minRetryMs;
         if (onEvents(events)) return;
       }
     } catch (e) {
       if (!isTemporary(e)) throw e;
     } finally {
+      clearTimeout(silence);
       document.removeEventListener("visibilitychange", hide);
       stop.abort();
     }
     if (document.hidden) continue;
-    onLive(false);
     await new Promise((done) => setTimeout(done, wait));
   }
 }
@@ -44,7 +49,7 @@ export async function follow(path, onEvents, onLive) {
 const minRetryMs = 250;
 const maxRetryMs = 5000;
 /** The node sends something at least every 15 s, so a stream that is silent for this long is broken. */
-const idleTimeoutMs = 40_000;
+const idleTimeoutMs = 20_000;
 
 /**
  * Waits until the tab is visible.
@@ -62,21 +67,19 @@ export const visible = () =>
   });
 
 /**
- * Reads server-sent events. Events that arrive together are yielded as one array.
+ * Reads server-sent events. Events that arrive together are yielded as one array, which is empty for a heartbeat.
  * @param {ReadableStream<Uint8Array>} body
- * @param {AbortController} stop
  */
-async function* eventBatches(body, stop) {
+async function* eventBatches(body) {
   const reader = body.getReader();
   const decoder = new TextDecoder();
   /** @type {{id: string, data: any}[]} */
   const events = [];
   const parser = createParser({ onEvent: ({ id = "", data }) => events.push({ id, data: JSON.parse(data) }) });
   for (;;) {
-    const silent = setTimeout(() => stop.abort(), idleTimeoutMs);
-    const { done, value } = await reader.read().finally(() => clearTimeout(silent));
+    const { done, value } = await reader.read();
     if (done) return;
     parser.feed(decoder.decode(value, { stream: true }));
-    if (events.length > 0) yield events.splice(0);
+    yield events.splice(0);
   }
 }

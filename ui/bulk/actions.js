@@ -1,6 +1,6 @@
 // The actions that a user can apply to all runs of a filter: cancel and retry. Each says which runs it changes, in
 // which order, and with which request.
-import { Problem, runPath, send } from "../api/request.js";
+import { get, Problem, runPath, send } from "../api/request.js";
 
 /** @import { Run } from "../types.d.ts" */
 
@@ -19,6 +19,8 @@ import { Problem, runPath, send } from "../api/request.js";
  * @property {string[]} statuses of the runs that it can change
  * @property {(runs: ListedRun[], query: URLSearchParams) => ListedRun[][]} rounds
  *   selects the runs to change, and groups them into rounds. A round ends before the next begins
+ * @property {(runId: string) => Promise<boolean>} [check] asks the node whether `send` would change the run. It throws
+ *   the refusal that `send` would get
  * @property {(runId: string, withInterrupts: boolean) => Promise<boolean>} send
  *   reports whether it has changed the run. It is safe to retry
  */
@@ -44,10 +46,26 @@ export const actions = [
     effect:
       "Each failed or lost run continues in a new run. Finished steps do not run again. Children continue with the retry of their caller. A retry can keep a failure, and then end with its old error. The page of that retry names the steps, and can try them again.",
     rounds: retryRounds,
+    check: async (runId) => !(await get(`${runPath(runId)}/retry`)).retriedAs,
     // 201 means a new retry. With 200, the retry existed already.
     send: async (runId) => (await request(runId, "retry", {})) === 201,
   },
 ];
+
+/** The node's own texts for these refusals of a retry name the option force, which only the page of a run offers. */
+const needsForce = "Its page can still retry it";
+const refusalTexts = new Map([
+  ["thread_moved_on", "its thread has gone on after it"],
+  ["later_step", `a step after its failure may have undone earlier work. ${needsForce}`],
+  ["cleaned_up", `a deferred child has started. ${needsForce}`],
+  ["child", `the child that has failed it cannot be retried. ${needsForce}`],
+]);
+
+/**
+ * Says why the cluster does not change a run.
+ * @param {Problem} refusal
+ */
+export const whyRefused = ({ body, message }) => refusalTexts.get(body?.reason) ?? message;
 
 /**
  * Returns those of an action's statuses that the list's filter lets through. The filter `status` allows only that

@@ -1,11 +1,13 @@
 // Applies a bulk action to the runs of a filter: it lists the runs, waits for the confirmation, and sends a request for
 // each. The dialog shows the public fields of a `Batch`.
 import { get, isArchiveError, isTemporary, withCursor } from "../api/request.js";
-import { statusesOf } from "./actions.js";
+import { statusesOf, whyRefused } from "./actions.js";
 
 /** @import { Run } from "../types.d.ts" */
 /** @import { Action, ListedRun } from "./actions.js" */
 /** @import { Problem } from "../api/request.js" */
+
+/** @typedef {{runId: string, why: string}} Refusal */
 
 /** How many requests run at once. A browser has six connections to a node, and the list of runs needs two. */
 const concurrency = 4;
@@ -20,11 +22,13 @@ export class Batch {
   /** @type {"counting" | "asking" | "working" | "over"} */
   phase = "counting";
   total = 0;
+  /** The runs of the filter that the action leaves out, because the node would not change them. */
+  leftOut = { unchanged: 0, refused: /** @type {Refusal[]} */ ([]) };
   /** How many runs were changed. */
   done = 0;
   /** How many runs needed no change, for example because they had ended before the cancel. */
   unchanged = 0;
-  /** @type {{runId: string, why: string}[]} */
+  /** @type {Refusal[]} */
   refused = [];
   /** Whether the last request got no response. */
   stalled = false;
@@ -68,9 +72,25 @@ export class Batch {
         this.changed();
       }
     }
+    await this.#leaveOutUnchangeable();
     await this.#countInterrupts();
     this.phase = "asking";
     this.includeInterrupts(false);
+  }
+
+  /** Asks the node about each run, so that the user confirms only what will happen. */
+  async #leaveOutUnchangeable() {
+    const { check } = this.action;
+    if (!check) return;
+    const candidates = this.action.rounds(this.#runs, this.query).flat();
+    /** @type {Set<string>} */
+    const changeable = new Set();
+    this.total = 0;
+    await this.#forEach(candidates, this.leftOut.refused, async (runId) => {
+      if (await check(runId)) this.total = changeable.add(runId).size;
+      else this.leftOut.unchanged++;
+    });
+    this.#runs = candidates.filter((run) => changeable.has(run.runId));
   }
 
   /** @param {boolean} included */
@@ -138,36 +158,46 @@ export class Batch {
     if (this.phase !== "asking") return; // a double click
     this.phase = "working";
     this.changed();
-    for (const round of this.#rounds) {
-      // The workers share one iterator, so each run is changed once.
-      const remaining = round.values();
-      await Promise.all(
-        Array.from({ length: concurrency }, async () => {
-          for (const { runId } of remaining) await this.#change(runId);
-        }),
-      );
-    }
+    for (const round of this.#rounds)
+      await this.#forEach(round, this.refused, async (runId) => {
+        if (await this.action.send(runId, this.withInterrupts)) this.done++;
+        else this.unchanged++;
+      });
     await this.#countInterrupts();
     this.phase = "over";
     this.changed();
   }
 
   /**
-   * Repeats the request until the cluster has decided, or the user stops.
-   * @param {string} runId
+   * @param {ListedRun[]} runs
+   * @param {Refusal[]} refused gets the runs whose request the cluster refuses
+   * @param {(runId: string) => Promise<void>} request
    */
-  async #change(runId) {
+  async #forEach(runs, refused, request) {
+    // The workers share one iterator, so each run gets one request.
+    const remaining = runs.values();
+    const work = async () => {
+      for (const { runId } of remaining) await this.#repeat(runId, refused, request);
+    };
+    await Promise.all(Array.from({ length: concurrency }, work));
+  }
+
+  /**
+   * Repeats a request until the cluster has decided, or the user stops.
+   * @param {string} runId
+   * @param {Refusal[]} refused
+   * @param {(runId: string) => Promise<void>} request
+   */
+  async #repeat(runId, refused, request) {
     while (!this.stopped) {
       try {
-        const hasChanged = await this.action.send(runId, this.withInterrupts);
-        if (hasChanged) this.done++;
-        else this.unchanged++;
+        await request(runId);
         this.stalled = false;
       } catch (e) {
         // The node has responded if the archive fails or the thread's queue is full. These count as refusals, so that
         // one such run does not hold up the batch.
         this.stalled = isTemporary(e) && !isArchiveError(e) && /** @type {Problem} */ (e).code !== "queue_full";
-        if (!this.stalled) this.refused.push({ runId, why: /** @type {Problem} */ (e).message });
+        if (!this.stalled) refused.push({ runId, why: whyRefused(/** @type {Problem} */ (e)) });
       }
       this.changed();
       if (!this.stalled) return;

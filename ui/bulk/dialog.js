@@ -114,8 +114,35 @@ function confirmation(batch) {
   const { phase, action } = batch;
   const title = confirmationTitle(batch);
   const choice = phase === "asking" && action.leavesInterruptsOpen ? interruptsChoice(batch) : nothing;
-  return html`<h2 id="bulk-title" aria-live="polite">${title}</h2><p>${action.effect}</p>${choice}`;
+  return html`<h2 id="bulk-title" aria-live="polite">${title}</h2><p>${action.effect}</p>${choice}
+    ${phase === "asking" ? leftOutRuns(batch) : stallWarning(batch.stalled)}`;
 }
+
+/** @param {Batch} batch */
+function leftOutRuns({ action, leftOut: { unchanged, refused } }) {
+  const parts = [
+    unchanged > 0 && `${number(unchanged)} ${action.unchangedLabel}`,
+    refused.length > 0 && `${number(refused.length)} cannot be ${action.changedLabel}`,
+  ].filter(Boolean);
+  return parts.length === 0 ? nothing : html`<p>Left out: ${parts.join(", ")}.</p>${refusalList(refused)}`;
+}
+
+/** @param {import("./batch.js").Refusal[]} refused */
+function refusalList(refused) {
+  const items = refused
+    .slice(0, maxListedRefusals)
+    .map(
+      ({ runId, why }) =>
+        html`<li><a href="/ui/runs/${encodeURIComponent(runId)}" target="_blank">${runId}</a>: ${why}</li>`,
+    );
+  return refused.length === 0 ? nothing : html`<ul aria-label="Refused runs">${items}</ul>`;
+}
+
+/** @param {boolean} stalled */
+const stallWarning = (stalled) =>
+  stalled
+    ? html`<p class="warn" role="alert">The node does not respond at the moment. The page tries again.</p>`
+    : nothing;
 
 /** @param {Batch} batch */
 function interruptsChoice(batch) {
@@ -145,20 +172,11 @@ function progress({ phase, action, total, done, unchanged, refused, stalled, ope
   ];
   const ending = handled < total ? "Stopped" : "Done";
   const title = phase === "working" ? "Keep this page open" : ending;
-  const refusals = refused
-    .slice(0, maxListedRefusals)
-    .map(
-      ({ runId, why }) =>
-        html`<li><a href="/ui/runs/${encodeURIComponent(runId)}" target="_blank">${runId}</a>: ${why}</li>`,
-    );
-  const stallWarning =
-    stalled && phase === "working"
-      ? html`<p class="warn" role="alert">The node does not respond at the moment. The page tries again.</p>`
-      : nothing;
   return html`<h2 id="bulk-title" aria-live="polite">${title}</h2>
     <progress aria-label="Progress" max=${total} value=${handled}></progress>
     <p>${number(handled)} of ${count(total, "run")}: ${parts.filter(Boolean).join(", ")}.</p>
     ${phase === "over" ? openInterruptsWarning(openInterrupts) : nothing}
-    ${stallWarning}
-    ${refused.length === 0 ? nothing : html`<ul aria-label="Refused runs">${refusals}</ul>`}`;
+    ${stallWarning(stalled && phase === "working")}
+    ${stalled && phase === "over" ? html`<p class="warn">The last requests got no response. They may have had their effect.</p>` : nothing}
+    ${refusalList(refused)}`;
 }

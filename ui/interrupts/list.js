@@ -1,7 +1,8 @@
 // The view that lists the interrupts of all threads. The URL's query has the filters of GET /v1/interrupts.
 import { html, nothing } from "../libraries/lit-html/lit-html.js";
 import { copyCurl, curl } from "../copy-button.js";
-import { followChanges, throttled } from "../api/change-feed.js";
+import { wakeOnChanges } from "../api/change-feed.js";
+import { rejectUnknownParameters } from "../search/filters.js";
 import { decidedList, isDecided } from "./resolved-list.js";
 import { InterruptCards } from "./cards.js";
 import { readAgain } from "./list-loader.js";
@@ -21,23 +22,11 @@ const pageSize = 50;
 const pollMs = 5000;
 
 /** @param {Frame} frame */
-export async function open(frame) {
+export function open(frame) {
+  rejectUnknownParameters(frame.query, (name) => name === "status" || name === "prefix");
   const view = new InterruptListView(frame);
   frame.show("Interrupts", () => view.draw());
-
-  const reload = throttled(() => view.load(), frame.fail);
-  await followChanges(frame, ({ change, threadId }) => {
-    if (!/^(created|waiting|ended|deleted|purged)$/.test(change)) return;
-    view.threadChanged(threadId);
-    reload();
-  });
-  await view.load();
-  setInterval(() => {
-    if (document.hidden) return;
-    // The change feed does not report that an interrupt has expired.
-    if (view.canExpire) reload();
-    else frame.draw();
-  }, pollMs);
+  wakeOnChanges(view.follower, (change) => view.threadChanged(change?.threadId));
 }
 
 class InterruptListView {
@@ -46,26 +35,20 @@ class InterruptListView {
   /** @type {string | undefined} the new run that the user's last decision has created */
   #resumedRunId;
   #limit = pageSize;
-  /** Numbers the loads, so that the response to an earlier one can be dropped. */
-  #newestRequest = 0;
-  /** @type {Map<string, number>} the threads whose outcomes can be out of date, with the last load before their change */
-  #changedThreads = new Map();
+  /** @type {Set<string | undefined>} the threads whose outcomes can be out of date. undefined stands for all */
+  #changedThreads = new Set();
 
   /** @param {Frame} frame */
   constructor(frame) {
     this.frame = frame;
     this.cards = new InterruptCards(
       frame,
-      () => this.#startLoad(),
+      () => this.follower.reload(),
       (runId) => {
         this.#resumedRunId = runId;
       },
     );
-  }
-
-  /** Whether a listed interrupt can still expire. */
-  get canExpire() {
-    return this.#loaded?.entries.some((entry) => entry.status === "pending" && entry.interrupt.expiresAt);
+    this.follower = frame.follow(() => this.#load(), { everyMs: pollMs });
   }
 
   get #status() {
@@ -79,28 +62,28 @@ class InterruptListView {
     return `/v1/interrupts?${filters}`;
   }
 
-  /** @param {string} threadId */
+  /** @param {string | undefined} threadId */
   threadChanged(threadId) {
-    this.#changedThreads.set(threadId, this.#newestRequest);
+    this.#changedThreads.add(threadId);
   }
 
-  async load() {
-    const request = ++this.#newestRequest;
+  async #load() {
+    const path = this.#path;
     const changed = this.#changedThreads;
-    const loaded = await readAgain(this.#path, this.#limit, this.#loaded?.entries ?? [], (id) => changed.has(id));
-    if (request !== this.#newestRequest) return;
-    for (const [threadId, lastLoad] of changed) if (lastLoad < request) changed.delete(threadId);
-    this.#loaded = loaded;
-    this.frame.draw();
-  }
-
-  #startLoad() {
-    this.load().catch(this.frame.fail);
+    this.#changedThreads = new Set();
+    const hasChanged = (/** @type {string} */ id) => changed.has(id) || changed.has(undefined);
+    try {
+      const loaded = await readAgain(path, this.#limit, this.#loaded?.entries ?? [], hasChanged);
+      if (path === this.#path) this.#loaded = loaded;
+    } catch (e) {
+      for (const id of changed) this.#changedThreads.add(id);
+      throw e;
+    }
   }
 
   #loadMore() {
     this.#limit = (this.#loaded?.entries.length ?? 0) + pageSize;
-    this.#startLoad();
+    this.follower.reload();
   }
 
   /**
@@ -115,7 +98,7 @@ class InterruptListView {
     this.#loaded = undefined;
     this.#limit = pageSize;
     this.frame.draw();
-    this.#startLoad();
+    this.follower.reload();
   }
 
   draw() {

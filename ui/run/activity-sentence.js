@@ -3,7 +3,7 @@
 // Two sources say what a run waits for, such as "time" or "message". `run.wait` comes from the cluster, and is polled.
 // `waitsFor` comes from the run's last event, if the host has announced a wait in it before releasing the run.
 import { counting, roughly } from "../text/format.js";
-import { awaited, whyItWaits } from "../wait-status.js";
+import { awaited, plannedWaits, whyItWaits } from "../wait-status.js";
 import { took } from "./tool-call.js";
 
 /** @import { Call, Run } from "../types.d.ts" */
@@ -36,7 +36,8 @@ export function liveActivity(run, running, now, waitsFor) {
     const text = hasHost ? `Continues after its wait for ${awaited(waitsFor)}.` : `Waits for ${awaited(waitsFor)}.`;
     return { text, tone: "" };
   }
-  const tone = isExpired || silence > warnAfterMs ? "warn" : "good";
+  let tone = /** @type {"" | "good" | "warn"} */ (run.lease?.state === "held" ? "good" : "");
+  if (isExpired || silence > warnAfterMs) tone = "warn";
   return { text: workText(run, running, now) + lease, tone };
 }
 
@@ -52,7 +53,9 @@ function workText(run, running, now) {
   if (run.tail === 0) return "No event yet.";
   const silence = now - run.updatedAt;
   const silenceText = silence < 60_000 ? counting(silence) : roughly(silence);
-  return silence > silentAfterMs ? `No event for ${silenceText}.` : "Is writing.";
+  if (silence > silentAfterMs) return `No event for ${silenceText}.`;
+  // Only a lease shows that a host is there.
+  return run.lease?.state === "held" ? "Is writing." : `Its last event was ${silenceText} ago.`;
 }
 
 /**
@@ -63,7 +66,7 @@ function workText(run, running, now) {
 function leaseRemark({ lease, wait }, waitsFor) {
   if (lease?.state === "lapsed") return ` The lease of ${lease.holder} has expired: another host can take over.`;
   // Either source is enough, because the event and the poll can arrive in any order.
-  const planned = waitsFor || /^(time|message|calls)$/.test(wait?.for ?? "");
+  const planned = waitsFor || plannedWaits.includes(wait?.for ?? "");
   return lease?.state === "released" && !planned ? ` ${lease.holder} has released it.` : "";
 }
 

@@ -12,6 +12,9 @@ import { isStepRecord } from "./special-events.js";
 /** @import { Moment } from "./at-offset.js" */
 /** @import { Outline } from "./timeline-data.js" */
 
+/** How long the moment may lack events that the node has. */
+const maxLagMs = 5000;
+
 export class LiveState {
   /** How many of the newest messages the web UI has. */
   maxMessages;
@@ -22,6 +25,8 @@ export class LiveState {
   #isLoading = false;
   /** Whether a load has failed for good. The page then shows the error, and stops following at the next event. */
   #hasFailed = false;
+  /** The offset that the moment must reach, and since when that is known. */
+  #expected = { offset: 0, since: 0 };
 
   /**
    * @param {Frame} frame
@@ -57,9 +62,16 @@ export class LiveState {
         if (this.outline.epochs.length > epochs || this.outline.waitAt(this.outline.tail)) moved();
         return /^RUN_(FINISHED|ERROR)$/.test(events[events.length - 1].data.event.type);
       },
-      this.frame.live,
     );
-    this.frame.live(undefined); // the page no longer follows, so it is neither live nor disconnected
+  }
+
+  /**
+   * Throws if the moment has stayed behind the run, as it does when the stream has gone silent.
+   * @param {number} tail the run's present number of events
+   */
+  expect(tail) {
+    if (this.moment.offset >= this.#expected.offset) this.#expected = { offset: tail, since: Date.now() };
+    else if (Date.now() - this.#expected.since > maxLagMs) throw new Error("the newest events have not arrived");
   }
 
   /** Applies the queued events to the moment, until one of them needs a reload from the node. */

@@ -40,17 +40,25 @@ const wide = matchMedia("(min-width: 901px)");
 
 /** @param {Frame} frame */
 export async function open(frame) {
-  const { id } = frame;
-  const run = /** @type {Run} */ (await getExact(runPath(id)));
   const { at } = readAddress(frame.query);
+  const { run, moment, steps } = await frame.untilLoaded(() => loadFirst(frame, at));
+  const view = new RunView(frame, run, moment, at, steps);
+  await view.follow(at === null ? moment : undefined);
+}
+
+/**
+ * @param {Frame} frame
+ * @param {number | null} at
+ */
+async function loadFirst({ id, query }, at) {
+  const run = /** @type {Run} */ (await getExact(runPath(id)));
   if (at !== null && at > run.tail)
     throw new Problem(416, { detail: `This run has ${count(run.tail, "event")}, so it has no offset ${at} yet.` });
   const [moment, steps] = await Promise.all([
-    momentWithMessage(id, at ?? run.tail, frame.query.get("message")),
+    momentWithMessage(id, at ?? run.tail, query.get("message")),
     stepsOf(run).catch(() => undefined),
   ]);
-  const view = new RunView(frame, run, moment, at, steps);
-  await view.follow(at === null ? moment : undefined);
+  return { run, moment, steps };
 }
 
 export class RunView {
@@ -91,11 +99,11 @@ export class RunView {
     this.cards = new InterruptCards(frame, () => this.data.thread.reload());
     this.#maxMessages = Math.max(initialMessages, moment.messages.length);
     this.past = new LatestRequest(
-      (/** @type {string} */ key) => momentAt(this.id, ...parseMomentKey(key)),
+      (/** @type {string} */ key) => momentAt(this.id, ...parseMomentKey(key)).then(asPast),
       frame.draw,
       frame.fail,
     );
-    this.past.value = moment;
+    this.past.value = at === null ? moment : asPast(moment);
     // With its key, a past moment is not loaded again. The present one gets none, because it still grows.
     if (at !== null) this.past.key = momentKey(moment.offset, this.#maxMessages);
     /** What only some parts of the view need, such as the children. It is loaded when a drawing first asks for it. */
@@ -194,49 +202,51 @@ export class RunView {
    * @param {Moment} [now] the present moment, if it is known
    */
   async follow(now) {
-    const tail = this.run.tail;
-    const path = runPath(this.id);
-    const [{ outline }, times] = await Promise.all([get(`${path}/outline?at=${tail}`), recordedTimes(this.run)]);
-    this.times = times;
-    this.outline = new Outline(times ? recordedOutline(outline, times) : outline, tail);
-    this.outline.name(this.run); // gives each epoch the name of its host
-    this.present = new LiveState(
-      this.frame,
-      this.id,
-      now ?? (await momentAt(this.id, tail, this.#maxMessages)),
-      this.outline,
-      this.#maxMessages,
+    const { frame, id, run } = this;
+    const [{ outline }, times, moment] = await frame.untilLoaded(() =>
+      Promise.all([
+        get(`${runPath(id)}/outline?at=${run.tail}`),
+        recordedTimes(run),
+        now ?? momentAt(id, run.tail, this.#maxMessages),
+      ]),
     );
-    this.frame.draw();
-    if (this.run.ended) return;
-    const poll = () => {
-      this.#poll().catch(() => {
-        /* the next poll tries again, and the event stream already shows a lost connection */
-      });
-    };
-    const timer = setInterval(poll, runPollMs);
+    this.times = times;
+    this.outline = new Outline(times ? recordedOutline(outline, times) : outline, run.tail);
+    this.outline.name(run); // gives each epoch the name of its host
+    const present = new LiveState(frame, id, moment, this.outline, this.#maxMessages);
+    this.present = present;
+    const follower = frame.follow(() => this.#reload(present), { everyMs: runPollMs, isLoaded: true });
+    frame.draw();
+    if (run.ended) return;
     const clock = setInterval(() => {
-      if (!document.hidden) this.frame.draw(); // durations count up
+      if (!document.hidden) frame.draw(); // durations count up
     }, 1000);
-    // This returns when the run has ended. It also calls `poll` when the run begins to wait or gets another host.
-    await this.present.follow(poll);
-    clearInterval(timer);
+    // This returns when the run has ended. It also reports when the run begins to wait or gets another host.
+    await present.follow(() => follower.wake());
     clearInterval(clock);
-    await this.#poll();
+    follower.wake();
   }
 
-  /** Polls what no event reports: the lease, what the run waits for, its children, and whether the run was stopped. */
-  async #poll() {
-    if (document.hidden) return;
-    const run = await getExact(runPath(this.id));
-    const present = /** @type {LiveState} */ (this.present);
+  /**
+   * Loads what no event of the run reports: its lease, what it waits for, whether it was stopped or deleted, and what
+   * other runs have done, such as its children, its retry, and a decision on its interrupts.
+   * @param {LiveState} present
+   */
+  async #reload(present) {
+    const run = /** @type {Run} */ (await getExact(runPath(this.id)));
+    if (run.startedAt !== this.run.startedAt) return location.reload(); // a new run has got the id of a deleted one
     this.run = run;
     const { lease, wait, skipped, takenBy, cancelRequested, stoppedBy, callerStatus } = run;
     Object.assign(present.moment.run, { lease, wait, skipped, takenBy, cancelRequested, stoppedBy, callerStatus });
     present.outline.name(run);
-    this.data.children.reload();
-    if (!run.ended || this.data.children.value?.runs.length) this.data.usage.reload();
-    this.frame.draw();
+    const { children, usage, thread } = this.data;
+    // A retry can give a call of this run its result. The calls are loaded again when the thread has changed.
+    if (this.retry.next.value && this.tools.length > 0 && !thread.value) thread.want("");
+    else thread.reload();
+    children.reload();
+    this.retry.next.reload();
+    if (!run.ended || children.value?.runs.length) usage.reload();
+    present.expect(run.tail);
   }
 
   // What the user does
@@ -318,6 +328,16 @@ export class RunView {
  * @param {number} maxMessages
  */
 const momentKey = (offset, maxMessages) => `${offset} ${maxMessages}`;
+
+/**
+ * The node gives each moment the present state of the lease. That says nothing about the host of an earlier moment.
+ * @param {Moment} moment
+ * @returns {Moment}
+ */
+function asPast(moment) {
+  const { lease } = moment.run;
+  return { ...moment, run: { ...moment.run, lease: lease && { holder: lease.holder, leaseMs: lease.leaseMs } } };
+}
 
 /** @param {string} key */
 const parseMomentKey = (key) => /** @type {[number, number]} */ (key.split(" ").map(Number));

@@ -12,6 +12,7 @@ import { post, runPath } from "../api/request.js";
 import { ago, count, dateAndTime, epochMark } from "../text/format.js";
 import { markedTokens, missingTokens } from "../token-counts.js";
 import { agentLink, jobFacts, status } from "../wait-status.js";
+import { threadAtRun } from "../thread-link.js";
 import { endingFacts } from "./stop-reason.js";
 import { relatives } from "./related-runs.js";
 import { importOf } from "./imported-times.js";
@@ -32,7 +33,7 @@ export function headerBar(view, run, tab) {
   const threadLink =
     run.threadId === view.id
       ? nothing
-      : html`<a class="thread" href="/ui/threads/${encodeURIComponent(run.threadId)}"
+      : html`<a class="thread" href=${threadAtRun(run)}
         title="The thread of this run">${run.threadId}</a>`;
   const canCancel = !view.run.ended && !run.ended && may("create", view.run);
   // What a run waits for is only shown for the present.

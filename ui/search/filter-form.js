@@ -24,7 +24,7 @@ export function filterForm(offers, apply) {
   const durationField = offers("minDurationMs")
     ? html`<label>Duration in seconds, at least <input name="seconds" type="number" min="0" step="any"></label>`
     : nothing;
-  return html`<form class="more-filters" aria-label="More filters" @submit=${submit}>
+  return html`<form class="more-filters" aria-label="More filters" @submit=${submit} @input=${requireName}>
       ${threadField}
       <label>Agent <input name="agent" spellcheck="false"></label>
       <label>Metadata name <input name="name" spellcheck="false"></label>
@@ -33,6 +33,17 @@ export function filterForm(offers, apply) {
       <label>Since <input name="since" type="datetime-local"></label>
       <label>Until <input name="until" type="datetime-local"></label>
       <button class="primary">Apply</button></form>`;
+}
+
+/**
+ * A value of metadata can filter nothing without its name.
+ * @param {Event} e
+ */
+function requireName(e) {
+  const field = (/** @type {string} */ name) =>
+    /** @type {HTMLInputElement} */ (/** @type {HTMLFormElement} */ (e.currentTarget).elements.namedItem(name));
+  const lacksName = field("value").value !== "" && field("name").value === "";
+  field("name").setCustomValidity(lacksName ? "Enter the name of the metadata that has this value." : "");
 }
 
 /**

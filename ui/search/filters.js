@@ -2,6 +2,7 @@
 // API uses. Only `last` is the web UI's own: `?agent=billing&last=7d` becomes the request `?agent=billing&since=…`,
 // with the time seven days ago.
 import { html, nothing } from "../libraries/lit-html/lit-html.js";
+import { Problem } from "../api/request.js";
 import { dateAndTime, duration } from "../text/format.js";
 import { filterForm } from "./filter-form.js";
 
@@ -18,33 +19,79 @@ const periods = {
 
 const metadataPrefix = "metadata.";
 
-/** Every route has these filters, and those for metadata. */
-const commonLabels = { agent: "agent", since: "since", until: "until" };
+/**
+ * All filters that a page can show as a chip, besides those for metadata. "events" are a search and the statistics. An
+ * address with a parameter that its page does not know is an error.
+ * @type {{[name: string]: {label: string, of: ("runs" | "threads" | "events")[]}}}
+ */
+const knownFilters = {
+  agent: { label: "agent", of: ["runs", "threads", "events"] },
+  since: { label: "since", of: ["runs", "threads", "events"] },
+  until: { label: "until", of: ["runs", "threads", "events"] },
+  prefix: { label: "ids that begin with", of: ["runs", "threads", "events"] },
+  status: { label: "status", of: ["runs", "events"] },
+  threadId: { label: "thread", of: ["runs", "events"] },
+  threadPrefix: { label: "threads that begin with", of: ["runs", "events"] },
+  tool: { label: "runs that called", of: ["runs", "events"] },
+  wait: { label: "runs that wait for", of: ["runs"] },
+  holder: { label: "holder", of: ["runs"] },
+  lease: { label: "lease", of: ["runs"] },
+  callerRunId: { label: "children of", of: ["runs"] },
+  parentRunId: { label: "runs that follow", of: ["runs"] },
+  inheritMetadata: { label: "with their children and resumed runs", of: ["runs"] },
+  minDurationMs: { label: "runs that lasted at least", of: ["runs"] },
+};
+
+/** @param {"runs" | "threads" | "events"} kind */
+const labelsOf = (kind) =>
+  Object.fromEntries(
+    Object.entries(knownFilters).flatMap(([name, { label, of }]) => (of.includes(kind) ? [[name, label]] : [])),
+  );
+
+export const ofRuns = labelsOf("runs");
+export const ofThreads = labelsOf("threads");
+export const ofEvents = labelsOf("events");
+
+/** The words of a search and the grouping of the statistics. They are in the address, but are no filters. */
+const parametersOfEvents = ["q", "by"];
 
 /** The list of runs hides child runs by default, unless the query has one of these filters. */
 const filtersThatShowChildren = ["callerRunId", "threadId", "agent", "wait", "holder"];
 
 /**
  * @typedef {object} Route describes the filters of the API route that a view reads
- * @property {{[name: string]: string}} chipLabels the label of each filter that is shown as a chip. A chip has a
- *   button that removes its filter
+ * @property {{[name: string]: string}} chipLabels the label of each filter that the route has. A filter without
+ *   a control is shown as a chip, with a button that removes it
  * @property {string[]} [filtersWithControls] the filters for which the view has its own controls
  * @property {boolean} [hidesChildren] child runs are hidden, unless the user asks for them or they have failed
  * @property {string} defaultPeriod the period that the API uses if a request names none, as a key of `periods`
  */
 
-/** The filters by the thread of a run. */
-export const ofThread = { threadId: "thread", threadPrefix: "threads that begin with" };
+/**
+ * Throws if a page cannot use a parameter of its address. Without a misspelt filter, the page would show other runs than
+ * the user has asked for, and "Cancel all" would end them.
+ * @param {URLSearchParams} query
+ * @param {(name: string) => boolean} isKnown
+ */
+export function rejectUnknownParameters(query, isKnown) {
+  for (const name of query.keys()) {
+    if (!isKnown(name)) throw badAddress(`This page has no filter “${name}”.`);
+    if (query.getAll(name).length > 1) throw badAddress(`The filter “${name}” can have only one value.`);
+  }
+}
 
-/** The filters of a search and of the statistics. */
-export const ofEvents = {
-  prefix: "ids that begin with",
-  ...ofThread,
-  status: "status",
-  tool: "runs that called",
-  since: "since",
-  until: "until",
-};
+/**
+ * @param {URLSearchParams} query
+ * @param {string} name of a parameter that only the page reads, so that the node cannot reject it
+ * @param {string[]} values
+ */
+function rejectUnknownValue(query, name, values) {
+  const value = query.get(name);
+  if (value && !values.includes(value)) throw badAddress(`The filter “${name}” must be one of: ${values.join(", ")}.`);
+}
+
+/** @param {string} mistake */
+const badAddress = (mistake) => new Problem(400, { detail: `${mistake} Correct the address.` });
 
 /**
  * The value of a filter, as its chip shows it.
@@ -73,6 +120,10 @@ export class Filters {
     this.filtersWithControls = filtersWithControls;
     this.defaultPeriod = defaultPeriod;
     this.changed = changed;
+    const others = ["last", ...(hidesChildren ? ["children"] : parametersOfEvents)];
+    rejectUnknownParameters(query, (name) => this.#label(name) !== undefined || others.includes(name));
+    rejectUnknownValue(query, "last", Object.keys(periods));
+    rejectUnknownValue(query, "children", ["all", "failed"]);
   }
 
   /** The chosen period as a key of `periods`, or "" if the query has a fixed time in `since`. */
@@ -93,15 +144,15 @@ export class Filters {
    * @returns {string | undefined}
    */
   #label(name) {
-    if (name.startsWith(metadataPrefix)) return `${name.slice(metadataPrefix.length)} =`;
-    return new Map(Object.entries({ ...commonLabels, ...this.chipLabels })).get(name);
+    if (name.startsWith(metadataPrefix) && name !== metadataPrefix) return `${name.slice(metadataPrefix.length)} =`;
+    return Object.hasOwn(this.chipLabels, name) ? this.chipLabels[name] : undefined;
   }
 
   /** The filters that are set in the query, as [name, value]. An empty value counts only for metadata. */
   #filtersInQuery() {
     return [...this.query].filter(([name, value]) => {
       if (name.startsWith(metadataPrefix)) return true;
-      return value !== "" && (this.#label(name) || this.filtersWithControls.includes(name));
+      return value !== "" && this.#label(name);
     });
   }
 

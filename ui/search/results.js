@@ -2,10 +2,11 @@
 import { html, nothing } from "../libraries/lit-html/lit-html.js";
 import { copyCurl, curl } from "../copy-button.js";
 import { LatestRequest } from "../api/latest-request.js";
-import { get, isTemporary } from "../api/request.js";
+import { get } from "../api/request.js";
 import { marked, wordsOf } from "../text/search-highlight.js";
 import { stripControls } from "../text/safe-html.js";
 import { count, number } from "../text/format.js";
+import { threadAtRun } from "../thread-link.js";
 import { Filters, ofEvents } from "./filters.js";
 import { linksTo } from "./id-lookup.js";
 
@@ -23,8 +24,6 @@ class Search {
   archivedRuns = 0;
   /** Whether runs remain. */
   more = true;
-  /** @type {string | undefined} why the last request failed */
-  problem;
   /** @type {AbortController | undefined} present while the search runs */
   running;
   #cursor = "";
@@ -43,7 +42,6 @@ class Search {
     const wanted = this.hits.length + pageSize;
     this.running = new AbortController();
     const { signal } = this.running;
-    this.problem = undefined;
     try {
       while (this.more && this.hits.length < wanted) {
         this.frame.draw();
@@ -52,7 +50,7 @@ class Search {
           ["limit", String(wanted - this.hits.length)],
           ...(this.#cursor ? [["cursor", this.#cursor]] : []),
         ]);
-        const page = await get(`/v1/search?${query}`, signal);
+        const page = await this.frame.untilLoaded(() => get(`/v1/search?${query}`, signal), signal);
         this.hits.push(...page.hits);
         this.scannedRuns += page.scannedRuns;
         this.archivedRuns += page.archivedRuns ?? 0;
@@ -60,9 +58,7 @@ class Search {
         this.more = this.#cursor !== "";
       }
     } catch (e) {
-      if (signal.aborted) return;
-      if (isTemporary(e)) this.problem = /** @type {Error} */ (e).message;
-      else this.frame.fail(e);
+      if (!signal.aborted) this.frame.fail(e);
     } finally {
       this.running = undefined;
       this.frame.draw();
@@ -87,6 +83,7 @@ export function open(frame) {
   let search;
   const begin = () => {
     search?.running?.abort();
+    frame.startsSnapshot();
     search = new Search(frame, new URLSearchParams([["q", q], ...filters.forRequest()]));
     search.continue();
   };
@@ -115,7 +112,6 @@ export function open(frame) {
     ${archiveNote}
     ${byRun(search.hits).map((hits) => hitsOfRun(hits, q, words))}
     ${search.hits.length > 0 || search.more ? nothing : html`<p class="empty">No message was found. ${rules}</p>`}
-    ${search.problem ? html`<p class="bad" role="alert">The search has stopped: ${search.problem}</p>` : nothing}
     ${moreButton}</section>`;
   });
 }
@@ -160,7 +156,7 @@ function hitsOfRun(hits, q, words) {
   const threadLink =
     threadId === runId
       ? nothing
-      : html`<a class="thread" href="/ui/threads/${encodeURIComponent(threadId)}"
+      : html`<a class="thread" href=${threadAtRun(hits[0])}
         aria-label="Thread ${threadId}">${threadId}</a>`;
   const hitLinks = hits.map(
     (hit) => html`<a class="hit" data-message-id=${hit.messageId} data-role=${hit.role}
