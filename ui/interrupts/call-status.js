@@ -1,5 +1,6 @@
 // The status that the web UI shows for a tool call. It is the node's `outcome`, which comes from events alone. This file
 // adds what no event tells: whether a host works on an open call, and whether a person can still decide on a waiting one.
+import { hasLostHost } from "../wait-status.js";
 
 /** @import { Call, CallStatus, Message, Run, Thread } from "../types.d.ts" */
 
@@ -52,7 +53,7 @@ export function statusInThread({ toolCallId, outcome, runId = "" }, thread) {
  */
 export function statusInRun({ outcome }, run) {
   const awaitsFirstHost = run.wait && run.epoch === 0;
-  if (outcome === "open" && !run.ended && !awaitsFirstHost) return "running";
+  if (outcome === "open" && !run.ended && !awaitsFirstHost && !hasLostHost(run)) return "running";
   return outcome === "waiting" && run.pendingInterrupts === 0 ? "closed" : outcome;
 }
 
@@ -82,7 +83,7 @@ function workingRuns({ activeRun, runs }) {
   const { wait, epoch } = activeRun;
   // `wait` is set while the run has no host. An epoch above 0 means that it has had one, so it has started.
   const isWorking = !wait || (epoch > 0 && ["time", "message", "calls"].includes(wait.for));
-  if (!isWorking) return ids;
+  if (!isWorking || hasLostHost(activeRun)) return ids;
   /** @type {string | undefined} */
   let id = activeRun.runId;
   while (id && !ids.has(id)) {

@@ -3,6 +3,7 @@ import { html, nothing } from "../libraries/lit-html/lit-html.js";
 import { outcomeOfUnlisted } from "../interrupts/call-status.js";
 import { output, stripControls } from "../text/safe-html.js";
 import { counting, duration } from "../text/format.js";
+import { hasLostHost } from "../wait-status.js";
 import { importOf } from "./imported-times.js";
 import { contentText } from "../text/message-content.js";
 
@@ -13,7 +14,8 @@ import { contentText } from "../text/message-content.js";
  * @param {Call | undefined} call
  * @param {Run} run
  */
-export const isRunning = (call, run) => !run.ended && (call?.status === "called" || call?.status === "streaming");
+export const isRunning = (call, run) =>
+  !run.ended && !hasLostHost(run) && (call?.status === "called" || call?.status === "streaming");
 
 /**
  * How long the step of a call has run. Without a step, it is the time until the result, or until the shown moment for a
