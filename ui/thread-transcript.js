@@ -3,6 +3,7 @@
 import { html, nothing } from "./libraries/lit-html/lit-html.js";
 import { isSummary, firstMessageAfterSummary, VersionNotes } from "./thread-branch.js";
 import { FailureCauses } from "./list-failure-causes.js";
+import { deletedTurnNotes } from "./deleted-turns.js";
 import { FailedTurns } from "./failed-turns.js";
 import { LatestRequest } from "./api/latest-request.js";
 import { statusesInThread } from "./interrupts/call-status.js";
@@ -62,6 +63,7 @@ export class ThreadTranscript {
     // `want` returns the last loaded value. It loads again when its key changes, so with each new summary.
     const summaryMessagesKey = messages.flatMap((m, i) => (isSummary(m) ? [m.id, messageRunIds[i]] : [])).join();
     const modelViewStart = this.#modelViewStart.want(summaryMessagesKey);
+    const deletedAbove = deletedTurnNotes(branch);
     const failed = new FailedTurns(branch, runs);
     // Starts to load the errors of the failed runs, which the notes about failed turns show.
     causes.read(failed.runs);
@@ -75,14 +77,14 @@ export class ThreadTranscript {
       now: Date.now(),
       runIds: new Map(messageRunIds.map((runId, i) => [messages[i].id, runId])),
       above: (m) =>
-        html`${failed.above(m.id, causes)}${versions.above(m.id)}${m.id === modelViewStart ? modelViewNote : nothing}`,
+        html`${failed.above(m.id, causes)}${deletedAbove(m.id)}${versions.above(m.id)}${m.id === modelViewStart ? modelViewNote : nothing}`,
       more: this.#loadOlder,
     });
     // The loader has a `head` if the user has chosen the run at which the branch ends. Then the queue is not shown.
     return html`<div class="transcript" role="log" aria-live="off" aria-label="Transcript" tabindex="0">
       ${missingRunNote(branch)}${removalNote(branch)}
       ${messageList}
-      ${versions.above(endOfBranch)}${failed.above(endOfBranch, causes)}
+      ${deletedAbove(endOfBranch)}${versions.above(endOfBranch)}${failed.above(endOfBranch, causes)}
       ${this.#loader.head ? olderVersionNote() : queue(thread.queued ?? [])}
       ${this.#newestButton()}</div>`;
   }
