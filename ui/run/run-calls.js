@@ -10,8 +10,6 @@ import { logOnly } from "./on-demand-data.js";
 
 /** @import { Call, ShownCall } from "../types.d.ts" */
 
-const threadPollMs = 5000;
-
 /** @type {Call[]} */
 const noCalls = [];
 
@@ -36,16 +34,6 @@ export class RunCalls {
       logOnly,
     );
     this.#relatedInPast = new LatestRequest(paced(loadPast), frame.draw, logOnly);
-    setInterval(() => {
-      if (!document.hidden && this.#awaitsOtherRuns) view.data.thread.reload();
-    }, threadPollMs);
-  }
-
-  /** Whether an interrupt of the run can expire or be decided, or a later run can give a result. Neither adds an event. */
-  get #awaitsOtherRuns() {
-    const { thread } = this;
-    if (thread?.interrupts.some(({ runId, status }) => runId === this.#view.id && status === "pending")) return true;
-    return Boolean(thread?.activeRun) && this.ofWholeRun.some((call) => call.outcome === "open");
   }
 
   /** The thread, if the shown moment is the end of a run with interrupts. */
