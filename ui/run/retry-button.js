@@ -133,7 +133,7 @@ export class RetryButton {
       location.assign(`/ui/runs/${encodeURIComponent(runId)}`);
     } catch (e) {
       if (!(e instanceof Problem)) {
-        this.frame.notice("The node does not respond at the moment. Try it again.");
+        this.frame.notice(/** @type {Error} */ (e).message);
       } else if (e.body?.again) {
         // The node has refused a retry from a step, and `again` lists the steps that would run again with force.
         if (confirm(rerunWarning(e, label))) await this.#send({ ...options, force: true });
