@@ -63,6 +63,7 @@ class StatsView {
   }
 
   #reload() {
+    this.frame.startsSnapshot();
     this.overview.stop();
     this.grouped.stop();
     this.#charts = undefined;
