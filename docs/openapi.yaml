@@ -195,6 +195,7 @@ paths:
                       properties:
                         runId: {$ref: "#/components/schemas/Id"}
                         messages: {$ref: "#/components/schemas/Number"}
+                  afterDeleted: {type: array, description: "With scope=branch and a number of messages: the runs of the branch that directly follow deleted runs.", items: {$ref: "#/components/schemas/Id"}}
                   runIdsKept: {type: integer, format: int64, description: The same as messagesKept for runIds.}
                   runIds: {type: array, description: "With scope=branch: the runs of the branch, the oldest first.", items: {$ref: "#/components/schemas/Id"}}
                   missingRunId: {$ref: "#/components/schemas/MissingRunId"}
@@ -517,6 +518,21 @@ paths:
   /v1/runs/{runId}/retry:
     parameters:
       - $ref: "#/components/parameters/RunId"
+    get:
+      operationId: checkRetry
+      tags: [runs]
+      summary: Check whether a run can be retried without options. Needs create on the thread.
+      description: It writes nothing. If the run cannot be retried, the response is the 409 not_retryable of the retry.
+      responses:
+        "200":
+          description: The run can be retried, or has a retry already.
+          content:
+            application/json:
+              schema:
+                type: object
+                properties:
+                  retriedAs: {allOf: [{$ref: "#/components/schemas/Id"}], description: The retry that the run has already.}
+        default: {$ref: "#/components/responses/Problem"}
     post:
       operationId: retryRun
       tags: [runs]
@@ -1340,6 +1356,8 @@ paths:
       operationId: getAccess
       tags: [access]
       summary: Who is calling.
+      parameters:
+        - $ref: "#/components/parameters/Consistency"
       responses:
         "200":
           description: The caller's key, and what the credential allows. `open` is true if the node has no access control.
@@ -2794,7 +2812,7 @@ components:
       in: query
       description: >-
         Only runs whose metadata has a field with a value, such as user=ana. The first = ends the name. The parameter
-        metadata.user=ana means the same. In the list of threads, the thread's own metadata counts. Numbers and booleans match by their
+        metadata.user=ana means the same. In the list of threads, the thread's own metadata counts. A search takes a field that the run lacks from its thread. Numbers and booleans match by their
         JSON text. Repeat the parameter for up to 16 fields, which must all match. A name has at most 128 bytes, and a value 256.
       style: form
       explode: true
