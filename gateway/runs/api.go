@@ -77,7 +77,7 @@ func (api *API) Routes(route request.Router) {
 	route(http.MethodPatch, "/v1/runs/:runId", access.Run(event.MayWrite), api.patchRun)
 	route(http.MethodDelete, "/v1/runs/:runId", access.Run(event.MayDelete), api.deleteRun)
 	route(http.MethodPost, "/v1/runs/:runId/retry", access.Run(event.MayCreate), api.retryRun)
-	route(http.MethodGet, "/v1/runs/:runId/retry", access.Run(event.MayCreate), api.checkRetry)
+	route(http.MethodGet, "/v1/runs/:runId/retry", access.Run(event.MayCreate), retryPlans{api.State, api.Reader, api.Folds}.check)
 	route(http.MethodGet, "/v1/runs/:runId/kept-failures", access.Run(event.MayRead), api.getKeptFailures)
 	route(http.MethodGet, "/v1/runs/:runId/tool-errors", access.Run(event.MayWrite), api.getToolErrors)
 	route(http.MethodGet, "/v1/runs/:runId/usage", access.Run(event.MayRead), api.getUsage)

@@ -8,6 +8,8 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/gateway/access"
+	"github.com/runlog/runlog/gateway/flow"
+	"github.com/runlog/runlog/gateway/replica"
 	"github.com/runlog/runlog/gateway/request"
 )
 
@@ -29,7 +31,7 @@ func (api *API) retryRun(c *gin.Context) error {
 	if err != nil {
 		return err
 	}
-	cmd, plan, isWriter, err := api.planRetry(c, note)
+	cmd, plan, isWriter, err := retryPlans{api.State, api.Reader, api.Folds}.plan(c, note)
 	if err != nil {
 		return err
 	}
@@ -46,17 +48,24 @@ func (api *API) retryRun(c *gin.Context) error {
 	return api.respondWithRun(c, res, reportOfRetry(planned, stored, plan.Doubts.Failed, isWriter))
 }
 
-// planRetry checks the caller's permissions, and builds the command that retries the run of the request's path.
-func (api *API) planRetry(c *gin.Context, note event.RetryNote) (cmd event.CreateRun, plan event.RetryPlan, isWriter bool, err error) {
+// retryPlans plans the retries that requests ask for.
+type retryPlans struct {
+	state  *replica.State
+	reader Reader
+	folds  *flow.Folds
+}
+
+// plan checks the caller's permissions, and builds the command that retries the run of the request's path.
+func (p retryPlans) plan(c *gin.Context, note event.RetryNote) (cmd event.CreateRun, plan event.RetryPlan, isWriter bool, err error) {
 	id, err := request.RunID(c)
 	if err != nil {
 		return cmd, plan, false, err
 	}
 	ctx := c.Request.Context()
-	if err := api.State.Freshen(ctx); err != nil { // the run can have failed a moment ago
+	if err := p.state.Freshen(ctx); err != nil { // the run can have failed a moment ago
 		return cmd, plan, false, err
 	}
-	failed, err := api.Reader.RunHead(ctx, id)
+	failed, err := p.reader.RunHead(ctx, id)
 	if err == nil {
 		err = access.Of(ctx).Thread(event.MayCreate, failed.ThreadID)
 	}
@@ -71,7 +80,7 @@ func (api *API) planRetry(c *gin.Context, note event.RetryNote) (cmd event.Creat
 	}
 	// A forced retry may pass over later runs of the thread that have done nothing.
 	note.MayPass = note.Forced
-	cmd, plan, err = retryWith(ctx, api.Reader, api.Folds, &failed, note)
+	cmd, plan, err = retryWith(ctx, p.reader, p.folds, &failed, note)
 	if refusal, ok := errors.AsType[*event.NotRetryable](err); ok && errNotWriter != nil {
 		refusal.Step, refusal.ChildRunID = "", ""
 	}

@@ -9,10 +9,10 @@ import (
 	"github.com/runlog/runlog/gateway/response"
 )
 
-// checkRetry is GET /v1/runs/{runId}/retry. It plans a retry without options, and writes nothing. So the web UI can count the runs
+// check is GET /v1/runs/{runId}/retry. It plans a retry without options, and writes nothing. So the web UI can count the runs
 // that it is going to retry.
-func (api *API) checkRetry(c *gin.Context) error {
-	_, plan, _, err := api.planRetry(c, event.RetryNote{})
+func (p retryPlans) check(c *gin.Context) error {
+	_, plan, _, err := p.plan(c, event.RetryNote{})
 	if err != nil {
 		return err
 	}
