@@ -7,7 +7,7 @@ import { copyCurl, curl } from "./copy-button.js";
 import { downloadMarkdown } from "./markdown-download.js";
 import { metadataChips } from "./metadata-chips.js";
 import { wakeOnEvents } from "./api/change-feed.js";
-import { LatestRequest } from "./api/latest-request.js";
+import { LatestRequest, paced } from "./api/latest-request.js";
 import { decidedList, isDecided } from "./interrupts/resolved-list.js";
 import { InterruptCards } from "./interrupts/cards.js";
 import { ThreadTitle } from "./thread-title.js";
@@ -63,7 +63,11 @@ class ThreadView {
       () => this.#loadOlderMessages(),
     );
     /** Loads the title of each run, and its counts of tool calls and tokens. */
-    this.summaries = new LatestRequest((/** @type {string} */ _) => summariesOf(frame.id), frame.draw, frame.fail);
+    this.summaries = new LatestRequest(
+      paced(() => summariesOf(frame.id)),
+      frame.draw,
+      frame.fail,
+    );
     this.follower = frame.follow(() => this.#load(), { everyMs: pollMs, isLoaded: true });
     wakeOnEvents(this.follower, loader.path, () => this.loaded.thread.cursor);
     this.cards = new InterruptCards(frame, () => this.follower.reload());
@@ -85,8 +89,8 @@ class ThreadView {
     const { frame } = this;
     const { thread, branch, interrupts } = this.loaded;
     const undecided = thread.interrupts.filter((entry) => !isDecided(entry));
-    // `want` returns the last loaded value. It loads again when its key changes, so when a run begins or ends.
-    const summaries = this.summaries.want(thread.runs.map((run) => run.runId + run.status).join());
+    // `want` returns the last loaded value. It loads again when its key changes, so when a run begins, grows or ends.
+    const summaries = this.summaries.want(thread.runs.map((run) => run.runId + run.status + run.tail).join());
     const conversation = this.transcript.draw(this.loaded, summaries?.runs ?? thread.runs);
     // A job is background work without messages. Its attribute `data-silent` hides the empty transcript. A thread
     // counts as a job only after a run has ended. Until then, it can be a new chat. `inTurnOrder` leaves out the runs

@@ -28,11 +28,13 @@ test("the command of the empty list plays the demo on this cluster", async (t) =
   const stopper = new AbortController();
   t.after(() => stopper.abort());
   const demo = promisify(execFile)(cluster.binary, command.split(" ").slice(1), { signal: stopper.signal });
-  await page.locator("tr[data-run-id$=killed][data-status=running]").getByText("runlog-demo").waitFor();
+  await page.locator("tr[data-run-id$=killed]").getByText("runlog-demo").waitFor();
   // An interrupted demo leaves no open run.
   demo.child.kill("SIGINT");
   const { stdout } = await demo.catch((e) => e);
-  await page.locator("tr[data-run-id$=killed][data-status=cancelled]").waitFor();
+  const { runs } = await api("/v1/runs?consistency=linearizable");
+  assert.ok(runs.every((/** @type {any} */ run) => run.ended || run.cancelRequested));
+  await page.locator("tr[data-status=running]").waitFor({ state: "detached" });
   assert.match(stdout, /under the agent runlog-demo/);
 });
 

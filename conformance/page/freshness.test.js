@@ -9,6 +9,7 @@ import {
   accessible,
   api,
   applied,
+  call,
   closePages,
   cluster,
   message,
@@ -235,16 +236,18 @@ test("a slow request is not cut off while the node responds", async () => {
   assert.equal(requests.filter((request) => request.includes("/v1/stats")).length, 2);
 });
 
-test("a page that follows no changes shows its age", async () => {
+test("a page that follows no changes shows its age", async (t) => {
+  const context = await newSession(); // all pages of a session share its clock
+  t.after(() => context.close());
+  await context.clock.install();
   for (const path of ["/ui/stats", "/ui/search?q=reply"]) {
-    const { page } = await open(path, { prepare: (page) => page.clock.install() });
+    const { page } = await open(path, { context });
     await page.locator(".age").getByText("loaded just now").waitFor();
     await page.clock.fastForward("03:10");
     await page.locator(".age").getByText("loaded 3 min ago").waitFor();
     await picture(page, path.includes("stats") ? "age-stats" : "age-search");
     await page.getByRole("button", { name: "7 days" }).click();
     await page.locator(".age").getByText("loaded just now").waitFor();
-    await page.clock.setSystemTime(Date.now());
   }
 });
 
@@ -275,6 +278,14 @@ test("a deleted turn leaves a note, and a deleted run or thread goes", async () 
   await interrupts.getByText("There is no open interrupt.").waitFor();
   await picture(thread, "deleted-thread");
   await equalReloads(pages);
+});
+
+test("the totals of a thread follow its open run", async () => {
+  const run = await Writer.create("counted", { threadId: "counted-chat" });
+  const [page] = await openAll(["/ui/threads/counted-chat"]);
+  await page.getByText("0 tool calls").waitFor();
+  await run.add(...call("c", "look", "{}"));
+  await page.getByText("1 tool call ·").waitFor();
 });
 
 test("the page of an ended run gets its retry and its new metadata", async () => {
