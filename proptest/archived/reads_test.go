@@ -73,9 +73,12 @@ func lists(run, thread string) []request {
 	return []request{
 		get("/v1/runs?limit=1000"), get("/v1/runs?limit=1000&status=completed"), get("/v1/runs?limit=1000&threadId=" + thread),
 		get("/v1/threads?limit=1000"), get("/v1/streams"), get("/v1/changes?live=false&from=0", ndjson...),
-		{"HEAD", "/v1/stream/runs/" + run, "", nil}, get("/v1/runs/" + run + "/usage"), get("/v1/runs/" + run + "/kept-failures"), get("/v1/runs/" + run + "/retry"),
+		{"HEAD", "/v1/stream/runs/" + run, "", nil}, get("/v1/runs/" + run + "/usage"), get("/v1/runs/" + run + "/kept-failures"),
 	}
 }
+
+// checkOfRetry needs the events of a run only if that has failed.
+func checkOfRetry(run string) request { return get("/v1/runs/" + run + "/retry") }
 
 // A new route that reads runs must be added to the lists above.
 func TestReadsCoverEveryRoute(t *testing.T) {
@@ -85,7 +88,7 @@ func TestReadsCoverEveryRoute(t *testing.T) {
 	if err := json.Unmarshal(docs.OpenAPI, &api); err != nil {
 		t.Fatal(err)
 	}
-	reads := slices.Concat(readsOfRun("r", 0), readsOfThread("t", "r"), lists("r", "t"))
+	reads := slices.Concat(readsOfRun("r", 0), readsOfThread("t", "r"), lists("r", "t"), []request{checkOfRetry("r")})
 	found := 0
 	for path, methods := range api.Paths {
 		if methods["get"] == nil || !regexp.MustCompile(`^(/v1/(runs|threads|stream|changes)|/streams)`).MatchString(path) {

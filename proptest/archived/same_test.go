@@ -131,7 +131,7 @@ func (p *pair) running() int {
 
 // reads returns the reads of a run, of its thread and of the forks.
 func (p *pair) reads(r *run) []request {
-	all := slices.Concat(readsOfRun(r.id, p.rnd.IntN(r.events+2)), readsOfThread(r.thread, r.id), lists(r.id, r.thread))
+	all := slices.Concat(readsOfRun(r.id, p.rnd.IntN(r.events+2)), readsOfThread(r.thread, r.id), lists(r.id, r.thread), []request{checkOfRetry(r.id)})
 	if r.ended {
 		all = append(all, readsOfEndedRun(r.id, r.thread)...)
 	}
