@@ -78,6 +78,9 @@ func lists(run, thread string) []request {
 	}
 }
 
+// checkOfRetry needs the events of a run only if that has failed.
+func checkOfRetry(run string) request { return get("/v1/runs/" + run + "/retry") }
+
 // A new route that reads runs must be added to the lists above.
 func TestReadsCoverEveryRoute(t *testing.T) {
 	var api struct {
@@ -86,7 +89,7 @@ func TestReadsCoverEveryRoute(t *testing.T) {
 	if err := json.Unmarshal(docs.OpenAPI, &api); err != nil {
 		t.Fatal(err)
 	}
-	reads := slices.Concat(readsOfRun("r", 0), readsOfThread("t", "r"), lists("r", "t"))
+	reads := slices.Concat(readsOfRun("r", 0), readsOfThread("t", "r"), lists("r", "t"), []request{checkOfRetry("r")})
 	found := 0
 	for path, methods := range api.Paths {
 		if methods["get"] == nil || !regexp.MustCompile(`^(/v1/(runs|threads|stream|changes)|/streams)`).MatchString(path) {
