@@ -50,6 +50,9 @@ class Plan(BaseModel):
     steps: list[str] = []
 
 
+WARNING = "It may have taken effect all the same: check before making it again."
+
+
 @dataclass
 class Deps:
     state: Plan = field(default_factory=Plan)
@@ -202,4 +205,5 @@ class Desk:
 
     async def pay(self) -> str:
         self._effect("pay")
+        await ledger.reach("cashier")
         return "paid"

@@ -1,10 +1,11 @@
 """Plays chats with Pydantic AI alone and with runlog. The provider must get the same prompts."""
 
 import asyncio
+import json
 from typing import Any
 
 import pytest
-from desk import Deps, Desk
+from desk import WARNING, Deps, Desk
 from pydantic_ai import DeferredToolResults, ModelMessage, ModelResponse, RunContext, capture_run_messages
 from pydantic_ai.capabilities import ProcessHistory
 
@@ -93,7 +94,9 @@ async def compare(stage: Stage, turns: list[str], capabilities: Any = list, **op
     durable = Desk(capabilities(), effect=effects[1].append, **options)
     await play_alone(alone, turns)
     await play_on_runlog(durable, turns, stage)
-    assert (durable.provider.prompts, sorted(effects[1])) == (alone.provider.prompts, sorted(effects[0]))
+    # Only runlog warns of a call that was cut off. test_takeovers.py checks when it does.
+    prompts = json.loads(json.dumps(durable.provider.prompts).replace(f" {WARNING}", ""))
+    assert (prompts, sorted(effects[1])) == (alone.provider.prompts, sorted(effects[0]))
     assert await places_with_secret(stage) == []
 
 

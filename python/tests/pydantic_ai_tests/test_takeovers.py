@@ -3,12 +3,12 @@
 from typing import Any
 
 import pytest
-from desk import Desk
+from desk import WARNING, Desk
 
 import ledger
 import runlog
 from runlog.testing import Effect, crash_test
-from stage import INTERRUPTED, Stage, user_input
+from stage import INTERRUPTED, Stage, resume_input, user_input
 
 
 @pytest.mark.usefixtures("kit")
@@ -68,3 +68,18 @@ async def test_the_turn_after_a_lost_run_knows_its_finished_tools(stage: Stage) 
     await stage.turn(desk := Desk(), "say")
     assert [one["role"] for one in desk.provider.prompts[0]] == ["system", "user", *["assistant", "tool"] * 3, "user"]
     assert (ledger.entries("hidden"), ledger.entries("slow")) == (["hidden"], ["slow"])
+
+
+@pytest.mark.short
+@pytest.mark.parametrize("reuses_ids", [False, True])
+async def test_the_model_is_warned_of_each_closed_call_that_can_have_begun(stage: Stage, reuses_ids: bool) -> None:
+    desk = Desk(reuses_ids=reuses_ids)
+    await stage.turn(desk, "use pay", "waiting")  # nobody decides
+    await stage.stop_at(desk, await stage.ask("use slow"), "slow")
+    await stage.turn(desk, "use export")  # no result comes
+    await stage.turn(desk, "use pay", "waiting")
+    approval = resume_input((await stage.interrupts())[-1], {"approved": True})
+    await stage.stop_at(desk, await stage.ask(await stage.as_shown(approval)), "cashier")
+    await stage.turn(desk, "say")
+    results = [one["content"] for one in desk.provider.prompts[-1] if one["role"] == "tool"]
+    assert [WARNING in result for result in results] == [False, True, False, True]

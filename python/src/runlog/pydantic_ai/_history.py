@@ -2,7 +2,7 @@
 
 The list has the messages, and then a *mark* that says how much of the transcript they cover:
 
-    {"seen": "u7", "summary": null, "runId": "r9", "invocation": 1, "deferred": ["call-3"]}
+    {"seen": "u7", "summary": null, "runId": "r9", "invocation": 1, "deferred": ["call-3"], "unapproved": []}
 
 That is the user message `seen`, and all that follows it up to the next one. A chat without a whole list, or with a
 newer summary, begins with the whole transcript.
@@ -43,6 +43,8 @@ class History:
         self.messages: list[ModelMessage]
         self.deferred: set[str]
         """The calls whose results come from outside, as from the frontend."""
+        self.unapproved: set[str] = {*mark.get("unapproved", ())}
+        """The calls of the last reply that have asked for an approval, and have not got it."""
         if mark and mark["summary"] == summary and (is_of_this_run or not saved.is_partial):
             self.messages = _caught_up(ModelMessagesTypeAdapter.validate_python(items), transcript, mark["seen"])
             self.deferred = {*mark["deferred"]}
@@ -54,7 +56,8 @@ class History:
         """Also gives the messages to a second `invoke` in this run."""
         # A prompt has the aliases of a tool's result.
         items = ModelMessagesTypeAdapter.dump_python([*messages], mode="json", by_alias=True)
-        self._saved.items = [*items, self._mark | {"deferred": sorted(self.deferred)}]
+        calls = {"deferred": sorted(self.deferred), "unapproved": sorted(self.unapproved)}
+        self._saved.items = [*items, self._mark | calls]
         self._saved.save(self._saved.items)
 
 

@@ -85,6 +85,7 @@ async def invoke[Deps, Output](
         current_turn.reset(token)
 
     if isinstance(result.output, DeferredToolRequests):
+        history.unapproved = {call.tool_call_id for call in result.output.approvals}
         history.deferred |= {call.tool_call_id for call in result.output.calls}
         if result.output is not calls.waiting:
             await _ask_for_approvals(run, result, approvals_need)

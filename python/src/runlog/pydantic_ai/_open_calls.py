@@ -4,10 +4,12 @@ Pydantic AI wants a result or a decision for each call of the last reply, and ru
 
     this run approves it                   it runs, and `run.tool` knows what an earlier run has done with it
     the transcript has its result          the model gets that, as from the frontend
-    its tool has failed, or was cut off    it is closed: the model reads that it was interrupted
+    its tool has failed, or was cut off    it is closed
     this run denies it                     the model gets the denial
     a person or the frontend is asked      it waits, unless the user has gone on
     none of these                          it is closed
+
+The model reads that a closed call was interrupted. If its tool can have begun, it also gets a warning.
 """
 
 import re
@@ -32,6 +34,7 @@ import runlog
 
 from ._history import History, Shown, load
 
+EFFECT_WARNING = "It may have taken effect all the same: check before making it again."
 _SUFFIX = re.compile(r"(--r?\d+)+$")  # with which a transcript makes a repeated id unique
 
 
@@ -46,7 +49,7 @@ class OpenCalls:
         approvals: list[runlog.Approval],
     ) -> None:
         self._transcript = _Transcript(transcript)
-        self._deferred = history.deferred
+        self._deferred, self._unapproved = history.deferred, history.unapproved
         self._asked = [str(one["interrupt"].get("toolCallId")) for one in interrupts if one["status"] == "pending"]
         self.results = DeferredToolResults()
         self.edits: dict[str, dict[str, Any]] = {}
@@ -105,12 +108,13 @@ class OpenCalls:
         """Follows the table at the top. It returns a result for the history, unless there is a decision."""
         id, has_result = call.tool_call_id, self._transcript.result_of(call) is not None
         if approval and approval.is_approved:
+            self._unapproved.discard(id)
             self._decide(id, ToolApproved(override_args=approval.edited_arguments))
             if approval.edited_arguments is not None:
                 self.edits[id] = approval.edited_arguments
             return None
         if has_result:
-            return self._transcript.real_result_of(call) or _closing(call)
+            return self._transcript.real_result_of(call) or _closing(call, warns=id not in self._unapproved)
         if approval:
             self._decide(id, ToolDenied(approval.reason) if approval.reason else ToolDenied())
             return None
@@ -118,7 +122,7 @@ class OpenCalls:
             self.waiting.approvals.append(call)
         elif not has_gone_on and id in self._deferred:
             self.waiting.calls.append(call)
-        return _closing(call)
+        return _closing(call, warns=id not in self._unapproved | self._deferred)
 
     def _decide(self, id: str, decision: ToolApproved | ToolDenied) -> None:
         self.results.approvals[id] = decision
@@ -192,11 +196,11 @@ def _marks_of(result: Shown) -> set[str]:
     return {name for name, value in (result.get("metadata") or {}).items() if value is True}
 
 
-def _closing(call: ToolCallPart) -> ToolReturnPart:
+def _closing(call: ToolCallPart, *, warns: bool) -> ToolReturnPart:
     """Returns the result that Pydantic AI gives a call that has none."""
     [part] = repair_messages([ModelResponse([call])])[-1].parts
     assert isinstance(part, ToolReturnPart)
-    return part
+    return replace(part, content=f"{part.content} {EFFECT_WARNING}") if warns else part
 
 
 def _without(requests: list[ModelMessage], matches: Callable[[ToolReturnPart], bool]) -> list[ModelMessage]:

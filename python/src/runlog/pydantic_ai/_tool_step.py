@@ -9,13 +9,14 @@ from pydantic_ai.durable_exec import ResultCodec
 
 import runlog
 
+from ._open_calls import EFFECT_WARNING
 from ._turn import current_turn, turn_of
 
 # Pydantic AI turns the end of a tool into an *outcome*, whose `kind` is part of its stored form.
 _RETURNED = ("tool_return", "tool_content_result")
 _PAUSED = ("approval_required", "call_deferred")
 
-_CUT_OFF = "The call was cut off. It may have taken effect all the same: check before making it again."
+_CUT_OFF = f"The call was cut off. {EFFECT_WARNING}"
 
 
 async def tool_step(

@@ -73,6 +73,11 @@ class Turn(AbstractCapability[Any]):
         self.save()
         return request_context
 
+    async def after_model_request(self, ctx: RunContext[Any], *, request_context: Any, response: Any) -> Any:
+        """Forgets the calls of the last reply, because a provider can use their ids again."""
+        self._history.unapproved.clear()
+        return response
+
     async def before_node_run(self, ctx: RunContext[Any], *, node: Any) -> Any:
         """Saves the calls of a reply before their tools run, in case the run is lost."""
         if isinstance(node, CallToolsNode) and node.model_response.tool_calls:
