@@ -1,13 +1,16 @@
 """Runs the Python examples of the guide to models as programs, and kills them."""
 
 import re
+import subprocess
 from collections.abc import AsyncIterator
+from pathlib import Path
 
 import pytest
 from libraries import Providers, call
 
 import ledger
-from guide_to_models import APPROVALS, OWN_LOOP, PYDANTIC_AI, Host, serving, with_mcp
+from cluster import REPOSITORY
+from guide_to_models import OWN_LOOP, Host, serving, with_mcp
 from runlog import testing
 from stage import resume_input, user_input
 
@@ -45,15 +48,22 @@ async def test_a_tool_of_an_mcp_server_pays_once_in_each_turn(host: Host) -> Non
     assert reply == f"Again, 5: Paid 30.0 euros, receipt {receipt}"
 
 
-async def test_pydantic_ai_survives_a_kill_and_replies_again(host: Host) -> None:
+@pytest.fixture
+def recipes(tmp_path: Path) -> list[str]:
+    """The two recipes for Pydantic AI in the guide of the last release."""
     pytest.importorskip("pydantic_ai")
-    reply = await last_reply_after_a_kill(host, serving(PYDANTIC_AI))
+    subprocess.run([REPOSITORY / "scripts/old-source.sh", "913d52ed", tmp_path, "docs/howto/models.md"], check=True)
+    section = (tmp_path / "docs/howto/models.md").read_text().partition("### Pydantic AI")[2]
+    return re.findall(r"```python\n(.*?)```", section, re.DOTALL)[:2]
+
+
+async def test_pydantic_ai_survives_a_kill_and_replies_again(host: Host, recipes: list[str]) -> None:
+    reply = await last_reply_after_a_kill(host, serving(recipes[0]))
     assert re.fullmatch(r"Again, 5: Paid 30.0 euros, receipt \w{32}", reply)
 
 
-async def test_pydantic_ai_survives_an_approval_and_a_kill(host: Host) -> None:
-    pytest.importorskip("pydantic_ai")
-    host.start(serving(PYDANTIC_AI + APPROVALS))
+async def test_pydantic_ai_survives_an_approval_and_a_kill(host: Host, recipes: list[str]) -> None:
+    host.start(serving("".join(recipes)))
     [asked] = (await host.thread_after(await host.log.ask(user_input("Pay"), thread_id="chat")))["interrupts"]
     run_id = await host.log.ask(resume_input(asked["interrupt"], {"approved": True}), thread_id="chat")
     await host.replace_in_second_reply(run_id)

@@ -1,0 +1,126 @@
+// The server of docs/howto/pydantic-ai.md, with uvicorn and AG-UI's own client.
+import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { cpSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { after, before, test } from "node:test";
+import { HttpAgent } from "@ag-ui/client";
+import { runlog } from "../../js/index.js";
+import { kill, until } from "../../js/tests/stage.js";
+import { startMock } from "../models/mock.js";
+import { startStage } from "./stage.js";
+
+const guide = readFileSync(join(import.meta.dirname, "../../docs/howto/pydantic-ai.md"), "utf8");
+const [, program] = /```python\n(# main\.py\n.*?)```/s.exec(guide) ?? assert.fail("the guide has no main.py");
+const [command] = /^uvicorn .*/m.exec(guide) ?? assert.fail("the guide starts no server");
+
+const mock = await startMock();
+/** The model refunds the order that a question names, and otherwise repeats the question. */
+const model = mock.script({
+  turns: /** @type {any} */ (
+    (/** @type {{ items: any[] }} */ { items }) => {
+      const [, order] = /^Refund (.*)/.exec(items.at(-1).user ?? "") ?? [];
+      return [order ? { calls: [{ name: "refund", args: { order } }] } : { text: "{question}: {results}" }];
+    }
+  ),
+});
+
+const python = join(import.meta.dirname, "../../python");
+const PATH = execFileSync(join(python, "check"), ["newest", "printenv", "PATH"], { encoding: "utf8" }).trim();
+const stage = await startStage({
+  PATH,
+  PYTHONPATH: join(python, "src"),
+  OPENAI_BASE_URL: model.url,
+  OPENAI_API_KEY: "sk-test-0123456789",
+});
+const serve = () => stage.serve(command.split(" "));
+/** @type {Awaited<ReturnType<typeof serve>>} */
+let server;
+
+before(async () => {
+  cpSync(join(import.meta.dirname, "pydantic-ai"), stage.dir, { recursive: true });
+  writeFileSync(join(stage.dir, "main.py"), program);
+  server = await serve();
+});
+after(() => (mock.stop(), stage.stop()));
+
+const headersOf = (/** @type {string} */ user) => ({ cookie: `user=${user}` });
+const open = (/** @type {string} */ threadId, user = "ana") =>
+  new HttpAgent({ url: `${stage.url}/chat`, threadId, headers: headersOf(user) });
+const textsOf = (/** @type {HttpAgent} */ tab) => tab.messages.flatMap(({ content }) => content || []);
+
+/** @type {(tab: HttpAgent, content: string) => Promise<unknown>} */
+function say(tab, content) {
+  tab.addMessage({ id: crypto.randomUUID(), role: "user", content });
+  return tab.runAgent();
+}
+
+/** @param {HttpAgent} tab */
+function approve(tab) {
+  const [{ id }] = tab.pendingInterrupts;
+  return tab.runAgent({ resume: [{ interruptId: id, status: "resolved", payload: { approved: true } }] });
+}
+
+/** @type {(threadId: string, user?: string) => Promise<HttpAgent>} */
+async function reload(threadId, user) {
+  const tab = open(threadId, user);
+  await tab.runAgent();
+  return tab;
+}
+
+test("an approval outlasts a reload, and its refund a kill", async (t) => {
+  t.mock.method(console, "error", () => {}); // the client logs the broken stream
+  await say(open("1"), "Refund A");
+  const broken = approve(await reload("1")).catch(() => {});
+  const first = await stage.call("/refund/A");
+  await kill(server);
+  await broken;
+  server = await serve();
+
+  const reloading = reload("1");
+  const second = await stage.call("/refund/A", 2);
+  second.end("paid");
+  const tab = await reloading;
+  assert.equal(second.req.headers.key, first.req.headers.key);
+  assert.deepEqual(textsOf(tab), ["Refund A", "paid", "Refund A: paid"]);
+  await say(tab, "Thanks");
+  assert.deepEqual((await reload("1")).messages, tab.messages);
+  assert.equal(tab.messages.length, 6);
+});
+
+test("a Stop ends the tool, and the chat goes on", async () => {
+  const tab = open("2");
+  await say(tab, "Refund B");
+  const replying = approve(tab);
+  await stage.call("/refund/B");
+  await fetch(`${stage.url}/chat/2/stop`, { method: "POST", headers: headersOf("ana") });
+  await replying;
+  await say(tab, "Hello");
+  assert.equal(textsOf(tab).at(-1), "Hello: ");
+  assert.match(JSON.stringify(model.requests.at(-1).body.input), /may have taken effect/);
+  assert.equal(stage.callsOf("/refund/B").length, 1);
+});
+
+test("another user gets another chat", async () => {
+  await say(open("3"), "A secret");
+  const tab = open("3", "bob");
+  await say(tab, "Hello");
+  assert.deepEqual(textsOf(await reload("3", "bob")), ["Hello", "Hello: "]);
+  assert.doesNotMatch(JSON.stringify(model.requests.at(-1).body), /secret/);
+});
+
+test("a deploy lets the tool finish", async () => {
+  const tab = open("4");
+  await say(tab, "Refund C");
+  const [{ id }] = tab.pendingInterrupts;
+  const resume = [{ interruptId: id, status: /** @type {const} */ ("resolved"), payload: { approved: true } }];
+  await runlog(stage.node).ask({ resume }, { threadId: "ana:4" }); // as staff do
+  const call = await stage.call("/refund/C");
+  const gone = kill(server, "SIGTERM");
+  await until("the drain", () => server.output.includes("Waiting for application shutdown"));
+  call.end("paid");
+  await gone;
+  server = await serve();
+  assert.deepEqual(textsOf(await reload("4")), ["Refund C", "paid", "Refund C: paid"]);
+  assert.equal(stage.callsOf("/refund/C").length, 1);
+});
