@@ -142,6 +142,16 @@ func TestRecordsNameTheStepsBehindAFailure(t *testing.T) {
 	})
 }
 
+func TestAnOwnErrorNamesNoStep(t *testing.T) {
+	onStage(t, func(s *stage) {
+		s.host(errDeclined, func(ctx context.Context) error {
+			_, _ = steps.Do(ctx, "handled", returning(0, errDeclined))
+			return errDeclined
+		})
+		s.wantLines(regexp.MustCompile(`"by":[^\]]*]`).FindAllString(strings.Join(s.records(), "\n"), -1), `"by":[]`)
+	})
+}
+
 func TestRetryAfterACompensationNeedsForce(t *testing.T) {
 	onStage(t, func(s *stage) {
 		s.create("r", client.NewRun{})

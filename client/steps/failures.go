@@ -93,9 +93,9 @@ type agentFailure struct {
 	Inner json.RawMessage `json:"cause,omitempty"` // of the step that has made the agent fail
 }
 
-// ofAgent returns the record of an agent that has failed.
+// ofAgent returns the record of an agent that has failed. An empty By says that its error comes from no step.
 func (f failure) ofAgent() record {
-	r := record{Failure: &agentFailure{cause: f.own, Stack: f.stack}, By: f.by}
+	r := record{Failure: &agentFailure{cause: f.own, Stack: f.stack}, By: append([]string{}, f.by...)}
 	if f.inner != nil {
 		r.Failure.Inner = f.inner.causeWith(f.own)
 		if f.own.Code == nil && f.inner.Code != "" {

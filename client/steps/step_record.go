@@ -48,7 +48,7 @@ type record struct {
 	Cause json.RawMessage `json:"cause,omitempty"`
 	Code  string          `json:"code,omitempty"`
 	RunID event.RunID     `json:"runId,omitempty"` // of a child
-	By    []string        `json:"by,omitempty"`    // the steps whose errors this error wraps
+	By    []string        `json:"by,omitzero"`     // the steps whose errors this error wraps. Only that of an agent is ever empty
 	// CancelledAfter is set if the step has failed after its context was cancelled. It names the step of the same scope that had
 	// ended last at the moment of the cancel, and is "" if there was none.
 	CancelledAfter *string `json:"cancelledAfter,omitempty"`

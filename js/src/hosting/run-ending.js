@@ -8,6 +8,7 @@ import { stepRecord } from "../events.js";
 import { checkOneAppend, serializeEvent } from "../lease/append-size-limits.js";
 import { isRefusedEvent } from "../lease/held-run-errors.js";
 import { unlessAborted } from "../platform/timers.js";
+import { isModelCall } from "../records/dropped-model-calls.js";
 import { agentFailureOf } from "../records/failures.js";
 import { errorEvent } from "../records/terminal-event.js";
 import { typesKey } from "../value-codec.js";
@@ -49,7 +50,9 @@ export async function endRunWithSteps(nodes, heldRun, execution, agentResult, pu
     // If this host's code does not fit the run's records, `giveBack` leaves the run to a host whose code may fit.
     if (await execution.giveBack()) return { status: "released", tail: heldRun.tail, error };
     if (execution.hasFunctions) await awaitFunctions(heldRun, execution, "failed");
-    return failRun(heldRun, error, errorEvent(error, execution.usage), true);
+    // The durable fetch gives a library the failure of a call as a response.
+    const hasUntracedFailure = execution.scope().notes.some(({ failedCall = "" }) => isModelCall(failedCall));
+    return failRun(heldRun, error, errorEvent(error, execution.usage), { withCause: true, hasUntracedFailure });
   }
 }
 
@@ -115,17 +118,19 @@ export function statusOf(end) {
  * @param {HeldRun} heldRun
  * @param {any} error
  * @param {object} [end] the RUN_ERROR. By default, it has the message of the error
- * @param {boolean} [withCause] whether a step record with the exception precedes it. By default, it does if a claim has
- *   assigned the run
+ * @param {Object} [options]
+ * @param {boolean} [options.withCause] whether a step record with the exception precedes it. By default, it does if a
+ *   claim has assigned the run
+ * @param {boolean} [options.hasUntracedFailure] see `agentFailureOf`
  * @returns {Promise<Outcome>}
  */
-export async function failRun(heldRun, error, end, withCause = heldRun.served) {
+export async function failRun(heldRun, error, end, { withCause = heldRun.served, hasUntracedFailure } = {}) {
   const { runId, threadId } = heldRun;
   const events = [end ?? runErrorOf(error)];
   if (heldRun.tail === 0) events.unshift({ type: "RUN_STARTED", threadId, runId });
   // During a replay of events, each event is compared with the log, and no step record is added.
   const storesCause = withCause && !heldRun.replays;
-  const withRecord = () => events.toSpliced(-1, 0, stepRecord(agentFailureOf(error)));
+  const withRecord = () => events.toSpliced(-1, 0, stepRecord(agentFailureOf(error, hasUntracedFailure)));
   const isStored = storesCause && (await appendUnlessRefused(heldRun, withRecord()));
   // If the record is not wanted, or the cluster has refused it, the run ends without it.
   if (!isStored) {

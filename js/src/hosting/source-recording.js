@@ -68,5 +68,6 @@ async function failWithSourceError(heldRun, error, reader) {
   // After a fault of the cluster, give a served run up, because the cluster assigns it again.
   if (heldRun.served && !reader.hasEvents && hasCode(error, "unreachable", "unavailable", "overloaded")) throw error;
   if (!heldRun.replays) await heldRun.append(reader.usageAfterCut());
-  return failRun(heldRun, error, errorEvent(error), true); // hides the exception's text from readers, as with steps
+  // This hides the exception's text from readers, as with steps.
+  return failRun(heldRun, error, errorEvent(error), { withCause: true });
 }

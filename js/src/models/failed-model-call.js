@@ -3,6 +3,7 @@
 // response. So the library behaves the same on every host.
 import { abortWith } from "../platform/abort-signals.js";
 import { pause } from "../platform/timers.js";
+import { blame, blamedFor } from "../records/error-origins.js";
 import { StepFailed } from "../steps/errors.js";
 import { errorEventFor, requestIdHeaders, responseFor, runEndedResponse } from "./failure-reporting.js";
 import { abortedCode, brokeOffCode, noReplyError, wasAbortedInStream } from "./model-error.js";
@@ -36,7 +37,9 @@ export async function deliverFailure(context, step, error) {
   if (failure.code === abortedCode) return replayAbort(context, step, wasAbortedInStream(failure));
   if (failure.code === brokeOffCode)
     return library.writeStream([errorEventFor(failure, request.format)], requestIdHeaders(failure));
-  library.respond(responseFor(failure));
+  const response = responseFor(failure);
+  for (const name of blamedFor(error) ?? []) blame(response.headers, name);
+  library.respond(response);
 }
 
 /**

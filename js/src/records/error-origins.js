@@ -57,5 +57,6 @@ const directlyWrappedIn = (error) => [
   error?.error,
   error?.suppressed,
   error?.reason,
+  error?.headers, // the error of a provider's library keeps those of the response from the durable fetch
   ...(Array.isArray(error?.errors) ? error.errors : []),
 ];

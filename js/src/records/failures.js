@@ -42,10 +42,12 @@ export function stepFailureOf(error) {
 }
 
 /**
- * Returns the record of an agent that has thrown.
+ * Returns the record of an agent that has thrown. An empty `by` says that the exception comes from no step.
  * @param {unknown} error
+ * @param {boolean} [hasUntracedFailure] a library may have made the exception of a step's failure, and left no trace of
+ *   that. The record then lacks `by`, unless it can name a step
  */
-export function agentFailureOf(error) {
+export function agentFailureOf(error, hasUntracedFailure = false) {
   const failed = wrappedIn(error).find((wrapped) => wrapped instanceof StepFailed);
   const publicPart = { public: publicErrorIn(error) };
   // If a step has failed, the run that has called this agent gets the cause of that step.
@@ -57,7 +59,7 @@ export function agentFailureOf(error) {
       stack: stackOf(error),
       cause,
     }),
-    by: blamedFor(error),
+    by: blamedFor(error) ?? (hasUntracedFailure ? undefined : []),
   };
 }
 

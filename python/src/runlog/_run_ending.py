@@ -15,6 +15,7 @@ from ._errors import RunlogError
 from ._events import UNSET, object_in, step_record, with_metadata
 from ._hosted_run_state import HostedRun
 from ._lease._append_sender import REJECTIONS
+from ._records._dropped_model_calls import is_model_call
 from ._records._failures import run_failure_record
 from ._records._terminal_event import error_event, finished_event, usage_field
 from ._runtime._determinism_warnings import check_interrupts
@@ -77,8 +78,11 @@ async def store_failure(hosted: HostedRun, failure: Exception) -> None:
     if hosted.execution:
         hosted.execution.provisional_texts.withdraw()  # the live text of unfinished work leaves the transcript
     if hosted.journal:  # it has the usage
+        # The durable transport gives an SDK the failure of a call as a response.
+        notes = hosted.execution.notes if hosted.execution else []
+        is_untraced = any(is_model_call(note.get("failedCall", "")) for note in notes)
         try:
-            record = step_record(run_failure_record(failure, hosted.held_run.run_id))
+            record = step_record(run_failure_record(failure, hosted.held_run.run_id, has_untraced_failure=is_untraced))
             return await hosted.writer.end(record, error_event(failure) | _usage(hosted))
         except RunlogError as error:
             if error.code not in REJECTIONS:

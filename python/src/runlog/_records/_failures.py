@@ -31,7 +31,7 @@ from ._exception_codec import MAX_TEXT_BYTES, cause_of, cut, exception_of
 _MAX_NAMES_IN_BY = 100  # the most step names in the field `by`, which lists the failed steps that have caused a failure
 
 # The tags, which are the names of the hidden attributes.
-# On any exception with which a step has failed: the tuple (run id, step name).
+# On any exception with which a step has failed, and on the response for a failed model call: the tuple (run id, step name).
 _STEP_TAG = "_runlog_step"
 # On a StepFailed: a dict with the `cause`, `code` and `runId` of the step's record.
 _STORED_TAG = "_runlog_stored"
@@ -86,15 +86,20 @@ def timeout_fields(error: TimeoutError, *, repeat: bool) -> JsonObject:
     return outcome | {"code": STEP_TIMEOUT}
 
 
-def run_failure_record(error: BaseException, run_id: str) -> JsonObject:
-    """Returns the step record about the exception with which a run has failed."""
+def run_failure_record(error: BaseException, run_id: str, *, has_untraced_failure: bool = False) -> JsonObject:
+    """Returns the step record about the exception with which a run has failed.
+
+    An empty `by` says that the exception comes from no step. With `has_untraced_failure`, a library may have made it of
+    a step's failure, and left no trace of that. The record then lacks `by`, unless it can name a step.
+    """
     error = original_of(error)
     failure = cause_of(error) | {"stack": _stack_of(error)}
     # A failed step has ended the run. Keep only the basic fields of the outer exception, and add the step's cause.
     if cause := _cause_of_step_in(error):
         failure = {name: failure[name] for name in ("name", "message", "stack", "code", "status") if name in failure}
         failure["cause"] = _with_public(cause, error)  # if this run is a child, its caller gets this cause
-    return {"failure": _with_public(failure, error)} | _by_field(error, run_id)
+    no_step: JsonObject = {} if has_untraced_failure else {"by": []}
+    return {"failure": _with_public(failure, error)} | (_by_field(error, run_id) or no_step)
 
 
 def public_error_in(error: BaseException) -> JsonObject | None:
@@ -171,6 +176,12 @@ def mark_failed_step(error: BaseException, run_id: str, name: str) -> None:
     vars(error)[_STEP_TAG] = run_id, name
 
 
+def mark_failed_response(response: object, error: BaseException) -> None:
+    """Marks an HTTP response that stands for the failure of a step. The error of a provider's SDK keeps it."""
+    if has_failed_a_step(error):
+        vars(response)[_STEP_TAG] = vars(error)[_STEP_TAG]
+
+
 def has_failed_a_step(error: BaseException) -> bool:
     """Returns whether a step has failed with an exception."""
     return _STEP_TAG in vars(error)
@@ -212,9 +223,15 @@ def _stored_cause(record: JsonObject) -> JsonObject:
 
 def _by_field(error: BaseException, run_id: str) -> JsonObject:
     """Returns the field `by`: the steps of this run whose failures have led to an exception."""
-    steps = (vars(linked)[_STEP_TAG] for linked in _tree_of(error) if _STEP_TAG in vars(linked))
+    steps = filter(None, map(_step_tag_of, _tree_of(error)))
     names = [*dict.fromkeys(name for run, name in steps if run == run_id)][:_MAX_NAMES_IN_BY]
     return {"by": names} if names else {}
+
+
+def _step_tag_of(error: BaseException) -> tuple[str, str] | None:
+    """Returns the run id and the step with which an exception, or the response in it, is marked."""
+    response_attributes = getattr(vars(error).get("response"), "__dict__", {})
+    return vars(error).get(_STEP_TAG) or response_attributes.get(_STEP_TAG)
 
 
 def _tree_of(error: BaseException, *, with_contexts: bool = True) -> Iterator[BaseException]:

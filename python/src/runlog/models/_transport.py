@@ -14,6 +14,7 @@ from typing import Any
 from .._durations import timeout_of
 from .._errors import RunlogError, StepFailed
 from .._option_names import flag_of
+from .._records._failures import mark_failed_response
 from .._retry import Backoff, Retry
 from .._runtime._threads import in_loop, in_thread
 from .._step import Attempt
@@ -156,7 +157,9 @@ class DurableTransport(_AnyTransport):  # type: ignore[misc]
 
 def error_response(request: Any, error: Exception) -> Any:
     """Returns a response after which an SDK does not repeat its request."""
-    return _httpx_response(request, response_for_error(error))
+    response = _httpx_response(request, response_for_error(error))
+    mark_failed_response(response, error)
+    return response
 
 
 def _counting_attempt(request: Any) -> Attempt | None:
