@@ -27,6 +27,10 @@ type AgentFailure struct {
 	Name    string `json:"name"`
 	Message string `json:"message"`
 	Stack   string `json:"stack,omitempty"` // with the causes
+	// Step is the full name of the innermost step whose error the exception is or wraps, if any. In a retry, that can be a step of
+	// an earlier run. StepGuessed says that the host has not recorded it.
+	Step        string `json:"step,omitempty"`
+	StepGuessed bool   `json:"stepGuessed,omitempty"`
 }
 
 // StepStatus is the status of a [Step].

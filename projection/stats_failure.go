@@ -7,43 +7,70 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/scan"
+	"github.com/runlog/runlog/projection/failedstep"
 )
 
 // TalliedFailure says why a run has ended with a RUN_ERROR. It has only the beginning of a long text.
 type TalliedFailure struct {
 	Code, Message string // of the RUN_ERROR
 
-	// The rest comes from a step record, so it is only for callers who may write to the run. If the agent has passed on the error of
+	// The rest comes from step records, so it is only for callers who may write to the run. If the agent has passed on the error of
 	// a step, the exception is what that step has thrown.
 	Exception, ExceptionMessage string
-	Step                        string
+	// Step is the full name of the step whose error has ended the run. StepLabel is what that step has in common with those of
+	// other runs: see [failedstep.Label].
+	Step, StepLabel string
 }
 
 const maxFailureTextBytes = 500
 
-// addException takes the exception from the step record about an agent's failure. It ignores other events.
-func (f *TalliedFailure) addException(raw []byte) {
+// failureTallier computes a [TalliedFailure].
+type failureTallier struct {
+	failure  TalliedFailure
+	steps    failedstep.Finder
+	hasError bool
+}
+
+// addStepRecord takes the exception from the record about an agent's failure, and keeps what tells its step.
+func (t *failureTallier) addStepRecord(raw []byte) {
+	t.steps.Add(raw)
 	if !bytes.Contains(raw, []byte(`"failure"`)) { // saves parsing nearly all records once more
 		return
 	}
-	cause := event.CauseOfFailure(raw)
-	if cause == nil {
-		return
+	if cause := event.CauseOfFailure(raw); cause != nil {
+		// In JavaScript, the name of many classes is just "Error".
+		t.failure.Exception = failureText(cmp.Or(goString(scan.Field(cause, "className")), goString(scan.Field(cause, "name"))))
+		t.failure.ExceptionMessage = failureText(goString(scan.Field(cause, "message")))
 	}
-	steps := scan.Elements(scan.Field(scan.Field(raw, "event"), "by"))
-	step, _ := steps.Next()
-	// In JavaScript, the name of many classes is just "Error".
-	f.Exception = cmp.Or(failureText(scan.Field(cause, "className")), failureText(scan.Field(cause, "name")))
-	f.ExceptionMessage, f.Step = failureText(scan.Field(cause, "message")), failureText(step)
 }
 
-func (f *TalliedFailure) addError(runError *eventFields) {
-	f.Code, f.Message = failureText(runError.get(fCode)), failureText(runError.get(fMessage))
+// addError reads the RUN_ERROR. toolOf returns the name of a call's tool, or "".
+func (t *failureTallier) addError(f *eventFields, toolOf func(callID string) string) {
+	runError := event.RunError{Code: goString(f.get(fCode)), Message: goString(f.get(fMessage))}
+	step := t.steps.Step(runError)
+	runError = ShortError(runError)
+	t.hasError, t.failure.Code, t.failure.Message = true, runError.Code, runError.Message
+	t.failure.Step, t.failure.StepLabel = failureText(step.Name), failureText(failedstep.Label(step.Name, toolOf))
+	if t.failure.Exception == "" && t.failure.ExceptionMessage == "" { // old hosts have stored no exception
+		t.failure.ExceptionMessage = failureText(step.Error)
+	}
 }
 
-// failureText returns the beginning of a JSON string.
-func failureText(raw []byte) string {
-	text := goString(raw)
+// result returns nil unless the run has ended with a RUN_ERROR.
+func (t *failureTallier) result() *TalliedFailure {
+	if !t.hasError {
+		return nil
+	}
+	return new(t.failure)
+}
+
+// ShortError returns the error of a run as a [TalliedFailure] has it.
+func ShortError(e event.RunError) event.RunError {
+	return event.RunError{Code: failureText(e.Code), Message: failureText(e.Message)}
+}
+
+// failureText returns the beginning of a text.
+func failureText(text string) string {
 	if len(text) > maxFailureTextBytes {
 		return strings.ToValidUTF8(text[:maxFailureTextBytes], "") + "…"
 	}
@@ -51,5 +78,5 @@ func failureText(raw []byte) string {
 }
 
 func (f *TalliedFailure) size() int {
-	return len(f.Code) + len(f.Message) + len(f.Exception) + len(f.ExceptionMessage) + len(f.Step)
+	return len(f.Code) + len(f.Message) + len(f.Exception) + len(f.ExceptionMessage) + len(f.Step) + len(f.StepLabel)
 }

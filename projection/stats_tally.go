@@ -103,8 +103,7 @@ type Tallier struct {
 	decisions          []decision
 	end                runEnd[CallKey]
 	endedAt            event.Time
-	failure            TalliedFailure
-	hasError           bool
+	failure            failureTallier
 	ledger             spending.Ledger
 }
 
@@ -136,7 +135,6 @@ func (t *Tallier) apply(f eventFields, r event.Record) {
 	now := moment{r.Offset, r.Time}
 	t.addToLedger(&f, r)
 	if f.typ == event.TypeRaw {
-		t.failure.addException(r.Raw)
 		if id, ms, ok := toolStepDuration(r.Raw); ok && !t.tools.setDuration(id, ms) {
 			t.late.setDuration(callKey(id), ms)
 		}
@@ -160,6 +158,7 @@ func (t *Tallier) apply(f eventFields, r event.Record) {
 func (t *Tallier) addToLedger(f *eventFields, r event.Record) {
 	if f.typ == event.TypeRaw && event.IsStepRecord(r.Raw) {
 		t.ledger.AddStepRecord(r)
+		t.failure.addStepRecord(r.Raw)
 		return
 	}
 	r.Raw = f.raw // without a wrapper
@@ -186,12 +185,22 @@ func (t *Tallier) countCalls(f eventFields, now moment) {
 		t.decisions = f.decisions()
 	case f.typ.Terminal():
 		t.endedAt = now.at
-		if t.hasError = f.typ == event.TypeRunError; t.hasError {
-			t.failure.addError(&f)
+		if f.typ == event.TypeRunError {
+			t.failure.addError(&f, t.toolOf)
 		}
 		end := f.runEnd(t.tools.openCalls)
 		t.end = withCalls(&end, func(id string) (CallKey, bool) { return callKey(id), true })
 	}
+}
+
+// toolOf returns the tool of the run's last call with an id, or "".
+func (t *Tallier) toolOf(callID string) string {
+	for _, c := range slices.Backward(t.tools.list) {
+		if decoded(c.id) == callID {
+			return decoded(c.name)
+		}
+	}
+	return ""
 }
 
 // finishTitles computes the titles and drops the messages. But if the user message has no text, the title must come from later
@@ -221,18 +230,16 @@ func (t *Tallier) concernsCalls(typ event.Type) bool {
 // Size estimates the tallier's memory in bytes.
 func (t *Tallier) Size() int {
 	if t.reading == nil {
-		return 2 * t.tools.Size()
+		return 2*t.tools.Size() + t.failure.steps.Size()
 	}
-	return 2 * (t.tools.Size() + t.reading.transcript.Size())
+	return 2*(t.tools.Size()+t.reading.transcript.Size()) + t.failure.steps.Size()
 }
 
 // Tally returns the tally of the records so far. Later records do not change it.
 func (t *Tallier) Tally() *Tally {
 	out := &Tally{Bill: t.ledger.Bill(), Calls: make([]TalliedCall, len(t.tools.list)), Untitled: t.untitled}
 	out.EndedAt, out.decisions, out.end = t.endedAt, t.decisions, t.end
-	if t.hasError {
-		out.Failure = new(t.failure)
-	}
+	out.Failure = t.failure.result()
 	out.Title, out.threadTitle, out.Late = t.title, t.threadTitle, t.late.all()
 	if t.reading != nil {
 		out.Title, out.threadTitle = t.reading.titles()

@@ -23,7 +23,7 @@ import (
 //	decisions     see writeDecisions
 //	end           see writeRunEnd
 //	bill          see [spending.Bill.Encode]
-//	failure       flag, then if it is set: code, message, exception, the exception's message, step
+//	failure       flag, then if it is set: code, message, exception, the exception's message, step, its label
 
 // EncodeCounts returns the calls, the late results, the usage and the failure in their stored form.
 func (t *Tally) EncodeCounts() []byte {
@@ -57,7 +57,8 @@ func (t *Tally) EncodeCounts() []byte {
 	writeRunEnd(&w, &t.end)
 	t.Bill.Encode(&w)
 	if w.Flag(t.Failure != nil); t.Failure != nil {
-		for _, text := range []string{t.Failure.Code, t.Failure.Message, t.Failure.Exception, t.Failure.ExceptionMessage, t.Failure.Step} {
+		f := t.Failure
+		for _, text := range []string{f.Code, f.Message, f.Exception, f.ExceptionMessage, f.Step, f.StepLabel} {
 			w.Text(text)
 		}
 	}
@@ -69,6 +70,9 @@ func (t *Tally) Clone() *Tally {
 	c := *t
 	c.Calls, c.waiting, c.Late = slices.Clone(t.Calls), slices.Clone(t.waiting), slices.Clone(t.Late)
 	c.Started, c.Bill = slices.Clone(t.Started), t.Bill.Clone()
+	if t.Failure != nil {
+		c.Failure = new(*t.Failure)
+	}
 	return &c
 }
 
@@ -81,10 +85,11 @@ func (t *Tally) CloneCalls() *Tally {
 
 // CountsDecoder reads the counts of many tallies with few allocations. The zero value is ready for use.
 type CountsDecoder struct {
-	tally  Tally
-	bills  spending.Decoder
-	names  map[string]string
-	recent [32]string // by length. To compare a name costs less than to hash it
+	tally   Tally
+	failure TalliedFailure // of tally
+	bills   spending.Decoder
+	names   map[string]string
+	recent  [32]string // by length. To compare a name costs less than to hash it
 }
 
 // maxDecodedNames limits the names that a [CountsDecoder] stores.
@@ -110,9 +115,11 @@ func (d *CountsDecoder) Decode(data []byte) (*Tally, error) {
 	t.decisions, t.end = readDecisions(&r), readRunEnd(&r)
 	d.bills.Decode(&r, &t.Bill)
 	if t.Failure = nil; r.Flag() {
-		t.Failure = &TalliedFailure{
-			Code: d.intern(r.Bytes()), Message: r.Text(), Exception: d.intern(r.Bytes()), ExceptionMessage: r.Text(), Step: r.Text(),
+		d.failure = TalliedFailure{
+			Code: d.intern(r.Bytes()), Message: r.Text(), Exception: d.intern(r.Bytes()), ExceptionMessage: r.Text(),
+			Step: r.Text(), StepLabel: d.intern(r.Bytes()),
 		}
+		t.Failure = &d.failure
 	}
 	if r.Err() != nil || len(r.Rest()) > 0 {
 		return nil, ErrCorrupt

@@ -11,6 +11,7 @@ import (
 	"github.com/runlog/runlog/gateway/replica"
 	"github.com/runlog/runlog/gateway/request"
 	"github.com/runlog/runlog/internal/rawjson"
+	"github.com/runlog/runlog/projection"
 	"github.com/runlog/runlog/projection/steptree"
 )
 
@@ -58,6 +59,13 @@ type steppedRun struct {
 
 // tree reads the records before the run's Tail, in pages of pageBytes.
 func (r steppedRun) tree(pageBytes int) (event.StepTree, error) {
+	if r.TerminalOffset != nil {
+		terminal, err := r.Event(*r.TerminalOffset)
+		if err != nil {
+			return event.StepTree{}, err
+		}
+		r.Error, _, _, _ = projection.Terminal(terminal)
+	}
 	b := steptree.New(r.Run)
 	for from := event.Offset(0); from < r.Tail; {
 		page, err := r.reader.StepRecords(r.ctx, r.RunID, from, maxPageEvents, pageBytes)

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/runlog/runlog/event/scan"
+	"github.com/runlog/runlog/projection/failedstep"
 )
 
 // A retry must run the step again whose failure has ended the agent: the "cause". This file finds it among the steps that the agent
@@ -14,6 +15,9 @@ import (
 //  1. The agent's exception wraps that error, so its record has "by":["charge#1"].
 //  2. The text of the exception quotes the error, as in "no order: card declined".
 //  3. The agent throws an exception of its own, and no step has failed after "charge". This is a guess.
+//
+// An empty "by" rules out only the first case. A saga catches the error of a step, and throws one of its own that has no link to it.
+// No step's error has then ended the run, but a retry that kept that failure could never succeed.
 
 // exception is what the function of a scope has thrown.
 type exception struct {
@@ -35,19 +39,12 @@ func parseException(content []byte) (e exception, ok bool) {
 	if !scan.IsObject(failure) {
 		return e, false
 	}
-	return exception{text: textOf(failure, "message"), by: causeNamesOf(content), deliberate: !slices.Contains(codeFaults, textOf(failure, "name"))}, true
-}
-
-// maxCauses limits the work for one record. runlog's client libraries never name more steps than this.
-const maxCauses = 100
-
-// causeNamesOf returns the steps that the field "by" of a record names.
-func causeNamesOf(content []byte) (names []string) {
-	by := scan.Elements(scan.Field(content, "by"))
-	for name, ok := by.Next(); ok && len(names) < maxCauses; name, ok = by.Next() {
-		names = append(names, text(name))
+	by, isRecorded := failedstep.NamedBy(content)
+	isFault := slices.Contains(codeFaults, textOf(failure, "name"))
+	if isRecorded && len(by) == 0 && isFault {
+		return exception{}, true // it quotes no step, even if its words are the same, such as "fetch failed"
 	}
-	return names
+	return exception{text: textOf(failure, "message"), by: by, deliberate: !isFault}, true
 }
 
 // causes returns the steps that the exception names, in the order of their ends, or else the last one that it quotes.

@@ -5,6 +5,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/scan"
+	"github.com/runlog/runlog/projection/failedstep"
 )
 
 // This file parses one step record, so that a later run can continue its step. The main forms of a record are:
@@ -76,7 +77,8 @@ func parseRecord(content []byte, at event.Offset) *record {
 		case scan.IsString(scan.Field(content, "error")):
 			r.kind = failure
 			// With the field "by" or "runId", the code was only passed on from an inner step or from a child run.
-			r.isFinal = textOf(content, "code") == event.CodeResultNotStored && len(causeNamesOf(content)) == 0 && textOf(content, "runId") == ""
+			by, _ := failedstep.NamedBy(content)
+			r.isFinal = textOf(content, "code") == event.CodeResultNotStored && len(by) == 0 && textOf(content, "runId") == ""
 		// A success of a tool. Its result is in the event directly before the record.
 		case textOf(content, "result") != "":
 			r.referredEvents = min(1, at)

@@ -5,6 +5,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/scan"
+	"github.com/runlog/runlog/projection/failedstep"
 )
 
 // A retry decides from the step records of the failed runs which steps run again. This file parses the fields that this decision needs,
@@ -76,7 +77,8 @@ func parseRetryRecord(run *Run, content []byte, at event.Offset) *retryRecord {
 		rec.hasNullValue = string(value) == "null"
 		rec.hasEmptyValue = rec.hasNullValue || string(value) == "[]"
 	case failure:
-		rec.thrown = exception{text: textOf(content, "error"), by: causeNamesOf(content)}
+		by, _ := failedstep.NamedBy(content)
+		rec.thrown = exception{text: textOf(content, "error"), by: by}
 		after := scan.Field(content, "cancelledAfter")
 		rec.cancelled, rec.cancelledAfter = scan.IsString(after), text(after)
 	}

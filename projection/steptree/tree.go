@@ -1,11 +1,13 @@
 package steptree
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/scan"
+	"github.com/runlog/runlog/projection/failedstep"
 )
 
 // Builder collects the step records of one run, and builds their tree.
@@ -15,13 +17,14 @@ type Builder struct {
 	named        map[string]*step
 	hosts        map[event.Epoch]event.HolderID
 	failure      *event.AgentFailure
+	failedStep   failedstep.Finder
 	returned     string // the result of the agent, as JSON
 	instructions instructionSet
 	omitted      int // the number of steps that shrink has removed
 	bytes        int // of all steps; see [step.size]
 }
 
-// New returns an empty tree of a run.
+// New returns an empty tree of a run. If the run has failed, it must have its Error.
 func New(run event.Run) *Builder {
 	b := &Builder{run: run, named: map[string]*step{}, hosts: map[event.Epoch]event.HolderID{}}
 	for _, h := range run.EarlierHolders {
@@ -41,6 +44,7 @@ func (b *Builder) Add(r event.Record) {
 	}
 	f := fieldsOf(content)
 	b.addAgentOutcome(f)
+	b.failedStep.Add(r.Raw)
 	// {"told":NAME,…} has the instructions that a model got in a step. The tree has each text once, and the step has its key.
 	if s := b.named[f.text("told")]; s != nil {
 		b.change(s, func() { s.Told = b.instructions.add(f) })
@@ -61,6 +65,21 @@ func (b *Builder) addAgentOutcome(f fields) {
 	if returned := f["returned"]; returned != nil {
 		b.returned = shortened(string(returned), maxStackBytes)
 	}
+}
+
+// agentFailure returns the exception of the agent with its step, or nil. Old hosts have stored no exception, so the error of the
+// step stands in.
+func (b *Builder) agentFailure() *event.AgentFailure {
+	if b.run.Error == nil {
+		return b.failure
+	}
+	step := b.failedStep.Step(*b.run.Error)
+	if step.Name == "" {
+		return b.failure
+	}
+	failure := *cmp.Or(b.failure, &event.AgentFailure{Message: step.Error})
+	failure.Step, failure.StepGuessed = cut(step.Name, maxStackBytes), step.IsGuessed
+	return &failure
 }
 
 // addToStep applies a record that begins or ends an attempt of a step. It ignores other records.
@@ -139,7 +158,7 @@ type Run interface {
 // Tree removes old steps from the builder until it is within its limits, and returns the tree of the remaining steps.
 func (b *Builder) Tree(run Run) (event.StepTree, error) {
 	b.shrink()
-	tree := event.StepTree{Steps: make([]event.Step, len(b.steps)), StepsOmitted: b.omitted, Failure: b.failure, Tail: b.run.Tail}
+	tree := event.StepTree{Steps: make([]event.Step, len(b.steps)), StepsOmitted: b.omitted, Failure: b.agentFailure(), Tail: b.run.Tail}
 	tree.Told, tree.Returned = b.instructions.entries, b.returned
 	readBytes := 0
 	// The result of a tool is in an event of the run. The newest steps get theirs first, before maxReadBytes is used up.
