@@ -200,6 +200,7 @@ func runQuery(q event.RunQuery) url.Values {
 		v.Set("minDurationMs", strconv.FormatInt(q.MinDurationMs, 10))
 	}
 	setText(v, "tool", q.Tool)
+	setText(v, "cause", string(q.Cause))
 	if q.InheritMetadata {
 		v.Set("inheritMetadata", "true")
 	}

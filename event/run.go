@@ -60,6 +60,9 @@ type Open struct {
 	ToolCalls []string `json:"toolCalls"`
 }
 
+// HasError reports whether a run with this status has failed or is lost, and so has ended with a RUN_ERROR.
+func (s Status) HasError() bool { return s == StatusFailed || s == StatusLost }
+
 // RunError is the content of a RUN_ERROR.
 type RunError struct {
 	Message string `json:"message"`
@@ -83,7 +86,7 @@ type Run struct {
 	UpdatedAt       Time            `json:"updatedAt"`
 	EndedAt         *Time           `json:"endedAt,omitempty"`
 	TerminalOffset  *Offset         `json:"terminalOffset,omitempty"`
-	Error           *RunError       `json:"error,omitempty"`
+	Error           *RunError       `json:"error,omitempty"` // a list has only the beginning of a long one
 	Outcome         json.RawMessage `json:"outcome,omitempty"`
 	Usage           json.RawMessage `json:"usage,omitempty"`
 	Result          json.RawMessage `json:"result,omitempty"`

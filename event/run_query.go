@@ -63,6 +63,8 @@ type RunQuery struct {
 	ThreadPrefix    string // of the id of the run's thread
 	// Tool selects the runs that have called this tool.
 	Tool string
+	// Cause selects the failed and lost runs of one group of [ByCause].
+	Cause Cause
 	// InheritMetadata lets Metadata and Agent select the runs that statistics count for them: see [StatsQuery.OwnValues].
 	InheritMetadata bool
 	// MinDurationMs selects runs whose last event came at least so long after their creation, or whose recorded duration is so long.

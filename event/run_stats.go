@@ -165,9 +165,11 @@ func restLast(a, b bool) int {
 
 // Subtotal has the figures of a part of the selected runs. A call counts in the run that has made it.
 type Subtotal struct {
-	Runs            map[Status]uint64 `json:"runs"`
-	ToolCalls       uint64            `json:"toolCalls"`
-	FailedToolCalls uint64            `json:"failedToolCalls"`
+	Runs map[Status]uint64 `json:"runs"`
+	// Queued counts those runs with [StatusRunning] that have no host: see [Stats.Waits].
+	Queued          uint64 `json:"queued,omitempty"`
+	ToolCalls       uint64 `json:"toolCalls"`
+	FailedToolCalls uint64 `json:"failedToolCalls"`
 	Tokens
 	// TokensIncomplete says that tokens may be missing. [Stats.Tokens] has the reasons.
 	TokensIncomplete bool `json:"tokensIncomplete,omitempty"`
@@ -208,6 +210,14 @@ type GroupStats struct {
 	// LatestAt is the latest end of a run with this cause, and Example is that run. Only [ByCause] sets them.
 	LatestAt Time            `json:"latestAt,omitempty"`
 	Example  *FailureExample `json:"example,omitempty"`
+	// Cause selects the runs of this group in a list. Only [ByCause] sets it and the next fields.
+	Cause Cause `json:"cause,omitempty"`
+	// Messages counts the runs by [FailureExample.Message]. Steps counts those that a step has ended, by a name without numbers
+	// and ids, such as "order/charge" or "tool:refund".
+	Messages Ranking `json:"messages,omitzero"`
+	Steps    Ranking `json:"steps,omitzero"`
+	// HiddenRuns counts the runs on which the caller lacks write. Their exceptions and steps, if they have any, are left out.
+	HiddenRuns uint64 `json:"hiddenRuns,omitempty"`
 }
 
 // FailureExample is a run that has failed or is lost.
@@ -215,7 +225,7 @@ type FailureExample struct {
 	RunID RunID `json:"runId"`
 	// Message is the beginning of the exception's message if the caller has write on the run, or else that of the run's error.
 	Message string `json:"message"`
-	// Step is the full name of the step whose error the exception is or wraps, if any. It needs write, too.
+	// Step is the full name of the innermost step whose error the exception is or wraps, if any. It needs write, too.
 	Step string `json:"step,omitempty"`
 }
 

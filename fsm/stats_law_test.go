@@ -307,8 +307,14 @@ func (w *workshop) checkList(q event.StatsQuery, who credential) {
 		Since: q.Since, Until: q.Until, Status: q.Status, Metadata: q.Metadata, Agent: q.Agent, Tool: q.Tool, ThreadPrefix: q.ThreadPrefix,
 		InheritMetadata: !q.OwnValues, Ascending: pickOne(w.t, false, true), Limit: pickOne(w.t, 1, 2, 100), MinDurationMs: pickOne[int64](w.t, 0, 0, 60_000),
 	}
+	if q.By == event.ByCause {
+		list.Cause = pickOne[event.Cause](w.t, "agent_failed:TypeError", "agent_failed:RangeError", "agent_failed:", ":TypeError", ":")
+	}
 	var got, want []event.RunID
 	for _, r := range w.done {
+		if g, hasFailed := groupOf(r, event.ByCause, who); list.Cause != "" && (!hasFailed || g.Cause != list.Cause) {
+			continue
+		}
 		if ms := r.duration(); who.selects(&q, r) && (list.MinDurationMs == 0 || ms != nil && *ms >= list.MinDurationMs) {
 			want = append(want, r.id)
 		}
@@ -416,9 +422,29 @@ func groupsOf(runs []*doneRun, by event.Grouping, who credential) []event.GroupS
 		}
 		members[at] = append(members[at], r)
 		groups[at].Subtotal = subtotalOf(members[at])
+		if by == event.ByCause {
+			addRankings(&groups[at], members[at], who)
+		}
 	}
 	slices.SortFunc(groups, by.Compare)
 	return groups
+}
+
+// addRankings gives a cause the counts of its texts.
+func addRankings(g *event.GroupStats, runs []*doneRun, who credential) {
+	var messages, steps []event.RankedText
+	g.HiddenRuns = 0
+	for _, r := range runs {
+		alone, _ := groupOf(r, event.ByCause, who)
+		messages = append(messages, event.RankedText{Text: alone.Example.Message, Runs: 1})
+		if alone.Example.Step == "" {
+			g.HiddenRuns++
+		}
+	}
+	if visible := uint64(len(runs)) - g.HiddenRuns; visible > 0 {
+		steps = append(steps, event.RankedText{Text: "pay", Runs: visible})
+	}
+	g.Messages, g.Steps = event.NewRanking(messages), event.NewRanking(steps)
 }
 
 // groupOf returns the group of a run, without its figures.
@@ -436,6 +462,7 @@ func groupOf(r *doneRun, by event.Grouping, who credential) (g event.GroupStats,
 		if who.allows(event.MayWrite, r.id, r.thread) {
 			g.Exception, g.Example.Message, g.Example.Step = r.class, "thrown in "+string(r.id), "pay#1"
 		}
+		g.Cause = event.Cause(r.code + ":" + g.Exception)
 	default:
 		g.Value = who.valueOf(r, by)
 	}

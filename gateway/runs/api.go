@@ -199,20 +199,23 @@ func (api *API) listRuns(c *gin.Context) error {
 		Limit:     q.Count("limit", event.DefaultRunLimit, 1, event.MaxRunLimit),
 		Cursor:    q.Text("cursor"), Summary: q.Flag("summary", false),
 		MinDurationMs: int64(q.Count("minDurationMs", 0, 0, math.MaxInt32)), OnlyFailedChildren: q.OneOf("children", "all", "all", "failed") == "failed",
-		Tool: q.Text("tool"), InheritMetadata: q.Flag("inheritMetadata", false),
+		Tool: q.Text("tool"), Cause: event.Cause(q.Text("cause")), InheritMetadata: q.Flag("inheritMetadata", false),
 	}
 	if q.Has("tool") && sel.Tool == "" {
 		q.Fail("tool", "is empty")
+	}
+	if err := sel.Cause.Check(); q.Has("cause") && err != nil {
+		q.Fail("cause", err.Error())
 	}
 	if ms := q.Number("expiresWithinMs"); ms != nil {
 		within := int64(*ms)
 		sel.ExpiresWithinMs = &within
 	}
 	if needsScan(&sel) && sel.ExpiresWithinMs != nil {
-		q.Fail("expiresWithinMs", "cannot be used with tool or inheritMetadata")
+		q.Fail("expiresWithinMs", "cannot be used with tool, cause or inheritMetadata")
 	}
 	if needsScan(&sel) && api.Summaries == nil {
-		q.Fail("tool", "and inheritMetadata need a node with statistics")
+		q.Fail("tool", "and the parameters cause and inheritMetadata need a node with statistics")
 	}
 	fresh := replica.FreshnessOf(q)
 	if fresh.Offset != nil {
@@ -256,7 +259,10 @@ func (api *API) runPage(ctx context.Context, sel event.RunQuery, filter func(*ev
 	for i := range page.Runs {
 		page.Runs[i].Open = nil // a list omits the messages and calls that each run has left open
 	}
-	if sel.Summary {
+	if api.Summaries != nil {
+		err = api.Summaries.AddErrors(ctx, page.Runs)
+	}
+	if sel.Summary && err == nil {
 		err = api.addSummaries(ctx, page.Runs)
 	}
 	return &page, err

@@ -12,13 +12,15 @@ type Summaries interface {
 	RunSummary(ctx context.Context, id event.RunID) (event.Summary, error)
 	// OwnUsage returns a run's own tokens, and their cost. The cost is nil if the node has no prices.
 	OwnUsage(ctx context.Context, id event.RunID) (event.TokenSum, *event.CostEstimate, error)
-	// CountedRuns is [Reader.Runs] for a query with a tool or with inherited values. allows has the caller's permissions.
+	// CountedRuns is [Reader.Runs] for a query with a tool, a cause or inherited values. allows has the caller's permissions.
 	CountedRuns(ctx context.Context, q event.RunQuery, allows event.Allows) (runs []event.Run, next string, err error)
+	// AddErrors gives the failed and lost runs of a list their errors. It never waits for the archive.
+	AddErrors(ctx context.Context, runs []event.Run) error
 }
 
 // needsScan reports whether only [Summaries.CountedRuns] can select the runs of a query.
 func needsScan(q *event.RunQuery) bool {
-	return q.Tool != "" || q.InheritMetadata && (q.Agent != "" || !q.Metadata.IsZero())
+	return q.Tool != "" || q.Cause != "" || q.InheritMetadata && (q.Agent != "" || !q.Metadata.IsZero())
 }
 
 // addSummaries adds the summary to each run of a list. It does nothing if the gateway is configured without Summaries.

@@ -22,8 +22,8 @@ func (f *Finder) Stats(ctx context.Context, filter event.RunFilter, may event.Re
 }
 
 // StatsBy computes the statistics of the selected runs among those in may. It begins with the latest start, and stops
-// after [Settings.ScanTime] or after some requests to the archive. It never stops between two runs that started in the same
-// millisecond. So a request with the result's Since as its Until continues exactly there.
+// after [Settings.ScanTime], after some requests to the archive, or after [maxCauseTextBytes]. It never stops between two runs that
+// started in the same millisecond. So a request with the result's Since as its Until continues exactly there.
 //
 // allows decides about the runs that pass on values, and about exceptions.
 func (f *Finder) StatsBy(ctx context.Context, q event.StatsQuery, may event.Readable, allows event.Allows) (event.Stats, error) {
@@ -142,8 +142,8 @@ func (c *statsRequest) countRuns(ctx context.Context) (stoppedAt *event.Time, er
 		// The time begins with the first run, because each page first collects the runs with a recorded start.
 		case limit.deadline.IsZero():
 			limit.deadline = time.Now().Add(c.finder.settings.ScanTime)
-		// The request has used its time, and all runs of the last millisecond are counted.
-		case limit.reached() && r.startedAt < oldest:
+		// The request has used its time or its room for texts, and all runs of the last millisecond are counted.
+		case (limit.reached() || c.groups.hasEnoughTexts()) && r.startedAt < oldest:
 			return &oldest, nil
 		}
 		oldest = r.startedAt
@@ -182,13 +182,13 @@ func (c *statsRequest) add(ctx context.Context, r *foundRun) error {
 		countsIn = subtotals{c.intervals.at(r.startedAt), group}
 		c.sum.AddRun(tally, r.status)
 		countsIn.addRun(r, tally, c.pricing)
-		c.countWait(r)
+		c.countWait(r, countsIn)
 	}
 	return c.addToThread(ctx, threadID, r, calls, countsIn)
 }
 
 // countWait counts why an open run has no host, if it has none.
-func (c *statsRequest) countWait(r *foundRun) {
+func (c *statsRequest) countWait(r *foundRun, countsIn subtotals) {
 	if r.status != event.StatusRunning {
 		return
 	}
@@ -197,6 +197,7 @@ func (c *statsRequest) countWait(r *foundRun) {
 			c.withoutHost = make(map[event.WaitReason]uint64)
 		}
 		c.withoutHost[reason]++
+		countsIn.addQueued()
 	}
 }
 

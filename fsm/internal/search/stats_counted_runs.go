@@ -9,9 +9,9 @@ import (
 	"github.com/runlog/runlog/internal/memory"
 )
 
-// CountedRuns is [read.RunReader.Runs] with two filters of the statistics: the tool, and inherited values. So it lists the runs
-// behind their figures. It checks run by run, and allows decides about the runs that pass on values. If it needs the calls of a run
-// that the archive does not give, the error is [event.ErrArchiveUnavailable].
+// CountedRuns is [read.RunReader.Runs] with three filters of the statistics: the tool, the cause, and inherited values. So it lists
+// the runs behind their figures. It checks run by run. allows decides about the runs that pass on values, and about exceptions. If it
+// needs the tally of a run that the archive does not give, the error is [event.ErrArchiveUnavailable].
 func (f *Finder) CountedRuns(ctx context.Context, q event.RunQuery, allows event.Allows) (runs []event.Run, next string, err error) {
 	sc, tool := f.newScan(f.throttle.begin()), event.ShortName(q.Tool)
 	defer sc.pace.end()
@@ -22,7 +22,10 @@ func (f *Finder) CountedRuns(ctx context.Context, q event.RunQuery, allows event
 	}
 	reading := memory.WithoutBudget(ctx) // the request's budget is only for the response
 	return read.RunsWhere(ctx, f.state, q, func(head read.ListedRun) (bool, error) {
-		if isSelected, err := inherited.selects(reading, &foundRun{head: head}); !isSelected || tool == "" {
+		if q.Cause != "" && !head.Status.HasError() {
+			return false, nil
+		}
+		if isSelected, err := inherited.selects(reading, &foundRun{head: head}); !isSelected || tool == "" && q.Cause == "" {
 			return isSelected, err
 		}
 		if err := sc.pace.step(reading); err != nil {
@@ -32,6 +35,10 @@ func (f *Finder) CountedRuns(ctx context.Context, q event.RunQuery, allows event
 		if errors.Is(err, errSkipped) {
 			err = event.ErrArchiveUnavailable
 		}
-		return err == nil && tally != nil && tally.Called(tool), err
+		if err != nil || tally == nil {
+			return false, err
+		}
+		failure, _ := visibleFailure(tally, head, allows)
+		return (tool == "" || tally.Called(tool)) && (q.Cause == "" || q.Cause == event.CauseOf(failure.Code, failure.Exception)), nil
 	})
 }

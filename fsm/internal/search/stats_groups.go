@@ -2,12 +2,10 @@ package search
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"slices"
 
 	"github.com/runlog/runlog/event"
-	"github.com/runlog/runlog/fsm/stored"
 	"github.com/runlog/runlog/projection"
 )
 
@@ -21,6 +19,8 @@ type groups struct {
 	byKey map[groupKey]*group
 	rest  *group // nil while byKey has room
 	bytes int    // the estimated size of the groups in a response
+	// textBytes is the part of bytes that counts the messages and steps of causes.
+	textBytes int
 }
 
 // groupBytes is about the size of a group in a response, without its texts.
@@ -33,8 +33,7 @@ type groupKey struct {
 
 type group struct {
 	subtotal
-	latestAt event.Time
-	example  *event.FailureExample
+	cause *causeDetails // only for [event.ByCause]
 }
 
 func newGroups(by event.Grouping, sc *scan, allows event.Allows) *groups {
@@ -76,39 +75,6 @@ func rowDecidesAgent(tally *projection.Tally, thread []byte) bool {
 	return tally.Agent != "" || !tally.Resumes() && !event.IsCallThread(event.ThreadID(thread))
 }
 
-func (all *groups) ofCause(ctx context.Context, r *foundRun, tally *projection.Tally) (*subtotal, error) {
-	if r.status != event.StatusFailed && r.status != event.StatusLost {
-		return nil, nil
-	}
-	exists, err := all.scan.readHeadPaced(ctx, r)
-	if err != nil {
-		return nil, err
-	}
-	failure := *cmp.Or(tally.Failure, new(projection.TalliedFailure))
-	if !exists || !all.allows(event.MayWrite, r.head.ID, r.head.Thread) {
-		failure = projection.TalliedFailure{Code: failure.Code, Message: failure.Message}
-	}
-	g := all.find(groupKey{optionalText{failure.Code, failure.Code != ""}, failure.Exception})
-	endedAt := tally.EndedAt
-	if r.recorded.StartedAt != 0 {
-		endedAt = r.startedAt + event.Time(stored.OrZero(r.recorded.DurationMs))
-	}
-	if exists && endedAt > g.latestAt {
-		g.latestAt = endedAt
-		all.bytes -= exampleSize(g.example)
-		g.example = &event.FailureExample{RunID: r.head.ID, Message: cmp.Or(failure.ExceptionMessage, failure.Message), Step: failure.Step}
-		all.bytes += exampleSize(g.example)
-	}
-	return &g.subtotal, nil
-}
-
-func exampleSize(e *event.FailureExample) int {
-	if e == nil {
-		return 0
-	}
-	return len(e.RunID) + len(e.Message) + len(e.Step)
-}
-
 // size estimates the bytes of the groups in a response.
 func (all *groups) size() int {
 	if all == nil {
@@ -145,6 +111,9 @@ func (all *groups) addTo(stats *event.Stats, pricing *pricing) {
 		if out.Exception = key.exception; key.value.isSet {
 			out.Value = &key.value.text
 		}
+		if all.by == event.ByCause {
+			out.Cause = event.CauseOf(key.value.text, key.exception)
+		}
 		list = append(list, out)
 	}
 	if all.rest != nil {
@@ -157,5 +126,9 @@ func (all *groups) addTo(stats *event.Stats, pricing *pricing) {
 }
 
 func (g *group) result(pricing *pricing) event.GroupStats {
-	return event.GroupStats{Subtotal: g.subtotal.result(pricing), LatestAt: g.latestAt, Example: g.example}
+	out := event.GroupStats{Subtotal: g.subtotal.result(pricing)}
+	if g.cause != nil {
+		g.cause.addTo(&out)
+	}
+	return out
 }

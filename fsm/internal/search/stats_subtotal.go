@@ -11,6 +11,7 @@ import (
 // subtotal adds up the runs of one interval or of one group.
 type subtotal struct {
 	runs               []uint64 // by the index in stored.Statuses
+	queued             uint64
 	calls, failedCalls uint64
 	tokens             event.Tokens
 	cost               costSum
@@ -39,6 +40,15 @@ func (all subtotals) addRun(r *foundRun, tally *projection.Tally, pricing *prici
 	}
 }
 
+// addQueued counts an open run that has no host.
+func (all subtotals) addQueued() {
+	for _, s := range all {
+		if s != nil {
+			s.queued++
+		}
+	}
+}
+
 // addCalls adds the calls of a run that has passed [projection.Statistics.AddCalls].
 func (all subtotals) addCalls(run *projection.ThreadTally) {
 	for _, s := range all {
@@ -59,7 +69,7 @@ func (s *subtotal) result(pricing *pricing) event.Subtotal {
 	}
 	slices.Sort(s.durations)
 	return event.Subtotal{
-		Runs: runs, ToolCalls: s.calls, FailedToolCalls: s.failedCalls, Cost: pricing.estimate(&s.cost),
+		Runs: runs, Queued: s.queued, ToolCalls: s.calls, FailedToolCalls: s.failedCalls, Cost: pricing.estimate(&s.cost),
 		Tokens: s.tokens, TokensIncomplete: s.cost.lacksTokens,
 		P50Ms: projection.Percentile(s.durations, 50), P99Ms: projection.Percentile(s.durations, 99),
 	}
