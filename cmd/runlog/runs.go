@@ -26,21 +26,27 @@ type runsCmd struct {
 	Prefix string      `help:"Only runs whose id begins with this text." placeholder:"TEXT"`
 	Wait   string      `help:"Only runs without a host that wait for this: thread, time, message, calls, caller, limit, pause or host." enum:",thread,time,message,calls,caller,limit,pause,host" default:"" env:"-" file:"-" placeholder:"REASON"`
 	cli.ListFilter
-	MinDuration time.Duration `help:"Only runs that have lasted at least so long, such as 30s. It counts from their creation to their last event." env:"-" file:"-" placeholder:"DURATION"`
-	Oldest      bool          `help:"Oldest first."`
-	Within      *int64        `name:"expires-within-ms" help:"Only runs whose lease ends within this number of milliseconds." placeholder:"MS"`
-	Watch       bool          `help:"Print new changes of runs until Ctrl-C. Filter with --prefix, --thread-prefix, --thread and --holder."`
-	From        *event.Offset `help:"With --watch: begin at the change with this offset." env:"-" file:"-" placeholder:"OFFSET"`
-	Edits       bool          `help:"With --watch: also print deletions, purges and patches." env:"-" file:"-"`
-	Summary     bool          `help:"Add each run's title, and with -o json its tool calls, its tokens and the cause of its failure. A table in a terminal always has titles."`
-	Max         int           `help:"Maximum number of runs. 0: all." default:"100"`
-	Output      string        `short:"o" enum:"text,json" default:"text" help:"text, or json: one run per line."`
+	Tool            string        `help:"Only runs that called this tool." env:"-" file:"-" placeholder:"NAME"`
+	Cause           event.Cause   `help:"Only the runs of one row of runlog stats --by cause, such as agent_failed:TypeError." env:"-" file:"-" placeholder:"CODE:EXCEPTION"`
+	InheritMetadata bool          `help:"With --cause: let --metadata and --agent select the runs that statistics count for them." default:"true" negatable:"" env:"-" file:"-"`
+	MinDuration     time.Duration `help:"Only runs that have lasted at least so long, such as 30s. It counts from their creation to their last event." env:"-" file:"-" placeholder:"DURATION"`
+	Oldest          bool          `help:"Oldest first."`
+	Within          *int64        `name:"expires-within-ms" help:"Only runs whose lease ends within this number of milliseconds." placeholder:"MS"`
+	Watch           bool          `help:"Print new changes of runs until Ctrl-C. Filter with --prefix, --thread-prefix, --thread and --holder."`
+	From            *event.Offset `help:"With --watch: begin at the change with this offset." env:"-" file:"-" placeholder:"OFFSET"`
+	Edits           bool          `help:"With --watch: also print deletions, purges and patches." env:"-" file:"-"`
+	Summary         bool          `help:"Add each run's title, and with -o json its tool calls, its tokens and the cause of its failure. A table in a terminal always has titles."`
+	Max             int           `help:"Maximum number of runs. 0: all." default:"100"`
+	Output          string        `short:"o" enum:"text,json" default:"text" help:"text, or json: one run per line."`
 }
 
 // Run prints the listing.
 func (c *runsCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	if err := c.check(); err != nil {
 		return err
+	}
+	if c.Cause != "" || c.Tool != "" {
+		c.NeedsLevel = event.LevelSafeDefaults
 	}
 	cl, err := c.Connect(ctx, t)
 	if err != nil {
@@ -76,6 +82,9 @@ func (c *runsCmd) Run(ctx context.Context, t *cli.Terminal) error {
 
 // check rejects flags that would have no effect.
 func (c *runsCmd) check() error {
+	if err := c.Cause.Check(); c.Cause != "" && err != nil {
+		return cli.UsageError("--cause " + err.Error())
+	}
 	switch {
 	case c.Max < 0:
 		return cli.UsageError("--max must not be negative")
@@ -89,7 +98,7 @@ func (c *runsCmd) check() error {
 
 // hasListOnlyFlags reports whether a flag is set that applies to a list of runs, but not to the change feed.
 func (c *runsCmd) hasListOnlyFlags() bool {
-	byState := c.Status != "" || c.Lease != "" || c.Wait != ""
+	byState := c.Status != "" || c.Lease != "" || c.Wait != "" || c.Cause != "" || c.Tool != ""
 	byOrigin := c.Parent != "" || c.Caller != "" || c.Agent != ""
 	byTime := c.Within != nil || c.Since != nil || c.Until != nil || c.MinDuration != 0
 	return byState || byOrigin || byTime || len(c.Metadata) > 0 || c.Oldest
@@ -105,9 +114,12 @@ func (c *runsCmd) query() event.RunQuery {
 		Prefix:      c.Prefix,
 		Wait:        event.WaitReason(c.Wait),
 		Caller:      c.Caller,
+		Tool:        c.Tool,
+		Cause:       c.Cause,
 
 		ExpiresWithinMs: c.Within,
 		MinDurationMs:   c.MinDuration.Milliseconds(),
+		InheritMetadata: c.Cause != "" && c.InheritMetadata,
 		Summary:         c.Summary,
 		Ascending:       c.Oldest,
 		Limit:           event.MaxRunLimit,

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"slices"
 	"strings"
 	"time"
 
@@ -14,8 +13,8 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// A list of runs has no errors, because it never waits for the archive. Also, the error of a run has the same message for every
-// exception of an agent. This file reads the causes with further requests, as the list in the web UI does.
+// The error of a run has the same message for every exception of an agent. This file reads these exceptions with further requests,
+// as the list in the web UI does.
 
 const (
 	causesAtOnce = 8
@@ -28,9 +27,7 @@ type listedRun struct {
 	Cause string `json:"cause,omitempty"`
 }
 
-func hasFailed(r listedRun) bool {
-	return r.Status == event.StatusFailed || r.Status == event.StatusLost
-}
+func hasFailed(r listedRun) bool { return r.Status.HasError() }
 
 // addCauses gives the failed runs their causes. It stops at the first timeout, because the other runs would wait as long.
 func addCauses(ctx context.Context, cl *client.Client, runs []listedRun) error {
@@ -41,7 +38,7 @@ func addCauses(ctx context.Context, cl *client.Client, runs []listedRun) error {
 	for i := range runs {
 		if hasFailed(runs[i]) && ctx.Err() == nil {
 			g.Go(func() (err error) {
-				runs[i].Cause, err = readCause(ctx, cl, runs[i].RunID)
+				runs[i].Cause, err = readCause(ctx, cl, runs[i].Run)
 				if errors.Is(err, event.ErrRunDeleted) || errors.Is(err, event.ErrRunNotFound) {
 					return nil
 				}
@@ -56,37 +53,32 @@ func addCauses(ctx context.Context, cl *client.Client, runs []listedRun) error {
 }
 
 // readCause returns the exception of a run's agent. Without one, or without the permission for steps, it returns the run's error.
-func readCause(ctx context.Context, cl *client.Client, id event.RunID) (string, error) {
+func readCause(ctx context.Context, cl *client.Client, run event.Run) (_ string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, causeTimeout)
 	defer cancel()
-	run, err := cl.Run(ctx, id, client.View{})
-	if err != nil || run.Error == nil {
-		return "", err
+	if run.Error == nil { // only the archive has it
+		if run, err = cl.Run(ctx, run.RunID, client.View{}); err != nil || run.Error == nil {
+			return "", err
+		}
 	}
 	var exception string
 	if run.Error.Code == "agent_failed" {
-		tree, err := cl.Steps(ctx, id, client.Read{})
+		tree, err := cl.Steps(ctx, run.RunID, client.Read{})
 		if _, isProblem := errors.AsType[*client.Problem](err); err != nil && !isProblem {
 			return run.Error.Message, err
 		}
-		exception = exceptionOf(tree)
+		exception = exceptionOf(tree.Failure)
 	}
 	return cmp.Or(exception, run.Error.Message, run.Error.Code), nil
 }
 
-// exceptionOf returns the exception with which an agent has ended. Older runs have none, so the error of a last step stands in.
-func exceptionOf(tree event.StepTree) string {
-	if f := tree.Failure; f != nil {
-		if f.Name == "" || f.Name == "Error" || strings.HasPrefix(f.Message, f.Name) {
-			return f.Message
-		}
-		return strings.TrimSuffix(f.Name+": "+f.Message, ": ")
+// exceptionOf returns the exception with which an agent has ended in one text, or "" for nil.
+func exceptionOf(f *event.AgentFailure) string {
+	switch {
+	case f == nil:
+		return ""
+	case f.Name == "" || f.Name == "Error" || strings.HasPrefix(f.Message, f.Name):
+		return f.Message
 	}
-	for _, step := range slices.Backward(tree.Steps) {
-		beganLater := func(other event.Step) bool { return other.StartedAt > step.EndedAt }
-		if step.Error != "" && step.EndedAt != 0 && !slices.ContainsFunc(tree.Steps, beganLater) {
-			return step.Error
-		}
-	}
-	return ""
+	return strings.TrimSuffix(f.Name+": "+f.Message, ": ")
 }

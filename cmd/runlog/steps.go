@@ -53,7 +53,7 @@ func (c *stepsCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	if err := printSteps(t.Out, tree, tools); err != nil {
 		return err
 	}
-	if run.Status != event.StatusFailed && run.Status != event.StatusLost {
+	if !run.Status.HasError() {
 		return nil
 	}
 	if names := retryNames(ctx, cl, run, tree.Steps); len(names) > 0 {
@@ -109,9 +109,20 @@ func printCause(w io.Writer, run event.Run, failure *event.AgentFailure) {
 	switch {
 	case failure != nil:
 		fmt.Fprintln(w, withStack(strings.TrimPrefix(failure.Name+": "+failure.Message, ": "), failure.Stack))
+		if failure.Step != "" {
+			fmt.Fprintln(w, cli.Indent("in the step "+failedStepText(failure)))
+		}
 	case run.Error != nil:
 		fmt.Fprintln(w, withStack(strings.TrimPrefix(run.Error.Code+": "+run.Error.Message, ": "), ""))
 	}
+}
+
+// failedStepText names the step whose error has ended a run, or is empty.
+func failedStepText(failure *event.AgentFailure) string {
+	if failure.StepGuessed {
+		return cli.OneLine(failure.Step) + " (a guess)"
+	}
+	return cli.OneLine(failure.Step)
 }
 
 // withStack returns an error as indented lines. Most stacks contain the message.

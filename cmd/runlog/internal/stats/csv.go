@@ -1,6 +1,7 @@
 package stats
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/csv"
 	"slices"
@@ -26,8 +27,24 @@ func (r *Report) PrintCSV(t *cli.Terminal) error {
 				row[i] = cli.Printable(row[i])
 			}
 		}
+		return csv.NewWriter(t.Out).WriteAll(rows)
 	}
-	return csv.NewWriter(t.Out).WriteAll(rows)
+	_, err := t.Out.Write(forSpreadsheets(rows))
+	return err
+}
+
+// forSpreadsheets returns a CSV file whose rows end with CRLF, as in RFC 4180. Without the byte order mark, Excel would not read it
+// as UTF-8.
+func forSpreadsheets(rows [][]string) []byte {
+	file := bytes.NewBufferString("\uFEFF")
+	w := csv.NewWriter(file) // its option UseCRLF would also change the line breaks inside a cell
+	for _, row := range rows {
+		_ = w.Write(row) // a buffer has no errors
+		w.Flush()
+		file.Truncate(file.Len() - len("\n"))
+		file.WriteString("\r\n")
+	}
+	return file.Bytes()
 }
 
 func (r *Report) intervalRows() [][]string {
@@ -43,7 +60,8 @@ func (r *Report) groupRows() [][]string {
 	hasCauses := r.Query.By == event.ByCause
 	heading := slices.Concat([]string{"value", "kind"}, subtotalColumns)
 	if hasCauses {
-		heading = append(heading, "exception", "latest_at", "example_run_id", "example_step", "example_message")
+		heading = append(heading, "exception", "latest_at", "example_run_id", "example_step", "example_message",
+			"top_message", "top_message_runs", "top_step", "top_step_runs", "hidden_runs")
 	}
 	rows := [][]string{heading}
 	for _, group := range r.Stats.Groups {
@@ -51,10 +69,22 @@ func (r *Report) groupRows() [][]string {
 		if example := cmp.Or(group.Example, new(event.FailureExample)); hasCauses {
 			row = append(row, textCell(group.Exception), r.timeCell(group.LatestAt),
 				textCell(string(example.RunID)), textCell(example.Step), textCell(example.Message))
+			row = slices.Concat(row, topCells(group.Messages), topCells(group.Steps), []string{strconv.FormatUint(group.HiddenRuns, 10)})
 		}
 		rows = append(rows, row)
 	}
 	return rows
+}
+
+// topCells returns the most frequent text of a ranking, and its runs if their number is known.
+func topCells(ranking event.Ranking) []string {
+	switch {
+	case len(ranking.Top) == 0:
+		return []string{"", ""}
+	case ranking.Top[0].AtLeast:
+		return []string{textCell(ranking.Top[0].Text), ""}
+	}
+	return []string{textCell(ranking.Top[0].Text), strconv.FormatUint(ranking.Top[0].Runs, 10)}
 }
 
 // valueCells returns a group's value and its kind. Any text can be a value, so only a column of its own can mark the other groups.

@@ -91,6 +91,7 @@ func addSubtotal(sum, more *event.Subtotal) {
 		sum.P50Ms, sum.P99Ms = nil, nil
 	}
 	sum.Runs = addCounts(sum.Runs, more.Runs)
+	sum.Queued += more.Queued
 	sum.ToolCalls += more.ToolCalls
 	sum.FailedToolCalls += more.FailedToolCalls
 	sum.Tokens, sum.TokensIncomplete = sum.Tokens.Plus(more.Tokens), sum.TokensIncomplete || more.TokensIncomplete
@@ -112,6 +113,8 @@ func keyOfGroup(g *event.GroupStats) groupKey {
 
 func addGroup(sum, more *event.GroupStats) {
 	addSubtotal(&sum.Subtotal, &more.Subtotal)
+	sum.Messages, sum.Steps = sum.Messages.Plus(more.Messages), sum.Steps.Plus(more.Steps)
+	sum.HiddenRuns += more.HiddenRuns
 	if more.LatestAt > sum.LatestAt {
 		sum.LatestAt, sum.Example = more.LatestAt, more.Example
 	}
@@ -127,6 +130,6 @@ func limitGroups(groups []event.GroupStats, by event.Grouping) []event.GroupStat
 	for i := event.MaxGroups + 1; i < len(groups); i++ {
 		addGroup(rest, &groups[i])
 	}
-	rest.Value, rest.Exception, rest.Rest = nil, "", true
+	rest.Value, rest.Exception, rest.Cause, rest.Rest = nil, "", "", true
 	return groups[:event.MaxGroups+1]
 }

@@ -27,11 +27,13 @@ func (r *Report) Read(ctx context.Context, readPage func(context.Context, event.
 		r.until = min(now, *q.Until)
 	}
 	r.Stats, err = readPage(ctx, q)
+	rankExamples(r.Stats.Groups)
 	q.Since = new(q.Start(now)) // the default would move with Until
 	for r.pages = 1; err == nil && !r.Stats.Complete; r.pages++ {
 		q.Until = new(r.Stats.Since)
 		var older event.Stats
 		if older, err = readPage(ctx, q); err == nil {
+			rankExamples(older.Groups)
 			addPage(&r.Stats, &older, q.By)
 		}
 	}
@@ -52,6 +54,9 @@ func (r *Report) PrintNotes(w io.Writer) {
 	}
 	if complete := r.Stats.GroupsComplete; complete != nil && !*complete {
 		fmt.Fprintf(w, "The ranking is incomplete: there are more than %d groups. The last row has the rest, which can include runs of any group.\n", event.MaxGroups)
+	}
+	if r.Query.By == event.ByCause {
+		r.printCauseNotes(w)
 	}
 	if r.pages > 1 {
 		fmt.Fprintf(w, "The period needed %d requests. Percentiles that span several of them are left out.\n", r.pages)

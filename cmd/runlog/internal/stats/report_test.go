@@ -41,11 +41,11 @@ func TestPagesAddUp(t *testing.T) {
 		`{"since":25,"runs":{"failed":2},"tools":[{"name":"a","calls":1,"p50Ms":5},{"name":"b","calls":1,"denied":1,"p50Ms":5}],`+priced+`,
 		"usage":[{"model":"m","inputTokens":10,"priceKey":"m",`+priced+`}],"archivedRuns":1,
 		"intervals":[{"start":20,"end":30,`+figures+`,`+priced+`},{"start":30,"end":40,`+figures+`}],"groupsComplete":true,
-		"groups":[{"value":"",`+figures+`},{"latestAt":28,"example":{"runId":"new"},`+figures+`,`+priced+`}]}`,
+		"groups":[{"value":"",`+figures+`},{"latestAt":28,"cause":":","hiddenRuns":1,"example":{"runId":"new"},`+figures+`,`+priced+`}]}`,
 		`{"since":5,"complete":true,"runs":{"failed":1},"waits":{"host":1},"tools":[{"name":"b","calls":2,"failed":1,"p50Ms":6}],`+lacking+`,
 		"usage":[{"model":"m","inputTokens":5}],"archivedRuns":2,
 		"intervals":[{"start":10,"end":20,`+figures+`},{"start":20,"end":30,`+figures+`,`+lacking+`}],"groupsComplete":true,
-		"groups":[{"latestAt":35,"example":{"runId":"slow"},`+figures+`,`+lacking+`}]}`)
+		"groups":[{"latestAt":35,"cause":":","hiddenRuns":1,"example":{"runId":"slow"},`+figures+`,`+lacking+`}]}`)
 	if next := requests[1]; *next.Since != 5 || *next.Until != 25 || next.By != event.ByCause {
 		t.Errorf("the second request is %+v", next)
 	}
@@ -54,11 +54,23 @@ func TestPagesAddUp(t *testing.T) {
 		"usage":[{"model":"m","inputTokens":15,"priceKey":"m","cost":{"usd":0.1,"complete":false}}],
 		"cost":{"usd":0.3,"complete":false,"unpricedModels":["x"]},
 		"intervals":[{"start":10,"end":20,`+figures+`},{"start":20,"end":30,`+doubled+`},{"start":30,"end":40,`+figures+`}],"groupsComplete":true,
-		"groups":[{"latestAt":35,"example":{"runId":"slow"},`+doubled+`},{"value":"",`+figures+`}]}`)
+		"groups":[{"latestAt":35,"cause":":","hiddenRuns":2,"example":{"runId":"slow"},`+doubled+`},{"value":"",`+figures+`}]}`)
 	gotJSON, _ := json.Marshal(report.Stats)
 	wantJSON, _ := json.Marshal(want.Stats)
 	if string(gotJSON) != string(wantJSON) {
 		t.Errorf("the sum is\n%s, want\n%s", gotJSON, wantJSON)
+	}
+}
+
+func TestCountsOfPagesSayIfTheyAreIncomplete(t *testing.T) {
+	t.Parallel()
+	report, _ := reportOf(t, event.StatsQuery{By: event.ByCause},
+		`{"since":9,"groups":[{"cause":":","runs":{"failed":7},"messages":{"top":[{"text":"a","runs":4},{"text":"b","runs":2}],"otherRuns":1}}]}`,
+		`{"since":5,"groups":[{"cause":":","runs":{"failed":4},"messages":{"top":[{"text":"c","runs":3},{"text":"a","runs":1}]}}]}`,
+		`{"complete":true,"groups":[{"runs":{"failed":1},"example":{"message":"b"}}]}`) // of level 18
+	want := "5 × a|3 × b|at least 3 × c|1 more"
+	if got := strings.Join(frequentLines(&report.Stats.Groups[0]), "|"); got != want {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }
 
@@ -100,16 +112,17 @@ func TestTextsStayTextInCSV(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]string{
 		"=1+1": "'=1+1", " @x": "' @x", "-5": "'-5", "＝1": "'＝1", "a;=1": "a;'=1", "a\t\"+1": "a\t'\"+1", "a,\"b\"\nc": "a,\"b\"\nc", "a=b": "a=b",
+		"a\rb": "a\rb",
 	} {
 		quoted, _ := json.Marshal(text)
 		report, _ := reportOf(t, event.StatsQuery{By: event.ByCause}, strings.ReplaceAll(`{"complete":true,"groups":[{"value":T,"exception":T,
-			"cost":{"unpricedModels":[T]},"example":{"runId":T,"step":T,"message":T}}]}`, "T", string(quoted)))
+			"cost":{"unpricedModels":[T]},"cause":":","messages":{"top":[{"text":T}]},"steps":{"top":[{"text":T}]},"example":{"runId":T,"step":T,"message":T}}]}`, "T", string(quoted)))
 		var out strings.Builder
 		if err := report.PrintCSV(&cli.Terminal{Out: &out}); err != nil {
 			t.Fatal(err)
 		}
 		rows, err := csv.NewReader(strings.NewReader(out.String())).ReadAll()
-		if err != nil || strings.Count("|"+strings.Join(rows[1], "||")+"|", "|"+want+"|") != 6 {
+		if err != nil || strings.Count("|"+strings.Join(rows[1], "||")+"|", "|"+want+"|") != 8 {
 			t.Errorf("%q gives %q, %v", text, rows, err)
 		}
 	}

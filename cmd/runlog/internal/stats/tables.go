@@ -108,17 +108,6 @@ func (r *Report) printSubtotal(w io.Writer, name string, s *event.Subtotal) {
 	fmt.Fprintln(w)
 }
 
-func printCauses(w io.Writer, causes []event.GroupStats) {
-	if len(causes) > 0 {
-		fmt.Fprintln(w, "\nCODE\tEXCEPTION\tRUNS\tLATEST\tEXAMPLE\tSTEP\tMESSAGE")
-	}
-	for _, cause := range causes {
-		example := cmp.Or(cause.Example, new(event.FailureExample))
-		fmt.Fprintf(w, "%s\t%s\t%d\t%s\t%s\t%s\t%s\n", valueCell(&cause), nameCell(cause.Exception), cause.CountRuns(), cli.Clock(cause.LatestAt),
-			cli.OneLine(string(example.RunID)), nameCell(example.Step), cli.Shorten(strings.Join(strings.Fields(example.Message), " "), 120))
-	}
-}
-
 func valueCell(group *event.GroupStats) string {
 	switch {
 	case group.Rest:
