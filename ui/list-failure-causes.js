@@ -1,15 +1,23 @@
-// Loads the error of each failed run in a list, with extra requests. The API's lists have no errors, because a list
-// never waits for the archive. Also, the error of a run has the same message for every exception of an agent. The
-// exception itself is only in the run's steps.
+// Says why each failed run in a list has failed. The error of a run has the same message for every exception of an
+// agent. The exception itself is only in the run's steps, which need an extra request.
 import { get, isArchiveError, isTemporary, runPath } from "./api/request.js";
-import { causeOf, headline } from "./run/find-failure-cause.js";
+import { causeOf, headline } from "./run/failure-cause.js";
 import { stepsOf } from "./run/step-data.js";
 import { stripControls } from "./text/safe-html.js";
 
 /** @import { Run } from "./types.d.ts" */
 
-/** The errors are read for this many runs of a list. */
+/** The exceptions are read for this many runs of a list. */
 const maxRuns = 100;
+
+const brief = (text = "") => stripControls(text.slice(0, 400));
+
+/**
+ * Reports whether a list lacks the cause of a run's failure.
+ * @param {Run} run
+ */
+const needsRequest = ({ status, error }) =>
+  (status === "failed" || status === "lost") && (!error || error.code === "agent_failed");
 
 /**
  * Returns the error of a run, or "" if it cannot be read. It throws only after a temporary failure of the node, so that
@@ -19,10 +27,10 @@ const maxRuns = 100;
  */
 async function readCause(listed) {
   try {
-    const { error } = /** @type {Run} */ (await get(runPath(listed.runId)));
+    // A list lacks an error that only the archive has.
+    const { error } = listed.error ? listed : /** @type {Run} */ (await get(runPath(listed.runId)));
     const cause = error?.code === "agent_failed" ? causeOf(await stepsOf(listed)) : undefined;
-    const text = (cause && headline(cause)) || error?.message || error?.code || "";
-    return stripControls(text.slice(0, 400));
+    return brief((cause && headline(cause)) || error?.message || error?.code);
   } catch (e) {
     if (isTemporary(e) && !isArchiveError(e)) throw e;
     return "";
@@ -45,8 +53,8 @@ export class FailureCauses {
    * The error of a run in one line, or "".
    * @param {Run} run
    */
-  of({ runId }) {
-    return this.#causes.get(runId) ?? "";
+  of(run) {
+    return needsRequest(run) ? (this.#causes.get(run.runId) ?? "") : brief(run.error?.message || run.error?.code);
   }
 
   /**
@@ -54,7 +62,7 @@ export class FailureCauses {
    * @param {Run[]} runs
    */
   async read(runs) {
-    this.#wanted = runs.filter((r) => r.status === "failed" || r.status === "lost").slice(0, maxRuns);
+    this.#wanted = runs.filter(needsRequest).slice(0, maxRuns);
     if (this.#busy) return;
     this.#busy = true;
     try {

@@ -91,6 +91,9 @@ const causeGroups = (failed) =>
   causes.map(({ share, value, exception, message, step }, i) => ({
     value,
     exception,
+    cause: `${value}:${exception ?? ""}`,
+    messages: { top: [{ text: message, runs: Math.round(share * failed) }] },
+    steps: step && { top: [{ text: step.split("#")[0], runs: Math.round(share * failed) }] },
     ...subtotal(Math.round(share * failed), Math.round(share * failed), 9000),
     latestAt: Date.now() - 240_000 * 5 ** i,
     example: { runId: `run-${i}`, message, step },

@@ -169,10 +169,10 @@ test("the groups rank the customers with their children, and the causes lead to 
   const { page, errors } = await open("/ui/stats?last=7d");
   const causes = await rows(page, "Causes", 4);
   assert.deepEqual(
-    causes.map(([cause, runs, , example]) => [cause, runs, example]),
+    causes.map(([cause, runs, , frequent]) => [cause, runs, frequent]),
     [
-      ["QuotaError agent_failed", "2 (67 %)", `${markup} in the step charge#1`],
-      [markup, "1 (33 %)", "too long"],
+      ["QuotaError agent_failed", "2 (67 %)", `2 ${markup} 2 in the step charge`],
+      [markup, "1 (33 %)", "1 too long"],
     ],
   );
   await page.getByText("The cost is incomplete: there is no price for example/home-made.").waitFor();
@@ -204,7 +204,7 @@ test("the groups rank the customers with their children, and the causes lead to 
   await page.getByText("no tenant").waitFor();
   await page.getByRole("link", { name: "globex" }).click();
   await page.locator(".chip", { hasText: "threads that begin with globex:" }).waitFor();
-  await page.getByRole("table", { name: "Causes" }).getByRole("link").click();
+  await page.getByRole("table", { name: "Causes" }).locator(".latest").click();
   await page.getByRole("heading", { name: "bill-2" }).waitFor();
   await page.getByText("With children: 5,000 input and 100 output tokens · estimated cost $5.20").waitFor();
   await page.goto(`${cluster.urls[0]}/ui/runs/odd`);
@@ -219,7 +219,7 @@ test("pages add up to the whole, which is shown only after the last one", async 
   /** @param {Page} page */
   const numbers = async (page) => ({
     groups: await rows(page, "Groups", 7),
-    causes: (await rows(page, "Causes", 4)).map(([cause, runs, , example]) => [cause, runs, example]),
+    causes: (await rows(page, "Causes", 4)).map(([cause, runs, , frequent]) => [cause, runs, frequent]),
     tools: await rows(page, "Tools", 6),
     tokens: await rows(page, "Tokens", 5),
     figures: await texts(page.locator(".figures > div")),
@@ -328,7 +328,7 @@ for (const isDark of [false, true]) {
     await page.locator('[data-measure="Runs"]').getByText("failed (16 %)").waitFor();
     assert.deepEqual(await press("Home", /27 Sept? 2025, 12:00–23:59/), [since, since + 12 * hour]);
     await page.keyboard.press("Tab");
-    assert.equal(await page.locator(":focus").innerText(), "429 Too many tokens");
+    assert.equal(await page.locator(":focus").innerText(), "RateLimitError agent_failed");
     await page.keyboard.press("Shift+Tab");
     await page.keyboard.press("Enter");
     await page.waitForURL(

@@ -3,12 +3,12 @@ import { html, nothing } from "../libraries/lit-html/lit-html.js";
 import { copyText } from "../copy-button.js";
 import { stripControls } from "../text/safe-html.js";
 import { count } from "../text/format.js";
-import { headline } from "./find-failure-cause.js";
-import { stepNamer } from "./step-names.js";
+import { headline } from "./failure-cause.js";
+import { stepNamer, withoutHashes } from "./step-names.js";
 import { attemptCount } from "./step-attempts.js";
 
-/** @import { NamedCall, Step } from "../types.d.ts" */
-/** @import { Cause } from "./find-failure-cause.js" */
+/** @import { NamedCall } from "../types.d.ts" */
+/** @import { Cause } from "./failure-cause.js" */
 
 /**
  * @param {Cause} found
@@ -17,30 +17,33 @@ import { attemptCount } from "./step-attempts.js";
  */
 export function cause(found, tools, pick) {
   // If the exception came from a step, `stack` is that of the step, and `outer` that of the agent around it.
-  const { step, stack, outer } = found;
+  const { stack, outer } = found;
   const title = headline(found);
   // The text to copy. A stack usually contains the message already.
   const fullText = () => (stack?.includes(found.message) ? stack : [title, stack].filter(Boolean).join("\n"));
   const stackWithoutTitle = stack?.startsWith(`${title}\n`) ? stack.slice(title.length + 1) : stack;
   return html`<section class="cause" aria-label="Cause">
     <header><h2 tabindex="0">${stripControls(title)}</h2>
-      ${step ? stepButton(step, tools, pick) : nothing}
+      ${stepOf(found, tools, pick)}
       <span class="space"></span>${copyText("Copy error", fullText)}</header>
     ${stack ? trace(stackWithoutTitle ?? "") : nothing}
     ${outer ? html`<details><summary>The stack of the agent</summary>${trace(outer)}</details>` : nothing}</section>`;
 }
 
 /**
- * The button that opens the step in which the exception was thrown.
- * @param {Step} step
+ * Names the step in which the exception was thrown, as a button that opens it.
+ * @param {Cause} found
  * @param {NamedCall[]} tools
  * @param {(name: string) => void} pick
  */
-function stepButton(step, tools, pick) {
-  const name = stepNamer(tools)(step);
+function stepOf({ step: name, stepGuessed, failedStep: step }, tools, pick) {
+  if (!name) return nothing;
+  const where = stepGuessed ? "probably in step" : "in step";
+  if (!step)
+    return html`<span class="dim">${where} <span class="name">${stripControls(withoutHashes(name))}</span></span>`;
   const attempts = attemptCount(step) > 1 ? `, after ${count(attemptCount(step), "attempt")}` : "";
-  return html`<button class="quiet" @click=${() => pick(step.name)}>in step <span
-    class="name">${name}</span>${attempts}</button>`;
+  return html`<button class="quiet" @click=${() => pick(name)}>${where} <span
+    class="name">${stepNamer(tools)(step)}</span>${attempts}</button>`;
 }
 
 /**

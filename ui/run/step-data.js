@@ -21,7 +21,7 @@ export async function stepsOf(run) {
   try {
     /** @type {StepsResponse} */
     const response = await getExact(`${runPath(run.runId)}/steps`);
-    return { ...response, steps: joinFailedCalls(response.steps) };
+    return joinFailedCalls(response);
   } catch (e) {
     // The request can fail although `may` has agreed: a ticket (a short-lived credential) can claim a permission that
     // its key lacks. Then the view does without steps.
@@ -37,9 +37,12 @@ const gaveUp = /^(The AI SDK|TanStack AI) has given up: /;
  * Shows the failed tries of one model call as one step. When a framework retries a model call and finally gives up, the
  * log has a failed step for each request. One more step follows, the mark, which only tells the next host not to try
  * again. For example, three failed requests and their mark become one failed step with three attempts.
- * @param {Step[]} steps
+ * @param {StepsResponse} response
+ * @returns {StepsResponse}
  */
-function joinFailedCalls(steps) {
+function joinFailedCalls(response) {
+  const { steps } = response;
+  let { failure } = response;
   const byStepName = new Map(steps.map((step) => [step.name, step]));
   /**
    * The last model steps that have failed in a row, by their parent.
@@ -54,8 +57,10 @@ function joinFailedCalls(steps) {
     // The joined step replaces the first request, and so keeps its position in the map.
     for (const { name } of [...requests.slice(1), step]) byStepName.delete(name);
     byStepName.set(requests[0].name, asAttempts(requests));
+    if (failure && [...requests, step].some(({ name }) => name === failure?.step))
+      failure = { ...failure, step: requests[0].name };
   }
-  return [...byStepName.values()];
+  return { ...response, steps: [...byStepName.values()], failure };
 }
 
 /**

@@ -11,7 +11,7 @@ import { inputAndResult } from "./input-and-result.js";
 import { keyList, showKeys } from "./keyboard-shortcuts.js";
 import { statusSentence } from "./status-line.js";
 import { stepsAt } from "./step-data.js";
-import { causeOf } from "./find-failure-cause.js";
+import { causeOf } from "./failure-cause.js";
 import { transcript } from "./transcript.js";
 import { callsOfSteps, chooseTab, panel, tabButtons } from "./view-tabs.js";
 import { facts, headerBar, originLine } from "./view-header.js";

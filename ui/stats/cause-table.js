@@ -1,50 +1,74 @@
 // The table "Why runs fail" in the statistics: the failed and lost runs by their cause, the most frequent one first.
 import { html, nothing } from "../libraries/lit-html/lit-html.js";
-import { ago, briefId, number, percent } from "../text/format.js";
+import { ago, count, number, percent } from "../text/format.js";
 import { stripControls } from "../text/safe-html.js";
 import { highest, stackedBar } from "./charts.js";
+import { runsAddress } from "./runs-address.js";
 import { runCount } from "./subtotal.js";
 import { RowLimit } from "./table-rows.js";
 
-/** @import { Frame, GroupStats } from "../types.d.ts" */
+/** @import { Drawn, Frame, GroupStats, Ranking } from "../types.d.ts" */
+/** @import { Filters } from "../search/filters.js" */
 
 /** How many causes are shown at first. */
 const initialCauses = 5;
 
+/** How many messages a row shows, and how many steps. */
+const shownTexts = 3;
+
 export class CauseTable {
-  /** @param {Frame} frame */
-  constructor(frame) {
+  /**
+   * @param {Frame} frame
+   * @param {Filters} filters
+   */
+  constructor(frame, filters) {
+    this.filters = filters;
     this.limit = new RowLimit(initialCauses, frame.draw);
   }
 
-  /** @param {GroupStats[]} causes */
-  draw(causes) {
+  /**
+   * @param {GroupStats[]} causes
+   * @param {URLSearchParams} selection has the period in which they were counted
+   */
+  draw(causes, selection) {
     if (causes.length === 0) return html`<h2>Why runs fail</h2><p class="dim">No run has failed.</p>`;
     const total = causes.reduce((sum, cause) => sum + runCount(cause), 0);
     const most = highest(causes, runCount);
-    const rows = causes.slice(0, this.limit.rows).map((cause) => causeRow(cause, total, most));
-    return html`<div class="caption"><h2>Why runs fail</h2></div>
+    const period = { since: Number(selection.get("since")), until: Number(selection.get("until")) };
+    const addressOf = (/** @type {GroupStats} */ { cause }) => cause && runsAddress(this.filters, period, { cause });
+    const rows = causes.slice(0, this.limit.rows).map((cause) => causeRow(cause, addressOf(cause), total, most));
+    return html`<div class="caption"><h2>Why runs fail</h2></div>${hiddenNote(causes)}
       <table class="bars" aria-label="Causes">
         <thead><tr><th scope="col">Cause</th><td class="drawing wide"></td><th scope="col" class="number">Runs</th>
-          <th scope="col">Latest</th><th scope="col" class="example">Example</th></tr></thead>
+          <th scope="col">Latest</th><th scope="col" class="frequent">Most frequent</th></tr></thead>
         <tbody>${rows}</tbody></table>
       ${this.limit.button(causes.length, "causes")}`;
   }
 }
 
+/** @param {GroupStats[]} causes */
+function hiddenNote(causes) {
+  const hidden = causes.reduce((sum, cause) => sum + (cause.hiddenRuns ?? 0), 0);
+  if (hidden === 0) return nothing;
+  return html`<p class="note">Exceptions and steps are hidden for ${count(hidden, "run")}, because they need the
+    permission <code>write</code>. So one row can have runs with different causes.</p>`;
+}
+
 /**
  * @param {GroupStats} cause
+ * @param {string | undefined} address of the list of its runs
  * @param {number} total the runs of all causes
  * @param {number} most the number of runs that fills a bar
  */
-function causeRow(cause, total, most) {
+function causeRow(cause, address, total, most) {
   const runs = runCount(cause);
   const bar = stackedBar(cause.runs, most);
+  const name = address ? html`<a href=${address} title="Open these runs">${causeName(cause)}</a>` : causeName(cause);
   return html`<tr data-cause=${cause.value ?? ""}>
-    <td>${causeName(cause)}<div class="narrow">${bar}</div></td><td class="drawing wide">${bar}</td>
+    <td>${name}<div class="narrow">${bar}</div></td><td class="drawing wide">${bar}</td>
     <td class="number">${number(runs)} <span class="share">(${percent(runs, total)})</span></td>
-    <td>${cause.latestAt ? ago(cause.latestAt) : nothing}</td>
-    <td class="example">${cause.example ? exampleLink(cause.example) : nothing}</td></tr>`;
+    <td>${latestRun(cause)}</td>
+    <td class="frequent"><ul>${messageItems(cause.messages)}${stepItems(cause.steps)}</ul></td></tr>`;
 }
 
 /** @param {GroupStats} cause */
@@ -55,9 +79,34 @@ function causeName({ value: code, exception, rest }) {
   return html`<span class="id">${name}</span> <span class="provider">${exception ? stripControls(code ?? "") : ""}</span>`;
 }
 
-/** @param {NonNullable<GroupStats["example"]>} example */
-function exampleLink({ runId, message, step }) {
-  const text = stripControls(message).trim() || briefId(runId);
-  return html`<a href="/ui/runs/${encodeURIComponent(runId)}" title=${text} dir="auto">${text}</a>
-    ${step ? html`<span class="below">in the step ${stripControls(step)}</span>` : nothing}`;
+/** @param {GroupStats} cause */
+function latestRun({ example, latestAt }) {
+  if (!example || !latestAt) return nothing;
+  return html`<a class="latest" href="/ui/runs/${encodeURIComponent(example.runId)}">${ago(latestAt)}</a>`;
 }
+
+/**
+ * @param {{runs: number, atLeast?: boolean}} counted
+ * @param {Drawn} text
+ */
+const item = ({ runs, atLeast }, text) => html`<li><b>${atLeast ? "≥ " : ""}${number(runs)}</b> ${text}</li>`;
+
+/** @param {Ranking} [messages] */
+function messageItems({ top, otherRuns = 0 } = { top: [] }) {
+  const shown = top.slice(0, shownTexts);
+  const items = shown.map((message) => {
+    const text = stripControls(message.text);
+    return item(message, html`<span title=${text} dir="auto">${text}</span>`);
+  });
+  // If a count is a lower bound, some of these runs can have that message. So they are "more", and not "others".
+  const more = top.slice(shownTexts).reduce((sum, { runs }) => sum + runs, otherRuns);
+  return more > 0 ? [...items, item({ runs: more }, html`<span class="dim">more</span>`)] : items;
+}
+
+/** @param {Ranking} [steps] */
+const stepItems = ({ top } = { top: [] }) =>
+  top
+    .slice(0, shownTexts)
+    .map((step) =>
+      item(step, html`<span><span class="dim">in the step</span> <bdi>${stripControls(step.text)}</bdi></span>`),
+    );

@@ -55,7 +55,7 @@ export class GroupTable {
     const hasCost = groups.some((g) => g.cost);
     if (!hasCost && order.column === "Cost") order.column = "Tokens";
     const isLong = groups.length > initialGroups;
-    const wanted = isLong ? this.#wanted.toLowerCase() : "";
+    const wanted = isLong ? this.#wanted.trim().toLowerCase() : "";
     const found = groups.filter((g) => !g.rest && (g.value ?? "").toLowerCase().includes(wanted));
     const rest = groups.filter((g) => g.rest);
     // The bars show the column by which the rows are sorted.

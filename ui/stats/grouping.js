@@ -43,7 +43,9 @@ export function groupingChoice(by, choose) {
       html`<button aria-pressed=${String(value === by)} @click=${() => choose(value)}>${label}</button>`,
   );
   const onChange = (/** @type {Event} */ e) => {
-    const name = /** @type {HTMLInputElement} */ (e.target).value;
+    const input = /** @type {HTMLInputElement} */ (e.target);
+    const name = input.value.trim(); // the keyboard of a phone adds a blank after a word
+    input.value = name;
     choose(name && metadataPrefix + name);
   };
   return html`<div class="choices" role="group" aria-label="Group by">${buttons}<input

@@ -1,9 +1,11 @@
 // The charts of the statistics over time. They stand one above the other, and each interval is a column through all
 // of them, which is a link to its runs. The numbers beside the charts are those of the interval under the pointer or
-// with the focus, and otherwise those of the newest one with runs.
+// with the focus, and otherwise those of the newest one with runs. A finger cannot point without a tap, so its first
+// tap only shows the numbers.
 import { html, nothing } from "../libraries/lit-html/lit-html.js";
 import { legend } from "./charts.js";
 import { gapsOfInterval, measuresOf } from "./interval-measures.js";
+import { runsAddress } from "./runs-address.js";
 import { runCount } from "./subtotal.js";
 import { TimeAxis } from "./time-axis.js";
 
@@ -12,6 +14,11 @@ import { TimeAxis } from "./time-axis.js";
 /** @import { Measure } from "./interval-measures.js" */
 
 export class IntervalCharts {
+  /** Whether a finger or a pen has begun the next click. */
+  #isTouch = false;
+  /** @type {number | undefined} the index of the interval that was tapped last */
+  #tapped;
+
   /**
    * @param {Frame} frame
    * @param {Filters} filters
@@ -37,17 +44,11 @@ export class IntervalCharts {
    * @param {Filters} filters
    */
   #linkTo(interval, filters) {
-    const { since, until } = this.axis.covered(interval);
-    const query = filters.forLink({ since: String(since), until: String(until), children: "all" });
-    query.delete("last");
-    // The statistics count children and resumed runs under the values of their work. A list does that only on request.
-    if ([...query.keys()].some((name) => name === "agent" || name.startsWith("metadata.")))
-      query.set("inheritMetadata", "true");
     const numbers = this.measures.map(({ name, total, parts }) =>
       [`${name} ${total(interval)}`, ...Object.values(parts(interval))].join(", "),
     );
     return {
-      href: `/ui/runs?${query}`,
+      href: runsAddress(filters, this.axis.covered(interval)),
       label: [this.axis.name(interval), ...numbers].join(". "),
       gaps: gapsOfInterval(interval),
     };
@@ -56,15 +57,19 @@ export class IntervalCharts {
   draw() {
     const { axis } = this;
     const interval = axis.intervals[this.selected];
+    const tappedLink = this.#tapped === this.selected ? this.links[this.selected] : undefined;
+    const onLeave = (/** @type {PointerEvent} */ e) => e.pointerType === "mouse" && this.#select(this.tabStop);
+    const onDown = (/** @type {PointerEvent} */ e) => (this.#isTouch = e.pointerType !== "mouse");
     return html`<figure class="over-time">
-      <figcaption><b>${axis.name(interval)}</b><span>by ${axis.unit}, ${axis.timeZone}</span></figcaption>
+      <figcaption><b>${axis.name(interval)}</b><span>by ${axis.unit}, ${axis.timeZone}</span>
+        <span class="for-touch">${tappedLink ? html`<a href=${tappedLink.href}>Open these runs</a>` : "Tap a bar to see its figures."}</span></figcaption>
       <div class="measures">
         <div class="intervals" role="group" aria-label="The runs of each ${axis.unit}" @keydown=${moveFocus}
-          @pointerleave=${() => this.#select(this.tabStop)}>${axis.intervals.map((_, i) => this.#column(i))}</div>
+          @pointerdown=${onDown} @pointerleave=${onLeave}>${axis.intervals.map((_, i) => this.#column(i))}</div>
         ${this.measures.map((measure, i) => html`${readout(measure, interval)}${this.plots[i]}`)}
         ${axis.draw()}</div></figure>
       <p class="dim hint">The period covers only a part of a hatched ${axis.unit}.
-        A click on a bar opens its runs.</p>`;
+        <span class="for-mouse">A click on a bar opens its runs.</span></p>`;
   }
 
   /** @param {number} index */
@@ -74,11 +79,19 @@ export class IntervalCharts {
       this.tabStop = index;
       this.#select(index);
     };
+    const onClick = (/** @type {MouseEvent} */ e) => {
+      const isFirstTap = this.#isTouch && this.#tapped !== index;
+      this.#isTouch = false;
+      if (!isFirstTap) return;
+      e.preventDefault();
+      this.#tapped = index;
+      this.#select(index);
+    };
     // Without an address, the element is no link and takes no focus.
     return html`<a href=${link?.href ?? nothing} aria-label=${link?.label ?? nothing} title=${link?.gaps || nothing}
       tabindex=${link ? (index === this.tabStop ? 0 : -1) : nothing} ?data-selected=${index === this.selected}
       ?data-partial=${this.axis.covered(this.axis.intervals[index]).isPartial}
-      @pointerenter=${() => this.#select(index)} @focus=${onFocus}></a>`;
+      @pointerenter=${() => this.#select(index)} @focus=${onFocus} @click=${onClick}></a>`;
   }
 
   /** @param {number} index */

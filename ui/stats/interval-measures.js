@@ -3,7 +3,7 @@ import { costInWords, dollars, gapsOf } from "../cost.js";
 import { duration, number, percent, short } from "../text/format.js";
 import { missingTokens } from "../token-counts.js";
 import { barPlot, durationPlot } from "./interval-plots.js";
-import { runCount, tokenCount, tokenParts } from "./subtotal.js";
+import { runCount, tokenCount, tokenParts, withQueued } from "./subtotal.js";
 
 /** @import { IntervalStats } from "../types.d.ts" */
 
@@ -16,10 +16,13 @@ import { runCount, tokenCount, tokenParts } from "./subtotal.js";
  */
 
 /** Failures are at the bottom of a bar, where they have a common base line. */
-const statuses = ["failed", "lost", "cancelled", "waiting", "completed", "running"];
+const statuses = ["failed", "lost", "cancelled", "waiting", "completed", "running", "queued"];
 
 /** @param {IntervalStats} interval */
-const runParts = ({ runs }) => Object.fromEntries(statuses.map((status) => [status, runs[status] ?? 0]));
+function runParts({ runs, queued = 0 }) {
+  const shown = withQueued(runs, queued);
+  return Object.fromEntries(statuses.map((status) => [status, shown[status] ?? 0]));
+}
 
 /** @param {IntervalStats} interval */
 const callParts = ({ toolCalls, failedToolCalls: failed }) => ({ failed, "not failed": toolCalls - failed });

@@ -10,6 +10,8 @@ export class StatsLoader {
   #stopper = new AbortController();
   /** @type {string | undefined} why the loading has paused. `load` continues it */
   failure;
+  /** @type {string | undefined} why the node does not accept the grouping */
+  rejection;
 
   /**
    * @param {Frame} frame
@@ -42,8 +44,9 @@ export class StatsLoader {
       }
     } catch (e) {
       if (this.#stopper.signal.aborted) return;
-      if (!isTemporary(e)) return this.frame.fail(e);
-      this.failure = e instanceof Problem ? e.message : "The node does not respond at the moment.";
+      if (rejects(e, "by")) this.rejection = e.message;
+      else if (!isTemporary(e)) return this.frame.fail(e);
+      else this.failure = e instanceof Problem ? e.message : "The node does not respond at the moment.";
     }
     this.frame.draw();
   }
@@ -61,7 +64,7 @@ export class StatsLoader {
     try {
       page = await get(`/v1/stats?${query}`, this.#stopper.signal);
     } catch (e) {
-      if (!rejectsTimeZone(e) || !query.has("timeZone")) throw e;
+      if (!rejects(e, "timeZone") || !query.has("timeZone")) throw e;
       // The browser's list of time zones can be newer than that of the node, whose default is UTC.
       this.query.delete("timeZone");
       this.#sum = undefined;
@@ -74,5 +77,9 @@ export class StatsLoader {
   }
 }
 
-/** @param {unknown} error */
-const rejectsTimeZone = (error) => error instanceof Problem && error.body?.name === "timeZone";
+/**
+ * @param {unknown} error
+ * @param {string} parameter
+ * @returns {error is Problem & {status: 400}}
+ */
+const rejects = (error, parameter) => error instanceof Problem && error.body?.name === parameter;

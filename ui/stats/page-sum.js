@@ -1,5 +1,6 @@
 // Adds up the pages of GET /v1/stats. Each page covers other runs.
 import { joinGaps } from "../usage-gaps.js";
+import { addRankings } from "./ranking-sum.js";
 import { runCount, tokenCount } from "./subtotal.js";
 
 /** @import { Cost, GroupStats, Percentiles, Stats, Subtotal, Tokens, ToolStats, UsageStats } from "../types.d.ts" */
@@ -65,8 +66,11 @@ function addGroups(first, second, by) {
   const ranked = all.filter((g) => !g.rest).sort(by === "cause" ? byFrequency : byExpense);
   const others = [...all.filter((g) => g.rest), ...ranked.splice(maxGroups)];
   if (others.length === 0) return ranked;
-  const rest = others.reduce(addSubtotals);
-  return [...ranked, { ...rest, rest: true, value: undefined, exception: undefined, example: undefined }];
+  const rest = others.reduce(addGroup);
+  return [
+    ...ranked,
+    { ...rest, rest: true, value: undefined, exception: undefined, cause: undefined, example: undefined },
+  ];
 }
 
 /** @type {(a: GroupStats, b: GroupStats) => number} */
@@ -80,7 +84,12 @@ const byExpense = (a, b) =>
  * A cause keeps the example that has ended last. That run can have begun earlier, and so be on the older page.
  * @type {(a: GroupStats, b: GroupStats) => GroupStats}
  */
-const addGroup = (a, b) => ((b.latestAt ?? 0) > (a.latestAt ?? 0) ? addSubtotals(b, a) : addSubtotals(a, b));
+const addGroup = (a, b) => ({
+  ...((b.latestAt ?? 0) > (a.latestAt ?? 0) ? addSubtotals(b, a) : addSubtotals(a, b)),
+  messages: addRankings(a.messages, b.messages),
+  steps: addRankings(a.steps, b.steps),
+  hiddenRuns: (a.hiddenRuns ?? 0) + (b.hiddenRuns ?? 0),
+});
 
 /**
  * @template {Subtotal} T
@@ -92,6 +101,7 @@ function addSubtotals(a, b) {
   return {
     ...a,
     runs: addCounts(a.runs, b.runs),
+    queued: (a.queued ?? 0) + (b.queued ?? 0),
     toolCalls: a.toolCalls + b.toolCalls,
     failedToolCalls: a.failedToolCalls + b.failedToolCalls,
     ...addTokens(a, b),

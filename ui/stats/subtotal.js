@@ -26,3 +26,11 @@ export const tokenParts = ({ inputTokens, outputTokens, cachedInputTokens: cache
   input: Math.max(0, inputTokens - cached),
   output: outputTokens,
 });
+
+/**
+ * The API counts an open run without a host as `running`. Such a run does not work, so the charts show it as "queued".
+ * @param {Subtotal["runs"]} runs
+ * @param {number} queued
+ * @returns {Subtotal["runs"]}
+ */
+export const withQueued = (runs, queued) => ({ ...runs, running: (runs.running ?? 0) - queued, queued });

@@ -13,6 +13,13 @@ const maxLabels = 10;
 /** The distances between labels that divide a day. */
 const hourStrides = [1, 2, 3, 6, 12];
 
+/**
+ * The time that gives an interval its date. The browser can have other rules for a zone than the node, and so put the
+ * start of a day into the day before.
+ * @param {IntervalStats} interval
+ */
+const middleOf = ({ start, end }) => (start + end) / 2;
+
 export class TimeAxis {
   /**
    * @param {IntervalStats[]} intervals
@@ -48,7 +55,7 @@ export class TimeAxis {
    */
   name(interval) {
     const { since, until, isPartial } = this.covered(interval);
-    const date = this.longDate(interval.start);
+    const date = this.longDate(middleOf(interval));
     if (this.unit === "day" && !isPartial) return date;
     // The last minute, because the end of an hour has the time of its start when the clocks go back.
     const times = `${this.clock(since)}–${this.clock(Math.max(since, until - 1))}`;
@@ -69,9 +76,10 @@ export class TimeAxis {
   #dayLabels() {
     const { intervals } = this;
     const stride = Math.ceil(intervals.length / maxLabels);
-    return intervals.flatMap(({ start }, index) => {
+    return intervals.flatMap((interval, index) => {
       const daysBack = intervals.length - 1 - index;
-      return daysBack % stride ? [] : [{ index, text: this.shortDate(start), isMinor: daysBack % (2 * stride) > 0 }];
+      if (daysBack % stride) return [];
+      return [{ index, text: this.shortDate(middleOf(interval)), isMinor: daysBack % (2 * stride) > 0 }];
     });
   }
 

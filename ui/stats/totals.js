@@ -6,7 +6,7 @@ import { number, percent, short } from "../text/format.js";
 import { missingTokens, sumOf, tokenAmount } from "../token-counts.js";
 import { awaited } from "../wait-status.js";
 import { legend, stackedBar } from "./charts.js";
-import { runCount } from "./subtotal.js";
+import { runCount, withQueued } from "./subtotal.js";
 
 /** @import { Stats } from "../types.d.ts" */
 
@@ -60,14 +60,12 @@ function figures({ runs, tools, usage, tokens: total, cost }) {
 }
 
 /**
- * Draws the bar that divides the runs by status. The API counts an open run without a host as `running`. Such a run
- * does not work, so the bar shows it as "queued".
+ * Draws the bar that divides the runs by status.
  * @param {Stats} stats
  */
 function statuses(stats) {
   const queued = sum(Object.values(stats.waits ?? {}), (n) => n);
-  /** @type {Stats["runs"]} */
-  const runs = { ...stats.runs, running: (stats.runs.running ?? 0) - queued, queued };
+  const runs = withQueued(stats.runs, queued);
   const reasons = Object.entries(stats.waits ?? {})
     .map(([wait, n]) => `${number(n)} for ${awaited(wait)}`)
     .join(", ");

@@ -39,7 +39,7 @@ class StatsView {
   constructor(frame) {
     this.frame = frame;
     this.filters = new Filters(frame.query, { chipLabels: ofEvents, defaultPeriod: "24h" }, () => this.#reload());
-    this.causeTable = new CauseTable(frame);
+    this.causeTable = new CauseTable(frame, this.filters);
     this.groupTable = new GroupTable(frame);
     this.toolTable = new ToolTable(frame, this.filters);
     this.selection = selectionOf(this.filters);
@@ -84,7 +84,7 @@ class StatsView {
       <div class="bar"><h1>Statistics</h1>${filters.periods()}${filters.toggle(frame.draw)}<span
         class="space"></span>${copyCurl(() => curl(this.#path))}</div>
       ${filters.others()}
-      ${whenCounted(this.overview, (stats) => html`${archiveNote(stats)}${this.#content(stats)}`)}</section>`;
+      ${this.#whenCounted(this.overview, (stats) => html`${archiveNote(stats)}${this.#content(stats)}`)}</section>`;
   }
 
   /** One request for the intervals and the chosen groups. */
@@ -103,11 +103,29 @@ class StatsView {
     this.#charts ??= new IntervalCharts(this.frame, this.filters, intervals, this.overview.query);
     return html`${totals(stats)}
       ${this.#charts.draw()}
-      ${this.causeTable.draw(causes)}
+      ${this.causeTable.draw(causes, this.selection)}
       <div class="caption"><h2>Who ${stats.cost ? "costs" : "uses"} most</h2>
         ${groupingChoice(by, (chosen) => this.#chooseGrouping(chosen))}</div>
-      ${whenCounted(this.grouped, groupTable)}
+      ${this.#whenCounted(this.grouped, groupTable)}
       ${this.toolTable.draw(stats.tools)}${tokenTable(stats)}`;
+  }
+
+  /**
+   * Draws statistics when they are whole. Until then, it says how far the node has come.
+   * @param {StatsLoader} loader
+   * @param {(stats: Stats) => Drawn} draw
+   */
+  #whenCounted({ stats, rejection, failure, reached }, draw) {
+    if (stats) return draw(stats);
+    if (rejection) return html`<p class="note" role="alert">The runs cannot be grouped this way: ${rejection}</p>`;
+    if (failure)
+      return html`<p class="note" role="alert">${failure} <button @click=${() => this.#tryAgain()}>Try again</button></p>`;
+    const progress = reached === undefined ? "" : ` The node is back at ${dateAndTime(reached)}.`;
+    return html`<p class="empty" role="status">Counting…${progress}</p>`;
+  }
+
+  #tryAgain() {
+    for (const loader of [this.overview, this.grouped]) if (loader.failure) loader.load();
   }
 }
 
@@ -122,20 +140,6 @@ function selectionOf(filters) {
   if (Number(query.get("until") ?? Infinity) > now) query.set("until", String(now));
   if (!query.has("since")) query.set("since", String(Math.max(0, Number(query.get("until")) - day) || 0));
   return query;
-}
-
-/**
- * Draws statistics when they are whole. Until then, it says how far the node has come.
- * @param {StatsLoader} loader
- * @param {(stats: Stats) => Drawn} draw
- */
-function whenCounted(loader, draw) {
-  const { stats, failure, reached } = loader;
-  if (stats) return draw(stats);
-  if (failure)
-    return html`<p class="note" role="alert">${failure} <button @click=${() => loader.load()}>Try again</button></p>`;
-  const progress = reached === undefined ? "" : ` The node is back at ${dateAndTime(reached)}.`;
-  return html`<p class="empty" role="status">Counting…${progress}</p>`;
 }
 
 /** @param {Stats} stats */
