@@ -711,6 +711,8 @@ export interface CostEstimate {
 /** The figures of an interval or a group. */
 export interface Subtotal {
   runs: Record<RunInfo["status"], number>;
+  /** Those of the running runs that have no host. */
+  queued?: number;
   toolCalls: number;
   failedToolCalls: number;
   inputTokens: number;
@@ -738,6 +740,21 @@ export interface StatsGroup extends Subtotal {
   latestAt?: number;
   /** For a cause: the run that has ended last. The exception's message and the step need `write` on it. */
   example?: { runId: string; message: string; step?: string };
+  /** For a cause: the value of the parameter `cause` with which `GET /v1/runs` lists its runs. */
+  cause?: string;
+  /** For a cause: the most frequent messages. */
+  messages?: Ranking;
+  /** For a cause: the steps that have ended most runs, such as `order/charge` or `tool:refund`. */
+  steps?: Ranking;
+  /** For a cause: the runs whose exceptions and steps are left out, because the credential lacks `write` on them. */
+  hiddenRuns?: number;
+}
+
+/** The 20 most frequent texts of some runs. */
+export interface Ranking {
+  top: { text: string; runs: number }[];
+  /** The runs with other texts. */
+  otherRuns?: number;
 }
 
 export interface Stats {

@@ -121,6 +121,9 @@ export interface Failure {
   name?: string;
   message: string;
   stack?: string;
+  /** The full name of the step whose error has ended the run. */
+  step?: string;
+  stepGuessed?: boolean;
 }
 
 export interface Step {
@@ -230,6 +233,8 @@ export interface Percentiles {
 export interface Subtotal extends Tokens, Percentiles {
   tokensIncomplete?: boolean;
   runs: { [status: string]: number };
+  /** Those of the running runs that have no host. */
+  queued?: number;
   toolCalls: number;
   failedToolCalls: number;
   cost?: Cost;
@@ -247,6 +252,17 @@ export interface GroupStats extends Subtotal {
   rest?: boolean;
   latestAt?: number;
   example?: { runId: string; message: string; step?: string };
+  /** The filter for the list of these runs. */
+  cause?: string;
+  messages?: Ranking;
+  steps?: Ranking;
+  hiddenRuns?: number;
+}
+
+/** The most frequent texts of some runs. Only a sum of pages has `atLeast`. */
+export interface Ranking {
+  top: { text: string; runs: number; atLeast?: boolean }[];
+  otherRuns?: number;
 }
 
 export interface ToolStats extends Percentiles {

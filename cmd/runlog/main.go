@@ -46,6 +46,7 @@ type commandLine struct {
 
 	Ask     askCmd     `cmd:"" group:"runs" help:"Create a run with a user message, and queue it for a host."`
 	Runs    runsCmd    `cmd:"" group:"runs" help:"List runs, or watch their changes."`
+	Show    showCmd    `cmd:"" group:"runs" help:"Print one run: its status, its times, and why it has failed."`
 	Threads threadsCmd `cmd:"" group:"runs" help:"List threads, the latest activity first."`
 	Search  searchCmd  `cmd:"" group:"runs" help:"Find the messages that contain words."`
 	Stats   statsCmd   `cmd:"" group:"runs" help:"Count runs, tool calls and tokens. The default is the last 24 hours."`

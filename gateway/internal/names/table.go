@@ -72,7 +72,7 @@ var routes = map[string]Route{
 	), Instead: insteadInCreations},
 	"GET /v1/runs": {Query: words(
 		"prefix threadPrefix threadId status agent since until", Label,
-		"lease holder wait parentRunId callerRunId expiresWithinMs minDurationMs children tool inheritMetadata order summary", paged, fresh,
+		"lease holder wait parentRunId callerRunId expiresWithinMs minDurationMs children tool cause inheritMetadata order summary", paged, fresh,
 	)},
 	"GET /v1/runs/:runId":               {Query: words("at waitMs", freshRun)},
 	"PATCH /v1/runs/:runId":             {Fields: words("metadata retainMs")},

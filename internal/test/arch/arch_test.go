@@ -53,11 +53,13 @@ var parts = map[string][]string{
 	"event/scan":      {},
 
 	"projection/export":  {"event", "event/scan"},
-	"projection/earlier": {"event", "internal/rawjson", "event/scan", "projection"},
+	"projection/earlier": {"event", "internal/rawjson", "event/scan", "projection", "projection/failedstep"},
+
+	"projection/failedstep": {"event", "event/scan"},
 
 	"projection/runtrace": {"event", "event/scan", "projection", "projection/spending", "internal/traceparent"},
 	"projection/spending": {"event", "event/encoding", "event/scan", "internal/modelcall"},
-	"projection/steptree": {"event", "event/scan", "projection/spending"},
+	"projection/steptree": {"event", "event/scan", "projection/failedstep", "projection/spending"},
 
 	"fsm/badgerdb": {},
 	"fsm/index":    {"event", "event/encoding", "projection/words", "internal/durable"},
