@@ -23,6 +23,7 @@ const route = {
     agent: "agent",
     callerRunId: "children of",
     tool: "runs that called",
+    cause: "cause",
     inheritMetadata: "with their children and resumed runs",
     minDurationMs: "runs that lasted at least",
   },
@@ -78,7 +79,7 @@ class RunListView {
     this.causes = new FailureCauses(frame.draw);
     this.bulk = new BulkActions(frame);
     this.pages = new RunListPages((runs) => {
-      this.causes.read(runs); // loads the errors of the failed runs, which the API's list lacks
+      this.causes.read(runs); // loads the exceptions of the failed runs, which the API's list lacks
       frame.draw();
     });
     this.filters = new Filters(frame.query, route, () => {
