@@ -307,7 +307,12 @@ paths:
                     type: object
                     description: The exception with which the agent has ended.
                     required: [name, message]
-                    properties: {name: {type: string}, message: {type: string}, stack: {type: string}}
+                    properties:
+                      name: {type: string}
+                      message: {type: string}
+                      stack: {type: string}
+                      step: {type: string, description: "The name of the innermost step whose error the exception is or wraps. In a retry, it can be a step of an earlier run."}
+                      stepGuessed: {type: boolean, description: "The host has not recorded the step, so the node has guessed it."}
                   told:
                     type: object
                     description: What the models were told, by the field told of a step. Beyond 4 MiB, old entries are left out.
@@ -387,7 +392,9 @@ paths:
       tags: [runs]
       summary: List runs, newest first.
       description: >-
-        No run is listed twice, but a run that is created between two pages can be missing.
+        No run is listed twice, but a run that is created between two pages can be missing. A failed or lost run has its error, with the
+        first 500 bytes of each text. The list never waits for the archive, so an archived run lacks its error while the node builds its
+        search index.
       parameters:
         - {name: status, in: query, schema: {$ref: "#/components/schemas/Status"}}
         - {name: lease, in: query, description: "Without status, only open runs match.", schema: {type: string, enum: [held, lapsed, released, none]}}
@@ -397,6 +404,7 @@ paths:
         - {name: callerRunId, in: query, schema: {$ref: "#/components/schemas/Id"}}
         - {name: minDurationMs, in: query, description: "Only runs whose last event came at least so long after their creation, or whose recorded duration is so long.", schema: {type: integer, minimum: 0, maximum: 2147483647}}
         - {name: tool, in: query, description: "Only runs that called this tool. The node checks run by run, so add a period.", schema: {type: string, minLength: 1}}
+        - {name: cause, in: query, description: "Only the runs of one group of the statistics by cause, such as agent_failed:TypeError. A run on which the caller lacks write has no exception. The node checks run by run, so add a period.", schema: {type: string, pattern: ":"}}
         - {name: inheritMetadata, in: query, description: "The filters for metadata and for the agent select the runs that statistics count for them, with children and resumed runs. The node checks run by run, so add a period.", schema: {type: boolean, default: false}}
         - {name: children, in: query, description: "With failed, the list has a child of another run only if it has failed or is lost.", schema: {type: string, enum: [all, failed], default: all}}
         - {name: expiresWithinMs, in: query, description: "Only runs whose lease ends within so many milliseconds.", schema: {$ref: "#/components/schemas/Number"}}
@@ -1132,7 +1140,11 @@ paths:
                               properties:
                                 runId: {type: string}
                                 message: {type: string, description: "The first 500 bytes of the exception's message. Without write, those of the run's error."}
-                                step: {type: string, description: The step that has failed. It needs write.}
+                                step: {type: string, description: The step whose error has ended the run. It needs write.}
+                            cause: {type: string, description: "For a cause: the value of the filter cause that lists its runs. It is the code, a colon, and the exception. The code has %25 for % and %3A for a colon."}
+                            messages: {$ref: "#/components/schemas/Ranking"}
+                            steps: {$ref: "#/components/schemas/Ranking"}
+                            hiddenRuns: {type: integer, format: int64, description: "For a cause: the runs on which the caller lacks write. Their exceptions and steps are left out."}
                   groupsComplete: {type: boolean, description: False if there is a rest. Then the ranking can miss any group.}
         default: {$ref: "#/components/responses/Problem"}
   /v1/schedules:
@@ -3139,12 +3151,24 @@ components:
         gaps: {$ref: "#/components/schemas/UsageGaps"}
         unpricedModels: {type: array, items: {type: string}, description: "The keys of the prices that are missing or lack a price, such as provider/model. At most 1,000."}
         unmeteredModels: {type: array, items: {type: string}, description: The models that have used tokens which nobody has counted.}
+    Ranking:
+      type: object
+      description: >-
+        The 20 most frequent messages or steps of a cause. A step is named without numbers and ids, such as order/charge or
+        tool:refund. The counts of a response are exact. A sum of pages is only a lower bound if a page lacks the text and has otherRuns.
+      required: [top]
+      properties:
+        top:
+          type: array
+          items: {type: object, required: [text, runs], properties: {text: {type: string}, runs: {$ref: "#/components/schemas/Number"}}}
+        otherRuns: {type: integer, format: int64, description: The runs with other texts.}
     Subtotal:
       type: object
       description: The figures of an interval or a group.
       required: [runs, toolCalls, failedToolCalls, inputTokens, outputTokens, cachedInputTokens]
       properties:
         runs: {type: object, description: The number of runs for each status., additionalProperties: {$ref: "#/components/schemas/Number"}}
+        queued: {type: integer, format: int64, description: Those of the running runs that have no host.}
         toolCalls: {$ref: "#/components/schemas/Number"}
         failedToolCalls: {$ref: "#/components/schemas/Number"}
         inputTokens: {$ref: "#/components/schemas/Number"}
