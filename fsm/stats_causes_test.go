@@ -17,22 +17,28 @@ func TestListsHaveErrorsWithoutTheArchive(t *testing.T) {
 	t.Parallel()
 	m, packs := indexing(t)
 	long := strings.Repeat("x", 600)
-	m.do(t, failedRun(t, "r", `{"type":"RUN_ERROR","code":"quota","message":"`+long+`"}`)...)
-	check := func(when string, want *event.RunError) {
+	runError := `{"type":"RUN_ERROR","code":"quota","message":"` + long + `"}`
+	m.do(t, event.RaiseLevel{Level: event.LevelFloor})
+	m.do(t, failedRun(t, "old", runError)...)
+	m.do(t, event.RaiseLevel{Level: event.LevelCurrent})
+	m.do(t, failedRun(t, "new", runError)...)
+	want := &event.RunError{Code: "quota", Message: long[:500] + "…"}
+	check := func(when string, ofOld *event.RunError) {
 		t.Helper()
 		packs.reset(nil)
-		runs := []event.Run{{RunID: "r", Status: event.StatusFailed}, {RunID: "deleted", Status: event.StatusLost}}
-		err := m.AddErrors(t.Context(), runs)
-		if fmt.Sprint(runs[0].Error) != fmt.Sprint(want) || err != nil || packs.requests > 0 {
-			t.Errorf("%s: %v after %d requests, %v", when, runs[0].Error, packs.requests, err)
+		runs, _, err := m.Runs(t.Context(), event.RunQuery{})
+		if err == nil {
+			err = m.AddErrors(t.Context(), runs)
+		}
+		if err != nil || packs.requests > 0 || fmt.Sprint(runs[0].Error, runs[1].Error) != fmt.Sprint(want, ofOld) {
+			t.Errorf("%s: %+v after %d requests, %v", when, runs, packs.requests, err)
 		}
 	}
-	want := &event.RunError{Code: "quota", Message: long[:500] + "…"}
-	check("from the events", want)
+	check("with the events", want)
 	m.archiveAll(t)
-	check("before the index has the run", nil)
+	check("before the index has the runs", nil)
 	m.indexNow(t)
-	check("from the index", want)
+	check("with the index", want)
 }
 
 func TestCausesCountTheStepsOfToolsByTheirTool(t *testing.T) {

@@ -64,7 +64,7 @@ func (t *failureTallier) result() *TalliedFailure {
 	return new(t.failure)
 }
 
-// ShortError returns the error of a run as a [TalliedFailure] has it.
+// ShortError returns the error of a run as lists and statistics have it. Apply stores the result, so a change needs a new level.
 func ShortError(e event.RunError) event.RunError {
 	return event.RunError{Code: failureText(e.Code), Message: failureText(e.Message)}
 }

@@ -19,7 +19,7 @@ type LogHead struct {
 	Producers uint64 // how many idempotent producers are stored for the log
 }
 
-// Head is what Apply keeps per run. It stays below 4 KiB: everything that grows with the run has
+// Head is what Apply keeps per run. It stays below 5 KiB: everything that grows with the run has
 // keys of its own.
 type Head struct {
 	ID     event.RunID
@@ -81,6 +81,8 @@ type Head struct {
 	Needs uint64
 	// Recorded has the times of a run that has happened before it was written to the log. Only a tagged head has it.
 	Recorded event.RecordedTimes
+	// Error is the beginning of the error of a failed or lost run, for lists. Only a tagged head has it. It is never changed in place.
+	Error *event.RunError
 	// Tagged says that the head is stored with tagged fields, as those of all runs from [event.LevelSafeDefaults] on are.
 	Tagged bool
 }

@@ -16,7 +16,7 @@ func (h *Head) encode() []byte {
 	if !h.Tagged {
 		return h.encodeVersioned()
 	}
-	flat := flatHead{h, OrZero(h.Origin), h.Dispatch.OrZero()}
+	flat := flatHead{h, OrZero(h.Origin), h.Dispatch.OrZero(), OrZero(h.Error)}
 	t := encoding.WriteTagged(append(make([]byte, 0, 256), headVersionTagged))
 	flat.fields(&t)
 	return t.End()
@@ -40,6 +40,9 @@ func DecodeHead(b []byte) (Head, error) {
 	if flat.origin != (Origin{}) {
 		h.Origin = new(flat.origin)
 	}
+	if flat.runError != (event.RunError{}) {
+		h.Error = new(flat.runError)
+	}
 	return h, d.done("head")
 }
 
@@ -48,6 +51,7 @@ type flatHead struct {
 	*Head
 	origin   Origin
 	dispatch event.Dispatch
+	runError event.RunError
 }
 
 func (h *flatHead) fields(t *encoding.Tagged) {
@@ -62,6 +66,8 @@ func (h *flatHead) fields(t *encoding.Tagged) {
 	encoding.Uint(t, 91, &h.Needs)
 	t.Flag(90, &h.dispatch.HoldsQueue)
 	h.Recorded.Fields(t, 92) // and 93
+	encoding.Text(t, 94, &h.runError.Code)
+	encoding.Text(t, 95, &h.runError.Message)
 }
 
 func (h *Head) logFields(t *encoding.Tagged) {

@@ -32,11 +32,14 @@ func TestHeadRoundTrip(t *testing.T) {
 			}
 		}
 		if !h.Tagged {
-			h.Independent, h.Needs, h.Recorded = false, 0, event.RecordedTimes{}
+			h.Independent, h.Needs, h.Recorded, h.Error = false, 0, event.RecordedTimes{}, nil
 		} else { // a tagged head has no empty parts
 			h.SetDispatch(h.Dispatch.OrZero())
 			if OrZero(h.Origin) == (Origin{}) {
 				h.Origin = nil
+			}
+			if OrZero(h.Error) == (event.RunError{}) {
+				h.Error = nil
 			}
 		}
 		h.Status = rapid.SampledFrom(Statuses).Draw(t, "status")

@@ -84,6 +84,9 @@ func listPage(ctx context.Context, s *state.State, q event.RunQuery, among map[e
 			return false
 		}
 		v.Open = nil // lists omit this field
+		if r.Error != nil {
+			v.Error = new(*r.Error)
+		}
 		runs = append(runs, *v)
 		// Count the metadata in the request's memory budget. If the budget has no room, the request fails.
 		last, failure = r.SID, memory.Keep(ctx, len(v.Metadata))

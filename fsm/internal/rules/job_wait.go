@@ -36,7 +36,7 @@ func releaseToWait(tx *transaction, c *event.ReleaseToWait) (event.Result, error
 	}
 	r = writableRun(tx, r)
 	addEvent(tx, r, events[0].Raw)
-	if err := advanceRun(tx, r, walk); err != nil {
+	if err := advanceRun(tx, r, walk, events); err != nil {
 		return event.Result{}, err
 	}
 	r.UpdatedAt = tx.now

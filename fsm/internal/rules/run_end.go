@@ -3,6 +3,7 @@ package rules
 import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/fsm/stored"
+	"github.com/runlog/runlog/projection"
 )
 
 // What happens when a run has got its terminal event, whether a host or the cluster has written it.
@@ -21,6 +22,17 @@ func markEnded(tx *transaction, r *stored.Run, status event.Status) {
 	}
 	markUnarchived(tx, r) // queues the run for the archive, if there is one
 	touchIndex(tx, r)     // tells the search index
+}
+
+// keepError stores the error of an ended run in its head, so that a list has it without the archive. It follows from the terminal
+// event, which the state hash has already.
+func keepError(r *stored.Run, terminal event.Event) {
+	if !r.Tagged || !r.Status.HasError() {
+		return
+	}
+	if runError, _, _, _ := projection.Terminal(terminal.Raw); stored.OrZero(runError) != (event.RunError{}) {
+		r.Error = new(projection.ShortError(*runError))
+	}
 }
 
 // handleRunEnd applies the consequences of a run's end to other runs, to its thread, and to the stream of changes. Its deferred

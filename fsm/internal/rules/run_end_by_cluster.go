@@ -37,7 +37,7 @@ func endByCluster(tx *transaction, r *stored.Run, status event.Status, maxBytes 
 	if r.Lease == event.LeaseStateHeld {
 		r.Lease = event.LeaseStateLapsed
 	}
-	if err := advanceRun(tx, r, walk); err != nil {
+	if err := advanceRun(tx, r, walk, closers); err != nil {
 		return event.Result{}, err
 	}
 	runChanged(tx, r)

@@ -104,5 +104,5 @@ func concludeEvents(tx *transaction, r *stored.Run, first event.Offset, events [
 		beginTimeout(tx, r)
 	}
 	// Store the walk's progress in the run. After a terminal event, this ends the run.
-	return advanceRun(tx, r, walk)
+	return advanceRun(tx, r, walk, events)
 }

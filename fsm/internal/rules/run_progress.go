@@ -8,8 +8,8 @@ import (
 // To check later events against the grammar, a run stores its progress: its open spans, and the ids that it has used. A span is
 // something that an event has begun and no event has ended yet, such as a message or a tool call.
 
-// advanceRun stores the progress that a walk has reached after new events. If that is a terminal event, it ends the run.
-func advanceRun(tx *transaction, r *stored.Run, w *event.Walk) error {
+// advanceRun stores the progress that a walk has reached after new events. If the last one is a terminal event, it ends the run.
+func advanceRun(tx *transaction, r *stored.Run, w *event.Walk, events []event.Event) error {
 	diffSpans(tx, r.SID, r.Open, w.Spans)
 	r.Started, r.Open, r.LastSeq = w.Started, w.Spans, w.LastSeq
 	if len(w.Added) > 0 {
@@ -21,6 +21,7 @@ func advanceRun(tx *transaction, r *stored.Run, w *event.Walk) error {
 		return nil
 	}
 	markEnded(tx, r, w.End)
+	keepError(r, events[len(events)-1])
 	return handleRunEnd(tx, r)
 }
 

@@ -8,12 +8,13 @@ import (
 	"github.com/runlog/runlog/projection"
 )
 
-// AddErrors gives the failed and lost runs of a list their errors, with only the beginning of a long text. It never reads from the
-// archive. The index keeps a row for each archived run, so such a run lacks its error only while the node builds its index.
+// AddErrors gives the failed and lost runs of a list their errors, if their heads lack them, as those from before
+// [event.LevelSafeDefaults] do. It never reads from the archive. The index keeps a row for each archived run, so such a run stays
+// without its error only until the index has it.
 func (f *Finder) AddErrors(ctx context.Context, runs []event.Run) (err error) {
 	sc := f.newScan(nil)
 	for i := range runs {
-		if !runs[i].Status.HasError() {
+		if !runs[i].Status.HasError() || runs[i].Error != nil {
 			continue
 		}
 		if runs[i].Error, err = sc.errorOf(ctx, runs[i].RunID); err != nil {
