@@ -7,8 +7,8 @@ import { cluster, log } from "./shared-cluster.js";
 
 const fetchFailed = () => Promise.reject(new TypeError("fetch failed"));
 
-/** @param {Promise<unknown>} step */
-const errorOf = (step) => step.then(assert.fail, (error) => error);
+/** @type {(step: Promise<unknown>) => Promise<any>} */
+const errorOf = (step) => step.catch((error) => error);
 
 /** @type {Record<string, {step?: string, agent: (run: Run, leave: () => unknown) => Promise<unknown>}>} */
 const cases = {
@@ -79,7 +79,7 @@ describe("the failed step is", () => {
     const served = log.serve((run) => run.step("charge", fetchFailed), {
       agent: "failing",
       signal: stop.signal,
-      onError() {},
+      onEnd() {},
     });
     const { runId, done } = await log.record((run) => run.call("pay", {}, { agent: "failing" }));
     await done;

@@ -31,7 +31,7 @@ from ._exception_codec import MAX_TEXT_BYTES, cause_of, cut, exception_of
 _MAX_NAMES_IN_BY = 100  # the most step names in the field `by`, which lists the failed steps that have caused a failure
 
 # The tags, which are the names of the hidden attributes.
-# On any exception with which a step has failed, and on the response for a failed model call: the tuple (run id, step name).
+# On any exception with which a step has failed, and on the response for a failed model call: (run id, step name).
 _STEP_TAG = "_runlog_step"
 # On a StepFailed: a dict with the `cause`, `code` and `runId` of the step's record.
 _STORED_TAG = "_runlog_stored"
