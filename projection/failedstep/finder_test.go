@@ -80,8 +80,10 @@ func TestManyFailuresKeepTheNamedStep(t *testing.T) {
 func TestLabel(t *testing.T) {
 	t.Parallel()
 	for name, want := range map[string]string{
-		"": "", "order#1/charge#12": "order/charge", "a%2Fb%23#1": "a/b#", "chat#1/model:0a:1b:2c#1": "chat/model",
-		"tool:c%2F1#1/db#2": "tool:refund/db", "execute:unknown#1": "tool", "crm:read#1": "crm:read",
+		"": "", "order#1/charge#12": "order/charge", "a%2Fb%23#1": "a/b#", "chat#1/model:0a1b2c3d:4e5f6a7b#1": "chat/model",
+		"tool:c%2F1#1/db#2": "tool:refund/db", "execute:unknown#1": "execute", "crm:read#1": "crm:read", "model:large#1": "model:large",
+		"pay:6928cc83-a8c2-8d55-5cbd-007fc8c3f456#1/card#1": "pay/card", "call:look:0a1b2c3d#1": "call:look",
+		"%agent:helper:0a1b2c3d4e5f:2:model#1": "%agent:helper:model", "%guardrail:limit:c%2F1#1": "%guardrail:limit:refund",
 	} {
 		if got := Label(name, func(id string) string { return map[string]string{"c/1": "refund"}[id] }); got != want {
 			t.Errorf("%q has the label %q, want %q", name, got, want)
