@@ -393,8 +393,8 @@ paths:
       summary: List runs, newest first.
       description: >-
         No run is listed twice, but a run that is created between two pages can be missing. A failed or lost run has its error, with the
-        first 500 bytes of each text. The list never waits for the archive, so an archived run lacks its error while the node builds its
-        search index.
+        first 500 bytes of each text. The list never waits for the archive, so an archived run from before level 19 lacks its error
+        while the node builds its search index.
       parameters:
         - {name: status, in: query, schema: {$ref: "#/components/schemas/Status"}}
         - {name: lease, in: query, description: "Without status, only open runs match.", schema: {type: string, enum: [held, lapsed, released, none]}}
