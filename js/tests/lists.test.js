@@ -264,7 +264,7 @@ it("statistics have intervals and groups, with the ids of the program", async ()
   const { groups, intervals } = await ofTenant.stats({ by: "cause", interval: "hour", timeZone: "Asia/Kolkata" });
   assert.deepEqual(
     groups?.map(({ value, exception, example }) => [value, exception, example?.runId, example?.step]),
-    [["agent_failed", "CardDeclined", runId, "order#1"]],
+    [["agent_failed", "CardDeclined", runId, "order#1/charge#1"]],
   );
   assert.equal(new Date(intervals?.[0].start ?? 0).getUTCMinutes(), 30);
   for (const inheritMetadata of [false, true, undefined]) {
