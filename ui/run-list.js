@@ -74,7 +74,7 @@ class RunListView {
 
   async #load() {
     await this.list.load(this.#path);
-    this.causes.read(this.list.rows ?? []); // loads the errors of the failed runs, which the API's list lacks
+    this.causes.read(this.list.rows ?? []); // loads the exceptions of the failed runs, which the API's list lacks
   }
 
   /** @param {string} runId */

@@ -40,6 +40,7 @@ const knownFilters = {
   parentRunId: { label: "runs that follow", of: ["runs"] },
   inheritMetadata: { label: "with their children and resumed runs", of: ["runs"] },
   minDurationMs: { label: "runs that lasted at least", of: ["runs"] },
+  cause: { label: "cause", of: ["runs"] },
 };
 
 /** @param {"runs" | "threads" | "events"} kind */
