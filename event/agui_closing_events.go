@@ -50,11 +50,13 @@ func DivergedClosers(p *Progress, run RunID, thread ThreadID, message string) []
 	return c.events
 }
 
+// UnhostedMessage is the message of the last event of [UnhostedClosers]. It is stored, and marks a run that has done nothing.
+const UnhostedMessage = "This run never had a host, because none claimed it in time. With keepWaiting, a run waits until a host comes."
+
 // UnhostedClosers is [Closers] for a run that is lost before any host has claimed it.
 func UnhostedClosers(p *Progress, run RunID, thread ThreadID) []Event {
 	c := closeSpans(p, run, thread, CodeHostLost)
-	c.add(Header{Type: TypeRunError},
-		`"message":"This run never had a host, because none claimed it in time. With keepWaiting, a run waits until a host comes.","code":"`+CodeHostLost+`"`)
+	c.add(Header{Type: TypeRunError}, `"message":"`+UnhostedMessage+`","code":"`+CodeHostLost+`"`)
 	return c.events
 }
 

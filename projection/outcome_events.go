@@ -121,6 +121,15 @@ func (f *eventFields) runEnd(openCalls func() []Call) runEnd[string] {
 	return end
 }
 
+// endOfRun is [eventFields.runEnd] for the calls of a tool history. It also knows a run that no host has got. A transcript does not,
+// because the prompt of a run must be the same for its hosts before and after an upgrade.
+func (t *toolsFold) endOfRun(f *eventFields, at event.Offset) runEnd[string] {
+	if at == 1 && f.typ == event.TypeRunError && textOf(f.raw, "code") == event.CodeHostLost && textOf(f.raw, "message") == event.UnhostedMessage {
+		return runEnd[string]{kind: endUnhosted}
+	}
+	return f.runEnd(t.openCalls)
+}
+
 func raisedInterrupts(list []byte, openCalls func() []Call) (all []raisedInterrupt[string]) {
 	var open *reviewableCalls // only a review needs them
 	interrupts := scan.Elements(list)

@@ -65,6 +65,9 @@ func (w *WholeRun) OutcomeFacts() []byte {
 		}
 	}
 	for _, d := range w.tallier.decisions {
+		if w.tallier.end.kind == endUnhosted {
+			break // no host has got them
+		}
 		entry := decisionJSON{Interrupt: d.interrupt.text(), Verdict: verdictNames[d.verdict]}
 		for _, v := range d.reviewed {
 			entry.Reviewed = append(entry.Reviewed, verdictNames[v])

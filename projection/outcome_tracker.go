@@ -1,6 +1,7 @@
 package projection
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/runlog/runlog/event"
@@ -72,6 +73,7 @@ const (
 	endCutOff    endKind = 1 // it has failed, is lost or was cancelled
 	endSuccess   endKind = 2
 	endInterrupt endKind = 3
+	endUnhosted  endKind = 4 // it was lost before any host had got it
 )
 
 // raisedInterrupt is an interrupt of a RUN_FINISHED.
@@ -171,7 +173,11 @@ func (t *outcomeTracker[K]) abandon(call K) {
 
 // endRun records the end of the current run.
 func (t *outcomeTracker[K]) endRun(run string, end *runEnd[K]) {
-	if end.kind == notEnded {
+	switch end.kind {
+	case notEnded:
+		return
+	case endUnhosted:
+		t.takeBackDecisions()
 		return
 	}
 	var stillOpen []K
@@ -189,6 +195,26 @@ func (t *outcomeTracker[K]) endRun(run string, end *runEnd[K]) {
 		t.facts(a.call).endDecidingRun(a.verdict, end.kind != endCutOff)
 	}
 	t.inRun = t.inRun[:0]
+}
+
+// takeBackDecisions ends a run whose decisions have reached no host. Their calls wait again.
+func (t *outcomeTracker[K]) takeBackDecisions() {
+	for _, a := range t.inRun {
+		if a.verdict != noVerdict {
+			c := t.facts(a.call)
+			c.waits, c.verdict = true, noVerdict
+		}
+	}
+	t.inRun = t.inRun[:0]
+}
+
+// clone returns a tracker that changes independently. Requests never change, so both share them.
+func (t *outcomeTracker[K]) clone() outcomeTracker[K] {
+	c := outcomeTracker[K]{calls: make(map[K]*callFacts, len(t.calls)), requests: maps.Clone(t.requests), inRun: slices.Clone(t.inRun)}
+	for call, facts := range t.calls { // in any order
+		c.calls[call] = new(*facts)
+	}
+	return c
 }
 
 // leavesOpen reports whether a call can still get its result, although the end of its run does not name it.

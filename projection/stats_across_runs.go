@@ -39,11 +39,12 @@ type callFollower struct {
 	calls    []followedCall
 	newest   map[CallKey]int     // the index in calls of the newest call with each id
 	outcomes outcomeTracker[int] // by the index in calls
+	used     []int               // the calls that the last followed run has made or continued, some of them repeatedly
 }
 
 // follow adds the next run of the thread. n grows from run to run.
 func (f *callFollower) follow(n int, run ThreadTally) {
-	f.outcomes.beginRun(run.decisions)
+	f.used = append(f.used[:0], f.outcomes.beginRun(run.decisions)...)
 	// A late result comes before the run's own call with its id, which is then a new call.
 	for _, late := range run.Late {
 		f.addLateResult(n, late)
@@ -71,7 +72,7 @@ func (f *callFollower) addLateResult(run int, late LateResult) {
 		return
 	}
 	facts.setResult(late.kind, c.resultRun == run)
-	c.resultRun = run
+	c.resultRun, f.used = run, append(f.used, i)
 	if late.Timed {
 		c.ms = late.TookMs
 	} else if late.Interrupted {
@@ -99,6 +100,7 @@ func (f *callFollower) addCall(n int, run ThreadTally, i int) {
 		f.outcomes.begin(at)
 	}
 	c := &f.calls[at]
+	f.used = append(f.used, at)
 	c.name, c.compared, c.run, c.ms = made.Name, made.comparedName(), n, made.duration(run.Imported)
 	if made.result != noResult {
 		f.outcomes.facts(at).setResult(made.result, false)

@@ -8,7 +8,7 @@ import (
 )
 
 // lateResults collects the results that a run has for the calls of earlier runs. A tally knows nothing of those runs, so it cannot
-// tell whether a result in a list of messages is new. [Statistics] and [ThreadSummary] use it only if such a call waits.
+// tell whether a result in a list of messages is new. [Statistics] and [ThreadCalls] use it only if such a call waits.
 type lateResults struct {
 	streamed  []LateResult
 	inputs    []LateResult // from the input and the inbox

@@ -1,7 +1,6 @@
 package projection
 
 import (
-	"cmp"
 	"slices"
 
 	"github.com/cespare/xxhash/v2"
@@ -10,8 +9,8 @@ import (
 	"github.com/runlog/runlog/event/encoding"
 )
 
-// RunSummary is what lists show of a run: its title and its sums. It also has what the summary of its thread needs, such as
-// the results that this run has for calls of earlier runs (Late).
+// RunSummary is what lists show of a run alone: its title and its sums. It also has what its thread needs if the node has nothing
+// else of the run, such as the results that this run has for calls of earlier runs (Late).
 type RunSummary struct {
 	event.Summary
 	Late []LateResult
@@ -84,12 +83,12 @@ const (
 	summaryVersion        = 1
 	summaryVersionCached  = 2 // only clusters of event.LevelRetries have it
 	summaryVersionStarted = 3 // only the search index of earlier versions has it
-	summaryVersionTools   = 4 // only the search index and the sums of threads have it
+	summaryVersionTools   = 4 // only the search index has it
 	summaryVersionGaps    = 5 // the pointers of archived runs have it from event.LevelSafeDefaults on
 )
 
-// maxLinkedCalls limits each list of calls in an encoded summary, and the calls for which the summary of a thread expects a
-// result. The calls nearest to the other run are kept. A summary without started calls is then smaller than 2 KiB.
+// maxLinkedCalls limits each list of calls in an encoded summary. The calls nearest to the other run are kept. A summary without
+// started calls is then smaller than 2 KiB.
 const maxLinkedCalls = 48
 
 func newestCalls[T any](list []T) []T { return list[max(0, len(list)-maxLinkedCalls):] }
@@ -198,71 +197,36 @@ func DecodeRunSummary(data []byte) (*RunSummary, error) {
 	return s, nil
 }
 
-// ThreadSummary sums up a thread's runs, from the first up to some run: see [ThreadSummary.With]. The zero value has no runs.
-// A value never changes.
-type ThreadSummary struct {
-	event.Summary
-	hasUserTitle bool          // the title is from a user's message
-	waiting      []waitingCall // a later run may bring their results
+// WithSummary returns a decoded tally with the titles and sums that its counts lack.
+func (t *Tally) WithSummary(s *RunSummary) *Tally {
+	whole := *t
+	whole.Summary, whole.threadTitle, whole.Untitled = s.Summary, s.threadTitle, false
+	return &whole
 }
 
-// NeedsTitle reports whether the titles of a later run can still change the thread's title.
-func (t ThreadSummary) NeedsTitle() bool { return !t.hasUserTitle }
-
-// With returns the summary after one more run.
-func (t ThreadSummary) With(run *RunSummary) ThreadSummary {
-	if !t.hasUserTitle {
-		// A thread keeps the title from its first user message. Until a run has one, the first title of any run stands in.
-		t.Title, t.hasUserTitle = cmp.Or(run.threadTitle, t.Title, run.Title), run.threadTitle != ""
+// Tally returns what the summary tells about the run's calls, for an archived run whose tally the node lacks. Only the calls
+// without a result have ids, so no later run changes the others.
+func (s *RunSummary) Tally() *Tally {
+	t := &Tally{RunSummary: *s}
+	t.Started, t.Late = nil, slices.Clone(s.Late)
+	for _, c := range s.waiting {
+		t.Started, t.Calls = append(t.Started, c.call), append(t.Calls, TalliedCall{Waiting: c.call})
 	}
-	t.ToolCalls += run.ToolCalls
-	t.FailedToolCalls += run.FailedToolCalls
-	t.InputTokens, t.OutputTokens = AddTokens(t.InputTokens, run.InputTokens), AddTokens(t.OutputTokens, run.OutputTokens)
-	t.CachedInputTokens = AddTokens(t.CachedInputTokens, run.CachedInputTokens)
-	t.TokensIncomplete = t.TokensIncomplete || run.TokensIncomplete
-	// An earlier run has counted the call. If its result comes in this later run, only a failure must still be added.
-	for _, late := range newestCalls(run.Late) {
-		if _, waited := t.stopWaiting(late.Call); waited && late.Failed {
-			t.FailedToolCalls++
-		}
+	for n := uint64(0); uint64(len(t.Calls)) < s.ToolCalls; n++ {
+		t.Calls = append(t.Calls, TalliedCall{result: kindOfMarks(n < s.FailedToolCalls, false)})
 	}
-	// The run has streamed a waiting call again, so both runs have counted it.
-	for i, call := range oldestCalls(run.Started) {
-		if tool, waited := t.stopWaiting(call); waited && !namesOtherTool(tool, run.startedTool(i)) {
-			t.ToolCalls--
-		}
-	}
-	if len(run.waiting) > 0 {
-		t.waiting = slices.Clone(newestCalls(slices.Concat(t.waiting, run.waiting)))
+	for i, late := range t.Late {
+		t.Late[i].kind = kindOfMarks(late.Failed, late.Interrupted)
 	}
 	return t
 }
 
-// stopWaiting removes a call from those that wait, and returns its tool if it was among them.
-func (t *ThreadSummary) stopWaiting(call CallKey) (tool toolKey, waited bool) {
-	i := slices.IndexFunc(t.waiting, func(c waitingCall) bool { return c.call == call })
-	if i < 0 {
-		return 0, false
+func kindOfMarks(failed, interrupted bool) resultKind {
+	switch {
+	case interrupted:
+		return resultInterrupted
+	case failed:
+		return resultFailed
 	}
-	tool = t.waiting[i].tool
-	t.waiting = slices.Concat(t.waiting[:i], t.waiting[i+1:]) // a copy, because earlier values share the list
-	return tool, true
-}
-
-// Encode returns the summary in its stored form, which is that of a run's summary.
-func (t ThreadSummary) Encode() []byte {
-	s := RunSummary{Summary: t.Summary, waiting: t.waiting}
-	if t.hasUserTitle {
-		s.threadTitle = t.Title
-	}
-	return s.encode(max(s.version(), summaryVersionTools))
-}
-
-// DecodeThreadSummary reads what [ThreadSummary.Encode] returned. The error is [ErrVersion] or [ErrCorrupt].
-func DecodeThreadSummary(data []byte) (ThreadSummary, error) {
-	s, err := DecodeRunSummary(data)
-	if err != nil {
-		return ThreadSummary{}, err
-	}
-	return ThreadSummary{Summary: s.Summary, hasUserTitle: s.threadTitle != "", waiting: s.waiting}, nil
+	return resultSucceeded
 }

@@ -43,7 +43,7 @@ func TestTitles(t *testing.T) {
 		"empty":       {nil, "", ""},
 	} {
 		tally := tallyOf(c.events...)
-		if thread := (ThreadSummary{}).With(&tally.RunSummary); tally.Title != c.run || thread.Title != c.thread {
+		if thread := (ThreadSummary{}).With(tally); tally.Title != c.run || thread.Title != c.thread {
 			t.Errorf("%s: run %q, thread %q", name, tally.Title, thread.Title)
 		}
 	}
@@ -77,7 +77,7 @@ func TestSumsOfStoredRuns(t *testing.T) {
 			t.Fatalf("counts: %+v, %v", stored, err)
 		}
 		stats.Add(stored, "t", event.StatusLost, false)
-		if thread, err = DecodeThreadSummary(thread.With(&run.RunSummary).Encode()); err != nil {
+		if thread, err = DecodeThreadSummary(thread.With(run).Encode()); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -100,20 +100,21 @@ func TestLateResults(t *testing.T) {
 		tallyOf(`{"type":"RUN_STARTED","input":{"messages":[` + history + `]}}`),
 		tallyOf(`{"type":"RUN_STARTED","input":{"messages":[` + history + `,{"id":"b","role":"assistant","content":"Sorry"}]}}`),
 	}
-	var thread ThreadSummary
+	var thread, archived ThreadCalls
 	stats := NewStatistics()
 	for i, run := range runs {
 		stored, err := DecodeRunSummary(run.Encode())
 		if err != nil {
 			t.Fatal(err)
 		}
-		thread = thread.With(stored)
+		thread.Add(event.RunID(fmt.Sprint(i)), run)
+		archived.Add(event.RunID(fmt.Sprint(i)), stored.Tally())
 		newest := runs[len(runs)-1-i]
 		stats.Add(newest, "t", event.StatusCompleted, false)
 		stats.AddLateResults(newest, "t")
 	}
-	if thread.ToolCalls != 3 || thread.FailedToolCalls != 2 {
-		t.Errorf("thread: %+v", thread.Summary)
+	if want := (CallCounts{3, 2}); thread.OfThread() != want || archived.OfThread() != want {
+		t.Errorf("thread: %+v, and from summaries %+v", thread.OfThread(), archived.OfThread())
 	}
 	if tools := stats.Stats().Tools; len(tools) != 1 || tools[0] != (event.ToolStats{Name: "pay", Calls: 3, Failed: 2}) {
 		t.Errorf("tools: %+v", tools)
@@ -154,16 +155,16 @@ func TestLateResultsWithReusedIDs(t *testing.T) {
 		"from a transcript":  {{call}, {result("c--2--r5", true)}},
 		"a repeated failure": {{call}, {result("c", false)}, {call, result("c", true)}, {fmt.Sprintf(history, `,"error":"no"`)}},
 	} {
-		var thread ThreadSummary
+		var thread ThreadCalls
 		stats := NewStatistics()
 		for i := range runs {
-			thread = thread.With(&tallyOf(runs[i]...).RunSummary)
+			thread.Add(event.RunID(fmt.Sprint(i)), tallyOf(runs[i]...))
 			newest := tallyOf(runs[len(runs)-1-i]...)
 			stats.Add(newest, "t", event.StatusCompleted, false)
 			stats.AddLateResults(newest, "t")
 		}
-		if tools := stats.Stats().Tools; thread.FailedToolCalls != 1 || tools[0].Failed != 1 {
-			t.Errorf("%s: thread %+v, tools %+v", name, thread.Summary, tools)
+		if tools := stats.Stats().Tools; thread.OfThread().Failed != 1 || tools[0].Failed != 1 {
+			t.Errorf("%s: thread %+v, tools %+v", name, thread.OfThread(), tools)
 		}
 	}
 }

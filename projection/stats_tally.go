@@ -189,7 +189,7 @@ func (t *Tallier) countCalls(f eventFields, now moment) {
 		if t.hasError = f.typ == event.TypeRunError; t.hasError {
 			t.failure.addError(&f)
 		}
-		end := f.runEnd(t.tools.openCalls)
+		end := t.tools.endOfRun(&f, now.offset)
 		t.end = withCalls(&end, func(id string) (CallKey, bool) { return callKey(id), true })
 	}
 }
@@ -241,7 +241,7 @@ func (t *Tallier) Tally() *Tally {
 		out.Calls[i] = c.tallied()
 		out.Calls[i].isEdited = t.tools.ids.turn.editedTools[decoded(c.name)]
 		out.ToolCalls++
-		if c.failed {
+		if t.tools.outcome(c) == event.CallFailed {
 			out.FailedToolCalls++
 		}
 		// The id that a call without one has got belongs to its run alone.

@@ -126,7 +126,7 @@ func (t *toolsFold) apply(f *eventFields, now moment) {
 		t.finish(f.get(fOutcome))
 	}
 	if f.typ.Terminal() {
-		end := f.runEnd(t.openCalls)
+		end := t.endOfRun(f, now.offset)
 		t.outcomes.endRun(t.run, &end)
 	}
 }

@@ -83,10 +83,11 @@ func NewRelatedCalls(run event.RunID, tools Fold) *RelatedCalls {
 // NeedsEarlierRuns reports whether the run resumes an interrupt, or has a result for a call that it has not made.
 func (r *RelatedCalls) NeedsEarlierRuns() bool { return r.own.continuesEarlierRun }
 
-// NeedsLaterRuns reports whether a call of the run has no result, or an earlier call that it has continued has none of its tool.
+// NeedsLaterRuns reports whether a call that the run has made or continued has not succeeded. A later run can replace any other
+// result, for example in a retry.
 func (r *RelatedCalls) NeedsLaterRuns() bool {
-	return slices.ContainsFunc(r.own.list, func(c *toolCall) bool { return c.resulted == nil }) ||
-		slices.ContainsFunc(r.calls, func(c *toolCall) bool { return !r.all.outcomes.facts(keyOf(c.id)).result.isReal() })
+	return slices.ContainsFunc(r.own.list, func(c *toolCall) bool { return r.own.outcome(c) != event.CallSucceeded }) ||
+		slices.ContainsFunc(r.calls, func(c *toolCall) bool { return r.all.outcome(c) != event.CallSucceeded })
 }
 
 // Select takes the related calls from the tool history of the run's branch or thread. They replace those of an earlier Select.

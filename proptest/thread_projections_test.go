@@ -149,25 +149,32 @@ func runsAloneAgree(thread [][]event.Event, made []conversation.MadeCall) error 
 
 // countsEachCallOnce compares the statistics and the summary of a thread with its tool history. Both come from the stored forms.
 func countsEachCallOnce(thread [][]event.Event) error {
-	stats, summaries := projection.NewStatistics(), make([]*projection.RunSummary, len(thread))
+	stats, summaries := projection.NewStatistics(), make([]*projection.Tally, len(thread))
 	for n, run := range slices.Backward(thread) {
 		whole := projection.NewWholeRun(uint64(n+1), math.MaxInt)
 		for _, e := range run {
 			whole.Apply(event.Record{Raw: e.Raw})
 		}
 		counts, err := new(projection.CountsDecoder).Decode(whole.Tally().EncodeCounts())
-		if err == nil {
-			summaries[n], err = projection.DecodeRunSummary(whole.Tally().Encode())
-		}
 		if err != nil {
 			return err
 		}
+		summary, err := projection.DecodeRunSummary(whole.Tally().Encode())
+		if err != nil {
+			return err
+		}
+		summaries[n] = counts.WithSummary(summary)
 		stats.Add(counts, "thread", event.StatusCompleted, false)
 		stats.AddLateResults(counts, "thread")
 	}
 	var sum projection.ThreadSummary
-	for _, summary := range summaries {
+	var calls projection.ThreadCalls
+	for n, summary := range summaries {
 		sum = sum.With(summary)
+		calls.Add(event.RunID(fmt.Sprint(n)), summary)
+	}
+	if sum.NeedsCounts() {
+		sum = sum.WithCounts(calls.OfThread())
 	}
 	return haveCountsOf(callsIn(foldThread(projection.KindTools, thread)), stats.Stats(), sum.Summary)
 }

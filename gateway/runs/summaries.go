@@ -4,12 +4,13 @@ import (
 	"context"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/gateway/access"
 )
 
 // Summaries is the part of a node's own state that computes the summaries of runs, and selects runs as statistics do.
 type Summaries interface {
-	// RunSummary returns the summary of a run. It is empty if the run does not exist.
-	RunSummary(ctx context.Context, id event.RunID) (event.Summary, error)
+	// AddSummaries gives each run its summary. The outcomes of its calls come from the other runs, too, if mayRead accepts its thread.
+	AddSummaries(ctx context.Context, runs []event.Run, mayRead func(event.ThreadID) bool) error
 	// OwnUsage returns a run's own tokens, and their cost. The cost is nil if the node has no prices.
 	OwnUsage(ctx context.Context, id event.RunID) (event.TokenSum, *event.CostEstimate, error)
 	// CountedRuns is [Reader.Runs] for a query with a tool or with inherited values. allows has the caller's permissions.
@@ -26,12 +27,6 @@ func (api *API) addSummaries(ctx context.Context, runs []event.Run) error {
 	if api.Summaries == nil {
 		return nil
 	}
-	for i := range runs {
-		summary, err := api.Summaries.RunSummary(ctx, runs[i].RunID)
-		if err != nil {
-			return err
-		}
-		runs[i].Summary = &summary
-	}
-	return nil
+	who := access.Of(ctx)
+	return api.Summaries.AddSummaries(ctx, runs, func(id event.ThreadID) bool { return who.Thread(event.MayRead, id) == nil })
 }

@@ -4,7 +4,9 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/fsm/internal/state"
+	"github.com/runlog/runlog/internal/memory"
 	"github.com/runlog/runlog/internal/prices"
 )
 
@@ -31,6 +33,8 @@ type Finder struct {
 	largeRuns chan struct{} // one element for each scan that reads a large run
 	tallies   *tallyCache   // the counts of open runs, such as their tokens
 	sums      *threadSums   // the cached summaries of threads
+
+	followed *memory.Cache[event.ThreadID, followedThread] // the calls that the runs of a thread share
 }
 
 // NewFinder returns a finder for s and its search index. applied returns the last applied entry of the Raft log. While that
@@ -39,5 +43,6 @@ func NewFinder(s *state.State, searchIndex *Index, settings *Settings, applied f
 	return Finder{
 		state: s, index: searchIndex, settings: settings, throttle: newThrottle(applied, scanShare),
 		largeRuns: make(chan struct{}, maxLargeRuns), tallies: newTallyCache(), sums: &threadSums{state: s},
+		followed: memory.NewCache[event.ThreadID, followedThread](cachedFollowedBytes),
 	}
 }
