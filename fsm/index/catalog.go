@@ -48,7 +48,7 @@ const (
 // Version names the format, and the rules by which runs become rows and words. Raise its number if one of these changes: the
 // normalisation of text, which texts a run has, a run's counts for statistics (its tally), or its rows in the archive's tables
 // for SQL. Nodes then build their catalogs again, and the leader also writes the tables again.
-const Version = "8-" + norm.Version
+const Version = "9-" + norm.Version
 
 // MaxRows is the largest number of rows in a catalog.
 const MaxRows = 2048
