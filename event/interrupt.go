@@ -20,6 +20,19 @@ const (
 	// InterruptReplaced occurs only in the refusal [InterruptNotPending]. A later run has used the id of the interrupt or of
 	// its tool call again. So a decision with that id could apply to something that its sender has not seen.
 	InterruptReplaced InterruptStatus = "replaced"
+	// InterruptReopened occurs only in that refusal, too. The sender has not seen all earlier decisions: see [SeenDecisionsKey].
+	InterruptReopened InterruptStatus = "reopened"
+)
+
+// Verdict is what a decision says. It is empty for any other input than a yes or a no.
+type Verdict string
+
+// The verdicts of a decision.
+const (
+	VerdictApproved  Verdict = "approved"
+	VerdictDenied    Verdict = "denied"
+	VerdictMixed     Verdict = "mixed" // it approves only some of several calls
+	VerdictCancelled Verdict = "cancelled"
 )
 
 // Interrupt is a request for a person's decision, with which a run has ended. This is how readers see it. Its JSON is part of
@@ -36,6 +49,22 @@ type Interrupt struct {
 	// ToolCall is the call as the approver saw it, without any edit. In a [ThreadView], this field is set only while the run
 	// that has resolved the interrupt is open.
 	ToolCall *InterruptCall `json:"toolCall,omitempty"`
+	// Verdict is that of the decision. It is absent while pending.
+	Verdict Verdict `json:"verdict,omitempty"`
+	// EarlierDecisions are those after which the interrupt has reopened, the oldest first.
+	EarlierDecisions []EarlierDecision `json:"earlierDecisions,omitempty"`
+}
+
+// EarlierDecision is a decision whose run did not succeed. Its JSON is part of the API.
+type EarlierDecision struct {
+	RunID      RunID           `json:"runId"`
+	RunStatus  Status          `json:"runStatus"` // failed, lost or cancelled
+	DecidedAt  Time            `json:"decidedAt"`
+	Verdict    Verdict         `json:"verdict,omitempty"`
+	Response   json.RawMessage `json:"response,omitempty"`
+	AnsweredBy Creator         `json:"answeredBy,omitzero"`
+	// Begun is false if no host has got the run, so that nothing was carried out.
+	Begun bool `json:"begun"`
 }
 
 // NeedsKey is a field of an interrupt's metadata. With the value "write", or any other except null, only a credential with
@@ -93,7 +122,13 @@ type ListedInterrupt struct {
 const MaxInterruptPageBytes = 4 << 20
 
 // Size returns the bytes of the interrupt's texts that can be large.
-func (i *Interrupt) Size() int { return len(i.Interrupt) + len(i.Response) + i.ToolCall.Size() }
+func (i *Interrupt) Size() int {
+	size := len(i.Interrupt) + len(i.Response) + i.ToolCall.Size()
+	for _, d := range i.EarlierDecisions {
+		size += len(d.Response)
+	}
+	return size
+}
 
 // InterruptCall is the tool call that an interrupt names, as the interrupted run has stored it.
 type InterruptCall struct {

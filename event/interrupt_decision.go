@@ -9,6 +9,10 @@ import "github.com/runlog/runlog/event/scan"
 // the interrupt with that id now comes from another run.
 const AskedByKey = "runlog.askedBy"
 
+// SeenDecisionsKey is another such field. It says how many [Interrupt.EarlierDecisions] the person has seen. The decision is rejected if
+// the interrupt has reopened since. While it is pending, the number only grows, because the deletion of such a run cancels it.
+const SeenDecisionsKey = "runlog.seenDecisions"
+
 // Decision is what an entry of resume says about its interrupt.
 type Decision struct {
 	// AskedBy is empty if the entry does not name the interrupted run. See [AskedByKey].
@@ -17,15 +21,32 @@ type Decision struct {
 	Permits bool
 	// Payload is the JSON of the entry's payload, or nil.
 	Payload []byte
+	// Cancels says that the entry has the status cancelled.
+	Cancels bool
+	// Seen is the JSON of [SeenDecisionsKey], or nil. Any value but the right number is wrong, so that a mistake does not switch the
+	// check off.
+	Seen []byte
 }
 
 // DecisionsOf returns the decisions of a RUN_STARTED, by the ids of their interrupts. The event can be inside the wrapper of
 // [Wrap]. Apply stores the result, so the rules must not change.
-func DecisionsOf(started []byte) map[string]Decision {
+func DecisionsOf(started []byte) map[string]Decision { return DecisionsIn(ResumeOf(started)) }
+
+// ResumeOf returns the JSON of input.resume in such an event, or nil.
+func ResumeOf(started []byte) []byte {
+	return scan.Field(scan.Field(bareOf(started), "input"), "resume")
+}
+
+// DecisionsIn is [DecisionsOf] for the result of [ResumeOf].
+func DecisionsIn(resume []byte) map[string]Decision {
 	decisions := make(map[string]Decision)
-	list := scan.Elements(scan.Field(scan.Field(bareOf(started), "input"), "resume"))
+	list := scan.Elements(resume)
 	for v, ok := list.Next(); ok; v, ok = list.Next() {
-		decisions[textIn(v, "interruptId")] = Decision{AskedBy: askedByIn(scan.Field(v, "metadata")), Permits: permits(v), Payload: scan.Field(v, "payload")}
+		metadata := scan.Field(v, "metadata")
+		decisions[textIn(v, "interruptId")] = Decision{
+			AskedBy: askedByIn(metadata), Permits: permits(v), Payload: scan.Field(v, "payload"),
+			Cancels: InterruptStatus(textIn(v, "status")) == InterruptCancelled, Seen: scan.Field(metadata, SeenDecisionsKey),
+		}
 	}
 	return decisions
 }

@@ -33,6 +33,9 @@ func (e *InterruptNotPending) Error() string {
 	if e.Status == InterruptExpired {
 		return "the interrupt has expired, and can only be cancelled"
 	}
+	if e.Status == InterruptReopened {
+		return "the interrupt was decided and has opened again. Read it again, with its earlierDecisions"
+	}
 	if e.ToolCallID != "" {
 		return fmt.Sprintf("run %s has used the id of the interrupt's tool call again, so the approval could count for another call. "+
 			"If that run is open, cancel it or wait for its end, and decide again. Otherwise deny or cancel the interrupt. Give each call its own id", e.ByRunID)

@@ -3,6 +3,7 @@ package projection
 import (
 	"slices"
 
+	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/scan"
 	"github.com/runlog/runlog/internal/rawjson"
 )
@@ -10,16 +11,27 @@ import (
 // ReadDecision reports whether the payload of a decision says yes to a call, and whether it says no to all calls. LangChain's
 // payloads can decide about several. If neither is so, the payload is unclear, or is input for the agent.
 func ReadDecision(payload []byte) (approves, denies bool) {
+	v := VerdictOf(payload)
+	return v == event.VerdictApproved || v == event.VerdictMixed, v == event.VerdictDenied
+}
+
+// VerdictOf returns what the payload of a resolved decision says.
+func VerdictOf(payload []byte) event.Verdict {
 	var verdicts []verdict
 	if v := verdictOf(payload); v != verdictUnclear {
 		verdicts = append(verdicts, v)
 	}
-	list := scan.Elements(scan.Field(payload, "decisions"))
-	for decision, ok := list.Next(); ok; decision, ok = list.Next() {
-		verdicts = append(verdicts, reviewVerdict(decision))
+	verdicts = append(verdicts, reviewVerdicts(payload)...)
+	approves, denies := slices.Contains(verdicts, verdictApproves), slices.Contains(verdicts, verdictDenies)
+	switch isClear := !slices.Contains(verdicts, verdictUnclear); {
+	case approves && isClear && !denies:
+		return event.VerdictApproved
+	case approves:
+		return event.VerdictMixed
+	case denies && isClear:
+		return event.VerdictDenied
 	}
-	approves = slices.Contains(verdicts, verdictApproves)
-	return approves, !approves && len(verdicts) > 0 && !slices.Contains(verdicts, verdictUnclear)
+	return ""
 }
 
 // Question is what an interrupt shows to a person.

@@ -55,6 +55,9 @@ func (rd *ProjectionReader) reviewOnce(ctx context.Context, thread event.ThreadI
 	admit func(ctx context.Context, fold func(context.Context) error) error,
 ) (event.Review, error) {
 	review, approvals, err := doubtfulApprovals(ctx, rd.state, thread, run, started)
+	if err == nil {
+		err = reviewReopenings(ctx, rd.state, thread, started)
+	}
 	if err != nil || len(approvals) == 0 {
 		return review, err
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/runlog/runlog/fsm/internal/state"
 	"github.com/runlog/runlog/fsm/stored"
 	"github.com/runlog/runlog/internal/memory"
+	"github.com/runlog/runlog/projection"
 )
 
 // The state has only the id and the status of an interrupt. Its JSON and the payload of its decision are in events.
@@ -25,9 +26,13 @@ import (
 // resumed it.
 func (t *ThreadSnapshot) viewInterrupt(ctx context.Context, i *stored.Interrupt, v *event.Interrupt) error {
 	*v = event.Interrupt{InterruptID: i.ID, RunID: i.Asked, Status: i.Status}
-	if err := readInterruptText(ctx, t, i, v); err != nil || i.Status == event.InterruptPending {
+	if err := readInterruptText(ctx, t, i, v); err != nil {
 		return err
 	}
+	if err := readEarlierDecisions(ctx, t, i, v); err != nil || i.Status == event.InterruptPending {
+		return err
+	}
+	setResponse(v, nil)
 	if v.ByRunID = i.Answerer; i.Answered == (stored.StreamID{}) {
 		return nil // no run has a decision, because the cluster itself has cancelled the interrupt
 	}
@@ -60,7 +65,8 @@ func readInterruptText(ctx context.Context, t *ThreadSnapshot, i *stored.Interru
 func readDecision(ctx context.Context, t *ThreadSnapshot, i *stored.Interrupt, v *event.Interrupt) error {
 	key := state.InterruptTextKey{Run: i.Answered, Offset: i.AnswerAt, ID: i.ID, Losses: t.head.Losses()}
 	if cached, ok := t.cache.InterruptTexts.Get(key); ok {
-		v.Response, v.AnsweredBy = cached.Raw, cached.By
+		v.AnsweredBy = cached.By
+		setResponse(v, cached.Raw)
 		return memory.Keep(ctx, len(cached.Raw))
 	}
 	switch resuming, err := t.runByID(i.Answerer); {
@@ -81,9 +87,20 @@ func readDecision(ctx context.Context, t *ThreadSnapshot, i *stored.Interrupt, v
 			}
 			texts[id] = text
 		}
-		v.Response = texts[i.ID].Raw
+		setResponse(v, texts[i.ID].Raw)
 		cacheTexts(t.cache, key, texts)
 	})
+}
+
+func setResponse(v *event.Interrupt, payload []byte) {
+	v.Response, v.Verdict = payload, verdictOf(v.Status == event.InterruptCancelled, payload)
+}
+
+func verdictOf(cancels bool, payload []byte) event.Verdict {
+	if cancels {
+		return event.VerdictCancelled
+	}
+	return projection.VerdictOf(payload)
 }
 
 // cacheTexts caches all texts of the event that key names, by their ids. Otherwise each of a hundred interrupts would read a large

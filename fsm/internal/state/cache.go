@@ -45,6 +45,8 @@ type Cache struct {
 	Terminals *memory.Cache[stored.StreamID, []byte]
 	// InterruptTexts has the JSON of interrupts and of their decisions, which each read of their thread returns.
 	InterruptTexts *memory.Cache[InterruptTextKey, InterruptText]
+	// Reopenings has what each read of a thread with interrupts needs to know about its ended runs.
+	Reopenings *memory.Cache[event.ThreadID, Reopenings]
 	// Pending has the interrupts that have no decision yet.
 	Pending PendingInterrupts
 
@@ -73,6 +75,13 @@ type InterruptText struct {
 	By  event.Creator
 }
 
+// Reopenings has the runs among the first ones of a thread that can have reopened an interrupt. A value never changes.
+type Reopenings struct {
+	Losses uint64        // see [stored.ThreadHead.Losses]
+	Next   event.Ordinal // the first position that it does not cover. All earlier runs have ended
+	Runs   []*stored.Run // see [ReopensInterrupts]. The oldest comes first
+}
+
 func newCache() *Cache {
 	c := &Cache{
 		names: must(lru.New[event.RunID, stored.NameEntry](cachedRuns)),
@@ -85,6 +94,7 @@ func newCache() *Cache {
 
 		Terminals:      memory.NewCache[stored.StreamID, []byte](cachedTerminalBytes),
 		InterruptTexts: memory.NewCache[InterruptTextKey, InterruptText](cachedInterruptBytes),
+		Reopenings:     memory.NewCache[event.ThreadID, Reopenings](cachedInterruptBytes),
 	}
 	c.used = must(simplelru.NewLRU(cachedUsedRuns, func(_ stored.StreamID, ids *stored.HashSet[event.IDHash]) { c.usedIDs -= ids.Len() }))
 	c.producers = must(simplelru.NewLRU[stored.StreamID, map[event.ProducerID]*stored.Producer](cachedProducers, nil))

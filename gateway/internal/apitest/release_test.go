@@ -52,7 +52,7 @@ func TestFirstReleaseResponses(t *testing.T) {
 		// Thread cursors now begin with a mark that the first release does not know.
 		got = strings.Replace(got, `"cursor":"c`, `"cursor":"`, 1)
 		got = strings.NewReplacer(`,"wait":{"for":"host"}`, "", `"queued":[],`, "").Replace(got) // fields that it does not know
-		got = regexp.MustCompile(`,"pendingInterrupts":\d+|,"outcome":"[a-z]+"`).ReplaceAllString(got, "")
+		got = regexp.MustCompile(`,"pendingInterrupts":\d+|,"(outcome|verdict)":"[a-z]+"`).ReplaceAllString(got, "")
 		if strings.HasPrefix(path, "/v1/changes") {
 			got = regexp.MustCompile(`,"next":\d+`).ReplaceAllString(got, "")
 		}

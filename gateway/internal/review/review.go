@@ -138,7 +138,7 @@ func firstToReview(events []event.Event) *event.Event {
 	return nil
 }
 
-// needsReview reports whether an event has a decision that lets a host act, or that names the interrupted run. Other
+// needsReview reports whether an event has a decision that lets a host act, or that says what its sender has seen. Other
 // decisions, such as a plain no, fit any call.
 func needsReview(e *event.Event) bool {
 	// Answers are the decisions that the event brings.
@@ -146,7 +146,7 @@ func needsReview(e *event.Event) bool {
 		return false
 	}
 	for _, decision := range event.DecisionsOf(e.Raw) {
-		if decision.Permits || decision.AskedBy != "" {
+		if decision.Permits || decision.AskedBy != "" || decision.Seen != nil {
 			return true
 		}
 	}

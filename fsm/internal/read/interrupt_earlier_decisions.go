@@ -1,0 +1,148 @@
+package read
+
+import (
+	"context"
+	"slices"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/internal/state"
+	"github.com/runlog/runlog/fsm/stored"
+	"github.com/runlog/runlog/internal/memory"
+)
+
+// Run A ends with an interrupt. B brings an approval, and fails. The stored interrupt is then pending again, and has forgotten B.
+// But the head of B says that it had decisions, and its RUN_STARTED has them. This file finds such earlier decisions.
+
+// EarlierDecisions returns the earlier decisions on a thread's interrupt, if that is pending or expired.
+func EarlierDecisions(ctx context.Context, s *state.State, thread event.ThreadID, id string) (earlier []event.EarlierDecision, isPending bool, err error) {
+	var downloads wantedEvents
+	defer downloads.release()
+	t, err := NewThreadSnapshot(s, thread)
+	if err != nil {
+		return nil, false, err
+	}
+	t.wanted = &downloads
+	var v event.Interrupt
+	i, err := t.Interrupt(id)
+	if isPending = err == nil && i != nil && i.Status == event.InterruptPending; isPending {
+		err = readEarlierDecisions(ctx, t, i, &v)
+	}
+	t.Close() // a download must not hold a view of Badger
+	if err == nil {
+		err = downloads.finish(ctx)
+	}
+	return v.EarlierDecisions, isPending, err
+}
+
+// readEarlierDecisions sets the earlier decisions in v. Those of archived runs reach v later: see [ThreadSnapshot.want].
+func readEarlierDecisions(ctx context.Context, t *ThreadSnapshot, i *stored.Interrupt, v *event.Interrupt) error {
+	reopenings, err := reopeningsOf(ctx, t)
+	if err != nil {
+		return err
+	}
+	runs := runsSince(reopenings.Runs, i)
+	if len(runs) == 0 {
+		return nil
+	}
+	asker, err := t.run(i.AskedBy)
+	if asker == nil || err != nil {
+		return err
+	}
+	var found []event.Ordinal // of the runs in v.EarlierDecisions
+	for _, r := range runs {
+		err := readResume(ctx, t, r, func(resume []byte) {
+			d, decides := event.DecisionsIn(resume)[i.ID]
+			// A run that was created before the asker's end can have decided on a former interrupt with the same id.
+			if isForFormer := i.FormerAsker != (stored.StreamID{}) && r.StartedAt < asker.EndedAt; !decides || isForFormer || !d.Fits(i.Asked) {
+				return
+			}
+			at, _ := slices.BinarySearch(found, r.Ordinal)
+			found, v.EarlierDecisions = slices.Insert(found, at, r.Ordinal), slices.Insert(v.EarlierDecisions, at, earlierDecision(r, d))
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// runsSince returns those of some sorted runs that came after the interrupt, and before the run with its present decision.
+func runsSince(runs []*stored.Run, i *stored.Interrupt) []*stored.Run {
+	compare := func(r *stored.Run, sid stored.StreamID) int { return slices.Compare(r.SID[:], sid[:]) }
+	first, _ := slices.BinarySearchFunc(runs, i.AskedBy, compare)
+	if runs = runs[first:]; i.Answered == (stored.StreamID{}) {
+		return runs
+	}
+	end, _ := slices.BinarySearchFunc(runs, i.Answered, compare)
+	return runs[:end]
+}
+
+func earlierDecision(r *stored.Run, d event.Decision) event.EarlierDecision {
+	// The cluster has ended a run that never had a lease, and has no event between its first and its last one.
+	isUntouched := r.Epoch == 0 && r.Tail == 2 && r.Status != event.StatusFailed
+	// A program without a lease can work on a run that it has created for itself, and has written nothing yet.
+	hasWaitedForHost := r.Dispatch != nil || r.TakeoverMs != nil
+	return event.EarlierDecision{
+		RunID: r.ID, RunStatus: r.Status, DecidedAt: r.StartedAt, AnsweredBy: r.Author(),
+		Verdict: verdictOf(d.Cancels, d.Payload), Response: d.Payload, Begun: !isUntouched || !hasWaitedForHost,
+	}
+}
+
+// readResume passes the input.resume of a run to use, now or when the archive has sent it.
+func readResume(ctx context.Context, t *ThreadSnapshot, r *stored.Run, use func(resume []byte)) error {
+	key := state.InterruptTextKey{Run: r.SID, Losses: t.head.Losses()} // no interrupt has the empty id
+	if cached, ok := t.cache.InterruptTexts.Get(key); ok {
+		use(cached.Raw)
+		return memory.Keep(ctx, len(cached.Raw))
+	}
+	return t.want(ctx, r.SID, 0, func(started []byte) {
+		resume := slices.Clone(event.ResumeOf(started))
+		t.cache.InterruptTexts.Put(key, state.InterruptText{Raw: resume}, cap(resume))
+		use(resume)
+	})
+}
+
+// reopeningsOf returns the reopenings of all runs of a thread. It reads only the heads that the cache does not cover.
+func reopeningsOf(ctx context.Context, t *ThreadSnapshot) (*state.Reopenings, error) {
+	if t.reopened != nil {
+		return t.reopened, nil
+	}
+	// Another reader can have seen a later moment, at which runs have ended that this snapshot has as open.
+	ended := t.head.Next
+	if len(t.open) > 0 {
+		firstOpen, err := t.run(t.open[0].SID)
+		if err != nil {
+			return nil, err
+		}
+		ended = firstOpen.Ordinal
+	}
+	known, ok := t.cache.Reopenings.Get(t.id)
+	if !ok || known.Losses != t.head.Losses() || known.Next > ended {
+		known = state.Reopenings{Losses: t.head.Losses(), Next: t.head.First}
+	}
+	known, err := extendReopenings(ctx, t, known, ended)
+	if err != nil {
+		return nil, err
+	}
+	const headBytes = 1 << 10 // about
+	t.cache.Reopenings.Put(t.id, known, headBytes*len(known.Runs))
+	if known, err = extendReopenings(ctx, t, known, t.head.Next); err == nil {
+		t.reopened = &known
+	}
+	return t.reopened, err
+}
+
+// extendReopenings adds the positions before end.
+func extendReopenings(ctx context.Context, t *ThreadSnapshot, known state.Reopenings, end event.Ordinal) (state.Reopenings, error) {
+	known.Runs = slices.Clip(known.Runs) // the cache shares them
+	for ; known.Next < end && ctx.Err() == nil; known.Next++ {
+		r, err := t.at(known.Next)
+		if err != nil {
+			return known, err
+		}
+		if r != nil && state.ReopensInterrupts(r) {
+			known.Runs = append(known.Runs, r)
+		}
+	}
+	return known, ctx.Err()
+}
