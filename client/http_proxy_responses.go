@@ -40,6 +40,9 @@ func isFromNode(r *call, status int, body []byte) bool {
 	if status == http.StatusNoContent {
 		return !known || r.method == http.MethodDelete || slices.Contains(withoutContent, route)
 	}
+	if strings.HasSuffix(route, "/markdown") {
+		return bytes.HasPrefix(body, []byte("# ")) // its title
+	}
 	if route == "stream/*" {
 		// A plain stream responds with an array of messages. All other routes respond with an object.
 		return bytes.HasPrefix(body, []byte("["))

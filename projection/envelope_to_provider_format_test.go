@@ -44,7 +44,8 @@ func TestExport(t *testing.T) {
 			}
 			a.Files = append(a.Files, txtar.File{Name: fmt.Sprintf("%s, system %q", format, r.System), Data: bytes.Join(rawLines(r.Messages), []byte("\n"))})
 		}
-		a.Files = append(a.Files, txtar.File{Name: "markdown", Data: export.Markdown("Thread", "t", History(fold))})
+		conversation := export.Conversation{Kind: "Thread", ID: "t", Messages: History(fold), Calls: CallStates(fold, New(KindTools), nil)}
+		a.Files = append(a.Files, txtar.File{Name: "markdown", Data: export.Markdown(conversation)})
 		if got := txtar.Format(a); *update {
 			if err := os.WriteFile(file, got, 0o644); err != nil {
 				t.Fatal(err)

@@ -94,3 +94,23 @@ func (t *transcriptFold) history() []*message {
 	}
 	return append(out, separated[preceding]...)
 }
+
+// TurnEnds returns, for each of the runs of a fold, the index in [History] of the first message of a later run, or else the number of
+// messages. Results do not count, because they follow their calls. The first fold of branch must be the transcript.
+func TurnEnds(branch *ThreadFold) []int {
+	positions := make(map[uint64]int, len(branch.Runs))
+	for i, r := range branch.Runs {
+		positions[r.Number] = i
+	}
+	t := branch.Folds[0].(*transcriptFold)
+	messages, ends := t.history(), make([]int, 0, len(branch.Runs))
+	for i, m := range messages {
+		for m.role != roleTool && len(ends) < positions[t.ids.runOf(keyOf(m.id))] {
+			ends = append(ends, i)
+		}
+	}
+	for len(ends) < len(branch.Runs) {
+		ends = append(ends, len(messages))
+	}
+	return ends
+}

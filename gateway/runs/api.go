@@ -14,6 +14,7 @@ import (
 	"github.com/runlog/runlog/gateway/access"
 	"github.com/runlog/runlog/gateway/flow"
 	"github.com/runlog/runlog/gateway/internal/hosthistory"
+	"github.com/runlog/runlog/gateway/internal/markdown"
 	"github.com/runlog/runlog/gateway/leases"
 	"github.com/runlog/runlog/gateway/replica"
 	"github.com/runlog/runlog/gateway/request"
@@ -37,6 +38,7 @@ type API struct {
 type Reader interface {
 	RetryPlanner
 	hosthistory.BranchRecords
+	markdown.Reader
 	// FoldThread computes projections from a thread's runs in order. The caller owns the folds.
 	FoldThread(ctx context.Context, id event.ThreadID, head event.RunID, kinds ...projection.Kind) (projection.ThreadFold, error)
 	// Clock estimates the log's clock at this moment.

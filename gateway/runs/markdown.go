@@ -6,9 +6,10 @@ import (
 	"github.com/gin-gonic/gin"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/gateway/access"
+	"github.com/runlog/runlog/gateway/internal/markdown"
 	"github.com/runlog/runlog/gateway/response"
 	"github.com/runlog/runlog/projection"
-	"github.com/runlog/runlog/projection/export"
 )
 
 // getMarkdown is GET /v1/runs/{runId}/markdown. It returns the transcript as a file for people.
@@ -18,7 +19,7 @@ func (api *API) getMarkdown(c *gin.Context) error {
 	if err != nil {
 		return err
 	}
-	_, offset, err := api.runAndOffset(c, id, at)
+	run, offset, err := api.runAndOffset(c, id, at)
 	if err != nil {
 		return err
 	}
@@ -26,9 +27,16 @@ func (api *API) getMarkdown(c *gin.Context) error {
 	// Answer runs the function within the node's limits for projections. The memory of its result is reserved until free is
 	// called.
 	free, err := api.Folds.Answer(c.Request.Context(), func(ctx context.Context) ([]byte, error) {
-		fold, _, err := api.Reader.Fold(ctx, id, projection.KindTranscript, &offset, event.ScopeRun)
+		tools, _, err := api.Reader.Fold(ctx, id, projection.KindTools, &offset, event.ScopeRun)
+		if err != nil {
+			return nil, err
+		}
+		calls := projection.NewRelatedCalls(id, tools)
+		if access.Of(ctx).Thread(event.MayRead, run.ThreadID) == nil {
+			err = api.selectRelatedCalls(ctx, calls, &projectionRead{id: id, run: &run, offset: offset, hasOffset: at != nil})
+		}
 		if err == nil {
-			b = export.Markdown("Run", string(id), projection.History(fold))
+			b, err = markdown.OfRun(ctx, api.Reader, &run, offset, calls)
 		}
 		return b, err
 	})

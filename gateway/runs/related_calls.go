@@ -12,10 +12,18 @@ import (
 // A reader of one run, or of the newest turns, needs only a few calls of a thread's tool history. This file selects them, so that
 // the response does not grow with the thread.
 
-// appendRelatedCalls appends the field relatedCalls. own is the tool history of the run alone. A branch or a thread costs the
-// node as much as all its runs, so they are read only if the run can share a call with another one.
+// appendRelatedCalls appends the field relatedCalls. own is the tool history of the run alone.
 func (api *API) appendRelatedCalls(ctx context.Context, dst []byte, read *projectionRead, own projection.Fold) ([]byte, error) {
 	related := projection.NewRelatedCalls(read.id, own)
+	if err := api.selectRelatedCalls(ctx, related, read); err != nil {
+		return nil, err
+	}
+	return related.AppendJSON(append(dst, `,"relatedCalls":`...), read.part.brief), nil
+}
+
+// selectRelatedCalls gives related the calls of other runs. A branch or a thread costs the node as much as all its runs, so they
+// are read only if the run can share a call with another one.
+func (api *API) selectRelatedCalls(ctx context.Context, related *projection.RelatedCalls, read *projectionRead) error {
 	selectFrom := func(all projection.ThreadFold, err error) error {
 		if err != nil {
 			return err
@@ -28,15 +36,13 @@ func (api *API) appendRelatedCalls(ctx context.Context, dst []byte, read *projec
 	}
 	if related.NeedsEarlierRuns() {
 		if err := selectFrom(api.Reader.FoldBranch(ctx, read.id, projection.KindTools, &read.offset)); err != nil {
-			return nil, err
+			return err
 		}
 	}
 	if !read.hasOffset && read.run.Ended && !read.run.Skipped && related.NeedsLaterRuns() {
-		if err := selectFrom(api.Reader.FoldThread(ctx, read.run.ThreadID, "", projection.KindTools)); err != nil {
-			return nil, err
-		}
+		return selectFrom(api.Reader.FoldThread(ctx, read.run.ThreadID, "", projection.KindTools))
 	}
-	return related.AppendJSON(append(dst, `,"relatedCalls":`...), read.part.brief), nil
+	return nil
 }
 
 // appendCallsFrom appends the calls of a branch that the run part.fromRun or a later one has made or continued.

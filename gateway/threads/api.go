@@ -15,6 +15,7 @@ import (
 	"github.com/runlog/runlog/gateway/attachment"
 	"github.com/runlog/runlog/gateway/flow"
 	"github.com/runlog/runlog/gateway/internal/hosthistory"
+	"github.com/runlog/runlog/gateway/internal/markdown"
 	"github.com/runlog/runlog/gateway/known"
 	"github.com/runlog/runlog/gateway/leases"
 	"github.com/runlog/runlog/gateway/replica"
@@ -93,6 +94,7 @@ type Reader interface {
 // Records reads the events of a run; see [tail.Reader].
 type Records interface {
 	hosthistory.BranchRecords
+	markdown.Reader
 	Runs(ctx context.Context, q event.RunQuery) (runs []event.Run, next string, err error)
 	RunHead(ctx context.Context, id event.RunID) (event.Run, error)
 	Records(ctx context.Context, id event.RunID, from event.Offset, maxRecords, maxBytes int) (event.Page, error)
@@ -211,6 +213,9 @@ func (api *API) getThread(c *gin.Context) error {
 		for i := range t.Interrupts {
 			interrupt := &t.Interrupts[i]
 			interrupt.Interrupt, interrupt.Response = mark.Apply(interrupt.Interrupt), mark.Apply(interrupt.Response)
+			for n := range interrupt.EarlierDecisions {
+				interrupt.EarlierDecisions[n].Response = mark.Apply(interrupt.EarlierDecisions[n].Response)
+			}
 		}
 		// The JSON is built in three parts: the id and the cursor, the messages, and the rest.
 		return appendThreadRest(mark.Apply(appendMessages(appendThreadHead(nil, t), t.transcript, messages, lists)), t)

@@ -2,7 +2,6 @@ package threads
 
 import (
 	"context"
-	"slices"
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/gateway/access"
@@ -36,16 +35,10 @@ func (api *API) addOutcomes(ctx context.Context, interrupts []event.ListedInterr
 
 // newestTools returns the tool history of a thread's newest branch, or nil if no run has had its turn.
 func (api *API) newestTools(ctx context.Context, thread event.ThreadID) (projection.Fold, error) {
-	hasHadTurn := func(r event.Run) bool { return !r.Skipped && (r.Wait == nil || r.Wait.For != event.WaitThread) }
-	// Usually the newest run is the one, so the first page has only that.
-	for q := (event.RunQuery{ThreadID: thread, Limit: 1}); ; q.Limit = event.DefaultRunLimit {
-		runs, next, err := api.Runs.Runs(ctx, q)
-		if at := slices.IndexFunc(runs, hasHadTurn); at >= 0 {
-			tools, _, err := api.Runs.Fold(ctx, runs[at].RunID, projection.KindTools, nil, event.ScopeBranch)
-			return tools, err
-		}
-		if q.Cursor = next; err != nil || next == "" {
-			return nil, err
-		}
+	last, err := api.Runs.NewestTurn(ctx, thread)
+	if last == "" {
+		return nil, err
 	}
+	tools, _, err := api.Runs.Fold(ctx, last, projection.KindTools, nil, event.ScopeBranch)
+	return tools, err
 }

@@ -4,9 +4,8 @@ import (
 	"github.com/gin-gonic/gin"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/gateway/internal/markdown"
 	"github.com/runlog/runlog/gateway/response"
-	"github.com/runlog/runlog/projection"
-	"github.com/runlog/runlog/projection/export"
 )
 
 // getMarkdown is GET /v1/threads/{threadId}/markdown. It returns the transcript as a file for people.
@@ -15,18 +14,15 @@ func (api *API) getMarkdown(c *gin.Context) error {
 	if err != nil {
 		return err
 	}
-	// The parameter head selects a branch by its last run. Without it, exported chooses the newest branch.
+	// The parameter head selects a branch by its last run. Without it, the file has the newest branch.
 	sel := event.ThreadQuery{Head: r.head(), Limit: 1}
 	// finish returns the first error in the query, or waits until this node is as up to date as the request requires.
 	if err := r.finish(api.State, c); err != nil {
 		return err
 	}
-	render := func(t *threadRead) ([]byte, error) {
-		transcript, err := api.history().exported(c.Request.Context(), t, sel.Head)
-		if err != nil {
-			return nil, err
-		}
-		return export.Markdown("Thread", string(r.id), projection.History(transcript)), nil
+	// sendThread checks that the head is a run of the thread.
+	render := func(*threadRead) ([]byte, error) {
+		return markdown.OfThread(c.Request.Context(), api.Runs, r.id, sel.Head)
 	}
 	return api.sendThread(c, r.id, sel, render, func(b []byte) error { return response.Markdown(c, string(r.id), b) })
 }

@@ -1,43 +1,85 @@
 package export
 
 import (
+	"cmp"
 	"encoding/json"
-	"regexp"
+	"fmt"
 	"strings"
-	"unicode"
 
+	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/scan"
 )
 
-// Markdown returns the messages of a transcript as a CommonMark document. Its title is the kind, such as "Thread", and
-// the id.
+// Conversation is the content of a Markdown document.
+type Conversation struct {
+	Kind, ID string // the title, such as "Thread" and its id
+	Messages []json.RawMessage
+	Calls    map[string]CallState // by the ids in Messages. A call that it lacks gets no label
+	// Unfinished has the runs that have failed, are lost or were cancelled, by the index of the message that follows them.
+	Unfinished map[int][]event.Run
+	Missing    event.RunID // a run that the messages follow, but that the thread does not have
+	Deleted    uint64      // how many deleted runs the messages lack
+}
+
+// CallState is what has become of a tool call.
+type CallState struct {
+	Outcome event.CallOutcome
+	// IsClosed says that the call waits for a decision which nobody can make any more.
+	IsClosed bool
+	// ResultRun has given the call its newest result, if the conversation lacks that run.
+	ResultRun event.RunID
+}
+
+// label returns the words of the web UI in brackets, or "" for a success.
+func (c CallState) label() string {
+	switch {
+	case c.Outcome == "", c.Outcome == event.CallSucceeded:
+		return ""
+	case c.IsClosed:
+		return " (interrupt closed)"
+	case c.Outcome == event.CallWaiting:
+		return " (waits for approval)"
+	case c.Outcome == event.CallOpen:
+		return " (without a result)"
+	}
+	return " (" + string(c.Outcome) + ")"
+}
+
+// Markdown returns a conversation as a CommonMark document. No text of the conversation becomes HTML, or a heading outside a quote
+// or a list.
 //
-// Arguments and results of tools are in code blocks, which their text cannot end. The text of other messages usually is
-// Markdown, and stays as it is. But if it has HTML or leaves a code block open, it is also put into a code block.
-func Markdown(kind, id string, messages []json.RawMessage) []byte {
-	all := decode(messages)
+// Arguments and results of tools are in code blocks, which their text cannot end. So is the text of a user, unless it has no
+// markup. A reply usually is Markdown, and stays so. If it has headings, it becomes a quote. If it has HTML or leaves a code block
+// open, it is put into a code block.
+func Markdown(c Conversation) []byte {
+	all := decode(c.Messages)
 	results := map[string][]*message{} // those that were not written yet, by the id of their call
 	made := map[string]bool{}          // the ids of all calls. A result without its call is written on its own
 	for i, m := range all {
 		if m.role == "tool" {
 			results[m.callID] = append(results[m.callID], &all[i])
 		}
-		for _, c := range m.calls {
-			made[c.id] = true
+		for _, call := range m.calls {
+			made[call.id] = true
 		}
 	}
-	d := &document{b: []byte("# " + kind + " " + codeSpan(id) + "\n")}
-	for _, m := range all {
+	d := &document{b: []byte("# " + c.Kind + " " + codeSpan(c.ID) + "\n")}
+	d.gaps(&c)
+	for i, m := range all {
+		d.unfinishedTurns(c.Unfinished[i])
 		if m.role != "tool" {
 			d.message(&m)
 		} else if !made[m.callID] {
-			d.result("Result of call "+codeSpan(m.callID), &m)
+			d.block("### Result of call " + codeSpan(m.callID) + c.Calls[m.callID].label())
+			d.result(&m)
+			d.laterResult(c.Calls[m.callID])
 		}
-		for _, c := range m.calls {
-			d.call(c, results[c.id])
-			delete(results, c.id)
+		for _, call := range m.calls {
+			d.call(call, results[call.id], c.Calls[call.id])
+			delete(results, call.id)
 		}
 	}
+	d.unfinishedTurns(c.Unfinished[len(all)])
 	return d.b
 }
 
@@ -49,6 +91,32 @@ type document struct {
 
 // block adds a block after an empty line.
 func (d *document) block(s string) { d.b = append(append(append(d.b, '\n'), s...), '\n') }
+
+func (d *document) gaps(c *Conversation) {
+	if c.Missing != "" {
+		d.block("This branch follows the run " + codeSpan(string(c.Missing)) + ", which the thread does not have.")
+	}
+	if c.Deleted > 0 {
+		d.block(fmt.Sprintf("Deleted runs whose messages are missing: %d.", c.Deleted))
+	}
+}
+
+var turnEnds = map[event.Status]string{
+	event.StatusFailed: "This turn failed", event.StatusLost: "This turn was lost", event.StatusCancelled: "This turn was stopped",
+}
+
+func (d *document) unfinishedTurns(runs []event.Run) {
+	for _, run := range runs {
+		d.block("## " + turnEnds[run.Status])
+		d.heading = ""
+		if run.Error == nil {
+			d.block("The reply of run " + codeSpan(string(run.RunID)) + " can be incomplete.")
+			continue
+		}
+		d.block("The error of run " + codeSpan(string(run.RunID)) + ":")
+		d.code(cmp.Or(run.Error.Message, run.Error.Code))
+	}
+}
 
 var headings = map[string]string{
 	"user": "User", "assistant": "Assistant", "system": "System", "developer": "Developer", "reasoning": "Reasoning", "activity": "Activity",
@@ -72,39 +140,48 @@ func (d *document) message(m *message) {
 		d.code(string(m.content))
 	}
 	for _, p := range parts {
-		switch text := strings.Trim(printable(p.text), "\n"); {
-		case p.kind != "text":
+		if p.kind == "text" {
+			d.text(p.text, m.role == "assistant" || m.role == "reasoning")
+		} else {
 			d.attachment(p)
-		case isSelfContained(text):
-			d.block(text)
-		default:
-			d.code(text)
 		}
+	}
+}
+
+func (d *document) text(text string, isMarkdown bool) {
+	switch text = strings.Trim(printable(text), "\n"); {
+	case isPlain(text):
+		d.block(text)
+	case !isMarkdown || !isSelfContained(text):
+		d.code(text)
+	case mayBeHeading.MatchString(text):
+		d.block(blockQuote(text))
+	default:
+		d.block(text)
 	}
 }
 
 func (d *document) attachment(p part) { d.block("Attachment: " + codeSpan(p.description())) }
 
-func (d *document) call(c call, results []*message) {
-	d.block("### Call of " + codeSpan(c.name))
+func (d *document) call(c call, results []*message, state CallState) {
+	d.block("### Call of " + codeSpan(c.name) + state.label())
 	if c.arguments != "" {
 		d.code(c.arguments)
 	}
-	if len(results) == 0 {
-		d.block("No result was recorded.")
-	}
 	for _, m := range results {
-		d.result("Result", m)
+		d.block("Result:")
+		d.result(m)
+	}
+	d.laterResult(state)
+}
+
+func (d *document) laterResult(state CallState) {
+	if state.ResultRun != "" {
+		d.block("The newest result of this call is in run " + codeSpan(string(state.ResultRun)) + ".")
 	}
 }
 
-func (d *document) result(label string, m *message) {
-	if m.interrupted() {
-		label += " (interrupted)"
-	} else if m.failed() {
-		label += " (failed)"
-	}
-	d.block(label + ":")
+func (d *document) result(m *message) {
 	parts := m.parts()
 	if len(parts) == 0 {
 		d.code("")
@@ -126,90 +203,4 @@ func (d *document) code(s string) {
 		language = "json"
 	}
 	d.block(fence + language + "\n" + s + "\n" + fence)
-}
-
-// codeSpan returns a name as inline code.
-func codeSpan(s string) string {
-	s = strings.ReplaceAll(printable(s), "\n", " ")
-	fence := backticks(s, 1)
-	if s == "" || len(fence) > 1 {
-		s = " " + s + " "
-	}
-	return fence + s + fence
-}
-
-// backticks returns at least n backticks, and more than the text has in a row.
-func backticks(s string, n int) string {
-	for row := range strings.FieldsFuncSeq(s, func(r rune) bool { return r != '`' }) {
-		n = max(n, len(row)+1)
-	}
-	return strings.Repeat("`", n)
-}
-
-// printable converts all line ends to LF. Other control characters except tab become Unicode's pictures of them, because
-// a terminal would execute them. Characters that override the direction of text become U+FFFD.
-func printable(s string) string {
-	return strings.Map(func(r rune) rune {
-		switch {
-		case r == '\n', r == '\r':
-			return '\n'
-		case r >= 0x202a && r <= 0x202e, r >= 0x2066 && r <= 0x2069: // these override the direction, and are replaced below
-		case r == '\t', !unicode.IsControl(r):
-			return r
-		case r < ' ':
-			return '␀' + r
-		}
-		return unicode.ReplacementChar
-	}, strings.ReplaceAll(s, "\r\n", "\n"))
-}
-
-// The patterns of isSelfContained. A span is inline code, and NUL (\x00) stands for a span that was cut out of the line.
-//
-//	openingFence   the line that begins a code block, with its indentation and its fence
-//	simpleSpan     `code` in single backticks, without a "|", which would split it in a table
-//	htmlStart      the beginning of a tag, a comment or a declaration
-//	autolink       <https://example.com>, which looks like a tag and is none
-//	plainTarget    the ](path) of a link, without a title, a span or special characters
-var (
-	openingFence = regexp.MustCompile("^( {0,3})(```+|~~~+)[^`]*$")
-	simpleSpan   = regexp.MustCompile("`[^`|]+`")
-	htmlStart    = regexp.MustCompile(`<[a-zA-Z/!?]`)
-	autolink     = regexp.MustCompile("<https?://[^\\s<>`]+>")
-	plainTarget  = regexp.MustCompile(`\]\([^\s()<>"'\\\x00]*\)`)
-	// mayHideSpan finds the parts of links that can contain backticks: targets, titles, labels and addresses.
-	mayHideSpan = regexp.MustCompile(`(?i)\][(\[:]|(<|://|www\.)\S*\x00`)
-)
-
-// isSelfContained reports whether Markdown cannot change what follows it: it has no HTML, and it closes its code blocks. The
-// result is false if only a complete parser could decide this.
-func isSelfContained(text string) bool {
-	var indent, fence string // of the open code block
-	simple := true           // all inline code so far has single backticks, ends in its line, and is no part of a link
-	for line := range strings.SplitSeq(text, "\n") {
-		switch {
-		case fence == "":
-			if open := openingFence.FindStringSubmatch(line); open != nil {
-				indent, fence = open[1], open[2]
-				continue
-			}
-			// HTML in inline code is harmless, so the spans are cut out before the search for HTML. That is safe only while simple is
-			// true. After that, it is not certain what is code, and the whole line is searched.
-			outside := simpleSpan.ReplaceAllString(line, "\x00") // NUL marks inline code, because the text has no control characters
-			simple = simple && !mayHideSpan.MatchString(plainTarget.ReplaceAllString(outside, " "))
-			simple = simple && !strings.Contains(outside, "`") && !strings.Contains(line, "\\`") && !strings.Contains(line, "``")
-			if !simple {
-				outside = line
-			}
-			// A fence that openingFence has not matched can still begin a code block, for example in a list or a quote.
-			if strings.Contains(line, "```") || strings.Contains(line, "~~~") || htmlStart.MatchString(autolink.ReplaceAllString(outside, " ")) {
-				return false
-			}
-		case strings.TrimRight(line, " ") == indent+fence:
-			fence = ""
-		// In a code block: the line begins like the closing fence but differs from it, or it has text with less indentation.
-		case strings.HasPrefix(strings.TrimSpace(line), fence), !strings.HasPrefix(line, indent) && strings.Trim(line, " ") != "":
-			return false // inside a list, such a line can end the block
-		}
-	}
-	return fence == ""
 }

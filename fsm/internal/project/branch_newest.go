@@ -51,3 +51,18 @@ func (rd *ProjectionReader) newestBranchOnce(ctx context.Context, thread event.T
 	}
 	return rd.foldRuns(ctx, branch, projection.KindTranscript, to)
 }
+
+// NewestTurn returns the last run of a thread's newest branch, or "" if no run has had its turn.
+func (rd *ProjectionReader) NewestTurn(ctx context.Context, thread event.ThreadID) (event.RunID, error) {
+	for tries := 0; ; tries++ {
+		all, err := rd.readThread(ctx, thread)
+		if errors.Is(err, state.ErrThreadChanged) && tries < state.MaxThreadTries {
+			continue
+		}
+		closeAll(all)
+		if turns := inTurnOrder(runsInHistory(all, "")); len(turns) > 0 {
+			return turns[len(turns)-1].Run.ID, nil
+		}
+		return "", rd.state.StopIfDamaged(err)
+	}
+}
