@@ -152,6 +152,25 @@ func (h toolHistory) rows() []client.ToolCall {
 	return rows
 }
 
+// outcomes returns the newest outcome of each call, by its id in the transcript with the same scope.
+func (h toolHistory) outcomes() map[string]event.CallOutcome {
+	outcomes := make(map[string]event.CallOutcome)
+	for _, call := range h.RelatedCalls {
+		if call.OwnCallID == "" { // the run has at most its result
+			outcomes[idInEvents(call)] = call.Outcome
+		}
+	}
+	for _, call := range h.ToolCalls {
+		outcomes[call.ToolCallID] = call.Outcome
+	}
+	for _, call := range h.RelatedCalls {
+		if call.OwnCallID != "" {
+			outcomes[call.OwnCallID] = call.Outcome
+		}
+	}
+	return outcomes
+}
+
 // recordedDuration returns the time from the start of a call to its result, or "–" if the events do not say it.
 func recordedDuration(c client.ToolCall) string {
 	if c.RecordedMs == nil {

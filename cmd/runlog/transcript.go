@@ -5,12 +5,12 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/cmd/runlog/internal/cli"
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/projection"
-	"github.com/runlog/runlog/projection/export"
 )
 
 // transcriptCmd prints the messages of a run or a thread: for people, as JSON or Markdown, or in the form of a model's API.
@@ -19,7 +19,7 @@ type transcriptCmd struct {
 	cli.Connection
 	view
 	Thread event.ThreadID `help:"Print the newest branch of this thread. With -o json, the messages of all its runs." placeholder:"ID"`
-	Head   event.RunID    `help:"With --thread: only this run and its chain of parents." placeholder:"RUN"`
+	Head   event.RunID    `help:"With --thread: the branch that ends with this run." placeholder:"RUN"`
 	Output string         `short:"o" enum:"text,json,markdown,openai,responses,anthropic,gemini" default:"text" help:"text, json or markdown. openai, responses, anthropic and gemini: the messages for that API."`
 }
 
@@ -36,6 +36,8 @@ func (c *transcriptCmd) Run(ctx context.Context, t *cli.Terminal) error {
 		return cli.UsageError("--head requires --thread")
 	case c.Thread != "" && c.At != nil:
 		return cli.UsageError("--at requires a run")
+	case c.Output == "markdown":
+		return c.markdown(ctx, cl, t.Out)
 	case c.Thread != "":
 		return c.thread(ctx, cl, t)
 	}
@@ -46,22 +48,36 @@ func (c *transcriptCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	if c.Output == "json" {
 		return cli.PrintJSON(t.Out, tr)
 	}
-	return c.print(t.Out, "Run", string(c.RunID), tr.Messages)
+	if c.Output != "text" {
+		return c.printForProvider(t.Out, tr.Messages)
+	}
+	// With these, the outcomes are those of "runlog tools".
+	calls, err := (&toolsCmd{RunID: c.RunID, view: c.view}).ofRun(ctx, cl, t.Err)
+	if err == nil {
+		printTranscript(t.Out, tr.Messages, calls.outcomes())
+	}
+	return err
 }
 
-// print prints the messages of a run or a thread in any form except json.
-func (c *transcriptCmd) print(w io.Writer, kind, id string, messages []client.Message) error {
+// markdown prints the file that the web UI downloads.
+func (c *transcriptCmd) markdown(ctx context.Context, cl *client.Client, w io.Writer) (err error) {
+	var file []byte
+	if c.Thread == "" {
+		file, err = cl.Markdown(ctx, c.RunID, c.view.view())
+	} else {
+		file, err = cl.ThreadMarkdown(ctx, c.Thread, c.Head, c.view.view().Read)
+	}
+	if err == nil {
+		_, err = w.Write(file)
+	}
+	return err
+}
+
+// printForProvider prints messages in the form of a model's API.
+func (c *transcriptCmd) printForProvider(w io.Writer, messages []client.Message) error {
 	raw := make([]json.RawMessage, len(messages))
 	for i, m := range messages {
 		raw[i] = m.Raw
-	}
-	switch c.Output {
-	case "text":
-		printTranscript(w, messages)
-		return nil
-	case "markdown":
-		_, err := w.Write(export.Markdown(kind, id, raw))
-		return err
 	}
 	r := projection.ForProvider(raw, projection.EnvelopeFormat(c.Output))
 	return cli.PrintJSON(w, struct {
@@ -77,6 +93,16 @@ func (c *transcriptCmd) thread(ctx context.Context, cl *client.Client, t *cli.Te
 	if err != nil {
 		return err
 	}
+	// scope has the tool calls of the messages.
+	last, scope := c.Head, event.ScopeBranch
+	if c.Head != "" {
+		thread.Messages, err = c.branch(ctx, cl, t.Err)
+	} else if c.Output != "json" {
+		last, scope, err = c.keepNewestBranch(ctx, cl, &thread)
+	}
+	if err != nil {
+		return err
+	}
 	if c.Output == "json" {
 		return cli.PrintJSON(t.Out, struct {
 			ThreadID event.ThreadID     `json:"threadId"`
@@ -88,47 +114,63 @@ func (c *transcriptCmd) thread(ctx context.Context, cl *client.Client, t *cli.Te
 	if len(thread.Runs) == 0 {
 		fmt.Fprintf(t.Err, "thread %s has no run\n", cli.OneLine(string(c.Thread)))
 	}
-	if c.Head == "" {
-		if thread.Messages, err = c.newestBranch(ctx, cl, &thread); err != nil {
+	if c.Output != "text" {
+		return c.printForProvider(t.Out, thread.Messages)
+	}
+	var calls toolHistory
+	if last != "" {
+		if calls.ToolHistory, err = cl.Tools(ctx, last, client.View{Scope: scope, Read: c.view.view().Read}); err != nil {
 			return err
 		}
 	}
-	if err := c.print(t.Out, "Thread", string(c.Thread), thread.Messages); err != nil || c.Output != "text" {
-		return err
-	}
-	for _, i := range thread.Interrupts {
-		if i.Status == event.InterruptPending {
-			fmt.Fprintf(t.Out, "\nwaiting for a decision on %s (run %s)\n", cli.OneLine(i.InterruptID), cli.OneLine(string(i.RunID)))
-		}
-	}
-	if r := thread.ActiveRun; r != nil && r.Wait != nil {
-		fmt.Fprintf(t.Out, "\nrun %s %s\n", cli.OneLine(string(r.RunID)), cli.Waits(*r))
-	} else if r != nil {
-		fmt.Fprintf(t.Out, "\nrun %s is still running\n", cli.OneLine(string(r.RunID)))
-	}
-	for _, r := range thread.Queued {
-		fmt.Fprintf(t.Out, "\nrun %s is queued\n", cli.OneLine(string(r.RunID)))
-		for _, m := range r.Messages {
-			fmt.Fprintln(t.Out, cli.Indent(cli.Printable(m.Text())))
-		}
-	}
+	printTranscript(t.Out, thread.Messages, calls.outcomes())
+	printOpenWork(t.Out, &thread)
 	return nil
 }
 
-// newestBranch returns the messages of a thread without the replies that the user has replaced. Such an edit starts a new branch of
-// the thread. The newest branch ends at the newest run that has had its turn. thread.Runs has the newest run first.
-func (c *transcriptCmd) newestBranch(ctx context.Context, cl *client.Client, thread *client.Thread) ([]client.Message, error) {
-	for _, r := range thread.Runs {
-		if !hasHadTurn(r) {
-			continue
+// printOpenWork prints what a thread waits for.
+func printOpenWork(w io.Writer, thread *client.Thread) {
+	for _, i := range thread.Interrupts {
+		if i.Status == event.InterruptPending {
+			fmt.Fprintf(w, "\nwaiting for a decision on %s (run %s)\n", cli.OneLine(i.InterruptID), cli.OneLine(string(i.RunID)))
 		}
-		branch, err := cl.Branch(ctx, r.RunID, c.view.view())
-		if err != nil || branch.MissingRunID == "" {
-			return branch.Messages, err
-		}
-		break // a run of the branch does not exist any more, so use all messages of the thread
 	}
-	return thread.Messages, nil
+	if r := thread.ActiveRun; r != nil && r.Wait != nil {
+		fmt.Fprintf(w, "\nrun %s %s\n", cli.OneLine(string(r.RunID)), cli.Waits(*r))
+	} else if r != nil {
+		fmt.Fprintf(w, "\nrun %s is still running\n", cli.OneLine(string(r.RunID)))
+	}
+	for _, r := range thread.Queued {
+		fmt.Fprintf(w, "\nrun %s is queued\n", cli.OneLine(string(r.RunID)))
+		for _, m := range r.Messages {
+			fmt.Fprintln(w, cli.Indent(cli.Printable(m.Text())))
+		}
+	}
+}
+
+// branch returns the messages of the branch that ends at the head.
+func (c *transcriptCmd) branch(ctx context.Context, cl *client.Client, notes io.Writer) ([]client.Message, error) {
+	branch, err := cl.Branch(ctx, c.Head, c.view.view())
+	if branch.MissingRunID != "" {
+		fmt.Fprintf(notes, "the branch follows the run %s, which the thread does not have\n", cli.OneLine(string(branch.MissingRunID)))
+	}
+	return branch.Messages, err
+}
+
+// keepNewestBranch removes the replies that the user has replaced from the messages of a thread. Such an edit starts a new branch of
+// the thread. The newest branch ends at the newest run that has had its turn. It returns that run, and the scope of the messages.
+func (c *transcriptCmd) keepNewestBranch(ctx context.Context, cl *client.Client, thread *client.Thread) (event.RunID, event.Scope, error) {
+	newest := slices.IndexFunc(thread.Runs, hasHadTurn)
+	if newest < 0 {
+		return "", event.ScopeThread, nil
+	}
+	last := thread.Runs[newest].RunID
+	branch, err := cl.Branch(ctx, last, c.view.view())
+	if err != nil || branch.MissingRunID != "" { // a run of the branch does not exist any more, so all messages stay
+		return last, event.ScopeThread, err
+	}
+	thread.Messages = branch.Messages
+	return last, event.ScopeBranch, nil
 }
 
 // hasHadTurn is false for a run that has ended in the queue of its thread, or is still in it.
@@ -136,14 +178,14 @@ func hasHadTurn(r event.Run) bool {
 	return !r.Skipped && (r.Wait == nil || r.Wait.For != event.WaitThread)
 }
 
-// printTranscript prints messages for people: the role, the text, and the tool calls.
-func printTranscript(w io.Writer, messages []client.Message) {
+// printTranscript prints messages for people: the role, the text, and the tool calls with their outcomes.
+func printTranscript(w io.Writer, messages []client.Message, outcomes map[string]event.CallOutcome) {
 	for i, m := range messages {
 		if i > 0 {
 			fmt.Fprintln(w)
 		}
 		if m.ToolCallID != "" {
-			fmt.Fprintf(w, "%s (%s)%s\n", cli.OneLine(m.Role), cli.OneLine(m.ToolCallID), cli.FailedMark(m.Raw))
+			fmt.Fprintf(w, "%s (%s)%s\n", cli.OneLine(m.Role), cli.OneLine(m.ToolCallID), resultMark(m, outcomes[m.ToolCallID]))
 		} else {
 			fmt.Fprintln(w, cli.OneLine(m.Role))
 		}
@@ -153,9 +195,29 @@ func printTranscript(w io.Writer, messages []client.Message) {
 			fmt.Fprintln(w, cli.Indent(cli.Printable(string(m.Content))))
 		}
 		for _, call := range m.ToolCalls {
-			fmt.Fprintf(w, "  → %s(%s)  [%s]\n", cli.OneLine(call.Function.Name), cli.OneLine(call.Function.Arguments), cli.OneLine(call.ID))
+			fmt.Fprintf(w, "  → %s(%s)  [%s]%s\n", cli.OneLine(call.Function.Name), cli.OneLine(call.Function.Arguments), cli.OneLine(call.ID),
+				outcomeMark(outcomes[call.ID]))
 		}
 	}
+}
+
+// outcomeMark is empty for a success, and for a call that no tool history has.
+func outcomeMark(outcome event.CallOutcome) string {
+	if outcome == "" || outcome == event.CallSucceeded {
+		return ""
+	}
+	return " " + cli.OneLine(string(outcome))
+}
+
+// resultMark follows the heading of a result.
+func resultMark(result client.Message, outcome event.CallOutcome) string {
+	switch own := cli.FailedMark(result.Raw); {
+	case outcome == "", outcome == event.CallFailed && own != "":
+		return own
+	case outcome == event.CallSucceeded && own != "":
+		return own + ", but the call has succeeded in another run"
+	}
+	return outcomeMark(outcome)
 }
 
 // view has the flags of commands that read a run at an offset.

@@ -22,7 +22,6 @@ func TestControlCharacters(t *testing.T) {
 	for _, c := range []struct{ form, screen, pipe string }{
 		{"json", `a\u009bb\u001bc`, "a\u009bb\\u001bc"},
 		{"openai", `a\u009bb\u001bc`, "a\u009bb\\u001bc"},
-		{"markdown", "a\ufffdb␛c", "a\ufffdb␛c"},
 	} {
 		for screen, want := range map[bool]string{true: c.screen, false: c.pipe} {
 			var out strings.Builder
