@@ -44,17 +44,18 @@ type commandLine struct {
 	Demo       demo.Command     `cmd:"" group:"local" help:"Kill the host of a run in the middle of a tool call and watch another take over."`
 	DemoHost   demo.HostCommand `cmd:"" group:"local" hidden:""`
 
-	Ask     askCmd     `cmd:"" group:"runs" help:"Create a run with a user message, and queue it for a host."`
-	Runs    runsCmd    `cmd:"" group:"runs" help:"List runs, or watch their changes."`
-	Threads threadsCmd `cmd:"" group:"runs" help:"List threads, the latest activity first."`
-	Search  searchCmd  `cmd:"" group:"runs" help:"Find the messages that contain words."`
-	Stats   statsCmd   `cmd:"" group:"runs" help:"Count runs, tool calls and tokens. The default is the last 24 hours."`
-	Cancel  cancelCmd  `cmd:"" group:"runs" help:"Request the end of a run. If its host does not end it, the cluster does."`
-	Retry   retryCmd   `cmd:"" group:"runs" help:"Resume runs that have failed or are lost. Their finished steps do not run again."`
-	Retain  retainCmd  `cmd:"" group:"runs" help:"Set how long one run is kept after its end."`
-	Erase   eraseCmd   `cmd:"" group:"runs" help:"Delete the threads of a user, and erase their content from all nodes and the archive."`
-	Agents  agentsCmd  `cmd:"" group:"runs" help:"List the agents with their queues. Pause or resume them, and change their settings."`
-	Host    hostCmd    `cmd:"" group:"runs" help:"Run an agent that speaks ACP, so that its sessions survive restarts: runlog host --workspace NAME -- opencode acp"`
+	Ask        askCmd        `cmd:"" group:"runs" help:"Create a run with a user message, and queue it for a host."`
+	Runs       runsCmd       `cmd:"" group:"runs" help:"List runs, or watch their changes."`
+	Threads    threadsCmd    `cmd:"" group:"runs" help:"List threads, the latest activity first."`
+	Interrupts interruptsCmd `cmd:"" group:"runs" help:"List the interrupts that wait for a person, and decide on them."`
+	Search     searchCmd     `cmd:"" group:"runs" help:"Find the messages that contain words."`
+	Stats      statsCmd      `cmd:"" group:"runs" help:"Count runs, tool calls and tokens. The default is the last 24 hours."`
+	Cancel     cancelCmd     `cmd:"" group:"runs" help:"Request the end of a run. If its host does not end it, the cluster does."`
+	Retry      retryCmd      `cmd:"" group:"runs" help:"Resume runs that have failed or are lost. Their finished steps do not run again."`
+	Retain     retainCmd     `cmd:"" group:"runs" help:"Set how long one run is kept after its end."`
+	Erase      eraseCmd      `cmd:"" group:"runs" help:"Delete the threads of a user, and erase their content from all nodes and the archive."`
+	Agents     agentsCmd     `cmd:"" group:"runs" help:"List the agents with their queues. Pause or resume them, and change their settings."`
+	Host       hostCmd       `cmd:"" group:"runs" help:"Run an agent that speaks ACP, so that its sessions survive restarts: runlog host --workspace NAME -- opencode acp"`
 
 	Serve   serveCmd   `cmd:"" group:"cluster" help:"Run one node."`
 	Cluster clusterCmd `cmd:"" group:"cluster" help:"Show and change the cluster: nodes, leader, retention."`
