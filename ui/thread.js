@@ -123,7 +123,8 @@ class ThreadView {
     const { thread } = this.loaded;
     const { head, path } = this.loader;
     const activeStatus = thread.activeRun ? status(thread.activeRun) : nothing;
+    const markdown = `${path}/markdown${head ? `?${new URLSearchParams({ head })}` : ""}`;
     return html`<div class="bar">${title.draw(thread)}${activeStatus}<span class="space"></span>
-        ${head ? nothing : downloadMarkdown(frame, `${path}/markdown`, frame.id)}${copyCurl(() => curl(path))}</div>`;
+        ${downloadMarkdown(frame, markdown, head ? `${frame.id}-${head}` : frame.id)}${copyCurl(() => curl(path))}</div>`;
   }
 }

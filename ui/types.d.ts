@@ -349,6 +349,8 @@ export interface Call {
   /** Only in the history of a branch or a thread. `resultRunId` is absent if it would equal `runId`. */
   runId?: string;
   resultRunId?: string;
+  /** Set by the page, for a call whose other fields are those of one run. */
+  newestResultRunId?: string;
   /** Only in `relatedCalls`: the id of the same call in the run's own history. */
   ownCallId?: string;
 }
@@ -429,6 +431,15 @@ export interface Interrupt {
   response?: unknown;
   byRunId?: string;
   answeredBy?: Creator;
+  verdict?: "approved" | "denied" | "mixed" | "cancelled";
+  earlierDecisions?: EarlierDecision[];
+}
+
+/** A decision after which its interrupt has reopened. */
+export interface EarlierDecision extends Pick<Interrupt, "verdict" | "response" | "answeredBy"> {
+  runId: string;
+  runStatus: "failed" | "lost" | "cancelled";
+  begun: boolean;
 }
 
 /** An interrupt with what a person needs to decide on it. Only the list of all interrupts has `agent` and `askedAt`. */

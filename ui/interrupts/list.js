@@ -43,8 +43,6 @@ export async function open(frame) {
 class InterruptListView {
   /** @type {LoadedInterrupts | undefined} */
   #loaded;
-  /** @type {string | undefined} the new run that the user's last decision has created */
-  #resumedRunId;
   #limit = pageSize;
   /** Numbers the loads, so that the response to an earlier one can be dropped. */
   #newestRequest = 0;
@@ -57,9 +55,7 @@ class InterruptListView {
     this.cards = new InterruptCards(
       frame,
       () => this.#startLoad(),
-      (runId) => {
-        this.#resumedRunId = runId;
-      },
+      () => {}, // the list stays open
     );
   }
 
@@ -125,10 +121,6 @@ class InterruptListView {
     );
     const onPrefixInput = (/** @type {InputEvent} */ e) =>
       this.#setFilter("prefix", /** @type {HTMLInputElement} */ (e.target).value);
-    const sentNote = this.#resumedRunId
-      ? html`<p class="note sent" role="status" data-tone="good">Your decision was sent. <a
-        href="/ui/runs/${encodeURIComponent(this.#resumedRunId)}">See the run that has it</a>.</p>`
-      : nothing;
     return html`<section class="inbox">
     <div class="bar"><h1>Interrupts</h1>
       <div class="choices" role="group" aria-label="Status">${statusButtons}</div>
@@ -136,7 +128,7 @@ class InterruptListView {
         @input=${onPrefixInput}>
       <span class="space"></span>${copyCurl(() => curl(this.#path))}</div>
     ${this.#list()}
-    ${sentNote}</section>`;
+    ${this.cards.sentNote()}</section>`;
   }
 
   #list() {

@@ -98,7 +98,7 @@ function transcriptColumn(view, moment, now) {
   const calls = view.calls.shown;
   const conversation = transcript({
     ...moment,
-    earlierCalls: calls.filter((call) => call.runId),
+    shownCalls: calls,
     statuses: new Map(calls.map((call) => [call.toolCallId, call.shownStatus])),
     now,
     outline: view.outline,
