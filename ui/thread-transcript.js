@@ -7,6 +7,7 @@ import { FailedTurns } from "./failed-turns.js";
 import { LatestRequest } from "./api/latest-request.js";
 import { statusesInThread } from "./interrupts/call-status.js";
 import { transcript } from "./run/transcript.js";
+import { stoppedTurnNotes } from "./stopped-turns.js";
 import { AutoScroll } from "./auto-scroll.js";
 import { briefId, count } from "./text/format.js";
 import { queue } from "./wait-status.js";
@@ -65,6 +66,7 @@ export class ThreadTranscript {
     const failed = new FailedTurns(branch, runs);
     // Starts to load the errors of the failed runs, which the notes about failed turns show.
     causes.read(failed.runs);
+    const stoppedAbove = stoppedTurnNotes(branch, runs);
     const messageList = transcript({
       messages,
       omitted,
@@ -75,13 +77,13 @@ export class ThreadTranscript {
       now: Date.now(),
       runIds: new Map(messageRunIds.map((runId, i) => [messages[i].id, runId])),
       above: (m) =>
-        html`${failed.above(m.id, causes)}${versions.above(m.id)}${m.id === modelViewStart ? modelViewNote : nothing}`,
+        html`${stoppedAbove(m.id)}${failed.above(m.id, causes)}${versions.above(m.id)}${m.id === modelViewStart ? modelViewNote : nothing}`,
       more: this.#loadOlder,
     });
     // The loader has a `head` if the user has chosen the run at which the branch ends. Then the queue is not shown.
     return html`<div class="transcript" role="log" aria-live="off" aria-label="Transcript" tabindex="0">
       ${missingRunNote(branch)}${removalNote(branch)}
-      ${messageList}
+      ${messageList}${stoppedAbove(endOfBranch)}
       ${versions.above(endOfBranch)}${failed.above(endOfBranch, causes)}
       ${this.#loader.head ? olderVersionNote() : queue(thread.queued ?? [])}
       ${this.#newestButton()}</div>`;

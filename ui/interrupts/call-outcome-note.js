@@ -2,7 +2,7 @@
 // the run with its approval fails, although the call may have run by then.
 import { html, nothing } from "../libraries/lit-html/lit-html.js";
 import { briefId } from "../text/format.js";
-import { approvedIn } from "./denial-check.js";
+import { refuses } from "./earlier-decisions.js";
 import { reviewedCalls } from "./langchain-review-parser.js";
 
 /** @import { Call, Interrupt, InterruptEntry } from "../types.d.ts" */
@@ -20,17 +20,31 @@ const notes = {
  * @param {Interrupt} entry
  */
 export const showsOutcome = (entry) =>
-  (Boolean(entry.interrupt.toolCallId) || reviewedCalls(entry).length > 0) && approvedIn(entry) !== true;
+  (Boolean(entry.interrupt.toolCallId) || reviewedCalls(entry).length > 0) && entry.verdict !== "approved";
 
 /** @param {InterruptEntry} entry */
 export function outcomeNote(entry) {
-  const { callOutcome, resultRunId, byRunId, status } = entry;
+  const { callOutcome, resultRunId } = entry;
   const text = callOutcome && notes[callOutcome];
-  const repeatsDecision = callOutcome === "denied" && (byRunId || status === "cancelled");
-  if (!text || !showsOutcome(entry) || repeatsDecision) return nothing;
+  if (!text || !showsOutcome(entry) || decisionsExplain(entry)) return nothing;
   const link = resultRunId
     ? html` <a href="/ui/runs/${encodeURIComponent(resultRunId)}?tab=tools"
         title=${resultRunId}>See run ${briefId(resultRunId)}</a>`
     : nothing;
   return html`<span class="outcome" role="note" data-outcome=${callOutcome}><strong>${text}.</strong>${link}</span>`;
+}
+
+/**
+ * Reports whether the decisions on an entry say what has become of its call, and say it better than a note.
+ * @param {InterruptEntry} entry
+ */
+function decisionsExplain({ callOutcome, resultRunId, byRunId, status, earlierDecisions = [] }) {
+  // No event shows that a run was cancelled before it had a host, so its call counts as interrupted.
+  if (callOutcome === "interrupted")
+    return (
+      status === "pending" && !resultRunId && earlierDecisions.length > 0 && !earlierDecisions.some((d) => d.begun)
+    );
+  if (callOutcome !== "denied") return false;
+  const wasRefused = earlierDecisions.some((d) => (resultRunId ? d.runId === resultRunId : refuses(d)));
+  return Boolean(byRunId) || status === "cancelled" || wasRefused;
 }

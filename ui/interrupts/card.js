@@ -7,6 +7,7 @@ import { output } from "../text/safe-html.js";
 import { roughly } from "../text/format.js";
 import { visibleCalls } from "./langchain-review-parser.js";
 import { outcomeNote } from "./call-outcome-note.js";
+import { earlierDecisions } from "./earlier-decisions.js";
 import { interruptText } from "./entry.js";
 import { approvalObstacle, decisions, denialObstacle, proposedDecision } from "./decisions.js";
 
@@ -37,6 +38,7 @@ export function card(props) {
       <p class="terms">${needsWrite(entry) ? html`<span class="pill">needs write</span>` : nothing}
         ${expiryLabel(entry)}</p>
       ${visibleCalls(entry).map(callPreview)}
+      ${earlierDecisions(entry)}
       ${controls}</div>`;
 }
 

@@ -3,13 +3,13 @@
 import { html, nothing } from "../libraries/lit-html/lit-html.js";
 import { repeat } from "../libraries/lit-html/directives/repeat.js";
 import { curl } from "../copy-button.js";
-import { post } from "../api/request.js";
-import { count } from "../text/format.js";
-import { keyOf, origin } from "./entry.js";
+import { post, Problem } from "../api/request.js";
+import { briefId, count } from "../text/format.js";
+import { interruptText, keyOf, origin, revisionKeyOf } from "./entry.js";
 import { card } from "./card.js";
-import { decisions, errorText, expiredIds, proposedDecision, requestOf } from "./decisions.js";
+import { decisions, errorText, expiredWith, proposedDecision, requestOf } from "./decisions.js";
 
-/** @import { Frame, InterruptEntry } from "../types.d.ts" */
+/** @import { Frame, Interrupt, InterruptEntry } from "../types.d.ts" */
 /** @import { Decision } from "./decisions.js" */
 
 /**
@@ -23,12 +23,14 @@ const clickGuardMs = 1000;
  * they are sent when the user has chosen the last one.
  */
 export class InterruptCards {
-  /** @type {Map<string, Decision>} decisions that are not sent yet */
+  /** @type {Map<string, Decision>} decisions that are not sent yet, by `revisionKeyOf` */
   #chosen = new Map();
   #sending = false;
   /** @type {string[]} the interrupts of the last drawing */
   #drawnKeys = [];
   #ignoreClicksUntil = 0;
+  /** @type {{runId: string, about: string} | undefined} the run that the last request has created */
+  #sent;
 
   /**
    * @param {Frame} frame
@@ -41,9 +43,17 @@ export class InterruptCards {
     this.onDecided = onDecided;
   }
 
+  /** Says that the last request has succeeded, for a view that stays open. */
+  sentNote() {
+    if (!this.#sent) return nothing;
+    const { runId, about } = this.#sent;
+    return html`<p class="note sent" role="status" data-tone="good">Your decision was sent: ${about}. <a
+      href="/ui/runs/${encodeURIComponent(runId)}">See the run that has it</a>.</p>`;
+  }
+
   /** @param {InterruptEntry[]} entries that are pending or expired */
   draw(entries) {
-    this.#guardClicks(entries.map(keyOf));
+    this.#guardClicks(entries.map(revisionKeyOf));
     const runs = [...new Set(entries.map((item) => item.runId))].map((runId) =>
       entries.filter((item) => item.runId === runId),
     );
@@ -68,7 +78,7 @@ export class InterruptCards {
   }
 
   /**
-   * Ignores clicks for a moment, if a card has moved to the position of another one.
+   * Ignores clicks for a moment, if a card has moved to the position of another one, or has reopened.
    * @param {string[]} keys of the interrupts that are drawn now
    */
   #guardClicks(keys) {
@@ -88,7 +98,7 @@ export class InterruptCards {
     return card({
       entry,
       pendingCount: pendingIn(ofRun).length,
-      chosen: this.#chosen.get(keyOf(entry)),
+      chosen: this.#chosen.get(revisionKeyOf(entry)),
       isSending: this.#sending,
       ignoresClicks: () => performance.now() < this.#ignoreClicksUntil,
       choose: (decision) => this.#choose(entry, decision, ofRun),
@@ -102,10 +112,10 @@ export class InterruptCards {
    * @param {InterruptEntry[]} ofRun
    */
   #curlCommand(entry, ofRun) {
-    /** @type {[string, Decision][]} */
+    /** @type {[Interrupt, Decision][]} */
     const proposed = pendingIn(ofRun).map((item) => [
-      item.interruptId,
-      this.#chosen.get(keyOf(item)) ?? proposedDecision(item),
+      item,
+      this.#chosen.get(revisionKeyOf(item)) ?? proposedDecision(item),
     ]);
     return curl("/v1/runs", requestOf(entry, proposed));
   }
@@ -118,30 +128,49 @@ export class InterruptCards {
    */
   async #choose(entry, decision, ofRun) {
     if (this.#sending) return;
-    this.#chosen.set(keyOf(entry), decision);
+    this.#chosen.set(revisionKeyOf(entry), decision);
+    this.#sent = undefined;
     this.frame.draw();
-    if (!pendingIn(ofRun).every((item) => this.#chosen.has(keyOf(item)))) return;
+    if (!pendingIn(ofRun).every((item) => this.#chosen.has(revisionKeyOf(item)))) return;
     this.#sending = true;
-    try {
-      // `entry` is added because it need not be pending: the user can cancel an expired interrupt.
-      const chosenById = new Map(
-        [...pendingIn(ofRun), entry].map((item) => [
-          item.interruptId,
-          /** @type {Decision} */ (this.#chosen.get(keyOf(item))),
-        ]),
-      );
-      // An expired interrupt can only be cancelled. The same request does that.
-      for (const id of await expiredIds(entry, ofRun)) if (!chosenById.has(id)) chosenById.set(id, decisions.withdraw);
-      const created = await post("/v1/runs", requestOf(entry, [...chosenById]));
-      this.onDecided(created.runId);
-    } catch (e) {
-      this.frame.notice(errorText(e));
-    }
-    for (const item of ofRun) this.#chosen.delete(keyOf(item));
+    // `entry` need not be pending: the user can cancel an expired interrupt.
+    await this.#send(entry.status === "pending" ? pendingIn(ofRun) : [...pendingIn(ofRun), entry], ofRun);
+    for (const item of ofRun) this.#chosen.delete(revisionKeyOf(item));
     this.#sending = false;
     this.again();
     this.frame.draw();
   }
+
+  /**
+   * @param {InterruptEntry[]} decided they all have a choice
+   * @param {InterruptEntry[]} ofRun
+   */
+  async #send(decided, ofRun) {
+    /** @type {[Interrupt, Decision][]} */
+    const chosen = decided.map((item) => [item, /** @type {Decision} */ (this.#chosen.get(revisionKeyOf(item)))]);
+    try {
+      // An expired interrupt can only be cancelled. The same request does that.
+      for (const expired of await expiredWith(decided[0], ofRun))
+        if (!decided.some((item) => keyOf(item) === keyOf(expired))) chosen.push([expired, decisions.withdraw]);
+      const { runId } = await post("/v1/runs", requestOf(decided[0], chosen));
+      this.#sent = { runId, about: describe(decided) };
+      this.frame.notice(""); // it can be about an earlier request
+      this.onDecided(runId);
+    } catch (e) {
+      const blamed = decided.filter((item) => e instanceof Problem && item.interruptId === e.body?.interruptId);
+      this.frame.notice(`${describe(blamed.length > 0 ? blamed : decided)}: ${errorText(e)}`);
+    }
+  }
+}
+
+/**
+ * Names the interrupts of one run in a notice.
+ * @param {InterruptEntry[]} entries
+ */
+function describe(entries) {
+  const text = interruptText(entries[0]);
+  const others = entries.length > 1 ? ` and ${entries.length - 1} more` : "";
+  return `“${text.length > 80 ? `${text.slice(0, 80)}…` : text}”${others} in thread ${briefId(entries[0].threadId)}`;
 }
 
 /** @param {InterruptEntry[]} entries */

@@ -53,12 +53,12 @@ export const proposedDecision = (entry) => (approvalObstacle(entry) ? decisions.
 /**
  * The body of the request that resumes interrupts of one run.
  * @param {InterruptEntry} entry one of them
- * @param {[string, Decision][]} chosenById by the id of the interrupt
+ * @param {[Interrupt, Decision][]} chosen
  */
-export function requestOf({ threadId, runId }, chosenById) {
-  // A later run can use the same interrupt id. With this field, the decision counts only for the interrupt of this run.
-  const metadata = JSON.stringify({ "runlog.askedBy": runId });
-  const resume = chosenById.map(([id, { status, payload }]) => {
+export function requestOf({ threadId, runId }, chosen) {
+  const resume = chosen.map(([{ interruptId: id, earlierDecisions = [] }, { status, payload }]) => {
+    // A later run can use the same interrupt id, and the interrupt can reopen. The node then rejects the decision.
+    const metadata = JSON.stringify({ "runlog.askedBy": runId, "runlog.seenDecisions": earlierDecisions.length });
     const payloadField = payload === undefined ? "" : `,"payload":${payload}`;
     return `{"interruptId":${JSON.stringify(id)},"status":"${status}"${payloadField},"metadata":${metadata}}`;
   });
@@ -66,16 +66,16 @@ export function requestOf({ threadId, runId }, chosenById) {
 }
 
 /**
- * Returns the ids of a run's expired interrupts, which are cancelled in the request that decides on its other ones.
+ * Returns a run's expired interrupts, which are cancelled in the request that decides on its other ones.
  * An entry with `askedAt` comes from GET /v1/interrupts, which lists only one status. In that case, `ofRun` can lack
  * the expired ones, so they are loaded from the thread.
  * @param {InterruptEntry} entry
  * @param {InterruptEntry[]} ofRun
  */
-export async function expiredIds({ threadId, runId, askedAt }, ofRun) {
+export async function expiredWith({ threadId, runId, askedAt }, ofRun) {
   /** @type {Interrupt[]} */
   const all = askedAt === undefined ? ofRun : (await get(`${threadPath(threadId)}?messages=false&limit=1`)).interrupts;
-  return all.filter((item) => item.runId === runId && item.status === "expired").map((item) => item.interruptId);
+  return all.filter((item) => item.runId === runId && item.status === "expired");
 }
 
 /**
@@ -89,6 +89,8 @@ export function errorText(error) {
       ? "A later turn has replaced this call, so it cannot be approved."
       : "A later turn has replaced this interrupt. Read it again.";
   }
+  if (error.body?.interruptStatus === "reopened")
+    return "This interrupt was decided meanwhile, and has opened again. Your decision does not count. Read it again.";
   if (error.code === "interrupt_not_pending")
     return error.body?.interruptStatus === "expired"
       ? "This interrupt has expired."

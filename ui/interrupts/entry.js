@@ -28,6 +28,13 @@ export const interruptEntries = (interrupts, threadId, messages) =>
 export const keyOf = ({ runId, interruptId }) => JSON.stringify([runId, interruptId]);
 
 /**
+ * A key that also changes when the interrupt reopens. A person's choice counts only for what the person has seen.
+ * @param {Interrupt} entry
+ */
+export const revisionKeyOf = ({ runId, interruptId, earlierDecisions = [] }) =>
+  JSON.stringify([runId, interruptId, earlierDecisions.length]);
+
+/**
  * The text of an interrupt. The message of a LangChain interrupt is JSON with tool calls, so its text names those. So does
  * that of an approval without a message.
  * @param {Interrupt & Pick<InterruptEntry, "toolCall">} entry

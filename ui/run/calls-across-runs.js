@@ -1,6 +1,6 @@
 // The tool calls that a run shares with other runs, as after an approval or for a tool of the frontend. The run's own
 // tool history does not know the other runs, so the node lists these calls as its `relatedCalls`.
-import { html } from "../libraries/lit-html/lit-html.js";
+import { html, nothing } from "../libraries/lit-html/lit-html.js";
 import { get, runPath } from "../api/request.js";
 import { briefId } from "../text/format.js";
 
@@ -25,8 +25,11 @@ export async function relatedCalls(runId, offset) {
  * @returns {Call[]}
  */
 export function withRelatedOutcomes(own, related) {
-  const outcomes = new Map(related.map((call) => [call.ownCallId, call.outcome]));
-  return own.map((call) => ({ ...call, outcome: outcomes.get(call.toolCallId) ?? call.outcome }));
+  const inThread = new Map(related.map((call) => [call.ownCallId, call]));
+  return own.map((call) => {
+    const { outcome, resultRunId } = inThread.get(call.toolCallId) ?? call;
+    return { ...call, outcome, newestResultRunId: resultRunId };
+  });
 }
 
 /**
@@ -63,6 +66,18 @@ export function otherRunLinks(ownRunId, related) {
     ([runId, calls]) => html`<p data-result-run=${runId}>${toolNames(calls)} has its result in ${runLink(runId)}</p>`,
   );
   return [...calling, ...answering];
+}
+
+/**
+ * Links to the result of a call, if another run than the shown one has it.
+ * @param {Call | undefined} call
+ * @param {string} ownRunId
+ */
+export function resultLink(call, ownRunId) {
+  const runId = call?.newestResultRunId ?? call?.resultRunId;
+  return runId && runId !== ownRunId
+    ? html`<span class="below" data-newest-result>The result is in ${runLink(runId)}</span>`
+    : nothing;
 }
 
 /**

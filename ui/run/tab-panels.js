@@ -3,6 +3,7 @@ import { html, nothing } from "../libraries/lit-html/lit-html.js";
 import { repeat } from "../libraries/lit-html/directives/repeat.js";
 import { json } from "../text/safe-html.js";
 import { clock, count, counting, duration } from "../text/format.js";
+import { resultLink } from "./calls-across-runs.js";
 import { isRunning, statusText, took, tookNote } from "./tool-call.js";
 
 /** @import { Run, ShownCall } from "../types.d.ts" */
@@ -30,7 +31,7 @@ export function toolsPanel(tools, run, find, now) {
   const callRow = (call) => {
     return html`<tr data-tool-call-id=${call.toolCallId} data-status=${call.shownStatus}>
       <td><a class="name" href=${momentAfter(call, run)} title="Show the run at this moment">${call.name}</a><span
-        class="below">${call.arguments}</span></td>
+        class="below">${call.arguments}</span>${resultLink(call, run.runId)}</td>
       <td class="status">${statusText(call.shownStatus)}</td>
       <td class="number">${durationWithBar(took(call, run, now), isRunning(call, run), longest)}<span
         class="below">${tookNote(call, run)}</span></td>

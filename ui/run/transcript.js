@@ -2,10 +2,11 @@
 import { html, nothing } from "../libraries/lit-html/lit-html.js";
 import { repeat } from "../libraries/lit-html/directives/repeat.js";
 import { isSummary } from "../thread-branch.js";
+import { stoppedNote } from "../stopped-turns.js";
 import { clock, count, exactClock } from "../text/format.js";
 import { toolCall } from "./tool-call.js";
 import { contentText } from "../text/message-content.js";
-import { earlierCall } from "./calls-across-runs.js";
+import { earlierCall, resultLink } from "./calls-across-runs.js";
 import { TranscriptNotes } from "./transcript-notes.js";
 import { messageBody } from "./message-body.js";
 
@@ -17,7 +18,7 @@ import { messageBody } from "./message-body.js";
  * @property {Message[]} messages
  * @property {number} omitted how many older messages there are
  * @property {Call[]} tools
- * @property {Call[]} [earlierCalls] the calls of earlier runs whose results are among the messages
+ * @property {Call[]} [shownCalls] only for a run: its calls and those that it continues, with what other runs have done
  * @property {Map<string, CallStatus>} statuses of the calls, by id
  * @property {Run} run
  * @property {number} now the time of the shown moment
@@ -33,6 +34,7 @@ export function transcript(props) {
   const { messages, omitted, tools, statuses, run, now, outline, find = "", above, runIds, more } = props;
   const results = new Map(messages.filter((m) => m.role === "tool").map((m) => [m.toolCallId, m]));
   const callsById = new Map(tools.map((t) => [t.toolCallId, t]));
+  const earlierCalls = props.shownCalls?.filter((call) => call.runId);
   const standalone = withoutResults(messages, omitted);
   const wanted = find.toLowerCase();
   const visibleMessages = wanted ? standalone.filter((m) => searchableText(m, results).includes(wanted)) : standalone;
@@ -41,11 +43,15 @@ export function transcript(props) {
   /** @param {Message} m */
   const drawMessage = (m) => {
     const { startedOffset, marks } = timingOf(m, outline?.message(m.id, run.tail), callsById, run.tail, now);
-    const toolCalls = m.toolCalls?.map((c) =>
-      toolCall(c, callsById.get(c.id), results.get(c.id), run, now, statuses.get(c.id)),
-    );
+    const toolCalls = m.toolCalls?.map((c) => {
+      const call = toolCall(c, callsById.get(c.id), results.get(c.id), run, now, statuses.get(c.id));
+      return html`${call}${resultLink(
+        props.shownCalls?.findLast((shown) => shown.toolCallId === c.id),
+        run.runId,
+      )}`;
+    });
     return html`${notes?.before(startedOffset)}${above?.(m)}<article class="message" data-message-id=${m.id} data-role=${m.role}>
-      <header><span class="who">${who(m, props.earlierCalls)}</span>${marks}${linkToRun(m, runIds?.get(m.id))}</header>
+      <header><span class="who">${who(m, earlierCalls)}</span>${marks}${linkToRun(m, runIds?.get(m.id))}</header>
       ${messageBody(m)}
       ${toolCalls}</article>`;
   };
@@ -63,6 +69,7 @@ export function transcript(props) {
     ${earlierButton}
     ${messageList}
     ${notes?.before(Infinity)}
+    ${run.status === "cancelled" && visibleMessages.length > 0 ? stoppedNote(run) : nothing}
     ${visibleMessages.length > 0 ? nothing : html`<p class="empty">${emptyText}</p>`}`;
 }
 
