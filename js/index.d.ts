@@ -546,6 +546,15 @@ export interface Interrupt {
   answeredBy?: Creator;
   /** The run that has brought the decision. */
   byRunId?: string;
+  /** What the decision says. It is absent if the payload is neither a yes nor a no. */
+  verdict?: "approved" | "denied" | "mixed" | "cancelled";
+  /** The decisions after which it has reopened, the oldest first. `begun` is false if no host has got the run. */
+  earlierDecisions?: (Pick<Interrupt, "verdict" | "response" | "answeredBy"> & {
+    runId: string;
+    runStatus: "failed" | "lost" | "cancelled";
+    decidedAt: number;
+    begun: boolean;
+  })[];
   /** The `payload` of the decision. */
   response?: unknown;
   /**

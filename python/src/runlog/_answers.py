@@ -72,6 +72,9 @@ class Interrupt(TypedDict):
     response: NotRequired[Any]
     byRunId: NotRequired[str]
     answeredBy: NotRequired[dict[str, str]]
+    verdict: NotRequired[Literal["approved", "denied", "mixed", "cancelled"]]
+    earlierDecisions: NotRequired[list[dict[str, Any]]]
+    """The decisions after which it has reopened, the oldest first."""
     toolCall: NotRequired[_Function]
     """In `Run.history`, if that run resolves the interrupt: the call as the approver has seen it, without any edit."""
 
