@@ -865,7 +865,7 @@ paths:
       tags: [threads]
       summary: "The messages of a thread as Markdown."
       parameters:
-        - $ref: "#/components/parameters/Head"
+        - {name: head, in: query, description: "The branch that ends at this run. Default: the newest branch.", schema: {$ref: "#/components/schemas/Id"}}
         - $ref: "#/components/parameters/MinToken"
         - $ref: "#/components/parameters/Consistency"
       responses:
@@ -3373,7 +3373,9 @@ components:
             expiresAt: {type: integer, format: int64, description: "When the schedule's key expires. Later times create no run, until a PUT with another key."}
     Summary:
       type: object
-      description: Only in lists with summary=true.
+      description: >-
+        Only in lists with summary=true. A thread counts each call once. A run counts the calls that it has made or continued. A call
+        has failed if that is its outcome in the thread. If the credential may not read the thread, the run counts alone.
       required: [title, toolCalls, failedToolCalls, inputTokens, outputTokens]
       properties:
         title: {type: string, description: "The first 120 characters of a run's user message, or of a thread's first user message. Otherwise those of the first text."}
@@ -3407,6 +3409,21 @@ components:
         response: {description: The payload of the decision.}
         byRunId: {$ref: "#/components/schemas/Id"}
         answeredBy: {$ref: "#/components/schemas/Creator"}
+        verdict: {$ref: "#/components/schemas/Verdict"}
+        earlierDecisions:
+          type: array
+          description: The decisions after which it has reopened, the oldest first.
+          items:
+            type: object
+            required: [runId, runStatus, decidedAt, begun]
+            properties:
+              runId: {$ref: "#/components/schemas/Id"}
+              runStatus: {type: string, enum: [failed, lost, cancelled]}
+              decidedAt: {type: integer, format: int64}
+              verdict: {$ref: "#/components/schemas/Verdict"}
+              response: {description: The payload.}
+              answeredBy: {$ref: "#/components/schemas/Creator"}
+              begun: {type: boolean, description: "False if no host has got the run, so that nothing was carried out."}
         toolCall:
           type: object
           required: [name, arguments]
@@ -3414,6 +3431,10 @@ components:
           description: >-
             The call that toolCallId names, as the run that asked has stored it. A host executes this call. A thread has it only while
             the run that has resolved the interrupt is open. If its interrupts repeat the same call, they do so for at most 16 MiB.
+    Verdict:
+      type: string
+      enum: [approved, denied, mixed, cancelled]
+      description: What a decision says. A mixed one approves only some of several calls. Absent if the payload is neither a yes nor a no.
     RetainMs:
       type: integer
       format: int64
@@ -3538,7 +3559,8 @@ components:
         agent, retryOf. not_retryable has reason, step, childRunId, limit. diverged has offset, stored, replayed, field, hint for common mistakes. lease_held has holder,
         expiresInMs if known. interrupt_not_pending has interruptId, interruptStatus, byRunId, toolCallId. Its interruptStatus is replaced
         if a later run has used the id of the call again, or if runlog.askedBy in the metadata of the decision names another run than
-        the one that asked last, or if an approval lacks that field and the id has asked something else before. interrupt_outdated has
+        the one that asked last, or if an approval lacks that field and the id has asked something else before. It is
+        reopened if runlog.seenDecisions is not the number of its earlierDecisions. interrupt_outdated has
         interruptId, runId. too_large has what,
         limit. offset_out_of_range has offset, tail; of a thread after, cursor. stream_exists has what. stream_closed
         has tail. content_type_conflict has contentType. stream_seq_conflict has lastSeq. producer_reset has
