@@ -31,6 +31,7 @@ type Tally struct {
 
 	decisions []decision
 	end       runEnd[CallKey]
+	withdrawn []CallKey // the calls of earlier runs that a retry removes from the conversation
 }
 
 // TalliedCall is a call in a [Tally].
@@ -78,7 +79,7 @@ func (t *Tally) ConcernsCalls() bool {
 // Size estimates the tally's memory in bytes.
 func (t *Tally) Size() int {
 	// overhead is the approximate size of a struct without its texts. A CallKey has 8 bytes, and a LateResult 24.
-	n := 4*overhead + len(t.Title) + len(t.threadTitle) + 8*(len(t.waiting)+len(t.Started)) + 24*len(t.Late)
+	n := 4*overhead + len(t.Title) + len(t.threadTitle) + 8*(len(t.waiting)+len(t.Started)+len(t.withdrawn)) + 24*len(t.Late)
 	n += overhead * (len(t.decisions) + len(t.end.pending) + len(t.end.raised))
 	if t.Failure != nil {
 		n += overhead + t.Failure.size()
@@ -102,6 +103,7 @@ type Tallier struct {
 	late               lateResults
 	decisions          []decision
 	end                runEnd[CallKey]
+	withdrawn          []CallKey
 	endedAt            event.Time
 	failure            TalliedFailure
 	hasError           bool
@@ -184,6 +186,9 @@ func (t *Tallier) countCalls(f eventFields, now moment) {
 	switch {
 	case f.typ == event.TypeRunStarted:
 		t.decisions = f.decisions()
+		for id := range f.leftover("calls") {
+			t.withdrawn = append(t.withdrawn, callKey(id))
+		}
 	case f.typ.Terminal():
 		t.endedAt = now.at
 		if t.hasError = f.typ == event.TypeRunError; t.hasError {
@@ -229,7 +234,7 @@ func (t *Tallier) Size() int {
 // Tally returns the tally of the records so far. Later records do not change it.
 func (t *Tallier) Tally() *Tally {
 	out := &Tally{Bill: t.ledger.Bill(), Calls: make([]TalliedCall, len(t.tools.list)), Untitled: t.untitled}
-	out.EndedAt, out.decisions, out.end = t.endedAt, t.decisions, t.end
+	out.EndedAt, out.decisions, out.end, out.withdrawn = t.endedAt, t.decisions, t.end, t.withdrawn
 	if t.hasError {
 		out.Failure = new(t.failure)
 	}

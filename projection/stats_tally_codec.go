@@ -22,6 +22,7 @@ import (
 //	              streamed flag, kind uint8
 //	decisions     see writeDecisions
 //	end           see writeRunEnd
+//	withdrawn     like started
 //	bill          see [spending.Bill.Encode]
 //	failure       flag, then if it is set: code, message, exception, the exception's message, step
 
@@ -55,6 +56,7 @@ func (t *Tally) EncodeCounts() []byte {
 	}
 	writeDecisions(&w, t.decisions)
 	writeRunEnd(&w, &t.end)
+	writeCallKeys(&w, t.withdrawn)
 	t.Bill.Encode(&w)
 	if w.Flag(t.Failure != nil); t.Failure != nil {
 		for _, text := range []string{t.Failure.Code, t.Failure.Message, t.Failure.Exception, t.Failure.ExceptionMessage, t.Failure.Step} {
@@ -107,7 +109,7 @@ func (d *CountsDecoder) Decode(data []byte) (*Tally, error) {
 	for range r.Count(14) {
 		t.Late = append(t.Late, LateResult{CallKey(r.Uint64()), r.Flag(), r.Flag(), r.Flag(), r.Varint(), r.Flag(), resultKind(r.Byte())})
 	}
-	t.decisions, t.end = readDecisions(&r), readRunEnd(&r)
+	t.decisions, t.end, t.withdrawn = readDecisions(&r), readRunEnd(&r), appendCallKeys(nil, &r)
 	d.bills.Decode(&r, &t.Bill)
 	if t.Failure = nil; r.Flag() {
 		t.Failure = &TalliedFailure{

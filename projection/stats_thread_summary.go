@@ -36,7 +36,7 @@ func (t ThreadSummary) With(run *Tally) ThreadSummary {
 	t.InputTokens, t.OutputTokens = AddTokens(t.InputTokens, run.InputTokens), AddTokens(t.OutputTokens, run.OutputTokens)
 	t.CachedInputTokens = AddTokens(t.CachedInputTokens, run.CachedInputTokens)
 	t.TokensIncomplete = t.TokensIncomplete || run.TokensIncomplete
-	t.needsCounts = t.needsCounts || t.sharesCalls && run.ConcernsCalls()
+	t.needsCounts = t.needsCounts || t.sharesCalls && run.ConcernsCalls() || len(run.withdrawn) > 0
 	t.sharesCalls = t.sharesCalls || run.AwaitsLaterRuns()
 	return t
 }

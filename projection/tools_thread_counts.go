@@ -20,10 +20,18 @@ func (c CallCounts) SetIn(s *event.Summary) { s.ToolCalls, s.FailedToolCalls = c
 type ThreadCalls struct {
 	follower callFollower
 	byRun    map[event.RunID][]int // the calls that each run has made or continued. A list never changes
+	// withdrawn has the calls that a retry has removed from the conversation. They count only for their own runs.
+	withdrawn map[int]bool
 }
 
 // Add adds the next run, in the order of creation.
 func (t *ThreadCalls) Add(run event.RunID, tally *Tally) {
+	for _, key := range tally.withdrawn {
+		if call, isKnown := t.follower.newest[key]; isKnown {
+			put(&t.withdrawn, call, true)
+			delete(t.follower.newest, key)
+		}
+	}
 	if !tally.ConcernsCalls() {
 		return
 	}
@@ -35,7 +43,7 @@ func (t *ThreadCalls) Add(run event.RunID, tally *Tally) {
 func (t *ThreadCalls) Clone() *ThreadCalls {
 	f := &t.follower
 	follower := callFollower{calls: slices.Clone(f.calls), newest: maps.Clone(f.newest), outcomes: f.outcomes.clone()}
-	return &ThreadCalls{follower, maps.Clone(t.byRun)}
+	return &ThreadCalls{follower, maps.Clone(t.byRun), maps.Clone(t.withdrawn)}
 }
 
 // Size estimates the memory in bytes.
@@ -46,7 +54,9 @@ func (t *ThreadCalls) Size() int {
 // OfThread counts each call of the thread once.
 func (t *ThreadCalls) OfThread() (counts CallCounts) {
 	for call := range t.follower.calls {
-		counts.add(t.follower.outcomes.outcome(call))
+		if !t.withdrawn[call] {
+			counts.add(t.follower.outcomes.outcome(call))
+		}
 	}
 	return counts
 }
