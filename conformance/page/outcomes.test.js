@@ -90,7 +90,10 @@ const jsonLines = (text) => text.split("\n").flatMap((line) => (line ? [JSON.par
 /** @param {string} file */
 const labelsIn = (file) =>
   Object.fromEntries(
-    file.matchAll(/^### (?:Call of|Result of call) `(.*)`(?: \((.*)\))?$/gm).map(([, id, label = ""]) => [id, label]),
+    [...file.matchAll(/^### (?:Call of|Result of call) `(.*)`(?: \((.*)\))?$/gm)].map(([, id, label = ""]) => [
+      id,
+      label,
+    ]),
   );
 
 /** @param {GeneratedThread} thread */
@@ -103,7 +106,7 @@ async function checkOutcomes(thread) {
     wanted,
   );
   const printed = (await command("transcript", "--thread", thread.id)).matchAll(/^ {2}→ .*\[(.*)\] ?(.*)$/gm);
-  assert.deepEqual(Object.fromEntries(printed.map(([, id, outcome]) => [id, outcome || "succeeded"])), wanted);
+  assert.deepEqual(Object.fromEntries([...printed].map(([, id, outcome]) => [id, outcome || "succeeded"])), wanted);
   for (const runId of thread.runs) {
     const { toolCalls, relatedCalls } = await api(`/v1/runs/${runId}/tools?related=true`);
     assert.deepEqual(
@@ -222,6 +225,10 @@ async function checkRunPages(thread) {
         () => textsBy(page.locator("tr[data-tool-call-id]"), "data-tool-call-id", ".status"),
         byCall([wanted], wordsOf),
       );
+      if (runId === wanted.runs[0] && ["succeeded", "failed"].includes(wanted.outcome)) {
+        const link = String(await page.locator("table.tools .other-result").getAttribute("title"));
+        assert.ok(wanted.runs.slice(1).includes(link), link);
+      }
       const inTranscript = runId === wanted.runs[0] || (await page.locator("[data-role=tool]").count()) > 0;
       assert.deepEqual(labelsIn((await download(page)).text), byCall(inTranscript ? [wanted] : [], labelOf));
       assert.deepEqual(errors, []);

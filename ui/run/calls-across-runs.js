@@ -75,9 +75,8 @@ export function otherRunLinks(ownRunId, related) {
  */
 export function resultLink(call, ownRunId) {
   const runId = call?.newestResultRunId ?? call?.resultRunId;
-  return runId && runId !== ownRunId
-    ? html`<span class="below" data-newest-result>The result is in ${runLink(runId)}</span>`
-    : nothing;
+  if (!runId || runId === ownRunId) return nothing;
+  return html`<a class="other-result" href=${toolsOf(runId)} title=${runId}>The newest result is in another run</a>`;
 }
 
 /**
@@ -95,5 +94,7 @@ function byRun(calls, field) {
 const toolNames = (calls) => html`<b>${[...new Set(calls.map((call) => call.name))].join(", ")}</b>`;
 
 /** @param {string} runId */
-const runLink = (runId) =>
-  html`<a href="/ui/runs/${encodeURIComponent(runId)}?tab=tools" title=${runId}>run ${briefId(runId)}</a>`;
+const toolsOf = (runId) => `/ui/runs/${encodeURIComponent(runId)}?tab=tools`;
+
+/** @param {string} runId */
+const runLink = (runId) => html`<a href=${toolsOf(runId)} title=${runId}>run ${briefId(runId)}</a>`;
