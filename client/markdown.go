@@ -9,8 +9,8 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// Markdown reads the transcript of a run as a file for people.
-func (c *Client) Markdown(ctx context.Context, id event.RunID, v View) ([]byte, error) {
+// RunMarkdown reads the transcript of a run as a file for people.
+func (c *threads) RunMarkdown(ctx context.Context, id event.RunID, v View) ([]byte, error) {
 	file, err := c.getFile(ctx, runPath(id, "/markdown"), v.query())
 	if err != nil {
 		return nil, fmt.Errorf("markdown of run %s: %w", id, err)
@@ -18,7 +18,7 @@ func (c *Client) Markdown(ctx context.Context, id event.RunID, v View) ([]byte, 
 	return file, nil
 }
 
-// ThreadMarkdown is [Client.Markdown] for the branch of a thread that ends at head. Without a head, it is the newest branch.
+// ThreadMarkdown is [Client.RunMarkdown] for the branch of a thread that ends at head. Without a head, it is the newest branch.
 func (c *threads) ThreadMarkdown(ctx context.Context, id event.ThreadID, head event.RunID, r Read) ([]byte, error) {
 	q := r.query()
 	setText(q, "head", string(head))

@@ -32,6 +32,11 @@ type Decision struct {
 // [Wrap]. Apply stores the result, so the rules must not change.
 func DecisionsOf(started []byte) map[string]Decision { return DecisionsIn(ResumeOf(started)) }
 
+// BeginsRetry reports whether a RUN_STARTED is that of a retry, whose decisions repeat those of its failed run.
+func BeginsRetry(started []byte) bool {
+	return scan.Field(scan.Field(started, "metadata"), RetryKey) != nil
+}
+
 // ResumeOf returns the JSON of input.resume in such an event, or nil.
 func ResumeOf(started []byte) []byte {
 	return scan.Field(scan.Field(bareOf(started), "input"), "resume")

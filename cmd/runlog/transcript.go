@@ -63,7 +63,7 @@ func (c *transcriptCmd) Run(ctx context.Context, t *cli.Terminal) error {
 func (c *transcriptCmd) markdown(ctx context.Context, cl *client.Client, w io.Writer) (err error) {
 	var file []byte
 	if c.Thread == "" {
-		file, err = cl.Markdown(ctx, c.RunID, c.view.view())
+		file, err = cl.RunMarkdown(ctx, c.RunID, c.view.view())
 	} else {
 		file, err = cl.ThreadMarkdown(ctx, c.Thread, c.Head, c.view.view().Read)
 	}

@@ -33,7 +33,7 @@ func (api *API) getMarkdown(c *gin.Context) error {
 		}
 		calls := projection.NewRelatedCalls(id, tools)
 		if access.Of(ctx).Thread(event.MayRead, run.ThreadID) == nil {
-			err = api.selectRelatedCalls(ctx, calls, &projectionRead{id: id, run: &run, offset: offset, hasOffset: at != nil})
+			err = selectRelatedCalls(ctx, api.Reader, calls, &projectionRead{id: id, run: &run, offset: offset, hasOffset: at != nil})
 		}
 		if err == nil {
 			b, err = markdown.OfRun(ctx, api.Reader, &run, offset, calls)

@@ -15,7 +15,7 @@ import (
 // appendRelatedCalls appends the field relatedCalls. own is the tool history of the run alone.
 func (api *API) appendRelatedCalls(ctx context.Context, dst []byte, read *projectionRead, own projection.Fold) ([]byte, error) {
 	related := projection.NewRelatedCalls(read.id, own)
-	if err := api.selectRelatedCalls(ctx, related, read); err != nil {
+	if err := selectRelatedCalls(ctx, api.Reader, related, read); err != nil {
 		return nil, err
 	}
 	return related.AppendJSON(append(dst, `,"relatedCalls":`...), read.part.brief), nil
@@ -23,7 +23,7 @@ func (api *API) appendRelatedCalls(ctx context.Context, dst []byte, read *projec
 
 // selectRelatedCalls gives related the calls of other runs. A branch or a thread costs the node as much as all its runs, so they
 // are read only if the run can share a call with another one.
-func (api *API) selectRelatedCalls(ctx context.Context, related *projection.RelatedCalls, read *projectionRead) error {
+func selectRelatedCalls(ctx context.Context, reader Reader, related *projection.RelatedCalls, read *projectionRead) error {
 	selectFrom := func(all projection.ThreadFold, err error) error {
 		if err != nil {
 			return err
@@ -35,12 +35,12 @@ func (api *API) selectRelatedCalls(ctx context.Context, related *projection.Rela
 		return nil
 	}
 	if related.NeedsEarlierRuns() {
-		if err := selectFrom(api.Reader.FoldBranch(ctx, read.id, projection.KindTools, &read.offset)); err != nil {
+		if err := selectFrom(reader.FoldBranch(ctx, read.id, projection.KindTools, &read.offset)); err != nil {
 			return err
 		}
 	}
 	if !read.hasOffset && read.run.Ended && !read.run.Skipped && related.NeedsLaterRuns() {
-		return selectFrom(api.Reader.FoldThread(ctx, read.run.ThreadID, "", projection.KindTools))
+		return selectFrom(reader.FoldThread(ctx, read.run.ThreadID, "", projection.KindTools))
 	}
 	return nil
 }

@@ -5,7 +5,6 @@ import (
 	"strconv"
 
 	"github.com/runlog/runlog/event"
-	"github.com/runlog/runlog/event/scan"
 	"github.com/runlog/runlog/fsm/internal/read"
 	"github.com/runlog/runlog/fsm/internal/state"
 )
@@ -16,7 +15,7 @@ import (
 // reviewReopenings rejects a decision whose sender has not seen all earlier ones. The caller has read the thread's
 // [event.Review] before. An interrupt reopens only when a run ends, which changes that version. So Apply notices a later reopening.
 func reviewReopenings(ctx context.Context, s *state.State, thread event.ThreadID, started *event.Event) error {
-	if scan.Field(scan.Field(started.Raw, "metadata"), event.RetryKey) != nil { // a retry repeats the input of its failed run
+	if event.BeginsRetry(started.Raw) {
 		return nil
 	}
 	decisions := event.DecisionsOf(started.Raw)

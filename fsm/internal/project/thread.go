@@ -40,7 +40,7 @@ func (rd *ProjectionReader) foldThreadOnce(ctx context.Context, thread event.Thr
 	if head != "" {
 		// false: follow only the parents that the runs name themselves.
 		if runs, out.Missing = parentChainTo(runs, head); len(runs) == 0 {
-			return projection.ThreadFold{}, rd.headError(head)
+			return projection.ThreadFold{}, headError(rd.state, head)
 		}
 	}
 	runs = runsInHistory(runs, head)
@@ -58,8 +58,8 @@ func (rd *ProjectionReader) foldThreadOnce(ctx context.Context, thread event.Thr
 }
 
 // headError returns the error for a head that is not in the thread. A run that exists in another thread counts as not found.
-func (rd *ProjectionReader) headError(head event.RunID) error {
-	if s, lookupErr := rd.state.ReadRun(head); lookupErr == nil {
+func headError(st *state.State, head event.RunID) error {
+	if s, lookupErr := st.ReadRun(head); lookupErr == nil {
 		s.Close()
 	} else if errors.Is(lookupErr, event.ErrRunDeleted) {
 		return lookupErr
