@@ -4,7 +4,7 @@ package projection
 // an upgraded node continues from the old result. TestChangedFoldHasNewVersion checks this.
 const (
 	transcriptVersion = 16
-	toolsVersion      = 17
+	toolsVersion      = 18
 	stateVersion      = 1
 	outlineVersion    = 12
 )

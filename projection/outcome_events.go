@@ -88,6 +88,18 @@ func (f *eventFields) decisions() (all []decision) {
 	return all
 }
 
+// decisionsOnCalls is [eventFields.decisions] for a tool history. Hosts take a list of LangChain's rejections as a denial, also if the
+// interrupt is no review. A transcript keeps its rule: see [toolsFold.endOfRun].
+func (f *eventFields) decisionsOnCalls() []decision {
+	all := f.decisions()
+	for i, d := range all {
+		if d.verdict == verdictUnclear && len(d.reviewed) > 0 && !slices.ContainsFunc(d.reviewed, verdict.permits) {
+			all[i].verdict = verdictDenies
+		}
+	}
+	return all
+}
+
 // denials are the values of the field approved after which none of runlog's packages runs a tool.
 var denials = []string{`false`, `null`, `0`, `""`, `"false"`}
 

@@ -185,7 +185,7 @@ func (t *Tallier) countCalls(f eventFields, now moment) {
 	}
 	switch {
 	case f.typ == event.TypeRunStarted:
-		t.decisions = f.decisions()
+		t.decisions = f.decisionsOnCalls()
 		for id := range f.leftover("calls") {
 			t.withdrawn = append(t.withdrawn, callKey(id))
 		}

@@ -113,7 +113,7 @@ func (t *toolsFold) apply(f *eventFields, now moment) {
 		t.leaveRun()
 		// A retry withdraws the calls that the failed run has left unfinished.
 		t.ids.withdrawLeftoverCalls(f, t.withdraw)
-		t.applyDecisions(f.decisions())
+		t.applyDecisions(f.decisionsOnCalls())
 		// The results of tools that the frontend has executed come in the messages of the input.
 		t.inputResults(scan.Field(f.get(fInput), "messages"), now)
 	// A CUSTOM event can bring messages from the run's inbox. They count like those of an input.

@@ -53,3 +53,22 @@ func TestCountsAfterARetry(t *testing.T) {
 		}
 	}
 }
+
+func TestListOfRejectionsDeniesAnApproval(t *testing.T) {
+	history := New(KindTools)
+	for n, events := range [][]string{{
+		`{"type":"TOOL_CALL_CHUNK","toolCallId":"c","toolCallName":"pay","delta":"{}"}`,
+		`{"type":"RUN_FINISHED","outcome":{"type":"interrupt","interrupts":[{"id":"q","reason":"tool_approval","toolCallId":"c"}]}}`,
+	}, {
+		`{"type":"RUN_STARTED","input":{"resume":[{"interruptId":"q","status":"resolved","payload":{"decisions":[{"type":"reject"}]}}]}}`,
+		`{"type":"TOOL_CALL_RESULT","messageId":"m","toolCallId":"c","content":"Not done."}`,
+	}} {
+		BeginRun(history, event.RunID(fmt.Sprint(n)))
+		for _, raw := range events {
+			history.Apply(event.Record{Raw: []byte(raw)})
+		}
+	}
+	if !HasDeniedCall(history) {
+		t.Errorf("%s", history.AppendJSON(nil))
+	}
+}

@@ -125,7 +125,7 @@ func (api *API) kindToFold(ctx context.Context, read *projectionRead) (projectio
 
 // foldVersion is part of every projection's ETag. Change it when the same events give another result, so that
 // clients do not keep the old one.
-const foldVersion = "7"
+const foldVersion = "8"
 
 // projectionETag contains the run's start, because another run can get its id after a restore or when the id is forgotten.
 func (api *API) projectionETag(run *event.Run, kind projection.Kind, offset event.Offset, part selection) string {
