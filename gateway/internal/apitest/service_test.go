@@ -128,7 +128,7 @@ func TestProjections(t *testing.T) {
 		h.problem(404, "run_not_found", "GET", strings.Replace(path, "/r/", "/none/", 1), "")
 	}
 	h.append("r", custom(1))
-	if etag := h.get("/v1/runs/r/state").header.Get("ETag"); etag != `"7-state-8-`+strconv.FormatInt(int64(h.node.run("r").StartedAt), 36)+`"` {
+	if etag := h.get("/v1/runs/r/state").header.Get("ETag"); etag != `"8-state-8-`+strconv.FormatInt(int64(h.node.run("r").StartedAt), 36)+`"` {
 		t.Errorf("ETag after an append: %s", etag)
 	}
 }
