@@ -88,6 +88,18 @@ func (f *eventFields) decisions() (all []decision) {
 	return all
 }
 
+// decisionsOnCalls is [eventFields.decisions] for a tool history. Hosts take a list of LangChain's rejections as a denial, also if the
+// interrupt is no review. A transcript keeps its rule: see [toolsFold.endOfRun].
+func (f *eventFields) decisionsOnCalls() []decision {
+	all := f.decisions()
+	for i, d := range all {
+		if d.verdict == verdictUnclear && len(d.reviewed) > 0 && !slices.ContainsFunc(d.reviewed, verdict.permits) {
+			all[i].verdict = verdictDenies
+		}
+	}
+	return all
+}
+
 // denials are the values of the field approved after which none of runlog's packages runs a tool.
 var denials = []string{`false`, `null`, `0`, `""`, `"false"`}
 
@@ -119,6 +131,15 @@ func (f *eventFields) runEnd(openCalls func() []Call) runEnd[string] {
 		}
 	}
 	return end
+}
+
+// endOfRun is [eventFields.runEnd] for the calls of a tool history. It also knows a run that no host has got. A transcript does not,
+// because the prompt of a run must be the same for its hosts before and after an upgrade.
+func (t *toolsFold) endOfRun(f *eventFields, at event.Offset) runEnd[string] {
+	if at == 1 && f.typ == event.TypeRunError && textOf(f.raw, "code") == event.CodeHostLost && textOf(f.raw, "message") == event.UnhostedMessage {
+		return runEnd[string]{kind: endUnhosted}
+	}
+	return f.runEnd(t.openCalls)
 }
 
 func raisedInterrupts(list []byte, openCalls func() []Call) (all []raisedInterrupt[string]) {

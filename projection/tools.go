@@ -113,7 +113,7 @@ func (t *toolsFold) apply(f *eventFields, now moment) {
 		t.leaveRun()
 		// A retry withdraws the calls that the failed run has left unfinished.
 		t.ids.withdrawLeftoverCalls(f, t.withdraw)
-		t.applyDecisions(f.decisions())
+		t.applyDecisions(f.decisionsOnCalls())
 		// The results of tools that the frontend has executed come in the messages of the input.
 		t.inputResults(scan.Field(f.get(fInput), "messages"), now)
 	// A CUSTOM event can bring messages from the run's inbox. They count like those of an input.
@@ -126,7 +126,7 @@ func (t *toolsFold) apply(f *eventFields, now moment) {
 		t.finish(f.get(fOutcome))
 	}
 	if f.typ.Terminal() {
-		end := f.runEnd(t.openCalls)
+		end := t.endOfRun(f, now.offset)
 		t.outcomes.endRun(t.run, &end)
 	}
 }

@@ -32,8 +32,6 @@ export function open(frame) {
 class InterruptListView {
   /** @type {LoadedInterrupts | undefined} */
   #loaded;
-  /** @type {string | undefined} the new run that the user's last decision has created */
-  #resumedRunId;
   #limit = pageSize;
   /** @type {Set<string | undefined>} the threads whose outcomes can be out of date. undefined stands for all */
   #changedThreads = new Set();
@@ -44,9 +42,7 @@ class InterruptListView {
     this.cards = new InterruptCards(
       frame,
       () => this.follower.reload(),
-      (runId) => {
-        this.#resumedRunId = runId;
-      },
+      () => {}, // the list stays open
     );
     this.follower = frame.follow(() => this.#load(), { everyMs: pollMs });
   }
@@ -108,10 +104,6 @@ class InterruptListView {
     );
     const onPrefixInput = (/** @type {InputEvent} */ e) =>
       this.#setFilter("prefix", /** @type {HTMLInputElement} */ (e.target).value);
-    const sentNote = this.#resumedRunId
-      ? html`<p class="note sent" role="status" data-tone="good">Your decision was sent. <a
-        href="/ui/runs/${encodeURIComponent(this.#resumedRunId)}">See the run that has it</a>.</p>`
-      : nothing;
     return html`<section class="inbox">
     <div class="bar"><h1>Interrupts</h1>
       <div class="choices" role="group" aria-label="Status">${statusButtons}</div>
@@ -119,7 +111,7 @@ class InterruptListView {
         @input=${onPrefixInput}>
       <span class="space"></span>${copyCurl(() => curl(this.#path))}</div>
     ${this.#list()}
-    ${sentNote}</section>`;
+    ${this.cards.sentNote()}</section>`;
   }
 
   #list() {

@@ -1,6 +1,6 @@
 // The tool calls that a run shares with other runs, as after an approval or for a tool of the frontend. The run's own
 // tool history does not know the other runs, so the node lists these calls as its `relatedCalls`.
-import { html } from "../libraries/lit-html/lit-html.js";
+import { html, nothing } from "../libraries/lit-html/lit-html.js";
 import { get, runPath } from "../api/request.js";
 import { briefId } from "../text/format.js";
 
@@ -25,8 +25,11 @@ export async function relatedCalls(runId, offset) {
  * @returns {Call[]}
  */
 export function withRelatedOutcomes(own, related) {
-  const outcomes = new Map(related.map((call) => [call.ownCallId, call.outcome]));
-  return own.map((call) => ({ ...call, outcome: outcomes.get(call.toolCallId) ?? call.outcome }));
+  const inThread = new Map(related.map((call) => [call.ownCallId, call]));
+  return own.map((call) => {
+    const { outcome, resultRunId } = inThread.get(call.toolCallId) ?? call;
+    return { ...call, outcome, newestResultRunId: resultRunId };
+  });
 }
 
 /**
@@ -66,6 +69,17 @@ export function otherRunLinks(ownRunId, related) {
 }
 
 /**
+ * Links to the result of a call, if another run than the shown one has it.
+ * @param {Call | undefined} call
+ * @param {string} ownRunId
+ */
+export function resultLink(call, ownRunId) {
+  const runId = call?.newestResultRunId ?? call?.resultRunId;
+  if (!runId || runId === ownRunId) return nothing;
+  return html`<a class="other-result" href=${toolsOf(runId)} title=${runId}>The newest result is in another run</a>`;
+}
+
+/**
  * Groups calls by the run in one of their fields.
  * @param {Call[]} calls
  * @param {"runId" | "resultRunId"} field
@@ -80,5 +94,7 @@ function byRun(calls, field) {
 const toolNames = (calls) => html`<b>${[...new Set(calls.map((call) => call.name))].join(", ")}</b>`;
 
 /** @param {string} runId */
-const runLink = (runId) =>
-  html`<a href="/ui/runs/${encodeURIComponent(runId)}?tab=tools" title=${runId}>run ${briefId(runId)}</a>`;
+const toolsOf = (runId) => `/ui/runs/${encodeURIComponent(runId)}?tab=tools`;
+
+/** @param {string} runId */
+const runLink = (runId) => html`<a href=${toolsOf(runId)} title=${runId}>run ${briefId(runId)}</a>`;
