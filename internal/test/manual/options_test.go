@@ -31,6 +31,7 @@ func entries(js declarations) []entry {
 		{address: "steps.md#retry-policy-and-backoff", js: "the retry of a step", python: "_retry.Retry", golang: "steps.Retry"},
 		{address: "steps.md#defer", js: "defer", python: "_run.defer"},
 		{address: "steps.md#usage", js: "usage"},
+		{address: "steps.md#recall", js: "recall", python: "_run.recall"},
 		{address: "steps.md#retries-of-a-run", js: "retry", python: "_client.retry"},
 		{address: "steps.md#summaries", js: "summarize", python: "_summary.Summarize", golang: "steps.Summarize"},
 		{address: "interrupts.md#interrupt", js: "interrupt", python: "_run.interrupt", golang: "steps.Question"},
