@@ -780,6 +780,7 @@ paths:
         - {name: messages, in: query, description: "All of them (true), none (false), or how many of the newest.", schema: {type: string, pattern: "^(true|false|[0-9]+)$", default: "true"}}
         - $ref: "#/components/parameters/Known"
         - $ref: "#/components/parameters/AttachmentMark"
+        - {name: summary, in: query, description: "Add the thread's summary, as in the list of threads. It can be from a later moment.", schema: {type: boolean, default: false}}
         - {name: limit, in: query, description: The highest number of runs., schema: {type: integer, minimum: 1, maximum: 1000, default: 100}}
         - {name: before, in: query, description: The nextCursor of the previous page., schema: {type: string}}
         - $ref: "#/components/parameters/MinToken"
@@ -799,6 +800,7 @@ paths:
                   messagesOmitted: {type: integer, format: int64, description: How many older messages were left out.}
                   messagesKept: {type: integer, format: int64, description: With known. So many messages of the earlier response come before these.}
                   known: {type: string, description: With known. The value for the next request.}
+                  summary: {$ref: "#/components/schemas/Summary"}
                   missingRunId: {$ref: "#/components/schemas/MissingRunId"}
                   activeRun:
                     type: object

@@ -7,7 +7,7 @@ import { withOutcomes } from "./interrupts/call-outcome-loader.js";
 import { interruptEntries } from "./interrupts/entry.js";
 import { ToolCallLoader } from "./interrupts/tool-call-loader.js";
 
-/** @import { Call, InterruptEntry, Run, Stats, Thread } from "./types.d.ts" */
+/** @import { Call, InterruptEntry, Run, Thread } from "./types.d.ts" */
 /** @import { Branch } from "./thread-branch.js" */
 
 /** How many messages are loaded at first, and how many each click adds. */
@@ -136,20 +136,9 @@ export async function summariesOf(threadId) {
   const { runs, nextCursor } = await get(
     `/v1/runs?${new URLSearchParams({ threadId, summary: "true", limit: "1000" })}`,
   );
-  const toolCalls = await toolCallsOf(threadId, runs);
+  // Several runs can share a call, so their counts do not add up.
+  const { summary } = await get(`${threadPath(threadId)}?messages=false&limit=1&summary=true`);
+  /** @type {number} */
+  const toolCalls = summary?.toolCalls ?? 0;
   return { runs, byRun: new Map(runs.map((r) => [r.runId, r.summary])), toolCalls, complete: !nextCursor };
-}
-
-/**
- * Counts the tool calls of a thread. Two runs can have streamed one call, which only the statistics know.
- * @param {string} threadId
- * @param {Run[]} runs
- */
-async function toolCallsOf(threadId, runs) {
-  const counts = runs.map((run) => run.summary?.toolCalls ?? 0).filter((calls) => calls > 0);
-  /** @type {Stats | undefined} */
-  const stats =
-    counts.length > 1 ? await get(`/v1/stats?${new URLSearchParams({ threadId })}`).catch(() => undefined) : undefined;
-  const exact = stats?.complete && !stats.archivedRuns ? stats.tools.map((tool) => tool.calls) : counts;
-  return exact.reduce((sum, calls) => sum + calls, 0);
 }

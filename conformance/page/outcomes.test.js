@@ -186,6 +186,8 @@ async function checkThreadPage(thread) {
   const { page, errors } = await open(`/ui/threads/${thread.id}`);
   const labels = byCall(thread.calls, labelOf);
   await shows(() => textsBy(page.locator("[role=log] .tool"), "data-tool-call-id", ".took b"), labels);
+  const totals = async () => /(\d+) tool calls?/.exec((await page.locator(".now").textContent()) ?? "")?.[1];
+  await shows(totals, String(thread.calls.length));
   const notes = thread.unfinished.map(({ words }) => `This turn ${words}`);
   const shownNotes = () => page.locator(":is([data-failed-run], [data-stopped-run]) b").allTextContents();
   await shows(

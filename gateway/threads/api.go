@@ -187,6 +187,7 @@ func (api *API) getThread(c *gin.Context) error {
 			r.q.Fail("known", "cannot be used together with messages")
 		}
 	}
+	wantsSummary := r.q.Flag("summary", false)
 	if err := r.finish(api.State, c); err != nil {
 		return err
 	}
@@ -218,7 +219,13 @@ func (api *API) getThread(c *gin.Context) error {
 			}
 		}
 		// The JSON is built in three parts: the id and the cursor, the messages, and the rest.
-		return appendThreadRest(mark.Apply(appendMessages(appendThreadHead(nil, t), t.transcript, messages, lists)), t)
+		b := mark.Apply(appendMessages(appendThreadHead(nil, t), t.transcript, messages, lists))
+		if wantsSummary {
+			if b, err = api.appendSummary(c.Request.Context(), b, r.id); err != nil {
+				return nil, err
+			}
+		}
+		return appendThreadRest(b, t)
 	})
 }
 

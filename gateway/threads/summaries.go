@@ -2,6 +2,7 @@ package threads
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"runtime/debug"
 
@@ -45,4 +46,17 @@ func (api *API) addSummary(ctx context.Context, thread *event.ThreadSummary) (er
 	summary, err := api.Summaries.ThreadSummary(ctx, thread.ThreadID)
 	thread.Summary = &summary
 	return err
+}
+
+// appendSummary appends the field "summary" to the open JSON object of a thread.
+func (api *API) appendSummary(ctx context.Context, dst []byte, id event.ThreadID) ([]byte, error) {
+	if api.Summaries == nil {
+		return dst, nil
+	}
+	summary, err := api.Summaries.ThreadSummary(ctx, id)
+	if err != nil {
+		return nil, err
+	}
+	text, err := json.Marshal(summary)
+	return append(append(dst, `,"summary":`...), text...), err
 }

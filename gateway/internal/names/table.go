@@ -86,7 +86,7 @@ var routes = map[string]Route{
 
 	// Threads
 	"GET /v1/threads":                       {Query: words("prefix agent since until", Label, "children summary", paged, fresh)},
-	"GET /v1/threads/:threadId":             {Query: words("head messages known attachmentMark limit before", fresh)},
+	"GET /v1/threads/:threadId":             {Query: words("head messages known attachmentMark limit before summary", fresh)},
 	"PATCH /v1/threads/:threadId":           {Fields: words("metadata")},
 	"DELETE /v1/threads/:threadId":          {Query: words("cancel children")},
 	"GET /v1/threads/:threadId/transcript":  {Query: words("head", fresh)},
