@@ -40,6 +40,8 @@ type EarlierRecord struct {
 type EarlierSteps struct {
 	Steps []EarlierStep
 	Runs  []RunID // the runs whose records Steps contains
+	// Replayed are the failed runs whose work the present run does again from its beginning, as a retry would.
+	Replayed []RunID
 	// UndoneIn is the run that may have undone the kept steps after its failure. The present run must then begin no step.
 	UndoneIn RunID
 }

@@ -88,7 +88,13 @@ func Find(log Log, runs []*Run, present *Run) (event.EarlierSteps, error) {
 	if err != nil {
 		return event.EarlierSteps{}, err
 	}
-	return render(log, append(steps, findOtherSteps(history, journals)...), kept)
+	found, err := render(log, append(steps, findOtherSteps(history, journals)...), kept)
+	for _, j := range journals {
+		if j.isReplayed {
+			found.Replayed = append(found.Replayed, j.run.ID)
+		}
+	}
+	return found, err
 }
 
 // findOtherSteps returns the steps outside tools. No tool call identifies them, only their name. So it takes them only from runs with

@@ -12,7 +12,7 @@ const MaxBytes = 256 << 20
 
 // Branch is the runs that lead up to one run. Their indexes go back in time: 0 is that run.
 type Branch interface {
-	// Runs returns the ids of the runs, the newest first. The first own of them are the run and the failed runs that it retries.
+	// Runs returns the ids of the runs, the newest first. The first own of them are the run and the failed runs whose work it repeats.
 	Runs() (ids []event.RunID, own int)
 	// Records returns the records of the list in one run, the oldest first.
 	Records(index int) ([]*Record, error)

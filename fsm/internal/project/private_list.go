@@ -36,6 +36,10 @@ func (rd *PrivateListReader) PrivateList(ctx context.Context, id event.RunID, na
 }
 
 func (rd *PrivateListReader) privateListOnce(ctx context.Context, id event.RunID, name, known string) (list privatelist.List, err error) {
+	continued, err := rd.projections.earlierStepsOnce(ctx, id)
+	if err != nil {
+		return list, err
+	}
 	all, err := rd.projections.readBranchCandidates(ctx, id)
 	if err != nil {
 		return list, err
@@ -46,7 +50,7 @@ func (rd *PrivateListReader) privateListOnce(ctx context.Context, id event.RunID
 		return list, state.ErrThreadChanged // the run was deleted a moment ago
 	}
 	slices.Reverse(runs)
-	branch := &listBranch{ctx: ctx, name: name, all: all, runs: runs, prefetched: recentRuns}
+	branch := &listBranch{ctx: ctx, name: name, all: all, runs: runs, replayed: continued.Replayed, prefetched: recentRuns}
 	if branch.followsDeletedRun, err = rd.wasDeletedByRequest(missing); err != nil {
 		return list, err
 	}
@@ -86,6 +90,7 @@ type listBranch struct {
 	name              string
 	all               []*state.RunRead // the runs of the thread, in order of creation
 	runs              []*state.RunRead // those of the branch, the newest first
+	replayed          []event.RunID    // see [event.EarlierSteps]
 	followsDeletedRun bool
 	prefetched        int // the first of runs that no prefetch has covered
 }
@@ -94,7 +99,7 @@ type listBranch struct {
 func (b *listBranch) Runs() (ids []event.RunID, own int) {
 	for i, s := range b.runs {
 		ids = append(ids, s.Run.ID)
-		if i == 0 || own == i && b.runs[i-1].Run.Retries(s.Run) {
+		if i == 0 || own == i && (b.runs[i-1].Run.Retries(s.Run) || slices.Contains(b.replayed, s.Run.ID)) {
 			own++
 		}
 	}

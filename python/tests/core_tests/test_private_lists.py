@@ -12,7 +12,7 @@ import ledger
 import runlog
 from readers import SECRET, places_with_secret
 from seeds import seeds
-from stage import Stage, until
+from stage import Stage, resume_input, until
 
 
 def saving(change: Callable[[list[Any]], list[Any]], **options: Any) -> Any:
@@ -142,6 +142,33 @@ async def test_a_replay_gets_the_same_list_and_undoes_no_save(stage: Stage) -> N
     assert (await stage.take(saves_twice, await stage.log.retry(failed.run_id))).result == ["first"]
     assert (await stage.twice(saves_twice)).result == ["first", "inside"]
     assert await items_of_next_turn(stage) == ["first", "inside", "inside"]
+
+
+@pytest.mark.parametrize("saves_in_step", [False, True])
+@pytest.mark.parametrize("is_retried", [False, True])
+async def test_the_same_decision_again_counts_a_kept_step_once(
+    stage: Stage, saves_in_step: bool, is_retried: bool
+) -> None:
+    async def agent(run: runlog.Run) -> None:
+        saved = await run.recall("chat")
+        if "resume" not in run.input:
+            saved.save(["asked"])
+            return run.interrupt("ok", expects="approval")
+        if saves_in_step:
+            await run.step("pay", lambda _: saved.save([*saved.items, "paid"]))
+        else:
+            saved.save([*saved.items, await run.step("pay", lambda _: "paid")])
+        await run.step("mail", lambda _: 1 / len(ledger.entries("mended")))
+        return ledger.note(f"began with {saved.items}")
+
+    await stage.turn(agent, status="waiting")
+    yes = resume_input(*await stage.interrupts(), {"approved": True})
+    await stage.turn(agent, yes, "failed")
+    if is_retried:
+        failed = await stage.turn(agent, yes, "failed")
+    ledger.note("mended")
+    await stage.take(agent, await (stage.log.retry(failed.run_id) if is_retried else stage.ask(yes)))
+    assert (ledger.entries("began"), await items_of_next_turn(stage)) == (["began with ['asked']"], ["asked", "paid"])
 
 
 async def test_a_new_host_makes_the_save_that_the_first_has_not_reached(stage: Stage) -> None:
