@@ -15,7 +15,7 @@ The model reads that a closed call was interrupted. If its tool can have begun, 
 import re
 from collections.abc import Callable, Collection, Iterable
 from dataclasses import replace
-from typing import Any
+from typing import Any, cast
 
 from pydantic_ai import (
     DeferredToolRequests,
@@ -199,8 +199,8 @@ def _marks_of(result: Shown) -> set[str]:
 def _closing(call: ToolCallPart, *, warns: bool) -> ToolReturnPart:
     """Returns the result that Pydantic AI gives a call that has none."""
     [part] = repair_messages([ModelResponse([call])])[-1].parts
-    assert isinstance(part, ToolReturnPart)
-    return replace(part, content=f"{part.content} {EFFECT_WARNING}") if warns else part
+    closing = cast(ToolReturnPart, part)
+    return replace(closing, content=f"{closing.content} {EFFECT_WARNING}") if warns else closing
 
 
 def _without(requests: list[ModelMessage], matches: Callable[[ToolReturnPart], bool]) -> list[ModelMessage]:
