@@ -22,6 +22,7 @@ import { failRun } from "./failure-reporting.js";
 import { outcomeOfCopy } from "./tools/copied-results.js";
 import { matchEarlierByArguments, matchEarlierById } from "./tools/earlier-tool-call-matching.js";
 import { durableToolNames, expectedCallsOf, nameByDurableTool } from "./tools/expected-tool-calls.js";
+import { rejectingFieldsOf } from "./tools/library-context-check.js";
 import { callerOf, endedText, isInTool } from "./run-binding.js";
 import { matchCallOfThisRun } from "./tools/tool-call-matching.js";
 import { pairingOf } from "./tools/tool-result-pairing.js";
@@ -35,7 +36,7 @@ export const durableTool = (/** @type {string} */ name, /** @type {Function} */ 
 
   const tool = async (/** @type {any} */ args, /** @type {any[]} */ ...context) => {
     const caller = callerOf();
-    const work = (/** @type {unknown} */ step) => fn(args, step, ...context);
+    const work = (/** @type {unknown} */ step) => fn(args, rejectingFieldsOf(step, context[0], name), ...context);
     if (!caller) return work(stepOutsideRuns());
     if (caller === "ended") throw new RunlogError("run_ended", endedText);
     if (!isBound()) {
