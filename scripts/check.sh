@@ -159,6 +159,7 @@ plan_file() {
     ;;
   *.py | python/*.toml) plan_python "$1" ;;
   ui/*) plan_javascript "$1" page ;;
+  examples/recipes/*.js) plan_javascript "$1" models ;;
   js/* | package*.json | examples/research/*) plan_javascript "$1" js ;;
   .ci/run | scripts/suites.sh | scripts/check.sh)
     plan .ci/lint scripts

@@ -15,8 +15,33 @@ const system = "You sell pizza.";
 const question = "Two, please.";
 const boundTo = (run, pay) => ({ fetch: fetchFor(run), charge: bindToRun(durableTool("charge", pay), run) });
 
+/** A field of what each library passes to a tool after its arguments. With Google's SDK, the program calls the tool. */
+const contextFields = {
+  openai: "messages",
+  "@anthropic-ai/sdk": "toolUse",
+  "OpenAI Agents": "context",
+  "LangChain.js": "configurable",
+  Mastra: "requestContext",
+};
+
 for (const [name, create] of Object.entries(libraries)) {
   describe(name, () => {
+    const field = contextFields[name];
+    if (field) {
+      it("gives a tool its context after the step, and fails the run if the tool mixes them up", async () => {
+        const playWith = (pay) => {
+          const { url } = mock.script({ turns });
+          return play(async (run) => (await create({ url, stream: true, ...boundTo(run, pay) }))(system, question));
+        };
+        const right = await playWith((_, step, context) => `${field in { ...step }} ${field in context}`);
+        assert.equal(right.result, "Paid: false true, false true", right.error);
+
+        const tenants = [];
+        const wrong = await playWith((_, context) => tenants.push(context[field]?.tenant));
+        assert.deepEqual([wrong.status, wrong.error.code, tenants], ["failed", "wrong_argument", []]);
+      });
+    }
+
     for (const stream of [true, false]) {
       it(`writes the conversation and the tokens, ${stream ? "with" : "without"} a stream`, async () => {
         const { url, requests } = mock.script({ turns });
