@@ -148,7 +148,7 @@ type MemberOf<T> = T extends unknown ? keyof T : never;
  * docs/reference/errors.md, or `unreachable`, `cancelled`, `released`, `not_completed`, `run_timeout`,
  * `too_many_takeovers`, `steps_diverged`, `steps_unordered`, `context_lost`, `interrupt_outdated`,
  * `edit_not_supported`, `unclear_decision`, `approved_call_skipped`, `tool_not_durable`, `tool_call_skipped`,
- * `model_call_failed`, `wrong_client`, `result_dropped`, `no_first_input` or `callback_failed`.
+ * `model_call_failed`, `wrong_client`, `wrong_argument`, `result_dropped`, `no_first_input` or `callback_failed`.
  */
 export declare class RunlogError extends Error {
   constructor(code: string, message: string, details?: { problem?: Record<string, any>; cause?: unknown });
