@@ -27,6 +27,8 @@ class Approval:
     """What the approver wants in place of all arguments."""
     reason: str | None
     """The `reason` in the payload."""
+    payload: Any
+    """The whole payload of the decision."""
     _execution: Execution = field(repr=False, compare=False)
 
     def fail_as_outdated(self) -> RunlogError:
@@ -76,6 +78,7 @@ async def _approval_of(execution: Execution, decision: Decision, allow_untrusted
         arguments=call["arguments"],
         edited_arguments=edit,
         reason=reason if isinstance(reason, str) and reason else None,
+        payload=decision.payload,
         _execution=execution,
     )
 

@@ -6,6 +6,7 @@ from typing import Any, Self
 from .._api_types import JsonObject
 from .._breaks import has_reached_no_model
 from ._model_calls import ModelCall
+from ._provider_reports import gemini_report
 from ._step_usage_check import checked_usage
 
 
@@ -23,6 +24,10 @@ class ReportedCall:
         """
         self._report = {}
         self._report = checked_usage(tokens)
+
+    def gemini_usage(self, reply: dict[str, Any], tokens: dict[str, Any] | None = None) -> None:
+        """Like `usage`, but reads the counts from the JSON of a reply of Gemini. `tokens` replaces some of them."""
+        self._report = gemini_report(reply) | (tokens or {})
 
     def __enter__(self) -> Self:
         return self
