@@ -13,11 +13,14 @@ from google.adk.agents.readonly_context import ReadonlyContext
 from google.adk.apps import App
 from google.adk.auth.auth_tool import AuthConfig
 from google.adk.code_executors import BuiltInCodeExecutor
-from google.adk.models import LlmRequest
+from google.adk.models.llm_request import LlmRequest
 from google.adk.planners import BuiltInPlanner
 from google.adk.plugins import BasePlugin
-from google.adk.tools import AgentTool, BaseTool, FunctionTool, ToolContext
+from google.adk.tools.agent_tool import AgentTool
+from google.adk.tools.base_tool import BaseTool
 from google.adk.tools.base_toolset import BaseToolset
+from google.adk.tools.function_tool import FunctionTool
+from google.adk.tools.tool_context import ToolContext
 from google.adk.workflow import BaseNode, Workflow
 from pydantic import BaseModel
 
@@ -107,7 +110,9 @@ class _Copier:
 
     def _has_plugin_with(self, callback: str) -> bool:
         """`on_event_callback` can change everything."""
-        methods = [(getattr(plugin, name), name) for plugin in self._plugins for name in (callback, "on_event_callback")]
+        methods = [
+            (getattr(plugin, name), name) for plugin in self._plugins for name in (callback, "on_event_callback")
+        ]
         return any(getattr(method, "__func__", None) is not getattr(BasePlugin, name) for method, name in methods)
 
 

@@ -20,7 +20,7 @@ from pydantic_core import PydanticSerializationError, to_jsonable_python
 import runlog
 
 from ._reader_events import text_of
-from ._transcript import Shown, events_of, parts_of
+from ._transcript import events_of, parts_of
 
 
 class History:
@@ -79,7 +79,7 @@ class History:
         self.save()
 
     def note_question(self) -> None:
-        """From the next save on, the question is part of the history, also if a plugin rejects it."""
+        """From the next save on, later turns leave the question to the session."""
         if self._asked:
             self._mark["seen"] = self._asked[-1]["id"]
 
@@ -115,11 +115,12 @@ class History:
 
 def is_question(event: Event) -> bool:
     """Returns whether an event is a message of the user, and not a decision or the input of a workflow's node."""
-    return event.author == "user" and bool(event.content) and not (event.get_function_responses() or event.branch)
+    is_message = event.author == "user" and bool(event.content)
+    return is_message and not (event.get_function_responses() or event.node_info.path)
 
 
 def json_of_state(state: dict[str, Any]) -> dict[str, Any]:
-    """Returns the values that outlast a turn, as a database would keep them. ADK would store the `repr` of an object."""
+    """Returns the values that outlast a turn, as a database keeps them. ADK would store the `repr` of an object."""
     found = {}
     for key, value in state.items():
         try:

@@ -5,7 +5,7 @@ from contextlib import aclosing
 from typing import Any, Literal
 
 from google.adk import Event, Runner
-from google.adk.agents.run_config import RunConfig, StreamingMode
+from google.adk.agents.run_config import RunConfig, StreamingMode  # type: ignore[attr-defined]
 from google.adk.apps import App
 from google.adk.artifacts import BaseArtifactService
 from google.adk.auth.credential_service.base_credential_service import BaseCredentialService
@@ -95,9 +95,13 @@ async def invoke(
         options: dict[str, Any] = {"new_message": message, "state_delta": state_delta, "run_config": run_config}
         if message is history.question:
             history.note_question()
-        async with aclosing(runner.run_async(user_id=user_id, session_id=run.thread_id, **options)) as events:
-            async for _ in events:
-                pass
+        try:
+            async with aclosing(runner.run_async(user_id=user_id, session_id=run.thread_id, **options)) as events:
+                async for _ in events:
+                    pass
+        except Exception:
+            history.save()  # a question that a plugin has rejected must not come again with the next one
+            raise
 
     _check_end(history.events[first_new:])
     ask_for_approvals(run, history.events[first_new:], approvals_need)

@@ -1,10 +1,10 @@
 """ADK's confirmations as interrupts, and what becomes of the calls of the session that have no result yet.
 
-    this run approves the call            it runs, and `run.tool` knows what an earlier run has done with it
-    the transcript has its result         the model gets that
-    this run denies it                    ADK gets the denial
-    it waits for a person or a client     it stays as it is
-    none of these                         the model reads that it was cut off. ADK would hide the call
+this run approves the call            it runs, and `run.tool` knows what an earlier run has done with it
+the transcript has its result         the model gets that
+this run denies it                    ADK gets the denial
+it waits for a person or a client     it stays as it is
+none of these                         the model reads that it was cut off. ADK would hide the call
 """
 
 import json
@@ -109,7 +109,8 @@ class OpenCalls:
             self.are_waiting |= not one.is_overtaken
 
     def _answer(self, one: _Call, approval: runlog.Approval) -> None:
-        assert one.request is not None and one.request.args is not None
+        assert one.request is not None
+        assert one.request.args is not None
         if approval.is_approved:  # the tool gets what the approver has seen or chosen
             edit = approval.edited_arguments
             one.call.args = json.loads(approval.arguments) if edit is None else edit

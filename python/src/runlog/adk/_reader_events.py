@@ -9,7 +9,7 @@ from collections import Counter
 from typing import Any
 
 from google.adk import Event
-from google.adk.models import LlmResponse
+from google.adk.models.llm_response import LlmResponse
 from google.genai.types import Content, FunctionCall
 from pydantic_core import to_json
 
@@ -55,7 +55,7 @@ class ReaderEvents:
 
     async def publish(self, event: Event, decided: set[str]) -> None:
         """`decided` has the calls that no longer wait for a confirmation."""
-        if event.error_code:
+        if event.error_code and not event.content:
             self._failed_agents.add(event.author)
         if event.author == "user" or not event.content:
             return

@@ -6,7 +6,8 @@ from dataclasses import dataclass
 from typing import Any
 
 from google.adk.events import EventActions
-from google.adk.tools import BaseTool, ToolContext
+from google.adk.tools.base_tool import BaseTool
+from google.adk.tools.tool_context import ToolContext
 
 import runlog
 
