@@ -29,7 +29,7 @@ DAY = 86_400
 TWO_INTERRUPTS = json.loads((TESTS / "../../conformance/two-interrupts.json").read_text())
 ANSWERS = [(row["payload"], row["means"]) for row in json.loads((TESTS / "../../conformance/answers.json").read_text())]
 
-_SLOW_IMPORTS = ("agents", "anthropic", "google.genai", "httpx", "langgraph.prebuilt", "openai")
+_SLOW_IMPORTS = ("agents", "anthropic", "google.adk.runners", "google.genai", "httpx", "langgraph.prebuilt", "openai")
 
 
 async def until(condition: Callable[[], Any]) -> Any:

@@ -1,7 +1,5 @@
 """What would make a chat silently wrong fails before the first model request."""
 
-import ast
-import importlib
 from pathlib import Path
 from typing import Any
 
@@ -11,6 +9,7 @@ from pydantic_ai import AbstractToolset, Agent
 from pydantic_ai.toolsets import DynamicToolset
 
 import runlog.pydantic_ai
+from public_names import private_names_in
 from runlog.pydantic_ai import RunlogDurability, invoke
 from stage import Stage
 
@@ -57,31 +56,4 @@ async def test_the_capability_changes_nothing_outside_a_run() -> None:
     "file", sorted(Path(runlog.pydantic_ai.__file__).parent.glob("*.py")), ids=lambda file: file.name
 )
 def test_the_adapter_uses_only_public_names(file: Path) -> None:
-    def is_private(name: str) -> bool:
-        return name.startswith("_") and not name.endswith("__")
-
-    module = importlib.import_module(f"runlog.pydantic_ai.{file.stem}")
-    classes = [
-        value for value in vars(module).values() if isinstance(value, type) and value.__module__ == module.__name__
-    ]
-    inherited = {name for cls in classes for base in cls.__mro__[1:] for name in vars(base)}
-    names = []
-    for node in ast.walk(ast.parse(file.read_text())):
-        match node:
-            case ast.ImportFrom(level=0, module=source, names=aliases):
-                names += [*source.split("."), *(alias.name for alias in aliases)]
-            case ast.ImportFrom(level=level):
-                assert level == 1, "it imports a module of runlog"
-            case ast.Import(names=aliases):
-                names += [part for alias in aliases for part in alias.name.split(".")]
-            case (
-                ast.Attribute(value=ast.Name(id="self"), attr=name)
-                | ast.FunctionDef(name=name)
-                | ast.AsyncFunctionDef(name=name)
-            ):
-                names += inherited & {name}
-            case ast.Attribute(value=ast.Name(id="runlog"), attr=name):
-                assert name in runlog.__all__
-            case ast.Attribute(attr=name) | ast.Constant(value=str(name)):
-                names.append(name)
-    assert [*filter(is_private, names)] == []
+    assert private_names_in(file) == []
