@@ -31,6 +31,8 @@ License-File: LICENSE
 Requires-Python: >=3.13
 Requires-Dist: h11<1,>=0.14
 Requires-Dist: httpx<1,>=0.28
+Provides-Extra: adk
+Requires-Dist: google-adk<3,>=2.17; extra == 'adk'
 Provides-Extra: handler
 Requires-Dist: cryptography>=42; extra == 'handler'
 Provides-Extra: langgraph

@@ -67,6 +67,6 @@ if not TYPE_CHECKING:  # type checkers would accept every name
 
     def __getattr__(name: str) -> object:
         """Imports an integration, and so its framework, at the first use."""
-        if name in ("fastapi", "langgraph", "models", "openai_agents", "pydantic_ai"):
+        if name in ("adk", "fastapi", "langgraph", "models", "openai_agents", "pydantic_ai"):
             return importlib.import_module(f"{__name__}.{name}")
         raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
