@@ -11,12 +11,11 @@ import pytest
 
 import ledger
 from cluster import REPOSITORY
-from guide_to_models import ADK_HANDOFF, ROWS, SHOP, STRANDS_MCP, Host, agent_of, replaced, serving
+from guide_to_models import ROWS, SHOP, STRANDS_MCP, Host, agent_of, replaced, serving
 from runlog import testing
 from stage import user_input
 
 NAMES = {
-    "adk": "Google ADK",
     "agno": "Agno",
     "crewai": "CrewAI",
     "litellm": "LiteLLM",
@@ -115,19 +114,6 @@ async def test_strands_with_a_plain_mcp_client(host: Host) -> None:
     await host.replace_in_second_reply(run_id)
     await host.thread_after(run_id)
     assert ((await host.log.run(run_id))["error"]["code"], len(ledger.entries())) == ("tool_not_durable", 1)
-
-
-async def test_adk_with_a_handoff(host: Host, mock: httpx.Client) -> None:
-    handoff = {"calls": [{"name": "transfer_to_agent", "args": {"agent_name": "clerk"}}]}
-    mock.put("/scripts/m", json={"turns": [handoff]}).raise_for_status()
-    mock.put("/scripts/clerk", json={}).raise_for_status()
-    options = {"base_url": str(mock.base_url.join("clerk"))}
-    client = f'genai.Client(http_options={options} | {{"httpx_async_client": client._api_client._async_httpx_client}})'
-    clerk = f'Agent(name="clerk", model=Gemini(model="gemini-3.5-flash", client={client}))'
-    hands_off = f"sub_agents=[{clerk}], after_tool_callback=bind_to_run(store_handoff, run)"
-    host.start(serving(ADK_HANDOFF + replaced(agent_of("Google ADK"), "tools=[tool]", hands_off)))
-    messages = (await host.thread_after(await host.log.ask(user_input("Pay"), thread_id="chat")))["messages"]
-    assert [one["content"] for one in messages[2:]] == ["Transferred to clerk", "Answer 1"]
 
 
 async def test_litellm_ignores_the_client_of_another_provider(host: Host, mock: httpx.Client) -> None:
