@@ -11,19 +11,11 @@ import pytest
 
 import ledger
 from cluster import REPOSITORY
-from guide_to_models import ADK_HANDOFF, ROWS, SHOP, STRANDS_MCP, Host, agent_of, replaced, serving
+from guide_to_models import ADK_HANDOFF, ROWS, Host, agent_of, replaced, serving
 from runlog import testing
 from stage import user_input
 
-NAMES = {
-    "adk": "Google ADK",
-    "agno": "Agno",
-    "crewai": "CrewAI",
-    "litellm": "LiteLLM",
-    "llamaindex": "LlamaIndex",
-    "microsoft": "Microsoft Agent Framework",
-    "strands": "Strands",
-}
+NAMES = {"adk": "Google ADK"}
 assert {*NAMES.values()} == {*ROWS}
 
 PAYS = [{"calls": [{"name": "charge", "args": {"euros": 30}}]}, {"text": "Reply {n}: {results}"}]
@@ -36,11 +28,6 @@ def tool_key():
     return key_of_step()
 """
 NO_TELEMETRY = {
-    "CREWAI_DISABLE_TELEMETRY": "true",
-    "CREWAI_TRACING_ENABLED": "false",
-    "LITELLM_LOCAL_MODEL_COST_MAP": "True",
-    "LITELLM_LOCAL_ANTHROPIC_BETA_HEADERS": "True",
-    "AWS_EC2_METADATA_DISABLED": "true",
     "NO_GCE_CHECK": "true",
     "OTEL_SDK_DISABLED": "true",
 }
@@ -97,26 +84,6 @@ async def test_a_row_survives_a_kill_and_replies_again(host: Host, name: str) ->
     assert_each_turn_has_paid_once(host, await two_turns(host, serving(agent_of(NAMES[name]) + NOTES_PAYMENTS)))
 
 
-def with_shop(client: str) -> str:
-    """Returns the program for Strands with the MCP server instead of its own tool."""
-    imports = "import mcp, sys\n"
-    server = f"mcp.StdioServerParameters(command=sys.executable, args={SHOP!r}, env=dict(os.environ))"
-    agent = replaced(agent_of("Strands"), "strands.tool(tool)", f"{client}lambda: mcp.stdio_client({server}))")
-    return serving(imports + STRANDS_MCP + agent).replace("@durable_tool\n", "")
-
-
-async def test_strands_with_a_durable_mcp_client(host: Host) -> None:
-    assert_each_turn_has_paid_once(host, await two_turns(host, with_shop("DurableMCPClient(run, ")))
-
-
-async def test_strands_with_a_plain_mcp_client(host: Host) -> None:
-    run_id = await host.log.ask(user_input("Pay"), thread_id="chat")
-    host.start(with_shop("MCPClient("))
-    await host.replace_in_second_reply(run_id)
-    await host.thread_after(run_id)
-    assert ((await host.log.run(run_id))["error"]["code"], len(ledger.entries())) == ("tool_not_durable", 1)
-
-
 async def test_adk_with_a_handoff(host: Host, mock: httpx.Client) -> None:
     handoff = {"calls": [{"name": "transfer_to_agent", "args": {"agent_name": "clerk"}}]}
     mock.put("/scripts/m", json={"turns": [handoff]}).raise_for_status()
@@ -128,13 +95,3 @@ async def test_adk_with_a_handoff(host: Host, mock: httpx.Client) -> None:
     host.start(serving(ADK_HANDOFF + replaced(agent_of("Google ADK"), "tools=[tool]", hands_off)))
     messages = (await host.thread_after(await host.log.ask(user_input("Pay"), thread_id="chat")))["messages"]
     assert [one["content"] for one in messages[2:]] == ["Transferred to clerk", "Answer 1"]
-
-
-async def test_litellm_ignores_the_client_of_another_provider(host: Host, mock: httpx.Client) -> None:
-    mock.put("/scripts/m", json={}).raise_for_status()
-    provider = '"deepseek/deepseek-chat", "api_base": os.environ["OPENAI_BASE_URL"], "api_key": "none"'
-    host.start(serving(replaced(agent_of("LiteLLM"), '"openai/gpt-4.1"', provider)))
-    messages = (await host.thread_after(await host.log.ask(user_input("Pay"), thread_id="chat")))["messages"]
-    host.kill()
-    assert (len(messages), len(host.requests())) == (1, 1)
-    assert "transport_for has had no model request" in host.printed
