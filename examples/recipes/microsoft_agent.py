@@ -59,7 +59,8 @@ async def agent(run: runlog.Run) -> None:
         responses = [one.to_function_approval_response(bool(turn.decisions[id])) for id, one in requests.items()]
         prompt = [Message("user", responses)]
     else:
-        history, state, prompt = turn.history, turn.state, [*map(message_of, turn.messages)]
+        failed = {one.get("toolCallId") for one in run.messages if (one.get("metadata") or {}).get("failed")}
+        history, state, prompt = turn.history, turn.state, [message_of(one, failed) for one in turn.messages]
     session = AgentSession.from_dict({"session_id": run.thread_id, "state": state | {HISTORY: {"messages": history}}})
 
     openai = AsyncOpenAI(http_client=DefaultAsyncHttpxClient(transport=transport_for(run)))
@@ -107,11 +108,12 @@ def call_of(request: Content) -> str:
     return request.function_call.call_id
 
 
-def message_of(one: Json) -> Message:
-    """Converts a message of the transcript."""
+def message_of(one: Json, failed: set[str | None]) -> Message:
+    """Converts a message of the transcript. The framework hides the exceptions of `failed` calls from the model."""
     text = text_of(one)
     if one["role"] == "tool":
-        return Message("tool", [Content.from_function_result(one["tool_call_id"], result=text)])
+        result = "Error: Function failed." if one["tool_call_id"] in failed else text
+        return Message("tool", [Content.from_function_result(one["tool_call_id"], result=result)])
     calls = [Content.from_function_call(call["id"], **call["function"]) for call in one.get("tool_calls", ())]
     return Message(one["role"], [text, *calls] if text else calls)
 

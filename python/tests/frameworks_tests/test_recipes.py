@@ -64,11 +64,12 @@ class Chat:
         self.stage, self.recipe = stage, importlib.import_module(f"{name}_agent")
         self.has_state = name in WITH_STATE
         self.rounds = [[ADD], [CHARGE]] if self.has_state else [[CHARGE]]
+        self.extras: dict[str, str] = {}  # of each reply
         self._script_url = f"{mock_url}/scripts/m"
         self.script()
 
     def script(self, *rounds: list[Any], faults: Any = ()) -> None:
-        turns = [*({"calls": calls} for calls in rounds or self.rounds), REPLY]
+        turns = [turn | self.extras for turn in [*({"calls": calls} for calls in rounds or self.rounds), REPLY]]
         httpx.put(self._script_url, json={"turns": turns, "faults": faults}).raise_for_status()
 
     def requests(self) -> list[Any]:
@@ -167,6 +168,15 @@ async def test_three_turns_have_the_prompts_of_the_plain_framework(chat: Chat, n
     if chat.has_state:
         assert chat.last_cart() == ["seeds", "pot"]
     await assert_like_plain(chat, name, TURNS)
+
+
+@every_recipe
+async def test_reasoning_comes_back_as_in_the_plain_framework(chat: Chat, name: str) -> None:
+    chat.extras = {"reasoning": "Thought {n}"}
+    chat.script()
+    for text, approves in TURNS[:2]:
+        await chat.turn(text, approves)
+    await assert_like_plain(chat, name, TURNS[:2])
 
 
 @recipes_with_state
@@ -318,7 +328,8 @@ async def test_the_error_of_a_model_fails_the_run(chat: Chat) -> None:
 def recipe_of_last_release(title: str) -> str:
     commit = subprocess.check_output([REPOSITORY / "scripts/releases.sh", "last"], text=True).strip()
     guide = subprocess.check_output(["git", "show", f"{commit}:docs/howto/models.md"], cwd=REPOSITORY, text=True)
-    program, first_lines, *_ = re.findall(r"```python\n(.*?)```", guide, re.DOTALL)
+    program, *blocks = re.findall(r"```python\n(.*?)```", guide, re.DOTALL)
+    first_lines = next(block for block in blocks if block.startswith("@durable_tool\nasync def charge"))
     [block] = re.findall(rf"#### {title}\n\n```python\n(.*?)```", guide, re.DOTALL)
     imports, lines = block.split("\n\n", 1)
     return replaced(
@@ -395,7 +406,7 @@ async def test_hooks_ask_for_approval_and_mask_a_result(chat: Chat, monkeypatch:
     chat.script([ADD])
     for text, approves in TURNS:
         await chat.turn(text, approves)
-    assert await chat.stage.contents("tool") == ["Masked", "tool cancelled by user", "Masked"]
+    assert await chat.stage.contents("tool") == ["Masked", "Tool cancelled by hook", "Masked"]
     await assert_like_plain(chat, "strands", TURNS, [ADD])
 
 
@@ -428,3 +439,30 @@ async def test_the_host_warns_if_another_provider_ignores_the_client(
     await chat.run("soil", "completed")
     assert (await chat.stage.roles(), len(chat.requests())) == (["user"], 1)
     assert "transport_for has had no model request" in warned.text
+
+
+@pytest.mark.parametrize("name", ["microsoft"])
+async def test_the_model_does_not_get_an_exception_after_a_stop(chat: Chat, monkeypatch: pytest.MonkeyPatch) -> None:
+    def charge(euros: float) -> str:
+        raise ValueError("password hunter2")
+
+    monkeypatch.setattr(chat.recipe, "TOOLS", [charge])
+    chat.script([CHARGE], faults=[None, HANG])
+    await chat.stop_in_request(2, "soil")
+    await chat.run("seeds", "completed")
+    assert (chat.last_prompt().count("Error: Function failed."), "hunter2" in chat.last_prompt()) == (2, False)
+
+
+@pytest.mark.parametrize("name", ["agno", "llamaindex", "microsoft"])
+async def test_a_picture_in_a_result_fails_the_run(chat: Chat, name: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    def draw() -> Any:
+        """Draws a picture."""
+        if name == "agno":
+            return chat.recipe.ToolResult(content="", images=[{"content": b"picture"}])
+        if name == "microsoft":
+            return chat.recipe.Content.from_data(b"picture", "image/png")
+        return importlib.import_module("llama_index.core.llms").ImageBlock(image=b"picture")
+
+    monkeypatch.setattr(chat.recipe, "TOOLS", [draw])
+    chat.script([{"name": "draw", "args": {}}])
+    assert "stores only text" in str((await chat.run("soil", "failed")).error)
