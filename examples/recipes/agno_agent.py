@@ -52,7 +52,7 @@ async def agent(run: runlog.Run) -> None:
     """Runs one turn, or the rest of it after an approval."""
     if not (turn := await Turn.begin(run)):
         return
-    db = InMemoryDb()
+    db = InMemoryDb()  # type: ignore[no-untyped-call]
     runs = [*map(RunOutput.from_dict, copy.deepcopy(turn.history + turn.paused))]  # from_dict empties its argument
     db.upsert_session(AgentSession(run.thread_id, agent_id="cashier", session_data={}, runs=[*runs]))
     state = (runs[-1].session_state or {}) if turn.paused else turn.state
@@ -82,7 +82,7 @@ async def resume(cashier: Agent, paused: RunOutput, turn: Turn, state: Json) -> 
     """Continues a run of Agno with the decisions."""
     for requirement in paused.active_requirements:
         if turn.decisions[call_of(requirement)]:
-            requirement.confirm()
+            requirement.confirm()  # type: ignore[no-untyped-call]
         else:
             requirement.reject()
     run_id, session_id = str(paused.run_id), str(paused.session_id)
@@ -112,7 +112,7 @@ class DurableChat(OpenAIChat):
                 raise TypeError(f"This recipe stores only text. Let {function_call.function.name} return that.")
             return str(function_call.result)
 
-        timer = Timer()
+        timer = Timer()  # type: ignore[no-untyped-call]
         try:
             with timer:
                 function_call.result = await self.run.tool(str(function_call.call_id), call, context=self.state)

@@ -24,7 +24,7 @@ async def agent(run: runlog.Run) -> None:
     """Runs one turn."""
     llm = LLM(model="openai/gpt-5.5")
     # This is private, but `client_params` raises for an HTTP client.
-    llm._client = OpenAI(http_client=DefaultHttpxClient(transport=transport_for(run)))  # type: ignore[attr-defined]
+    llm._client = OpenAI(http_client=DefaultHttpxClient(transport=transport_for(run)))
     tools = [tool(bind_to_run(charge, run))]
     cashier = Agent(role="Cashier", goal="Take payments", backstory="You work in a shop.", llm=llm, tools=tools)
     if cashier.conversational or cashier.state or cashier.tools_requiring_approval:

@@ -37,7 +37,7 @@ async def add_to_cart(ctx: Context, item: str) -> Json:
 
 async def charge(ctx: Context, euros: float) -> str:
     """Charges the customer, and empties the cart."""
-    question = InputRequiredEvent(prefix=f"Charge {euros} euros?")
+    question = InputRequiredEvent(prefix=f"Charge {euros} euros?")  # type: ignore[call-arg]
     if (await ctx.wait_for_event(HumanResponseEvent, waiter_event=question)).response != "yes":  # or "no"
         return "The customer has declined."
     await ctx.store.set("cart", [])
@@ -106,7 +106,7 @@ class DurableAgent(FunctionAgent):
                 raise ToolError(output.content)
             if not all(isinstance(block, TextBlock) for block in output.blocks):
                 raise TypeError(f"This recipe stores only text. Let {ev.tool_name} return that.")
-            return output.content
+            return str(output.content)
 
         await read_state(ctx, state)
         try:
@@ -152,7 +152,7 @@ class ToolContext:
         self._has_waited = True
         if self._decision is None:
             raise Question(getattr(waiter_event, "prefix", "Run this tool?"))
-        return HumanResponseEvent(response="yes" if self._decision else "no")
+        return HumanResponseEvent(response="yes" if self._decision else "no")  # type: ignore[call-arg]
 
 
 async def history_in(ctx: Context) -> list[Json]:
