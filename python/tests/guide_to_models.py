@@ -16,7 +16,7 @@ from stage import until
 
 _GUIDE = (REPOSITORY / "docs/howto/models.md").read_text()
 _BLOCKS = re.findall(r"```python\n(.*?)```", _GUIDE, re.DOTALL)
-OWN_LOOP, _FIRST_LINES, *_, _MCP_CALL, STRANDS_MCP, ADK_HANDOFF = _BLOCKS
+OWN_LOOP, _FIRST_LINES, *_, _MCP_CALL, ADK_HANDOFF = _BLOCKS
 ROWS = dict(re.findall(r"^\| \[([\w ]+)]\S+ \| (.* \| .*) \|.*\|$", _GUIDE, re.MULTILINE))
 """For each framework of the table, its cells about the client and the history."""
 
