@@ -15,10 +15,7 @@ from runlog import testing
 from stage import until
 
 _GUIDE = (REPOSITORY / "docs/howto/models.md").read_text()
-_BLOCKS = re.findall(r"```python\n(.*?)```", _GUIDE, re.DOTALL)
-OWN_LOOP, _FIRST_LINES, *_, _MCP_CALL, STRANDS_MCP = _BLOCKS
-ROWS = dict(re.findall(r"^\| \[([\w ]+)]\S+ \| (.* \| .*) \|.*\|$", _GUIDE, re.MULTILINE))
-"""For each framework of the table, its cells about the client and the history."""
+OWN_LOOP, _MCP_CALL = re.findall(r"```python\n(.*?)```", _GUIDE, re.DOTALL)
 
 SHOP = [str(REPOSITORY / "python/tests/shop_server.py")]
 """The arguments with which Python starts an MCP server."""
@@ -32,14 +29,6 @@ def replaced(code: str, old: str, new: str) -> str:
 def serving(agent: str) -> str:
     """Returns the first example with another agent."""
     return replaced(OWN_LOOP, "async def main", f"{agent}\nasync def main")
-
-
-def agent_of(framework: str) -> str:
-    """Returns the imports, the tool and the agent for a row of the table."""
-    [block] = re.findall(rf"#### {framework}\n\n```python\n(.*?)```", _GUIDE, re.DOTALL)
-    imports, lines = block.split("\n\n", 1)
-    assert all(code in lines for code in re.findall("`(.*?)`", ROWS[framework])), "the table has other code"
-    return f"{imports}\n{_FIRST_LINES}{textwrap.indent(lines, '    ')}\n"
 
 
 def with_mcp() -> str:
