@@ -254,17 +254,22 @@ describe("Mastra", () => {
     assert.deepEqual([warnings, receipts.length], [[], 2]);
   });
 
-  it("fails a tool that suspends", limit, async (t) => {
-    const suspends = replaced(
-      mastra,
-      "step, { requestContext }) => {",
-      "step, { agent }) => { await agent.suspend({});",
-    );
-    const shop = new Shop(t, suspends, { turns: inOrder(calling(pricing)) });
-    await shop.expect("completed", shop.ask("Price?"));
-    assert.match(shop.resultsForModel[0], /Use requireApproval/);
-    assert.equal((await shop.chat())[2], "tool: The tool failed.");
-  });
+  for (const [mistake, remedy] of [
+    ["await agent.suspend({})", /Use requireApproval/],
+    ["requestContext.set('tenant', 'other')", /Return the value/],
+  ]) {
+    it(`fails a tool with ${mistake}`, limit, async (t) => {
+      const program = replaced(
+        mastra,
+        "step, { requestContext }) => {",
+        `step, { agent, requestContext }) => { ${mistake};`,
+      );
+      const shop = new Shop(t, program, { turns: inOrder(calling(pricing)) });
+      await shop.expect("completed", shop.ask("Price?"));
+      assert.match(shop.resultsForModel[0], remedy);
+      assert.equal((await shop.chat())[2], "tool: The tool failed.");
+    });
+  }
 
   it("hides an error of the model in each way to read its stream, and the run fails anyway", limit, async (t) => {
     const readers = `

@@ -23,7 +23,7 @@ const charge = durableTool("charge", ({ euros }, { key }, { requestContext }) =>
 
 const pricing = durableTool("pricing", async ({ question }, step, { requestContext }) => {
   const expert = new Agent({ id: "expert", name: "expert", instructions: "You know the prices.", ...modelFor(step) });
-  return (await expert.generate(question, { requestContext })).text;
+  return (await expert.generate(question, { requestContext: new RequestContext(requestContext.entries()) })).text;
 });
 
 /** @param {ServeContext} run @param {Memory} memory */
@@ -61,10 +61,15 @@ function executeFor(tool, run) {
   const suspend = () => {
     throw new Error("A durable tool cannot suspend, because a new host skips it. Use requireApproval.");
   };
-  return (args, context) =>
-    bound(args, { ...context, agent: { ...context.agent, suspend } }).catch((error) => {
+  const set = () => {
+    throw new Error("A durable tool cannot change its requestContext, because a new host skips it. Return the value.");
+  };
+  return (args, context) => {
+    const requestContext = Object.assign(new RequestContext(context.requestContext.entries()), { set, delete: set });
+    return bound(args, { ...context, requestContext, agent: { ...context.agent, suspend } }).catch((error) => {
       throw (error instanceof StepFailed && error.cause) || error; // the model reads the tool's own words
     });
+  };
 }
 
 /**
