@@ -24,6 +24,7 @@ async def agent(run: runlog.Run) -> None:
     async def reply(step: runlog.Step) -> None:
         step.text(" ".join(texts) or "Welcome")
         await ledger.reach(order)
+        assert order != "fail"
         for name in {"ask": ["locate"], "pay": ["locate", "pay"], "pay much": ["pay"]}.get(order, []):
             step.tool_call(name, name, {"turn": len(texts)})
 
@@ -140,6 +141,40 @@ async def test_a_reload_follows_the_open_run_and_then_loads_the_chat(frontend: F
     assert [text_in(await events_of(response)) for response in responses] == ["a", "a"]
     _, snapshot, _ = await frontend.post()
     assert ([one["content"] for one in snapshot["messages"]], await frontend.run_count()) == (["a", "a"], 1)
+
+
+async def test_loading_a_new_chat_starts_no_run(frontend: Frontend) -> None:
+    events = await frontend.post()
+    assert ([event["type"] for event in events], await frontend.run_count()) == (["RUN_STARTED", "RUN_FINISHED"], 0)
+
+
+async def test_a_reload_shows_the_error_of_the_last_run(frontend: Frontend) -> None:
+    *_, live = await frontend.post(user("fail"))
+    *_, loaded = await frontend.post()
+    assert loaded == {"type": "RUN_ERROR", "code": live["code"], "message": live["message"]}
+
+
+async def test_the_reply_to_a_result_can_be_replaced_and_a_missed_turn_is_only_loaded(frontend: Frontend) -> None:
+    first = await frontend.say(*await frontend.say(user("ask")), result("locate", "Porto"))
+    second = await frontend.say(*first[:-1])
+    assert (second[:-1], second[-1]["content"]) == (first[:-1], first[-1]["content"])
+    assert second[-1]["id"] != first[-1]["id"]
+    third = await frontend.say(*second, user("b"))
+    for stale in (second, second[:-1]):
+        assert (await frontend.say(*stale), await frontend.run_count()) == (third, 4)
+
+
+async def test_a_message_of_another_tab_does_not_stop_the_open_reply(frontend: Frontend) -> None:
+    chat = await frontend.say(user("a"))
+    with ledger.holding(["b"]):
+        first = await frontend.open(*chat, user("b"))
+        await until(lambda: ledger.entries("b"))
+        second = await frontend.open(*chat, user("c"))
+    assert [text_in(await events_of(response)) for response in (first, second)] == ["a b", "a b c"]
+
+
+async def test_an_id_that_is_too_long_gets_422(stage: Stage) -> None:
+    assert (await chat_response(stage.log, {"messages": [user("a")]}, thread_id="x" * 999)).status_code == 422
 
 
 async def test_a_silent_run_gets_heartbeats(frontend: Frontend, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -87,8 +87,10 @@ async def test_a_late_turn_stores_and_reads_as_much_as_an_early_one(stage: Stage
     stored = []
     for turn in range(60):  # the first item changes, too, as a dynamic system prompt does
         outcome = await stage.turn(saving(lambda items, n=turn: [f"{n:1000}", *items[1:], f"{-n:1000}"]))
-        stored.append(len(json.dumps(stage.cluster.step_records(outcome.run_id))))
+        records = stage.cluster.step_records(outcome.run_id)
+        stored.append(sum(len(json.dumps(record)) for record in records if "list" in record))
     assert (stored[59], sizes[59]) == (stored[20], sizes[20])
+    assert 2000 < stored[59] < 3000
     async with (cold := cool(stage)).log:
         assert len(await items_of_next_turn(cold)) == 61
     assert 61_000 < sizes[-1] < 62_000

@@ -25,7 +25,7 @@ async def chat_response(
     """Creates the run for a `RunAgentInput`, and returns its events. The run goes on if the browser leaves.
 
     `input` is that model of the package ag-ui-protocol, or its JSON. Its messages are compared with the thread: they
-    can add to it, edit it, or ask for another reply. An empty list loads a chat that exists, and follows its open run.
+    can add to it, edit it, or ask for another reply. An empty list only loads the chat, and follows its open run.
 
     Whoever can call the route can read `thread_id`. So make it from the user's id and `input.thread_id`.
 
@@ -41,8 +41,7 @@ async def chat_response(
         posted = PostedInput.parse(input)
         thread = await ShownThread.read(log._nodes, log._tenant.in_cluster(thread_id))
         run_id = thread.run_to_follow(posted)
-        if not run_id and not thread.is_only_loaded_by(posted):
-            plan = await plan_run(thread, posted, is_trusted=is_trusted)
+        if not run_id and (plan := await plan_run(thread, posted, is_trusted=is_trusted)):
             run_id = await _create(log, posted, plan.input, thread_id=thread_id, agent=agent, **plan.options, **options)
     except RunlogError as error:
         return _problem_response(error)

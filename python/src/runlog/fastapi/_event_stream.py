@@ -50,12 +50,16 @@ class EventStream:
             yield {"type": "RUN_ERROR", "code": error.code, "message": "The reply cannot be read."}
 
     async def of_idle(self, thread: ShownThread) -> AsyncGenerator[JsonObject]:
-        """Yields the chat of a thread without an open run, and its open interrupts."""
+        """Yields the chat of a thread without an open run, and its open interrupts or the error of its last run."""
         yield {"type": "RUN_STARTED", **self._ids}
         if thread.newest.run_ids:
             for event in await self._snapshots(thread.newest.run_ids[-1], thread.newest.messages, at=None):
                 yield event
         interrupts = [entry["interrupt"] for entry in thread.open_interrupts]
+        last_run = next((run for run in thread.page["runs"] if run["runId"] in thread.newest.run_ids[-1:]), {})
+        if not interrupts and (error := last_run.get("error")):
+            yield {"type": "RUN_ERROR", **{name: error[name] for name in ("code", "message") if name in error}}
+            return
         outcome = {"outcome": {"type": "interrupt", "interrupts": interrupts}} if interrupts else {}
         yield {"type": "RUN_FINISHED", **self._ids, **outcome}
 

@@ -6,6 +6,7 @@
     u1 a1 u2'          reworded u2                      a1, u2'
     u1 a1 u2           asked for another reply          a1, u2
     u1 a1 u3           gone back to the first turn      a1, u3
+    u1 a1              missed the second turn           no run starts
 
 So the agent gets the conversation that the browser shows. Its earlier messages come from the thread.
 """
@@ -30,21 +31,25 @@ class Plan:
     options: dict[str, Any]
 
 
-async def plan_run(thread: ShownThread, posted: PostedInput, *, is_trusted: bool) -> Plan:
-    """Returns the run for a request that brings something new."""
+async def plan_run(thread: ShownThread, posted: PostedInput, *, is_trusted: bool) -> Plan | None:
+    """Returns the run for a request, or None if the frontend only has to load the chat."""
+    if not posted.messages and not posted.resume:
+        return None
     if thread.is_new:  # the chat can have begun before the app used runlog
         return _plan(posted, [*_old_chat(posted.earlier), *posted.sending], posted.resume, on_busy="enqueue")
 
     resume = decisions_to_send(thread, posted, is_trusted=is_trusted)
     # The decided calls must stay in the conversation, so a decision replaces no turn.
     has_decision = any(entry["status"] != "cancelled" for entry in resume)
-    branch, end = await _shown_part(thread, posted) if posted.sending and not has_decision else (thread.newest, None)
+    branch, end = (thread.newest, None) if has_decision else await _shown_part(thread, posted)
     kept = branch.messages[:end]
     known = {message["id"] for message in kept}
     known |= {message["id"] for run in thread.page.get("queued", ()) for message in run.get("messages", ())}
     added = await _new_results(thread, branch, kept, posted)
     added += [message for message in posted.sending if message["id"] not in known]
     if branch is thread.newest and len(kept) == len(branch.messages):
+        if not added and not resume and not posted.sending and _has_missed_messages(branch, posted):
+            return None
         return _plan(posted, added, resume, on_busy="reject" if resume else "enqueue")
 
     # A branch can begin only after a whole run. The new run brings the other kept messages again.
@@ -66,6 +71,11 @@ def _plan(posted: PostedInput, messages: list[JsonObject], resume: list[JsonObje
 async def _shown_part(thread: ShownThread, posted: PostedInput) -> tuple[Branch, int | None]:
     """Returns the branch that the browser shows, and the end of the messages that stay before those that it sends."""
     branch, end = thread.newest, None
+    if not posted.sending:
+        return branch, _start_of_removed_reply(branch, posted)
+    # A tab that writes while another one gets a reply must not stop that reply.
+    if thread.page.get("activeRun") and all(branch.index_of(message) is None for message in posted.sending):
+        return branch, None
     # The last reply tells the versions of a turn apart. A reply that the log has withdrawn is in none of them.
     for role in ("assistant", "user") if any(one["role"] == "user" for one in posted.earlier) else ():
         last = next((one for one in reversed(posted.earlier) if one["role"] == role), None)
@@ -79,6 +89,21 @@ async def _shown_part(thread: ShownThread, posted: PostedInput) -> tuple[Branch,
             return branch, at
         end = _end_of_turn(branch, at)  # the browser has only missed its reply, as after a lost connection
     return branch, end
+
+
+def _start_of_removed_reply(branch: Branch, posted: PostedInput) -> int | None:
+    """A list that ends with a tool's result asks for another reply to it. Later calls stay, or they would repeat."""
+    if not posted.messages or posted.messages[-1]["role"] != "tool":
+        return None
+    if (at := branch.index_of(posted.messages[-1])) is None:
+        return None
+    later = branch.messages[at + 1 :]
+    return at + 1 if all(one["role"] not in ("user", "tool") and not one.get("toolCalls") for one in later) else None
+
+
+def _has_missed_messages(branch: Branch, posted: PostedInput) -> bool:
+    last = next((one for one in reversed(branch.messages) if one["role"] in ("user", "assistant", "tool")), None)
+    return last is not None and all(without_suffix(one["id"]) != without_suffix(last["id"]) for one in posted.messages)
 
 
 def _end_of_turn(branch: Branch, at: int) -> int | None:

@@ -7,8 +7,9 @@ from .._api_types import JsonObject
 from .._cluster._api_paths import run_path
 from .._cluster._nodes import Nodes
 from .._cluster._thread_runs import read_newest_run, read_thread_page
+from .._errors import RunlogError
 from .._tool_call_ids import without_suffix
-from ._posted_input import PostedInput
+from ._posted_input import PostedInput, rejection
 
 _MAX_SEARCHED_RUNS = 100  # for another branch
 
@@ -49,7 +50,12 @@ class ShownThread:
     @classmethod
     async def read(cls, nodes: Nodes, thread_id: str) -> Self:
         """The id is that of the cluster."""
-        page, run_id = await read_newest_run(nodes, thread_id)
+        try:
+            page, run_id = await read_newest_run(nodes, thread_id)
+        except RunlogError as error:
+            if error.problem.get("status") == 400:  # a part of the id comes from the browser
+                raise rejection(422, "invalid_input", "The id of the thread is not valid.") from error
+            raise
         return cls(nodes, thread_id, cast(JsonObject, page), await Branch.read(nodes, run_id))
 
     @property
@@ -77,10 +83,6 @@ class ShownThread:
         if not last or (is_of_active and (last["role"] != "user" or _is_same(last, self.newest.messages[at or 0]))):
             return str(active["runId"])
         return None
-
-    def is_only_loaded_by(self, posted: PostedInput) -> bool:
-        """Returns whether a frontend wants the chat, and no new run. An agent can begin a new chat by itself."""
-        return not posted.messages and not posted.resume and not self.is_new
 
     async def branch_with(self, posted: JsonObject) -> Branch | None:
         """Returns the newest branch that has a message of a frontend."""
