@@ -27,6 +27,20 @@ def with_effect_warning(result: str) -> str:
     return f"{result}\n{EFFECT_WARNING}"
 
 
+def with_whole_characters(messages: list[JsonObject]) -> list[JsonObject]:
+    """Replaces each half of a surrogate pair in the texts of messages with U+FFFD, in place.
+
+    JavaScript's `slice` can cut an emoji so. No client of a model can send that, so all later turns would fail.
+    """
+    for message in messages:
+        content = message.get("content")
+        places = [(part, "text") for part in content] if isinstance(content, list) else [(message, "content")]
+        for owner, name in places:
+            if isinstance(owner, dict) and isinstance(text := owner.get(name), str) and not text.isascii():
+                owner[name] = text.encode("utf-16", "surrogatepass").decode("utf-16", "replace")
+    return messages
+
+
 def without_untrusted(messages: list[Any]) -> list[Any]:
     """Drops the system and developer messages that the cluster has marked as untrusted.
 

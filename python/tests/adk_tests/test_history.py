@@ -122,3 +122,9 @@ async def test_a_turn_stores_only_its_own_events(stage: Stage) -> None:
     runs = [(await stage.turn(desk, "use seat picture quote")).run_id for _ in range(5)]
     second, *_, last = (len(str(stage.cluster.step_records(run_id))) for run_id in runs[1:])
     assert last < second * 1.05
+
+
+async def test_half_of_an_emoji_does_not_break_the_chat(stage: Stage) -> None:
+    await stage.turn(desk := Desk(), "say \ud83d")
+    await stage.turn(desk, "say")
+    assert desk.provider.parts("text") == ["say \ufffd", "Reply 1.", "say"]

@@ -66,3 +66,9 @@ async def test_a_summary_shortens_the_history(stage: Stage) -> None:
         True,
         ["use hidden", "Reply 2", SECRET, "Reply 3.", "say"],
     )
+
+
+async def test_half_of_an_emoji_does_not_break_the_chat(stage: Stage) -> None:
+    await stage.turn(desk := Desk(), "say \ud83d")
+    await stage.turn(desk, "say")
+    assert [one["content"] for one in desk.provider.prompts[-1] if one["role"] == "user"] == ["say \ufffd", "say"]

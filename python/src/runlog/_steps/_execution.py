@@ -23,6 +23,7 @@ from .._lease._drain_gate import DrainGate
 from .._lease._held_run import HeldRun
 from .._lease._run_writer import RunWriter
 from .._lease._texts_to_withdraw import ProvisionalTexts
+from .._prompt_sanitizing import with_whole_characters
 from .._records._failures import failed_result, timeout_error, timeout_fields
 from .._records._fatal_state import FatalState
 from .._records._journal import Journal
@@ -270,8 +271,7 @@ class Execution:
         """Returns the messages of `branch`. If they are deferred, it reads them, so that `messages` does not block."""
         if isinstance(self.branch, DeferredBranch):
             await self.branch.read_all()
-        messages: list[JsonObject] = self.branch["messages"]
-        return messages
+        return with_whole_characters(self.branch["messages"])
 
     @property
     def messages(self) -> list[JsonObject]:
@@ -279,15 +279,14 @@ class Execution:
         record_use_of_messages(self.held_run)
         if isinstance(self.branch, DeferredBranch):
             self.branch.read_blocking()
-        messages: list[JsonObject] = self.branch["messages"]
-        return messages
+        return with_whole_characters(self.branch["messages"])
 
     @property
     def recent_messages(self) -> list[JsonObject]:
         """The messages of `branch`. A graph can leave out the old ones that it has got, if they have no attachments."""
         recent = self.branch.recent if isinstance(self.branch, DeferredBranch) else None
         at_hand = self.branch.get("messages", recent)
-        return self.messages if at_hand is None else at_hand
+        return self.messages if at_hand is None else with_whole_characters(at_hand)
 
     def add_note(self, note: JsonObject) -> None:
         """Adds to RUN_FINISHED. A new host skips finished steps, so the enclosing steps record the note."""
