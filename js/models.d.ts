@@ -74,7 +74,7 @@ export type ToolStep = Pick<Step, "key" | "attempt" | "signal"> & Partial<Step>;
 
 /**
  * Makes each call of a function a step, whose result is also that of the model's call. `name` is the name that the
- * model knows. `fn` gets the library's further arguments after the step. If it reads one of their fields from the step,
+ * model knows. `fn` gets the library's further arguments after the step. If it reads their data from the step,
  * such as `requestContext`, the run fails with `wrong_argument`. The result passes through JSON, and an error
  * becomes a `StepFailed`. In a run, call it through `bindToRun`, or the run fails with `tool_not_bound`.
  * If a call has got its result before its tool was wrapped, the tool returns that text and does not run.

@@ -15,14 +15,32 @@ const system = "You sell pizza.";
 const question = "Two, please.";
 const boundTo = (run, pay) => ({ fetch: fetchFor(run), charge: bindToRun(durableTool("charge", pay), run) });
 
-/** A field of what each library passes to a tool after its arguments. With Google's SDK, the program calls the tool. */
+/** A field with data in what a library passes to a tool after its arguments. */
 const contextFields = {
   openai: "messages",
-  "@anthropic-ai/sdk": "toolUse",
   "OpenAI Agents": "context",
   "LangChain.js": "configurable",
   Mastra: "requestContext",
 };
+
+it("lets a tool pass its step on, whatever else its library's context has", async () => {
+  const inner = durableTool("inner", () => "inner");
+  const outer = durableTool("outer", async (args, step) => {
+    const { method } = new Request("http://localhost/", step);
+    return `${method} ${step.toolUse} ${await bindToRun(inner, step)(args, step)}`;
+  });
+  const context = {
+    toolCallId: "c1",
+    toolUse: {},
+    headers: {},
+    get store() {
+      throw new Error("nobody has asked");
+    },
+  };
+  const run = await play((run) => bindToRun(outer, run)({}, context));
+  assert.equal(run.result, "GET undefined inner", run.error);
+  assert.equal(await durableTool("outside", (_, { toolCall }) => typeof toolCall)({}, { toolCall: {} }), "undefined");
+});
 
 for (const [name, create] of Object.entries(libraries)) {
   describe(name, () => {
