@@ -7,22 +7,21 @@ import { after, before, test } from "node:test";
 import { HttpAgent } from "@ag-ui/client";
 import { runlog } from "../../js/index.js";
 import { kill, until } from "../../js/tests/stage.js";
-import { startMock } from "../models/mock.js";
 import { startStage } from "./stage.js";
 
 const guide = readFileSync(join(import.meta.dirname, "../../docs/howto/pydantic-ai.md"), "utf8");
 const [, program] = /```python\n(# main\.py\n.*?)```/s.exec(guide) ?? assert.fail("the guide has no main.py");
 const [command] = /^uvicorn .*/m.exec(guide) ?? assert.fail("the guide starts no server");
 
+// The mock has no type annotations, so the type checker must not follow this import.
+const { startMock } = await import(import.meta.resolve("../models/mock.js"));
 const mock = await startMock();
 /** The model refunds the order that a question names, and otherwise repeats the question. */
 const model = mock.script({
-  turns: /** @type {any} */ (
-    (/** @type {{ items: any[] }} */ { items }) => {
-      const [, order] = /^Refund (.*)/.exec(items.at(-1).user ?? "") ?? [];
-      return [order ? { calls: [{ name: "refund", args: { order } }] } : { text: "{question}: {results}" }];
-    }
-  ),
+  turns(/** @type {{ items: any[] }} */ { items }) {
+    const [, order] = /^Refund (.*)/.exec(items.at(-1).user ?? "") ?? [];
+    return [order ? { calls: [{ name: "refund", args: { order } }] } : { text: "{question}: {results}" }];
+  },
 });
 
 const python = join(import.meta.dirname, "../../python");

@@ -56,8 +56,8 @@ class EventStream:
             for event in await self._snapshots(thread.newest.run_ids[-1], thread.newest.messages, at=None):
                 yield event
         interrupts = [entry["interrupt"] for entry in thread.open_interrupts]
-        last_run = next((run for run in thread.page["runs"] if run["runId"] in thread.newest.run_ids[-1:]), {})
-        if not interrupts and (error := last_run.get("error")):
+        errors = (run.get("error") for run in thread.page["runs"] if run["runId"] in thread.newest.run_ids[-1:])
+        if not interrupts and (error := next(errors, None)):
             yield {"type": "RUN_ERROR", **{name: error[name] for name in ("code", "message") if name in error}}
             return
         outcome = {"outcome": {"type": "interrupt", "interrupts": interrupts}} if interrupts else {}
