@@ -32,11 +32,12 @@ func (api *API) getMarkdown(c *gin.Context) error {
 			return nil, err
 		}
 		calls := projection.NewRelatedCalls(id, tools)
-		if access.Of(ctx).Thread(event.MayRead, run.ThreadID) == nil {
+		mayReadThread := access.Of(ctx).Thread(event.MayRead, run.ThreadID) == nil
+		if mayReadThread {
 			err = selectRelatedCalls(ctx, api.Reader, calls, &projectionRead{id: id, run: &run, offset: offset, hasOffset: at != nil})
 		}
 		if err == nil {
-			b, err = markdown.OfRun(ctx, api.Reader, &run, offset, calls)
+			b, err = markdown.OfRun(ctx, api.Reader, &run, offset, calls, mayReadThread)
 		}
 		return b, err
 	})

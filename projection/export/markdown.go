@@ -15,10 +15,15 @@ type Conversation struct {
 	Kind, ID string // the title, such as "Thread" and its id
 	Messages []json.RawMessage
 	Calls    map[string]CallState // by the ids in Messages. A call that it lacks gets no label
-	// Unfinished has the runs that have failed, are lost or were cancelled, by the index of the message that follows them.
-	Unfinished map[int][]event.Run
-	Missing    event.RunID // a run that the messages follow, but that the thread does not have
-	Deleted    uint64      // how many deleted runs the messages lack
+	Ends     map[int][]TurnEnd    // by the index of the message that follows them
+	Missing  event.RunID          // a run that the messages follow, but that the thread does not have
+	Deleted  uint64               // how many deleted runs the messages lack
+}
+
+// TurnEnd is a run that has failed, is lost, was cancelled, or has ended with interrupts.
+type TurnEnd struct {
+	Run        event.Run
+	Interrupts []event.Interrupt // of the run, as they are now
 }
 
 // CallState is what has become of a tool call.
@@ -66,7 +71,7 @@ func Markdown(c Conversation) []byte {
 	d := &document{b: []byte("# " + c.Kind + " " + codeSpan(c.ID) + "\n")}
 	d.gaps(&c)
 	for i, m := range all {
-		d.unfinishedTurns(c.Unfinished[i])
+		d.turnEnds(c.Ends[i])
 		if m.role != "tool" {
 			d.message(&m)
 		} else if !made[m.callID] {
@@ -79,7 +84,7 @@ func Markdown(c Conversation) []byte {
 			delete(results, call.id)
 		}
 	}
-	d.unfinishedTurns(c.Unfinished[len(all)])
+	d.turnEnds(c.Ends[len(all)])
 	return d.b
 }
 
@@ -101,21 +106,30 @@ func (d *document) gaps(c *Conversation) {
 	}
 }
 
-var turnEnds = map[event.Status]string{
+var unfinishedHeadings = map[event.Status]string{
 	event.StatusFailed: "This turn failed", event.StatusLost: "This turn was lost", event.StatusCancelled: "This turn was stopped",
 }
 
-func (d *document) unfinishedTurns(runs []event.Run) {
-	for _, run := range runs {
-		d.block("## " + turnEnds[run.Status])
-		d.heading = ""
-		if run.Error == nil {
-			d.block("The reply of run " + codeSpan(string(run.RunID)) + " can be incomplete.")
-			continue
+func (d *document) turnEnds(ends []TurnEnd) {
+	for _, end := range ends {
+		if end.Run.Status != event.StatusWaiting {
+			d.unfinishedTurn(&end.Run)
 		}
-		d.block("The error of run " + codeSpan(string(run.RunID)) + ":")
-		d.code(cmp.Or(run.Error.Message, run.Error.Code))
+		for _, i := range end.Interrupts {
+			d.interrupt(&i)
+		}
 	}
+}
+
+func (d *document) unfinishedTurn(run *event.Run) {
+	d.block("## " + unfinishedHeadings[run.Status])
+	d.heading = ""
+	if run.Error == nil {
+		d.block("The reply of run " + codeSpan(string(run.RunID)) + " can be incomplete.")
+		return
+	}
+	d.block("The error of run " + codeSpan(string(run.RunID)) + ":")
+	d.code(cmp.Or(run.Error.Message, run.Error.Code))
 }
 
 var headings = map[string]string{
@@ -176,9 +190,14 @@ func (d *document) call(c call, results []*message, state CallState) {
 }
 
 func (d *document) laterResult(state CallState) {
-	if state.ResultRun != "" {
-		d.block("The newest result of this call is in run " + codeSpan(string(state.ResultRun)) + ".")
+	if state.ResultRun == "" {
+		return
 	}
+	note := "The newest result of this call is in run " + codeSpan(string(state.ResultRun)) + "."
+	if state.Outcome == event.CallSucceeded { // a success has no label, and a failed result can stand above the note
+		note += " With that result, the call has succeeded."
+	}
+	d.block(note)
 }
 
 func (d *document) result(m *message) {

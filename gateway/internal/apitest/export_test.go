@@ -3,6 +3,8 @@ package apitest
 import (
 	"strings"
 	"testing"
+
+	"github.com/runlog/runlog/event"
 )
 
 func TestExport(t *testing.T) {
@@ -23,6 +25,33 @@ func TestExport(t *testing.T) {
 	}
 	h.get("/v1/runs/%C3%A9%20a/markdown").want(t, "Content-Type", "text/markdown; charset=utf-8", "Content-Disposition", "attachment; filename*=utf-8''%C3%A9-a.md")
 	h.problem(404, "run_not_found", "GET", "/v1/runs/none/markdown", "")
+}
+
+func TestMarkdownHasAnInterruptWithoutACall(t *testing.T) {
+	t.Parallel()
+	root := event.NewAccessKey()
+	h := start(t, secured(root))
+	admin := bearer(root.Text())
+	// The backticks of Markdown are apostrophes here.
+	has := func(path, want string, credential []string) {
+		t.Helper()
+		if got := strings.ReplaceAll(string(h.must(200, "GET", path, "", credential...).body), "`", "'"); got != want {
+			t.Errorf("%s: got\n%s\nwant\n%s", path, got, want)
+		}
+	}
+	const question = "\n'''\n## Refund?\n'''\n"
+	h.must(200, "POST", "/v1/runs/asks/events", turnIn("t", "", asking("## Refund?", "", "")), admin...)
+	has("/v1/threads/t/markdown", "# Thread 't'\n\n## Interrupt 'q' (waits for a decision)\n"+question, admin)
+
+	h.must(200, "POST", "/v1/runs/pays/events", turnIn("t", `"status":"resolved","payload":true`, turnFails), admin...)
+	h.must(200, "POST", "/v1/runs/denies/events", turnIn("t", `"status":"resolved","payload":false`, turnEnds), admin...)
+	const decided = "\n## Interrupt 'q' (resolved)\n" + question +
+		"\nApproved before, and that run failed. A host had begun run 'pays'.\n\n'''\ntrue\n'''\n" +
+		"\nDenied in run 'denies'.\n\n'''\nfalse\n'''\n"
+	has("/v1/threads/t/markdown", "# Thread 't'\n"+decided+"\n## This turn failed\n\nThe error of run 'pays':\n\n'''\nm\n'''\n", admin)
+	has("/v1/runs/asks/markdown", "# Run 'asks'\n"+decided, admin)
+	has("/v1/runs/asks/markdown?at=1", "# Run 'asks'\n", admin)
+	has("/v1/runs/asks/markdown", "# Run 'asks'\n", bearer(ticketOf(t, root, `[{"may":["read"],"run":"asks"}]`)))
 }
 
 func TestEnvelopeUpToAUserMessage(t *testing.T) {

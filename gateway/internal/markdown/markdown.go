@@ -18,11 +18,13 @@ type Reader interface {
 	FoldThread(ctx context.Context, id event.ThreadID, head event.RunID, kinds ...projection.Kind) (projection.ThreadFold, error)
 	// NewestTurn returns the last run of a thread's newest branch, or "" if no run has had its turn.
 	NewestTurn(ctx context.Context, thread event.ThreadID) (event.RunID, error)
+	Thread(ctx context.Context, id event.ThreadID, q event.ThreadQuery) (event.ThreadView, error)
 	Interrupts(ctx context.Context, q event.InterruptQuery, visible func(event.ThreadID) bool) ([]event.ListedInterrupt, []string, error)
 }
 
-// OfRun returns the file of a run's events before an offset. calls are those of the same events.
-func OfRun(ctx context.Context, r Reader, run *event.Run, offset event.Offset, calls *projection.RelatedCalls) ([]byte, error) {
+// OfRun returns the file of a run's events before an offset. calls are those of the same events. The file has the run's interrupts
+// only if the caller may read its thread, because other runs have the decisions.
+func OfRun(ctx context.Context, r Reader, run *event.Run, offset event.Offset, calls *projection.RelatedCalls, mayReadThread bool) ([]byte, error) {
 	transcript, _, err := r.Fold(ctx, run.RunID, projection.KindTranscript, &offset, event.ScopeRun)
 	if err != nil {
 		return nil, err
@@ -32,12 +34,12 @@ func OfRun(ctx context.Context, r Reader, run *event.Run, offset event.Offset, c
 		return nil, err
 	}
 	c := export.Conversation{Kind: "Run", ID: string(run.RunID), Messages: projection.History(transcript), Calls: calls.CallStates(transcript, pending)}
-	if offset == run.Tail && isUnfinished(run) {
-		ended, err := r.Run(ctx, run.RunID)
+	if offset == run.Tail && (isUnfinished(run) || run.Status == event.StatusWaiting && mayReadThread) {
+		end, err := (&endReader{Reader: r}).read(ctx, run)
 		if err != nil {
 			return nil, err
 		}
-		c.Unfinished = map[int][]event.Run{len(c.Messages): {ended}}
+		c.Ends = map[int][]export.TurnEnd{len(c.Messages): {end}}
 	}
 	return export.Markdown(c), nil
 }
@@ -58,7 +60,7 @@ func OfThread(ctx context.Context, r Reader, thread event.ThreadID, head event.R
 		Kind: "Thread", ID: string(thread), Messages: projection.History(transcript), Calls: projection.CallStates(transcript, tools, pending),
 		Missing: branch.Missing, Deleted: branch.Deleted,
 	}
-	if c.Unfinished, err = unfinishedTurns(ctx, r, &branch); err != nil {
+	if c.Ends, err = turnEnds(ctx, r, &branch); err != nil {
 		return nil, err
 	}
 	return export.Markdown(c), nil
@@ -86,23 +88,50 @@ func readBranch(ctx context.Context, r Reader, thread event.ThreadID, head event
 	return branch, err
 }
 
-// unfinishedTurns returns [export.Conversation.Unfinished]. A run that a retry on the branch continues is left out.
-func unfinishedTurns(ctx context.Context, r Reader, branch *projection.ThreadFold) (map[int][]event.Run, error) {
-	turns, retried := make(map[int][]event.Run), make(map[event.RunID]bool)
-	for i, end := range slices.Backward(projection.TurnEnds(branch)) {
+// turnEnds returns [export.Conversation.Ends]. A run that a retry on the branch continues is left out.
+func turnEnds(ctx context.Context, r Reader, branch *projection.ThreadFold) (map[int][]export.TurnEnd, error) {
+	ends, retried, reader := make(map[int][]export.TurnEnd), make(map[event.RunID]bool), endReader{Reader: r}
+	for i, at := range slices.Backward(projection.TurnEnds(branch)) {
 		run, err := r.RunHead(ctx, branch.Runs[i].RunID)
 		if err != nil {
 			return nil, err
 		}
-		if retried[run.RetryOf] = true; !branch.Runs[i].Ended || !isUnfinished(&run) || retried[run.RunID] {
+		retried[run.RetryOf] = true
+		if isShown := isUnfinished(&run) || run.Status == event.StatusWaiting; !isShown || !branch.Runs[i].Ended || retried[run.RunID] {
 			continue
 		}
-		if run, err = r.Run(ctx, run.RunID); err != nil { // with its error
+		end, err := reader.read(ctx, &run)
+		if err != nil {
 			return nil, err
 		}
-		turns[end] = slices.Insert(turns[end], 0, run)
+		ends[at] = slices.Insert(ends[at], 0, end)
 	}
-	return turns, nil
+	return ends, nil
+}
+
+// endReader reads the ends of the runs of one thread.
+type endReader struct {
+	Reader
+	interrupts map[event.RunID][]event.Interrupt // nil until a run needs them
+}
+
+// read adds to the head of a run its error or its interrupts.
+func (r *endReader) read(ctx context.Context, head *event.Run) (export.TurnEnd, error) {
+	if head.Status != event.StatusWaiting {
+		run, err := r.Run(ctx, head.RunID)
+		return export.TurnEnd{Run: run}, err
+	}
+	if r.interrupts == nil {
+		thread, err := r.Thread(ctx, head.ThreadID, event.ThreadQuery{Limit: 1})
+		if err != nil {
+			return export.TurnEnd{}, err
+		}
+		r.interrupts = make(map[event.RunID][]event.Interrupt)
+		for _, i := range thread.Interrupts {
+			r.interrupts[i.RunID] = append(r.interrupts[i.RunID], i)
+		}
+	}
+	return export.TurnEnd{Run: *head, Interrupts: r.interrupts[head.RunID]}, nil
 }
 
 func isUnfinished(run *event.Run) bool {
