@@ -27,21 +27,27 @@ func printCauses(w io.Writer, causes []event.GroupStats) {
 }
 
 // frequentLines returns lines such as "8 × database is locked" and "8 × in the step save".
-func frequentLines(cause *event.GroupStats) (lines []string) {
-	more := cause.Messages.OtherRuns
-	for i, message := range cause.Messages.Top {
+func frequentLines(cause *event.GroupStats) []string {
+	lines := rankingLines(cause.Messages, "")
+	if len(cause.Steps.Top) > 0 { // a count alone would read as one of messages
+		lines = append(lines, rankingLines(cause.Steps, "in the step ")...)
+	}
+	return lines
+}
+
+// rankingLines returns a line for each of the most frequent texts, and one that counts the other runs.
+func rankingLines(r event.Ranking, prefix string) (lines []string) {
+	more := r.OtherRuns
+	for i, text := range r.Top {
 		if i < shownTexts {
-			lines = append(lines, countedLine(message, ""))
+			lines = append(lines, countedLine(text, prefix))
 		} else {
-			more += message.Runs
+			more += text.Runs
 		}
 	}
-	// If a count is a lower bound, some of these runs can have that message. So they are "more", and not "others".
+	// If a count is a lower bound, some of these runs can have that text. So they are "more", and not "others".
 	if more > 0 {
 		lines = append(lines, fmt.Sprintf("%d more", more))
-	}
-	for _, step := range cause.Steps.Top[:min(len(cause.Steps.Top), shownTexts)] {
-		lines = append(lines, countedLine(step, "in the step "))
 	}
 	return lines
 }

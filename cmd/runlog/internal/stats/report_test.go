@@ -74,6 +74,17 @@ func TestCountsOfPagesSayIfTheyAreIncomplete(t *testing.T) {
 	}
 }
 
+func TestCauseCountsTheStepsThatItLeavesOut(t *testing.T) {
+	t.Parallel()
+	report, _ := reportOf(t, event.StatsQuery{By: event.ByCause},
+		`{"complete":true,"groups":[{"cause":":","runs":{"failed":15},"messages":{"top":[{"text":"m","runs":15}]},"steps":{"otherRuns":1,
+		"top":[{"text":"a","runs":5},{"text":"b","runs":4},{"text":"c","runs":3},{"text":"d","runs":2}]}}]}`)
+	want := "15 × m|5 × in the step a|4 × in the step b|3 × in the step c|3 more"
+	if got := strings.Join(frequentLines(&report.Stats.Groups[0]), "|"); got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
 func TestRestIsNoRowWithoutAName(t *testing.T) {
 	t.Parallel()
 	const rows = `"runs":{},"tools":[{"calls":1},{"calls":5,"rest":true}],"usage":[{"inputTokens":1},{"inputTokens":5,"rest":true}]}`
