@@ -69,10 +69,17 @@ func ShortError(e event.RunError) event.RunError {
 	return event.RunError{Code: failureText(e.Code), Message: failureText(e.Message)}
 }
 
+// MayBeShortened reports whether an error from [ShortError] can lack the end of a text.
+func MayBeShortened(e event.RunError) bool {
+	return strings.HasSuffix(e.Code, ellipsis) || strings.HasSuffix(e.Message, ellipsis)
+}
+
+const ellipsis = "…"
+
 // failureText returns the beginning of a text.
 func failureText(text string) string {
 	if len(text) > maxFailureTextBytes {
-		return strings.ToValidUTF8(text[:maxFailureTextBytes], "") + "…"
+		return strings.ToValidUTF8(text[:maxFailureTextBytes], "") + ellipsis
 	}
 	return text
 }

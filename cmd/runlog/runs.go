@@ -55,6 +55,11 @@ func (c *runsCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	if c.Watch {
 		return c.watch(ctx, cl, t.Out)
 	}
+	if c.Cause != "" {
+		if err := noteHiddenExceptions(ctx, cl, t.Err); err != nil {
+			return err
+		}
+	}
 	c.Summary = withSummaries(c.Summary, c.Output, t)
 	var pending []listedRun
 	listed := 0

@@ -4,6 +4,9 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
+	"io"
+	"slices"
 	"strings"
 	"time"
 
@@ -11,6 +14,7 @@ import (
 
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/projection"
 )
 
 // The error of a run has the same message for every exception of an agent. This file reads these exceptions with further requests,
@@ -56,7 +60,7 @@ func addCauses(ctx context.Context, cl *client.Client, runs []listedRun) error {
 func readCause(ctx context.Context, cl *client.Client, run event.Run) (_ string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, causeTimeout)
 	defer cancel()
-	if run.Error == nil { // only the archive has it
+	if run.Error == nil || projection.MayBeShortened(*run.Error) { // a list lacks the errors that only the archive has
 		if run, err = cl.Run(ctx, run.RunID, client.View{}); err != nil || run.Error == nil {
 			return "", err
 		}
@@ -70,6 +74,18 @@ func readCause(ctx context.Context, cl *client.Client, run event.Run) (_ string,
 		exception = exceptionOf(tree.Failure)
 	}
 	return cmp.Or(exception, run.Error.Message, run.Error.Code), nil
+}
+
+// noteHiddenExceptions explains the list of --cause to a credential that reads some runs without their exceptions.
+func noteHiddenExceptions(ctx context.Context, cl *client.Client, w io.Writer) error {
+	who, err := cl.Caller(ctx)
+	onlyReads := func(g event.Grant) bool {
+		return slices.Contains(g.May, event.MayRead) && !slices.Contains(g.May, event.MayWrite)
+	}
+	if slices.ContainsFunc(who.Grants, onlyReads) {
+		fmt.Fprintln(w, "Exceptions are hidden where this credential lacks the permission write. There, only --cause CODE: selects runs, and it selects all with that code.")
+	}
+	return err
 }
 
 // exceptionOf returns the exception with which an agent has ended in one text, or "" for nil.
