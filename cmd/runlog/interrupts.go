@@ -5,10 +5,12 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 
 	"github.com/tidwall/gjson"
 
+	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/cmd/runlog/internal/cli"
 	"github.com/runlog/runlog/event"
 )
@@ -59,6 +61,12 @@ func (c *interruptsListCmd) Run(ctx context.Context, t *cli.Terminal) error {
 		fmt.Fprintf(t.Err, "There is no %s interrupt.\n", c.Status)
 	}
 	return nil
+}
+
+// interruptsOf returns the interrupts with which a run has ended, as they are now.
+func interruptsOf(ctx context.Context, cl *client.Client, run *event.Run, read client.Read) ([]event.Interrupt, error) {
+	thread, err := cl.Thread(ctx, run.ThreadID, client.ThreadQuery{Messages: new(0), Limit: 1, Read: read})
+	return slices.DeleteFunc(thread.Interrupts, func(i event.Interrupt) bool { return i.RunID != run.RunID }), err
 }
 
 // decisionName returns the name by which a decision refers to an interrupt. It changes when the interrupt reopens, so that a repeated

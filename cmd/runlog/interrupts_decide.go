@@ -61,11 +61,17 @@ func (c *interruptsDecideCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	if err != nil {
 		return err
 	}
-	thread, err := cl.Thread(ctx, asker.ThreadID, client.ThreadQuery{Messages: new(0), Limit: 1, Read: cli.Latest})
+	switch {
+	case !asker.Ended:
+		return errors.New("nothing was decided: the run has not ended, so it has no interrupts yet")
+	case asker.Status != event.StatusWaiting:
+		return fmt.Errorf("nothing was decided: the run has ended without interrupts. Its status is %s", asker.Status)
+	}
+	interrupts, err := interruptsOf(ctx, cl, &asker, cli.Latest)
 	if err != nil {
 		return err
 	}
-	resume, err := resumeOf(choices, slices.DeleteFunc(thread.Interrupts, func(i event.Interrupt) bool { return i.RunID != asker.RunID }))
+	resume, err := resumeOf(choices, interrupts)
 	if err != nil {
 		return fmt.Errorf("nothing was decided: %w", err)
 	}

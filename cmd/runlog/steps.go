@@ -49,7 +49,7 @@ func (c *stepsCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	if err != nil {
 		return err
 	}
-	printCause(t.Out, run, tree.Failure)
+	printCause(t.Out, run, &tree, tools)
 	if err := printSteps(t.Out, tree, tools); err != nil {
 		return err
 	}
@@ -100,29 +100,44 @@ func retryNames(ctx context.Context, cl *client.Client, run event.Run, steps []e
 	return names
 }
 
-func printCause(w io.Writer, run event.Run, failure *event.AgentFailure) {
+func printCause(w io.Writer, run event.Run, tree *event.StepTree, calls []client.ToolCall) {
 	fmt.Fprintf(w, "run %s: %s", cli.OneLine(string(run.RunID)), run.Status)
 	if run.RetryOf != "" {
 		fmt.Fprintf(w, " (a retry of %s)", cli.OneLine(string(run.RetryOf)))
 	}
 	fmt.Fprintln(w)
-	switch {
+	switch failure := tree.Failure; {
 	case failure != nil:
 		fmt.Fprintln(w, withStack(strings.TrimPrefix(failure.Name+": "+failure.Message, ": "), failure.Stack))
 		if failure.Step != "" {
-			fmt.Fprintln(w, cli.Indent("in the step "+failedStepText(failure)))
+			fmt.Fprintln(w, cli.Indent("in the step "+failedStepText(tree, calls)))
 		}
 	case run.Error != nil:
 		fmt.Fprintln(w, withStack(strings.TrimPrefix(run.Error.Code+": "+run.Error.Message, ": "), ""))
 	}
 }
 
-// failedStepText names the step whose error has ended a run, or is empty.
-func failedStepText(failure *event.AgentFailure) string {
-	if failure.StepGuessed {
-		return cli.OneLine(failure.Step) + " (a guess)"
+// failedStepOf returns the step of a tree's failure. It is empty if the tree lacks that step.
+func failedStepOf(tree *event.StepTree) event.Step {
+	if at := slices.IndexFunc(tree.Steps, func(s event.Step) bool { return s.Name == tree.Failure.Step }); at >= 0 {
+		return tree.Steps[at]
 	}
-	return cli.OneLine(failure.Step)
+	return event.Step{}
+}
+
+// failedStepText names the step of a tree's failure, or is empty. The step of a call begins with its tool: "refund (tool:c1#1)".
+func failedStepText(tree *event.StepTree, calls []client.ToolCall) string {
+	text, callID := tree.Failure.Step, failedStepOf(tree).ToolCallID
+	for _, call := range slices.Backward(calls) { // a run's own call hides an earlier one with its id
+		if call.ToolCallID == callID && call.Name != "" {
+			text = fmt.Sprintf("%s (%s)", call.Name, text)
+			break
+		}
+	}
+	if tree.Failure.StepGuessed {
+		text += " (a guess)"
+	}
+	return cli.OneLine(text)
 }
 
 // withStack returns an error as indented lines. Most stacks contain the message.

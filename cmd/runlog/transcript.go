@@ -37,7 +37,7 @@ func (c *transcriptCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	case c.Thread != "" && c.At != nil:
 		return cli.UsageError("--at requires a run")
 	case c.Output == "markdown":
-		return c.markdown(ctx, cl, t.Out)
+		return c.markdown(ctx, cl, t)
 	case c.Thread != "":
 		return c.thread(ctx, cl, t)
 	}
@@ -60,17 +60,34 @@ func (c *transcriptCmd) Run(ctx context.Context, t *cli.Terminal) error {
 }
 
 // markdown prints the file that the web UI downloads.
-func (c *transcriptCmd) markdown(ctx context.Context, cl *client.Client, w io.Writer) (err error) {
+func (c *transcriptCmd) markdown(ctx context.Context, cl *client.Client, t *cli.Terminal) (err error) {
 	var file []byte
 	if c.Thread == "" {
 		file, err = cl.RunMarkdown(ctx, c.RunID, c.view.view())
 	} else {
-		file, err = cl.ThreadMarkdown(ctx, c.Thread, c.Head, c.view.view().Read)
+		file, err = c.threadMarkdown(ctx, cl, t.Err)
 	}
 	if err == nil {
-		_, err = w.Write(file)
+		_, err = t.Out.Write(file)
 	}
 	return err
+}
+
+func (c *transcriptCmd) threadMarkdown(ctx context.Context, cl *client.Client, notes io.Writer) ([]byte, error) {
+	read := c.view.view().Read
+	thread, err := cl.Thread(ctx, c.Thread, client.ThreadQuery{Messages: new(0), Limit: 1, Read: read})
+	if err != nil {
+		return nil, err
+	}
+	noteIfEmpty(notes, &thread)
+	return cl.ThreadMarkdown(ctx, c.Thread, c.Head, read)
+}
+
+// noteIfEmpty helps with a misspelt id, which the API reads as a thread without runs.
+func noteIfEmpty(w io.Writer, thread *client.Thread) {
+	if len(thread.Runs) == 0 {
+		fmt.Fprintf(w, "thread %s has no run\n", cli.OneLine(string(thread.ThreadID)))
+	}
 }
 
 // printForProvider prints messages in the form of a model's API.
@@ -111,9 +128,7 @@ func (c *transcriptCmd) thread(ctx context.Context, cl *client.Client, t *cli.Te
 			Queued   []client.QueuedRun `json:"queued,omitempty"`
 		}{thread.ThreadID, thread.Cursor.String(), thread.Messages, thread.Queued})
 	}
-	if len(thread.Runs) == 0 {
-		fmt.Fprintf(t.Err, "thread %s has no run\n", cli.OneLine(string(c.Thread)))
-	}
+	noteIfEmpty(t.Err, &thread)
 	if c.Output != "text" {
 		return c.printForProvider(t.Out, thread.Messages)
 	}

@@ -232,7 +232,10 @@ async function checkRunPages(thread) {
         assert.ok(wanted.runs.slice(1).includes(link), link);
       }
       const inTranscript = runId === wanted.runs[0] || (await page.locator("[data-role=tool]").count()) > 0;
-      assert.deepEqual(labelsIn((await download(page)).text), byCall(inTranscript ? [wanted] : [], labelOf));
+      const { text } = await download(page);
+      assert.deepEqual(labelsIn(text), byCall(inTranscript ? [wanted] : [], labelOf));
+      if (runId === wanted.runs[0])
+        assert.equal(text.includes("With that result, the call has succeeded."), wanted.outcome === "succeeded");
       assert.deepEqual(errors, []);
       await page.close();
     }
@@ -329,6 +332,34 @@ test("the node refuses the mark of a tab that has missed a reopening, and each n
     .waitFor();
   assert.equal(await sent.count(), 0);
   assert.deepEqual(await verdicts("blind-1"), ["pending", "pending"]);
+});
+
+test("the page, the file and the command agree on a request without a call", async () => {
+  const threadId = "no-call";
+  const interrupts = [{ id: "q", reason: "approval", message: "Refund order 7?" }];
+  await (await Writer.create(threadId)).add({ type: "RUN_FINISHED", outcome: { type: "interrupt", interrupts } });
+  const show = () => command("show", threadId, "--linearizable");
+  /**
+   * @param {boolean} approved
+   * @param {object} end of the run
+   */
+  const decide = async (approved, end) => {
+    const resume = [{ interruptId: "q", status: "resolved", payload: { approved } }];
+    await (await Writer.create(`${threadId}-${approved}`, { threadId, input: { resume } })).add(end);
+  };
+  await decide(true, { type: "RUN_ERROR", message: "down" });
+  assert.match(await show(), /^interrupt +q@1$/m);
+  await decide(false, { type: "RUN_FINISHED" });
+  assert.match(await show(), /^status +waiting \(interrupt closed/m);
+  await applied();
+  for (const path of [`/ui/threads/${threadId}`, `/ui/runs/${threadId}`]) {
+    const { page } = await open(path);
+    const { text } = await download(page);
+    for (const words of ["Refund order 7?", "Approved before, and that run failed.", "Denied"]) {
+      await page.getByText(words).first().waitFor();
+      assert.ok(text.includes(words), `${path} lacks ${words}`);
+    }
+  }
 });
 
 test("the file of an older version has all its messages", async () => {
