@@ -4,19 +4,7 @@ import assert from "node:assert/strict";
 import { after, afterEach, test } from "node:test";
 import { runlog } from "../../js/index.js";
 import { subtotal } from "./sample-month.js";
-import {
-  accessible,
-  api,
-  applied,
-  closePages,
-  cluster,
-  darkAndNarrow,
-  open,
-  post,
-  session,
-  stop,
-  until,
-} from "./stage.js";
+import { accessible, api, applied, closePages, cluster, darkAndNarrow, open, post, session, stop } from "./stage.js";
 
 after(stop);
 afterEach(closePages);
@@ -176,7 +164,7 @@ test("on a phone, the first tap on a bar shows its figures", async () => {
   await phone.close();
 });
 
-test("a rejected grouping leaves the view, a blank is dropped, and one click tries all again", async () => {
+test("a rejected grouping leaves the view, a blank is dropped, and refused requests are repeated", async () => {
   await api("/v1/runs/twins", { method: "PATCH", body: JSON.stringify({ metadata: { customer: "acme" } }) });
   await applied();
   const { page, errors } = await open("/ui/stats?by=customer");
@@ -190,11 +178,8 @@ test("a rejected grouping leaves the view, a blank is dropped, and one click tri
   await changeStats(page, (stats, by) =>
     refused.has(by) ? { json: stats } : (refused.add(by), { status: 503, json: { detail: "The node is busy." } }),
   );
-  const responses = /** @type {string[]} */ ([]);
-  page.on("requestfinished", (request) => responses.push(request.url()));
   await page.reload();
-  await until("both refusals", () => responses.filter((url) => url.includes("/v1/stats")).length === 2);
-  await page.getByRole("button", { name: "Try again" }).click();
   await page.locator('[data-group="acme"]').waitFor();
+  assert.equal(refused.size, 2);
   assert.deepEqual(errors, []);
 });

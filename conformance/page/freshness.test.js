@@ -197,6 +197,7 @@ test("each page repeats its first requests", async () => {
     "runs/first-1": "reply of first-1",
     "threads/first-chat": "reply of first-1",
     "search?q=reply&prefix=first": "1 message in 1 run",
+    "stats?prefix=first": "Who uses most",
     agents: "Schedules",
     cluster: "This node is ready",
   };

@@ -235,8 +235,8 @@ test("pages add up to the whole, which is shown only after the last one", async 
   await page.reload();
   await page.getByRole("alert").getByText("The node is busy.").waitFor();
   assert.equal(await page.locator("main :is(table, .figures, figure)").count(), 0);
+  assert.equal(await page.locator(".age").innerText(), "stale");
   isBusy = false;
-  await page.getByRole("button", { name: "Try again" }).click();
   assert.deepEqual(await numbers(page), whole);
   const [globex, acme] = await rows(page, "Groups", 9);
   assert.deepEqual(globex.slice(7), ["unknown", "unknown"]);
@@ -258,12 +258,13 @@ test("a page from a node without prices makes the cost incomplete", async () => 
   await page.getByText("The cost is incomplete").waitFor();
 });
 
-test("other filters stop the loading, and a node that comes no further is not asked for ever", async () => {
+test("other filters stop the loading, and the page says if a node comes no further", async () => {
   const times = await pageEnds();
   const { page } = await open("/ui/stats?last=30d", {
     prepare: async (page) => void (await inPages(page, times, (_, n) => (n === 1 ? new Promise(() => {}) : undefined))),
   });
   await page.getByRole("status").getByText("The node is back at").waitFor();
+  assert.equal(await page.locator(".age").textContent(), "");
   await page.route("**/v1/stats?*", (route) => {
     const since = Number(new URL(route.request().url()).searchParams.get("until"));
     return route.fulfill({ json: { runs: {}, tools: [], usage: [], since, complete: false } });

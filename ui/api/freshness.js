@@ -90,12 +90,17 @@ export class Freshness {
   /** @returns {Age} */
   get age() {
     const followers = [...this.#followers].filter(({ isStopped }) => !isStopped);
-    const asOf = followers.length > 0 ? this.#oldestLoad(followers) : this.snapshotAt;
+    const asOf = followers.length > 0 ? this.#oldestLoad(followers) : this.#loadedSnapshotAt;
     const error = this.#errors.find(isTemporary);
     if (error) return { state: "stale", asOf, error };
     if (followers.length === 0) return { state: "snapshot", asOf };
     const isLive = this.#attempts.size === 0 && [this.#node, ...followers].every(({ isCurrent }) => isCurrent);
     return { state: isLive ? "live" : "late", asOf };
+  }
+
+  /** A snapshot has no age while a part of it is missing. */
+  get #loadedSnapshotAt() {
+    return this.#attempts.size === 0 ? this.snapshotAt : undefined;
   }
 
   /**

@@ -1,5 +1,5 @@
 // Loads the statistics of one query. A node counts for about a second, the newest runs first, so there can be many pages.
-import { get, isTemporary, Problem } from "../api/request.js";
+import { get, Problem } from "../api/request.js";
 import { addPage } from "./page-sum.js";
 
 /** @import { Frame, Stats } from "../types.d.ts" */
@@ -8,8 +8,6 @@ export class StatsLoader {
   /** @type {Stats | undefined} the sum of the pages so far */
   #sum;
   #stopper = new AbortController();
-  /** @type {string | undefined} why the loading has paused. `load` continues it */
-  failure;
   /** @type {string | undefined} why the node does not accept the grouping */
   rejection;
 
@@ -20,7 +18,7 @@ export class StatsLoader {
   constructor(frame, query) {
     this.frame = frame;
     this.query = query;
-    this.load();
+    this.#load();
   }
 
   /** The statistics, as soon as all pages have arrived. */
@@ -33,22 +31,26 @@ export class StatsLoader {
     return this.#sum?.since;
   }
 
-  /** Loads the pages that are missing. */
-  async load() {
-    this.failure = undefined;
+  async #load() {
+    const { signal } = this.#stopper;
     try {
-      while (!this.stats) {
+      while (!this.stats && !this.rejection) {
         this.frame.draw();
-        const page = await this.#nextPage();
-        this.#sum = this.#sum ? addPage(this.#sum, page, this.query.get("by")) : page;
+        await this.frame.untilLoaded(() => this.#addNextPage(), signal);
       }
     } catch (e) {
-      if (this.#stopper.signal.aborted) return;
-      if (rejects(e, "by")) this.rejection = e.message;
-      else if (!isTemporary(e)) return this.frame.fail(e);
-      else this.failure = e instanceof Problem ? e.message : "The node does not respond at the moment.";
+      if (!signal.aborted) this.frame.fail(e);
     }
-    this.frame.draw();
+  }
+
+  async #addNextPage() {
+    try {
+      const page = await this.#nextPage();
+      this.#sum = this.#sum ? addPage(this.#sum, page, this.query.get("by")) : page;
+    } catch (e) {
+      if (!rejects(e, "by")) throw e;
+      this.rejection = e.message;
+    }
   }
 
   stop() {
@@ -70,7 +72,7 @@ export class StatsLoader {
       this.#sum = undefined;
       return this.#nextPage();
     }
-    // To repeat such a request at once could go on for ever.
+    // As an error, it is shown, and the next request follows only after a pause.
     if (!page.complete && page.since >= Number(query.get("until")))
       throw new Problem(503, { detail: "The node had no time to count any further run." });
     return page;

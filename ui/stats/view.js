@@ -116,17 +116,11 @@ class StatsView {
    * @param {StatsLoader} loader
    * @param {(stats: Stats) => Drawn} draw
    */
-  #whenCounted({ stats, rejection, failure, reached }, draw) {
+  #whenCounted({ stats, rejection, reached }, draw) {
     if (stats) return draw(stats);
     if (rejection) return html`<p class="note" role="alert">The runs cannot be grouped this way: ${rejection}</p>`;
-    if (failure)
-      return html`<p class="note" role="alert">${failure} <button @click=${() => this.#tryAgain()}>Try again</button></p>`;
     const progress = reached === undefined ? "" : ` The node is back at ${dateAndTime(reached)}.`;
     return html`<p class="empty" role="status">Counting…${progress}</p>`;
-  }
-
-  #tryAgain() {
-    for (const loader of [this.overview, this.grouped]) if (loader.failure) loader.load();
   }
 }
 
