@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { join } from "node:path";
 import { after, afterEach, test } from "node:test";
+import { runlog } from "../../js/index.js";
 import { kill } from "../../js/tests/stage.js";
 import {
   accessible,
@@ -297,6 +298,29 @@ test("the page of an ended run gets its retry and its new metadata", async () =>
   await page.getByRole("link", { name: "Retried as" }).waitFor();
   await page.getByText("T-7").waitFor();
   await equalReloads([page]);
+});
+
+test("a failed call says that its retry has succeeded", async () => {
+  const log = runlog(cluster.urls);
+  let attempts = 0;
+  log.serve(
+    async (run) => {
+      await run.step("model", (step) => step.toolCall("c", "refund", {}));
+      await run.tool("c", () => (attempts++ === 0 ? Promise.reject(new Error("The bank is down")) : "paid"));
+    },
+    { agent: "payer" },
+  );
+  try {
+    await post("/v1/runs", { runId: "pay", agent: "payer", input: {} });
+    await until("the failure", async () => (await api("/v1/runs/pay")).ended);
+    const [page] = await openAll(["/ui/runs/pay"]);
+    await page.locator(".tool[data-status=failed]").waitFor();
+    await post("/v1/runs/pay/retry", {});
+    await page.getByRole("log").getByRole("link", { name: "The call has succeeded in another run" }).waitFor();
+    await equalReloads([page]);
+  } finally {
+    await log.close();
+  }
 });
 
 test("the loaded pages of a list stay, and their rows are current", async () => {

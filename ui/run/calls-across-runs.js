@@ -68,15 +68,25 @@ export function otherRunLinks(ownRunId, related) {
   return [...calling, ...answering];
 }
 
+/** @type {Partial<Record<Call["outcome"], string>>} */
+const outcomesElsewhere = {
+  succeeded: "The call has succeeded in another run",
+  failed: "The call has failed in another run",
+  denied: "The call was denied in another run",
+  interrupted: "The call was interrupted in another run",
+};
+
 /**
- * Links to the result of a call, if another run than the shown one has it.
+ * Links to the newest result of a call, if another run than the shown one has it. The link says the outcome, because the
+ * shown run can have an older result that says the opposite.
  * @param {Call | undefined} call
  * @param {string} ownRunId
  */
 export function resultLink(call, ownRunId) {
   const runId = call?.newestResultRunId ?? call?.resultRunId;
-  if (!runId || runId === ownRunId) return nothing;
-  return html`<a class="other-result" href=${toolsOf(runId)} title=${runId}>The newest result is in another run</a>`;
+  if (!call || !runId || runId === ownRunId) return nothing;
+  const text = outcomesElsewhere[call.outcome] ?? "The newest result is in another run";
+  return html`<a class="other-result" href=${toolsOf(runId)} title=${runId}>${text}</a>`;
 }
 
 /**
