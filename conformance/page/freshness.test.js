@@ -17,6 +17,7 @@ import {
   newSession,
   open,
   post,
+  result,
   session,
   stop,
   until,
@@ -128,6 +129,27 @@ test("a run that never had a host is not writing", async () => {
   await post("/v1/runs", { runId: "hostless" });
   const { page } = await open("/ui/runs/hostless");
   assert.match(await page.locator(".now [role=status]").innerText(), /^(Its last event was|No event for)/);
+});
+
+test("the first drawing of a run says what it waits for", async () => {
+  await post("/v1/runs", { runId: "awaits", agent: "absent", keepWaiting: true });
+  await applied();
+  const { page } = await open("/ui/runs/awaits", {
+    async prepare(page) {
+      let loads = 0;
+      await page.route("**/v1/runs/awaits", (route) => (loads++ === 0 ? route.continue() : undefined));
+    },
+  });
+  assert.equal(await page.locator(".pill").first().innerText(), "waits for a host");
+});
+
+test("the page of a completed run gets the result that a later run gives its call", async () => {
+  const first = await Writer.create("asks-browser", { threadId: "browser-chat" });
+  await first.add(...call("c", "locate", "{}"), { type: "RUN_FINISHED" });
+  const [page] = await openAll(["/ui/runs/asks-browser"]);
+  const second = await Writer.create("answers", { threadId: "browser-chat", parentRunId: "asks-browser" });
+  await second.add(result("c", "Oslo"), { type: "RUN_FINISHED" });
+  await page.locator(".tool[data-status=succeeded]").waitFor();
 });
 
 test("each page of a frozen node says that it is stale, and catches up", async (t) => {

@@ -8,12 +8,21 @@ import { follow } from "../api/stream.js";
 import { addText, momentAt } from "./at-offset.js";
 import { isStepRecord } from "./special-events.js";
 
-/** @import { Frame, Record } from "../types.d.ts" */
+/** @import { Frame, Record, Run } from "../types.d.ts" */
 /** @import { Moment } from "./at-offset.js" */
 /** @import { Outline } from "./timeline-data.js" */
 
 /** How long the moment may lack events that the node has. */
 const maxLagMs = 5000;
+
+/**
+ * Gives the present moment what no event reports. The node leaves most of it out of a run at an offset.
+ * @param {Moment} moment
+ * @param {Run} run as it is now
+ */
+export function addPresentFacts(moment, { lease, wait, skipped, takenBy, cancelRequested, stoppedBy, callerStatus }) {
+  Object.assign(moment.run, { lease, wait, skipped, takenBy, cancelRequested, stoppedBy, callerStatus });
+}
 
 export class LiveState {
   /** How many of the newest messages the web UI has. */
@@ -22,6 +31,8 @@ export class LiveState {
   stepRecords = 0;
   /** @type {Record[]} events that are not in the moment yet */
   #queued = [];
+  /** @type {Run | undefined} the last one that `update` has got */
+  #run;
   #isLoading = false;
   /** Whether a load has failed for good. The page then shows the error, and stops following at the next event. */
   #hasFailed = false;
@@ -65,6 +76,13 @@ export class LiveState {
     );
   }
 
+  /** @param {Run} run as it is now */
+  update(run) {
+    this.#run = run;
+    addPresentFacts(this.moment, run);
+    this.outline.name(run); // gives each epoch the name of its host
+  }
+
   /**
    * Throws if the moment has stayed behind the run, as it does when the stream has gone silent.
    * @param {number} tail the run's present number of events
@@ -101,6 +119,7 @@ export class LiveState {
         try {
           const { maxMessages } = this;
           this.moment = await momentAt(this.id, this.outline.tail, maxMessages);
+          if (this.#run?.tail === this.moment.offset) addPresentFacts(this.moment, this.#run);
           done = maxMessages === this.maxMessages; // the user can ask for more messages during the request
         } catch (e) {
           if (!isTemporary(e)) throw e;

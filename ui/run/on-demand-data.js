@@ -1,7 +1,7 @@
 // The data of a run that only some parts of the run view need. Each value is a LatestRequest: it is loaded when a
 // drawing first calls its `want(key)`, and again when the key changes. A loader with the parameter `_` does not need
 // the key for its request.
-import { get, getExact, getText, lacksThread, Problem, runPath, threadPath } from "../api/request.js";
+import { get, getExact, getText, lacksThread, runPath, threadPath } from "../api/request.js";
 import { LatestRequest, paced } from "../api/latest-request.js";
 import { withOutcomes } from "../interrupts/call-outcome-loader.js";
 import { fieldText } from "../text/json.js";
@@ -84,7 +84,7 @@ async function threadOf({ runId, threadId }, last) {
     const current = last?.thread.cursor === thread.cursor ? last.interrupts : [];
     return { thread, interrupts: await withOutcomes(ofRun, current) };
   } catch (e) {
-    if (e instanceof Problem && e.status === 403) return undefined; // this user can see the run, but not its thread
+    if (lacksThread(e)) return undefined; // this user can see the run, but not its thread
     throw e;
   }
 }

@@ -8,7 +8,7 @@ import { statusInRun, statusInThread } from "../interrupts/call-status.js";
 import { notStreamed, relatedCalls, withRelatedOutcomes } from "./calls-across-runs.js";
 import { logOnly } from "./on-demand-data.js";
 
-/** @import { Call, ShownCall } from "../types.d.ts" */
+/** @import { Call, Run, ShownCall } from "../types.d.ts" */
 
 /** @type {Call[]} */
 const noCalls = [];
@@ -46,13 +46,19 @@ export class RunCalls {
     if (!this.#view.present) return noCalls;
     const { run, tools, messages, omitted } = this.#view.present.moment;
     // The result of an earlier run's call is a message. The cursor changes with each event of a later run.
-    const key = [
-      tools.length,
-      messages.length + omitted,
-      run.ended,
-      this.#view.data.thread.value?.thread.cursor,
-    ].join();
+    const key = [tools.length, messages.length + omitted, run.ended, this.#threadCursor(run, tools)].join();
     return this.#related.want(key) ?? noCalls;
+  }
+
+  /**
+   * The thread is loaded if a later run can change a call: one that has not succeeded, or any call after a retry.
+   * @param {Run} run
+   * @param {Call[]} calls
+   */
+  #threadCursor(run, calls) {
+    const { data, retry } = this.#view;
+    const canChange = run.ended && calls.some((call) => call.outcome !== "succeeded" || retry.next.value);
+    return (canChange ? data.thread.want("") : data.thread.value)?.thread.cursor;
   }
 
   /** The calls of earlier runs that the run has continued without streaming them. undefined: they are not loaded yet. */

@@ -15,7 +15,7 @@ import { count } from "../text/format.js";
 import { EventList } from "./event-list.js";
 import { recordedMoment, recordedOutline, recordedTimes } from "./imported-times.js";
 import { listenForShortcuts } from "./keyboard-shortcuts.js";
-import { LiveState } from "./live-state.js";
+import { addPresentFacts, LiveState } from "./live-state.js";
 import { momentAt } from "./at-offset.js";
 import { Outline } from "./timeline-data.js";
 import { runPage } from "./view-markup.js";
@@ -58,6 +58,7 @@ async function loadFirst({ id, query }, at) {
     momentWithMessage(id, at ?? run.tail, query.get("message")),
     stepsOf(run).catch(() => undefined),
   ]);
+  if (at === null) addPresentFacts(moment, run);
   return { run, moment, steps };
 }
 
@@ -72,6 +73,8 @@ export class RunView {
   #recorded = new WeakMap();
   /** The text to find. */
   find = "";
+  /** @type {Moment | undefined} the present moment with which the view has opened. It is shown until `present` exists */
+  #opening;
   #maxMessages;
   #stepLoader;
   #scrollTargets;
@@ -105,7 +108,8 @@ export class RunView {
     );
     this.past.value = at === null ? moment : asPast(moment);
     // With its key, a past moment is not loaded again. The present one gets none, because it still grows.
-    if (at !== null) this.past.key = momentKey(moment.offset, this.#maxMessages);
+    if (at === null) this.#opening = moment;
+    else this.past.key = momentKey(moment.offset, this.#maxMessages);
     /** What only some parts of the view need, such as the children. It is loaded when a drawing first asks for it. */
     this.data = new OnDemandData(frame, run);
     /** The tool calls, with what other runs have done with them. */
@@ -161,7 +165,8 @@ export class RunView {
 
   /** @returns {Moment} the shown moment */
   get moment() {
-    if (this.at === null && this.present) return this.#withImportedTimes(this.present.moment);
+    const now = this.present?.moment ?? this.#opening;
+    if (this.at === null && now) return this.#withImportedTimes(now);
     const loaded = this.past.want(momentKey(this.offset, this.#maxMessages));
     return this.#withImportedTimes(/** @type {Moment} */ (loaded));
   }
@@ -212,8 +217,8 @@ export class RunView {
     );
     this.times = times;
     this.outline = new Outline(times ? recordedOutline(outline, times) : outline, run.tail);
-    this.outline.name(run); // gives each epoch the name of its host
     const present = new LiveState(frame, id, moment, this.outline, this.#maxMessages);
+    present.update(run);
     this.present = present;
     const follower = frame.follow(() => this.#reload(present), { everyMs: runPollMs, isLoaded: true });
     frame.draw();
@@ -236,13 +241,9 @@ export class RunView {
     const run = /** @type {Run} */ (await getExact(runPath(this.id)));
     if (run.startedAt !== this.run.startedAt) return location.reload(); // a new run has got the id of a deleted one
     this.run = run;
-    const { lease, wait, skipped, takenBy, cancelRequested, stoppedBy, callerStatus } = run;
-    Object.assign(present.moment.run, { lease, wait, skipped, takenBy, cancelRequested, stoppedBy, callerStatus });
-    present.outline.name(run);
+    present.update(run);
     const { children, usage, thread } = this.data;
-    // A retry can give a call of this run its result. The calls are loaded again when the thread has changed.
-    if (this.retry.next.value && this.tools.length > 0 && !thread.value) thread.want("");
-    else thread.reload();
+    thread.reload();
     children.reload();
     this.retry.next.reload();
     if (!run.ended || children.value?.runs.length) usage.reload();
