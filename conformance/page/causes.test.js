@@ -112,7 +112,20 @@ test("the causes say what is hidden, and which counts are lower bounds", async (
     },
   });
   await page.getByText("Exceptions and steps are hidden for 10 runs").waitFor();
-  assert.deepEqual(await texts(page.locator("[data-cause] li")), ["5 a", "≥ 3 b", "2 more"]);
+  assert.deepEqual(await texts(page.locator("[data-cause] li")), ["5 a", "≥ 3 b", "≤ 2 with other messages"]);
+});
+
+test("a cause counts the runs whose messages and steps it does not list", async () => {
+  const top = [..."abcd"].map((text, i) => ({ text, runs: 5 - i }));
+  const group = { ...subtotal(15, 15, 5), value: "agent_failed", messages: { top, otherRuns: 1 }, steps: { top } };
+  const { page } = await open("/ui/stats", {
+    prepare: async (page) => void (await changeStats(page, (stats) => ({ json: { ...stats, groups: [group] } }))),
+  });
+  await page.locator("[data-cause]").waitFor();
+  assert.deepEqual(await texts(page.locator("[data-cause] ul")), [
+    "5 a 4 b 3 c 3 with other messages",
+    "5 in the step a 4 in the step b 3 in the step c 2 in other steps",
+  ]);
 });
 
 test("a run without a host is queued in the legend and in the chart", async () => {

@@ -68,7 +68,8 @@ function causeRow(cause, address, total, most) {
     <td>${name}<div class="narrow">${bar}</div></td><td class="drawing wide">${bar}</td>
     <td class="number">${number(runs)} <span class="share">(${percent(runs, total)})</span></td>
     <td>${latestRun(cause)}</td>
-    <td class="frequent"><ul>${messageItems(cause.messages)}${stepItems(cause.steps)}</ul></td></tr>`;
+    <td class="frequent"><div>${rankingList(cause.messages, messageText, "with other messages")}
+      ${rankingList(cause.steps, stepText, "in other steps")}</div></td></tr>`;
 }
 
 /** @param {GroupStats} cause */
@@ -85,28 +86,32 @@ function latestRun({ example, latestAt }) {
   return html`<a class="latest" href="/ui/runs/${encodeURIComponent(example.runId)}">${ago(latestAt)}</a>`;
 }
 
+/** @param {string} message */
+const messageText = (message) => html`<span title=${message} dir="auto">${message}</span>`;
+
+/** @param {string} step */
+const stepText = (step) => html`<span><span class="dim">in the step</span> <bdi>${step}</bdi></span>`;
+
 /**
- * @param {{runs: number, atLeast?: boolean}} counted
+ * @param {string} bound
+ * @param {number} runs
  * @param {Drawn} text
  */
-const item = ({ runs, atLeast }, text) => html`<li><b>${atLeast ? "≥ " : ""}${number(runs)}</b> ${text}</li>`;
+const item = (bound, runs, text) => html`<li><b>${bound}${number(runs)}</b> ${text}</li>`;
 
-/** @param {Ranking} [messages] */
-function messageItems({ top, otherRuns = 0 } = { top: [] }) {
-  const shown = top.slice(0, shownTexts);
-  const items = shown.map((message) => {
-    const text = stripControls(message.text);
-    return item(message, html`<span title=${text} dir="auto">${text}</span>`);
-  });
-  // If a count is a lower bound, some of these runs can have that message. So they are "more", and not "others".
-  const more = top.slice(shownTexts).reduce((sum, { runs }) => sum + runs, otherRuns);
-  return more > 0 ? [...items, item({ runs: more }, html`<span class="dim">more</span>`)] : items;
+/**
+ * Lists the most frequent texts, and counts the runs with the others.
+ * @param {Ranking | undefined} ranking
+ * @param {(text: string) => Drawn} drawText
+ * @param {string} othersLabel
+ */
+function rankingList(ranking, drawText, othersLabel) {
+  if (!ranking?.top.length) return nothing;
+  const shown = ranking.top.slice(0, shownTexts);
+  const items = shown.map(({ runs, atLeast, text }) => item(atLeast ? "≥ " : "", runs, drawText(stripControls(text))));
+  const others = ranking.top.slice(shownTexts).reduce((sum, { runs }) => sum + runs, ranking.otherRuns ?? 0);
+  // If a count is a lower bound, some of the other runs can have that text.
+  const bound = shown.some(({ atLeast }) => atLeast) ? "≤ " : "";
+  if (others > 0) items.push(item(bound, others, html`<span class="dim">${othersLabel}</span>`));
+  return html`<ul>${items}</ul>`;
 }
-
-/** @param {Ranking} [steps] */
-const stepItems = ({ top } = { top: [] }) =>
-  top
-    .slice(0, shownTexts)
-    .map((step) =>
-      item(step, html`<span><span class="dim">in the step</span> <bdi>${stripControls(step.text)}</bdi></span>`),
-    );
