@@ -7,6 +7,7 @@ import { copyCurl, curl } from "./copy-button.js";
 import { Filters, ofRuns } from "./search/filters.js";
 import { threadsLink } from "./search/threads-by-metadata.js";
 import { authorization } from "./api/credential.js";
+import { readsWithoutWrite } from "./api/permissions.js";
 import { wakeOnChanges } from "./api/change-feed.js";
 import { summaryHeads } from "./list-cells.js";
 import { waits } from "./wait-status.js";
@@ -26,6 +27,12 @@ const statuses = ["running", "waiting", "completed", "failed", "lost", "cancelle
 
 const interruptsNote = html`<p class="dim" role="note">These runs stay in the list after a decision. <a
   href="/ui/interrupts">Interrupts</a> has those that still need one.</p>`;
+
+const hiddenExceptionsNote = html`<p class="note" role="note">Exceptions are hidden from your key or ticket where it
+  lacks the permission <code>write</code>. Those runs do not match this cause.</p>`;
+
+/** @param {string | null} cause the filter, as CODE:EXCEPTION */
+const namesException = (cause) => /:./s.test(cause ?? "");
 
 /** How long the row of a changed run is highlighted. */
 const highlightMs = 2000;
@@ -97,6 +104,7 @@ class RunListView {
     ${this.#toolbar()}
     ${filters.others()}${threadsLink(frame.query)}${bulk.dialog()}
     ${frame.query.get("status") === "waiting" ? interruptsNote : nothing}
+    ${namesException(frame.query.get("cause")) && readsWithoutWrite() ? hiddenExceptionsNote : nothing}
     ${this.#table()}
     ${list.hasMore ? html`<button @click=${loadOlder}>Older runs</button>` : nothing}`;
   }

@@ -94,7 +94,14 @@ export interface Caller {
   key?: string;
   name?: string;
   sub?: string;
-  grants?: { may: string[]; prefix?: string; thread?: string; run?: string }[];
+  grants?: Grant[];
+}
+
+export interface Grant {
+  may: string[];
+  prefix?: string;
+  thread?: string;
+  run?: string;
 }
 
 export interface StepsResponse {

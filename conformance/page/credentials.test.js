@@ -128,3 +128,20 @@ test("a revoked key removes the data of an open page, and of one in the history"
   await until("the old address", () => left.run(`location.pathname.includes("initech")`));
   await left.shows("does not accept this key", "secret of initech");
 });
+
+test("a list by exception says if exceptions are hidden from the credential", async () => {
+  const read = { may: ["read"], prefix: "hooli:" };
+  for (const [grants, cause, isTold] of /** @type {const} */ ([
+    [[read], "agent_failed:Error", true],
+    [[read], "timeout:", false],
+    [[read, { may: ["write"], thread: "hooli:chat" }], "agent_failed:Error", true],
+    [[read, { may: ["write"], prefix: "" }], "agent_failed:Error", false],
+  ])) {
+    const { key } = await asRoot("POST", "/v1/keys", { grants });
+    const tab = await Tab.open(`/ui/runs?prefix=hooli:&cause=${cause}`);
+    await tab.signIn(key);
+    await tab.shows("No run matches.");
+    assert.equal((await tab.text()).includes("Exceptions are hidden"), isTold, JSON.stringify([grants, cause]));
+    await session.pages().at(-1)?.close();
+  }
+});

@@ -5,7 +5,7 @@
 // which threads or runs.
 import { get } from "./request.js";
 
-/** @import { Caller, Creator } from "../types.d.ts" */
+/** @import { Caller, Creator, Grant } from "../types.d.ts" */
 
 /** @type {Caller} the response of GET /v1/access. `open` means that the node has no access control */
 let caller = { open: true };
@@ -47,6 +47,23 @@ export function may(verb, { threadId, runId }) {
  * @param {"create" | "operate"} verb
  */
 export const mayAnywhere = (verb) => caller.open || (caller.grants ?? []).some(({ may }) => may.includes(verb));
+
+/** Reports whether the credential may read runs whose steps and exceptions it may not see. */
+export function readsWithoutWrite() {
+  const grants = caller.grants ?? [];
+  const writable = grants.filter(({ may }) => may.includes("write"));
+  return grants.some((grant) => grant.may.includes("read") && !writable.some((outer) => includes(outer, grant)));
+}
+
+/**
+ * Reports whether a grant covers all threads and runs of another one.
+ * @param {Grant} outer
+ * @param {Grant} inner
+ */
+function includes(outer, { prefix, thread, run }) {
+  if (outer.prefix !== undefined) return (prefix ?? thread ?? run ?? "").startsWith(outer.prefix);
+  return prefix === undefined && outer.thread === thread && outer.run === run;
+}
 
 /**
  * Names the credential that has created a run.
