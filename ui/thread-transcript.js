@@ -45,10 +45,8 @@ export class ThreadTranscript {
     this.#loader = loader;
     this.#loadOlder = loadOlder;
     this.#causes = new FailureCauses(frame.draw);
-    this.#modelViewStart = new LatestRequest(
-      (/** @type {string} */ _) => firstMessageAfterSummary(currentBranch()),
-      frame.draw,
-      frame.fail,
+    this.#modelViewStart = new LatestRequest(frame, (/** @type {string} */ _) =>
+      firstMessageAfterSummary(currentBranch()),
     );
     this.scroll = new AutoScroll(() => document.querySelector(".transcript"), frame.draw);
   }

@@ -64,9 +64,8 @@ class ThreadView {
     );
     /** Loads the title of each run, and its counts of tool calls and tokens. */
     this.summaries = new LatestRequest(
+      frame,
       paced(() => summariesOf(frame.id)),
-      frame.draw,
-      frame.fail,
     );
     this.follower = frame.follow(() => this.#load(), { everyMs: pollMs, isLoaded: true });
     wakeOnEvents(this.follower, loader.path, () => this.loaded.thread.cursor);

@@ -246,6 +246,23 @@ test("each page repeats its first requests", async () => {
   await Promise.all(Object.entries(pages).map(check));
 });
 
+test("a run is stale while one of its smaller loads fails, and no message stays", async () => {
+  await turn("parts-chat", "parts", asks("Pay in parts?"));
+  await applied();
+  for (const part of ["runs/parts/steps", "runs/parts/usage", "threads/parts-chat?*"]) {
+    const { page, errors } = await open("/ui/runs/parts", {
+      prepare: async (page) => void (await page.route(`**/v1/${part}`, (route) => route.abort())),
+    });
+    await page.getByText("reply of parts").waitFor();
+    await staleWarning(page).getByText("The node does not respond.").waitFor();
+    await page.unrouteAll();
+    await live(page);
+    assert.equal(await page.getByText("does not respond").count(), 0);
+    assert.deepEqual(errors, []);
+    await page.close();
+  }
+});
+
 test("a slow request is not cut off while the node responds", async () => {
   const { page, url, requests } = await open("/ui/search");
   const checks = () => requests.filter((request) => request.includes("/v1/access?")).length;

@@ -40,7 +40,7 @@ function liveState() {
 test("reloads during a request share one more request", async () => {
   let stored = "old";
   const load = mock.fn(async () => stored);
-  const request = new LatestRequest(load, () => {}, assert.ifError);
+  const request = new LatestRequest({ untilLoaded: (attempt) => attempt(), fail: assert.ifError }, load);
   request.want("key");
   stored = "new";
   request.reload();

@@ -24,7 +24,7 @@ export class Follower {
   #load;
   #everyMs;
   #changed;
-  #dueAt = -Infinity;
+  #dueAt = Date.now();
   #isWoken = false;
   /** @type {(() => void)[]} the callers of `reload` that wait for the next load */
   #reloads = [];
@@ -44,9 +44,14 @@ export class Follower {
     this.#run(isLoaded);
   }
 
+  /** Whether the load that is due has taken too long. */
+  get isLate() {
+    return Date.now() >= this.#dueAt + lateAfterMs;
+  }
+
   /** Whether the last load has succeeded, and the next one is not late. */
   get isCurrent() {
-    return this.loadedAt !== undefined && !this.error && Date.now() < this.#dueAt + lateAfterMs;
+    return this.loadedAt !== undefined && !this.error && !this.isLate;
   }
 
   /** Says that the data may have changed. All calls during a pause share one load. */

@@ -18,8 +18,8 @@ export class Freshness {
   snapshotAt;
   /** @type {Set<Follower>} */
   #followers = new Set();
-  /** @type {Set<Follower>} those that end with their first success */
-  #attempts = new Set();
+  /** @type {Map<Follower, number>} those that end with their first success, and when each has begun */
+  #attempts = new Map();
   #node;
   #changed;
 
@@ -65,21 +65,21 @@ export class Freshness {
         resolve(value);
       };
       const attempts = new Follower(attempt, { everyMs: 0 }, this.#changed);
-      this.#attempts.add(attempts);
+      this.#attempts.set(attempts, Date.now());
       signal?.addEventListener("abort", abort);
     });
   }
 
   /** Ends all loads of the page's data. */
   stop() {
-    for (const follower of [...this.#followers, ...this.#attempts]) follower.stop();
+    for (const follower of [...this.#followers, ...this.#attempts.keys()]) follower.stop();
     this.#followers.clear();
     this.#attempts.clear();
     this.snapshotAt = Date.now();
   }
 
   get #errors() {
-    return [this.#node, ...this.#attempts, ...this.#followers].flatMap(({ error }) => error ?? []);
+    return [this.#node, ...this.#attempts.keys(), ...this.#followers].flatMap(({ error }) => error ?? []);
   }
 
   /** The error that the page must show instead of its data, such as that of a deleted run. */
@@ -94,7 +94,8 @@ export class Freshness {
     const error = this.#errors.find(isTemporary);
     if (error) return { state: "stale", asOf, error };
     if (followers.length === 0) return { state: "snapshot", asOf };
-    const isLive = this.#attempts.size === 0 && [this.#node, ...followers].every(({ isCurrent }) => isCurrent);
+    const hasLateAttempt = [...this.#attempts.keys()].some(({ isLate }) => isLate);
+    const isLive = !hasLateAttempt && [this.#node, ...followers].every(({ isCurrent }) => isCurrent);
     return { state: isLive ? "live" : "late", asOf };
   }
 
@@ -108,7 +109,7 @@ export class Freshness {
    * @param {Follower[]} followers
    */
   #oldestLoad(followers) {
-    const times = [this.#node, ...followers].map(({ loadedAt }) => loadedAt);
+    const times = [...[this.#node, ...followers].map(({ loadedAt }) => loadedAt), ...this.#attempts.values()];
     return times.includes(undefined) ? undefined : Math.min(.../** @type {number[]} */ (times));
   }
 }

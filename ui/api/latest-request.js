@@ -1,13 +1,14 @@
 // Helpers that limit requests when the view changes faster than the node responds, as when the user drags a slider.
 import { isTemporary } from "./request.js";
 
-const retryMs = 1000;
+/** @import { Frame } from "../types.d.ts" */
+
 const minPauseMs = 200;
 const maxPauseMs = 5000;
 
 /**
  * Loads the value for the most recently wanted key. Only one request runs at a time. Keys that are superseded during
- * that request are never loaded.
+ * that request are never loaded. After a temporary failure, the page is stale until another attempt succeeds.
  * @template K, V
  */
 export class LatestRequest {
@@ -20,16 +21,19 @@ export class LatestRequest {
   #busy = false;
   /** Whether `reload` was called after the last request began. Its response can then be out of date. */
   #isOutdated = false;
+  #frame;
+  #load;
+  #fail;
 
   /**
+   * @param {Pick<Frame, "untilLoaded" | "fail">} frame draws the page after each response
    * @param {(key: K) => Promise<V>} load
-   * @param {() => void} changed is called after each response
-   * @param {(error: unknown) => void} fail
+   * @param {(error: unknown) => void} [fail] gets an error that lasts. By default, that error replaces the view
    */
-  constructor(load, changed, fail) {
-    this.load = load;
-    this.changed = changed;
-    this.fail = fail;
+  constructor(frame, load, fail = frame.fail) {
+    this.#frame = frame;
+    this.#load = load;
+    this.#fail = fail;
   }
 
   /**
@@ -51,20 +55,20 @@ export class LatestRequest {
 
   async #loadWanted() {
     this.#busy = true;
-    while (this.key !== this.#wanted || this.#isOutdated) {
-      this.#isOutdated = false;
-      const key = /** @type {K} */ (this.#wanted);
-      try {
-        this.value = await this.load(key);
-        this.key = key;
-        this.changed();
-      } catch (e) {
-        this.fail(e);
-        if (isTemporary(e)) await new Promise((resolve) => setTimeout(resolve, retryMs));
-        else this.key = key; // counts as loaded, so that a permanent error is not requested again
-      }
-    }
+    while (this.key !== this.#wanted || this.#isOutdated) await this.#frame.untilLoaded(() => this.#loadOnce());
     this.#busy = false;
+  }
+
+  async #loadOnce() {
+    this.#isOutdated = false;
+    const key = /** @type {K} */ (this.#wanted);
+    try {
+      this.value = await this.#load(key);
+    } catch (e) {
+      if (isTemporary(e)) throw e;
+      this.#fail(e);
+    }
+    this.key = key; // also after an error that lasts, so that it is not requested again
   }
 }
 

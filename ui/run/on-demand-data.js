@@ -19,25 +19,21 @@ export class OnDemandData {
    */
   constructor(frame, run) {
     const path = runPath(run.runId);
-    this.state = new LatestRequest((/** @type {number} */ offset) => stateAt(path, offset), frame.draw, frame.fail);
+    this.state = new LatestRequest(frame, (/** @type {number} */ offset) => stateAt(path, offset));
     /** The run itself at an offset, as JSON text. */
-    this.record = new LatestRequest(
-      (/** @type {number} */ offset) => getText(`${path}?at=${offset}`),
-      frame.draw,
-      frame.fail,
-    );
+    this.record = new LatestRequest(frame, (/** @type {number} */ offset) => getText(`${path}?at=${offset}`));
     /** @type {LatestRequest<string, ThreadOfRun | undefined>} */
-    this.thread = new LatestRequest(() => threadOf(run, this.thread.value), frame.draw, frame.fail);
-    this.children = new LatestRequest((/** @type {string} */ _) => childrenOf(run.runId), frame.draw, frame.fail);
+    this.thread = new LatestRequest(frame, () => threadOf(run, this.thread.value));
+    this.children = new LatestRequest(frame, (/** @type {string} */ _) => childrenOf(run.runId));
     // The key says whether the run has its first event, which holds the input. The request can fail for a retry, whose
     // first run may have been deleted.
-    this.input = new LatestRequest((/** @type {boolean} */ _) => inputOf(run), frame.draw, logOnly);
+    this.input = new LatestRequest(frame, (/** @type {boolean} */ _) => inputOf(run), logOnly);
     // The tokens and the cost of the run, also with its children. `paced` puts pauses between the requests. If they
-    // fail, the view does without these numbers.
+    // fail for good, the view does without these numbers.
     /** @type {LatestRequest<string, RunUsage>} */
     this.usage = new LatestRequest(
+      frame,
       paced(() => get(`${path}/usage`)),
-      frame.draw,
       logOnly,
     );
   }
@@ -90,7 +86,7 @@ async function threadOf({ runId, threadId }, last) {
 }
 
 /**
- * Handles the failure of a request that the view can do without.
+ * Handles a lasting failure of a request that the view can do without.
  * @param {unknown} error
  */
 export const logOnly = (error) => console.info(error);

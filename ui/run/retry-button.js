@@ -46,8 +46,8 @@ export class RetryButton {
     this.runId = runId;
     this.threadId = threadId;
     /** Loads the run that retries this one. Its value is undefined until it is loaded, and null if there is none. */
-    this.next = new LatestRequest((/** @type {string} */ _) => findRetry(runId, threadId), frame.draw, frame.fail);
-    this.kept = new LatestRequest(loadKeptFailures, frame.draw, frame.fail);
+    this.next = new LatestRequest(frame, (/** @type {string} */ _) => findRetry(runId, threadId));
+    this.kept = new LatestRequest(frame, loadKeptFailures);
   }
 
   /** @param {Run} run as it is now */

@@ -29,11 +29,11 @@ export class RunCalls {
       calls: await relatedCalls(id, Number(at)),
     });
     this.#related = new LatestRequest(
+      frame,
       paced(() => relatedCalls(id)),
-      frame.draw,
       logOnly,
     );
-    this.#relatedInPast = new LatestRequest(paced(loadPast), frame.draw, logOnly);
+    this.#relatedInPast = new LatestRequest(frame, paced(loadPast), logOnly);
   }
 
   /** The thread, if the shown moment is the end of a run with interrupts. */

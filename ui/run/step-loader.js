@@ -1,6 +1,6 @@
 // Keeps the steps of the run view up to date. The methods return what was loaded last, and start a request if that can
-// be out of date. The view is drawn again after each response. A failure is only logged: a temporary one is retried,
-// and the view works without steps.
+// be out of date. The view is drawn again after each response. An error that lasts is only logged, because the
+// view works without steps.
 import { LatestRequest, paced } from "../api/latest-request.js";
 import { logOnly } from "./on-demand-data.js";
 import { noSteps, stepsOf } from "./step-data.js";
@@ -19,15 +19,15 @@ export class StepLoader {
    */
   constructor(frame, run, loaded) {
     this.#steps = new LatestRequest(
+      frame,
       paced(() => stepsOf(run)),
-      frame.draw,
       logOnly,
     );
     if (loaded) {
       this.#steps.value = loaded;
       this.#steps.key = versionOf(run, 0);
     }
-    this.#earlierCalls = new LatestRequest((/** @type {string} */ _) => earlierCalls(run.runId), frame.draw, logOnly);
+    this.#earlierCalls = new LatestRequest(frame, (/** @type {string} */ _) => earlierCalls(run.runId), logOnly);
   }
 
   /**

@@ -101,10 +101,8 @@ export class RunView {
     /** The cards on which a person decides the run's interrupts. */
     this.cards = new InterruptCards(frame, () => this.data.thread.reload());
     this.#maxMessages = Math.max(initialMessages, moment.messages.length);
-    this.past = new LatestRequest(
-      (/** @type {string} */ key) => momentAt(this.id, ...parseMomentKey(key)).then(asPast),
-      frame.draw,
-      frame.fail,
+    this.past = new LatestRequest(frame, (/** @type {string} */ key) =>
+      momentAt(this.id, ...parseMomentKey(key)).then(asPast),
     );
     this.past.value = at === null ? moment : asPast(moment);
     // With its key, a past moment is not loaded again. The present one gets none, because it still grows.

@@ -90,7 +90,7 @@ export function open(frame) {
   // Without a chosen period, the API searches all runs.
   const filters = new Filters(frame.query, { chipLabels: ofEvents, defaultPeriod: "all" }, begin);
   // The text can also be the id of a run or a thread. `want(q)` looks it up, and returns the links once it has them.
-  const byId = new LatestRequest(linksTo, frame.draw, frame.fail);
+  const byId = new LatestRequest(frame, linksTo);
   begin();
   frame.show(`${q} · Search`, () => {
     const curlButton = copyCurl(() => curl(`/v1/search?${search.query}`));
