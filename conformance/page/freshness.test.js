@@ -128,7 +128,7 @@ test("the tool of a killed host does not run", async (t) => {
 test("a run that never had a host is not writing", async () => {
   await post("/v1/runs", { runId: "hostless" });
   const { page } = await open("/ui/runs/hostless");
-  assert.match(await page.locator(".now [role=status]").innerText(), /^(Its last event was|No event for)/);
+  assert.equal(await page.locator(".now [role=status]").innerText(), "Is ready, and waits for a host.");
 });
 
 test("the first drawing of a run says what it waits for", async () => {
