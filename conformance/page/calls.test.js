@@ -240,7 +240,7 @@ test("open pages learn that a call has run, and ask for outcomes only after a ch
   }
 
   await ignoring.add(...message("m", "One moment."));
-  await thread.page.getByText("One moment.").waitFor();
+  await thread.page.getByRole("log").getByText("One moment.").waitFor();
   await (await Writer.create("watched-other")).add(asks({ id: "other" }));
   await list.page.locator('[data-interrupt-id="other"]').waitFor();
   assert.deepEqual(
