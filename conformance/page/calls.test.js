@@ -232,10 +232,17 @@ test("open pages learn that a call has run, and ask for outcomes only after a ch
   await asking.add(...call("pay", "refund", "{}"), asks({ id: "i-pay", toolCallId: "pay" }));
   const ignoring = await Writer.create("watched-goes-on", { threadId });
   await applied();
-  const list = await open("/ui/interrupts?prefix=watched-");
+  let feedOpened;
+  const list = await open("/ui/interrupts?prefix=watched-", {
+    prepare: async (page) => void (feedOpened = page.waitForResponse("**/v1/changes?*")),
+  });
+  // The list reads all outcomes again when its change feed opens. A later interrupt shows that this is over.
+  await feedOpened;
+  await (await Writer.create("watched-first")).add(asks({ id: "first" }));
+  await list.page.locator('[data-interrupt-id="first"]').waitFor();
   const thread = await open(`/ui/threads/${threadId}`);
   for (const { page, requests } of [list, thread]) {
-    await page.locator(".question").waitFor();
+    await page.locator(".question").first().waitFor();
     requests.length = 0;
   }
 
