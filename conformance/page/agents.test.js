@@ -77,7 +77,7 @@ test("the web UI shows the queues, and pauses and resumes agents", async () => {
   await page.getByText("Waits until its agent is resumed.").waitFor();
   await page.getByText("Priority low").waitFor();
   await page.goto(`${url}/ui/stats?prefix=mail-`);
-  await page.locator("li[data-kind=queued]").waitFor();
+  await page.locator(".caption .legend li[data-kind=queued]").waitFor();
   assert.deepEqual(await page.locator(".caption .legend li").allInnerTexts(), [
     "2 queued (2 for a resume)",
     "1 running",
