@@ -4,19 +4,7 @@ import assert from "node:assert/strict";
 import { after, afterEach, test } from "node:test";
 import { runlog } from "../../js/index.js";
 import { subtotal } from "./sample-month.js";
-import {
-  accessible,
-  api,
-  applied,
-  closePages,
-  cluster,
-  darkAndNarrow,
-  open,
-  post,
-  session,
-  stop,
-  until,
-} from "./stage.js";
+import { accessible, api, applied, closePages, cluster, darkAndNarrow, open, post, session, stop } from "./stage.js";
 
 after(stop);
 afterEach(closePages);
@@ -124,7 +112,20 @@ test("the causes say what is hidden, and which counts are lower bounds", async (
     },
   });
   await page.getByText("Exceptions and steps are hidden for 10 runs").waitFor();
-  assert.deepEqual(await texts(page.locator("[data-cause] li")), ["5 a", "≥ 3 b", "2 more"]);
+  assert.deepEqual(await texts(page.locator("[data-cause] li")), ["5 a", "≥ 3 b", "≤ 2 with other messages"]);
+});
+
+test("a cause counts the runs whose messages and steps it does not list", async () => {
+  const top = [..."abcd"].map((text, i) => ({ text, runs: 5 - i }));
+  const group = { ...subtotal(15, 15, 5), value: "agent_failed", messages: { top, otherRuns: 1 }, steps: { top } };
+  const { page } = await open("/ui/stats", {
+    prepare: async (page) => void (await changeStats(page, (stats) => ({ json: { ...stats, groups: [group] } }))),
+  });
+  await page.locator("[data-cause]").waitFor();
+  assert.deepEqual(await texts(page.locator("[data-cause] ul")), [
+    "5 a 4 b 3 c 3 with other messages",
+    "5 in the step a 4 in the step b 3 in the step c 2 in other steps",
+  ]);
 });
 
 test("a run without a host is queued in the legend and in the chart", async () => {
@@ -176,7 +177,7 @@ test("on a phone, the first tap on a bar shows its figures", async () => {
   await phone.close();
 });
 
-test("a rejected grouping leaves the view, a blank is dropped, and one click tries all again", async () => {
+test("a rejected grouping leaves the view, a blank is dropped, and refused requests are repeated", async () => {
   await api("/v1/runs/twins", { method: "PATCH", body: JSON.stringify({ metadata: { customer: "acme" } }) });
   await applied();
   const { page, errors } = await open("/ui/stats?by=customer");
@@ -190,11 +191,8 @@ test("a rejected grouping leaves the view, a blank is dropped, and one click tri
   await changeStats(page, (stats, by) =>
     refused.has(by) ? { json: stats } : (refused.add(by), { status: 503, json: { detail: "The node is busy." } }),
   );
-  const responses = /** @type {string[]} */ ([]);
-  page.on("requestfinished", (request) => responses.push(request.url()));
   await page.reload();
-  await until("both refusals", () => responses.filter((url) => url.includes("/v1/stats")).length === 2);
-  await page.getByRole("button", { name: "Try again" }).click();
   await page.locator('[data-group="acme"]').waitFor();
+  assert.equal(refused.size, 2);
   assert.deepEqual(errors, []);
 });

@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { join } from "node:path";
 import { after, afterEach, test } from "node:test";
+import { runlog } from "../../js/index.js";
 import { kill } from "../../js/tests/stage.js";
 import {
   accessible,
@@ -16,6 +17,7 @@ import {
   newSession,
   open,
   post,
+  result,
   session,
   stop,
   until,
@@ -126,7 +128,28 @@ test("the tool of a killed host does not run", async (t) => {
 test("a run that never had a host is not writing", async () => {
   await post("/v1/runs", { runId: "hostless" });
   const { page } = await open("/ui/runs/hostless");
-  assert.match(await page.locator(".now [role=status]").innerText(), /^(Its last event was|No event for)/);
+  assert.equal(await page.locator(".now [role=status]").innerText(), "Is ready, and waits for a host.");
+});
+
+test("the first drawing of a run says what it waits for", async () => {
+  await post("/v1/runs", { runId: "awaits", agent: "absent", keepWaiting: true });
+  await applied();
+  const { page } = await open("/ui/runs/awaits", {
+    async prepare(page) {
+      let loads = 0;
+      await page.route("**/v1/runs/awaits", (route) => (loads++ === 0 ? route.continue() : undefined));
+    },
+  });
+  assert.equal(await page.locator(".pill").first().innerText(), "waits for a host");
+});
+
+test("the page of a completed run gets the result that a later run gives its call", async () => {
+  const first = await Writer.create("asks-browser", { threadId: "browser-chat" });
+  await first.add(...call("c", "locate", "{}"), { type: "RUN_FINISHED" });
+  const [page] = await openAll(["/ui/runs/asks-browser"]);
+  const second = await Writer.create("answers", { threadId: "browser-chat", parentRunId: "asks-browser" });
+  await second.add(result("c", "Oslo"), { type: "RUN_FINISHED" });
+  await page.locator(".tool[data-status=succeeded]").waitFor();
 });
 
 test("each page of a frozen node says that it is stale, and catches up", async (t) => {
@@ -197,6 +220,7 @@ test("each page repeats its first requests", async () => {
     "runs/first-1": "reply of first-1",
     "threads/first-chat": "reply of first-1",
     "search?q=reply&prefix=first": "1 message in 1 run",
+    "stats?prefix=first": "Who uses most",
     agents: "Schedules",
     cluster: "This node is ready",
   };
@@ -220,6 +244,23 @@ test("each page repeats its first requests", async () => {
     await page.close();
   };
   await Promise.all(Object.entries(pages).map(check));
+});
+
+test("a run is stale while one of its smaller loads fails, and no message stays", async () => {
+  await turn("parts-chat", "parts", asks("Pay in parts?"));
+  await applied();
+  for (const part of ["runs/parts/steps", "runs/parts/usage", "threads/parts-chat?*"]) {
+    const { page, errors } = await open("/ui/runs/parts", {
+      prepare: async (page) => void (await page.route(`**/v1/${part}`, (route) => route.abort())),
+    });
+    await page.getByText("reply of parts").waitFor();
+    await staleWarning(page).getByText("The node does not respond.").waitFor();
+    await page.unrouteAll();
+    await live(page);
+    assert.equal(await page.getByText("does not respond").count(), 0);
+    assert.deepEqual(errors, []);
+    await page.close();
+  }
 });
 
 test("a slow request is not cut off while the node responds", async () => {
@@ -296,6 +337,29 @@ test("the page of an ended run gets its retry and its new metadata", async () =>
   await page.getByRole("link", { name: "Retried as" }).waitFor();
   await page.getByText("T-7").waitFor();
   await equalReloads([page]);
+});
+
+test("a failed call says that its retry has succeeded", async () => {
+  const log = runlog(cluster.urls);
+  let attempts = 0;
+  log.serve(
+    async (run) => {
+      await run.step("model", (step) => step.toolCall("c", "refund", {}));
+      await run.tool("c", () => (attempts++ === 0 ? Promise.reject(new Error("The bank is down")) : "paid"));
+    },
+    { agent: "payer" },
+  );
+  try {
+    await post("/v1/runs", { runId: "pay", agent: "payer", input: {} });
+    await until("the failure", async () => (await api("/v1/runs/pay")).ended);
+    const [page] = await openAll(["/ui/runs/pay"]);
+    await page.locator(".tool[data-status=failed]").waitFor();
+    await post("/v1/runs/pay/retry", {});
+    await page.getByRole("log").getByRole("link", { name: "The call has succeeded in another run" }).waitFor();
+    await equalReloads([page]);
+  } finally {
+    await log.close();
+  }
 });
 
 test("the loaded pages of a list stay, and their rows are current", async () => {

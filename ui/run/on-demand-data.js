@@ -1,7 +1,7 @@
 // The data of a run that only some parts of the run view need. Each value is a LatestRequest: it is loaded when a
 // drawing first calls its `want(key)`, and again when the key changes. A loader with the parameter `_` does not need
 // the key for its request.
-import { get, getExact, getText, lacksThread, Problem, runPath, threadPath } from "../api/request.js";
+import { get, getExact, getText, lacksThread, runPath, threadPath } from "../api/request.js";
 import { LatestRequest, paced } from "../api/latest-request.js";
 import { withOutcomes } from "../interrupts/call-outcome-loader.js";
 import { fieldText } from "../text/json.js";
@@ -19,25 +19,21 @@ export class OnDemandData {
    */
   constructor(frame, run) {
     const path = runPath(run.runId);
-    this.state = new LatestRequest((/** @type {number} */ offset) => stateAt(path, offset), frame.draw, frame.fail);
+    this.state = new LatestRequest(frame, (/** @type {number} */ offset) => stateAt(path, offset));
     /** The run itself at an offset, as JSON text. */
-    this.record = new LatestRequest(
-      (/** @type {number} */ offset) => getText(`${path}?at=${offset}`),
-      frame.draw,
-      frame.fail,
-    );
+    this.record = new LatestRequest(frame, (/** @type {number} */ offset) => getText(`${path}?at=${offset}`));
     /** @type {LatestRequest<string, ThreadOfRun | undefined>} */
-    this.thread = new LatestRequest(() => threadOf(run, this.thread.value), frame.draw, frame.fail);
-    this.children = new LatestRequest((/** @type {string} */ _) => childrenOf(run.runId), frame.draw, frame.fail);
+    this.thread = new LatestRequest(frame, () => threadOf(run, this.thread.value));
+    this.children = new LatestRequest(frame, (/** @type {string} */ _) => childrenOf(run.runId));
     // The key says whether the run has its first event, which holds the input. The request can fail for a retry, whose
     // first run may have been deleted.
-    this.input = new LatestRequest((/** @type {boolean} */ _) => inputOf(run), frame.draw, logOnly);
+    this.input = new LatestRequest(frame, (/** @type {boolean} */ _) => inputOf(run), logOnly);
     // The tokens and the cost of the run, also with its children. `paced` puts pauses between the requests. If they
-    // fail, the view does without these numbers.
+    // fail for good, the view does without these numbers.
     /** @type {LatestRequest<string, RunUsage>} */
     this.usage = new LatestRequest(
+      frame,
       paced(() => get(`${path}/usage`)),
-      frame.draw,
       logOnly,
     );
   }
@@ -84,13 +80,13 @@ async function threadOf({ runId, threadId }, last) {
     const current = last?.thread.cursor === thread.cursor ? last.interrupts : [];
     return { thread, interrupts: await withOutcomes(ofRun, current) };
   } catch (e) {
-    if (e instanceof Problem && e.status === 403) return undefined; // this user can see the run, but not its thread
+    if (lacksThread(e)) return undefined; // this user can see the run, but not its thread
     throw e;
   }
 }
 
 /**
- * Handles the failure of a request that the view can do without.
+ * Handles a lasting failure of a request that the view can do without.
  * @param {unknown} error
  */
 export const logOnly = (error) => console.info(error);
