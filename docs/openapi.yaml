@@ -631,10 +631,10 @@ paths:
                       type: object
                       properties:
                         items: {type: array, items: {}}
-                        known: {type: array, items: {type: integer}, description: "The start and the end of a range of the known list."}
+                        known: {type: array, items: {type: integer, format: int64}, description: "The start and the end of a range of the known list."}
                   partial: {type: boolean, description: "Items are missing, because their runs are deleted or purged."}
                   begun: {type: boolean, description: The save is the first one of this run.}
-                  saves: {type: integer, description: How often this run has saved outside steps.}
+                  saves: {type: integer, format: int64, description: How often this run has saved outside steps.}
                   needsRun: {type: string, description: The oldest run that a save on top of this list needs.}
                   overdue: {type: boolean, description: "Retention keeps that run only for the list, so the next save should have all items."}
         default: {$ref: "#/components/responses/Problem"}
