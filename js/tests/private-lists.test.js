@@ -13,7 +13,7 @@ const never = () => /** @type {Promise<never>} */ (new Promise(() => {}));
 
 /** Returns a function that executes an agent as the next turn of one thread. */
 function chat(threadId = crypto.randomUUID()) {
-  /** @type {(agent: Agent, options?: { runId?: string, parentRunId?: string, client?: typeof log }) => Promise<any>} */
+  /** @type {(agent: Agent, options?: { runId?: string, parentRunId?: string, input?: any, client?: typeof log }) => Promise<any>} */
   const turn = async (agent, { runId = crypto.randomUUID(), client = log, ...options } = {}) => {
     const release = new AbortController();
     const leave = () => (release.abort(), never());
@@ -155,6 +155,38 @@ it("gives a new host the same list, and undoes no save", async () => {
   assert.deepEqual((await turn(agent, { runId })).result.items, ["first"]);
   assert.deepEqual(await next(), ["first", "inside"]);
 });
+
+for (const savesAtLast of [false, true]) {
+  it(`undoes no save of a kept step after the same decision, ${savesAtLast ? "with" : "without"} a last save`, async () => {
+    const { turn, next } = chat();
+    const input = { resume: [{ interruptId: "ok", status: "resolved", payload: { approved: true } }] };
+    /** @type {(mail: () => void) => Agent} */
+    const paying = (mail) => async (run) => {
+      const { save } = await run.recall("chat");
+      let state = "failed";
+      save(["paying"]);
+      try {
+        await run.step("order", () => run.step("pay", () => save(["paid"])));
+        await run.step("mail", mail);
+        state = "done";
+      } finally {
+        if (savesAtLast) save([state]);
+      }
+    };
+    await turn((run) => run.step("ask", () => run.interrupt("ok", { expects: "approval" })));
+    assert.equal(
+      (
+        await turn(
+          paying(() => assert.fail()),
+          { input },
+        )
+      ).status,
+      "failed",
+    );
+    assert.equal((await turn(paying(Date.now), { input })).status, "completed");
+    assert.deepEqual(await next(), [savesAtLast ? "done" : "paid"]);
+  });
+}
 
 it("throws after a deletion, unless a partial list is accepted", async () => {
   const { turn, next } = chat();

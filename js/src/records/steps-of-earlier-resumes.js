@@ -42,6 +42,11 @@ export class EarlierRunSteps {
   finishedTools;
   /** The ids of the calls whose tools have begun. */
   callIds;
+  /**
+   * The names of the kept steps that this host has called.
+   * @type {Set<string>}
+   */
+  reached = new Set();
 
   /** @param {EarlierStep[]} steps */
   constructor(steps) {
@@ -76,6 +81,17 @@ export class EarlierRunSteps {
    */
   step(name) {
     return this.#others.get(name);
+  }
+
+  /**
+   * Reports whether this run has yet to reach a step whose outcome it keeps.
+   * @param {(name: string) => boolean} isFinished in this run, on an earlier host
+   */
+  hasKeptStepAhead(isFinished) {
+    /** @type {(name: string) => boolean} */
+    const isPassed = (name) =>
+      this.reached.has(name) || isFinished(name) || (name.includes("/") && isPassed(prefixOf(name).slice(0, -1)));
+    return [...this.#others.values()].some(({ name, kept }) => kept && !isPassed(name));
   }
 
   /**

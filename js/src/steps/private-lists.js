@@ -6,6 +6,7 @@ import { serializeEvent, splitIntoBatches } from "../lease/append-size-limits.js
 import { Cache } from "../platform/cache.js";
 import { perObject } from "../platform/per-object-cache.js";
 import { settlesWithin } from "../platform/timers.js";
+import { prefixOf } from "../records/step-record.js";
 import { ListStore } from "./private-list-store.js";
 /** @import { AppendQueue, Execution, HeldRun, Nodes } from "../types.js" */
 /** @import { PrivateList } from "../../index.js" */
@@ -98,7 +99,7 @@ export class PrivateLists {
       if (!Array.isArray(values)) throw new TypeError("save takes an array");
       this.#throwIfRefused();
       const { outer, attempt } = this.#execution.scope();
-      const isRepeated = !outer && ++store.saves <= (found.saves ?? 0) && this.#execution.isReplaying;
+      const isRepeated = !outer && ++store.saves <= (found.saves ?? 0) && this.#isBehind;
       const hasStepEnded = outer && !attempt;
       if (isRepeated || hasStepEnded || !this.#mayWrite) return;
       const saved = Array.from(values, (value) => JSON.stringify(value));
@@ -126,6 +127,14 @@ export class PrivateLists {
   /** @param {string} name */
   #cacheKey(name) {
     return JSON.stringify([this.#heldRun.threadId, name]);
+  }
+
+  /** An earlier host has got further, or a failed run whose steps this one keeps. Its later saves must stay. */
+  get #isBehind() {
+    const { isReplaying, earlier, past } = this.#execution;
+    const isFinished = (/** @type {string} */ name) =>
+      past.recordsIn(prefixOf(name)).some(({ record }) => record.step === name);
+    return isReplaying || earlier.hasKeptStepAhead(isFinished);
   }
 
   /** A run that has stopped for another reason than a cancel can go on elsewhere. */

@@ -26,6 +26,7 @@ import { digest } from "../platform/digest.js";
  */
 export function takeEarlierStep({ earlier, toolCalls }, { name, callId, scope }) {
   const step = callId === undefined ? earlier.step(name) : earlier.takeTool(callId);
+  if (step?.kept) earlier.reached.add(name);
   if (scope.outer?.origin) return undefined; // the outer step has brought the records of its inner steps
   const isCallOfThisRun = callId !== undefined && toolCalls.ids.has(callId);
   return isCallOfThisRun ? undefined : step;

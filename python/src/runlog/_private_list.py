@@ -89,13 +89,18 @@ class ListStore:
             attempt = self._execution.scopes.attempt()
             if not attempt:
                 self._saves += 1
-            is_repeated = not attempt and self._saves <= self._stored_saves and self._execution.scopes.is_replaying()
+            is_repeated = not attempt and self._saves <= self._stored_saves and self._is_behind()
             if is_repeated or not self._may_write():
                 return
             if attempt:
                 attempt.events.append(step_record(self._record_of(items)))
             else:
                 self._write(self._record_of(items))
+
+    def _is_behind(self) -> bool:
+        """An earlier host has got further, or a failed run whose steps this one keeps. Its later saves must stay."""
+        journal = self._execution.journal
+        return self._execution.scopes.is_replaying() or journal.earlier_steps.has_kept_step_beyond(journal.finished)
 
     def _may_write(self) -> bool:
         """A run that has stopped for another reason than a cancel can go on elsewhere."""

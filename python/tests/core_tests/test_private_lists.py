@@ -157,6 +157,7 @@ async def test_the_same_decision_again_counts_a_kept_step_once(
             saved.save(["asked"])
             return run.interrupt("ok", expects="approval")
         if saves_in_step:
+            saved.save([*saved.items, "paying"])  # its repetition must not undo the save of the kept step
             await run.step("pay", lambda _: saved.save([*saved.items, "paid"]))
         else:
             saved.save([*saved.items, await run.step("pay", lambda _: "paid")])
@@ -171,6 +172,29 @@ async def test_the_same_decision_again_counts_a_kept_step_once(
     ledger.note("mended")
     await stage.take(agent, await (stage.log.retry(failed.run_id) if is_retried else stage.ask(yes)))
     assert (ledger.entries("began"), await items_of_next_turn(stage)) == (["began with ['asked']"], ["asked", "paid"])
+
+
+async def test_a_last_save_after_the_same_decision_replaces_that_of_the_failed_run(stage: Stage) -> None:
+    async def agent(run: runlog.Run) -> None:
+        saved, state = await run.recall("chat"), "failed"
+        if "resume" not in run.input:
+            return run.interrupt("ok", expects="approval")
+
+        async def order(_: runlog.Step) -> None:
+            await run.step("pay", lambda _: None)
+
+        try:
+            await run.step("order", order)
+            await run.step("mail", lambda _: 1 / len(ledger.entries("mended")))
+            state = "done"
+        finally:
+            saved.save([state])
+
+    await stage.turn(agent, status="waiting")
+    await stage.turn(agent, yes := resume_input(*await stage.interrupts(), {"approved": True}), "failed")
+    ledger.note("mended")
+    await stage.turn(agent, yes)
+    assert await items_of_next_turn(stage) == ["done"]
 
 
 async def test_a_new_host_makes_the_save_that_the_first_has_not_reached(stage: Stage) -> None:

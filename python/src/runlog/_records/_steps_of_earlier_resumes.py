@@ -5,7 +5,7 @@ happen twice. So the new run continues the steps of the failed one. The runlog n
 """
 
 import json
-from collections.abc import Sequence
+from collections.abc import Container, Sequence
 from typing import NamedTuple
 from urllib.parse import unquote
 
@@ -91,6 +91,8 @@ class EarlierSteps:
         self.tools = [step for step in steps if step.call_id is not None]
         self.function_steps = {step.name: step for step in steps if step.call_id is None}
         """The steps outside tools, by their names."""
+        self.reached: set[str] = set()
+        """The names of the kept steps that this host has called."""
         self.continued_tools: dict[str, EarlierStep] = {}
         """The tools that steps of this run continue, by the names of these steps."""
 
@@ -103,6 +105,14 @@ class EarlierSteps:
         # An interrupt names its call by the id in the whole thread, which has a suffix if another branch has used it.
         by_name = [step for step in free if unquote(step.name.rpartition("/")[2]) == f"tool:{call_id}#1"]
         return next(iter(by_id or by_original_id or by_name), None)
+
+    def has_kept_step_beyond(self, finished: Container[str]) -> bool:
+        """Returns whether this run has yet to reach a kept step. Earlier hosts of the run have `finished` some."""
+
+        def is_passed(name: str) -> bool:
+            return name in self.reached or name in finished or ("/" in name and is_passed(name.rpartition("/")[0]))
+
+        return any(step.is_kept and not is_passed(name) for name, step in self.function_steps.items())
 
     def origin_of(self, name: str) -> StepOrigin | None:
         """Returns the run and the name with which a step of this run first began, if that was an earlier run.

@@ -145,6 +145,8 @@ class StepCall(ABC):
             # The attempts and inner steps of the earlier run's tool then count as this run's.
             return journal.continue_earlier_tool(self._call_id, self.name)
         earlier = journal.earlier_steps.function_steps.get(self.name)
+        if earlier and earlier.is_kept:
+            journal.earlier_steps.reached.add(self.name)
         return earlier if earlier and (earlier.is_kept or not self._repeat) else None
 
     async def _replay_optional_outcome(self) -> Any:
