@@ -165,6 +165,7 @@ func (st *appendStream) run(s *servers, singleLatency func() time.Duration, read
 		}
 		return fmt.Errorf("%w: status %d", errUnsupported, resp.StatusCode)
 	}
+	s.followLeader(s.all, resp.Header)
 	responses := bufio.NewReaderSize(resp.Body, 64<<10)
 	if err := st.probe(responses, singleLatency); err != nil {
 		return err

@@ -121,7 +121,7 @@ func (l *appendStreams) attempt(ctx context.Context, b *event.Batch, timeout tim
 	if st == nil || ctx.Err() != nil {
 		return nil, nil
 	}
-	// The client has moved to another server, because the stream's server has failed a call. Retire the stream.
+	// The client has moved to another server, because the stream's server has failed a call or does not lead. Retire the stream.
 	if st.server != l.s.current.Load() {
 		l.usable.CompareAndSwap(st, nil)
 		st.finish()

@@ -47,6 +47,7 @@ type candidate struct {
 func (c *operator) PreferCurrentNode(ctx context.Context) error {
 	best := c.bestCandidate(ctx)
 	c.current.Store(best.at)
+	c.tails.Store(best.at)
 	if best.reason != "" {
 		return fmt.Errorf("%s is not ready: %s", c.all[best.at].Host, best.reason)
 	}

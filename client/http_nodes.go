@@ -22,13 +22,14 @@ import (
 // servers sends requests to the cluster's nodes. Everything in this package that sends a request uses it. It is
 // safe for concurrent use.
 type servers struct {
+	serverChoice
+
 	all                   []*url.URL // never empty
 	http                  *http.Client
 	log                   *slog.Logger
 	retryFor              time.Duration     // Config.RetryFor
 	defaultAttemptTimeout time.Duration     // Config.AttemptTimeout
 	idleTimeout           time.Duration     // Config.IdleTimeout
-	current               atomic.Uint32     // index of the server that responded last
 	reached               atomic.Bool       // runlog has responded at least once
 	successes             streak            // for how long nodes have kept responding with success; see http_proxy_rejected_writes.go
 	longPolls             inflight.Requests // the open long polls
@@ -73,6 +74,7 @@ func newServers(cfg Config) (*servers, error) {
 	if s.all, err = parseServers(cfg.Servers); err != nil {
 		return nil, err
 	}
+	s.leftAt = make([]atomic.Pointer[time.Time], len(s.all))
 	if s.http != nil && cfg.TLS != nil {
 		return nil, errors.New("client: HTTPClient and TLS are both set; set TLSClientConfig of the HTTPClient's transport")
 	}

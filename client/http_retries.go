@@ -41,7 +41,8 @@ func (s *servers) repeat(ctx context.Context, r *call, until time.Time) (*respon
 		server := s.next(history.firstServer, n)
 		resp, failed := s.attempt(ctx, n, server, r, until)
 		if failed == nil {
-			s.switchTo(server, n, r, &history)
+			s.switchTo(server, &history)
+			s.followLeader(s.all, resp.header)
 			s.ownWrites.add(resp.header) // keep the token of a write, so that later reads see that write
 			resp.repeated = resp.repeated || history.maybeApplied
 			return resp, nil
@@ -49,7 +50,7 @@ func (s *servers) repeat(ctx context.Context, r *call, until time.Time) (*respon
 		history.recordFailure(s, failed, len(r.body))
 		failed.err = s.withProxy(server, failed.err) // name the environment's HTTP proxy, which may be the cause
 		if s.isFinal(failed, n, r) {
-			s.current.Store(server)
+			s.move(history.firstServer, server)
 			return nil, history.finalError(failed)
 		}
 		history.recordCause(failed, r)
@@ -134,12 +135,9 @@ func (h *attemptHistory) unknownOutcomeError(last *failure) error {
 	return fmt.Errorf("%w: %w", ErrOutcomeUnknown, cause)
 }
 
-// switchTo makes later calls begin at the server at which attempt n has succeeded.
-func (s *servers) switchTo(server uint32, n int, r *call, history *attemptHistory) {
-	// A first attempt that has waited long does not decide that, because other calls may have found a better server meanwhile.
-	if n > 0 || r.waitUntil.IsZero() {
-		s.current.Store(server)
-	}
+// switchTo makes later calls begin at the server at which a call has succeeded.
+func (s *servers) switchTo(server uint32, history *attemptHistory) {
+	s.move(history.firstServer, server)
 	// If the call has had to leave its first server, the long polls there may hang, too. Abort them, so that they retry. After a
 	// stall this also applies to the same address, because a proxy there may have chosen another node.
 	// A call that allows the server to wait is such a poll itself, and aborts no others.

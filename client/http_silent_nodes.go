@@ -59,7 +59,7 @@ func (c *leases) AvoidSilentNodes(ctx context.Context) {
 			timeout += timeout / 4
 		}
 		// Move on to the next server. Abort the repeatable requests at this one, so that they retry at once.
-		c.current.CompareAndSwap(at, c.next(at, 1))
+		c.move(at, c.next(at, 1))
 		c.retryable.AbortAt(at)
 	}
 }

@@ -20,6 +20,8 @@ type follower struct {
 	read func(*ssereader.Reader) (end, error)
 	// position returns the current position. It changes whenever something is read.
 	position func() string
+
+	from uint32 // the server that has last served the stream, or at which it begins
 }
 
 // end is the reason why a connection ended.
@@ -37,7 +39,8 @@ const (
 // It stays with a server whose connections make progress, and tries the next one otherwise. While no server
 // makes progress, it waits longer and longer between attempts.
 func (f *follower) follow(ctx context.Context) error {
-	at := f.s.current.Load()
+	at := f.s.tails.Load()
+	f.from = at
 	lastResponse := time.Now()
 	var cause error // the most informative error since a server last responded
 	// untried counts down the attempts after a response. Before follow gives up, each server gets one, including the
@@ -129,7 +132,8 @@ func (f *follower) connect(ctx context.Context, at uint32) (how end, alive bool,
 		return endLost, false, errorOf(failed)
 	}
 	f.s.recordResponse(nil)
-	f.s.current.Store(at)
+	f.s.move(f.from, at)
+	f.from = at
 	// From here on, the watchdog limits the time without data, and no longer the wait for the response.
 	body := &idleTimeoutReader{r: resp.Body, timer: watchdog, d: f.s.idleTimeout}
 	watchdog.Reset(f.s.idleTimeout)

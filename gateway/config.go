@@ -17,6 +17,8 @@ type Config struct {
 	Log     Log
 	Reader  Reader
 	Cluster Cluster
+	// Addresses returns the advertised HTTP addresses of this node and of the leader. If nil, responses do not name the leader.
+	Addresses func() (own, leader string)
 	// Archive is the archive as this node sees it. If nil, its routes and metrics do not exist.
 	Archive Archive
 	// Appender takes many appends at once. If nil, the route for streams of appends does not exist.

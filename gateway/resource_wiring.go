@@ -39,7 +39,7 @@ func init() {
 
 // resources returns the resources of a node. Each one gets only the parts of the node that it needs.
 func resources(cfg *Config, m *metrics, live *flow.Live) ([]resource, error) {
-	state := &replica.State{Log: cfg.Log, Runs: cfg.Reader, Streams: cfg.Streams, Wait: cfg.ReadWait}
+	state := &replica.State{Log: cfg.Log, Runs: cfg.Reader, Streams: cfg.Streams, Wait: cfg.ReadWait, Addresses: cfg.Addresses}
 	if cfg.Access != nil {
 		hasLeader := func() bool {
 			return slices.ContainsFunc(cfg.Cluster.Ready(), func(c Check) bool { return c.Name == "leader" && c.OK })

@@ -141,6 +141,16 @@ func (n *Node) Status() Status {
 	return s
 }
 
+// HTTPAddresses returns where clients reach this node and the leader. The second address is empty if it is not known.
+func (n *Node) HTTPAddresses() (own, leader string) {
+	_, id := n.raft.LeaderWithID()
+	if string(id) == n.cfg.NodeID {
+		return n.cfg.HTTPAddr, n.cfg.HTTPAddr
+	}
+	member, _ := n.state.Roster().Member(string(id))
+	return n.cfg.HTTPAddr, member.HTTP
+}
+
 // Cluster asks every member for its status and waits at most a second. A member that does not respond is listed as
 // unreachable. This is not an error.
 func (n *Node) Cluster(ctx context.Context) (ClusterStatus, error) {

@@ -36,6 +36,7 @@ func (api *API) postEvents(c *gin.Context) error {
 	}
 	defer buf.Free()
 	replica.SetToken(c, res.Index) // with this header, the client can read its own write on any node
+	api.State.NameLeader(c)
 	if res.Refusal != nil {
 		return createhint.HowToCreate(res.Refusal, createhint.CreateRun) // adds advice if the run does not exist
 	}

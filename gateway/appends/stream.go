@@ -161,6 +161,7 @@ func (s *stream) begin() error {
 		// If the node ends the response first, net/http would take the rest of this request for the next one.
 		h["Connection"] = []string{"close"}
 	}
+	s.api.State.NameLeader(s.c)
 	response.NoCache(h)
 	flow.Unbuffered(h)
 	s.c.Writer.WriteHeader(http.StatusOK)

@@ -66,6 +66,7 @@ func (api *API) awaitRuns(c *gin.Context, r *claimRequest) (got claimOutcome, er
 			// this node wait for the write, and give the host the token with which it can read the write on any node.
 			api.State.Wrote(&r.command, picked.Index)
 			replica.SetToken(c, picked.Index)
+			api.State.NameLeader(c)
 			return claimOutcome{ClaimResult: *picked.Acquired, index: picked.Index, waited: before + picked.Waited}, nil
 		}
 		// Some picks would take over expired leases, and the host must first confirm that it no longer works on them.

@@ -52,7 +52,8 @@ type State struct {
 	Streams interface {
 		Stream(ctx context.Context, name event.StreamName) (event.Stream, error)
 	}
-	Wait time.Duration // how long a read waits at most
+	Wait      time.Duration // how long a read waits at most
+	Addresses Addresses     // nil: responses do not name the leader
 
 	writes localWrites // the log indexes of the writes that went through this node
 }

@@ -56,6 +56,7 @@ func (l Log) Write(c *gin.Context, cmd event.Command) (event.Result, error) {
 		return res, err
 	}
 	SetToken(c, res.Index)
+	l.State.NameLeader(c)
 	if res.Refusal != nil {
 		return res, res.Refusal
 	}

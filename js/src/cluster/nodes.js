@@ -11,6 +11,7 @@ import { RunlogError } from "../errors.js";
 import { pause } from "../platform/timers.js";
 import { LevelCheck } from "./level-check.js";
 import { ProxyResponseError, jsonOf, problemOf } from "./proxy-responses.js";
+import { NodeChoice } from "./node-choice.js";
 import { NodejsHttp, hasCustomDispatcher, isUnwrappedNodeFetch } from "./nodejs-http.js";
 import { followRedirects, redirectKeepsRequests } from "./redirects.js";
 import { resolveRejection } from "./proxy-rejected-writes.js";
@@ -38,6 +39,7 @@ import { buildRequest, addPathHeader, addClientLevel } from "./request-headers.j
  * @property {boolean} [urgent] a lease or a cancel depends on the request, so it does not wait for a request slot
  * @property {boolean} [sendsClock] adds the time of each attempt, so that the node can convert a time in the body to
  *   its own clock
+ * @property {boolean} [isTail] the request follows events, so it does not move to the leader. Its path has a query
  * @property {boolean} [once] make only one attempt, because the caller retries the request in another form
  * @property {number} [attemptMs] how long one node may take to respond
  * @property {number} [heldMs] how long the node may hold a long poll. It is added to the default of `attemptMs`
@@ -55,8 +57,7 @@ const silentNodeError = new Error("another request has got no response");
 /** A request may reach the cluster several times, so callers send only idempotent requests. */
 export class Nodes {
   #urls;
-  /** The index of the address that gets the next request. */
-  #currentIndex = 0;
+  #choice;
   /** @type {typeof globalThis.fetch} */
   #fetch;
   /**
@@ -86,6 +87,7 @@ export class Nodes {
     const fetch = customFetch ?? globalThis.fetch;
     this.#urls = (typeof urls === "string" ? [urls] : [...(urls ?? [])]).map(baseOf);
     if (this.#urls.length === 0) throw new TypeError("runlog: give the address of at least one node");
+    this.#choice = new NodeChoice(this.#urls);
     this.#fetch = (...request) => fetch(...request); // browsers want to be called without `this`
     if (!customFetch && isUnwrappedNodeFetch(fetch)) this.#nodejsHttp = this.#urls.map((url) => new NodejsHttp(url));
     this.#headers = headers;
@@ -100,7 +102,7 @@ export class Nodes {
 
   /** The address that the next request goes to. */
   get current() {
-    return this.#urls[this.#currentIndex];
+    return this.#urls[this.#choice.current];
   }
 
   /**
@@ -126,7 +128,7 @@ export class Nodes {
    * @returns {Promise<T>}
    */
   async send(path, init, use) {
-    const { lookUp, once, polls, signal, web } = init;
+    const { isTail, lookUp, once, polls, signal, web } = init;
     // Short requests need a slot, which limits how many of them a client sends at once.
     const slots = this.#requestSlots.slotsFor(path, init);
     const retries = new RetryPolicy(path, init, this.#urls.length);
@@ -140,7 +142,8 @@ export class Nodes {
       signal?.throwIfAborted();
       // The wait for a slot extends the deadline, as long as other requests get responses.
       if (slots && !slots.take()) retries.deadline = await slots.wait(retries.deadline, signal);
-      const nodeIndex = this.#currentIndex;
+      const nodeIndex = isTail ? this.#choice.tails : this.#choice.current;
+      const tailQuery = isTail ? this.#choice.tailQuery : "";
       const attempt = new RequestAttempt(signal, retries.timeoutMs, nodeIndex, polls);
       this.#attempts.add(attempt);
       const credential = this.#getCredential();
@@ -150,9 +153,10 @@ export class Nodes {
       try {
         const clientHeaders = typeof this.#headers === "function" ? await this.#headers() : this.#headers;
         const request = buildRequest(path, init, clientHeaders, await credential);
-        const response = await this.#exchange(nodeIndex, path, request, attempt, web);
+        const response = await this.#exchange(nodeIndex, path + tailQuery, request, attempt, web);
         retryAfterMs = 1000 * Number(response.headers.get("Retry-After"));
         if (response.ok) {
+          this.#choice.learn(response.headers);
           const result = await use(response, attempt);
           // If other requests keep succeeding, a proxy that rejects one request is blocking its content.
           if (!once) this.#proxyRejections.onSuccess();
@@ -207,7 +211,7 @@ export class Nodes {
    * @param {AbortSignal} [signal]
    */
   async probe(ms, signal) {
-    const nodeIndex = this.#currentIndex;
+    const nodeIndex = this.#choice.current;
     const isSilent = () =>
       this.json("/v1/access", { signal, attemptMs: ms, patienceMs: 0, once: true, urgent: true }).then(
         () => false,
@@ -290,9 +294,12 @@ export class Nodes {
       if (attempt.at === nodeIndex && shouldAbort(attempt)) attempt.abort(silentNodeError);
   }
 
-  /** Makes the following requests go to another node, unless they have left this one already. */
-  next(nodeIndex = this.#currentIndex) {
-    if (this.#currentIndex === nodeIndex) this.#currentIndex = (nodeIndex + 1) % this.#urls.length;
+  /**
+   * Makes the following requests go to another node, unless they have left this one already.
+   * @param {number} [nodeIndex] the default is the current node
+   */
+  next(nodeIndex) {
+    this.#choice.leave(nodeIndex);
   }
 }
 

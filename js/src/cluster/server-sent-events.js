@@ -37,7 +37,7 @@ export async function* readWithReconnects(nodes, path, isComplete, signal) {
     const staysOpen = live && !isHiddenPoll;
     const stream = await nodes.send(
       path() + (staysOpen ? "" : "&live=false&consistency=linearizable"),
-      { headers: { Accept: "text/event-stream" }, signal, patienceMs: Infinity },
+      { headers: { Accept: "text/event-stream" }, signal, patienceMs: Infinity, isTail: staysOpen },
       async (response, attempt) => {
         await checkEventStream(response);
         return response.status === 204 ? null : { body: response.body, attempt: attempt.keep() };

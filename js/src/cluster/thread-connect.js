@@ -85,7 +85,7 @@ function openEventStream(nodes, threadId, path, init) {
   // `web` requests a standard Response, whose body can be piped.
   return nodes.send(
     path + cache.query,
-    { ...init, headers: { Accept: "text/event-stream" }, web: true },
+    { ...init, headers: { Accept: "text/event-stream" }, web: true, isTail: true },
     async (response, attempt) => {
       await checkEventStream(response);
       attempt.keep(); // the connection stays open after `send` has returned

@@ -121,13 +121,12 @@ class Session:
             raise RunlogError("closed", "the client was drained or closed")
         invocation = Session(self.settings)
         invocation.leases.is_invocation = True
-        invocation.nodes.use_node_of(self.nodes)  # so each invocation need not find out which nodes are silent
+        invocation.nodes.move_with(self.nodes)  # so each invocation need not find out which nodes are silent
         self._invocations[invocation] = asyncio.get_running_loop()
         try:
             yield invocation
         finally:
             del self._invocations[invocation]
-            self.nodes.use_node_of(invocation.nodes)
             await invocation.close()
 
     def works_on(self, run_id: str, epoch: int) -> bool:

@@ -26,6 +26,7 @@ from ._api_paths import milliseconds
 from ._connections import Connections
 from ._http import InvalidRequest, NoAnswer, ProxyTransport, Request, Response, Transport, needs_proxy
 from ._level_check import LevelCheck
+from ._node_choice import NodeChoice
 from ._proxy_rejection_detection import RejectionDetector
 from ._proxy_responses import json_of
 from ._rejections import LookUp, resolve_rejection
@@ -58,7 +59,7 @@ class Nodes:
             raise ValueError("give the address of at least one node, for example http://127.0.0.1:4437")
         self.count = len(self._urls)
         self._access = access
-        self._current_index = 0
+        self._choice = NodeChoice(self._urls)
         self._headers = ClientHeaders(access, user_headers)
         self._tls_context = access.trust()
         self._has_proxy = needs_proxy(self._urls)
@@ -73,22 +74,20 @@ class Nodes:
     @property
     def current(self) -> str:
         """The address of the node that gets the next request."""
-        return self._urls[self._current_index]
+        return self._choice.current
 
     def switch_from(self, url: str) -> None:
         """Sends further requests to the node after `url`, unless the client has left `url` already."""
-        index = self._current_index
-        if self._urls[index] == url:
-            self._current_index = (index + 1) % self.count
+        self._choice.leave(url)
 
-    def use_node_of(self, other: "Nodes") -> None:
-        """Switches to the current node of another client with the same addresses."""
-        self._current_index = other._current_index
+    def move_with(self, other: "Nodes") -> None:
+        """Uses the same nodes as another client with the same addresses, from now on."""
+        self._choice = other._choice
 
     def copy(self) -> "Nodes":
         """Returns a client with the same settings and its own connections, for another event loop."""
         copied = Nodes(self._urls, self._access, self._headers.of_user, self._level_check)
-        copied.use_node_of(self)
+        copied.move_with(self)
         return copied
 
     def blocking_client(self) -> httpx.Client:
@@ -111,6 +110,7 @@ class Nodes:
         retry_timeout: float = 30.0,
         wait: float = 0.0,
         urgent: bool = False,
+        is_tail: bool = False,
         **more: object,
     ) -> JsonObject:
         """Sends a GET that sees all acknowledged writes.
@@ -125,7 +125,12 @@ class Nodes:
             for name, value in without_none(query).items()
         }
         return await self.send(
-            "GET", f"{path}?{urlencode(parameters)}", retry_timeout=retry_timeout, wait=wait, urgent=urgent
+            "GET",
+            f"{path}?{urlencode(parameters)}",
+            retry_timeout=retry_timeout,
+            wait=wait,
+            urgent=urgent,
+            is_tail=is_tail,
         )
 
     async def send(
@@ -142,6 +147,7 @@ class Nodes:
         look_up: LookUp | None = None,
         is_outcome_unknown: bool = False,
         urgent: bool = False,
+        is_tail: bool = False,
     ) -> JsonObject:
         """Returns the JSON of the response, or raises RunlogError.
 
@@ -151,6 +157,7 @@ class Nodes:
         - If a proxy rejects the request for good, `look_up` asks a node whether an earlier attempt was carried out.
         - `is_outcome_unknown` says that the caller has made an attempt already, which may have been carried out.
         - A client sends only a limited number of requests at once, each in a *slot*. An `urgent` one needs no slot.
+        - A request that `is_tail` follows events, so it does not move to the leader.
         - The value of a header can be a function, which each attempt calls.
         """
         content = _encoded_body(body)
@@ -170,7 +177,7 @@ class Nodes:
         while True:
             # The wait for a slot extends the deadline, as long as other requests get responses.
             retry_policy.deadline = await slots.take(retry_policy.deadline)
-            url = self.current
+            url = self._choice.tails if is_tail else self.current
             timeout = retry_policy.begin_attempt(len(content))
             try:
                 with slots.attempt():
@@ -283,7 +290,8 @@ class Nodes:
         A broken connection ends the block without an error. The next request then goes to another node.
         """
         await self.require_level(math.inf)
-        url, response = self.current, None
+        url, response = self._choice.tails, None
+        path += self._choice.tail_query
         with suppress(NoAnswer):
             response = await self._open(
                 Request("GET", url, path, [(b"Accept", b"text/event-stream")], b"", _EVENTS_READ_TIMEOUT)
@@ -309,7 +317,9 @@ class Nodes:
     async def _open(self, request: Request) -> Response:
         if self._closed:
             raise RunlogError("closed", "the client was closed")
-        return await self._transport.send(request._replace(headers=self._headers.added_to(request)))
+        response = await self._transport.send(request._replace(headers=self._headers.added_to(request)))
+        self._choice.learn(response)
+        return response
 
     @staticmethod
     async def _pause(earlier_pauses: int, failure: RunlogError) -> None:
