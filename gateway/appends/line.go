@@ -1,15 +1,12 @@
 package appends
 
 import (
-	"bytes"
 	"errors"
-	"slices"
 	"strconv"
 
 	"github.com/tidwall/gjson"
 
 	"github.com/runlog/runlog/event"
-	"github.com/runlog/runlog/event/scan"
 	"github.com/runlog/runlog/gateway/replica"
 	"github.com/runlog/runlog/gateway/request"
 	"github.com/runlog/runlog/gateway/response"
@@ -31,7 +28,10 @@ type line struct {
 
 // lineFields are the fields of a line. Any other field is an error, because an ignored condition such as a misspelled
 // expectedOffset would let a wrong append through.
-var lineFields = []string{"id", "runId", "events", "runEpoch", "expectedOffset", "producerId", "producerEpoch", "producerSeq"}
+var lineFields = []string{
+	idAt: "id", runIDAt: "runId", eventsAt: "events", runEpochAt: "runEpoch", expectedOffsetAt: "expectedOffset",
+	producerIDAt: "producerId", producerEpochAt: "producerEpoch", producerSeqAt: "producerSeq",
+}
 
 // maxNameBytes is the length limit for the JSON of a line's id.
 const maxNameBytes = 256
@@ -39,44 +39,24 @@ const maxNameBytes = 256
 // parse reads a line. number is its position in the body. The fields of a line have the job of the headers of a single append. If
 // there is an error, the line has at least its idField.
 func (api *API) parse(raw rawLine, number int) (*line, error) {
-	// The fast path for a long line: its events and its other fields are parsed separately.
-	if rest, events := cutEvents(raw.bytes); events != nil {
-		// Without free, the bytes are in the reader's buffer, which the next read overwrites.
-		if raw.free == nil {
-			events = bytes.Clone(events)
-		}
-		if l, _, err := parseFields(rest, number); err == nil && api.parseEvents(&l.Batch, events) == nil {
-			l.size = len(raw.bytes)
-			return l, nil
-		}
-		// A wrong line is read again as a whole, so that its error does not depend on its length.
+	if l := api.parseQuickly(raw, number); l != nil {
+		return l, nil
 	}
-	l, events, err := parseFields(raw.bytes, number)
+	return api.parseGenerally(raw.bytes, number)
+}
+
+// parseGenerally is parse for a line of any form.
+func (api *API) parseGenerally(text []byte, number int) (*line, error) {
+	l, events, err := parseFields(text, number)
 	if err != nil {
 		return l, err
 	}
 	return l, api.parseEvents(&l.Batch, events)
 }
 
-// longLineBytes is the length from which the events are cut out of a line, so that they are checked and copied only once.
-const longLineBytes = 2 << 10
-
-// cutEvents splits a long line into its events, and the rest with an empty array instead of them. For other lines, it
-// returns nil.
-func cutEvents(text []byte) (rest, events []byte) {
-	if len(text) < longLineBytes {
-		return nil, nil
-	}
-	if events = scan.Field(text, "events"); !scan.IsArray(events) {
-		return nil, nil
-	}
-	at := scan.Offset(text, events)
-	return slices.Concat(text[:at], []byte("[]"), text[at+len(events):]), events
-}
-
 // parseFields returns a line without its events, and a copy of their JSON.
 func parseFields(text []byte, number int) (*line, []byte, error) {
-	l := &line{idField: strconv.AppendInt([]byte(`"line":`), int64(number), 10), size: len(text)}
+	l := &line{idField: numberField(number), size: len(text)}
 	o, err := request.ParseObject(text)
 	if errors.Is(err, request.ErrNoObject) || errors.Is(err, request.ErrNoJSON) {
 		err = response.Invalid("body", "", "must have one complete JSON object on each line, and this line is none")
@@ -99,6 +79,9 @@ func parseFields(text []byte, number int) (*line, []byte, error) {
 	events := o.Raw("events", func(v gjson.Result) bool { return v.IsArray() }, "an array of events")
 	return l, events, o.Err
 }
+
+// numberField is the idField of a line without an id.
+func numberField(number int) []byte { return strconv.AppendInt([]byte(`"line":`), int64(number), 10) }
 
 // producerOf reads the three fields about the producer. A line has all of them or none.
 func producerOf(o *request.Object) *event.Producer {

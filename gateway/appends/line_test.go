@@ -14,21 +14,44 @@ func testAPI() *API {
 	return &API{Config: Config{Sizes: prometheus.NewHistogram(prometheus.HistogramOpts{Name: "sizes"})}}
 }
 
-// Long lines take another path. It gives the same append or the same error.
-func FuzzLongLine(f *testing.F) {
-	for _, members := range []string{
-		`"events":[{"type":"A"}, {"type":"B"}],"id":7}`, `"ev\u0065nts":[{"type":"A"}]}`, `"events":[{"type":"A"}],"events":[{"type":"B"}]}`,
+// usualLines are as the packages and common JSON libraries write them.
+var usualLines = []string{
+	`{"id":7,"runId":"r","runEpoch":2,"producerId":"p","producerEpoch":0,"producerSeq":10,"events":[{"type":"A"}]}`,
+	`{"runId": "caf\u00e9 \ud83d\ude00", "events": [{"type": "A"}, {"type": "B"}], "expectedOffset": 3, "id": "a"} `,
+	`{"runId":"é","events":[{"type":"A","v":"]}"}]}`,
+}
+
+func TestUsualLinesTakeTheQuickPath(t *testing.T) {
+	t.Parallel()
+	for _, text := range usualLines {
+		if testAPI().parseQuickly(rawLine{bytes: []byte(text)}, 1) == nil {
+			t.Error(text)
+		}
+	}
+}
+
+// Each line that the quick path takes is valid, and gives the same append as on the general path.
+func FuzzQuickPath(f *testing.F) {
+	for _, text := range usualLines {
+		f.Add(text)
+	}
+	for _, fields := range []string{
+		`"ev\u0065nts":[{"type":"A"}]}`, `"events":[{"type":"A"}],"events":[{"type":"B"}]}`, `"events":[{"type":"A"}],}`,
 		`"events":[{"type":"A"},]}`, `"events":[{"type":"A"}}}`, `"events":[{"type":"A"}]`, `"events":[{"type":"A"}] 1}`, `"events":[]}`,
-		"\"events\":[{\"type\":\"\xff\"}]}", `"events":{"type":"A"}}`, `"events":[{"type":"A"}],"producerId":"p","producerEpoch":0,"producerSeq":1}`,
+		"\"events\":[{\"type\":\"\xff\"}]}", `"events":{"type":"A"}}`, `"events":[{"type":"A"}],"producerId":"p","producerSeq":1}`,
+		`"events":[{"type":"A"}],"runEpoch":01}`, `"events":[{"type":"A"}],"id":"\ud83d"}`, `"events":[{"type":"A"}],"runEpoch":null}`,
+		`"events":[{"type":"A"}]}}`, `"events":[{"type":"A"}],"expectedOffset":9007199254740993}`,
 	} {
-		f.Add(`"runId":"r",` + members)
+		f.Add(`{"runId":"r",` + fields)
 	}
 	api := testAPI()
-	f.Fuzz(func(t *testing.T, members string) {
-		want, wantErr := api.parse(rawLine{bytes: []byte("{" + members)}, 1)
-		got, err := api.parse(rawLine{bytes: []byte("{" + strings.Repeat(" ", longLineBytes) + members)}, 1)
-		if got.size -= longLineBytes; reflect.TypeOf(err) != reflect.TypeOf(wantErr) || !reflect.DeepEqual(got, want) {
-			t.Errorf("%+v, %v; want %+v, %v", got, err, want, wantErr)
+	f.Fuzz(func(t *testing.T, text string) {
+		got := api.parseQuickly(rawLine{bytes: []byte(text)}, 1)
+		if got == nil {
+			return
+		}
+		if want, err := api.parseGenerally([]byte(text), 1); err != nil || !reflect.DeepEqual(got, want) {
+			t.Errorf("%+v; want %+v, %v", got, want, err)
 		}
 	})
 }
