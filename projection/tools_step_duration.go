@@ -21,7 +21,7 @@ type stepDuration struct {
 
 // toolStepDuration returns the call and the duration in a step record that ends a tool. ok is false for any other event.
 func toolStepDuration(raw []byte) (callID string, ms int64, ok bool) {
-	if !event.IsStepRecord(raw) {
+	if !mayNameToolStep(raw) || !event.IsStepRecord(raw) {
 		return "", 0, false
 	}
 	record := scan.Field(raw, "event")
@@ -38,6 +38,11 @@ func toolStepDuration(raw []byte) (callID string, ms int64, ok bool) {
 		return "", 0, false
 	}
 	return callID, int64(took), true
+}
+
+// mayNameToolStep is a quick test that most other records fail. An escape can stand for any character of a step's name.
+func mayNameToolStep(raw []byte) bool {
+	return scan.Index(raw, "tool:") >= 0 || scan.Index(raw, "execute:") >= 0 || scan.Index(raw, `\u00`) >= 0
 }
 
 func (t *toolsFold) applyStepRecord(raw []byte) {

@@ -4,9 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"iter"
-	"maps"
 	"slices"
-	"strings"
 
 	"github.com/runlog/runlog/event/encoding"
 	"github.com/runlog/runlog/projection/words"
@@ -40,8 +38,8 @@ type Builder struct {
 	steps  int
 	runs   []addedRun
 	size   int64
-	lists  map[string]*[]uint16 // for each entry, its positions in runs
-	joints []*[]uint16          // the same for each joint, to save the lookup
+	table  entryTable // for each entry, its positions in runs
+	joints []entryID  // the entry of each joint, to save the lookup
 	text   []byte
 
 	copies    map[*Catalog]map[int]uint16 // rows whose words are still to be copied, and their positions in runs
@@ -56,7 +54,7 @@ type addedRun struct {
 // NewBuilder returns a builder without runs. The builder calls pause between the parts of its work, so that the caller can
 // throttle it. If pause returns an error, the work ends with that error.
 func NewBuilder(pause func() error) *Builder {
-	return &Builder{pause: pause, lists: make(map[string]*[]uint16), copies: make(map[*Catalog]map[int]uint16)}
+	return &Builder{pause: pause, copies: make(map[*Catalog]map[int]uint16)}
 }
 
 // Len returns the number of rows.
@@ -98,39 +96,36 @@ func (b *Builder) Add(row Row, d Detail, texts iter.Seq[[]byte]) (err error) {
 // addText adds the entries of b.text, the normalised form of the text that Add is at, until the size is above limit.
 func (b *Builder) addText(run uint16, limit int64) error {
 	for from, to := range entries(b.text) {
-		b.addToList(b.listOf(b.text[from:to]), run)
+		b.addToList(b.entryOf(b.text[from:to]), run)
 		if err := b.step(); err != nil || b.size > limit {
 			return err
 		}
 	}
 	if b.joints == nil {
-		b.joints = make([]*[]uint16, 1<<jointBits)
+		b.joints = make([]entryID, 1<<jointBits)
 	}
 	for j := range joints(b.text) {
-		if b.joints[j] == nil {
-			b.joints[j] = b.listOf(j.entry())
+		if b.joints[j] == 0 {
+			b.joints[j] = b.entryOf(j.entry())
 		}
 		b.addToList(b.joints[j], run)
 	}
 	return nil
 }
 
-// listOf returns the list of an entry, and creates it if the entry is new.
-func (b *Builder) listOf(entry []byte) *[]uint16 {
-	list := b.lists[string(entry)]
-	if list == nil {
-		list = new([]uint16)
-		b.lists[string(entry)] = list
+// entryOf returns the id of an entry, and creates the entry if it is new.
+func (b *Builder) entryOf(text []byte) entryID {
+	id, isNew := b.table.find(text)
+	if isNew {
 		// The 3 estimates what an entry needs besides its text, such as its line feed and the length of its list.
-		b.size += int64(len(entry)) + 3
+		b.size += int64(len(text)) + 3
 	}
-	return list
+	return id
 }
 
 // addToList adds a run to the list of an entry, unless it is already the last one there.
-func (b *Builder) addToList(list *[]uint16, run uint16) {
-	if n := len(*list); n == 0 || (*list)[n-1] != run {
-		*list = append(*list, run)
+func (b *Builder) addToList(id entryID, run uint16) {
+	if b.table.post(id, run) {
 		b.size++
 	}
 }
@@ -206,15 +201,15 @@ func (b *Builder) copyFrom(from *Catalog, rows map[int]uint16) error {
 	// The words section has a line feed, and then one line for each entry. The lists are in the same order.
 	lists := encoding.Read(source.lists)
 	for line := range bytes.Lines(source.words[1:]) {
-		var list *[]uint16
+		var id entryID
 		for row := range listed(lists.Bytes(), from.Len()) {
 			if runs[row] < 0 {
 				continue
 			}
-			if list == nil {
-				list = b.listOf(line[:len(line)-1])
+			if id == 0 {
+				id = b.entryOf(line[:len(line)-1])
 			}
-			b.addToList(list, uint16(runs[row]))
+			b.addToList(id, uint16(runs[row]))
 		}
 		if err := b.step(); err != nil {
 			return err
@@ -269,14 +264,14 @@ func (b *Builder) encodeRows() (rows, details []byte, rowOf []uint16) {
 
 // encodeWords returns the sections of the words and of the lists. rowOf has the row of each position in b.runs.
 func (b *Builder) encodeWords(rowOf []uint16) (text, section []byte, err error) {
-	sorted := slices.AppendSeq(make([]string, 0, len(b.lists)), maps.Keys(b.lists))
-	// Sorting many entries takes long, so the comparison pauses, too.
-	slices.SortFunc(sorted, func(x, y string) int {
-		if b.steps++; b.steps%(8*pauseEvery) == 0 && err == nil {
-			err = b.pause()
-		}
-		return strings.Compare(x, y)
-	})
+	rowsOf, err := b.table.lists(rowOf, b.step)
+	if err != nil {
+		return nil, nil, err
+	}
+	sorted, err := b.table.sorted(b.step)
+	if err != nil {
+		return nil, nil, err
+	}
 	// The section of the lists begins with the number of marks. A mark says where an entry and its list begin. Only every
 	// markEvery-th entry has one.
 	text, section = []byte{'\n'}, binary.BigEndian.AppendUint32(nil, uint32((len(sorted)+markEvery-1)/markEvery))
@@ -285,13 +280,10 @@ func (b *Builder) encodeWords(rowOf []uint16) (text, section []byte, err error) 
 		if i%markEvery == 0 {
 			section = binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint32(section, uint32(len(text))), uint32(len(lists)))
 		}
-		list := *b.lists[sorted[i]]
-		for k, run := range list {
-			list[k] = rowOf[run]
-		}
+		list := rowsOf(sorted[i].id)
 		slices.Sort(list)
 		buf = encodeList(buf, list, len(rowOf))
-		text, lists = append(append(text, sorted[i]...), '\n'), encoding.AppendBytes(lists, buf)
+		text, lists = append(append(text, b.table.textOf(sorted[i].id)...), '\n'), encoding.AppendBytes(lists, buf)
 	}
 	return text, append(section, lists...), err
 }

@@ -17,9 +17,14 @@ const wideBytes = 3
 // isWide reports whether c is the first byte of a wide character.
 func isWide(c byte) bool { return c >= 0xe3 && c <= 0xef }
 
-func inWord(c byte) bool {
-	return c-'a' < 26 || c-'0' < 10 || c >= 0x80 && !isWide(c) // bytes wrap around, so each subtraction checks a range
-}
+// inWord says which bytes belong to words. A lookup is faster than comparisons, whose outcome the processor cannot predict.
+var inWord = func() (table [256]bool) {
+	for i := range table {
+		c := byte(i)
+		table[c] = 'a' <= c && c <= 'z' || '0' <= c && c <= '9' || c >= 0x80 && !isWide(c)
+	}
+	return table
+}()
 
 // entries returns where the words and the wide entries of a text begin and end. The text is valid UTF-8.
 func entries(text []byte) iter.Seq2[int, int] {
@@ -37,8 +42,8 @@ func entries(text []byte) iter.Seq2[int, int] {
 					more = yield(from, next)
 				}
 				paired = pair
-			case inWord(c):
-				for next < len(text) && inWord(text[next]) {
+			case inWord[c]:
+				for next < len(text) && inWord[text[next]] {
 					next++
 				}
 				more = yield(from, next)
