@@ -21,7 +21,7 @@ const (
 	// largeHeapBytes is the size that the heap should stay below. The whole process needs about 60 MiB more. If the live data
 	// leave no room for that, the heap still grows by minGrowth, or by as much as the collector has to read. So the time for
 	// collections stays in proportion to the data.
-	largeHeapBytes = 176 << 20
+	largeHeapBytes = 240 << 20
 	// maxPercent limits the growth of a heap that becomes much larger before the pace is adapted again.
 	maxPercent = 400
 )

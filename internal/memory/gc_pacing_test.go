@@ -22,7 +22,7 @@ func TestPace(t *testing.T) {
 		{"some appends", 10 * mib, 20 * mib, 5 * mib, minGrowth},
 		{"many appends", 60 * mib, 20 * mib, 5 * mib, 60 * mib},
 		{"more than that", 1000 * mib, 40 * mib, 5 * mib, maxGrowth},
-		{"much data", 1000 * mib, 150 * mib, 20 * mib, 26 * mib},
+		{"much data", 1000 * mib, 150 * mib, 20 * mib, 90 * mib},
 		{"much data with pointers", 60 * mib, 500 * mib, 200 * mib, 200 * mib},
 	} {
 		p, h, since := pace{growth: minGrowth}, heap{live: c.live, read: c.read}, int64(0)
