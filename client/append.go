@@ -37,15 +37,16 @@ type Appended struct {
 // CPU on both sides. If the server does not know it, or a proxy on the way holds data back, each append is a request of
 // its own.
 func (c *Client) Append(ctx context.Context, b event.Batch) (Appended, error) {
+	body := batchBody(b.Events)
 	r := &call{
 		method:     http.MethodPost,
 		path:       runPath(b.Run, "/events"),
-		header:     batchHeader(b),
-		body:       batchBody(b.Events),
+		batch:      &b,
+		body:       body,
 		repeatable: b.Producer != nil || b.Expect != nil,
 		// While an append stream is open, the first attempt goes through it. Retries are always requests of their own.
 		firstAttempt: func(ctx context.Context, timeout time.Duration) (*response, *failure) {
-			return c.streams.attempt(ctx, &b, timeout)
+			return c.streams.attempt(ctx, &b, body, timeout)
 		},
 	}
 	// Count this append as in progress until it returns. The count decides when the client opens an append stream.
@@ -57,16 +58,19 @@ func (c *Client) Append(ctx context.Context, b event.Batch) (Appended, error) {
 		}
 		return Appended{}, fmt.Errorf("append to run %s: %w", b.Run, err)
 	}
-	var done Appended
-	if err := decode(resp, &done); err != nil {
-		return Appended{}, fmt.Errorf("append to run %s: %w", b.Run, err)
+	done := resp.appended
+	if done == nil {
+		done = new(Appended)
+		if err := decode(resp, done); err != nil {
+			return Appended{}, fmt.Errorf("append to run %s: %w", b.Run, err)
+		}
 	}
-	done.Token = Token(resp.header.Get(tokenHeader))
-	return done, nil
+	done.Token = Token(resp.token)
+	return *done, nil
 }
 
-func batchHeader(b event.Batch) http.Header {
-	h := http.Header{}
+// setBatchHeaders sets the conditions of an append that is a request of its own.
+func setBatchHeaders(h http.Header, b *event.Batch) {
 	if b.Epoch != nil {
 		h.Set("Run-Epoch", strconv.FormatUint(uint64(*b.Epoch), 10))
 	}
@@ -78,7 +82,6 @@ func batchHeader(b event.Batch) http.Header {
 		h.Set("Producer-Epoch", strconv.FormatUint(p.Epoch, 10))
 		h.Set("Producer-Seq", strconv.FormatUint(p.Seq, 10))
 	}
-	return h
 }
 
 // batchBody joins events into a JSON array. In an array an event may contain line breaks, in NDJSON it may not.

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"runtime"
 	"strconv"
 	"sync"
 	"time"
@@ -84,6 +85,10 @@ func (st *appendStream) Read(p []byte) (int, error) {
 	defer st.mu.Unlock()
 	for len(st.out) == 0 && !st.finished {
 		st.filled.Wait()
+		// One read of responses wakes many writers. Those that can run add their lines first, and so share this write.
+		st.mu.Unlock()
+		runtime.Gosched()
+		st.mu.Lock()
 	}
 	switch {
 	case st.failed != nil:

@@ -4,9 +4,11 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"encoding/json/jsontext"
 	"errors"
 	"math"
 	"net/http"
+	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -115,8 +117,8 @@ func (l *appendStreams) run() {
 }
 
 // attempt makes the first attempt of an append through the open stream. It returns neither a response nor a failure if the
-// append must be a single request.
-func (l *appendStreams) attempt(ctx context.Context, b *event.Batch, timeout time.Duration) (*response, *failure) {
+// append must be a single request. events is the JSON array of the batch.
+func (l *appendStreams) attempt(ctx context.Context, b *event.Batch, events []byte, timeout time.Duration) (*response, *failure) {
 	st := l.usable.Load()
 	if st == nil || ctx.Err() != nil {
 		return nil, nil
@@ -127,7 +129,7 @@ func (l *appendStreams) attempt(ctx context.Context, b *event.Batch, timeout tim
 		st.finish()
 		return nil, nil
 	}
-	fields, ok := streamLine(b)
+	fields, ok := streamLine(b, events)
 	if !ok {
 		return nil, nil
 	}
@@ -150,7 +152,7 @@ func (l *appendStreams) attempt(ctx context.Context, b *event.Batch, timeout tim
 
 // streamLine returns the fields of an append's line, without its id. It returns false if the append must be a single
 // request: a line must keep the bytes of its events, and a server must give the same response in both forms.
-func streamLine(b *event.Batch) ([]byte, bool) {
+func streamLine(b *event.Batch, events []byte) ([]byte, bool) {
 	size := 0
 	for i := range b.Events {
 		raw := b.Events[i].Raw
@@ -164,33 +166,34 @@ func streamLine(b *event.Batch) ([]byte, bool) {
 	if len(b.Events) == 0 || event.CheckID("runId", string(b.Run)) != nil {
 		return nil, false
 	}
-	line := struct {
-		RunID         event.RunID      `json:"runId"`
-		RunEpoch      *event.Epoch     `json:"runEpoch,omitempty"`
-		Expect        *event.Offset    `json:"expectedOffset,omitempty"`
-		ProducerID    event.ProducerID `json:"producerId,omitempty"`
-		ProducerEpoch *uint64          `json:"producerEpoch,omitempty"`
-		ProducerSeq   *uint64          `json:"producerSeq,omitempty"`
-	}{RunID: b.Run, RunEpoch: b.Epoch, Expect: b.Expect}
-	if p := b.Producer; p != nil {
-		if event.CheckID("producerId", string(p.ID)) != nil {
-			return nil, false
-		}
-		line.ProducerID, line.ProducerEpoch, line.ProducerSeq = p.ID, &p.Epoch, &p.Seq
-	}
-	head, err := json.Marshal(line)
-	if err != nil {
+	p := b.Producer
+	if p != nil && event.CheckID("producerId", string(p.ID)) != nil {
 		return nil, false
 	}
-	// Drop the braces around the fields. The stream adds the opening brace with the id, and the events follow here. The capacity
-	// has a comma for each event, and 16 bytes for the fixed text around them.
-	out := append(make([]byte, 0, len(head)+size+len(b.Events)+16), head[1:len(head)-1]...)
-	out = append(out, `,"events":`...)
-	return append(append(out, batchBody(b.Events)...), "}\n"...), true
+	// The stream adds the opening brace with the id. Valid ids are UTF-8, so they can be quoted.
+	line := append(make([]byte, 0, len(events)+usualFieldBytes), `"runId":`...)
+	line, _ = jsontext.AppendQuote(line, b.Run)
+	if b.Epoch != nil {
+		line = strconv.AppendUint(append(line, `,"runEpoch":`...), uint64(*b.Epoch), 10)
+	}
+	if b.Expect != nil {
+		line = strconv.AppendUint(append(line, `,"expectedOffset":`...), uint64(*b.Expect), 10)
+	}
+	if p != nil {
+		line, _ = jsontext.AppendQuote(append(line, `,"producerId":`...), p.ID)
+		line = strconv.AppendUint(append(line, `,"producerEpoch":`...), p.Epoch, 10)
+		line = strconv.AppendUint(append(line, `,"producerSeq":`...), p.Seq, 10)
+	}
+	line = append(append(line, `,"events":`...), events...)
+	return append(line, "}\n"...), true
 }
+
+// usualFieldBytes is enough room for the other fields of most lines.
+const usualFieldBytes = 192
 
 // lineResponse is a response to a line.
 type lineResponse struct {
+	Appended
 	Token   string          `json:"token"`
 	Problem json.RawMessage `json:"problem"`
 }
@@ -208,7 +211,7 @@ func (w *waiter) outcome() (*response, *failure) {
 	if got.Problem != nil {
 		return nil, problemOutcome(got.Problem)
 	}
-	return &response{status: http.StatusOK, header: http.Header{tokenHeader: {got.Token}}, body: w.line}, nil
+	return &response{status: http.StatusOK, token: got.Token, appended: &got.Appended}, nil
 }
 
 // problemOutcome classifies the problem in a response line as if it were the error response to a single request.

@@ -82,7 +82,7 @@ func (s *servers) readResponse(ctx context.Context, r *call, resp *http.Response
 		return nil, proxyFailure(proxyProblem(resp.StatusCode, resp.Header, body))
 	}
 	s.recordResponse(nil)
-	return &response{status: resp.StatusCode, header: resp.Header, body: body, repeated: resent}, nil
+	return &response{status: resp.StatusCode, header: resp.Header, body: body, token: resp.Header.Get(tokenHeader), repeated: resent}, nil
 }
 
 // recordResponse records a response, whose error can be nil. The first one that comes from a node, and not from a proxy, sets

@@ -22,6 +22,8 @@ type call struct {
 	query  url.Values
 	header http.Header
 	body   []byte
+	// batch has the conditions of an append. They become headers only if it is not sent through an append stream.
+	batch *event.Batch
 	// repeatable is true if sending the request twice has the same effect as sending it once.
 	repeatable bool
 	// finalCode is the code of a problem that ends the call, although its status allows a retry. It can be empty.
@@ -67,6 +69,9 @@ type response struct {
 	status int
 	header http.Header
 	body   []byte
+	token  string // of a write
+	// appended is the result of an append through an append stream. Such a response has neither header nor body.
+	appended *Appended
 	// repeated is true if an earlier attempt of the same call may have been carried out.
 	repeated bool
 }

@@ -23,8 +23,8 @@ type ownWrite struct {
 }
 
 // add records the token of a write, unless a newer one is recorded.
-func (o *ownWrites) add(h http.Header) {
-	w := &ownWrite{h.Get(tokenHeader), time.Now()}
+func (o *ownWrites) add(token string) {
+	w := &ownWrite{token, time.Now()}
 	// A response without a token records nothing. Otherwise the loop repeats until the compare-and-swap succeeds.
 	for w.token != "" {
 		old := o.newest.Load()

@@ -43,6 +43,9 @@ func (s *servers) setHeaders(req *http.Request, r *call) {
 	for name, values := range r.header {
 		req.Header[name] = values
 	}
+	if r.batch != nil {
+		setBatchHeaders(req.Header, r.batch)
+	}
 	req.Header.Set("Runlog-Client-Level", strconv.Itoa(int(event.LevelCurrent)))
 	if r.sendsClock {
 		req.Header.Set("Runlog-Now", strconv.FormatInt(time.Now().UnixMilli(), 10))

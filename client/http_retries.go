@@ -33,8 +33,6 @@ func (s *servers) do(ctx context.Context, r *call) (_ *response, err error) {
 
 // repeat makes the attempts of a call, until one is final or the time is over.
 func (s *servers) repeat(ctx context.Context, r *call, until time.Time) (*response, error) {
-	waiting, cancel := context.WithDeadline(ctx, until)
-	defer cancel()
 	history := attemptHistory{firstServer: s.current.Load(), serverMayWait: r.remainingWait() > 0}
 	for n := 0; ; n++ {
 		// The attempts go round the servers, beginning with the current one.
@@ -43,7 +41,7 @@ func (s *servers) repeat(ctx context.Context, r *call, until time.Time) (*respon
 		if failed == nil {
 			s.switchTo(server, &history)
 			s.followLeader(s.all, resp.header)
-			s.ownWrites.add(resp.header) // keep the token of a write, so that later reads see that write
+			s.ownWrites.add(resp.token) // keep the token of a write, so that later reads see that write
 			resp.repeated = resp.repeated || history.maybeApplied
 			return resp, nil
 		}
@@ -58,7 +56,7 @@ func (s *servers) repeat(ctx context.Context, r *call, until time.Time) (*respon
 			return nil, history.unknownOutcomeError(failed)
 		}
 		s.log.DebugContext(ctx, "attempt failed", "server", s.all[server].Host, "attempt", n+1, "error", failed.err)
-		if !s.pause(waiting, n, failed.retryAfter) {
+		if !s.pauseUntil(ctx, until, n, failed.retryAfter) {
 			return nil, fmt.Errorf("%w: %w", gaveUp(r, history.maybeApplied), history.cause)
 		}
 	}
@@ -171,6 +169,13 @@ func gaveUp(r *call, maybeApplied bool) error {
 		return ErrOutcomeUnknown
 	}
 	return ErrUnavailable
+}
+
+// pauseUntil is [servers.pause] with a deadline.
+func (s *servers) pauseUntil(ctx context.Context, deadline time.Time, n int, retryAfter time.Duration) bool {
+	ctx, cancel := context.WithDeadline(ctx, deadline)
+	defer cancel()
+	return s.pause(ctx, n, retryAfter)
 }
 
 // pause waits before attempt n+1. It returns false if there is no time left. Within one round over all servers

@@ -133,7 +133,7 @@ func (c *Client) CreateRun(ctx context.Context, n NewRun) (CreatedRun, error) {
 	if err := decode(resp, &run); err != nil {
 		return CreatedRun{}, fmt.Errorf("create run %s: %w", n.RunID, err)
 	}
-	run.Token = Token(resp.header.Get(tokenHeader))
+	run.Token = Token(resp.token)
 	return run, nil
 }
 

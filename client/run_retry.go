@@ -57,6 +57,6 @@ func sendRetry(ctx context.Context, c *Client, id event.RunID, body []byte) (Cre
 	if err != nil {
 		return CreatedRun{}, fmt.Errorf("retry run %s: %w", id, err)
 	}
-	run.Token = Token(a.header.Get(tokenHeader))
+	run.Token = Token(a.token)
 	return run, nil
 }

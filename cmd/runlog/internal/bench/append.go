@@ -10,6 +10,7 @@ import (
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/cmd/runlog/internal/cli"
 	"github.com/runlog/runlog/cmd/runlog/internal/load"
+	"github.com/runlog/runlog/event"
 )
 
 // appendCmd measures appends. Each writer sends its next request when the previous one is acknowledged.
@@ -22,6 +23,7 @@ type appendCmd struct {
 	Runs       int           `help:"Runs that each writer appends to in turn." default:"1"`
 	Via        string        `help:"leader: all writers send to the leader; any: they send to all nodes." enum:"leader,any" default:"leader"`
 	Streams    int           `help:"Send all appends over this many long requests (POST /v1/append). 0: each append is a request." default:"0"`
+	Client     bool          `help:"Append with one Go client, which shares a long request between its writers if it has eight or more." env:"-"`
 	Idempotent bool          `help:"Send producer headers."`
 	Output     string        `short:"o" enum:"text,json" default:"text" help:"text, or json with one measurement per line."`
 }
@@ -38,6 +40,9 @@ func (c *appendCmd) Validate() error {
 	}
 	if c.Streams > 0 && (c.Idempotent || c.Runs > 1) {
 		return errors.New("--streams cannot be used with --idempotent or --runs")
+	}
+	if c.Client && (c.Streams > 0 || c.Idempotent || c.Runs > 1 || c.Via == "any") {
+		return errors.New("--client cannot be used with --streams, --idempotent, --runs or --via any")
 	}
 	return cmp.Or(requirePositive("batch", c.Batch, "duration", int(c.Duration), "runs", c.Runs), checkSize("size", c.Size))
 }
@@ -94,6 +99,9 @@ func (c *appendCmd) print(t *cli.Terminal, r load.Result) error {
 
 func (c *appendCmd) measure(ctx context.Context, cl *client.Client, writers int, targets []string) (load.Result, error) {
 	prefix := benchPrefix()
+	if c.Client {
+		return c.measureClient(ctx, cl, prefix, writers)
+	}
 	body := benchBatch(benchDelta(c.Size), c.Batch)
 	if c.Streams > 0 {
 		return c.measureStreams(ctx, cl, prefix, writers, targets, body)
@@ -111,6 +119,28 @@ func (c *appendCmd) measure(ctx context.Context, cl *client.Client, writers int,
 		}
 		defer w.conn.Close()
 		ops[i] = w.append
+	}
+	return load.Run(ctx, ops, c.Duration), nil
+}
+
+// measureClient is like measure, but with all the work that the Go client does for a program. The client finds the leader itself.
+func (c *appendCmd) measureClient(ctx context.Context, cl *client.Client, prefix string, writers int) (load.Result, error) {
+	ops := make([]load.Op, writers)
+	for i := range ops {
+		batch := event.Batch{Run: event.RunID(fmt.Sprintf("%s-%d", prefix, i))}
+		if err := beginRun(ctx, cl, string(batch.Run)); err != nil {
+			return load.Result{}, err
+		}
+		for range c.Batch {
+			batch.Events = append(batch.Events, event.Event{Raw: benchDelta(c.Size)})
+		}
+		ops[i] = func() error {
+			for _, e := range batch.Events {
+				randomizeDeltas(e.Raw)
+			}
+			_, err := cl.Append(ctx, batch)
+			return err
+		}
 	}
 	return load.Run(ctx, ops, c.Duration), nil
 }

@@ -9,6 +9,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"runtime"
 	"strconv"
 	"sync"
 	"time"
@@ -93,6 +94,7 @@ func (s *Stream) signal() {
 func (s *Stream) send() {
 	var chunk, spare []byte
 	for range s.wake {
+		runtime.Gosched() // as in the Go client, writers that can run add their lines first
 		s.mu.Lock()
 		lines, ended := s.out, s.ended
 		s.out = spare[:0]
