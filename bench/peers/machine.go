@@ -49,7 +49,7 @@ func (m *machine) measure(ctx context.Context, system string, w workload) (p poi
 	}
 	defer os.RemoveAll(data)
 	switch system {
-	case post, stream, tail:
+	case post, stream, goClient, tail:
 		p, err = m.measureRunlog(ctx, data, system, w)
 	case nats, natsConsumer, natsDirect:
 		p, err = measureNATS(ctx, data, system, w)
@@ -65,7 +65,7 @@ func (m *machine) measure(ctx context.Context, system string, w workload) (p poi
 	return p, nil
 }
 
-// connections is how many connections the appending clients of NATS and etcd have, and how many streams those of runlog.
+// connections is how many connections the appending clients of NATS and etcd have.
 const connections = 4
 
 // measureRunlog starts three nodes and measures them.
@@ -104,7 +104,7 @@ func (m *machine) measureRunlog(ctx context.Context, data, system string, w work
 		}
 		return runReads(ctx, s, w, started.busy)
 	case w.Chats == 0:
-		return m.benchAppend(ctx, nodes[0], system, w)
+		return m.benchAppend(ctx, nodes, system, w)
 	case system == post:
 		return runChats(ctx, &postChats{nodes: nodes}, w.Chats, w.Duration, started.busy)
 	}
@@ -112,11 +112,12 @@ func (m *machine) measureRunlog(ctx context.Context, data, system string, w work
 }
 
 // benchAppend runs `runlog bench append`.
-func (m *machine) benchAppend(ctx context.Context, node, system string, w workload) (p point, err error) {
-	bench := exec.CommandContext(ctx, m.runlog, "bench", "append", "--server", "http://"+node, "-o", "json",
+func (m *machine) benchAppend(ctx context.Context, nodes [3]string, system string, w workload) (p point, err error) {
+	servers := "http://" + strings.Join(nodes[:], ",http://")
+	bench := exec.CommandContext(ctx, m.runlog, "bench", "append", "--server", servers, "-o", "json",
 		"--writers", strconv.Itoa(w.Writers), "--size", strconv.Itoa(w.Size), "--duration", w.Duration.String())
-	if system == stream {
-		bench.Args = append(bench.Args, "--streams", strconv.Itoa(min(w.Writers, connections)))
+	if system == goClient {
+		bench.Args = append(bench.Args, "--client")
 	}
 	bench.Stderr = os.Stderr
 	result, err := bench.Output()

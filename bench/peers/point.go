@@ -13,10 +13,11 @@ import (
 
 // The systems.
 const (
-	post   = "runlog, one POST each"
-	stream = "runlog, append stream"
-	nats   = "NATS R3, sync always"
-	etcd   = "etcd"
+	post     = "runlog, one POST each"
+	stream   = "runlog, append stream"
+	goClient = "runlog, Go client"
+	nats     = "NATS R3, sync always"
+	etcd     = "etcd"
 
 	tail         = "runlog"
 	natsConsumer = "NATS, consumer"

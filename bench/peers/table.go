@@ -24,8 +24,9 @@ type table struct {
 type ratio struct{ heading, of, to string }
 
 var (
-	toNATS = []ratio{{"POST to NATS", post, nats}, {"stream to NATS", stream, nats}}
-	toEtcd = []ratio{{"POST to etcd", post, etcd}, {"stream to etcd", stream, etcd}}
+	toNATS       = []ratio{{"POST to NATS", post, nats}, {"stream to NATS", stream, nats}}
+	clientToNATS = []ratio{{"POST to NATS", post, nats}, {"client to NATS", goClient, nats}}
+	clientToEtcd = []ratio{{"POST to etcd", post, etcd}, {"client to etcd", goClient, etcd}}
 )
 
 var (
@@ -42,7 +43,7 @@ var (
 		figure: func(p point) float64 { return float64(p.MostChats) },
 	}
 	appendsTable = &table{
-		name: "appends", systems: []string{post, stream, nats, etcd}, heading: "writers", ratios: slices.Concat(toNATS, toEtcd),
+		name: "appends", systems: []string{post, goClient, nats, etcd}, heading: "writers", ratios: slices.Concat(clientToNATS, clientToEtcd),
 		label: func(w workload) string {
 			if w.Duration >= time.Minute {
 				return fmt.Sprintf("%d, for %g min", w.Writers, w.Duration.Minutes())
@@ -53,7 +54,7 @@ var (
 		figure: func(p point) float64 { return p.PerSecond },
 	}
 	largeTable = &table{
-		name: "large", systems: []string{post, stream, nats}, heading: "event", ratios: toNATS,
+		name: "large", systems: []string{post, goClient, nats}, heading: "event", ratios: clientToNATS,
 		label:  func(w workload) string { return fmt.Sprintf("%g KiB", float64(w.Size)/1024) },
 		cell:   func(p point) string { return fmt.Sprintf("%.0f MB/s, %s", p.PerSecond*float64(p.Size)/1e6, latency(p)) },
 		figure: func(p point) float64 { return p.PerSecond },

@@ -51,3 +51,23 @@ export async function measureRuns({ servers, host, call }, { clients, steps, sec
     clientCpuMs,
   };
 }
+
+/** The first and the last so many seconds of a warm-up are compared. */
+const comparedSeconds = 20;
+
+/**
+ * Keeps a system under full load, with long and short runs in turn. New servers are faster than those with some data.
+ * It returns the rate of short runs in the last 20 s, as a share of that in the first 20 s.
+ * @param {System} system
+ * @param {number} seconds
+ */
+export async function warmUp(system, seconds) {
+  await measureRuns(system, { clients: 32, steps: 5, seconds: 3 }); // for the compilers
+  /** @type {number[]} */
+  const rates = [];
+  for (const end = now() + 1000 * seconds; now() < end;) {
+    await measureRuns(system, { clients: 64, steps: 50, seconds: comparedSeconds / 2 });
+    rates.push((await measureRuns(system, { clients: 64, steps: 1, seconds: comparedSeconds / 2 })).perSecond);
+  }
+  return rates[rates.length - 1] / rates[0];
+}

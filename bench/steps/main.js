@@ -2,13 +2,14 @@
 //
 //   --rounds N      each round starts new servers (3)
 //   --seconds S     the length of one measurement (3)
+//   --warm-up S     the seconds of full load before the steps are measured (60)
 //   --chats N       the number of chats of the Python host (400)
 //   --only A,B      some of js, python, restate, dbos, and answers (the most chats of the JavaScript host)
 //   --loads A,B     some of steps64, runs64, steps1, runs1, takeover (only js), and chats (only python)
 //   --write PAGE    the Markdown page whose table is replaced
 import { parseArgs } from "node:util";
 import { measureChats, mostChats } from "./chats.js";
-import { measureRuns } from "./load.js";
+import { measureRuns, warmUp } from "./load.js";
 import { replaceTable } from "./markdown.js";
 import { measureRounds } from "./rounds.js";
 import { startDbos } from "./systems/dbos.js";
@@ -25,6 +26,7 @@ const { values: options } = parseArgs({
   options: {
     rounds: { type: "string", default: "3" },
     seconds: { type: "string", default: "3" },
+    "warm-up": { type: "string", default: "60" },
     chats: { type: "string", default: "400" },
     only: { type: "string", default: "js,restate,python,dbos,answers" },
     loads: { type: "string", default: allLoads.join(",") },
@@ -32,6 +34,7 @@ const { values: options } = parseArgs({
   },
 });
 const [rounds, seconds, chats] = [options.rounds, options.seconds, options.chats].map(Number);
+const warmUpSeconds = Number(options["warm-up"]);
 const [systems, loads] = [options.only.split(","), options.loads.split(",")];
 
 /**
@@ -39,9 +42,8 @@ const [systems, loads] = [options.only.split(","), options.loads.split(",")];
  * @returns {Promise<Figures>}
  */
 async function measureSteps(system) {
-  await measureRuns(system, { clients: 32, steps: 5, seconds: 2 * seconds }); // for the compilers and the caches
   /** @type {Figures} */
-  const figures = {};
+  const figures = { lastToFirstRuns: await warmUp(system, warmUpSeconds) };
   if (loads.includes("steps64")) {
     const { perSecond, ...cpu } = await measureRuns(system, { clients: 64, steps: 50, seconds });
     figures.steps64 = perSecond;
@@ -82,7 +84,7 @@ const measurements = {
 };
 
 const areKnown = systems.every((system) => system in measurements) && loads.every((load) => allLoads.includes(load));
-if (!(rounds >= 1 && seconds > 0 && chats >= 1 && areKnown)) {
+if (!(rounds >= 1 && seconds > 0 && warmUpSeconds >= 0 && chats >= 1 && areKnown)) {
   throw new Error("the arguments are not valid: see the top of main.js");
 }
 const text = table(await measureRounds(measurements, systems, rounds), chats);

@@ -6,7 +6,7 @@ import { freePort, request, whenReady } from "../lab.js";
 /** @import { Lab } from "../lab.js" */
 
 /**
- * A client does not know the leader. So host and client use it in one of three rounds, and a follower in the others.
+ * A client does not know the leader at first. So its first address is that of the leader in one of three rounds.
  * @param {Lab} lab
  * @param {number} round
  */
