@@ -122,13 +122,18 @@ it("saves after a Stop and after a failure", async () => {
   assert.deepEqual([stopped.status, failed.status, await next()], ["cancelled", "failed", ["last", "last"]]);
 });
 
-it("stops an agent that never ends, and keeps what it has saved", async () => {
+it("stops an agent that never ends, keeps what it has saved, and reports a later save", async (t) => {
   const { turn, next } = chat();
+  let saveLate = () => {};
   const { status } = await turn(async (run) => {
     const { save } = await run.recall("chat");
+    saveLate = () => save(["late"]);
     run.signal.addEventListener("abort", () => save(["stopped"]));
     await log.cancel(run.runId).then(never);
   });
+  const warn = t.mock.method(console, "warn", () => {});
+  saveLate();
+  assert.match(warn.mock.calls[0].arguments[0], /A save after a Stop is lost/);
   assert.deepEqual([status, await next()], ["cancelled", ["stopped"]]);
 });
 

@@ -7,6 +7,7 @@ import { Cache } from "../platform/cache.js";
 import { perObject } from "../platform/per-object-cache.js";
 import { settlesWithin } from "../platform/timers.js";
 import { prefixOf } from "../records/step-record.js";
+import { warnOnce } from "../warnings.js";
 import { ListStore } from "./private-list-store.js";
 /** @import { AppendQueue, Execution, HeldRun, Nodes } from "../types.js" */
 /** @import { PrivateList } from "../../index.js" */
@@ -38,6 +39,8 @@ export class PrivateLists {
    * @type {import("./live-events.js").LiveSource}
    */
   #source = {};
+  /** After a Stop, the time for saves is over. */
+  #isTooLate = false;
 
   /**
    * @param {Execution} execution
@@ -102,6 +105,7 @@ export class PrivateLists {
       const isRepeated = !outer && ++store.saves <= (found.saves ?? 0) && this.#isBehind;
       const hasStepEnded = outer && !attempt;
       if (isRepeated || hasStepEnded || !this.#mayWrite) return;
+      if (this.#isTooLate) return warnOfLostSave(`it came more than ${lastSaveMs} ms later`);
       const saved = Array.from(values, (value) => JSON.stringify(value));
       const event = eventOf(saved, values);
       if (attempt) attempt.addRecord(event, this.#source);
@@ -162,13 +166,23 @@ export class PrivateLists {
     if (!hasCode(this.#heldRun.signal.reason, "cancelled")) return;
     this.#heldRun.awaitsFunctions = true; // keeps the lease
     await settlesWithin(agentResult, lastSaveMs);
+    this.#isTooLate = true;
     const events = this.#source.refused ? [] : [...this.#unstored].map(({ event }) => event);
     try {
       for (const [number, batch] of [...splitIntoBatches(events)].entries())
         await this.#heldRun.appendLast(batch, `list-${number}`);
     } catch (error) {
-      // The cluster may have ended the run. The list is then that of an earlier save.
+      // The cluster may have ended the run.
       if (!(error instanceof RunlogError)) throw error;
+      warnOfLostSave(`its append has failed with ${error.code}`);
     }
   }
+}
+
+/**
+ * The run has ended, so it can no longer fail.
+ * @param {string} cause
+ */
+function warnOfLostSave(cause) {
+  warnOnce(`A save after a Stop is lost, because ${cause}. The next turn gets the private list of the save before it.`);
 }
