@@ -51,5 +51,5 @@ class _Summarizer(BaseEventsSummarizer):
             return await self._inner.maybe_summarize_events(events=events)
         with step.model_call(None, None) as call:
             summary = await self._inner.maybe_summarize_events(events=events)
-            report_usage(call, summary or Event())
+            report_usage(call, summary or Event(), is_google=False)
         return summary

@@ -51,12 +51,13 @@ class ModelStep:
     ) -> list[LlmResponse]:
         whole: list[LlmResponse] = []
         billed = LlmResponse()
-        with step.model_call("google" if isinstance(self.model, Gemini) else None, request.model) as call:
+        is_google = isinstance(self.model, Gemini)
+        with step.model_call("google" if is_google else None, request.model) as call:
             async with aclosing(self.model.generate_content_async(request, stream)) as responses:
                 async for response in responses:
                     news = {name: value for name, value in response if value is not None}
                     billed = billed.model_copy(update={"model_version": billed.model_version or request.model} | news)
-                    report_usage(call, billed, is_whole=bool(billed.finish_reason) or not stream)
+                    report_usage(call, billed, is_google=is_google, is_whole=bool(billed.finish_reason) or not stream)
                     if not response.partial:
                         for at, tool_call in enumerate(response.get_function_calls()):
                             if not tool_call.id or tool_call.id.startswith("adk-"):  # not the provider's own
@@ -67,7 +68,7 @@ class ModelStep:
         return whole
 
 
-def report_usage(call: runlog.ReportedCall, response: LlmResponse, *, is_whole: bool = True) -> None:
+def report_usage(call: runlog.ReportedCall, response: LlmResponse, *, is_google: bool, is_whole: bool = True) -> None:
     """ADK gives the counts of each provider in the form of Gemini."""
     reply = response.model_dump(
         mode="json", by_alias=True, exclude_none=True, include={"usage_metadata", "grounding_metadata", "model_version"}
@@ -77,4 +78,6 @@ def report_usage(call: runlog.ReportedCall, response: LlmResponse, *, is_whole: 
     further: dict[str, Any] = {} if is_whole else {"outputTokens": None, "totalTokens": None}
     if writes := response.cache_creation_token_count:  # their price depends on a lifetime that ADK drops
         further |= {"cacheWriteInputTokens": writes, "cacheWritesOfUnknownLifetime": writes}
+    if not is_google:  # ADK drops the tier and the searches of other providers, so the cost is incomplete
+        further["repliesOfUnknownTier"] = 1
     call.gemini_usage(reply | {"candidates": [{"groundingMetadata": reply.get("groundingMetadata")}]}, further)
