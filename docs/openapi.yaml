@@ -788,6 +788,8 @@ paths:
       responses:
         "200":
           description: The thread.
+          headers:
+            Runlog-Token: {$ref: "#/components/headers/Token"}
           content:
             application/json:
               schema:
@@ -2530,6 +2532,10 @@ paths:
         ended. If the child raises an interrupt, the call goes on in the run that resumes or dismisses it. Only a cancel or a
         timeout of the caller stops its children. The host needs write on the caller's thread.
         A call with a wrong or unknown field gets no child. It ends with an error, and the other calls go on.
+      parameters:
+        - {name: Producer-Id, in: header, description: "With events, as for an append.", schema: {$ref: "#/components/schemas/Id"}}
+        - {name: Producer-Epoch, in: header, schema: {$ref: "#/components/schemas/Number"}}
+        - {name: Producer-Seq, in: header, schema: {$ref: "#/components/schemas/Number"}}
       requestBody:
         required: true
         content:
@@ -2561,12 +2567,30 @@ paths:
                         additionalProperties: false
                         properties:
                           "on": {type: array, minItems: 1, items: {$ref: "#/components/schemas/Status"}, description: "After another status, the child is skipped. Default: every end."}
+                events:
+                  type: array
+                  minItems: 1
+                  items: {type: object, additionalProperties: true}
+                  description: >-
+                    Step records, which are appended to the caller if no child is refused. All calls must have defer, and the
+                    request needs a producer. The last child and the records are one write.
       responses:
         "200":
-          description: The state of each call, in the same order.
+          description: The state of each call, in the same order. If events were appended, it also has the result of that append.
+          headers:
+            Runlog-Token: {$ref: "#/components/headers/Token"}
           content:
             application/json:
-              schema: {type: object, required: [calls], properties: {calls: {type: array, items: {$ref: "#/components/schemas/Call"}}}}
+              schema:
+                type: object
+                required: [calls]
+                properties:
+                  calls: {type: array, items: {$ref: "#/components/schemas/Call"}}
+                  firstOffset: {$ref: "#/components/schemas/Number"}
+                  tail: {$ref: "#/components/schemas/Number"}
+                  duplicate: {type: boolean}
+                  forgotten: {type: boolean}
+                  cancelRequested: {type: boolean}
         default: {$ref: "#/components/responses/Problem"}
   /v1/runs/{runId}/place:
     parameters:
@@ -2871,7 +2895,7 @@ components:
       style: form
       explode: true
       schema: {type: array, maxItems: 16, items: {type: string, pattern: "^[^=]+="}}
-    MinToken: {name: minToken, in: query, description: The response includes at least the write that returned this Runlog-Token., schema: {type: string}}
+    MinToken: {name: minToken, in: query, description: The response includes at least the write or the read of a thread that returned this Runlog-Token., schema: {type: string}}
     MinOffset: {name: minOffset, in: query, description: The response includes at least this many of the run's events., schema: {$ref: "#/components/schemas/Number"}}
     Consistency: {name: consistency, in: query, schema: {type: string, enum: [local, linearizable], default: local}}
     ThreadPrefix: {name: threadPrefix, in: query, description: "The beginning of the id of the run's thread.", schema: {type: string, maxLength: 256}}
@@ -2886,7 +2910,7 @@ components:
     HolderEpoch: {name: Run-Epoch, in: header, required: true, description: The epoch of the lease., schema: {$ref: "#/components/schemas/Number"}}
     IdempotencyKey: {name: Idempotency-Key, in: header, description: Makes the request safe to repeat., schema: {$ref: "#/components/schemas/Id"}}
   headers:
-    Token: {description: "An opaque token. A read with this value as minToken sees the write, on any node.", schema: {type: string}}
+    Token: {description: "An opaque token. A read with this value as minToken sees at least the state of this response, on any node.", schema: {type: string}}
     ETag: {schema: {type: string}}
     Count: {schema: {type: string, pattern: "^[0-9]+$"}}
   responses:

@@ -84,6 +84,10 @@ type CreateRun struct {
 	// Recorded has the times of a run that has happened earlier. Only the tagged encoding has it.
 	Recorded RecordedTimes
 
+	// Append has step records for Caller, which are written together with its deferred child: both or neither. The result is
+	// that of the append. Only the tagged encoding has it.
+	Append *Batch
+
 	// Tagged selects the encoding with tagged fields. [AtLevel] sets it when the command is proposed.
 	Tagged bool
 }
@@ -135,7 +139,7 @@ func (a *Append) Kind() Kind {
 // of these kinds, "Signed" refers to Sender, and "Ending" to timeouts and deferred children.
 func (c CreateRun) Kind() Kind {
 	switch {
-	case c.Tagged:
+	case c.Tagged || c.Append != nil:
 		return KindCreateTaggedRun
 	case c.Job != Job{}:
 		return KindCreateJobRun

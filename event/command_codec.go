@@ -170,7 +170,7 @@ func decodeAppend(w *wireDecoder) Command {
 //   - CreateJobRun: as CreateEndingRun; keepWaiting flag; priority; scheduledAt varint
 //   - CreateTaggedRun: see [CreateRun.fields]
 func (c CreateRun) encode(dst []byte) []byte {
-	if c.Tagged {
+	if c.Kind() == KindCreateTaggedRun {
 		return c.appendTagged(dst)
 	}
 	dst = encoding.AppendBytes(dst, c.Run)

@@ -158,6 +158,10 @@ func TestEntryGolden(t *testing.T) {
 			Limit: Limit{"k", 4}, Caller: "c", CallerEpoch: 5, Retry: true, Sender: &Sender{Creator{"key", "sub"}, true}, KnowsRetries: true,
 			TimeoutMs: 6, DeferOn: EveryEnd, Force: true, Job: Job{true, PriorityHigh, 7}, Tagged: true,
 		},
+		"create_with_append": CreateRun{
+			Run: "t1/c", Thread: "t1/c", Caller: "r1", CallerEpoch: 1, DeferOn: EveryEnd, Tagged: true,
+			Append: &Batch{Run: "r1", Epoch: ptr[Epoch](1), Producer: &Producer{ID: "p", Epoch: 1, Seq: 2}, BodyHash: 3, Events: []Event{{Raw: []byte(`{}`)}}},
+		},
 		"create_recorded": CreateRun{Run: "r1", Thread: "t1", Recorded: RecordedTimes{1_700_000_000_000, ptr[int64](0)}, Tagged: true},
 		"create_job_key":  &CreateKey{ID: "k", Grants: []Grant{{May: []Verb{MayCreate}, Thread: "t", Runs: &FixedRuns{Priority: PriorityLow}}}},
 

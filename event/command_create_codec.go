@@ -61,6 +61,9 @@ func (c *CreateRun) fields(t *encoding.Tagged, w *wireDecoder) {
 	encoding.Text(t, 30, &c.Priority)
 	encoding.Int(t, 31, &c.ScheduledAt)
 	c.Recorded.Fields(t, 32) // and 33
+	t.Field(34, c.Append != nil,
+		func(dst []byte) []byte { return appendBatch(dst, c.Append) },
+		func(*encoding.Reader) { c.Append = &decodeAppend(w).(*Append).Batch })
 }
 
 func (c *CreateRun) appendTagged(dst []byte) []byte {

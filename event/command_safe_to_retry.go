@@ -40,6 +40,9 @@ func numberedRunMessages(c Command) bool { return c.(*AppendRunStream).Producer 
 
 func keyedCreation(c Command) bool {
 	r := c.(CreateRun)
+	if r.Append != nil {
+		return r.Append.Producer != nil
+	}
 	return r.Key.given() || r.Holder == ""
 }
 

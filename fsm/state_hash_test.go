@@ -223,6 +223,13 @@ func hashedSteps(t *testing.T) []event.Command {
 		batch(t, "compressed", started, custom(1)).Compress(frames.OfEvent))
 	add(event.RaiseLevel{Level: event.LevelSafeDefaults},
 		event.CreateRun{Run: "tagged", Thread: "tagged", Holder: "h", LeaseMs: 1000, Tagged: true})
+	records := batch(t, "tagged", started, `{"type":"RAW","source":"runlog.record","event":{"step":"clean#1","value":null}}`)
+	records.Epoch = ptr(event.Epoch(1))
+	cleanup := event.CallOf("clean").Thread("tagged")
+	add(event.CreateRun{
+		Run: event.RunID(cleanup), Thread: cleanup, Started: ptr(ev(t, started)), Caller: "tagged", CallerEpoch: 1,
+		DeferOn: event.EveryEnd, Append: &records.Batch, Tagged: true,
+	})
 	return steps
 }
 

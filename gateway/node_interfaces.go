@@ -51,6 +51,8 @@ type Reader interface {
 	waits.Reader
 	agents.Reader
 	review.Reader
+	// Applied returns the index of the last log entry that the state includes.
+	Applied() uint64
 }
 
 // Threads is a node's own state of threads and changes. fsm.Machine implements it. It can be behind the

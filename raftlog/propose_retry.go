@@ -28,6 +28,9 @@ func (p *proposal) resolveRetry(ctx context.Context, r event.Result) (event.Resu
 	case *event.Append:
 		return p.resolveAppendRetry(ctx, &c.Batch, r)
 	case event.CreateRun:
+		if c.Append != nil {
+			return p.resolveAppendRetry(ctx, c.Append, r)
+		}
 		// The retry has created the run, or an idempotency key shows that the run belongs to this request.
 		if r.Refusal == nil && (r.Created || c.Key != (event.IdempotencyKey{})) {
 			return r, nil

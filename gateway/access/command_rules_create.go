@@ -38,6 +38,11 @@ func checkCreateChild(ctx context.Context, c *Caller, cmd *event.CreateRun) erro
 	if err := c.Thread(event.MayWrite, event.CallerThread(cmd.Thread)); err != nil {
 		return err
 	}
+	if cmd.Append != nil {
+		if err := c.Append(ctx, cmd.Append); err != nil {
+			return err
+		}
+	}
 	return fixChild(c, cmd)
 }
 

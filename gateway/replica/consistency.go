@@ -15,7 +15,7 @@ import (
 // Freshness says how much of the log a read must see.
 type Freshness struct {
 	linearizable bool          // ?consistency=linearizable: everything that was acknowledged before the read
-	index        uint64        // ?minToken: the log index of a write that the read must see; 0: no token
+	index        uint64        // ?minToken: the log index that the read must see; 0: no token
 	Offset       *event.Offset // ?minOffset: the run's tail must have reached it
 }
 
@@ -29,7 +29,7 @@ func FreshnessOf(q *request.Query) Freshness {
 	if q.Has("minToken") {
 		var ok bool
 		if f.index, ok = parseToken(q.Text("minToken")); !ok {
-			q.Fail("minToken", "is not a token that a write returned")
+			q.Fail("minToken", "is not the token of a response")
 		}
 	}
 	return f
@@ -47,6 +47,7 @@ type State struct {
 		RunHead(ctx context.Context, id event.RunID) (event.Run, error)
 		Roster() *event.Roster
 		Clock() event.Clock
+		Applied() uint64
 	}
 	// Streams is nil on a node that serves no streams.
 	Streams interface {

@@ -18,6 +18,10 @@ func SetToken(c *gin.Context, index uint64) {
 	}
 }
 
+// SetReadToken adds the token with which a later read on any node sees at least what this request has read. Call it after the
+// read, because the state can advance during it.
+func (s *State) SetReadToken(c *gin.Context) { SetToken(c, s.Runs.Applied()) }
+
 // TokenHeader is the header with the token.
 const TokenHeader = "Runlog-Token"
 

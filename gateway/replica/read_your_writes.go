@@ -35,6 +35,9 @@ func (w *localWrites) record(cmd event.Command, index uint64) {
 	} else {
 		raise(&w.wide, index)
 	}
+	if c, ok := cmd.(event.CreateRun); ok && c.Append != nil {
+		raise(w.bucket(c.Caller), index)
+	}
 }
 
 // needed returns the index that a read of a run needs; if id is empty, a read of everything. It returns 0 if

@@ -260,7 +260,10 @@ func (api *API) getThreadTranscript(c *gin.Context) error {
 // respondWithThread reads a thread and responds with the JSON from build. Before it reports that a head does not exist, it
 // makes sure that this node is not behind.
 func (api *API) respondWithThread(c *gin.Context, id event.ThreadID, sel event.ThreadQuery, build func(*threadRead) ([]byte, error)) error {
-	return api.sendThread(c, id, sel, build, func(b []byte) error { return response.JSON(c, http.StatusOK, b) })
+	return api.sendThread(c, id, sel, build, func(b []byte) error {
+		api.State.SetReadToken(c)
+		return response.JSON(c, http.StatusOK, b)
+	})
 }
 
 // sendThread is respondWithThread for a response of any type.

@@ -20,7 +20,8 @@ import (
 //	{"calls":[{"key":"k1","agent":"search","input":{"query":"rain"}}]}
 //
 // The id of the child follows from the key, so a replay finds the same child. With the field "defer", the child starts only after
-// the end of its caller. This file reads the request. create_children.go and child_results.go do the rest.
+// the end of its caller. This file reads the request. create_children.go and child_results.go do the rest,
+// or defer_and_append.go if the request also has events.
 
 // callRequest is one call in a request.
 type callRequest struct {
@@ -43,14 +44,18 @@ func (api *API) call(c *gin.Context) error {
 		return err
 	}
 	defer body.Free()
-	caller, err := api.freshHeldRun(ctx, writer)
-	if err == nil {
-		err = mayCall(ctx, &caller)
-	}
+	o, err := request.ParseBody(c, body.In)
 	if err != nil {
 		return err
 	}
-	wanted, err := parseCalls(c, body.In, &caller)
+	if events := o.Raw("events", gjson.Result.IsArray, "an array of step records"); events != nil {
+		return api.deferAndAppend(c, writer, o, events)
+	}
+	caller, err := api.freshHeldRun(ctx, writer)
+	if err != nil {
+		return err
+	}
+	wanted, err := parseCalls(ctx, o, &caller)
 	if err == nil {
 		err = api.create(ctx, &caller, wanted)
 	}
@@ -74,9 +79,8 @@ func mayCall(ctx context.Context, caller *event.Run) error {
 }
 
 // parseCalls reads the request. A fault in one call is that call's result, because the others belong to other steps.
-func parseCalls(c *gin.Context, body []byte, caller *event.Run) ([]callRequest, error) {
-	o, err := request.ParseBody(c, body)
-	if err != nil {
+func parseCalls(ctx context.Context, o *request.Object, caller *event.Run) ([]callRequest, error) {
+	if err := mayCall(ctx, caller); err != nil {
 		return nil, err
 	}
 	list := gjson.ParseBytes(o.Raw("calls", gjson.Result.IsArray, "an array of calls")).Array()

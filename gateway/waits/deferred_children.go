@@ -42,32 +42,40 @@ func deferOf(o *request.Object) (on event.StatusSet) {
 }
 
 // createDeferred is [API.createChild] for a deferred child. index is the log index of the creation, or 0 if none was needed.
+func (api *API) createDeferred(ctx context.Context, caller *event.Run, c *callRequest) (index uint64, err error) {
+	if exists, err := api.findDeferred(ctx, caller, c); exists || err != nil || c.refused != nil {
+		return 0, err
+	}
+	return api.createChild(ctx, c)
+}
+
+// findDeferred reports whether the caller has a deferred child for a call. If not, it gives c the id for a new one.
 //
 // Normally the child's id follows from the key of its call. But if a run that resumes an interrupt fails, another run can
 // resume the same interrupt, and repeats the keys of the failed one. The child with that id no longer waits, because its
 // caller has ended. So the new run needs its own child, under another id. A retry does not, because it has got copies of
 // the deferred children when it was created.
-func (api *API) createDeferred(ctx context.Context, caller *event.Run, c *callRequest) (index uint64, err error) {
+func (api *API) findDeferred(ctx context.Context, caller *event.Run, c *callRequest) (exists bool, err error) {
 	// first is the same for a run and all its retries.
 	first := cmp.Or(caller.FirstRunID, caller.RunID)
 	found, err := api.Runs.RunHead(ctx, c.child.Run)
 	if errors.Is(err, event.ErrRunNotFound) {
-		return api.createChild(ctx, c)
+		return false, nil
 	}
 	// A child with this id exists. Look up its caller, which then replaces the child in found. If that is this run, or a run that
 	// it retries, there is nothing to do.
 	if err == nil && found.CallerRunID != "" {
 		if found, err = api.Runs.RunHead(ctx, found.CallerRunID); err == nil && cmp.Or(found.FirstRunID, found.RunID) == first {
-			return 0, nil
+			return true, nil
 		}
 	}
 	if err != nil && !errors.Is(err, event.ErrRunDeleted) && !errors.Is(err, event.ErrRunNotFound) {
-		return 0, err
+		return false, err
 	}
 	// The id belongs to the child of another run, or of one that is gone. Derive another thread, and so another id, from a hash
 	// of both this run and the key.
 	c.setThread(event.CallOf(string(first) + "\x00" + c.key).Thread(caller.ThreadID))
-	return api.createChild(ctx, c)
+	return false, nil
 }
 
 // RenewDeferred is for a run that resumes an interrupt after another run has resumed it and has failed. steps are the steps of

@@ -20,6 +20,9 @@ func applyCommand(tx *transaction, position int, c event.Command) (event.Result,
 		if c.Retry {
 			return retryRun(tx, position, &c)
 		}
+		if c.Append != nil {
+			return deferWithRecords(tx, position, &c)
+		}
 		return createRun(tx, position, &c)
 	case event.PatchRun:
 		return patchRun(tx, &c)

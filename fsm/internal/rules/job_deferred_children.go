@@ -1,6 +1,7 @@
 package rules
 
 import (
+	"errors"
 	"math"
 
 	"github.com/runlog/runlog/event"
@@ -27,6 +28,23 @@ func checkDefer(tx *transaction, c *event.CreateRun) event.Refusal {
 		return &event.TooLarge{What: "bytes in the inputs of a run's deferred children", Limit: event.MaxDeferredBytes}
 	}
 	return nil
+}
+
+// deferWithRecords creates a deferred child, and appends the records of its step to the caller. The producer of the append
+// recognises a repetition of the whole command.
+func deferWithRecords(tx *transaction, position int, c *event.CreateRun) (event.Result, error) {
+	caller, refusal, err := existingRun(tx, c.Caller)
+	if refusal != nil || err != nil {
+		return event.Result{Refusal: refusal}, err
+	}
+	c.RetainMs = caller.RetainMs // the gateway has read it without a quorum
+	return appendWith(tx, caller, c.Append, func() (event.Refusal, error) {
+		created, err := createRun(tx, position, c)
+		if errors.Is(created.Refusal, event.ErrRunDeleted) { // it was created, and somebody has deleted it since
+			return nil, err
+		}
+		return created.Refusal, err
+	})
 }
 
 // startDeferred is called after the run r has ended. It makes each deferred child of r ready or skips it, depending on r's status.

@@ -22,6 +22,13 @@ func applyAppend(tx *transaction, position int, b *event.Batch) (event.Result, e
 	case err != nil:
 		return event.Result{}, err
 	}
+	// The batch can take the messages of queued runs. takeInbox checks that, and then ends those runs.
+	return appendWith(tx, r, b, func() (event.Refusal, error) { return takeInbox(tx, r, b.Events) })
+}
+
+// appendWith appends a batch to the run r, together with a change of other runs. It calls change when the batch is no duplicate
+// and has passed all checks. If change refuses, it must have changed nothing, and the batch is not written either.
+func appendWith(tx *transaction, r *stored.Run, b *event.Batch, change func() (event.Refusal, error)) (event.Result, error) {
 	if refusal := checkEpoch(r, b.Epoch); refusal != nil {
 		return event.Result{Refusal: refusal}, nil
 	}
@@ -48,8 +55,7 @@ func applyAppend(tx *transaction, position int, b *event.Batch) (event.Result, e
 	if refusal != nil || err != nil {
 		return event.Result{Refusal: refusal}, err
 	}
-	// The batch can take the messages of queued runs. takeInbox checks that, and then ends those runs, so it must come last.
-	if refusal, err := takeInbox(tx, r, b.Events); refusal != nil || err != nil {
+	if refusal, err := change(); refusal != nil || err != nil {
 		return event.Result{Refusal: refusal}, err
 	}
 	return writeBatch(tx, writableRun(tx, r), b, p, walk)

@@ -74,6 +74,7 @@ var (
 	conditions    = &feature{event.LevelChanges}
 	forgetting    = &feature{event.LevelChanges}
 	appendKeys    = &feature{event.LevelSafeDefaults}
+	deferAppends  = &feature{event.LevelSafeDefaults}
 )
 
 // features says in how many of ten logs a feature occurs, and which moves it adds. Other moves ask [Workload.uses].
@@ -109,6 +110,7 @@ var features = []struct {
 	{conditions, 5, nil},
 	{forgetting, 3, []move{setForgetting, deleteRun, deleteRun, forget, forget}},
 	{appendKeys, 3, nil},
+	{deferAppends, 7, nil},
 }
 
 // New returns a workload whose seed chooses the features.
