@@ -49,7 +49,9 @@ function behindProxy(t) {
     for (const body of isShared ? String(init?.body).split(/(?<=\n)/) : [String(init?.body)]) {
       const deliver = async () => (await fetch(url, { ...init, body })).text();
       if (!body.includes(" late ")) await deliver();
-      else late.set(isShared ? `${cluster.urls[0]}/v1/runs/${JSON.parse(body).runId}/events` : url, deliver);
+      else if (isShared) late.set(`${cluster.urls[0]}/v1/runs/${JSON.parse(body).runId}/events`, deliver);
+      // The look-up of a deferred child is that of an append.
+      else late.set(body.includes('"defer"') ? String(url).replace(/calls$/, "events") : url, deliver);
     }
     throw new Error("the connection broke");
   };
@@ -89,13 +91,16 @@ it("a step has the outcome that is stored, and runs once", async (t) => {
           ]);
           const { status: end, result, tail, error } = await run.done;
           const mayArrive = first === "late" || (first === "stops" && status === 200);
-          if (mayArrive && (kind === "call" || kind === "defer"))
-            assert.match(`${end} ${error}`, /^failed .* may still create the child/);
+          if (mayArrive && kind === "call") assert.match(`${end} ${error}`, /^failed .* may still create the child/);
           else
             assert.deepEqual(
               [kind, status, end, result],
               [kind, status, "completed", [first === "passes" ? "stored" : "too_large", 2]],
             );
+          if (kind === "defer") {
+            const response = await fetch(`${cluster.urls[0]}/v1/runs?callerRunId=${run.runId}`);
+            assert.equal(/** @type {any} */ (await response.json()).runs.length, first === "passes" ? 1 : 0);
+          }
           const stored = await children.run(run.runId);
           assert.deepEqual([end, tail], [stored?.status, stored?.tail]);
         }),

@@ -56,7 +56,7 @@ export async function readInput(nodes, heldRun) {
  * @returns {Promise<History["messages"]>}
  */
 export async function readMessages(nodes, heldRun, claimed) {
-  const path = runPath(firstRunOf(heldRun), "/transcript?at=1&scope=branch&consistency=linearizable");
+  const path = branchPath(firstRunOf(heldRun), { at: 1 }, heldRun.claim?.token);
   const init = { signal: heldRun.signal, patienceMs: Infinity };
   const { messages, runIds } = claimed?.messages
     ? claimed

@@ -15,3 +15,10 @@ export const threadPath = (threadId, rest = "") => `/v1/threads/${encodeURICompo
  * @param {Init} [init]
  */
 export const readRun = (nodes, runId, init) => nodes.json(runPath(runId, "?consistency=linearizable"), init);
+
+/**
+ * Returns the parameter with which a read sees all that an earlier response has seen. Unlike a linearizable read, which
+ * is the default, it needs no round trip between the nodes.
+ * @param {string | undefined} token of that response
+ */
+export const freshnessOf = (token) => (token ? `minToken=${encodeURIComponent(token)}` : "consistency=linearizable");

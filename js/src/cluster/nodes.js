@@ -29,6 +29,7 @@ import { buildRequest, addPathHeader, addClientLevel } from "./request-headers.j
  * @property {string} [body]
  * @property {import("./nodejs-http.js").Request["upload"]} [upload] writes a body that stays open. It needs `canUpload`
  * @property {boolean} [web] the response must be a Response
+ * @property {boolean} [withToken] adds the response's consistency token to its JSON, as the field `token`
  * @property {AbortSignal} [signal]
  * @property {number} [patienceMs] the timeout of all attempts together
  * @property {() => number} [extraMs] extends that timeout. It is called after each failure
@@ -111,9 +112,10 @@ export class Nodes {
    */
   async json(path, { json, ...init } = {}) {
     if (json !== undefined) init.body = JSON.stringify(json);
-    return this.send(path, init, async (response, attempt) =>
-      jsonOf(response, await attempt.textOf(response), path, init.method),
-    );
+    return this.send(path, init, async (response, attempt) => {
+      const result = jsonOf(response, await attempt.textOf(response), path, init.method);
+      return init.withToken ? { ...result, token: response.headers.get("Runlog-Token") ?? undefined } : result;
+    });
   }
 
   /**

@@ -15,6 +15,7 @@ import { Clock } from "./clock.js";
  * @property {Clock} clock
  * @property {string} instance names the call of `serve`
  * @property {number} askedAt the lease has not begun before this time of `performance.now`
+ * @property {string} [token] of the claim's response
  * @property {number} [stayMs] how long the host may keep the run while it only waits for children
  * @property {unknown[]} [records] is empty if the run has no step records to read
  * @property {unknown[]} [earlier] is empty if the run continues no steps of earlier runs
@@ -210,8 +211,9 @@ export class Claims {
       method: "POST",
       headers: { "Idempotency-Key": key },
       json: { ...this.#claimFields, max, waitMs },
+      withToken: true,
     });
-    const { runs, expired, confirmation, waitedMs = 0, stayMs, ...clockReading } = response;
+    const { runs, expired, confirmation, waitedMs = 0, stayMs, token, ...clockReading } = response;
     if (confirmation) {
       const ownLeases = expired.filter(this.#worksUnder);
       if (!(await this.#renew(ownLeases, init.signal))) return [];
@@ -220,7 +222,14 @@ export class Claims {
     const roundTripMs = performance.now() - sentAt - waitedMs;
     const clock = new Clock(clockReading, roundTripMs);
     const askedAt = max === 0 ? -Infinity : sentAt + waitedMs; // a retry gets the leases of an earlier request
-    return runs.map((/** @type {Claimed} */ run) => ({ ...run, clock, askedAt, stayMs, instance: this.#instance }));
+    return runs.map((/** @type {Claimed} */ run) => ({
+      ...run,
+      clock,
+      askedAt,
+      stayMs,
+      token,
+      instance: this.#instance,
+    }));
   }
 
   /** @param {string} confirmed */

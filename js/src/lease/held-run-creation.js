@@ -48,6 +48,7 @@ export function heldRunOfClaim(host, run, slot) {
       clock: run.clock,
       instance: run.instance,
       stayMs: run.stayMs,
+      token: run.token,
     },
   });
 }

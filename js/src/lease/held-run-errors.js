@@ -13,6 +13,15 @@ export const isRefusedEvent = (error) =>
   !(error instanceof CallInDoubt) &&
   hasCode(error, "invalid_event", "too_large", "interrupt_not_pending", "interrupt_outdated");
 
+/** The cluster has not created all deferred children of an append, and so has stored none of its events. */
+export class ChildrenRefused extends RunlogError {
+  /** @param {import("../steps/child-calls.js").Child[]} children the state of each. A refused one has an `error` */
+  constructor(children) {
+    super("invalid_event", "a deferred child was not created");
+    this.children = children;
+  }
+}
+
 /** @param {string} runId */
 export const cancelledError = (runId) =>
   new RunlogError("cancelled", `somebody requested the end of run ${runId}, or it has timed out`);

@@ -19,6 +19,7 @@ import { RunWriter } from "./run-writer.js";
  * @property {string} [callerRunId]
  * @property {boolean} hasNoStepRecords whether the run has no step records, and continues no steps of other runs
  * @property {Clock} clock
+ * @property {string} [token] a read with it sees all that was written before the claim
  * @property {number} [stayMs] how long the host may keep the run while it only waits for children
  * @property {string} [instance] the name under which this host gives the run back
  *
@@ -175,9 +176,10 @@ export class HeldRun {
   /**
    * Writes all events in one append, or none of them.
    * @param {string[]} events
+   * @param {string[]} [children] the calls of deferred children, as JSON. The events are written only if all exist then
    */
-  appendWhole(events) {
-    return this.#writer.appendWhole(events);
+  appendWhole(events, children) {
+    return this.#writer.appendWhole(events, children);
   }
 
   /** Whether an append is in progress. */

@@ -9,6 +9,7 @@ import { blockedMs } from "../cluster/proxy-rejection-detection.js";
 import { runPath } from "../cluster/api-paths.js";
 import { RunlogError, hasCode } from "../errors.js";
 import { Alignment } from "../event-sources/alignment.js";
+import { appendWithChildren } from "./append-with-children.js";
 import { splitIntoBatches } from "./append-size-limits.js";
 import { isRefusedEvent, cancelledError } from "./held-run-errors.js";
 /** @import { HeldRun } from "./held-run.js" */
@@ -75,9 +76,10 @@ export class RunWriter {
   /**
    * Writes all events in one append, or none of them. Unlike `append`, it never compares them with the log.
    * @param {string[]} events
+   * @param {string[]} [children] the calls of the deferred children that the append creates
    */
-  appendWhole(events) {
-    return this.#inOrder(() => this.#send(events));
+  appendWhole(events, children) {
+    return this.#inOrder(() => this.#send(events, children));
   }
 
   /** Ends a replay, if there is one. It resolves when all events are in the log. */
@@ -186,8 +188,9 @@ export class RunWriter {
   /**
    * Sends one append.
    * @param {string[]} batch
+   * @param {string[]} [children]
    */
-  async #send(batch) {
+  async #send(batch, children) {
     if (this.#run.over) throw new RunlogError("released", `this process has given up run ${this.#run.runId}`);
     const { runId, epoch, signal } = this.#run;
     const head = { runId, runEpoch: epoch, producerId: producer, producerEpoch: epoch, producerSeq: this.#sequence };
@@ -197,12 +200,16 @@ export class RunWriter {
       this.#run.tail = tail;
     };
     try {
-      const response = await this.#appends.send(head, `[${batch.join(",")}]`, {
+      const events = `[${batch.join(",")}]`;
+      const init = {
         signal,
         ...this.#retryLimits(sentAt),
         // If a proxy rejects the append, a small placeholder event (a fence) can be stored with its number instead.
         onFence: advance,
-      });
+      };
+      const response = await (children
+        ? appendWithChildren(this.#nodes, head, events, children, init)
+        : this.#appends.send(head, events, init));
       if (response.cancelRequested) this.#run.stop(cancelledError(runId));
       this.#run.confirm(sentAt); // a stored append proves that this host had the lease when it was sent
       advance(response.tail);

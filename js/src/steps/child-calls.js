@@ -1,4 +1,4 @@
-// `run.call` and `run.defer` create child runs. An agent can start thousands of them at once, so this file batches them
+// `run.call` creates a child run. An agent can start thousands of them at once, so this file batches them
 // into few requests. Each child has an idempotency key, so a new host that repeats a call finds the same child.
 import { lookUpChildCalls } from "../cluster/proxy-rejected-writes.js";
 import { turn } from "../platform/timers.js";

@@ -84,9 +84,11 @@ export class WaitSteps {
    * @returns {Promise<Finished>}
    */
   async #waitAndStore(stepCall, awaited, { startFields, key }) {
-    const { until, startRecordStored } = this.#begin(stepCall, awaited, startFields);
+    const { until, startRecord } = this.#begin(stepCall, awaited, startFields);
     try {
-      if (awaited.call) return await this.#childStep.perform(stepCall, awaited.call, key(), startRecordStored);
+      if (awaited.call?.defer) return await this.#childStep.defer(stepCall, awaited.call, key(), startRecord);
+      const startRecordStored = startRecord === undefined ? undefined : this.#appendQueue.join(startRecord);
+      if (awaited.call) return await this.#childStep.call(stepCall, awaited.call, key(), startRecordStored);
       await startRecordStored;
       if (awaited.inbox) return await this.#inboxStep.perform(stepCall, until);
       await this.#waitScheduler.wait(stepCall, { until });
@@ -101,11 +103,11 @@ export class WaitSteps {
   }
 
   /**
-   * Finds the deadline, and writes the start record, unless an earlier host has stored one with the same deadline.
+   * Finds the deadline, and makes the start record, unless an earlier host has stored one with the same deadline.
    * @param {StepCall} stepCall
    * @param {Awaited} awaited
    * @param {object} startFields
-   * @returns {{ until?: number, startRecordStored?: Promise<void> }}
+   * @returns {{ until?: number, startRecord?: string }}
    */
   #begin({ name, scope }, awaited, startFields) {
     const untilOfEarlierHost = scope.past.untilOf(name, this.#clock);
@@ -117,6 +119,6 @@ export class WaitSteps {
       untilToStore === undefined ? startFields : { ...startFields, until: untilToStore, clock: this.#clock.stamp };
     const hasStartRecord = scope.order.hasCall(name) && untilToStore === untilOfEarlierHost;
     if (hasStartRecord) return { until };
-    return { until, startRecordStored: this.#appendQueue.join(this.#appendQueue.startRecord(name, fields)) };
+    return { until, startRecord: this.#appendQueue.startRecord(name, fields) };
   }
 }
