@@ -35,14 +35,18 @@ def proxy(node: str, fault: Fault, saw: Callable[[str, Message], object] = lambd
             body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
             saw(self.path, self.headers)
             what = fault(self.command, self.path.partition("?instance=")[0])
+            token = None
             if what in (None, "after"):
                 # A long poll can outlast the proxy, so each request has a client that only its own thread closes.
                 with httpx.Client(base_url=node, timeout=60, trust_env=False, verify=tls_context) as client:
                     response = client.request(self.command, self.path, content=body, headers=self.headers.items())
                 what = what or (response.status_code, response.content)
+                token = response.headers.get("Runlog-Token")
             if isinstance(what, tuple):
                 self.send_response(what[0])
                 self.send_header("Content-Length", str(len(what[1])))
+                if token:
+                    self.send_header("Runlog-Token", token)
                 self.end_headers()
                 self.wfile.write(what[1])
 

@@ -90,6 +90,8 @@ class ThreadPage(TypedDict):
     """The newest first."""
     interrupts: list[JsonObject]
     cursor: str
+    token: str
+    """A read with it sees at least this state, on any node."""
     activeRun: NotRequired[JsonObject | None]
     nextCursor: NotRequired[str]
 
@@ -119,6 +121,7 @@ class LeasedRun(TypedDict, total=False):
     skippedMs: int | None  # how far tests have moved the time forward
 
     # Only a claim has the others. With them, the host of a new run need not read it.
+    token: str  # the consistency token of the response
     instance: str  # the name under which this host gives the run back
     waitedMs: int  # the lease began at least this long after the request was sent
     stayMs: int | None  # how long the host may keep the run while it only waits for children

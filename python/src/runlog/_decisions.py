@@ -73,9 +73,15 @@ async def read_decisions(execution: Execution) -> tuple[list[Decision], list[Jso
     # failed run, or if the agent reads its conversation itself.
     if held_run.is_retry or "runIds" not in branch:
         branch = await read_branch(
-            execution.nodes, held_run.first_run_id, messages=0, retry_timeout=held_run.retry_timeout
+            execution.nodes,
+            held_run.first_run_id,
+            messages=0,
+            retry_timeout=held_run.retry_timeout,
+            token=held_run.claim_token,
         )
-    interrupts = await read_thread_interrupts(execution.nodes, held_run.thread_id, held_run.retry_timeout)
+    interrupts = await read_thread_interrupts(
+        execution.nodes, held_run.thread_id, held_run.retry_timeout, held_run.claim_token
+    )
     earlier_run_ids = {*branch["runIds"][:-1]}  # the last id is that of this run, or of a retry's first run
     by_id = {interrupt["interruptId"]: interrupt for interrupt in interrupts}
     # The decisions are in the input of RUN_STARTED.

@@ -52,7 +52,9 @@ class DeferredBranch(dict[str, Any]):
     async def read_recent(self, known: str) -> list[JsonObject]:
         """Reads the messages that are new or changed since an earlier transcript, which had this field `known`."""
         with stopping_in_outage(self._held_run):
-            transcript = await read_branch(self._nodes, self._held_run.first_run_id, known=known)
+            transcript = await read_branch(
+                self._nodes, self._held_run.first_run_id, known=known, token=self._held_run.claim_token
+            )
         self["known"] = transcript.get("known")
         self.recent = [*transcript["messages"]]
         return self.recent
@@ -63,7 +65,11 @@ class DeferredBranch(dict[str, Any]):
             return
         with stopping_in_outage(self._held_run):
             held_run = self._held_run
-            self._add(await self._cache.read_branch(self._nodes, held_run.thread_id, held_run.first_run_id))
+            self._add(
+                await self._cache.read_branch(
+                    self._nodes, held_run.thread_id, held_run.first_run_id, token=held_run.claim_token
+                )
+            )
 
     def read_blocking(self) -> None:
         """Like `read_all`, for a caller that cannot await."""

@@ -94,7 +94,9 @@ async def _read_conversation(host: Host, held_run: HeldRun) -> JsonObject:
     elif may_defer(held_run):
         return DeferredBranch(host.nodes, host.conversations, held_run)
     else:
-        branch = await host.conversations.read_branch(host.nodes, held_run.thread_id, held_run.first_run_id)
+        branch = await host.conversations.read_branch(
+            host.nodes, held_run.thread_id, held_run.first_run_id, token=held_run.claim_token
+        )
     # A retry gets the conversation of its first run. The `runIds` of that branch lack the retry, so they are left
     # out. Code that needs them reads them itself.
     return {"messages": branch["messages"]} if held_run.is_retry else branch

@@ -21,7 +21,9 @@ async def read_history(nodes: Nodes, thread_id: str, turns: int | None, before: 
     thread, run_id = await read_newest_run(nodes, thread_id)
     if run_id is None:
         return {"messages": [], "interrupts": []}
-    branch = await nodes.read(run_path(run_id, "/transcript"), scope="branch", turns=turns, before=before)
+    branch = await nodes.read(
+        run_path(run_id, "/transcript"), scope="branch", turns=turns, before=before, token=thread["token"]
+    )
     run_ids = branch["runIds"]
     next_page = {"nextCursor": branch["nextCursor"]} if "nextCursor" in branch else {}
     interrupts = [entry for entry in thread["interrupts"] if entry["runId"] in run_ids]
@@ -32,8 +34,10 @@ async def read_history(nodes: Nodes, thread_id: str, turns: int | None, before: 
 
 async def read_state(nodes: Nodes, thread_id: str) -> object:
     """Returns AG-UI's shared state on the branch of `read_history`."""
-    _, run_id = await read_newest_run(nodes, thread_id)
-    return {} if run_id is None else (await nodes.read(run_path(run_id, "/state"), scope="branch"))["state"]
+    thread, run_id = await read_newest_run(nodes, thread_id)
+    if run_id is None:
+        return {}
+    return (await nodes.read(run_path(run_id, "/state"), scope="branch", token=thread["token"]))["state"]
 
 
 async def read_branch(nodes: Nodes, run_id: str, **query: Any) -> JsonObject:

@@ -111,21 +111,28 @@ class Nodes:
         retry_timeout: float = 30.0,
         wait: float = 0.0,
         urgent: bool = False,
+        token: str | None = None,
+        with_token: bool = False,
         **more: object,
     ) -> JsonObject:
         """Sends a GET that sees all acknowledged writes.
+
+        With the `token` of an earlier response, it sees at least what that has seen, and needs no round trip between
+        the nodes.
 
         The parameters are `query` and the further keywords, where `from_` means `from`. Those that are None are left
         out.
         """
         query = (query or {}) | {name.rstrip("_"): value for name, value in more.items()}
-        query |= {"consistency": "linearizable", "waitMs": milliseconds(wait) or None}
+        query |= {"minToken": token} if token else {"consistency": "linearizable"}
+        query |= {"waitMs": milliseconds(wait) or None}
         parameters = {
             name: str(value).lower() if isinstance(value, bool) else value
             for name, value in without_none(query).items()
         }
+        path = f"{path}?{urlencode(parameters)}"
         return await self.send(
-            "GET", f"{path}?{urlencode(parameters)}", retry_timeout=retry_timeout, wait=wait, urgent=urgent
+            "GET", path, retry_timeout=retry_timeout, wait=wait, urgent=urgent, with_token=with_token
         )
 
     async def send(
@@ -142,6 +149,7 @@ class Nodes:
         look_up: LookUp | None = None,
         is_outcome_unknown: bool = False,
         urgent: bool = False,
+        with_token: bool = False,
     ) -> JsonObject:
         """Returns the JSON of the response, or raises RunlogError.
 
@@ -151,6 +159,7 @@ class Nodes:
         - If a proxy rejects the request for good, `look_up` asks a node whether an earlier attempt was carried out.
         - `is_outcome_unknown` says that the caller has made an attempt already, which may have been carried out.
         - A client sends only a limited number of requests at once, each in a *slot*. An `urgent` one needs no slot.
+        - `with_token` adds the response's consistency token to the result, as the field `token`.
         - The value of a header can be a function, which each attempt calls.
         """
         content = _encoded_body(body)
@@ -185,7 +194,7 @@ class Nodes:
                 result = json_of(method, path, response, data)
                 if result is not None:  # a node has responded with a success
                     detector.record_success()
-                    return result
+                    return result | {"token": response.header(b"runlog-token")} if with_token else result
                 # This raises an error that no retry can cure, and returns any other.
                 failure = detector.error_of(response, data, retry_policy.proxy_responses, len(content))
                 retry_policy.record_failed_response(response.status, failure)

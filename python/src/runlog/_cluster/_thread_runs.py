@@ -13,17 +13,27 @@ _RUNS_PER_THREAD = 1 << 32  # the higher bits of a run's number in a cursor coun
 
 
 async def read_thread_page(
-    nodes: Nodes, thread_id: str, *, limit: int, before: int | str | None = None, retry_timeout: float = 30.0
+    nodes: Nodes,
+    thread_id: str,
+    *,
+    limit: int,
+    before: int | str | None = None,
+    retry_timeout: float = 30.0,
+    token: str | None = None,
 ) -> ThreadPage:
     """Returns a thread without its messages, and with up to `limit` of its runs."""
     path = thread_path(thread_id)
-    page = await nodes.read(path, messages="false", limit=limit, before=before, retry_timeout=retry_timeout)
+    page = await nodes.read(
+        path, messages="false", limit=limit, before=before, retry_timeout=retry_timeout, token=token, with_token=True
+    )
     return cast(ThreadPage, page)
 
 
-async def read_thread_interrupts(nodes: Nodes, thread_id: str, retry_timeout: float) -> list[JsonObject]:
+async def read_thread_interrupts(
+    nodes: Nodes, thread_id: str, retry_timeout: float, token: str | None
+) -> list[JsonObject]:
     """Returns the interrupts of a thread."""
-    thread = await read_thread_page(nodes, thread_id, limit=1, retry_timeout=retry_timeout)
+    thread = await read_thread_page(nodes, thread_id, limit=1, retry_timeout=retry_timeout, token=token)
     return [*thread["interrupts"]]
 
 
@@ -60,7 +70,8 @@ async def read_newest_run(nodes: Nodes, thread_id: str) -> tuple[ThreadPage, str
             return thread, run["runId"]
         if not page.get("nextCursor"):
             return thread, None
-        page = await read_thread_page(nodes, thread_id, limit=100, before=page["nextCursor"])
+        page = await read_thread_page(nodes, thread_id, limit=100, before=page["nextCursor"], token=page["token"])
+        thread["token"] = page["token"]
 
 
 def _is_queued_or_skipped(run: JsonObject) -> bool:

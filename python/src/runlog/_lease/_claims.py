@@ -32,7 +32,7 @@ _MAX_RUNS = 1000  # that one claim can ask for
 _MIN_RUNS = 4
 _NO_TOKEN = "none"  # says that the host can confirm, so that the node asks for it
 # A response has these once: four for the run's `Clock`, and how long a run that waits for children may stay here.
-_FIELDS_FOR_EACH_RUN = ("now", "clock", "leaps", "skippedMs", "stayMs")
+_FIELDS_FOR_EACH_RUN = ("token", "now", "clock", "leaps", "skippedMs", "stayMs")
 _SHORT_RETRY_TIME = 2.0  # seconds, for requests whose failure the host can ignore
 
 
@@ -144,7 +144,9 @@ class Claims:
         path = f"/v1/claims?instance={self._instance}&confirmed={confirmed}"
         # The node leaves out a conversation of more than `messageBytes`. The host then reads it with its own request.
         path += f"&messageBytes={MIN_CONVERSATION_BYTES}{self._summary_query}"
-        response = await self._nodes.send("POST", path, body, headers=headers, retry_timeout=retry_timeout, wait=wait)
+        response = await self._nodes.send(
+            "POST", path, body, headers=headers, retry_timeout=retry_timeout, wait=wait, with_token=True
+        )
         return cast(ClaimResponse, response)
 
     async def _renew(self, leases: list[LeaseRef]) -> bool:

@@ -63,6 +63,8 @@ class HeldRun:
         """It is None if the response to the claim has left it out."""
         self.claim = run if claimed else None
         """The same object as `run` if a claim has assigned the run to this host. Otherwise it is None."""
+        self.claim_token = run.get("token")
+        """A read with it sees all that was written before the claim, such as the run's history."""
         self.retry_timeout = math.inf if claimed else 30.0
         """For how many seconds a request is retried. A claimed run retries for ever, to outlast a cluster's outage."""
         self.has_limit = bool(run.get("limit"))

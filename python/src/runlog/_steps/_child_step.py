@@ -10,7 +10,9 @@ list of their *unset* fields, and the receiver gets a model with the same `model
 from typing import Any, NamedTuple
 
 from .._api_types import JsonObject
-from .._events import without_none
+from .._errors import RunlogError
+from .._events import step_record, without_none
+from .._records._exception_codec import cause_of
 from .._records._steps_of_earlier_resumes import StepOrigin
 from .._step import key_of
 from ._execution import Execution
@@ -34,6 +36,7 @@ class ChildStep(WaitStepCall):
     def __init__(self, execution: Execution, name: StepName, fields: JsonObject) -> None:
         super().__init__(execution, name)
         self._fields = fields
+        self._unstored_begin: list[JsonObject] = []  # of a deferred child, unless an earlier host has stored it
 
     def _reuse(self) -> Reuse | None:
         if "defer" not in self._fields:
@@ -55,14 +58,30 @@ class ChildStep(WaitStepCall):
         origin = StepOrigin(*stored) if stored else self.execution.origin_of(self.name)
         request = {"key": key_of(origin), **self._fields}
         if "defer" in request:
-            state = await self._create_deferred(request)
-        else:
-            state = await self._create_and_wait(request)
-        return await self._store_outcome(state)
+            return await self._defer(request)
+        return await self._store_outcome(await self._create_and_wait(request))
 
-    async def _create_deferred(self, request: JsonObject) -> JsonObject:
-        [state] = await self.execution.wait_requests.create_children([request])
-        return state | {"value": None}
+    async def _store_begin(self, begin: JsonObject) -> None:
+        if "defer" not in self._fields:
+            return await super()._store_begin(begin)
+        self.execution.journal.add_record(begin)
+        self._unstored_begin = [step_record(self.execution.with_host_name_once(begin))]
+
+    async def _defer(self, request: JsonObject) -> JsonObject:
+        """Creates the child in one append with the step's records, and returns the outcome."""
+        writer, outcome = self.execution.writer, {"step": self.name, "value": None}
+        # If a run that resumes an interrupt fails, the next such run needs the `begin` record to find the child's key.
+        is_alone = self.execution.journal.resumes_interrupts
+        try:
+            records = [*self._unstored_begin, step_record(outcome)]
+            state = await writer.commit_with_child(request, records, is_alone=is_alone)
+        except (RunlogError, ValueError) as error:
+            state = {"error": str(error), "cause": cause_of(error)}
+        if state is None:
+            return outcome
+        for begin in self._unstored_begin:
+            await writer.commit_shared(begin)
+        return await self._store_outcome(state)
 
     async def _create_and_wait(self, request: JsonObject) -> JsonObject:
         """Returns the final state of the child. The wait creates it, in one request with other new children."""

@@ -24,11 +24,11 @@ class Branch:
     """The run that has brought each message."""
 
     @classmethod
-    async def read(cls, nodes: Nodes, run_id: str | None) -> Self:
-        """Returns the branch that ends with a run. Without one, it is empty."""
+    async def read(cls, nodes: Nodes, run_id: str | None, token: str) -> Self:
+        """Returns the branch that ends with a run. Without one, it is empty. `token` is that of the thread's read."""
         if run_id is None:
             return cls([], [], [])
-        found = await nodes.read(run_path(run_id, "/transcript"), scope="branch", messages=1_000_000)
+        found = await nodes.read(run_path(run_id, "/transcript"), scope="branch", messages=1_000_000, token=token)
         return cls(found["messages"], found["runIds"], found.get("messageRunIds", []))
 
     def index_of(self, posted: JsonObject) -> int | None:
@@ -56,7 +56,7 @@ class ShownThread:
             if error.problem.get("status") == 400:  # a part of the id comes from the browser
                 raise rejection(422, "invalid_input", "The id of the thread is not valid.") from error
             raise
-        return cls(nodes, thread_id, cast(JsonObject, page), await Branch.read(nodes, run_id))
+        return cls(nodes, thread_id, cast(JsonObject, page), await Branch.read(nodes, run_id, page["token"]))
 
     @property
     def is_new(self) -> bool:
@@ -89,9 +89,10 @@ class ShownThread:
         if self.newest.index_of(posted) is not None:
             return self.newest
         searched = {*self.newest.run_ids}
-        for run in (await read_thread_page(self.nodes, self.thread_id, limit=_MAX_SEARCHED_RUNS))["runs"]:
+        page = await read_thread_page(self.nodes, self.thread_id, limit=_MAX_SEARCHED_RUNS, token=self.page["token"])
+        for run in page["runs"]:
             if run["ended"] and not run.get("skipped") and run["runId"] not in searched:
-                branch = await Branch.read(self.nodes, run["runId"])
+                branch = await Branch.read(self.nodes, run["runId"], page["token"])
                 if branch.index_of(posted) is not None:
                     return branch
                 searched.update(branch.run_ids)

@@ -95,7 +95,9 @@ class AgentInput:
         if name or not has_summary(self.messages):
             return name
         nodes, held_run = self._run._execution.nodes, self._run._execution.held_run
-        whole_branch = await read_branch(nodes, held_run.first_run_id, retry_timeout=held_run.retry_timeout)
+        whole_branch = await read_branch(
+            nodes, held_run.first_run_id, retry_timeout=held_run.retry_timeout, token=held_run.claim_token
+        )
         return _last_handoff(whole_branch["messages"])
 
     def _agent_named(self, name: str | None, *, otherwise: Agent[Any]) -> Agent[Any]:
