@@ -89,6 +89,8 @@ type ClaimedRun struct {
 	event.Job
 	// WithoutSteps says that the run has no step records, and continues none of other runs. A host need not read them.
 	WithoutSteps bool `json:"-"`
+	// Token lets a read on any node see all that was written before the claim.
+	Token Token `json:"-"`
 
 	lease       event.Lease
 	acquired    time.Time // the estimated start of the lease, from which the first renewal is timed
@@ -196,7 +198,7 @@ func (c *leases) sendClaim(ctx context.Context, claim Claim, confirmed string) (
 		run.requestedAt = requestedAt.Add(time.Duration(got.WaitedMs) * time.Millisecond)
 		hasStepLists := entry.Records != nil && entry.Earlier != nil
 		run.WithoutSteps = hasStepLists && len(entry.Records) == 0 && len(entry.Earlier) == 0
-		run.lease = lease
+		run.lease, run.Token = lease, Token(a.header.Get(tokenHeader))
 		// Estimate when the lease began: with 14 s left of a lease of 15 s, that was 1 s ago.
 		run.acquired = time.Now().Add(time.Duration(run.ExpiresInMs-lease.LeaseMs) * time.Millisecond)
 		run.Stay = time.Duration(got.StayMs) * time.Millisecond

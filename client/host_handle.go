@@ -54,7 +54,7 @@ type Handle struct {
 	producer event.Producer // the id and the next sequence number, by which the cluster recognises a repeated append
 	// unsettled is a batch whose outcome is unknown. Before any other write, the handle settles it: it sends the batch
 	// again until the cluster says whether it is stored.
-	unsettled *event.Batch
+	unsettled *write
 	terminal  *Appended // set when this handle has written the terminal event
 }
 

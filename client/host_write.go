@@ -25,6 +25,16 @@ import (
 //
 // A terminal event also ends the renewals.
 func (h *Handle) Append(ctx context.Context, events ...event.Event) (Appended, error) {
+	return h.append(ctx, nil, events)
+}
+
+// write is a batch, with the deferred children that are created together with it.
+type write struct {
+	event.Batch
+	children []NewCall
+}
+
+func (h *Handle) append(ctx context.Context, children []NewCall, events []event.Event) (Appended, error) {
 	ctx, endWrite, err := h.beginWrite(ctx, events...)
 	if err != nil {
 		return Appended{}, fmt.Errorf("append to run %s: %w", h.run.RunID, err)
@@ -33,7 +43,7 @@ func (h *Handle) Append(ctx context.Context, events ...event.Event) (Appended, e
 	if err := h.settle(ctx); err != nil {
 		return Appended{}, earlierWriteError(err)
 	}
-	return h.write(ctx, h.batch(events))
+	return h.write(ctx, write{h.batch(events), children})
 }
 
 // Settle finds the outcome of a write that returned [ErrOutcomeUnknown], and makes the write if it was not made.
@@ -96,7 +106,7 @@ func (h *Handle) finish(ctx context.Context, terminal any) (Appended, error) {
 	if h.terminal != nil {
 		return *h.terminal, nil
 	}
-	return h.write(ctx, h.batch([]event.Event{{Raw: raw}}))
+	return h.write(ctx, write{Batch: h.batch([]event.Event{{Raw: raw}})})
 }
 
 // Replay sends the host's whole stream again from its first event, like [Client.Replay]. After it, continue
@@ -179,18 +189,17 @@ func earlierWriteError(err error) error {
 }
 
 // write sends a batch and records its outcome.
-func (h *Handle) write(ctx context.Context, b event.Batch) (Appended, error) {
+func (h *Handle) write(ctx context.Context, b write) (Appended, error) {
 	// firstAttempt is false if b is the unsettled batch, which has been sent before.
 	firstAttempt, sent := h.unsettled == nil, time.Now()
-	// proxyGuard sends the append. If a proxy, such as a firewall, rejects it, the guard finds out whether the batch is stored.
-	appended, err := h.proxyGuard.append(ctx, h.c, b)
+	appended, err := h.sendGuarded(ctx, b)
 	switch {
 	case err == nil:
 		// A duplicate was stored at an earlier time, so it does not show that the host still has the lease.
 		if !appended.Duplicate {
 			h.confirm(sent)
 		}
-		h.recordWritten(b, appended)
+		h.recordWritten(b.Batch, appended)
 	case isRefusal(err):
 		// The batch is not stored. If a proxy has rejected it, the guard may have used up its sequence number with a placeholder,
 		// so that a delayed attempt cannot be stored any more (lookUpAppend). b.Producer.Seq is the next free number in any case.
@@ -205,6 +214,14 @@ func (h *Handle) write(ctx context.Context, b event.Batch) (Appended, error) {
 		err = fmt.Errorf("%w: %w", ErrOutcomeUnknown, err)
 	}
 	return appended, err
+}
+
+// sendGuarded sends a write. If a proxy, such as a firewall, rejects it, the guard finds out whether the batch is stored.
+func (h *Handle) sendGuarded(ctx context.Context, w write) (Appended, error) {
+	if len(w.children) > 0 {
+		return h.proxyGuard.appendWithChildren(ctx, h.c, w)
+	}
+	return h.proxyGuard.append(ctx, h.c, w.Batch)
 }
 
 // recordWritten moves on to the next sequence number after a stored batch. If the batch has ended the run, it stops the handle.

@@ -15,6 +15,7 @@ import (
 const (
 	maxCalls     = 1000
 	maxCallBytes = 500_000
+	maxDeferrals = 400 // each has two records in one append
 )
 
 // childBatcher creates the child runs of an execution.
@@ -34,19 +35,21 @@ type newChild struct {
 	// The following belong to the goroutine that holds children.lock.
 	sent  bool
 	state event.Call
-	err   error
+	// isRecorded says that the records of a deferred child's step are stored. Otherwise state has its outcome.
+	isRecorded bool
+	err        error
 }
 
-// create stores the start record of a call, and creates its run.
-func (b *childBatcher) create(c *newChild) error {
+// create sends a call, together with others. send gets at most limit calls, and sets their states.
+func (b *childBatcher) create(c *newChild, limit int, send func(*execution, []*newChild) error) error {
 	b.mu.Lock()
 	b.waiting = append(b.waiting, c)
 	b.mu.Unlock()
 	// The goroutine with the lock sends the waiting calls of all goroutines. So another one may have sent c already.
 	defer b.lock.acquire()()
 	for !c.sent {
-		batch := b.next()
-		err := sendCalls(c.step.outer.execution, batch)
+		batch := b.next(limit)
+		err := send(c.step.outer.execution, batch)
 		for _, c := range batch {
 			c.sent, c.err = true, err
 		}
@@ -55,11 +58,11 @@ func (b *childBatcher) create(c *newChild) error {
 }
 
 // next removes the calls for one request from those that wait.
-func (b *childBatcher) next() []*newChild {
+func (b *childBatcher) next(limit int) []*newChild {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	n, bytes := 0, 0
-	for ; n < min(len(b.waiting), maxCalls); n++ {
+	for ; n < min(len(b.waiting), limit); n++ {
 		c := b.waiting[n]
 		bytes += len(c.call.Input) + len(c.call.Metadata) + len(c.begin.Begin)
 		if bytes > maxCallBytes && n > 0 {
@@ -102,10 +105,15 @@ func sendCalls(x *execution, batch []*newChild) error {
 	for i, c := range batch {
 		if err != nil {
 			// The request itself was rejected, for example as too large. That is the failure of each of its calls.
-			c.state = event.Call{Ended: true, Error: withCode(err).Error(), Cause: failureOf(withCode(err)).own.encode()}
+			c.state = rejectedCall(err)
 		} else {
 			c.state = states[i]
 		}
 	}
 	return nil
+}
+
+// rejectedCall returns the state of a call whose request was rejected.
+func rejectedCall(err error) event.Call {
+	return event.Call{Ended: true, Error: withCode(err).Error(), Cause: failureOf(withCode(err)).own.encode()}
 }

@@ -99,7 +99,7 @@ func (t stepCall) createChild(begin record, call client.NewCall) (event.Call, er
 		return event.Call{}, err
 	}
 	c := &newChild{step: t, begin: begin, call: call}
-	err := x.childBatcher.create(c)
+	err := x.childBatcher.create(c, maxCalls, sendCalls)
 	return c.state, err
 }
 

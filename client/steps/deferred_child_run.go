@@ -3,6 +3,7 @@ package steps
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -47,14 +48,83 @@ func Defer(ctx context.Context, name string, child Child, on ...event.Status) er
 	}
 	// resultOf calls this function only if the step has no stored outcome yet.
 	_, err = resultOf[any](ctx, step, func(_ context.Context, step stepCall, begin record) (record, error) {
-		state, err := step.createChild(begin, call)
-		if err != nil {
-			return record{}, err
-		}
-		if state.Error != "" {
-			return step.storeOutcome(record{Error: &state.Error, Cause: state.Cause, Code: state.Code})
-		}
-		return step.storeOutcome(record{Value: json.RawMessage("null")})
+		return step.deferChild(begin, call)
 	})
 	return err
+}
+
+// deferChild creates a deferred child together with the records of its step, and returns the outcome.
+func (t stepCall) deferChild(begin record, call client.NewCall) (record, error) {
+	x := t.outer.execution
+	if err := t.outer.stopped(); err != nil {
+		return record{}, err
+	}
+	// If a run that resumes an interrupt fails, the next such run needs the start record to find the child's key. Only an append
+	// with one child ensures that the child never exists without it.
+	limit := maxDeferrals
+	if x.resumesInterrupt {
+		limit = 1
+	}
+	call.Key = t.key
+	c := &newChild{step: t, begin: x.withHost(begin), call: call}
+	if err := x.deferBatcher.create(c, limit, sendDeferrals); err != nil {
+		return record{}, err
+	}
+	if c.isRecorded {
+		return deferredOutcome(t), nil
+	}
+	if err := t.beginWait(c.begin, noTime); err != nil {
+		return record{}, err
+	}
+	if c.state.Error != "" {
+		return t.storeOutcome(record{Error: &c.state.Error, Cause: c.state.Cause, Code: c.state.Code})
+	}
+	return t.storeOutcome(deferredOutcome(t))
+}
+
+func deferredOutcome(t stepCall) record {
+	return record{Step: t.name(), Value: json.RawMessage("null")}
+}
+
+// sendDeferrals creates deferred children, and stores the records of their steps. If the cluster refuses a child, it stores no
+// record, and sets the state of each call instead.
+func sendDeferrals(x *execution, batch []*newChild) error {
+	var records []record
+	var events []event.Event
+	var calls []client.NewCall
+	for _, c := range batch {
+		calls = append(calls, c.call)
+		if !x.journal.history(c.begin.Begin).cutOff() { // otherwise an earlier host has stored the start record
+			records = append(records, c.begin)
+		}
+		records = append(records, deferredOutcome(c.step))
+	}
+	for _, r := range records {
+		events = append(events, r.event())
+	}
+	// Only the first input can be too large for an event, because a large input gets a batch of its own.
+	err := checkSize([]event.Event{{Raw: calls[0].Input}})
+	if err == nil {
+		err = x.writer.appendIf(x.writer.stopped, events, calls...)
+	}
+	if err != nil && !isRejected(err) {
+		return err
+	}
+	refused, hasStates := errors.AsType[*client.ChildrenRefused](err)
+	for i, c := range batch {
+		switch {
+		case err == nil:
+			c.isRecorded = true
+		case hasStates && i < len(refused.Calls):
+			c.state = refused.Calls[i]
+		default:
+			c.state = rejectedCall(err)
+		}
+	}
+	if err == nil {
+		for _, r := range records {
+			x.journal.add(r)
+		}
+	}
+	return nil
 }

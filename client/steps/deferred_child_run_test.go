@@ -2,9 +2,12 @@ package steps_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"net/http"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -63,5 +66,33 @@ func TestDeferRejectsMistakes(t *testing.T) {
 			}
 			return nil
 		})
+	})
+}
+
+func TestDeferIsOneWriteAlsoIfItsResponseIsLost(t *testing.T) {
+	onStage(t, func(s *stage) {
+		var calls, appends atomic.Int64
+		s.handle("", func(r *http.Request, send sender) (*http.Response, error) {
+			if r.Method == http.MethodPost && strings.HasSuffix(r.URL.Path, "/events") {
+				appends.Add(1)
+			}
+			if !strings.HasSuffix(r.URL.Path, "/calls") || calls.Add(1) > 1 {
+				return send(r)
+			}
+			must(send(r)).Body.Close()
+			return nil, errors.New("the connection broke")
+		})
+		err := steps.Run(s.Context(), s.acquire(), func(ctx context.Context) error {
+			before := appends.Load()
+			err := steps.Defer(ctx, "clean", steps.Child{})
+			if calls.Load() != 2 || appends.Load() != before {
+				s.Errorf("Defer has made %d calls and %d appends", calls.Load(), appends.Load()-before)
+			}
+			return err
+		})
+		if err != nil {
+			s.Fatal(err)
+		}
+		s.wantLines(s.records(), `{"begin":"clean#1"}`, `{"step":"clean#1","value":null}`)
 	})
 }

@@ -42,6 +42,7 @@ type execution struct {
 	openSteps     *openSteps
 	slotYielder   slotYielder
 	childBatcher  childBatcher
+	deferBatcher  childBatcher // for deferred children
 	inboxLock     fifoLock
 	schedulerOnce sync.Once
 	goroutines    sync.WaitGroup // they end with the context of the writer
@@ -71,6 +72,7 @@ func newExecution(host context.Context, c Config, w *runWriter, hostSlot *slot) 
 	}
 	x.slotYielder.x, x.slotYielder.hostSlot, x.slotYielder.lock = x, hostSlot, newFIFOLock()
 	x.childBatcher.lock = newFIFOLock()
+	x.deferBatcher.lock = newFIFOLock()
 	if hostSlot != nil {
 		x.claimed, x.logger = &hostSlot.claimed, hostSlot.logger
 	}

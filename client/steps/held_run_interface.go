@@ -19,6 +19,7 @@ type heldRun interface {
 	LeaseConfirmed() bool // whether the cluster has confirmed the lease recently
 
 	Append(context.Context, ...event.Event) (client.Appended, error)
+	AppendWithChildren(context.Context, []client.NewCall, ...event.Event) (client.Appended, error)
 	// Settle completes a write whose outcome is unknown.
 	Settle(context.Context) error
 	// Call creates child runs.
@@ -53,6 +54,10 @@ func (readOnlyRun) LeaseConfirmed() bool       { return false }
 
 func (readOnlyRun) Append(context.Context, ...event.Event) (client.Appended, error) {
 	return client.Appended{}, nil
+}
+
+func (readOnlyRun) AppendWithChildren(context.Context, []client.NewCall, ...event.Event) (client.Appended, error) {
+	return client.Appended{}, errNoLease
 }
 
 func (readOnlyRun) Call(context.Context, []client.NewCall) ([]event.Call, error) {

@@ -97,6 +97,10 @@ func (c *Conversation) addResult(tool *earlierStep) {
 // and the input, which saves reads. summarized is the conversation with summaries, if the host uses them. Both can be nil.
 func readConversation(ctx context.Context, c *client.Client, run event.Run, claimed *client.ClaimedRun, summarized *client.Transcript) (Conversation, error) {
 	fresh := client.Read{Linearizable: true}
+	// The conversation ends with the run's input, which is older than the claim. Only a summary can be newer.
+	if claimed != nil && claimed.Token != "" && summarized == nil {
+		fresh = client.Read{MinToken: claimed.Token}
+	}
 	// This read is only for the thread's interrupts.
 	thread, err := c.Thread(ctx, run.ThreadID, client.ThreadQuery{Limit: 1, Messages: new(0), Read: fresh})
 	if err != nil {

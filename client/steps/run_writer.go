@@ -61,8 +61,9 @@ func (w *runWriter) stopped() error {
 func (w *runWriter) append(events ...event.Event) error { return w.appendIf(w.stopped, events) }
 
 // appendIf is like append, but calls check when no other append can come before this one. An error of check is the result.
-// check must also return the error of stopped.
-func (w *runWriter) appendIf(check func() error, events []event.Event) error {
+// check must also return the error of stopped. With children, the events are step records, and the append also creates
+// these deferred children.
+func (w *runWriter) appendIf(check func() error, events []event.Event, children ...client.NewCall) error {
 	defer w.lock.acquire()()
 	if err := check(); err != nil {
 		return err
@@ -78,7 +79,7 @@ func (w *runWriter) appendIf(check func() error, events []event.Event) error {
 		}
 		deferred = nil
 	}
-	return w.send(deferred, events)
+	return w.send(deferred, events, children...)
 }
 
 // appendLater stores a record with the next append. It waits only if many records do so already.
@@ -91,17 +92,20 @@ func (w *runWriter) appendLater(record event.Event) {
 }
 
 // send makes one append, if there is something to store. The caller holds w.lock.
-func (w *runWriter) send(deferred, own []event.Event) error {
+func (w *runWriter) send(deferred, own []event.Event, children ...client.NewCall) error {
 	events := slices.Concat(deferred, own)
 	if len(events) == 0 {
 		return nil
 	}
 	unsettled := false // the handle has the events, and their outcome is unknown
 	err := w.retry(func(ctx context.Context) (err error) {
-		if unsettled {
+		switch {
+		case unsettled:
 			// A new Append could store the events twice. Settle finds out whether they are stored, and sends them only if not.
 			err = w.handle.Settle(ctx)
-		} else {
+		case len(children) > 0:
+			_, err = w.handle.AppendWithChildren(ctx, children, events...)
+		default:
 			_, err = w.handle.Append(ctx, events...)
 		}
 		if isRefusal(err) { // the cluster has decided that nothing was written
