@@ -224,10 +224,10 @@ func hashedSteps(t *testing.T) []event.Command {
 	add(event.RaiseLevel{Level: event.LevelSafeDefaults},
 		event.CreateRun{Run: "tagged", Thread: "tagged", Holder: "h", LeaseMs: 1000, Tagged: true})
 	records := batch(t, "tagged", started, `{"type":"RAW","source":"runlog.record","event":{"step":"clean#1","value":null}}`)
-	records.Epoch = ptr(event.Epoch(1))
+	records.Epoch = ptr(event.Epoch(1_000_000_001)) // the first epoch after the restore
 	cleanup := event.CallOf("clean").Thread("tagged")
 	add(event.CreateRun{
-		Run: event.RunID(cleanup), Thread: cleanup, Started: ptr(ev(t, started)), Caller: "tagged", CallerEpoch: 1,
+		Run: event.RunID(cleanup), Thread: cleanup, Started: ptr(ev(t, started)), Caller: "tagged", CallerEpoch: *records.Epoch,
 		DeferOn: event.EveryEnd, Append: &records.Batch, Tagged: true,
 	})
 	return steps
