@@ -104,7 +104,7 @@ func call(w *Workload) {
 	if w.uses(deferrals, 3) {
 		c.DeferOn = of(w, event.EveryEnd, 1+event.StatusSet(w.rnd.IntN(int(event.EveryEnd))))
 		if w.uses(deferAppends, 2) {
-			c.Append = &event.Batch{Run: r.RunID, Epoch: &r.Epoch, Events: parse(deferRecords)}
+			c.Append = &event.Batch{Run: r.RunID, Epoch: &r.Epoch, Events: parse(deferRecords...)}
 			c.Append.Producer = &event.Producer{ID: "defers", Epoch: uint64(r.Epoch), Seq: of[uint64](w, 0, 0, 1)}
 			c.Append.BodyHash = event.HashBody(c.Append.Events)
 		}
@@ -113,8 +113,10 @@ func call(w *Workload) {
 }
 
 // deferRecords are the records of a step that defers a child.
-const deferRecords = `[{"type":"RAW","source":"runlog.record","event":{"begin":"clean#1"}},` +
-	`{"type":"RAW","source":"runlog.record","event":{"step":"clean#1","value":null}}]`
+var deferRecords = []string{
+	`{"type":"RAW","source":"runlog.record","event":{"begin":"clean#1"}}`,
+	`{"type":"RAW","source":"runlog.record","event":{"step":"clean#1","value":null}}`,
+}
 
 // askInCall lets a child ask. If it has done that, another run in its thread asks, often with the same id.
 func askInCall(w *Workload) {
