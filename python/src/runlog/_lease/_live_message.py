@@ -4,7 +4,9 @@ The run's writer sends an event of `stream` soon, while one of `defer` waits a m
 text is also reported to the run's `probe`, with which a crash test can end the host in the middle of a message.
 """
 
+import math
 import threading
+import time
 from collections.abc import Callable
 from typing import Literal
 
@@ -14,6 +16,7 @@ from ._append_queue import delta_head
 from ._run_writer import RunWriter
 
 _MAX_DELTA_CHARACTERS = 100_000  # with JSON escapes, this is still far below the size of an append
+_FAST_TOKEN_TIME = 0.02  # seconds. A piece of text that follows another one sooner waits a moment for further ones
 
 
 class LiveMessage:
@@ -45,6 +48,7 @@ class LiveMessage:
         self._delta_head = b""
         self._lock = threading.Lock()
         self._has_ended = False
+        self._written_at = -math.inf
 
     def write(self, delta: str) -> None:
         """Streams more text. Text that comes after the end is dropped."""
@@ -55,7 +59,10 @@ class LiveMessage:
                 return
             for first in range(0, len(delta), _MAX_DELTA_CHARACTERS):
                 self._start(self._writer.stream)
-                self._writer.stream_delta(self._source, self._delta_head, delta[first : first + _MAX_DELTA_CHARACTERS])
+                before, self._written_at = self._written_at, time.monotonic()
+                is_fast = self._written_at - before < _FAST_TOKEN_TIME
+                text = delta[first : first + _MAX_DELTA_CHARACTERS]
+                self._writer.stream_delta(self._source, self._delta_head, text, may_wait=is_fast)
                 self._writer.held_run.probe.wrote(self.id)
 
     def write_whole(self, text: str) -> None:
