@@ -46,6 +46,8 @@ class CommitBatch:
     expects_checkpoint: bool = False
     """Whether the graph is about to store a checkpoint. The append then waits briefly, to include it."""
     new_turn: NewTurn | None = None
+    is_deferrable: bool = False
+    """Whether the operations have no result of a node, so that the graph need not wait for their append."""
     stored: "asyncio.Task[None]" = field(init=False)
     """The task that makes the append. It is not set for a commit that has joined another one."""
 
@@ -67,6 +69,7 @@ class CommitBatch:
         self.events += other.events
         self.counters += other.counters
         self.expects_checkpoint &= other.expects_checkpoint
+        self.is_deferrable &= other.is_deferrable
         self._size += other._size
         return True
 

@@ -66,7 +66,8 @@ class _Encoded(NamedTuple):
 class RecordFormat:
     """Encodes and decodes the texts of one branch, from its beginning or from a whole state on.
 
-    Only `decode` advances the dictionary and the list of stored pieces. So decode each text after it is stored.
+    Only `decode` advances the dictionary and the list of stored pieces. So decode each text once it is stored, or
+    deferred.
     """
 
     def __init__(self) -> None:

@@ -18,6 +18,7 @@ from contextvars import ContextVar
 from typing import Any
 
 from langchain_core.callbacks import BaseCallbackHandler
+from langchain_core.messages import ToolMessage
 from langchain_core.runnables import RunnableConfig
 from langgraph.errors import GraphInterrupt
 from langgraph.prebuilt.tool_node import ToolCallRequest
@@ -37,7 +38,7 @@ from .._resume._decision_consent import Decisions, says_no
 from .._resume._human_in_the_loop import edit_of
 from .._resume._steps_before_interrupt import StepsBeforeInterrupt
 from .._resume._tool_call_recovery import ToolCallRecovery
-from .._state._checkpointer import Saver
+from .._state._invocation_checkpointer import InvocationCheckpointer
 from .._state._runtime_context import RuntimeContexts
 from .._steps_in_nodes import framework_for_nodes
 from .._transcript._live_events import LiveEvents
@@ -56,7 +57,7 @@ class ToolCalls(BaseCallbackHandler):
 
     def __init__(
         self,
-        saver: Saver,
+        saver: InvocationCheckpointer,
         live_events: LiveEvents,
         contexts: RuntimeContexts,
         drain: DrainHandler,
@@ -127,6 +128,8 @@ class ToolCalls(BaseCallbackHandler):
             self._keys.release(call)  # a retry by middleware must get the same key
             raise
         self._record_results(call, result)
+        if isinstance(result, ToolMessage) and not is_enclosed:
+            self._saver.deferrable.add_tool_result(namespace, result)
         return result
 
     def _record_results(self, call: DurableCall, result: Result) -> None:

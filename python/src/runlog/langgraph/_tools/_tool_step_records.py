@@ -61,7 +61,9 @@ class ToolStepRecords:
         if operations:
             await self._store.commit(operations, record=self._execution.with_host_name_once(record))
         else:
-            await self._execution.begin(record, call.published_id, may_defer=call.repeat)
+            # The idempotency key depends on the call's id, so the checkpoint with the call must be in the log first.
+            may_defer = call.repeat and not self._store.has_deferred_record
+            await self._execution.begin(record, call.published_id, may_defer=may_defer)
 
     def _resumes_interrupts(self) -> bool:
         return bool(self._store.decisions())
