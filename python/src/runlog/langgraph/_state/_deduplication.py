@@ -54,6 +54,14 @@ class Pieces:
         self._numbers.update(zip(pieces, itertools.count(len(self.all))))
         self.all += pieces
 
+    def copy(self, count: int) -> "Pieces":
+        """Returns a new list with the first pieces."""
+        copied = Pieces()
+        copied.all, copied._numbers = self.all[:count], self._numbers.copy()
+        for piece in self.all[count:]:
+            del copied._numbers[piece]
+        return copied
+
     def split(self, data: bytes) -> int:
         """Adds the pieces of a value, and returns the number that stands for all of it."""
         numbers, ends = self._reuse_beginning(data)

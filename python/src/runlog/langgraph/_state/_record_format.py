@@ -40,6 +40,11 @@ _LAST_BLOCK = b"\x03\x00"  # an empty block that ends a DEFLATE stream
 _MEMORY_LEVEL = 5  # a deflater then has 150 KB
 _PIECE_BYTES_PER_RECORD = 1 << 19  # an append has room for a record of this size beside a large tool result
 
+# Estimates of the memory for what was decoded, beside the bytes of the pieces.
+_MEMORY_PER_FORMAT = 2_000
+_MEMORY_PER_PIECE = 150
+_MEMORY_PER_JSON_BYTE = 12  # as Python objects
+
 
 @dataclass(frozen=True)
 class SerializedValue:
@@ -77,6 +82,19 @@ class RecordFormat:
         self._deflater: zlib._Compress | None = None  # it has read the window
         self._encoded: _Encoded | None = None  # the last text, until it is decoded
         self._splitter = json.JSONEncoder(separators=(",", ":"), default=self._split_value)
+        self._decoded_memory = _MEMORY_PER_FORMAT
+
+    @property
+    def memory(self) -> int:
+        """Estimates the bytes of memory for a `copy`, and for the operations that `decode` has returned."""
+        return self._decoded_memory + len(self._window)
+
+    def copy(self) -> "RecordFormat":
+        """Returns a format that has decoded the same texts, and has done nothing else."""
+        copied = RecordFormat()
+        copied._pieces, copied._stored_pieces = self._pieces.copy(self._stored_pieces), self._stored_pieces
+        copied._window, copied._decoded_memory = self._window, self._decoded_memory
+        return copied
 
     def split(self, operations: list[Operation]) -> str:
         """Returns the JSON of operations, with `StoredValue` instead of each `SerializedValue` and `ValueReference`."""
@@ -87,6 +105,12 @@ class RecordFormat:
         if isinstance(stored, ValueReference):
             return stored.format.join(stored.stored)
         return stored[0], self._pieces.join(stored[1])
+
+    def join_json(self, stored: StoredValue) -> Any:
+        """Returns a value of the type `json` as Python objects, which then count for `memory`."""
+        _, data = self.join(stored)
+        self._decoded_memory += len(data) * _MEMORY_PER_JSON_BYTE
+        return json.loads(data)
 
     def reference(self, stored: "StoredValue | ValueReference") -> ValueReference:
         """Returns a stored value in a form that an operation in any format can contain."""
@@ -139,6 +163,7 @@ class RecordFormat:
         """Adds the new pieces of an inflated text, and returns its operations."""
         at = plain.index(b"\n") + 1
         shapes, operations = json.loads(plain[:at])
+        self._decoded_memory += len(plain) + at * _MEMORY_PER_JSON_BYTE + len(shapes) * _MEMORY_PER_PIECE
         pieces: list[Piece] = []
         for shape in shapes:
             if isinstance(shape, int):  # the length of a piece of bytes

@@ -64,6 +64,8 @@ class StateLineage:
     async def read(cls, execution: Execution) -> "StateLineage":
         """Reads the step records that the state of a run needs."""
         await execution.read_branch_runs()
+        if _is_first_turn(execution):
+            return cls(execution, {})
         return await cls.read_from(execution, await _recent_whole_state_run(execution))
 
     @classmethod
@@ -188,6 +190,13 @@ class StateLineage:
             return records
         first_unused = with_operations[count]
         return records[:first_unused]
+
+
+def _is_first_turn(execution: Execution) -> bool:
+    """Reports whether the branch certainly has no state, so that nothing must be read."""
+    branch, journal = execution.branch, execution.journal
+    is_only_run = branch["runIds"] == [execution.held_run.run_id] and not branch.get("missingRunId")
+    return is_only_run and not journal.has_graph and not journal.resumes_interrupts
 
 
 async def _recent_whole_state_run(execution: Execution) -> str | None:

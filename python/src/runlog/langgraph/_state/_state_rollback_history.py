@@ -17,10 +17,9 @@ from typing import NamedTuple
 
 from ..._api_types import JsonObject
 from ._graph_state import GraphState
-from ._held_result_guard import is_guard
+from ._record_decoder import RecordDecoder
 from ._record_format import Operation, RecordFormat
-from ._state_lineage import encoded_operations, whole_state_texts
-from ._whole_state import decode_whole_state
+from ._state_lineage import whole_state_texts
 
 
 class Change(NamedTuple):
@@ -34,23 +33,24 @@ class Change(NamedTuple):
 class StateHistory:
     """A list of changes, and the state that results from them. It begins anew at a whole state."""
 
-    def __init__(self) -> None:
-        self.format = RecordFormat()
-        """Has the values of the operations."""
+    def __init__(self, decoder: RecordDecoder | None = None) -> None:
+        self.decoder = decoder or RecordDecoder()
         self.state = GraphState()
         self.changes: list[Change] = []
         """The oldest comes first."""
         self.before_rollback: dict[str, list[Change]] = {}
         """The lists of changes that were rolled back or replaced, by the id of their last run."""
 
+    @property
+    def format(self) -> RecordFormat:
+        """Has the values of the operations."""
+        return self.decoder.format
+
     def add(self, run_id: str, record: JsonObject) -> None:
         """Adds a stored record, and applies its operations."""
-        if texts := whole_state_texts(record):
+        if whole_state_texts(record):
             self.state, self.changes, self.before_rollback = GraphState(), [], {}
-            self.format, operations = decode_whole_state(texts)
-        else:
-            encoded = encoded_operations(record)
-            operations = [one for one in self.format.decode(encoded) if not is_guard(one)] if encoded else []
+        operations = self.decoder.decode(record)
         # A change of the history is the first operation of its record. If a case matches, it sets `operations` to the
         # remaining ones.
         match operations:

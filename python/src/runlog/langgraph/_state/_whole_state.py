@@ -81,7 +81,7 @@ def decode_whole_state(texts: Sequence[str]) -> tuple[RecordFormat, list[Operati
     """Returns the format of the records after a whole state, and the operations of its own record."""
     format = RecordFormat()
     [name, restoring, facts], *later = (operation for text in texts for operation in format.decode(text))
-    return format, [[name, restoring, json.loads(format.join(facts)[1])], *later]
+    return format, [[name, restoring, format.join_json(facts)], *later]
 
 
 def with_references(operations: Sequence[Operation], format: RecordFormat) -> Iterator[Operation]:
