@@ -44,7 +44,7 @@ class Connections:
         # `abandon` selects connections by these two. A movable request, such as a long poll, can go to another node.
         connection.node, connection.is_movable = request.node, request.is_movable
         try:
-            response_head = await connection.send(head, request.body, request.read_timeout)
+            response_head = await connection.send(head, request.body, request.read_timeout, is_duplex=request.is_duplex)
         except BaseException:
             connection.abort()
             raise
@@ -57,7 +57,8 @@ class Connections:
                 else:
                     connection.abort()
 
-        return Response(request.node, response_head.status_code, response_head.headers, connection.next_chunk, close)
+        status, write = response_head.status_code, connection.write if request.is_duplex else None
+        return Response(request.node, status, response_head.headers, connection.next_chunk, close, write)
 
     async def abandon(self, node: str, *, only_movable: bool = False) -> None:
         """See `Transport`."""
@@ -130,7 +131,9 @@ def _happy_eyeballs_options(host: str, loop: asyncio.AbstractEventLoop) -> dict[
 
 def _head_of(request: Request, address: httpx.URL) -> h11.Request:
     headers = [(b"Host", address.netloc), *request.headers]
-    if request.body or request.method != "GET":
+    if request.is_duplex:
+        headers.append((b"Transfer-Encoding", b"chunked"))
+    elif request.body or request.method != "GET":
         headers.append((b"Content-Length", b"%d" % len(request.body)))
     try:
         target = address.raw_path.rstrip(b"/") + request.path.encode()

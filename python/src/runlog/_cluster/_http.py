@@ -48,6 +48,8 @@ class Request(NamedTuple):
 
     It is aborted as soon as another request finds the node silent, so that it can move to another one.
     """
+    is_duplex: bool = False
+    """Whether `body` is only the first part, and `Response.write` sends the rest. Only `Connections` can do that."""
 
 
 @dataclass
@@ -60,6 +62,8 @@ class Response:
     next_chunk: Callable[[], Awaitable[bytes]]
     """Returns the next part of the body, which is empty at the end. It can raise NoAnswer."""
     close: Callable[[], Awaitable[None]]
+    write: Callable[[bytes], None] | None = None
+    """Sends the next part of the body of a duplex request. An empty part ends the body."""
 
     @property
     def is_success(self) -> bool:
@@ -84,12 +88,19 @@ class Response:
 
     async def lines(self) -> AsyncIterator[bytes]:
         """Yields each whole line of the body, without its end."""
+        async for lines in self.line_groups():
+            for line in lines:
+                yield line
+
+    async def line_groups(self) -> AsyncIterator[list[bytes]]:
+        """Like `lines`, but yields the lines that have arrived together as one list."""
         partial_line = bytearray()
         while chunk := await self.next_chunk():
-            *line_ends, rest = chunk.split(b"\n")
-            for line_end in line_ends:
-                yield bytes(partial_line + line_end).removesuffix(b"\r")
+            *lines, rest = chunk.split(b"\n")
+            if lines:
+                lines[0] = bytes(partial_line) + lines[0]
                 partial_line.clear()
+                yield [line.removesuffix(b"\r") for line in lines]
             partial_line += rest
 
 
@@ -129,7 +140,8 @@ class ProxyTransport:
 
     async def send(self, request: Request) -> Response:
         """See `Transport`."""
-        method, node, path, headers, body, read_timeout, is_movable = request
+        method, node, path, headers, body, read_timeout, is_movable, is_duplex = request
+        assert not is_duplex  # httpx reads the response only after it has sent the whole body
         http, timeout = self._clients[is_movable], httpx.Timeout(read_timeout, connect=CONNECT_TIME)
         try:
             built = http.build_request(method, node + path, content=body, headers=headers, timeout=timeout)

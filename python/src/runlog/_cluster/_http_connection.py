@@ -59,16 +59,24 @@ class HttpConnection(asyncio.Protocol):
         self._http.receive_data(b"")  # tells h11 that the stream has ended
         self._wake(True)
 
-    async def send(self, head: h11.Request, body: bytes, read_timeout: float) -> h11.Response:
-        """Sends a request, and returns the status and the headers of its response."""
+    async def send(self, head: h11.Request, body: bytes, read_timeout: float, *, is_duplex: bool) -> h11.Response:
+        """Sends a request, and returns the status and the headers of its response. See `Request.is_duplex`."""
         assert self._socket is not None
         self._read_timeout = read_timeout
-        parts = (head, h11.Data(body), h11.EndOfMessage()) if body else (head, h11.EndOfMessage())
-        self._socket.write(b"".join([self._http.send(part) for part in parts]))
+        parts: list[h11.Event] = [head, h11.Data(body)] if body else [head]
+        if not is_duplex:
+            parts.append(h11.EndOfMessage())
+        self._socket.write(b"".join([self._http.send(part) or b"" for part in parts]))
         while True:
             event = await self._next_event()
             if isinstance(event, h11.Response):  # anything before it is an informational response (1xx)
                 return event
+
+    def write(self, data: bytes) -> None:
+        """See `Response.write`. On a broken connection it does nothing, because `next_chunk` reports that."""
+        assert self._socket is not None
+        if self in self._open:
+            self._socket.write(self._http.send(h11.Data(data) if data else h11.EndOfMessage()) or b"")
 
     async def next_chunk(self) -> bytes:
         """Returns the next part of the response's body, which is empty at the end."""

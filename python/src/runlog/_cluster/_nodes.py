@@ -64,6 +64,7 @@ class Nodes:
         self._has_proxy = needs_proxy(self._urls)
         transport_class = ProxyTransport if self._has_proxy else Connections
         self._transport: Transport = transport_class(self._tls_context)
+        self.can_send_duplex = not self._has_proxy
         self._slot_pools = RequestSlotPools()
         self._level_check = level_check
         self._access_reads = SharedAttempts(self._fetch)
@@ -258,12 +259,14 @@ class Nodes:
         return all(silences)
 
     @asynccontextmanager
-    async def send_once(self, method: str, path: str, body: bytes) -> AsyncIterator[Response]:
+    async def send_once(
+        self, method: str, path: str, body: bytes, *, is_duplex: bool = False
+    ) -> AsyncIterator[Response]:
         """Sends a request once, and yields the response while it arrives. It raises RunlogError if the node fails."""
         await self.require_level(0.0)
         url, headers = self.current, [(b"Accept", b"application/json")]
         read_timeout = read_timeout_without_retry(path, self.count, len(body))
-        request = Request(method, url, path, headers, body, read_timeout, is_movable=True)
+        request = Request(method, url, path, headers, body, read_timeout, is_movable=True, is_duplex=is_duplex)
         try:
             response = await self._open(request)
             try:

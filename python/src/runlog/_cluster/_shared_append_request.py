@@ -5,10 +5,10 @@ Its body has a line of JSON for each append, and its response has one for each r
 """
 
 import json
-from collections.abc import Callable, Iterator
-from typing import NamedTuple, Protocol
+from collections.abc import Callable, Iterable, Iterator
+from typing import NamedTuple, Protocol, cast
 
-from .._api_types import AppendNumbers, AppendResult
+from .._api_types import AppendNumbers, AppendResult, JsonObject
 from .._errors import RunlogError
 from .._events import to_bytes
 from ._nodes import Nodes
@@ -19,9 +19,12 @@ _MAX_LINES, _MAX_BYTES = 500, 240_000
 # For so many seconds after a batch has failed or was rejected, each append is a request of its own.
 _PAUSE_AFTER_FAILURE, _PAUSE_AFTER_REJECTION = 1.0, 60.0
 
+NOT_A_RESULT = (ValueError, LookupError, TypeError, AttributeError)
+"""What the reader of a response raises at a line that is not the result of a pending append."""
+
 
 class BatchedAppend(Protocol):
-    """An append that waits for a batch."""
+    """An append that waits for a batch, or for the next write to the append stream."""
 
     def on_batch_send(self) -> bytes | None:
         """Is called when the batch is sent.
@@ -46,7 +49,20 @@ def batch_line(run_id: str, numbers: AppendNumbers, events: bytes) -> bytes:
     return to_bytes({"runId": run_id, **numbers})[1:-1] + b',"events":' + events
 
 
-def batches_of(appends: list[BatchedAppend]) -> Iterator[Batch]:
+def line_with_id(line_id: int, line: bytes) -> bytes:
+    """Completes a `batch_line`."""
+    return b'{"id":%d,%b}\n' % (line_id, line)
+
+
+def result_in(fields: JsonObject) -> AppendResult | None:
+    """Turns a line of the response into its append's result. After an error it is None, and the append goes alone."""
+    del fields["id"]
+    # The response to a single append has the `token` in a header. Drop it, so that both results have the same fields.
+    fields.pop("token", None)
+    return cast(AppendResult, fields) if "tail" in fields else None
+
+
+def batches_of(appends: Iterable[BatchedAppend]) -> Iterator[Batch]:
     """Divides appends into batches that stay within the limits."""
     pending: dict[int, BatchedAppend] = {}
     body = bytearray()
@@ -59,7 +75,7 @@ def batches_of(appends: list[BatchedAppend]) -> Iterator[Batch]:
             yield Batch(pending, bytes(body))
             pending, body = {}, bytearray()
         line_id = len(pending)
-        body += b'{"id":%d,%b}\n' % (line_id, line)
+        body += line_with_id(line_id, line)
         pending[line_id] = append
     if pending:
         yield Batch(pending, bytes(body))
@@ -73,18 +89,10 @@ async def send_batch(nodes: Nodes, batch: Batch, pause_batching: Callable[[float
                 pause_batching(_PAUSE_AFTER_FAILURE if is_transient(response.status) else _PAUSE_AFTER_REJECTION)
                 return
             async for line in response.lines():
-                _deliver_result(batch, line)
+                fields = json.loads(line.decode())
+                batch.pending.pop(fields["id"]).on_batch_result(result_in(fields))
         if batch.pending:  # some results are missing, for example in a proxy response
             pause_batching(_PAUSE_AFTER_FAILURE)
-    except (RunlogError, ValueError, LookupError, TypeError, AttributeError):
+    except (RunlogError, *NOT_A_RESULT):
         # Any line other than a result also ends the batch: a heartbeat after 15 s, a shutdown, or a proxy response.
         pause_batching(_PAUSE_AFTER_FAILURE)
-
-
-def _deliver_result(batch: Batch, line: bytes) -> None:
-    result = json.loads(line.decode())
-    append = batch.pending.pop(result.pop("id"))
-    # The response to a single append has the `token` in a header. Drop it, so that both results have the same fields.
-    result.pop("token", None)
-    is_stored = "tail" in result  # otherwise the line is an error, and the append is repeated alone
-    append.on_batch_result(result if is_stored else None)
