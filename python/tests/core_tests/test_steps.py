@@ -1,7 +1,9 @@
 """Steps on one host, and what a second host makes of their records."""
 
 import asyncio
+import gc
 import threading
+import weakref
 from collections.abc import Awaitable, Callable
 from typing import Any
 from unittest.mock import ANY
@@ -267,3 +269,24 @@ async def test_a_run_without_events_and_one_with_open_streams(stage: Stage) -> N
             await stage.log.append(run_id, events, epoch=1)
         await stage.take(lambda run: run.step("model", lambda step: step.text("whole")), run_id)
     assert await stage.contents() == ["whole", "whole"]
+
+
+async def test_finished_steps_are_freed_without_the_garbage_collector(stage: Stage) -> None:
+    attempts: list[weakref.ref[Any]] = []
+
+    async def work(step: runlog.Step) -> dict[str, int]:
+        assert runlog.current_step() is step
+        attempts.append(weakref.ref(step._work))
+        return {"count": 1}
+
+    async def agent(run: runlog.Run) -> None:
+        for _ in range(5):
+            await run.step("work", work)
+        assert [attempt() for attempt in attempts[:4]] == [None] * 4
+
+    gc.disable()
+    try:
+        outcome = await stage.log.record(agent)
+    finally:
+        gc.enable()
+    assert (outcome.status, outcome.error) == ("completed", None)

@@ -28,7 +28,8 @@ class ResultCodec:
     """Encodes and decodes the results of one function."""
 
     def __init__(self, fn: Callable[..., Any]) -> None:
-        self._fn, self._encoder = fn, TypedJsonEncoder(self._is_annotated)
+        self._fn = fn
+        self._may_have_lost = False
 
     def write(self, value: Any) -> tuple[str, JsonObject]:
         """Returns the JSON text and the shape of a value. It raises an exception unless `read` can read them."""
@@ -39,7 +40,7 @@ class ResultCodec:
 
     def warn_of_losses(self, step: str) -> None:
         """Names the attributes that `write` has left out."""
-        if lost := ", ".join(sorted(self._encoder.lost)):
+        if self._may_have_lost and (lost := ", ".join(sorted(self._encoder.lost))):
             warn_once(_LOST, step, lost, about=lost)
 
     def read(self, step: str, data: Any, shape: JsonObject) -> Any:
@@ -59,12 +60,18 @@ class ResultCodec:
         try:
             if _is_plain(value):
                 return to_text(value), {}
+            self._may_have_lost = True
             data, shape = self._encoder.split(value)
         except RecursionError:
             raise ValueError("Circular reference detected") from None
         text = to_text(data)
         join(json.loads(text), shape, self._encoder.classes)  # fail now if a later host could not read it
         return text, shape
+
+    @functools.cached_property
+    def _encoder(self) -> TypedJsonEncoder:
+        """Plain JSON needs none."""
+        return TypedJsonEncoder(self._is_annotated)
 
     def _is_annotated(self, cls: type) -> bool:
         return cls in self._annotated_classes

@@ -102,8 +102,9 @@ class ScopeStates:
     def _state_of(self, attempt: Attempt) -> ScopeState:
         if attempt not in self._state_by_attempt:
             is_tool = attempt.name.rpartition("/")[2].startswith(TOOL_STEP_PREFIXES)
-            # `attempt.order` replays the steps inside the attempt. Without it, no model calls are recorded there.
-            model_calls = attempt.order.replies if attempt.order else RecordedModelCalls()
+            # This order replays the steps inside the attempt. Without it, no model calls are recorded there.
+            order = self._execution.scopes.order_inside(attempt)
+            model_calls = order.replies if order else RecordedModelCalls()
             self._state_by_attempt[attempt] = self._new_state(f"{attempt.name}/", model_calls, is_tool=is_tool)
         return self._state_by_attempt[attempt]
 
