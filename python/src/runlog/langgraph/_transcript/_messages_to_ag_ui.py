@@ -64,6 +64,8 @@ def visible_form(message: BaseMessage) -> VisibleMessage:
 
 def text_for_readers(reply: BaseMessage) -> str:
     """Returns the text of a reply or of its chunk. LangChain keeps a refusal apart from that text."""
+    if type(reply.content) is str and not reply.additional_kwargs:  # as for most tokens
+        return reply.content
     blocks = [object_in(block, "value") or block for block in dicts_in(reply.content)]  # `non_standard` has a `value`
     refusals = [block.get("refusal") for block in blocks if block.get("type") == "refusal"]
     refusals = refusals or [reply.additional_kwargs.get("refusal")]
