@@ -1,15 +1,17 @@
 """The deltas of a step that wait for the same append become one event."""
 
 import asyncio
+import itertools
 import random
 from collections.abc import Callable
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
 
 import runlog
 from runlog._cluster._append_batching import AppendBatcher
-from stage import Stage
+from stage import Stage, until
 
 
 async def deltas_of(stage: Stage, agent: Any) -> list[str]:
@@ -93,3 +95,36 @@ async def test_a_defect_in_an_append_releases_the_run(stage: Stage, monkeypatch:
     assert outcome.status == "released"
     assert outcome.error
     assert isinstance(outcome.error.__cause__, ZeroDivisionError)
+
+
+@pytest.mark.parametrize(("pause", "expected"), [(0.001, ["a", "bc"]), (0.03, ["a", "b", "c"])])
+async def test_only_fast_tokens_wait_for_more(
+    stage: Stage, monkeypatch: pytest.MonkeyPatch, pause: float, expected: list[str]
+) -> None:
+    clock = itertools.count(step=pause)
+    monkeypatch.setattr("runlog._lease._live_message.time", SimpleNamespace(monotonic=lambda: next(clock)))
+    monkeypatch.setattr("runlog._lease._append_sender._DEFER_TIME", 600)
+
+    async def model(step: runlog.Step) -> None:
+        run_id = runlog.current_run().run_id
+        for token in "abc":
+            step.text(token)
+            events = await stage.events(run_id, "TEXT_MESSAGE_CONTENT")  # meanwhile, an append could begin
+            while token in expected and token not in [event["delta"] for event in events]:
+                events = await stage.events(run_id, "TEXT_MESSAGE_CONTENT")
+
+    assert await deltas_of(stage, lambda run: run.step("model", model)) == expected
+
+
+async def test_a_fast_token_is_sent_if_nothing_follows(stage: Stage, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("runlog._lease._live_message._FAST_TOKEN_TIME", 600)
+
+    async def model(step: runlog.Step) -> None:
+        path = f"/v1/runs/{runlog.current_run().run_id}/transcript"
+        step.text("a")
+        await until(lambda: stage.contents("assistant"))
+        step.text("b")
+        await until(lambda: stage.cluster.get(path)["messages"][-1]["content"] == "ab")
+
+    await stage.turn(lambda run: run.step("model", model))
+    assert await stage.contents("assistant") == ["ab"]
