@@ -63,7 +63,7 @@ async def test_a_node_costs_one_append(stage: Stage, appends: list[Any], kind: s
     for _ in range(2):
         appends.clear()
         await stage.turn(lambda run: invoke(run, graph, stream_custom=stream_custom))
-        assert len(appends) <= NODES + 3  # the input, the step START, and the end of the run
+        assert len(appends) <= NODES + 1  # and the end of the run
     assert await stage.contents("assistant") == TEXTS * 2
 
 
@@ -75,7 +75,8 @@ async def test_no_node_begins_before_the_one_before_it_is_stored(stage: Stage) -
             run_id = runlog.current_run().run_id
             messages = stage.cluster.get(f"/v1/runs/{run_id}/transcript")["messages"]
             assert [one["content"] for one in messages if one["role"] == "assistant"] == TEXTS[:number]
-            assert len(stage.cluster.step_records(run_id)) == number + 2
+            if number:  # no node comes before the first. The records of the input can go with its result
+                assert len(stage.cluster.step_records(run_id)) == number + 2
             return {"messages": [AIMessage(TEXTS[number])]}
 
         return node
