@@ -250,9 +250,11 @@ class Deaths:
     """Kills a host while it waits for a record or the end of the run, once for each state that the log can have.
 
     Such a host stores nothing more, as after SIGKILL. Only its lease ends at once.
+
+    A deferred record can be stored before the next node ends, or get lost with it. `loses_deferred` chooses the latter.
     """
 
-    def __init__(self, monkeypatch: pytest.MonkeyPatch) -> None:
+    def __init__(self, monkeypatch: pytest.MonkeyPatch, *, loses_deferred: bool = False) -> None:
         self.run: runlog.Run | None = None
         self.points: set[Any] = set()
         self.uncounted_calls: set[tuple[str, str]] = set()
@@ -281,15 +283,24 @@ class Deaths:
         monkeypatch.setattr(AppendSender, "_send", send_or_die)
         # There is a point between each two commits.
         monkeypatch.setattr(CommitBatch, "join", lambda *_: False)
+        if not loses_deferred:
+            monkeypatch.setattr(StateStore, "_can_defer", lambda *_: False)
 
 
 async def compare(stage: Stage, case: Case, monkeypatch: pytest.MonkeyPatch) -> None:
     expected = await alone(case)
     assert vars(await with_runlog(stage, case)) == vars(expected)
 
-    since = len(ledger.entries())
-    killed = await with_runlog(stage, case, deaths := Deaths(monkeypatch))
+    with monkeypatch.context() as patch:
+        await _compare_killed(stage, case, expected, deaths := Deaths(patch, loses_deferred=True))
+    assert deaths.points
+    await _compare_killed(stage, case, expected, deaths := Deaths(monkeypatch))
     assert len(deaths.points) > 3
+
+
+async def _compare_killed(stage: Stage, case: Case, expected: Seen, deaths: Deaths) -> None:
+    since = len(ledger.entries())
+    killed = await with_runlog(stage, case, deaths)
     assert (killed.results, killed.transcript) == (expected.results, expected.transcript)
     for work, once in ((killed.prompts, expected.prompts), (killed.calls, expected.calls)):
         assert work.keys() == once.keys()
