@@ -3,7 +3,7 @@
 //   --rounds N        each round starts new servers (3)
 //   --seconds S       the least length of one measurement (2)
 //   --only A,B        some of runlog, postgres (the peers with one server), and replica (with a synchronous replica)
-//   --jobs A,B        some of steps, graph, create_agent and openai_agents
+//   --jobs A,B        some of steps, graph, create_agent, openai_agents and pydantic_ai
 //   --source FOLDER   the Python package to measure (python/src of this checkout)
 //   --profile FOLDER  runs the hosts under cProfile, and writes the profiles of the last round there
 //   --write PAGE      the Markdown page whose table is replaced
@@ -25,6 +25,7 @@ const jobs = {
   graph: { title: "a graph of ten nodes", clients: [1, 32], peer: "checkpointer", systems: ["postgres", "replica"] },
   create_agent: { title: "`create_agent`", clients: [1, 32], peer: "checkpointer", systems: ["postgres", "replica"] },
   openai_agents: { title: "OpenAI Agents", clients: [1, 32], peer: "dbos", systems: ["postgres"] },
+  pydantic_ai: { title: "Pydantic AI", clients: [1, 32], peer: "dbos", systems: ["postgres"] },
 };
 const peerTitles = { dbos: "DBOS", checkpointer: "checkpointer" };
 

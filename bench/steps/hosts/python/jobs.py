@@ -52,4 +52,5 @@ JOBS = {
     "graph": Job(turns=5, replies=GRAPH_NODES, messages=1 + GRAPH_NODES),
     "create_agent": Job(turns=5, replies=2, messages=4),
     "openai_agents": Job(turns=5, replies=2, messages=4),
+    "pydantic_ai": Job(turns=5, replies=2, messages=4),
 }

@@ -1,4 +1,4 @@
-"""The steps and the agent of the OpenAI Agents SDK with DBOS."""
+"""The steps, and the agents of the OpenAI Agents SDK and of Pydantic AI, with DBOS."""
 
 # The environment of python/check lacks DBOS.
 # mypy: disable-error-code="import-not-found, untyped-decorator"
@@ -48,12 +48,35 @@ def _openai_agents() -> Turn:
     return turn
 
 
+def _pydantic_ai() -> Turn:
+    from pydantic_ai.durable_exec.dbos import DBOSDurability
+    from pydantic_assistant import assistant, look_up, outcome_of
+
+    with_tool = assistant(DBOS.step()(look_up), DBOSDurability())
+    conversations: dict[str, list[Any]] = defaultdict(list)  # as for OpenAI Agents
+
+    @DBOS.workflow()
+    async def workflow(messages: list[Any], question: str) -> tuple[Outcome, list[Any]]:
+        result = await with_tool.run(question, message_history=messages)
+        return outcome_of(result), result.all_messages()
+
+    async def turn(thread: str, question: str) -> Outcome:
+        outcome: Outcome
+        outcome, conversations[thread] = await workflow(conversations[thread], question)
+        return outcome
+
+    return turn
+
+
+_TURNS = {"steps": _steps, "openai_agents": _openai_agents, "pydantic_ai": _pydantic_ai}
+
+
 @asynccontextmanager
 async def start(job: str, urls: list[str], clients: int) -> AsyncGenerator[Turn]:
     """Launches DBOS with the database at this URL. A turn calls a workflow directly, without a queue."""
     (url,) = urls
     DBOS(config={"name": "bench", "system_database_url": url, "log_level": "ERROR"})
-    turn = _steps() if job == "steps" else _openai_agents()
+    turn = _TURNS[job]()
     DBOS.launch()
     try:
         yield turn
