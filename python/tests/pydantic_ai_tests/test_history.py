@@ -1,9 +1,12 @@
 """Chats whose transcript has more than the agent's own history, or less."""
 
+from datetime import date
 from typing import Any
 
 import pytest
 from desk import Desk
+from pydantic_ai import ModelMessage
+from pydantic_ai.capabilities import ProcessHistory
 
 import ledger
 import runlog
@@ -72,3 +75,25 @@ async def test_half_of_an_emoji_does_not_break_the_chat(stage: Stage) -> None:
     await stage.turn(desk := Desk(), "say \ud83d")
     await stage.turn(desk, "say")
     assert [one["content"] for one in desk.provider.prompts[-1] if one["role"] == "user"] == ["say \ufffd", "say"]
+
+
+async def test_what_a_hook_changes_in_old_messages_reaches_later_turns(stage: Stage) -> None:
+    seen: list[Any] = []
+
+    def mark(messages: list[ModelMessage]) -> list[ModelMessage]:
+        messages[0].metadata = {"days": {}}
+        return messages
+
+    def change_in_place(messages: list[Any]) -> list[ModelMessage]:
+        messages[0].parts[-1].content = "say less"
+        messages[0].metadata["days"]["first"] = date(2027, 1, 8)
+        return messages
+
+    def watch(messages: list[ModelMessage]) -> list[ModelMessage]:
+        seen.append(messages[0].metadata)
+        return messages
+
+    for hook, text in ((mark, "say 1"), (change_in_place, "use quote"), (watch, "say 3")):
+        await stage.turn(desk := Desk([ProcessHistory(hook)]), text)
+    assert last_prompt(desk)[1] == "say less"
+    assert seen == [{"days": {"first": "2027-01-08"}}]

@@ -45,8 +45,12 @@ class History:
         """The calls whose results come from outside, as from the frontend."""
         self.unapproved: set[str] = {*mark.get("unapproved", ())}
         """The calls of the last reply that have asked for an approval, and have not got it."""
+        # By the id of each message from the list: that message, which keeps its id in use, and its item.
+        self._loaded: dict[int, tuple[ModelMessage, Any]] = {}
         if mark and mark["summary"] == summary and (is_of_this_run or not saved.is_partial):
-            self.messages = _caught_up(ModelMessagesTypeAdapter.validate_python(items), transcript, mark["seen"])
+            loaded = ModelMessagesTypeAdapter.validate_python(items)
+            self._loaded = {id(message): (message, item) for message, item in zip(loaded, items, strict=True)}
+            self.messages = _caught_up(loaded, transcript, mark["seen"])
             self.deferred = {*mark["deferred"]}
         else:
             self.messages = load(transcript)
@@ -54,11 +58,30 @@ class History:
 
     def save(self, messages: Sequence[ModelMessage]) -> None:
         """Also gives the messages to a second `invoke` in this run."""
-        # A prompt has the aliases of a tool's result.
-        items = ModelMessagesTypeAdapter.dump_python([*messages], mode="json", by_alias=True)
+        self._save_items(_items_of(messages))
+
+    def save_progress(self, messages: Sequence[ModelMessage]) -> None:
+        """Like `save`, in case the run is lost. It converts only the messages that are not from the list.
+
+        So it can miss what a hook has changed in place. The `save` at the end of the turn has that.
+        """
+        new_items = iter(_items_of([message for message in messages if id(message) not in self._loaded]))
+        items = [found[1] if (found := self._loaded.get(id(message))) else next(new_items) for message in messages]
+        try:
+            self._save_items(items)
+        except (TypeError, ValueError):  # a hook has put an object into a value that a message shares with its item
+            self.save(messages)
+
+    def _save_items(self, items: list[Any]) -> None:
         calls = {"deferred": sorted(self.deferred), "unapproved": sorted(self.unapproved)}
         self._saved.items = [*items, self._mark | calls]
         self._saved.save(self._saved.items)
+
+
+def _items_of(messages: Sequence[ModelMessage]) -> list[Any]:
+    # A prompt has the aliases of a tool's result.
+    items: list[Any] = ModelMessagesTypeAdapter.dump_python([*messages], mode="json", by_alias=True)
+    return items
 
 
 def load(messages: list[Shown]) -> list[ModelMessage]:

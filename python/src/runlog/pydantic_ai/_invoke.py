@@ -69,7 +69,7 @@ async def invoke[Deps, Output](
     # The user's message is part of the history, so the library would not add the system prompt by itself.
     options["capabilities"] = [turn, ReinjectSystemPrompt(id=None), *(options.get("capabilities") or ())]
     options.setdefault("conversation_id", run.thread_id)
-    history.save(calls.messages)
+    history.save_progress(calls.messages)
     token = current_turn.set(turn)
     try:
         result: AgentRunResult[Any] = await agent.run(

@@ -70,7 +70,7 @@ class Turn(AbstractCapability[Any]):
     async def before_model_request(self, ctx: RunContext[Any], request_context: ModelRequestContext) -> Any:
         """Saves the results of the tools, in case the run is lost."""
         self._messages = ctx.messages
-        self.save()
+        self._history.save_progress(ctx.messages)
         return request_context
 
     async def after_model_request(self, ctx: RunContext[Any], *, request_context: Any, response: Any) -> Any:
@@ -82,7 +82,7 @@ class Turn(AbstractCapability[Any]):
         """Saves the calls of a reply before their tools run, in case the run is lost."""
         if isinstance(node, CallToolsNode) and node.model_response.tool_calls:
             self._messages = ctx.messages
-            self.save()
+            self._history.save_progress(ctx.messages)
         return node
 
     async def after_node_run(self, ctx: RunContext[Any], *, node: Any, result: Any) -> Any:
