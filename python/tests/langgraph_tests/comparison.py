@@ -281,6 +281,8 @@ class Deaths:
             await send(sender, events, was_batched=was_batched)
 
         monkeypatch.setattr(AppendSender, "_send", send_or_die)
+        # The appends of a long request would bypass that method.
+        monkeypatch.setattr("runlog._cluster._append_batching.AppendBatcher._usable_stream", lambda _: None)
         # There is a point between each two commits.
         monkeypatch.setattr(CommitBatch, "join", lambda *_: False)
         if not loses_deferred:

@@ -37,6 +37,8 @@ def appends(monkeypatch: pytest.MonkeyPatch) -> list[list[bytes]]:
         await send(sender, events, was_batched=was_batched)
 
     monkeypatch.setattr(AppendSender, "_send", noting)
+    # The appends of a long request would bypass that method.
+    monkeypatch.setattr("runlog._cluster._append_batching.AppendBatcher._usable_stream", lambda _: None)
     monkeypatch.setattr("runlog._lease._append_sender._DEFER_TIME", 300)
     return sent
 
