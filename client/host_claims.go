@@ -198,7 +198,7 @@ func (c *leases) sendClaim(ctx context.Context, claim Claim, confirmed string) (
 		run.requestedAt = requestedAt.Add(time.Duration(got.WaitedMs) * time.Millisecond)
 		hasStepLists := entry.Records != nil && entry.Earlier != nil
 		run.WithoutSteps = hasStepLists && len(entry.Records) == 0 && len(entry.Earlier) == 0
-		run.lease, run.Token = lease, Token(a.header.Get(tokenHeader))
+		run.lease, run.Token = lease, Token(a.token)
 		// Estimate when the lease began: with 14 s left of a lease of 15 s, that was 1 s ago.
 		run.acquired = time.Now().Add(time.Duration(run.ExpiresInMs-lease.LeaseMs) * time.Millisecond)
 		run.Stay = time.Duration(got.StayMs) * time.Millisecond

@@ -132,7 +132,9 @@ class BillingProvider:
         one = Pass("large" if happens("router") else "small", rng.randint(1, 5000), rng.randint(20, 900))
         one.cache_reads, one.reasoning = rng.choice([0, 1024]), rng.choice([0, 10])
         one.tier = request.get("service_tier") or request.get("serviceTier") or ""
-        if happens("tier"):
+        if one.tier == "standard_only":  # Anthropic then has no choice
+            one.tier = ""
+        elif happens("tier"):
             one.tier = "" if one.tier else "priority"
         if api is not _chat:
             one.searches = rng.choice([0, 0, 1, 3])

@@ -119,7 +119,9 @@ class _BoundOperation:
 
         match operation.operation_id:
             case ModelRequestId(model_name=model) | ModelCompactMessagesId(model_name=model):
-                return await model_step(run, params.run_context, model, handle, operation.result_codec)
+                request = getattr(params, "request_context", params)  # a compaction has the settings there
+                ctx, settings = params.run_context, request.model_settings or {}
+                return await model_step(run, ctx, model, settings, handle, operation.result_codec)
             case ToolsetCallToolId():
                 return await tool_step(run, params.ctx, params.name, handle, operation.result_codec)
 

@@ -1,6 +1,6 @@
 """A model request as a step: it streams the reply to readers, counts its tokens, and stores it."""
 
-from collections.abc import AsyncIterable, Awaitable, Callable
+from collections.abc import AsyncIterable, Awaitable, Callable, Mapping
 from contextvars import ContextVar
 from dataclasses import dataclass
 from typing import Any
@@ -28,6 +28,7 @@ async def model_step(
     run: runlog.Run[Any],
     ctx: RunContext[Any],
     model: str,
+    settings: Mapping[str, object],
     request: Callable[[], Awaitable[Any]],
     codec: ResultCodec[Any],
 ) -> Any:
@@ -43,7 +44,7 @@ async def model_step(
             finally:
                 _current_request.reset(token)
             response: ModelResponse = result if isinstance(result, ModelResponse) else result.response
-            call.usage(usage_of(response))
+            call.usage(usage_of(response, settings))
         if live_reply:
             live_reply.finish()
         for usage in usage_of_other_models(response):

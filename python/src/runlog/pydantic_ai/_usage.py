@@ -1,6 +1,7 @@
 """Converts the usage of a reply to the fields of `Step.usage`."""
 
 from collections import Counter
+from collections.abc import Mapping
 from typing import Any
 
 from pydantic_ai import ModelResponse, NativeToolCallPart, RequestUsage
@@ -27,11 +28,13 @@ _FIELD_BY_TOOL = {
 }
 
 
-def usage_of(response: ModelResponse) -> dict[str, Any]:
+def usage_of(response: ModelResponse, settings: Mapping[str, object]) -> dict[str, Any]:
     """Returns what a provider bills for a reply."""
     details, counts = response.provider_details or {}, _counts_of(response.usage)
     if response.provider_name and not response.finish_reason:  # the stream has ended before its last counts
         counts.pop("outputTokens", None)
+    if response.provider_name == "anthropic" and not _asks_for_standard_tier(settings):
+        counts["repliesOfUnknownTier"] = 1  # Pydantic AI drops Anthropic's tier, so the cost is incomplete
     tools = (part.tool_name for part in response.parts if isinstance(part, NativeToolCallPart))
     return {
         "provider": response.provider_name,
@@ -55,6 +58,10 @@ def usage_of_other_models(response: ModelResponse) -> list[dict[str, Any]]:
         input = sum(count for name, count in details.items() if name.startswith("advisor_") and "input" in name)
         found.append({"inputTokens": input, "outputTokens": details.get("advisor_output_tokens")})
     return found
+
+
+def _asks_for_standard_tier(settings: Mapping[str, object]) -> bool:
+    return (settings.get("anthropic_service_tier") or settings.get("service_tier")) in ("standard_only", "default")
 
 
 def _counts_of(usage: RequestUsage) -> dict[str, int]:
