@@ -2,6 +2,7 @@
 //
 //   --rounds N        each round starts new servers (3)
 //   --seconds S       the least length of one measurement (2)
+//   --warm-up S       the seconds of full load before the job `steps` is measured (60)
 //   --only A,B        some of runlog, postgres (the peers with one server), and replica (with a synchronous replica)
 //   --jobs A,B        some of steps, graph, create_agent, openai_agents and pydantic_ai
 //   --source FOLDER   the Python package to measure (python/src of this checkout)
@@ -33,6 +34,7 @@ const { values: options } = parseArgs({
   options: {
     rounds: { type: "string", default: "3" },
     seconds: { type: "string", default: "2" },
+    "warm-up": { type: "string", default: "60" },
     only: { type: "string", default: "runlog,postgres,replica" },
     jobs: { type: "string", default: Object.keys(jobs).join(",") },
     source: { type: "string", default: join(import.meta.dirname, "../../python/src") },
@@ -57,6 +59,7 @@ async function measureJobs(lab, system, urls) {
   for (const job of chosenJobs.filter((job) => system === "runlog" || jobs[job].systems.includes(system))) {
     const { clients, peer } = jobs[job];
     const load = ["--seconds", options.seconds, "--clients", ...clients.map(String)];
+    if (job === "steps") load.push("--warm-up", options["warm-up"]);
     const args = [program, system === "runlog" ? system : peer, job, ...urls, ...load, ...profile];
     const lines = (await lab.run(String(process.env.PYTHON), args, { env })).split("\n");
     for (const [line, count] of clients.entries()) {

@@ -46,6 +46,8 @@ async def main(options: argparse.Namespace) -> None:
     system, job = importlib.import_module(f"with_{options.system}"), JOBS[options.job]
     async with system.start(options.job, options.urls, max(options.clients)) as turn:
         await run_thread(job, turn)  # for late imports and connections
+        if options.warm_up:
+            await measure(job, turn, max(options.clients), options.warm_up)
         for clients in options.clients:
             with cProfile.Profile() if options.profile else nullcontext() as profile:
                 figures = await measure(job, turn, clients, options.seconds)
@@ -60,5 +62,6 @@ parser.add_argument("job", choices=JOBS)
 parser.add_argument("urls", nargs="+", help="the nodes of runlog, or the database")
 parser.add_argument("--clients", type=int, nargs="+", default=[1], help="how many clients work at once")
 parser.add_argument("--seconds", type=float, default=2, help="after this time, no client begins a new thread")
+parser.add_argument("--warm-up", type=float, default=0, help="the seconds of full load before the first measurement")
 parser.add_argument("--profile", metavar="PREFIX", help="writes the figures of cProfile to PREFIX-JOB-CLIENTS.prof")
 asyncio.run(main(parser.parse_args()))
