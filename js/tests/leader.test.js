@@ -48,8 +48,9 @@ it("writes move to the leader, and tails stay and see them", async () => {
   const { runId, done } = await log.record(() => "done");
   await done;
   requests.length = 0;
-  const events = await Array.fromAsync(log.tail(runId));
-  assert.equal(events.at(-1)?.event.type, "RUN_FINISHED");
+  const types = [];
+  for await (const { event } of log.tail(runId)) types.push(event.type);
+  assert.equal(types.at(-1), "RUN_FINISHED");
   assert.deepEqual(
     requests.map((url) => [url.origin, url.searchParams.has("minToken")]),
     [[follower, true]],
