@@ -4,6 +4,8 @@ import (
 	"strings"
 
 	"github.com/gin-gonic/gin"
+
+	"github.com/runlog/runlog/gateway/access"
 )
 
 // LeaderHeader names the leader in a follower's response to a write. A client that sends its next writes there saves a
@@ -16,9 +18,9 @@ type Addresses func() (own, leader string)
 // NameLeader adds [LeaderHeader] to a response, if this node is a follower.
 //
 // Only a client that has used this node's advertised address gets the header. Any other has come through a proxy, so it cannot
-// use the address of a node, and should not learn it.
+// use the address of a node, and should not learn it. But a proxy can rewrite the header Host, so the users with tickets never get it.
 func (s *State) NameLeader(c *gin.Context) {
-	if s.Addresses == nil {
+	if caller := access.Of(c.Request.Context()); s.Addresses == nil || caller != nil && caller.Ticket {
 		return
 	}
 	if own, leader := s.Addresses(); leader != "" && leader != own && strings.EqualFold(c.Request.Host, own) {
