@@ -161,6 +161,23 @@ async def test_a_crash_changes_no_key_and_repeats_no_tool(stage: Stage, agent: A
     assert (await stage.contents("assistant")).count("Done") == 1
 
 
+async def notes_its_input(state: MessagesState) -> None:
+    ledger.note(f"input {state['messages'][-1].id} {state['messages'][-1].content}")
+    ledger.reach_blocking("in node")
+
+
+async def makes_its_input(run: runlog.Run) -> None:
+    await invoke(run, sequence(notes_its_input), {"messages": [("user", secrets.token_hex())]})
+
+
+async def test_a_crash_does_not_change_the_input_that_the_agent_has_made(stage: Stage) -> None:
+    run_id = await stage.ask()
+    await stage.kill_at(makes_its_input, run_id, "in node")
+    await stage.take(makes_its_input, run_id)
+    first, second = ledger.entries("input")
+    assert first == second
+
+
 @tool
 async def send() -> str:
     """Sends a letter."""

@@ -2,7 +2,7 @@
 
 Such a change has no result of a node. If it is lost in a crash, a new host computes it again and repeats no work:
 
-- the input of the graph, and the superstep START that copies it into the channels
+- an input that comes from the log, and the superstep START that copies it into the channels
 - the writes of a ToolNode that only passes on what `durable_tools` has stored
 - the checkpoint after a superstep that has only such writes
 
@@ -28,6 +28,8 @@ class DeferrableChanges:
 
     def __init__(self, graph: Graph) -> None:
         self._graph = graph
+        self.is_input_logged = False
+        """Whether the input is the run's conversation. The agent's own can differ on the next host, or get new ids."""
         self._tool_results: dict[str, tuple[str, list[ToolMessage]]] = {}  # with the name of their node, by task id
         self._were_writes_deferrable: list[bool] = []  # for each task since the last checkpoint
 
@@ -43,7 +45,7 @@ class DeferrableChanges:
             return False
         if task_path.endswith(START):
             has_ended = all(channel not in (ERROR, INTERRUPT) for channel, _ in writes)
-            is_deferrable = has_ended and not self._conditional_edges(START)
+            is_deferrable = self.is_input_logged and has_ended and not self._conditional_edges(START)
         else:
             is_deferrable = self._are_tool_results(writes, task_id)
         self._were_writes_deferrable.append(is_deferrable)
@@ -56,7 +58,7 @@ class DeferrableChanges:
         writes, self._were_writes_deferrable = self._were_writes_deferrable, []
         # A result from the node cache has no writes, and stands only in the checkpoint.
         has_no_result = bool(writes) and all(writes) and self._graph.cache is None
-        return has_no_result or (metadata.get("source") == "input" and not writes)
+        return has_no_result or (self.is_input_logged and metadata.get("source") == "input" and not writes)
 
     def _are_tool_results(self, writes: Sequence[tuple[str, Any]], task_id: str) -> bool:
         name, results = self._tool_results.pop(task_id, ("", []))
