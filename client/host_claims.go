@@ -89,12 +89,23 @@ type ClaimedRun struct {
 	event.Job
 	// WithoutSteps says that the run has no step records, and continues none of other runs. A host need not read them.
 	WithoutSteps bool `json:"-"`
-	// Token lets a read on any node see all that was written before the claim.
-	Token Token `json:"-"`
 
 	lease       event.Lease
 	acquired    time.Time // the estimated start of the lease, from which the first renewal is timed
 	requestedAt time.Time // the lease began at this time or later
+	token       Token     // of the claim's response
+	receivedAt  time.Time
+}
+
+// claimTokenFor is how long the token of a claim serves the reads at the start of a run. A later read must see what was deleted since.
+const claimTokenFor = time.Second
+
+// Fresh returns how to read the run's history. Right after the claim, such a read needs no round trip between the nodes.
+func (r *ClaimedRun) Fresh() Read {
+	if r.token == "" || time.Since(r.receivedAt) > claimTokenFor {
+		return Read{Linearizable: true}
+	}
+	return Read{MinToken: r.token}
 }
 
 // ClaimClock relates the clock of this machine to those of the cluster, at the time of a claim.
@@ -198,7 +209,7 @@ func (c *leases) sendClaim(ctx context.Context, claim Claim, confirmed string) (
 		run.requestedAt = requestedAt.Add(time.Duration(got.WaitedMs) * time.Millisecond)
 		hasStepLists := entry.Records != nil && entry.Earlier != nil
 		run.WithoutSteps = hasStepLists && len(entry.Records) == 0 && len(entry.Earlier) == 0
-		run.lease, run.Token = lease, Token(a.token)
+		run.lease, run.token, run.receivedAt = lease, Token(a.token), time.Now()
 		// Estimate when the lease began: with 14 s left of a lease of 15 s, that was 1 s ago.
 		run.acquired = time.Now().Add(time.Duration(run.ExpiresInMs-lease.LeaseMs) * time.Millisecond)
 		run.Stay = time.Duration(got.StayMs) * time.Millisecond

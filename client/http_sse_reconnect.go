@@ -86,6 +86,16 @@ func (f *follower) follow(ctx context.Context) error {
 	}
 }
 
+// tailRequest builds the request for one connection of a tail.
+func (s *servers) tailRequest(ctx context.Context, at uint32, r *call) (*http.Request, error) {
+	// If the calls have moved to the leader, none of them reveals that the server of the tails is cut off. And it may lack
+	// what they have seen, such as a deletion.
+	if at == s.tails.Load() && at != s.current.Load() {
+		r.query.Set("consistency", "linearizable")
+	}
+	return s.request(ctx, at, r)
+}
+
 // finalError is an error response that every server would give.
 type finalError struct{ error }
 

@@ -56,7 +56,7 @@ func (t *tail) request(ctx context.Context, server uint32) (*http.Request, error
 	} else {
 		r.query.Set("from", t.from.String())
 	}
-	return t.s.request(ctx, server, r)
+	return t.s.tailRequest(ctx, server, r)
 }
 
 // read yields the records of one connection, in order and each offset once. It returns why the connection has ended.

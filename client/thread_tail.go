@@ -65,7 +65,7 @@ type threadTail struct {
 }
 
 func (t *threadTail) request(ctx context.Context, at uint32) (*http.Request, error) {
-	return t.s.request(ctx, at, t.call())
+	return t.s.tailRequest(ctx, at, t.call())
 }
 
 // call returns the call for the events that have not been read yet. After the first event, it resumes with Last-Event-ID, as a

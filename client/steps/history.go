@@ -98,8 +98,8 @@ func (c *Conversation) addResult(tool *earlierStep) {
 func readConversation(ctx context.Context, c *client.Client, run event.Run, claimed *client.ClaimedRun, summarized *client.Transcript) (Conversation, error) {
 	fresh := client.Read{Linearizable: true}
 	// The conversation ends with the run's input, which is older than the claim. Only a summary can be newer.
-	if claimed != nil && claimed.Token != "" && summarized == nil {
-		fresh = client.Read{MinToken: claimed.Token}
+	if claimed != nil && summarized == nil {
+		fresh = claimed.Fresh()
 	}
 	// This read is only for the thread's interrupts.
 	thread, err := c.Thread(ctx, run.ThreadID, client.ThreadQuery{Limit: 1, Messages: new(0), Read: fresh})

@@ -52,8 +52,8 @@ it("writes move to the leader, and tails stay and see them", async () => {
   for await (const { event } of log.tail(runId)) types.push(event.type);
   assert.equal(types.at(-1), "RUN_FINISHED");
   assert.deepEqual(
-    requests.map((url) => [url.origin, url.searchParams.has("minToken")]),
-    [[follower, true]],
+    requests.map((url) => [url.origin, url.searchParams.get("consistency")]),
+    [[follower, "linearizable"]],
   );
   assert.deepEqual(await nodesOfAsk(), [leader]);
 });

@@ -74,3 +74,20 @@ it("reads a history with one linearizable read, and on a host with none", async 
   assert.equal((await log.history(asked.threadId)).messages.length, 1);
   assert.deepEqual(freshness(), ["linearizable", "minToken"]);
 });
+
+it("reads a history linearizably if the claim is no longer new", async (t) => {
+  const { log, requests } = watchedClient(t);
+  const agent = crypto.randomUUID();
+  void log.serve(
+    async (run) => {
+      const now = performance.now.bind(performance);
+      t.mock.method(performance, "now", () => now() + 1001);
+      requests.length = 0;
+      await run.history();
+      return requests.filter((request) => request.includes("/v1/threads/") && request.includes("linearizable")).length;
+    },
+    { agent, result: true },
+  );
+  const asked = await log.ask({ messages: [{ id: "u", role: "user", content: "Hi" }] }, { agent });
+  assert.equal(await log.result(asked.runId), 1);
+});

@@ -30,7 +30,7 @@ type spy struct {
 
 func (s *spy) RoundTrip(r *http.Request) (*http.Response, error) {
 	s.mu.Lock()
-	s.hosts = append(s.hosts, r.URL.Host)
+	s.hosts = append(s.hosts, strings.TrimSpace(r.URL.Host+" "+r.URL.Query().Get("consistency")))
 	blocked := r.URL.Host == s.unreachable
 	s.mu.Unlock()
 	if blocked {
@@ -39,7 +39,7 @@ func (s *spy) RoundTrip(r *http.Request) (*http.Response, error) {
 	return s.next.RoundTrip(r)
 }
 
-// take returns the hosts of the requests since its last call.
+// take returns the hosts of the requests since its last call, each with the consistency that it has asked for.
 func (s *spy) take() string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -96,7 +96,7 @@ func TestClientPrefersTheLeader(t *testing.T) {
 		create("b", leader)
 
 		for _, err := range cl.Tail(t.Context(), "b", 0) {
-			if got := requests.take(); err != nil || got != follower {
+			if got := requests.take(); err != nil || got != follower+" linearizable" {
 				t.Fatalf("the tail went to %s, error %v", got, err)
 			}
 			break

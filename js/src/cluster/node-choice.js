@@ -9,8 +9,6 @@
  * client cannot reach, and each return would then cost a timeout.
  */
 const avoidMs = 600_000;
-/** After this time, every working node has a write. A cluster that was restored from a backup may never have it. */
-const ownWriteMs = 30_000;
 
 /** A node is given by the index of its address. */
 export class NodeChoice {
@@ -21,7 +19,6 @@ export class NodeChoice {
   #urls;
   /** When the client has last left each node. */
   #leftAt;
-  #ownWrite = { token: "", at: -Infinity };
 
   /** @param {string[]} urls without a trailing slash */
   constructor(urls) {
@@ -29,10 +26,12 @@ export class NodeChoice {
     this.#leftAt = urls.map(() => -Infinity);
   }
 
-  /** The query that lets the next tail see the client's last write, if that has gone to another node. */
-  get tailQuery() {
-    const { token, at } = this.#ownWrite;
-    return this.tails !== this.current && performance.now() - at < ownWriteMs ? `&minToken=${token}` : "";
+  /**
+   * Whether tails go to another node than requests. No failed request then reveals that this node is cut off, and it
+   * may lack what the requests have seen, such as a deletion. So a tail must begin with a linearizable read.
+   */
+  get areTailsApart() {
+    return this.tails !== this.current;
   }
 
   /** Makes the following requests and tails go to another node, unless they have left this one already. */
@@ -44,25 +43,11 @@ export class NodeChoice {
   }
 
   /**
-   * Takes the token and the leader's address from a successful response.
-   * @param {{ get(name: string): string | null | undefined }} headers
+   * Moves the requests to the leader, if that is one of the nodes.
+   * @param {string | null | undefined} address from a follower's response
    */
-  learn(headers) {
-    if (this.#urls.length === 1) return;
-    const token = headers.get("Runlog-Token");
-    if (token && this.#isNewest(token)) this.#ownWrite = { token, at: performance.now() };
-    const address = headers.get("Runlog-Leader")?.toLowerCase();
-    const leader = address ? this.#urls.findIndex((url) => url.endsWith(`://${address}`)) : -1;
+  followLeader(address) {
+    const leader = address ? this.#urls.findIndex((url) => url.endsWith(`://${address.toLowerCase()}`)) : -1;
     if (leader >= 0 && performance.now() - this.#leftAt[leader] > avoidMs) this.current = leader;
-  }
-
-  /**
-   * A newer token is longer, or has the same length and is later in text order.
-   * @param {string} token
-   */
-  #isNewest(token) {
-    const { token: known, at } = this.#ownWrite;
-    if (performance.now() - at >= ownWriteMs) return true;
-    return token.length === known.length ? token > known : token.length > known.length;
   }
 }

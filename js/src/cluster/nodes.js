@@ -52,6 +52,8 @@ import { buildRequest, addPathHeader, addClientLevel } from "./request-headers.j
  * @property {boolean} [readsLevel] this is the request of the `LevelCheck`, for which all others wait
  */
 
+const linearizable = "consistency=linearizable";
+
 /** Aborts an attempt at a silent address, so that its request moves to another node. */
 const silentNodeError = new Error("another request has got no response");
 
@@ -145,7 +147,7 @@ export class Nodes {
       // The wait for a slot extends the deadline, as long as other requests get responses.
       if (slots && !slots.take()) retries.deadline = await slots.wait(retries.deadline, signal);
       const nodeIndex = isTail ? this.#choice.tails : this.#choice.current;
-      const tailQuery = isTail ? this.#choice.tailQuery : "";
+      const tailQuery = isTail && this.#choice.areTailsApart && !path.includes(linearizable) ? `&${linearizable}` : "";
       const attempt = new RequestAttempt(signal, retries.timeoutMs, nodeIndex, polls);
       this.#attempts.add(attempt);
       const credential = this.#getCredential();
@@ -158,7 +160,7 @@ export class Nodes {
         const response = await this.#exchange(nodeIndex, path + tailQuery, request, attempt, web);
         retryAfterMs = 1000 * Number(response.headers.get("Retry-After"));
         if (response.ok) {
-          this.#choice.learn(response.headers);
+          this.#choice.followLeader(response.headers.get("Runlog-Leader"));
           const result = await use(response, attempt);
           // If other requests keep succeeding, a proxy that rejects one request is blocking its content.
           if (!once) this.#proxyRejections.onSuccess();

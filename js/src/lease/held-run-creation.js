@@ -16,6 +16,9 @@ import { HeldRun } from "./held-run.js";
  * @property {number} takeoverMs its default
  */
 
+/** The token of a claim serves the reads at the start of a run. A later read must see what was deleted since. */
+const claimTokenMs = 1000;
+
 /**
  * Returns the held run for a run that a claim has assigned.
  * @param {Host} host
@@ -27,6 +30,7 @@ export function heldRunOfClaim(host, run, slot) {
   // The run has no step records of its own, and continues none: neither as the retry of a failed run, nor from
   // `earlier` runs that have resumed the same interrupt.
   const hasNoStepRecords = !retryOf && run.records?.length === 0 && run.earlier?.length === 0;
+  const tokenExpiresAt = performance.now() + claimTokenMs;
   return new HeldRun(host.nodes, host.appends, {
     runId,
     threadId,
@@ -48,7 +52,9 @@ export function heldRunOfClaim(host, run, slot) {
       clock: run.clock,
       instance: run.instance,
       stayMs: run.stayMs,
-      token: run.token,
+      get token() {
+        return performance.now() < tokenExpiresAt ? run.token : undefined;
+      },
     },
   });
 }

@@ -19,7 +19,7 @@ import { RunWriter } from "./run-writer.js";
  * @property {string} [callerRunId]
  * @property {boolean} hasNoStepRecords whether the run has no step records, and continues no steps of other runs
  * @property {Clock} clock
- * @property {string} [token] a read with it sees all that was written before the claim
+ * @property {string} [token] a read with it sees all that was written before the claim. It is gone after a moment
  * @property {number} [stayMs] how long the host may keep the run while it only waits for children
  * @property {string} [instance] the name under which this host gives the run back
  *

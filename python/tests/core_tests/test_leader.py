@@ -52,7 +52,7 @@ async def test_writes_move_to_the_leader_and_tails_stay_and_see_them(network: Ne
             assert event["type"] == "RUN_STARTED"
             break
         tails = [request for request in network.requests if "/v1/threads/" in request.path]
-        assert [(request.node, "minToken=" in request.path) for request in tails] == [(network.follower, True)]
+        assert [(request.node, "=linearizable" in request.path) for request in tails] == [(network.follower, True)]
 
         assert [event["type"] async for _, event in log.tail("led")][-1] == "RUN_FINISHED"
         assert network.requests[-1].node == network.follower

@@ -8,22 +8,12 @@ of all clients.
 import math
 import time
 from collections.abc import Sequence
-from typing import NamedTuple
-
-from ._http import Response
 
 _AVOID_TIME = 600.0
 """How long a client does not return to a leader that it has had to leave.
 
 The other nodes may reach a leader that the client cannot reach, and each return would then cost a timeout.
 """
-_OWN_WRITE_TIME = 30.0
-"""After this time, every working node has a write. A cluster that was restored from a backup may never have it."""
-
-
-class _OwnWrite(NamedTuple):
-    token: str
-    expires_at: float
 
 
 class NodeChoice:
@@ -33,7 +23,6 @@ class NodeChoice:
         self._urls = urls
         self._current = self._tails = 0
         self._avoided_until = [-math.inf] * len(urls)
-        self._own_write = _OwnWrite("", -math.inf)
 
     @property
     def current(self) -> str:
@@ -46,10 +35,13 @@ class NodeChoice:
         return self._urls[self._tails]
 
     @property
-    def tail_query(self) -> str:
-        """The query that lets the next tail see the client's last write, if that has gone to another node."""
-        token, expires_at = self._own_write
-        return f"&minToken={token}" if self._tails != self._current and time.monotonic() < expires_at else ""
+    def are_tails_apart(self) -> bool:
+        """Whether tails go to another node than requests.
+
+        No failed request then reveals that this node is cut off, and it may lack what the requests have seen, such as a
+        deletion. So a tail must begin with a linearizable read.
+        """
+        return self._tails != self._current
 
     def leave(self, url: str) -> None:
         """Sends further requests and tails to the node after `url`, unless they have left `url` already."""
@@ -59,16 +51,8 @@ class NodeChoice:
         if self.tails == url:
             self._tails = (self._tails + 1) % len(self._urls)
 
-    def learn(self, response: Response) -> None:
-        """Takes the token and the leader's address from a response."""
-        if len(self._urls) == 1:
-            return
-        now = time.monotonic()
-        token, known = response.header(b"runlog-token"), self._own_write
-        # A newer token is longer, or has the same length and is later in text order.
-        if token and (now >= known.expires_at or (len(token), token) > (len(known.token), known.token)):
-            self._own_write = _OwnWrite(token, now + _OWN_WRITE_TIME)
-        if address := response.header(b"runlog-leader").lower():
-            for index, url in enumerate(self._urls):
-                if url.lower().endswith(f"://{address}") and now >= self._avoided_until[index]:
-                    self._current = index
+    def follow_leader(self, address: str) -> None:
+        """Moves the requests to the leader that a follower has named, if that is one of the nodes."""
+        for index, url in enumerate(self._urls):
+            if url.lower().endswith(f"://{address.lower()}") and time.monotonic() >= self._avoided_until[index]:
+                self._current = index

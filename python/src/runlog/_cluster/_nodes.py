@@ -298,7 +298,8 @@ class Nodes:
         """
         await self.require_level(math.inf)
         url, response = self._choice.tails, None
-        path += self._choice.tail_query
+        if self._choice.are_tails_apart:
+            path += "&consistency=linearizable"
         with suppress(NoAnswer):
             response = await self._open(
                 Request("GET", url, path, [(b"Accept", b"text/event-stream")], b"", _EVENTS_READ_TIMEOUT)
@@ -325,7 +326,8 @@ class Nodes:
         if self._closed:
             raise RunlogError("closed", "the client was closed")
         response = await self._transport.send(request._replace(headers=self._headers.added_to(request)))
-        self._choice.learn(response)
+        if self.count > 1 and (leader := response.header(b"runlog-leader")):
+            self._choice.follow_leader(leader)
         return response
 
     @staticmethod

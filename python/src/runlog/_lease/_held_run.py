@@ -23,6 +23,9 @@ from ._concurrency_slots import ConcurrencySlots
 from ._crash_points import CrashProbe
 from ._running_functions import RunningFunctions
 
+_CLAIM_TOKEN_TIME = 1.0
+"""The claim's token serves the reads at the start of a run. A later read must see what was deleted since."""
+
 _CLEANUP_TIME = 2.0
 _EPOCHS_PER_CYCLE = 1_000_000_000
 
@@ -63,8 +66,7 @@ class HeldRun:
         """It is None if the response to the claim has left it out."""
         self.claim = run if claimed else None
         """The same object as `run` if a claim has assigned the run to this host. Otherwise it is None."""
-        self.claim_token = run.get("token")
-        """A read with it sees all that was written before the claim, such as the run's history."""
+        self._claim_token, self._claim_token_expires_at = run.get("token"), time.monotonic() + _CLAIM_TOKEN_TIME
         self.retry_timeout = math.inf if claimed else 30.0
         """For how many seconds a request is retried. A claimed run retries for ever, to outlast a cluster's outage."""
         self.has_limit = bool(run.get("limit"))
@@ -95,6 +97,11 @@ class HeldRun:
         """If the run is released to wait: what must happen before the next host gets it."""
         self.is_cut_off = False
         """Whether the end of a serverless invocation has stopped the work."""
+
+    @property
+    def claim_token(self) -> str | None:
+        """A read with it sees all that was written before the claim, such as the run's history."""
+        return self._claim_token if time.monotonic() < self._claim_token_expires_at else None
 
     @property
     def is_lease_fresh(self) -> bool:
