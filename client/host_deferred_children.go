@@ -61,7 +61,7 @@ func postWithChildren(ctx context.Context, c *Client, b event.Batch, body []byte
 		Appended
 		Calls []event.Call
 	}
-	resp, err := c.do(ctx, &call{method: http.MethodPost, path: runPath(b.Run, "/calls"), header: batchHeader(b), body: body, repeatable: true})
+	resp, err := c.do(ctx, &call{method: http.MethodPost, path: runPath(b.Run, "/calls"), batch: &b, body: body, repeatable: true})
 	if err == nil {
 		err = decode(resp, &got)
 	}
