@@ -37,6 +37,14 @@ func (o *Overlay) DropRun(r *Run, kept bool) {
 	o.Doomed[r.SID] = deletedRun{r.Thread, r.Parent, r.Status, kept, EndedKey(r)}
 }
 
+// ThreadOf returns the thread of a run that the overlay has changed or deleted.
+func (o *Overlay) ThreadOf(sid StreamID) event.ThreadID {
+	if r := o.Runs[sid]; r != nil {
+		return r.Thread
+	}
+	return o.Doomed[sid].thread
+}
+
 // deletedRun has the ids that are needed to find the keys of a deleted run.
 type deletedRun struct {
 	thread event.ThreadID

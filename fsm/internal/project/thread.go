@@ -68,49 +68,43 @@ func headError(st *state.State, head event.RunID) error {
 }
 
 // readThread opens all runs of a thread at one moment, in order of creation. The caller closes them.
-func (rd *ProjectionReader) readThread(ctx context.Context, thread event.ThreadID) ([]*state.RunRead, error) {
+func (rd *ProjectionReader) readThread(ctx context.Context, thread event.ThreadID) (runs []*state.RunRead, err error) {
+	s := rd.state
+	var cache *state.Cache // a restore replaces it
+	var flushed uint64
+	var isCached bool
+	err = s.Locked(func() error {
+		var heads state.ThreadRuns
+		cache, flushed = s.Cache, s.Flushed
+		if heads, isCached = cache.ThreadRuns.Get(thread); isCached {
+			runs = s.OpenThread(thread, heads)
+		}
+		return nil
+	})
+	if err != nil || isCached {
+		return runs, err
+	}
 	// The runs are listed without the state's lock. Then, under the lock, the list is corrected with the changes that are only
 	// in memory (the overlays), and the runs are opened. That gives one moment only if no flush has ended in between.
-	flushed := rd.state.FlushedIndex()
-	listed := make(map[stored.StreamID]*stored.Run)
-	err := read.EachRun(ctx, rd.state, event.RunQuery{ThreadID: thread, Ascending: true}, func(r *stored.Run) bool {
+	var heads state.ThreadRuns
+	err = read.EachRun(ctx, s, event.RunQuery{ThreadID: thread, Ascending: true}, func(r *stored.Run) bool {
 		if r.Thread == thread {
-			listed[r.SID] = r
+			heads = append(heads, r)
 		}
 		return true
 	})
 	if err != nil {
 		return nil, err
 	}
-	rd.state.Mu.RLock()
-	defer rd.state.Mu.RUnlock()
-	if rd.state.Store == nil {
-		return nil, state.ErrClosed
-	}
-	if rd.state.Flushed != flushed {
-		return nil, state.ErrThreadChanged // a change since the listing may have left the overlays, so the caller tries again
-	}
-	// The oldest overlay comes first, so that newer changes win. A nil run was deleted.
-	overlays := rd.state.Overlays()
-	for i := len(overlays) - 1; i >= 0; i-- {
-		for sid, r := range overlays[i].Runs {
-			switch {
-			case r == nil:
-				delete(listed, sid)
-			case r.Thread == thread:
-				copied := *r // the active overlay's copy can change later
-				listed[sid] = &copied
-			}
+	err = s.Locked(func() error {
+		if s.Flushed != flushed || s.Cache != cache {
+			return state.ErrThreadChanged // a change since the listing may have left the overlays, so the caller tries again
 		}
-	}
-	runs := make([]*state.RunRead, 0, len(listed))
-	for _, r := range listed { // in any order: they are sorted below
-		runs = append(runs, rd.state.OpenRun(r))
-	}
-	slices.SortFunc(runs, byCreation)
-	// A read that pauses for the archive gives up its view of the store. The reads of a thread must do that together.
-	state.PauseTogether(runs...)
-	return runs, nil
+		cache.ThreadRuns.Put(thread, heads, heads.Size())
+		runs = s.OpenThread(thread, heads)
+		return nil
+	})
+	return runs, err
 }
 
 // threadBefore opens the runs of s's thread that were created before s. The caller closes them.

@@ -99,9 +99,29 @@ func TestThreadFoldIsTheFoldOfItsRuns(t *testing.T) {
 			if len(runs) > 0 && rapid.Bool().Draw(t, "head") {
 				head = rapid.SampledFrom(runs).Draw(t, "of")
 			}
+			checkHeads(t, m, runs)
 			checkThread(t, m, head)
 		}
 	})
+}
+
+// checkHeads compares the heads of the thread, which are cached together, with those of its single runs.
+func checkHeads(t *rapid.T, m *machinetest.Machine, want []event.RunID) {
+	runs, err := m.ReadThread(t.Context(), "t")
+	defer project.CloseAll(runs)
+	if err != nil || len(runs) != len(want) {
+		t.Fatalf("%d runs, want %v: %v", len(runs), want, err)
+	}
+	for i, id := range want {
+		alone, err := m.State.ReadRun(id)
+		if err != nil {
+			t.Fatal(err)
+		}
+		alone.Close()
+		if got := runs[i].Run; !slices.Equal(got.EncodeHead(), alone.Run.EncodeHead()) {
+			t.Fatalf("head %d\n got %+v\nwant %+v", i, got, alone.Run)
+		}
+	}
 }
 
 func checkThread(t *rapid.T, m *machinetest.Machine, head event.RunID) {

@@ -36,7 +36,7 @@ func EarlierDecisions(ctx context.Context, s *state.State, thread event.ThreadID
 
 // readEarlierDecisions sets the earlier decisions in v. Those of archived runs reach v later: see [ThreadSnapshot.want].
 func readEarlierDecisions(ctx context.Context, t *ThreadSnapshot, i *stored.Interrupt, v *event.Interrupt) error {
-	reopenings, err := reopeningsOf(ctx, t)
+	reopenings, err := reopeningsAfter(ctx, t, i.AskedBy)
 	if err != nil {
 		return err
 	}
@@ -50,10 +50,9 @@ func readEarlierDecisions(ctx context.Context, t *ThreadSnapshot, i *stored.Inte
 	}
 	var found []event.Ordinal // of the runs in v.EarlierDecisions
 	for _, r := range runs {
-		err := readResume(ctx, t, r, func(resume []byte) {
-			d, decides := event.DecisionsIn(resume)[i.ID]
+		err := readDecisionOn(ctx, t, r, i.ID, func(d event.Decision) {
 			// A run that was created before the asker's end can have decided on a former interrupt with the same id.
-			if isForFormer := i.FormerAsker != (stored.StreamID{}) && r.StartedAt < asker.EndedAt; !decides || isForFormer || !d.Fits(i.Asked) {
+			if isForFormer := i.FormerAsker != (stored.StreamID{}) && r.StartedAt < asker.EndedAt; isForFormer || !d.Fits(i.Asked) {
 				return
 			}
 			at, _ := slices.BinarySearch(found, r.Ordinal)
@@ -88,23 +87,32 @@ func earlierDecision(r *stored.Run, d event.Decision) event.EarlierDecision {
 	}
 }
 
-// readResume passes the input.resume of a run to use, now or when the archive has sent it.
-func readResume(ctx context.Context, t *ThreadSnapshot, r *stored.Run, use func(resume []byte)) error {
-	key := state.InterruptTextKey{Run: r.SID, Losses: t.head.Losses()} // no interrupt has the empty id
-	if cached, ok := t.cache.InterruptTexts.Get(key); ok {
-		use(cached.Raw)
-		return memory.Keep(ctx, len(cached.Raw))
+// readDecisionOn passes a run's decision on an interrupt to use, now or when the archive has sent it. If the run has none, it does
+// not call use. Each open interrupt asks each later run that has failed, so a run's decisions are parsed only once.
+func readDecisionOn(ctx context.Context, t *ThreadSnapshot, r *stored.Run, id string, use func(event.Decision)) error {
+	pick := func(decisions map[string]event.Decision) {
+		if d, decides := decisions[id]; decides {
+			use(d)
+		}
+	}
+	key := state.InterruptTextKey{Run: r.SID, Losses: t.head.Losses()}
+	if decisions, ok := t.cache.Decisions.Get(key); ok {
+		pick(decisions)
+		return memory.Keep(ctx, len(decisions[id].Payload))
 	}
 	return t.want(ctx, r.SID, 0, func(started []byte) {
-		resume := slices.Clone(event.ResumeOf(started))
-		t.cache.InterruptTexts.Put(key, state.InterruptText{Raw: resume}, cap(resume))
-		use(resume)
+		const decisionBytes = 256                       // about, without its texts
+		resume := slices.Clone(event.ResumeOf(started)) // otherwise the payloads keep their event in memory
+		decisions := event.DecisionsIn(resume)
+		t.cache.Decisions.Put(key, decisions, cap(resume)+decisionBytes*len(decisions))
+		pick(decisions)
 	})
 }
 
-// reopeningsOf returns the reopenings of all runs of a thread. It reads only the heads that the cache does not cover.
-func reopeningsOf(ctx context.Context, t *ThreadSnapshot) (*state.Reopenings, error) {
-	if t.reopened != nil {
+// reopeningsAfter returns the reopenings of a thread's runs, at least from the run asker on. It reads only the heads that the cache
+// does not cover. An open interrupt is usually in one of the newest runs, so its cost does not grow with the thread.
+func reopeningsAfter(ctx context.Context, t *ThreadSnapshot, asker stored.StreamID) (*state.Reopenings, error) {
+	if t.reopened != nil && reachesBack(t, t.reopened, asker) {
 		return t.reopened, nil
 	}
 	// Another reader can have seen a later moment, at which runs have ended that this snapshot has as open.
@@ -118,9 +126,12 @@ func reopeningsOf(ctx context.Context, t *ThreadSnapshot) (*state.Reopenings, er
 	}
 	known, ok := t.cache.Reopenings.Get(t.id)
 	if !ok || known.Losses != t.head.Losses() || known.Next > ended {
-		known = state.Reopenings{Losses: t.head.Losses(), Next: t.head.First}
+		known = state.Reopenings{Losses: t.head.Losses(), First: ended, Next: ended}
 	}
 	known, err := extendReopenings(ctx, t, known, ended)
+	if err == nil {
+		known, err = extendReopeningsBack(ctx, t, known, asker)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -145,4 +156,32 @@ func extendReopenings(ctx context.Context, t *ThreadSnapshot, known state.Reopen
 		}
 	}
 	return known, ctx.Err()
+}
+
+// extendReopeningsBack adds earlier positions, until the range has the run asker.
+func extendReopeningsBack(ctx context.Context, t *ThreadSnapshot, known state.Reopenings, asker stored.StreamID) (state.Reopenings, error) {
+	var earlier []*stored.Run
+	for !reachesBack(t, &known, asker) && ctx.Err() == nil {
+		known.First--
+		r, err := t.at(known.First)
+		if err != nil {
+			return known, err
+		}
+		if r == nil {
+			continue
+		}
+		if known.Oldest = r.SID; state.ReopensInterrupts(r) {
+			earlier = append(earlier, r)
+		}
+	}
+	if len(earlier) > 0 {
+		slices.Reverse(earlier)
+		known.Runs = append(earlier, known.Runs...)
+	}
+	return known, ctx.Err()
+}
+
+// reachesBack reports whether no run after asker comes before the range of some reopenings.
+func reachesBack(t *ThreadSnapshot, known *state.Reopenings, asker stored.StreamID) bool {
+	return known.First <= t.head.First || known.Oldest != (stored.StreamID{}) && !comesBefore(asker, known.Oldest, true)
 }

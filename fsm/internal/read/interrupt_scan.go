@@ -61,8 +61,9 @@ func threadInterrupts(s *state.State, thread event.ThreadID, wanted func(*stored
 		}
 		return err
 	})
-	sorted := slices.SortedFunc(maps.Values(all), state.CompareInterrupts)
-	return slices.DeleteFunc(sorted, func(i *stored.Interrupt) bool { return !wanted(i) }), err
+	list := slices.DeleteFunc(slices.Collect(maps.Values(all)), func(i *stored.Interrupt) bool { return !wanted(i) })
+	slices.SortFunc(list, state.CompareInterrupts)
+	return list, err
 }
 
 // pendingScan returns a function like [stored.ScanAllInterrupts] that yields only pending interrupts, from the cache if that is

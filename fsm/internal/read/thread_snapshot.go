@@ -29,7 +29,7 @@ type ThreadSnapshot struct {
 	positions  map[event.Ordinal]stored.Placed
 	interrupts map[stored.Fingerprint]*stored.Interrupt
 	isProven   bool              // see [ThreadSnapshot.proveInterrupts]
-	reopened   *state.Reopenings // see [reopeningsOf]
+	reopened   *state.Reopenings // see [reopeningsAfter]
 	open       []*stored.OpenRun // in order of creation
 	queued     []stored.StreamID // those of them that wait for the thread; thread.go lists them separately
 	timeOfDay  event.Time        // the time of the snapshot, which decides whether an interrupt has expired

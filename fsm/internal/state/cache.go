@@ -23,6 +23,7 @@ const (
 
 	cachedTerminalBytes  = 8 << 20
 	cachedInterruptBytes = 16 << 20
+	cachedThreadRunBytes = 32 << 20
 )
 
 // Cache contains flushed state that is also in Badger. If something is removed from the cache, it is read again. The
@@ -47,6 +48,10 @@ type Cache struct {
 	InterruptTexts *memory.Cache[InterruptTextKey, InterruptText]
 	// Reopenings has what each read of a thread with interrupts needs to know about its ended runs.
 	Reopenings *memory.Cache[event.ThreadID, Reopenings]
+	// Decisions has the decisions of those runs, by the ids of their interrupts. The key has no offset and no id.
+	Decisions *memory.Cache[InterruptTextKey, map[string]event.Decision]
+	// ThreadRuns has the heads in Badger of the threads whose projections were read last. It needs the state's lock.
+	ThreadRuns *memory.Cache[event.ThreadID, ThreadRuns]
 	// Pending has the interrupts that have no decision yet.
 	Pending PendingInterrupts
 
@@ -75,11 +80,13 @@ type InterruptText struct {
 	By  event.Creator
 }
 
-// Reopenings has the runs among the first ones of a thread that can have reopened an interrupt. A value never changes.
+// Reopenings has the runs at a range of positions in a thread that can have reopened an interrupt. A value never changes.
 type Reopenings struct {
-	Losses uint64        // see [stored.ThreadHead.Losses]
-	Next   event.Ordinal // the first position that it does not cover. All earlier runs have ended
-	Runs   []*stored.Run // see [ReopensInterrupts]. The oldest comes first
+	Losses uint64          // see [stored.ThreadHead.Losses]
+	First  event.Ordinal   // the first position that it covers
+	Oldest stored.StreamID // it covers all later runs before Next; zero if no run was read yet
+	Next   event.Ordinal   // the position after the range. All earlier runs have ended
+	Runs   []*stored.Run   // see [ReopensInterrupts]. The oldest comes first
 }
 
 func newCache() *Cache {
@@ -95,6 +102,8 @@ func newCache() *Cache {
 		Terminals:      memory.NewCache[stored.StreamID, []byte](cachedTerminalBytes),
 		InterruptTexts: memory.NewCache[InterruptTextKey, InterruptText](cachedInterruptBytes),
 		Reopenings:     memory.NewCache[event.ThreadID, Reopenings](cachedInterruptBytes),
+		Decisions:      memory.NewCache[InterruptTextKey, map[string]event.Decision](cachedInterruptBytes),
+		ThreadRuns:     memory.NewCache[event.ThreadID, ThreadRuns](cachedThreadRunBytes),
 	}
 	c.used = must(simplelru.NewLRU(cachedUsedRuns, func(_ stored.StreamID, ids *stored.HashSet[event.IDHash]) { c.usedIDs -= ids.Len() }))
 	c.producers = must(simplelru.NewLRU[stored.StreamID, map[event.ProducerID]*stored.Producer](cachedProducers, nil))

@@ -93,6 +93,7 @@ func (l *layers) Drop(names stored.NameIndex) {
 	for at, p := range o.Places {
 		l.Cache.positions.Add(at, p)
 	}
+	l.Cache.updateThreadRuns(o)
 	l.Cache.Pending.flushed(o) // updates the cached pending interrupts
 	// Live tails will read the flushed records next, so these stay in memory, except those of deleted ("doomed") logs.
 	for s, c := range o.Chunks {

@@ -2,6 +2,8 @@ package apitest
 
 import (
 	"fmt"
+	"strconv"
+	"strings"
 	"sync"
 	"testing"
 
@@ -35,6 +37,23 @@ func TestInterruptListsItsEarlierDecisions(t *testing.T) {
 	// A new interrupt with the id has no past.
 	h.must(200, "POST", "/v1/runs/again/events", turnIn("t", "", asking("Another?", "", "")))
 	h.has(h.get("/v1/threads/t"), "interrupts.0.earlierDecisions", "")
+}
+
+// A node reads a thread only back to the oldest interrupt that was asked for. Older ones must still get their own decisions.
+func TestOlderInterruptsKeepTheirEarlierDecisions(t *testing.T) {
+	t.Parallel()
+	h := start(t)
+	for _, id := range []string{"a", "b", "c"} {
+		asks := strings.Replace(asking("Refund?", "", ""), `"q"`, strconv.Quote(id), 1)
+		h.must(200, "POST", "/v1/runs/asks-"+id+"/events", turnIn("t", "", asks))
+		fails := strings.Replace(turnIn("t", approved, turnFails), `"q"`, strconv.Quote(id), 1)
+		h.must(200, "POST", "/v1/runs/pays-"+id+"/events", fails)
+	}
+	const decisions = "interrupts.#.earlierDecisions.#.runId"
+	h.has(h.get("/v1/interrupts?limit=1"), decisions, `[["pays-c"]]`)
+	h.must(200, "POST", "/v1/runs/again-a/events", strings.Replace(turnIn("t", approved, turnFails), `"q"`, `"a"`, 1))
+	h.has(h.get("/v1/interrupts"), decisions, `[["pays-c"],["pays-b"],["pays-a","again-a"]]`)
+	h.has(h.get("/v1/threads/t"), decisions, `[["pays-a","again-a"],["pays-b"],["pays-c"]]`)
 }
 
 func TestVerdictsOfPayloads(t *testing.T) {
