@@ -29,11 +29,13 @@ func OfRun(ctx context.Context, r Reader, run *event.Run, offset event.Offset, c
 	if err != nil {
 		return nil, err
 	}
-	pending, err := pendingInterrupts(ctx, r, run.ThreadID)
+	states, err := callStates(ctx, r, run.ThreadID, func(pending []event.Interrupt) map[string]export.CallState {
+		return calls.CallStates(transcript, pending)
+	})
 	if err != nil {
 		return nil, err
 	}
-	c := export.Conversation{Kind: "Run", ID: string(run.RunID), Messages: projection.History(transcript), Calls: calls.CallStates(transcript, pending)}
+	c := export.Conversation{Kind: "Run", ID: string(run.RunID), Messages: projection.History(transcript), Calls: states}
 	if offset == run.Tail && (isUnfinished(run) || run.Status == event.StatusWaiting && mayReadThread) {
 		end, err := (&endReader{Reader: r}).read(ctx, run)
 		if err != nil {
@@ -51,13 +53,15 @@ func OfThread(ctx context.Context, r Reader, thread event.ThreadID, head event.R
 	if err != nil {
 		return nil, err
 	}
-	pending, err := pendingInterrupts(ctx, r, thread)
+	transcript, tools := branch.Folds[0], branch.Folds[1]
+	states, err := callStates(ctx, r, thread, func(pending []event.Interrupt) map[string]export.CallState {
+		return projection.CallStates(transcript, tools, pending)
+	})
 	if err != nil {
 		return nil, err
 	}
-	transcript, tools := branch.Folds[0], branch.Folds[1]
 	c := export.Conversation{
-		Kind: "Thread", ID: string(thread), Messages: projection.History(transcript), Calls: projection.CallStates(transcript, tools, pending),
+		Kind: "Thread", ID: string(thread), Messages: projection.History(transcript), Calls: states,
 		Missing: branch.Missing, Deleted: branch.Deleted,
 	}
 	if c.Ends, err = turnEnds(ctx, r, &branch); err != nil {
@@ -136,6 +140,19 @@ func (r *endReader) read(ctx context.Context, head *event.Run) (export.TurnEnd, 
 
 func isUnfinished(run *event.Run) bool {
 	return run.Status == event.StatusFailed || run.Status == event.StatusLost || run.Status == event.StatusCancelled
+}
+
+// callStates returns the result of statesWith for the pending interrupts of a thread. These only say whether a waiting call is
+// closed, so they are not read if no call waits.
+func callStates(ctx context.Context, r Reader, thread event.ThreadID, statesWith func([]event.Interrupt) map[string]export.CallState) (map[string]export.CallState, error) {
+	states := statesWith(nil)
+	for _, state := range states {
+		if state.Outcome == event.CallWaiting {
+			pending, err := pendingInterrupts(ctx, r, thread)
+			return statesWith(pending), err
+		}
+	}
+	return states, nil
 }
 
 func pendingInterrupts(ctx context.Context, r Reader, thread event.ThreadID) (pending []event.Interrupt, err error) {
