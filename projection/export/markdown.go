@@ -168,7 +168,7 @@ func (d *document) text(text string, isMarkdown bool) {
 		d.block(text)
 	case !isMarkdown || !isSelfContained(text):
 		d.code(text)
-	case mayBeHeading.MatchString(text):
+	case mayHaveHeading(text):
 		d.block(blockQuote(text))
 	default:
 		d.block(text)

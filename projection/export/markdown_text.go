@@ -6,7 +6,8 @@ import (
 	"unicode"
 )
 
-// This file keeps the texts of a conversation from changing the structure of its Markdown document.
+// This file keeps the texts of a conversation from changing the structure of its Markdown document. A pattern without a fixed
+// beginning is slow on long texts, so it gets only those that have one of its characters.
 
 // codeSpan returns a name as inline code.
 func codeSpan(s string) string {
@@ -21,23 +22,39 @@ func codeSpan(s string) string {
 // otherLineEnds end a line for some parsers and editors, but not for CommonMark.
 const otherLineEnds = "\u2028\u2029"
 
-func isLineEnd(r rune) bool { return r == '\n' || strings.ContainsRune(otherLineEnds, r) }
+func isLineEnd(r rune) bool { return r == '\n' || r > unicode.MaxASCII && strings.ContainsRune(otherLineEnds, r) }
 
-// mayBeMarkup matches all that a parser can read as more than a paragraph of text: at the beginning of a line, and anywhere.
-var mayBeMarkup = regexp.MustCompile(`^([\s\p{Z}#>+=-]|\d+[.)](\s|$))|[\\*_~|<\[$` + "`" + `]|&#?\w+;`)
+var (
+	blockStart = regexp.MustCompile(`^([\s\p{Z}#>+=-]|\d+[.)](\s|$))`)
+	entity     = regexp.MustCompile(`&#?\w+;`)
+)
+
+// mayBeMarkup reports whether a parser can read a line as more than a paragraph of text.
+func mayBeMarkup(line string) bool {
+	return strings.ContainsAny(line, "\\*_~|<[$`") || blockStart.MatchString(line) || entity.MatchString(line)
+}
 
 // isPlain reports whether Markdown shows a text as it is. It would join the lines of a paragraph, so each must have only one.
 func isPlain(text string) bool {
 	for paragraph := range strings.SplitSeq(text, "\n\n") {
-		if strings.ContainsFunc(paragraph, isLineEnd) || mayBeMarkup.MatchString(paragraph) {
+		if strings.ContainsFunc(paragraph, isLineEnd) || mayBeMarkup(paragraph) {
 			return false
 		}
 	}
 	return true
 }
 
-// mayBeHeading matches the line of a heading, or its underline. It can also be in a code block, or be a rule.
-var mayBeHeading = regexp.MustCompile(`(?m)^ {0,3}(#{1,6}(\s|$)|(=+|-+)[ \t]*$)`)
+// headingLine matches the line of a heading, or its underline. It can also be in a code block, or be a rule.
+var headingLine = regexp.MustCompile(`^ {0,3}(#{1,6}(\s|$)|(=+|-+)[ \t]*$)`)
+
+func mayHaveHeading(text string) bool {
+	for line := range strings.SplitSeq(text, "\n") {
+		if headingLine.MatchString(line) {
+			return true
+		}
+	}
+	return false
+}
 
 // blockQuote returns self-contained Markdown as a block quote.
 func blockQuote(text string) string {
@@ -104,7 +121,9 @@ func isSelfContained(text string) bool {
 			// HTML in inline code is harmless, so the spans are cut out before the search for HTML. That is safe only while simple is
 			// true. After that, it is not certain what is code, and the whole line is searched.
 			outside := simpleSpan.ReplaceAllString(line, "\x00") // NUL marks inline code, because the text has no control characters
-			simple = simple && !mayHideSpan.MatchString(plainTarget.ReplaceAllString(outside, " "))
+			if simple && strings.ContainsAny(outside, "]\x00") {
+				simple = !mayHideSpan.MatchString(plainTarget.ReplaceAllString(outside, " "))
+			}
 			simple = simple && !strings.Contains(outside, "`") && !strings.Contains(line, "\\`") && !strings.Contains(line, "``")
 			if !simple {
 				outside = line
