@@ -22,7 +22,9 @@ func codeSpan(s string) string {
 // otherLineEnds end a line for some parsers and editors, but not for CommonMark.
 const otherLineEnds = "\u2028\u2029"
 
-func isLineEnd(r rune) bool { return r == '\n' || r > unicode.MaxASCII && strings.ContainsRune(otherLineEnds, r) }
+func isLineEnd(r rune) bool {
+	return r == '\n' || r > unicode.MaxASCII && strings.ContainsRune(otherLineEnds, r)
+}
 
 var (
 	blockStart = regexp.MustCompile(`^([\s\p{Z}#>+=-]|\d+[.)](\s|$))`)
