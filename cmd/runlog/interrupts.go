@@ -43,6 +43,10 @@ func (c *interruptsListCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	}
 	n := 0
 	q := event.InterruptQuery{Status: c.Status, ThreadID: c.Thread, Prefix: c.Prefix, Agent: c.Agent, Outcomes: true}
+	// Each page reads its threads for the outcomes, so pages are large. One interrupt beyond the maximum shows that there are more.
+	if q.Limit = event.MaxRunLimit; c.Max > 0 && c.Max < q.Limit {
+		q.Limit = c.Max + 1
+	}
 	for i, err := range cl.InterruptsWith(ctx, q, cli.Latest) {
 		if err != nil {
 			return err
