@@ -37,8 +37,8 @@ func (o *Overlay) DropRun(r *Run, kept bool) {
 	o.Doomed[r.SID] = deletedRun{r.Thread, r.Parent, r.Status, kept, EndedKey(r)}
 }
 
-// ThreadOf returns the thread of a run that the overlay has changed or deleted.
-func (o *Overlay) ThreadOf(sid StreamID) event.ThreadID {
+// ThreadOf returns the thread of a run that an overlay has changed or deleted.
+func ThreadOf(o *Overlay, sid StreamID) event.ThreadID {
 	if r := o.Runs[sid]; r != nil {
 		return r.Thread
 	}

@@ -66,7 +66,7 @@ func (s *State) OpenThread(thread event.ThreadID, flushed ThreadRuns) []*RunRead
 func (c *Cache) updateThreadRuns(o *stored.Overlay) {
 	updated := make(map[event.ThreadID]ThreadRuns)
 	for sid, r := range o.Runs { // in any order
-		thread := o.ThreadOf(sid)
+		thread := stored.ThreadOf(o, sid)
 		heads, isCached := updated[thread]
 		if !isCached {
 			heads, isCached = c.ThreadRuns.Get(thread)
