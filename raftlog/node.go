@@ -256,14 +256,6 @@ func (n *Node) startRaft() error {
 // AppliedLog returns the reader of the entries that this node has applied.
 func (n *Node) AppliedLog() *applied.Log { return n.applied }
 
-// commitIndex returns Raft's commit index, or 0 until the node is open.
-func (n *Node) commitIndex() uint64 {
-	if n.started() != nil {
-		return 0
-	}
-	return n.raft.CommitIndex()
-}
-
 // announce tells the followers that this node has committed the entry at index.
 func (n *Node) announce(index uint64) {
 	if n.early != nil {

@@ -145,7 +145,12 @@ func (n *Node) makeParts(changes *leaseChanges, ends *endReport) (loops []func(c
 //   - Matching lets a follower accept entries that follow a removed part of its log.
 //   - Heartbeats responds to heartbeats while Raft's main loop is busy.
 func wrapTransport(n *Node, full transport.Full, restored <-chan struct{}) raft.Transport {
-	n.early = transport.NewEarly(full, n.commitIndex)
+	n.early = transport.NewEarly(full, func() (commitIndex uint64) {
+		if n.started() != nil { // Raft may not exist yet
+			return 0
+		}
+		return n.raft.CommitIndex()
+	})
 	n.guard.Writing = n.early.Writing
 	sender := &snapshotSender{
 		Full: &transport.Filling{Full: n.early, Log: n.guard}, requests: n.requests, state: n.state, terms: n.terms, exports: &n.exports,

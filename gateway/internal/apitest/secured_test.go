@@ -230,3 +230,18 @@ func TestTransitionCountsEveryClient(t *testing.T) {
 		}
 	})
 }
+
+func TestATicketDoesNotLearnTheLeader(t *testing.T) {
+	t.Parallel()
+	root := event.NewAccessKey()
+	var h *harness
+	h = start(t, secured(root), func(cfg *gateway.Config) {
+		cfg.Addresses = func() (own, leader string) { return h.srv.Listener.Addr().String(), "leader:4437" }
+	})
+	for credential, want := range map[string]string{root.Text(): "leader:4437", ticketOf(t, root, `[{"may":["create"],"thread":"t"}]`): ""} {
+		r := h.must(201, "POST", "/v1/runs", `{"threadId":"t","onBusy":"interrupt"}`, "Authorization", "Bearer "+credential)
+		if got := r.header.Get("Runlog-Leader"); got != want {
+			t.Errorf("the leader is %q, want %q", got, want)
+		}
+	}
+}
