@@ -2911,6 +2911,7 @@ components:
     IdempotencyKey: {name: Idempotency-Key, in: header, description: Makes the request safe to repeat., schema: {$ref: "#/components/schemas/Id"}}
   headers:
     Token: {description: "An opaque token. A read with this value as minToken sees at least the state of this response, on any node.", schema: {type: string}}
+    Leader: {description: "The leader's advertised address. A follower sends it if the request has used the follower's advertised address, and no ticket.", schema: {type: string}}
     ETag: {schema: {type: string}}
     Count: {schema: {type: string, pattern: "^[0-9]+$"}}
   responses:
@@ -2918,6 +2919,7 @@ components:
       description: "The run. created tells whether this request, or an earlier attempt of it, created the run."
       headers:
         Runlog-Token: {$ref: "#/components/headers/Token"}
+        Runlog-Leader: {$ref: "#/components/headers/Leader"}
         Location: {schema: {type: string}}
       content:
         application/json:
