@@ -44,7 +44,7 @@ export async function measureChats({ log, host }, chats, seconds) {
   const from = first + chats * gapMs + 1000;
   const until = from + 1000 * seconds;
   /** @param {number} time */
-  const reach = (time) => new Promise((resolve) => setTimeout(resolve, time - now()));
+  const reach = (time) => new Promise((resolve) => setTimeout(resolve, Math.max(time - now(), 0)));
   /** @type {number[]} */ const delays = [];
 
   /** @param {number} begin */
