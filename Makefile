@@ -39,7 +39,7 @@ e2e: ## the second tier: long tests, real processes, faults, earlier versions, p
 	./scripts/e2e.sh $(PARTS)
 
 conformance: ## test runlog with published clients, suites and agents (needs Node and micromamba)
-	./conformance/run
+	./test/run
 
 race: ## the Go tests of the first two tiers with the race detector (PACKAGES=./raftlog)
 	./scripts/e2e.sh race
@@ -64,35 +64,35 @@ fuzz: ## fuzz each decoder for half a minute
 	./scripts/fuzz.sh 30s
 
 faults: ## cause faults in real nodes while clients use them, and make an operator's mistakes (FOR=5m SEED=0 STATE=2000)
-	go test -tags e2e,soak,nomsgpack ./internal/test/mistakes -count 1 -timeout 0 -parallel 4
-	go test -tags e2e,soak,nomsgpack ./internal/test/faults -count 1 -v -timeout 0 -faults.state $(or $(STATE),2000) -faults.for $(or $(FOR),5m) -faults.seed $(or $(SEED),0)
+	go test -tags e2e,soak,nomsgpack ./test/mistakes -count 1 -timeout 0 -parallel 4
+	go test -tags e2e,soak,nomsgpack ./test/faults -count 1 -v -timeout 0 -faults.state $(or $(STATE),2000) -faults.for $(or $(FOR),5m) -faults.seed $(or $(SEED),0)
 
 steps: ## test the rules of steps with all pairs of languages and more random programs (SEEDS=300)
-	STEPS_PAIRS=all STEPS_WAITS=all STEPS_SEEDS=$(or $(SEEDS),300) ./conformance/run steps
+	STEPS_PAIRS=all STEPS_WAITS=all STEPS_SEEDS=$(or $(SEEDS),300) ./test/run steps
 
 lives: ## play random lives of a chat in the app of the guide, with SQLite and Postgres (LIVES=300 FIRST=1)
-	conformance/install apps
-	LIVES=$(or $(LIVES),300) FIRST=$(or $(FIRST),1) node --experimental-vm-modules conformance/apps/life.test.js
+	test/install apps
+	LIVES=$(or $(LIVES),300) FIRST=$(or $(FIRST),1) node --experimental-vm-modules test/apps/life.test.js
 
 chats: ## play random chats with and without summaries (CHATS=5 FIRST=1)
-	conformance/install models
-	CHATS=$(or $(CHATS),5) FIRST=$(or $(FIRST),1) node conformance/models/summaries.test.js
+	test/install models
+	CHATS=$(or $(CHATS),5) FIRST=$(or $(FIRST),1) node test/models/summaries.test.js
 
 ##@ Test with other people's programs
 
 agents: ## kill the hosts of Claude Code, Codex, Gemini CLI, opencode and Qwen Code in each situation (AGENTS="claude codex")
-	AGENTS="$(AGENTS)" ./conformance/host/agents/run long
+	AGENTS="$(AGENTS)" ./test/host/agents/run long
 
 traces: ## test the traces of runs with the receiver of the OpenTelemetry Collector and with its SDKs (needs Node, and uv or python3)
-	./conformance/traces/run
+	./test/traces/run
 
 llama: ## test the durable fetch and the histories with the real llama-server (needs Node and micromamba)
-	./conformance/models/llama/run
+	./test/models/llama/run
 
 frameworks: frameworks-js frameworks-python ## test the adapters with the newest releases of their frameworks
 
 frameworks-js: ## only those in JavaScript (SUITES="js models")
-	conformance/unlocked $(SUITES)
+	test/unlocked $(SUITES)
 
 frameworks-python: ## only those in Python
 	python/check unlocked

@@ -3,7 +3,7 @@ package event
 // The tables below describe what the published AG-UI client accepts (npm @ag-ui/core 1.0.7: the validators behind
 // @ag-ui/core/schemas, and the compatibility step that @ag-ui/client runs before them). If a field is missing or has
 // the wrong form, the client stops reading the run. It ignores fields, messages and parts that it does not know.
-// conformance/agui compares these tables with the client, field by field.
+// test/agui compares these tables with the client, field by field.
 //
 // agui_validation.go checks events with these tables. It reports a flaw for what the client would reject, and copies the
 // fields that the state machine needs into the event's [Header].

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// conformance/agui/strict compares these rules with the published client, for every field of every event.
+// test/agui/strict compares these rules with the published client, for every field of every event.
 
 // If an AG-UI client would fail at something that can be corrected, it is corrected. All other bytes stay the same.
 func TestMended(t *testing.T) {

@@ -13,7 +13,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/test/tier"
-	"github.com/runlog/runlog/lease"
+	"github.com/runlog/runlog/raftlog/lease"
 )
 
 // dispatchWorld applies random commands to two machines. One keeps its memory and tells a lessor its changes. The other one

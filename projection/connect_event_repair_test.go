@@ -18,7 +18,7 @@ func list(events ...[][]byte) string {
 }
 
 // These are the kinds of corrections. Each line is an event for [expand]. With "-" it is only in the run, and with "+"
-// only the client gets it. The usual RUN_STARTED is not written. conformance/agui tests Joined with the published client.
+// only the client gets it. The usual RUN_STARTED is not written. test/agui tests Joined with the published client.
 func TestJoinedClientsGetEventsThatPairUp(t *testing.T) {
 	t.Parallel()
 	eachScript(t, "testdata/joined.txtar", func(t *testing.T, lines []string) {

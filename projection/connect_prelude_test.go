@@ -33,7 +33,7 @@ func takeAsClient(f Fold, raw []byte) {
 }
 
 // A joining client gets the prelude and then the rest of the run. The result is the same as for the whole run.
-// (conformance/agui tests this with the published client and its verifier.)
+// (test/agui tests this with the published client and its verifier.)
 func checkPrelude(t fataler, run []event.Record, cut int) {
 	joined := [2]Fold{New(KindTranscript), New(KindState)}
 	at := [2]Fold{foldAll(KindTranscript, run[:cut]), foldAll(KindState, run[:cut])}

@@ -22,7 +22,7 @@ func snapshotOf(messages ...string) Fold {
 	return foldRaw(`{"type":"MESSAGES_SNAPSHOT","messages":[` + strings.Join(messages, ",") + `]}`)
 }
 
-// Each archive in testdata/export has messages, one in each line, and what they become. conformance/export checks the
+// Each archive in testdata/export has messages, one in each line, and what they become. test/export checks the
 // same messages with the packages of the providers.
 func TestExport(t *testing.T) {
 	t.Parallel()

@@ -110,7 +110,7 @@ func TestCorpusUpToTheFirstTerminal(t *testing.T) {
 }
 
 // ownRun is a run of testdata/runs, or the runs of a thread of testdata/threads. Its client part contains the published
-// client's messages and state after each event. conformance/agui writes it ("npm run golden").
+// client's messages and state after each event. test/agui writes it ("npm run golden").
 type ownRun struct {
 	name    string
 	records []event.Record

@@ -20,7 +20,7 @@ import (
 )
 
 // Runs of one agent, three in a row as one thread. At the end of each run, the folds give the same
-// result as the client. testdata/corpus-threads.ndjson has hashes of these results, which conformance/agui writes ("npm
+// result as the client. testdata/corpus-threads.ndjson has hashes of these results, which test/agui writes ("npm
 // run golden").
 func TestThreadsOfTheCorpus(t *testing.T) {
 	t.Parallel()
@@ -76,7 +76,7 @@ func TestThreadsOfTheCorpus(t *testing.T) {
 	}
 }
 
-// digest gives the same hash as conformance/agui/digest.mjs.
+// digest gives the same hash as test/agui/digest.mjs.
 func digest(t testing.TB, raw []byte) string {
 	h := sha256.New()
 	digestValue(t, h, parseValue(t, raw))

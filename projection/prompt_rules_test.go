@@ -10,7 +10,7 @@ import (
 	"github.com/tidwall/gjson"
 )
 
-// requestRules has what each provider requires of the order and the content of messages. conformance/export checks their syntax.
+// requestRules has what each provider requires of the order and the content of messages. test/export checks their syntax.
 //
 // In an order, S is an instruction, U a message of the user, A a reply without calls, C one with calls, and R one or all of the
 // results. The orders for Chat Completions and Responses include the rules of the chat templates of Gemma, Mistral and Qwen.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/event"
-	"github.com/runlog/runlog/lease"
+	"github.com/runlog/runlog/raftlog/lease"
 )
 
 // A claim is the request of a host for ready runs. Only the leader knows which runs are ready. This file sends a claim from

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/event"
-	"github.com/runlog/runlog/lease"
+	"github.com/runlog/runlog/raftlog/lease"
 )
 
 // assigner serves claims, the requests of hosts for ready runs, while this node is the leader. The lessor, the leader's loop

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/event"
-	"github.com/runlog/runlog/lease"
+	"github.com/runlog/runlog/raftlog/lease"
 )
 
 // assignment is a command that the leader adds to an entry, so that a waiting claim gets runs that the entry creates. A claim

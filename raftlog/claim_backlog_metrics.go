@@ -10,7 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/runlog/runlog/event"
-	"github.com/runlog/runlog/lease"
+	"github.com/runlog/runlog/raftlog/lease"
 )
 
 // This file reports the backlog of each agent: its ready runs and its live hosts. Only the leader knows it. The leader exports

@@ -10,7 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/runlog/runlog/event"
-	"github.com/runlog/runlog/lease"
+	"github.com/runlog/runlog/raftlog/lease"
 )
 
 // lessor is the leader's loop that expires leases. Its core, a [lease.Lessor], makes the decisions, and has neither a clock nor

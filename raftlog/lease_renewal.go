@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/event"
-	"github.com/runlog/runlog/lease"
+	"github.com/runlog/runlog/raftlog/lease"
 	"github.com/runlog/runlog/raftlog/peer"
 )
 

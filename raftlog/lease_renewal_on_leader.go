@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/event"
-	"github.com/runlog/runlog/lease"
+	"github.com/runlog/runlog/raftlog/lease"
 )
 
 // This file is the leader's side of a renewal. The leader extends the lease in memory, and then lets a majority confirm that it

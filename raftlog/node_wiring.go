@@ -8,8 +8,8 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/runlog/runlog/event"
-	"github.com/runlog/runlog/lease"
 	"github.com/runlog/runlog/raftlog/failover"
+	"github.com/runlog/runlog/raftlog/lease"
 	"github.com/runlog/runlog/raftlog/peer"
 	"github.com/runlog/runlog/raftlog/transport"
 )

@@ -52,9 +52,9 @@ test_go() { # folder
   go test -C "$1" -tags e2e,nomsgpack -count 1 -timeout 30m .
 }
 
-lint_suite() { # a suite of conformance/run
-  conformance/install "$1"
-  npm run --prefix "conformance/$1" --silent --if-present lint
+lint_suite() { # a suite of test/run
+  test/install "$1"
+  npm run --prefix "test/$1" --silent --if-present lint
 }
 
 test_javascript() { # file
@@ -67,7 +67,7 @@ check_go_tests() { # file
   local folder
   folder=$(dirname "$1")
   [[ $1 != */testdata/* ]] || folder=${1%%/testdata/*}
-  [ "$folder" != docs ] || folder=internal/test/manual
+  [ "$folder" != docs ] || folder=test/manual
   if grep -qs '^//go:build [^|]*soak' "$1"; then
     no_test "$1" "make soak PACKAGES=./$folder"
   elif ! compgen -G "$folder/*_test.go" >/dev/null; then
@@ -78,14 +78,14 @@ check_go_tests() { # file
 plan_go() { # file
   plan lint_go "$(nearest "$1" '*.go')"
   case $1 in
-  conformance/archive/*) plan conformance/run archive ;;
-  docs/*) plan test_go internal/test/manual ;;
+  test/archive/*) plan test/run archive ;;
+  docs/*) plan test_go test/manual ;;
   *) plan test_go "$(nearest "$1" '*_test.go')" ;;
   esac
   # The tests of these packages cover the packages below them.
   [[ ! $1 =~ ^(fsm|gateway|raftlog|projection)/ || $1 = *_test.go ]] || plan test_go "${1%%/*}"
   [[ $1 != gateway/* || $1 = *_test.go ]] || plan test_go gateway/internal/apitest
-  plan go test ./internal/test/arch
+  plan go test ./test/arch
   [[ $1 = *_test.go || $1 = */testdata ]] || plan go build ./... # other packages can use a changed name
 }
 
@@ -94,13 +94,13 @@ plan_javascript() { # file, the suite that lints it
   name=$(basename "${1%%.*}") folder=$(basename "$(dirname "$1")")
   plan lint_suite "$2"
   [[ ! $2 =~ ^(host|models|tanstack)$ ]] || plan lint_suite js
-  tests=("conformance/$2"/{"$name","$folder"}.test.*js)
+  tests=("test/$2"/{"$name","$folder"}.test.*js)
   [ "$2" != js ] || tests+=(js/tests/{"$name","$folder"}.test.*js)
   if [ ${#tests[@]} = 0 ]; then
-    no_test "$1" "conformance/run $2"
+    no_test "$1" "test/run $2"
     case $1 in
     js/*) tests=(js/tests/steps.test.js) ;;
-    ui/*) tests=(conformance/page/host.test.js) ;;
+    gateway/ui/*) tests=(test/page/host.test.js) ;;
     *) return ;;
     esac
   fi
@@ -133,13 +133,13 @@ plan_declarations() { # file
   *.go | docs/openapi.* | docs/reference/*)
     plan go test ./gateway/internal/names
     plan go test ./cmd/runlog -run GeneratedPages
-    plan go test ./internal/test/manual
+    plan go test ./test/manual
     ;;
   js/*.js | js/*.ts)
-    plan test_javascript conformance/js/declarations.test.js
-    plan go test ./internal/test/manual
+    plan test_javascript test/js/declarations.test.js
+    plan go test ./test/manual
     ;;
-  python/src/*) plan go test ./internal/test/manual ;;
+  python/src/*) plan go test ./test/manual ;;
   esac
 }
 
@@ -151,19 +151,19 @@ plan_file() {
     check_go_tests "$1"
     ;;
   docs/openapi.*) plan go test ./gateway/internal/apitest -run OpenAPI ;;
-  *.md | docs/*) plan go test ./internal/test/manual ;;
+  *.md | docs/*) plan go test ./test/manual ;;
   python/requirements/*)
     plan python/check lint
     plan python/check "$(basename "$1" .txt)" pytest --quiet tests/core_tests/test_steps.py
-    plan go test ./internal/test/manual # the manual names the tested versions
+    plan go test ./test/manual # the manual names the tested versions
     ;;
   *.py | python/*.toml) plan_python "$1" ;;
-  ui/*) plan_javascript "$1" page ;;
+  gateway/ui/*) plan_javascript "$1" page ;;
   examples/recipes/*.js) plan_javascript "$1" models ;;
   js/* | package*.json | examples/research/*) plan_javascript "$1" js ;;
   .ci/run | scripts/suites.sh | scripts/check.sh)
     plan .ci/lint scripts
-    plan test_go internal/test/arch
+    plan test_go test/arch
     ;;
   .github/*)
     plan .ci/lint scripts
@@ -175,7 +175,7 @@ plan_file() {
     if grep -qs '^#!.*bash$' "$1"; then
       plan .ci/lint scripts
       no_test "$1" "the script"
-    elif [[ $1 = conformance/* && -f conformance/$suite/package.json ]]; then
+    elif [[ $1 = test/* && -f test/$suite/package.json ]]; then
       plan_javascript "$1" "$suite"
     else
       no_test "$1" .ci/run
@@ -190,7 +190,7 @@ base=$(git merge-base "${1:-main}" HEAD) || {
 }
 while IFS= read -r -d '' file; do
   plan_file "$file"
-  [[ ! $file =~ \.(m?js|jsx|tsx?)$ || $file = ui/libraries/* || ! -f $file ]] || to_format+=("$file")
+  [[ ! $file =~ \.(m?js|jsx|tsx?)$ || $file = gateway/ui/libraries/* || ! -f $file ]] || to_format+=("$file")
   plan_declarations "$file"
   # A narrow run skips these tests.
   [[ ! $file =~ \.(go|js)$ ]] || ! grep -qsE '(release\.Binary|tier\.Broad|needsRelease)\(' "$file" || no_test "$file" ".ci/run all"

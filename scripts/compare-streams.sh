@@ -34,7 +34,7 @@ stop() {
 trap 'stop; rm -rf "$work"' EXIT
 
 go build -o "$work/runlog" ./cmd/runlog
-[ -d conformance/durable/node_modules ] || (cd conformance/durable && npm ci --silent --no-audit --no-fund)
+[ -d test/durable/node_modules ] || (cd test/durable && npm ci --silent --no-audit --no-fund)
 results=$work/results.tsv
 : >"$results"
 
@@ -74,7 +74,7 @@ runlog() {
 
 reference() {
   mkfifo "$work/end"
-  node conformance/durable/reference.mjs "$work/data" <"$work/end" >"$work/ready" 2>"$work/node.log" &
+  node test/durable/reference.mjs "$work/data" <"$work/end" >"$work/ready" 2>"$work/node.log" &
   server=$!
   exec 9>"$work/end"
   await "$work/ready"

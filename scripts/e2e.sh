@@ -8,7 +8,7 @@
 #                the long tests. PACKAGES="./cmd/runlog" selects packages
 #   race         the same with the race detector. It runs only if it is named
 #   mutations    switches off one mechanism at a time, and checks that a test fails
-#   conformance  published clients, real agents, a browser and S3 servers. SUITES="js steps" selects suites of conformance/run
+#   conformance  published clients, real agents, a browser and S3 servers. SUITES="js steps" selects suites of test/run
 #   python       the Python package
 #
 # Needs Go, the git history, Node 26 or later, npm, micromamba, and uv or python3 with venv.
@@ -25,16 +25,16 @@ fi
 
 # The mutations and the S3 servers have their own parts.
 # shellcheck disable=SC2086 # one argument for each pattern
-packages() { go list -tags e2e ${PACKAGES:-./...} | grep -Ev '/(internal/test/mutation|conformance/archive)$'; }
+packages() { go list -tags e2e ${PACKAGES:-./...} | grep -Ev '/(test/mutation|test/archive)$'; }
 
 for part in "$@"; do
   case $part in
   go) packages | xargs go test -tags e2e,nomsgpack -count 1 -timeout 30m ;;
   race) packages | xargs scripts/race.sh -count 1 -timeout 90m ;;
-  mutations) go test -tags e2e,nomsgpack -count 1 -timeout 30m ./internal/test/mutation ;;
+  mutations) go test -tags e2e,nomsgpack -count 1 -timeout 30m ./test/mutation ;;
   conformance)
     # shellcheck disable=SC2086 # one argument for each suite
-    conformance/run ${SUITES:-}
+    test/run ${SUITES:-}
     ;;
   python) python/check ;;
   *)

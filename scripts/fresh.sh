@@ -22,7 +22,7 @@ fail() {
 
 all_targets() {
   git grep --untracked -lE "$seeded_go" -- '*_test.go' | sed 's|^|./|; s|/[^/]*$||' | sort -u
-  git grep --untracked -lE "$seeded_javascript" -- '*.test.js' '*.test.mjs' conformance/durable/suite.mjs
+  git grep --untracked -lE "$seeded_javascript" -- '*.test.js' '*.test.mjs' test/durable/suite.mjs
   git grep --untracked -lE "$seeded_python" -- 'python/tests/*/test_*.py'
 }
 
@@ -42,10 +42,10 @@ test_go() { # package
 }
 
 test_javascript() { # file
-  [[ $1 != conformance/* ]] || conformance/install "$(cut -d / -f 2 <<<"$1")"
+  [[ $1 != test/* ]] || test/install "$(cut -d / -f 2 <<<"$1")"
   cd "$(dirname "$1")"
   case $1 in
-  conformance/durable/*) go run . -only node -t 'Property-Based' ;;
+  test/durable/*) go run . -only node -t 'Property-Based' ;;
   *)
     STEPS_ONLY='seed|a kill after a write' \
       node --experimental-vm-modules --test --test-force-exit --test-reporter=spec "$(basename "$1")"

@@ -12,6 +12,6 @@ files=("${@:2}")
 if [ ${#files[@]} = 0 ]; then
   while IFS= read -r -d '' file; do
     [ ! -f "$file" ] || files+=("$file")
-  done < <(git ls-files -z --cached --others --exclude-standard '*.js' '*.mjs' '*.jsx' '*.ts' '*.tsx' ':!ui/libraries')
+  done < <(git ls-files -z --cached --others --exclude-standard '*.js' '*.mjs' '*.jsx' '*.ts' '*.tsx' ':!gateway/ui/libraries')
 fi
 npx --yes --prefer-offline prettier@3.10.3 --log-level warn "${1:?give --check or --write}" "${files[@]}"

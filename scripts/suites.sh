@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
-# The steps of .ci/run, which include the suites of conformance/run. To add a suite, add its row here.
+# The steps of .ci/run, which include the suites of test/run. To add a suite, add its row here.
 #
 #   scripts/suites.sh                      prints the steps of .ci/run all. With RUNLOG_BREADTH=narrow, those of .ci/run
 #   scripts/suites.sh group busy           prints those of a group. The end of .ci/run says when each group runs
-#   scripts/suites.sh conformance          prints those that are suites of conformance/run
+#   scripts/suites.sh conformance          prints those that are suites of test/run
 #   scripts/suites.sh budget go            prints the minutes of a step. Without a step, those of a whole run
 #   scripts/suites.sh needs agents page    prints what scripts/need.sh must find for some steps, beyond the usual tools
 set -euo pipefail

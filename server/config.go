@@ -11,7 +11,6 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/runlog/runlog/archive"
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/fsm"
@@ -23,6 +22,7 @@ import (
 	"github.com/runlog/runlog/internal/prices"
 	"github.com/runlog/runlog/raftlog"
 	"github.com/runlog/runlog/raftlog/datadir"
+	"github.com/runlog/runlog/server/archive"
 )
 
 // Member is a node with its addresses, as the other nodes reach it.

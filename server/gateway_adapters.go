@@ -5,13 +5,13 @@ import (
 	"slices"
 	"time"
 
-	"github.com/runlog/runlog/archive"
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/fsm"
 	"github.com/runlog/runlog/gateway"
 	"github.com/runlog/runlog/gateway/access"
 	"github.com/runlog/runlog/internal/openfiles"
 	"github.com/runlog/runlog/raftlog"
+	"github.com/runlog/runlog/server/archive"
 )
 
 // The gateway declares the interfaces that it needs. The adapters in this file implement them with the node's

@@ -4,11 +4,11 @@ import (
 	"context"
 	"io"
 
-	"github.com/runlog/runlog/archive"
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/fsm"
 	"github.com/runlog/runlog/gateway"
 	"github.com/runlog/runlog/raftlog"
+	"github.com/runlog/runlog/server/archive"
 )
 
 // cluster converts the node's view of the cluster to the types of the gateway, and copies the node's state.

@@ -13,7 +13,6 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/runlog/runlog/archive"
 	"github.com/runlog/runlog/fsm"
 	"github.com/runlog/runlog/gateway"
 	"github.com/runlog/runlog/gateway/streams"
@@ -22,6 +21,7 @@ import (
 	"github.com/runlog/runlog/raftlog"
 	"github.com/runlog/runlog/raftlog/damage"
 	"github.com/runlog/runlog/raftlog/telemetry"
+	"github.com/runlog/runlog/server/archive"
 	"github.com/runlog/runlog/server/tracing"
 )
 

@@ -15,7 +15,7 @@ import (
 	"github.com/runlog/runlog/internal/durable"
 	"github.com/runlog/runlog/internal/openfiles"
 	"github.com/runlog/runlog/raftlog"
-	"github.com/runlog/runlog/secure"
+	"github.com/runlog/runlog/server/secure"
 )
 
 // Security says who can use a node. The zero value allows everybody, and only on loopback addresses.

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/runlog/runlog/secure"
+	"github.com/runlog/runlog/server/secure"
 )
 
 // A node that was secure does not start without its folder, unless it was in transition before.

@@ -13,7 +13,7 @@ import (
 	"github.com/runlog/runlog/internal/test/await"
 )
 
-// conformance/steps has the rules for runs that a host gives back.
+// test/steps has the rules for runs that a host gives back.
 
 // ErrDiverged without ErrReleased says that the run has failed.
 func TestDivergedRunIsNotReportedAsFailedWhileItIsOpen(t *testing.T) {

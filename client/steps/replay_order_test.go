@@ -14,7 +14,7 @@ import (
 	"github.com/runlog/runlog/internal/test/tier"
 )
 
-// conformance/steps has the rules that all languages share. These tests need virtual time, or are only about Go.
+// test/steps has the rules that all languages share. These tests need virtual time, or are only about Go.
 
 func TestTimeWithoutAHostDoesNotCountForTheLimit(t *testing.T) {
 	tier.Long(t)

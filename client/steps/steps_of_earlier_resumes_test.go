@@ -14,7 +14,7 @@ import (
 	"github.com/runlog/runlog/internal/test/tier"
 )
 
-// conformance/steps has the rules for an interrupt that opens again. These tests are about what only Go has.
+// test/steps has the rules for an interrupt that opens again. These tests are about what only Go has.
 
 const (
 	payID    = "pay/1"

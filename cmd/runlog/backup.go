@@ -11,10 +11,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/runlog/runlog/archive/backup"
 	"github.com/runlog/runlog/cmd/runlog/internal/cli"
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/fsm/stored"
+	"github.com/runlog/runlog/server/archive/backup"
 )
 
 // backupCmd copies the cluster's state into a file, from a node or from the archive.

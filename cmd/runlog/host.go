@@ -16,12 +16,12 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/client"
+	"github.com/runlog/runlog/cmd/runlog/internal/acphost"
+	"github.com/runlog/runlog/cmd/runlog/internal/acphost/process"
 	"github.com/runlog/runlog/cmd/runlog/internal/cli"
 	"github.com/runlog/runlog/cmd/runlog/internal/logqueue"
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/gateway/request"
-	"github.com/runlog/runlog/host"
-	"github.com/runlog/runlog/host/process"
 	"github.com/runlog/runlog/internal/address"
 )
 
@@ -75,9 +75,9 @@ func (c *hostCmd) Run(ctx context.Context, t *cli.Terminal) error {
 			return err
 		}
 		defer finish()
-		return process.Work(ctx, host.Config{
+		return process.Work(ctx, acphost.Config{
 			Client: cl, Name: event.HolderID(c.Name), Agent: c.Agent, Prefix: prefix, Command: c.Command, Env: agentEnvironment(os.Environ(), access),
-			Interrupted: host.Interrupted(c.Interrupted), LeaseMs: c.LeaseMs, TakeoverMs: c.TakeoverMs, AcceptRuns: c.AcceptRuns,
+			Interrupted: acphost.Interrupted(c.Interrupted), LeaseMs: c.LeaseMs, TakeoverMs: c.TakeoverMs, AcceptRuns: c.AcceptRuns,
 			Workspace: c.workspace(), AgentLog: agentLog, Logger: log,
 		})
 	}
@@ -89,7 +89,7 @@ func (c *hostCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	// Standard output often is the same pipe as the log, so it gets a queue, too. The empty function ignores dropped lines.
 	stdout := logqueue.New(t.Out, func(io.Writer, uint64) {})
 	parent := process.Parent{
-		Name: host.InWorkspace(c.Name, c.workspace()), Prefix: prefix, Listen: c.Listen, Servers: c.Server, Client: cl, LockClient: lockClient,
+		Name: acphost.InWorkspace(c.Name, c.workspace()), Prefix: prefix, Listen: c.Listen, Servers: c.Server, Client: cl, LockClient: lockClient,
 		WorkerArgs: c.workerArgs, WorkerLog: stderr, Logger: log,
 		Ready: func(addr net.Addr, servers []string) {
 			fmt.Fprintf(stdout, "ready http://%s\n", addr)
@@ -128,11 +128,11 @@ func (c *hostCmd) complete() error {
 		return cli.UsageError(fmt.Sprintf("the agent cannot be started: %v", err))
 	}
 	c.Agent = cmp.Or(c.Agent, strings.TrimSuffix(filepath.Base(c.Command[0]), ".exe"))
-	if err := host.CheckAgent(c.Agent); err != nil {
+	if err := acphost.CheckAgent(c.Agent); err != nil {
 		return cli.UsageError(err.Error() + "; name it with --agent")
 	}
 	if c.Workspace != nil {
-		if err := host.CheckWorkspace(c.workspace()); err != nil {
+		if err := acphost.CheckWorkspace(c.workspace()); err != nil {
 			return cli.UsageError("--" + err.Error())
 		}
 	}

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/cmd/runlog/internal/cli"
-	"github.com/runlog/runlog/secure/pki"
+	"github.com/runlog/runlog/server/secure/pki"
 )
 
 // secureCmd has the commands that prepare a secure cluster.

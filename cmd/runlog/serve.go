@@ -15,8 +15,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/runlog/runlog/archive"
-	"github.com/runlog/runlog/archive/bucket"
 	"github.com/runlog/runlog/cmd/runlog/internal/cli"
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/fsm/stored"
@@ -24,8 +22,10 @@ import (
 	"github.com/runlog/runlog/gateway/web"
 	"github.com/runlog/runlog/internal/memory"
 	"github.com/runlog/runlog/internal/prices"
-	"github.com/runlog/runlog/secure"
 	"github.com/runlog/runlog/server"
+	"github.com/runlog/runlog/server/archive"
+	"github.com/runlog/runlog/server/archive/bucket"
+	"github.com/runlog/runlog/server/secure"
 )
 
 // serveCmd runs one node.

@@ -16,12 +16,12 @@ import (
 
 	"github.com/alecthomas/kong"
 
-	"github.com/runlog/runlog/archive/backup"
 	"github.com/runlog/runlog/cmd/runlog/internal/cli"
 	"github.com/runlog/runlog/fsm"
 	"github.com/runlog/runlog/fsm/stored"
 	"github.com/runlog/runlog/internal/dirlock"
 	"github.com/runlog/runlog/raftlog/offline"
+	"github.com/runlog/runlog/server/archive/backup"
 )
 
 // verifyCmd checks a stopped node's data, a backup, or an archive. For a data directory, it starts itself twice with the hidden flag

@@ -178,7 +178,7 @@ func law(run []event.Event, whole [3]string, cut int, wy way, r *rand.Rand, faul
 func source(seed uint64) *rand.Rand { return rand.New(rand.NewPCG(seed, 1)) }
 
 // TestAlignmentLaw: after a replay, the log is that of one host, for every cut of a generated run and every way to
-// replay it. internal/test/mutation shows that the laws of this file can fail.
+// replay it. test/mutation shows that the laws of this file can fail.
 func TestAlignmentLaw(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {

@@ -18,7 +18,7 @@ import (
 
 	"github.com/runlog/runlog/gateway/request"
 	"github.com/runlog/runlog/gateway/response"
-	"github.com/runlog/runlog/ui"
+	"github.com/runlog/runlog/gateway/ui"
 )
 
 // webUIPolicy limits what the web UI can load, and who can show it in a frame. The web UI shows text of agents, so even

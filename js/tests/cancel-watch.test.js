@@ -1,4 +1,4 @@
-// Cancels that wait for an agent without steps. conformance/steps has the rules for steps.
+// Cancels that wait for an agent without steps. test/steps has the rules for steps.
 import assert from "node:assert/strict";
 import { after, before, it } from "node:test";
 import { Runlog } from "../index.js";

@@ -1,4 +1,4 @@
-// What the package adds to the cluster's queues and claims. conformance/steps has the rules that hold in all languages.
+// What the package adds to the cluster's queues and claims. test/steps has the rules that hold in all languages.
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { once } from "node:events";

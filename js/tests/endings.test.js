@@ -1,4 +1,4 @@
-// What timeouts, errors and releases mean in JavaScript. conformance/steps has the rules that hold in all languages.
+// What timeouts, errors and releases mean in JavaScript. test/steps has the rules that hold in all languages.
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { once } from "node:events";

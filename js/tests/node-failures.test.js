@@ -1,4 +1,4 @@
-// What happens to the steps of a host when a node dies. conformance/steps has the deaths of hosts.
+// What happens to the steps of a host when a node dies. test/steps has the deaths of hosts.
 import assert from "node:assert/strict";
 import { after, before, it } from "node:test";
 import { runlog } from "../index.js";

@@ -1,4 +1,4 @@
-// Responses that are not from runlog. The node and the proxy are mocks. conformance/proxies has real ones.
+// Responses that are not from runlog. The node and the proxy are mocks. test/proxies has real ones.
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { createServer } from "node:http";

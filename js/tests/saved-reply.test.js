@@ -1,4 +1,4 @@
-// Which branches `answerOf` reads. conformance/js/route.test.js tests its results with the AI SDK.
+// Which branches `answerOf` reads. test/js/route.test.js tests its results with the AI SDK.
 import assert from "node:assert/strict";
 import { after, before, it } from "node:test";
 import { answerOf } from "../ai-sdk.js";

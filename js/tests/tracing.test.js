@@ -1,4 +1,4 @@
-// The ids of spans, and the header. conformance/traces has the tests with OpenTelemetry itself.
+// The ids of spans, and the header. test/traces has the tests with OpenTelemetry itself.
 import assert from "node:assert/strict";
 import { AsyncLocalStorage } from "node:async_hooks";
 import { after, it } from "node:test";

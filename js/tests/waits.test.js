@@ -1,4 +1,4 @@
-// What the package adds to steps that wait. conformance/steps has the rules that hold in all languages.
+// What the package adds to steps that wait. test/steps has the rules that hold in all languages.
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 import { StepFailed, runlog } from "../index.js";

@@ -112,10 +112,10 @@ func (r *release) addLibraries(ctx context.Context, p platform, libraries map[st
 	}
 }
 
-// addPageLibraries adds the npm packages of the web UI, which the binary embeds. conformance/page/vendor.js copies them from npm
-// to ui/libraries, so the lock file in conformance/page has their versions.
+// addPageLibraries adds the npm packages of the web UI, which the binary embeds. test/page/vendor.js copies them from npm
+// to gateway/ui/libraries, so the lock file in test/page has their versions.
 func (r *release) addPageLibraries(libraries map[string]*library) error {
-	text, err := os.ReadFile(filepath.Join(r.Source, "conformance", "page", "package-lock.json"))
+	text, err := os.ReadFile(filepath.Join(r.Source, "test", "page", "package-lock.json"))
 	if err != nil {
 		return err
 	}
@@ -125,7 +125,7 @@ func (r *release) addPageLibraries(libraries map[string]*library) error {
 	if err := json.Unmarshal(text, &lock); err != nil {
 		return fmt.Errorf("read the versions of the page's libraries: %w", err)
 	}
-	root := filepath.Join(r.Source, "ui", "libraries")
+	root := filepath.Join(r.Source, "gateway", "ui", "libraries")
 	folders, err := os.ReadDir(root)
 	if err != nil {
 		return err
@@ -136,9 +136,9 @@ func (r *release) addPageLibraries(libraries map[string]*library) error {
 		}
 		version := lock.Packages["node_modules/"+folder.Name()].Version
 		if version == "" {
-			return fmt.Errorf("conformance/page/package-lock.json has no version of %s", folder.Name())
+			return fmt.Errorf("test/page/package-lock.json has no version of %s", folder.Name())
 		}
-		l := &library{name: "ui/libraries/" + folder.Name() + " v" + version, texts: map[string]bool{}}
+		l := &library{name: "gateway/ui/libraries/" + folder.Name() + " v" + version, texts: map[string]bool{}}
 		if err := l.read(filepath.Join(root, folder.Name())); err != nil {
 			return err
 		}

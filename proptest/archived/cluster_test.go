@@ -10,13 +10,13 @@ import (
 	"testing"
 	"time"
 
-	"github.com/runlog/runlog/archive"
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/test/await"
 	"github.com/runlog/runlog/internal/test/faultybucket"
 	"github.com/runlog/runlog/internal/test/testcluster"
 	"github.com/runlog/runlog/raftlog"
 	"github.com/runlog/runlog/server"
+	"github.com/runlog/runlog/server/archive"
 )
 
 // cluster is three nodes and a client of their HTTP API.

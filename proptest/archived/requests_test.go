@@ -10,10 +10,10 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/runlog/runlog/archive"
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/test/await"
 	"github.com/runlog/runlog/internal/test/faultybucket"
+	"github.com/runlog/runlog/server/archive"
 )
 
 // Each read of the bucket costs money and tens of milliseconds. The runs of this test are in ten packs.

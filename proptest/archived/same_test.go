@@ -16,10 +16,10 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/runlog/runlog/archive"
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/test/faultybucket"
 	"github.com/runlog/runlog/internal/test/tier"
+	"github.com/runlog/runlog/server/archive"
 )
 
 var (

@@ -1,4 +1,4 @@
-"""Plays the threads of conformance/models/attachments.json with the client of OpenAI.
+"""Plays the threads of test/models/attachments.json with the client of OpenAI.
 
 In each turn, the user `send`s some images, and the first request must have those of `prompt`. The provider rejects the
 image BAAD. With `error`, it refuses every request without the image LOGO. With `fallback`, the agent then asks with
@@ -16,7 +16,7 @@ import httpx
 
 from stage import Stage, user_input
 
-CASES = json.loads((Path(__file__).parents[2] / "conformance/models/attachments.json").read_text())
+CASES = json.loads((Path(__file__).parents[2] / "test/models/attachments.json").read_text())
 
 
 def with_images(names: str) -> Any:

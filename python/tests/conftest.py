@@ -57,7 +57,7 @@ def priced_cluster(binary: str, tmp_path_factory: pytest.TempPathFactory) -> Ite
 @pytest.fixture(scope="session")
 def mock_url() -> Iterator[str]:
     """The mock of the providers, which the tests of the JavaScript package use, too."""
-    command = ["node", REPOSITORY / "conformance/models/mock.js"]
+    command = ["node", REPOSITORY / "test/models/mock.js"]
     with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as mock:
         yield mock.stdout.readline().strip()  # it ends when its input closes
 

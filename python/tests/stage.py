@@ -26,8 +26,8 @@ CANCELLED = '{"status":"interrupted","reason":"cancelled"}'
 NOT_ANSWERED = '{"status":"interrupted","reason":"not_answered"}'
 WARNING = "\nIt may have taken effect all the same: check before making it again."
 DAY = 86_400
-TWO_INTERRUPTS = json.loads((TESTS / "../../conformance/two-interrupts.json").read_text())
-ANSWERS = [(row["payload"], row["means"]) for row in json.loads((TESTS / "../../conformance/answers.json").read_text())]
+TWO_INTERRUPTS = json.loads((TESTS / "../../test/two-interrupts.json").read_text())
+ANSWERS = [(row["payload"], row["means"]) for row in json.loads((TESTS / "../../test/answers.json").read_text())]
 
 _SLOW_IMPORTS = ("agents", "anthropic", "google.adk.runners", "google.genai", "httpx", "langgraph.prebuilt", "openai")
 

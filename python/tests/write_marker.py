@@ -1,4 +1,4 @@
-"""Lets a model reply with a marker, through one adapter. conformance/js/erase.test.js then erases it.
+"""Lets a model reply with a marker, through one adapter. test/js/erase.test.js then erases it.
 
 Usage: write_marker.py ADAPTER URL THREAD MARKER.
 """

@@ -20,8 +20,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/runlog/runlog/secure"
-	"github.com/runlog/runlog/secure/pki"
+	"github.com/runlog/runlog/server/secure"
+	"github.com/runlog/runlog/server/secure/pki"
 )
 
 // createPKI creates or renews the folders of n1 and n2 below dir.

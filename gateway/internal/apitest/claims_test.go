@@ -11,8 +11,8 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/gateway"
-	"github.com/runlog/runlog/lease"
 	"github.com/runlog/runlog/raftlog"
+	"github.com/runlog/runlog/raftlog/lease"
 )
 
 // Take stands for a leader that was just elected. It never waits.

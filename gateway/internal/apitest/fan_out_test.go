@@ -21,8 +21,8 @@ import (
 	"github.com/runlog/runlog/gateway/tail"
 	"github.com/runlog/runlog/internal/test/await"
 	"github.com/runlog/runlog/internal/test/tier"
-	"github.com/runlog/runlog/secure"
-	"github.com/runlog/runlog/secure/pki"
+	"github.com/runlog/runlog/server/secure"
+	"github.com/runlog/runlog/server/secure/pki"
 )
 
 // plainAndTLS runs a test with plain connections, and with those of a secure node.

@@ -21,7 +21,7 @@ import (
 	"github.com/runlog/runlog/gateway/request"
 	"github.com/runlog/runlog/internal/test/await"
 	"github.com/runlog/runlog/internal/test/pipes"
-	"github.com/runlog/runlog/secure"
+	"github.com/runlog/runlog/server/secure"
 )
 
 // harness is a gateway with a [testNode]. It listens on a real socket and has the settings of the real HTTP server.

@@ -50,7 +50,7 @@ func TestListOfInterrupts(t *testing.T) {
 func TestInterruptExpectsAnApproval(t *testing.T) {
 	t.Parallel()
 	h := start(t)
-	table, err := os.ReadFile("../../../conformance/answers.json")
+	table, err := os.ReadFile("../../../test/answers.json")
 	if err != nil {
 		t.Fatal(err)
 	}

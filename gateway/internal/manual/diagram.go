@@ -10,7 +10,7 @@ import (
 )
 
 // diagrams has a drawing of each Mermaid block in the pages. Its name is the beginning of the SHA-256 of that block, so
-// a changed block never shows its old drawing. Mermaid needs a browser, so conformance/page/diagrams.js draws them.
+// a changed block never shows its old drawing. Mermaid needs a browser, so test/page/diagrams.js draws them.
 //
 //go:embed diagrams
 var diagrams embed.FS
@@ -20,7 +20,7 @@ func diagram(code string) (string, error) {
 	sum := sha256.Sum256([]byte(code))
 	svg, err := diagrams.ReadFile(fmt.Sprintf("diagrams/%x.svg", sum[:6]))
 	if err != nil {
-		return "", fmt.Errorf(`a diagram has changed, so run "npm run diagrams" in conformance/page: %w`, err)
+		return "", fmt.Errorf(`a diagram has changed, so run "npm run diagrams" in test/page: %w`, err)
 	}
 	return fmt.Sprintf("<figure class=\"diagram\" tabindex=\"0\">%s</figure>\n", svg), nil
 }

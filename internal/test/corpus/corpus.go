@@ -1,7 +1,7 @@
 // Package corpus has the runs with which tests check events, projections and the archive. There are three kinds:
 //
 //   - ag-ui-golden.ndjson has short runs that were written for the corners of AG-UI.
-//   - generated-runs.ndjson has random runs, some with the habits of real agents. "npm run golden" in conformance/agui writes it.
+//   - generated-runs.ndjson has random runs, some with the habits of real agents. "npm run golden" in test/agui writes it.
 //   - real-runs.ndjson has recorded runs of real agents. It is not a part of the project. The tests use it if the variable
 //     RUNLOG_CORPUS names its folder.
 //

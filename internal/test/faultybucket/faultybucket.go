@@ -16,8 +16,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/runlog/runlog/archive/bucket"
 	"github.com/runlog/runlog/internal/sleep"
+	"github.com/runlog/runlog/server/archive/bucket"
 )
 
 // ErrInjected is the error of the faults in this package.

@@ -9,8 +9,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/runlog/runlog/archive/bucket"
 	"github.com/runlog/runlog/internal/test/storesuite"
+	"github.com/runlog/runlog/server/archive/bucket"
 )
 
 func TestStore(t *testing.T) { storesuite.Run(t, New()) }

@@ -1,4 +1,4 @@
-// Package release gives tests the last release. scripts/releases.sh has the table of all releases, and conformance/stored their data.
+// Package release gives tests the last release. scripts/releases.sh has the table of all releases, and test/stored their data.
 package release
 
 import (

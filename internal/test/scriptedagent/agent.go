@@ -13,7 +13,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/runlog/runlog/host/jsonrpc"
+	"github.com/runlog/runlog/internal/jsonrpc"
 	"github.com/runlog/runlog/internal/rawjson"
 )
 

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/runlog/runlog/host/jsonrpc"
+	"github.com/runlog/runlog/internal/jsonrpc"
 	"github.com/runlog/runlog/internal/test/pipes"
 )
 

@@ -16,7 +16,7 @@ import (
 	"testing/iotest"
 	"time"
 
-	"github.com/runlog/runlog/archive/bucket"
+	"github.com/runlog/runlog/server/archive/bucket"
 )
 
 // Run runs the tests in folders of an empty store.

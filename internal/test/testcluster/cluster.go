@@ -11,13 +11,13 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/runlog/runlog/archive"
 	"github.com/runlog/runlog/fsm"
 	"github.com/runlog/runlog/internal/test/fabric"
 	"github.com/runlog/runlog/internal/test/pipes"
 	"github.com/runlog/runlog/internal/test/tier"
 	"github.com/runlog/runlog/raftlog"
 	"github.com/runlog/runlog/server"
+	"github.com/runlog/runlog/server/archive"
 )
 
 // Node is one member: its Raft node, its state and its archive.

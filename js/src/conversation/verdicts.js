@@ -1,5 +1,5 @@
 // Reads what a decision says about the tool call that its interrupt asks to approve. All adapters use this one table,
-// and so do the Python package and the node. conformance/answers.json has examples.
+// and so do the Python package and the node. test/answers.json has examples.
 import { RunlogError } from "../errors.js";
 import { canonicalJson, isObject } from "../json.js";
 

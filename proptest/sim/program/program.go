@@ -52,7 +52,7 @@ const (
 	Declined = "declined"
 )
 
-// Instruction has the JSON of conformance/steps/program.js.
+// Instruction has the JSON of test/steps/program.js.
 type Instruction struct {
 	Op Op `json:"op"`
 	// Label names the instruction. No other instruction or job of its generator has it.

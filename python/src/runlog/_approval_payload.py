@@ -1,6 +1,6 @@
 """Reads whether the payload of a decision approves or denies a tool call. All adapters use this one rule.
 
-conformance/answers.json has the table that the node and the other packages follow, too.
+test/answers.json has the table that the node and the other packages follow, too.
 """
 
 from collections.abc import Iterator

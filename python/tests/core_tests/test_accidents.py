@@ -1,4 +1,4 @@
-"""User code that exits, hangs, catches everything or uses threads. conformance/steps has the rules of all languages."""
+"""User code that exits, hangs, catches everything or uses threads. test/steps has the rules of all languages."""
 
 import argparse
 import asyncio

@@ -1,4 +1,4 @@
-"""A cancel ends the `await` of a thread, but not its work. conformance/steps has the rules for all languages."""
+"""A cancel ends the `await` of a thread, but not its work. test/steps has the rules for all languages."""
 
 import asyncio
 import threading

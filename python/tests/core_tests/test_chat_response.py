@@ -1,4 +1,4 @@
-"""`chat_response` compares a posted list with its thread. conformance/apps tests it with AG-UI's own client."""
+"""`chat_response` compares a posted list with its thread. test/apps tests it with AG-UI's own client."""
 
 import asyncio
 import itertools

@@ -1,4 +1,4 @@
-"""What happens to a run when its host is stopped or cancelled. conformance/steps has the rules of all languages."""
+"""What happens to a run when its host is stopped or cancelled. test/steps has the rules of all languages."""
 
 import asyncio
 import signal

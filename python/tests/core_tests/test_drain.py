@@ -1,4 +1,4 @@
-"""A drain in Python's tasks and threads. conformance/steps has the rules of all languages."""
+"""A drain in Python's tasks and threads. test/steps has the rules of all languages."""
 
 import asyncio
 from typing import Any

@@ -1,4 +1,4 @@
-"""Runs that wait: `ask`, `serve` and `follow`. conformance/steps has the rules of all languages."""
+"""Runs that wait: `ask`, `serve` and `follow`. test/steps has the rules of all languages."""
 
 import asyncio
 import contextlib

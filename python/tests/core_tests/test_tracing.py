@@ -1,4 +1,4 @@
-"""The ids of spans, and the header. conformance/traces has the tests with a collector."""
+"""The ids of spans, and the header. test/traces has the tests with a collector."""
 
 from opentelemetry import trace
 

@@ -1,4 +1,4 @@
-"""What is special to Python in sleep, inbox, call and retry. conformance/steps has the rules of all languages."""
+"""What is special to Python in sleep, inbox, call and retry. test/steps has the rules of all languages."""
 
 import asyncio
 import contextlib
@@ -118,7 +118,7 @@ async def test_an_inbox_that_loses_a_race_has_taken_nothing(stage: Stage) -> Non
 
 
 async def test_1000_calls_share_their_requests_and_need_no_host(stage: Stage) -> None:
-    """conformance/steps also lets 1,000 children run."""
+    """test/steps also lets 1,000 children run."""
     posts: list[str] = []
 
     async def agent(run: runlog.Run) -> None:

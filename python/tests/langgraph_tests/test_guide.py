@@ -1,4 +1,4 @@
-"""The code of the guide, with LangChain's real clients of the providers. conformance/models/mock.js serves them."""
+"""The code of the guide, with LangChain's real clients of the providers. test/models/mock.js serves them."""
 
 import asyncio
 import os
@@ -96,7 +96,7 @@ class Mock:
 def mock(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> Iterator[Mock]:
     pytest.importorskip(f"langchain_{PROVIDERS[request.param]['model_provider']}")
     monkeypatch.setenv("PROVIDER", request.param)
-    command = ["node", REPOSITORY / "conformance/models/mock.js"]
+    command = ["node", REPOSITORY / "test/models/mock.js"]
     with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as process:
         yield Mock(process.stdout.readline().strip(), monkeypatch)  # it ends when its input closes
 

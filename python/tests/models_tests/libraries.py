@@ -142,7 +142,7 @@ class Providers:
         self._url, self._models = url, []
 
     def model(self, *turns: dict[str, Any], faults: Sequence[Any] = (), durable: bool = True, **options: Any) -> Model:
-        """conformance/models/mock.js describes turns and faults. The options are those of the transport."""
+        """test/models/mock.js describes turns and faults. The options are those of the transport."""
         name, script = uuid.uuid4().hex, {"faults": [*faults]} | ({"turns": turns} if turns else {})
         _control.put(f"{self._url}/scripts/{name}", json=script).raise_for_status()
 

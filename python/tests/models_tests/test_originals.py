@@ -14,7 +14,7 @@ from callers_scope import callers_tool
 from runlog.models import history_for
 from stage import Stage, user_input
 
-CASES = json.loads((Path(__file__).parents[3] / "conformance/models/originals.json").read_text())
+CASES = json.loads((Path(__file__).parents[3] / "test/models/originals.json").read_text())
 MEMBERS = {"openai": "messages", "responses": "input", "anthropic": "messages", "gemini": "contents"}
 CALLS = [call("charge", euros=5) | {"id": "functions.charge:{n}"}, call("charge", euros=7) | {"id": "é" * 600 + "{n}"}]
 

@@ -18,7 +18,7 @@ from runlog.models import ModelError, transport_for
 from stage import DAY, TESTS, Stage, expire_timeouts, until
 
 LONG = {"text": "Answer {n}, which is long enough"}
-UNUSUAL = json.loads((TESTS / "../../conformance/models/unusual.json").read_text())
+UNUSUAL = json.loads((TESTS / "../../test/models/unusual.json").read_text())
 each_format = pytest.mark.parametrize("format", FORMATS)
 
 

@@ -1,4 +1,4 @@
-"""Tools that are not durable. conformance/models/plain-tools.test.js describes the cases."""
+"""Tools that are not durable. test/models/plain-tools.test.js describes the cases."""
 
 import asyncio
 import itertools
@@ -17,7 +17,7 @@ from cluster import REPOSITORY
 from runlog.models import bind_to_run, durable_tool, history_for, transport_for
 from stage import Stage, resume_input
 
-CASES = json.loads((REPOSITORY / "conformance/models/plain-tools.json").read_text())
+CASES = json.loads((REPOSITORY / "test/models/plain-tools.json").read_text())
 CONVERSATIONS = [
     pytest.param(case, format, id=f"{name}-{format}")
     for name, case in CASES["conversations"].items()

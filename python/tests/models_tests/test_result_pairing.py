@@ -1,4 +1,4 @@
-"""Which call gets the result of a tool. conformance/models/pairing.test.js describes the cases."""
+"""Which call gets the result of a tool. test/models/pairing.test.js describes the cases."""
 
 import json
 from pathlib import Path
@@ -14,7 +14,7 @@ from callers_scope import CallersTransport, callers_tool
 from runlog.models import leave_calls_open
 from stage import Stage
 
-CASES = json.loads((Path(__file__).parents[3] / "conformance/models/pairing.json").read_text())
+CASES = json.loads((Path(__file__).parents[3] / "test/models/pairing.json").read_text())
 
 
 def refunds(providers: Providers, calls: Any = ({"order": "A"}, {"order": "B"})) -> Model:

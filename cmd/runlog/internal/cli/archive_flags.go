@@ -6,9 +6,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/runlog/runlog/archive/backup"
-	"github.com/runlog/runlog/archive/bucket"
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/server/archive/backup"
+	"github.com/runlog/runlog/server/archive/bucket"
 )
 
 // ArchiveAccess has the flags of every command that opens an archive. Each command has its own flag for the URL.

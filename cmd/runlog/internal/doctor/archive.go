@@ -7,9 +7,9 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/runlog/runlog/archive/bucket"
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/server/archive/bucket"
 )
 
 // This file checks the archive: whether this machine reaches the bucket, and what the cluster reports about it. The bucket has packs,

@@ -8,11 +8,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/runlog/runlog/archive/bucket"
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/test/faultybucket"
 	"github.com/runlog/runlog/internal/test/mocknode"
+	"github.com/runlog/runlog/server/archive/bucket"
 )
 
 func TestArchive(t *testing.T) {

@@ -15,8 +15,8 @@ import (
 	"github.com/runlog/runlog/internal/diskspace"
 	"github.com/runlog/runlog/internal/openfiles"
 	"github.com/runlog/runlog/raftlog/datadir"
-	"github.com/runlog/runlog/secure"
 	"github.com/runlog/runlog/server"
+	"github.com/runlog/runlog/server/secure"
 )
 
 // Examination collects findings about a node and its cluster.

@@ -15,7 +15,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/runlog/runlog/archive"
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/internal/test/await"
 	"github.com/runlog/runlog/internal/test/faultybucket"
@@ -23,6 +22,7 @@ import (
 	"github.com/runlog/runlog/internal/test/testcluster"
 	"github.com/runlog/runlog/raftlog"
 	"github.com/runlog/runlog/server"
+	"github.com/runlog/runlog/server/archive"
 )
 
 // cluster is three nodes with real files and a bucket, in virtual time.

@@ -1,6 +1,0 @@
-// Command agent is the scripted agent as a separate program. The tests in conformance/host use it.
-package main
-
-import "github.com/runlog/runlog/internal/test/scriptedagent"
-
-func main() { scriptedagent.Main() }
