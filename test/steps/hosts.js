@@ -47,7 +47,10 @@ export function buildHosts(dir, languages) {
  * @param {string} root
  * @returns {Command}
  */
-export const strictHost = (root) => ({ ...inPython(root, "strict.py"), args: [join(repository, hosts, "strict.py")] });
+export const strictHost = (root) => ({
+  ...inPython(root, "strict.py"),
+  args: [join(repository, hostsIn(repository), "strict.py")],
+});
 
 /**
  * @param {string} root
