@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/runlog/runlog/event/scan"
+	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
 // binaryPartUpgrader converts the attachments of one message. Clients before AG-UI 1.0 send an attachment as a part of type
@@ -18,8 +19,8 @@ type binaryPartUpgrader struct {
 // upgrade returns a binary part in the current form, or nil if the attachment is already there in that form. For other
 // parts, and for a part with neither data nor a URL, isBinary is false.
 func (a *binaryPartUpgrader) upgrade(part []byte) (upgraded []byte, isBinary bool) {
-	// scan.Member returns a field's raw JSON, and keyBytes the decoded text of a JSON string.
-	if string(keyBytes(scan.Field(part, "type"))) != "binary" {
+	// scan.Member returns a field's raw JSON, and jsonbytes.KeyBytes the decoded text of a JSON string.
+	if string(jsonbytes.KeyBytes(scan.Field(part, "type"))) != "binary" {
 		return nil, false
 	}
 	mime := scan.Field(part, "mimeType")
@@ -34,7 +35,7 @@ func (a *binaryPartUpgrader) upgrade(part []byte) (upgraded []byte, isBinary boo
 		return nil, false
 	}
 	kind := "document"
-	switch family, _, _ := bytes.Cut(keyBytes(mime), []byte("/")); string(family) {
+	switch family, _, _ := bytes.Cut(jsonbytes.KeyBytes(mime), []byte("/")); string(family) {
 	case "image", "audio", "video":
 		kind = string(family)
 	}
@@ -46,12 +47,12 @@ func (a *binaryPartUpgrader) upgrade(part []byte) (upgraded []byte, isBinary boo
 		return nil, true
 	}
 	// The new form is {"type":KIND,"source":{"type":"data" or "url","value":…,"mimeType":…},"metadata":{"filename":…}}.
-	upgraded = appendField([]byte{'{'}, "type", `"`+kind+`"`)
-	upgraded = appendField(append(appendFieldName(upgraded, "source"), '{'), "type", `"`+sourceType+`"`)
-	upgraded = append(appendFieldName(upgraded, "value"), value...)
-	upgraded = append(append(appendFieldName(upgraded, "mimeType"), mime...), '}')
+	upgraded = jsonbytes.AppendField([]byte{'{'}, "type", `"`+kind+`"`)
+	upgraded = jsonbytes.AppendField(append(jsonbytes.AppendFieldName(upgraded, "source"), '{'), "type", `"`+sourceType+`"`)
+	upgraded = append(jsonbytes.AppendFieldName(upgraded, "value"), value...)
+	upgraded = append(append(jsonbytes.AppendFieldName(upgraded, "mimeType"), mime...), '}')
 	if file != nil {
-		upgraded = append(appendField(append(appendFieldName(upgraded, "metadata"), '{'), "filename", string(file)), '}')
+		upgraded = append(jsonbytes.AppendField(append(jsonbytes.AppendFieldName(upgraded, "metadata"), '{'), "filename", string(file)), '}')
 	}
 	return append(upgraded, '}'), true
 }
@@ -63,7 +64,7 @@ func (a *binaryPartUpgrader) has(key string) bool {
 		it := scan.Elements(a.list)
 		for v, ok := it.Next(); ok; v, ok = it.Next() {
 			source := scan.Field(v, "source")
-			kind, sourceType := string(keyBytes(scan.Field(v, "type"))), string(keyBytes(scan.Field(source, "type")))
+			kind, sourceType := string(jsonbytes.KeyBytes(scan.Field(v, "type"))), string(jsonbytes.KeyBytes(scan.Field(source, "type")))
 			value, mime := scan.Field(source, "value"), scan.Field(source, "mimeType")
 			// An old part without a file name matches any name. So each attachment gets a key without its name, and one with it.
 			a.current[attachmentKey(kind, sourceType, value, mime, nil)] = true
@@ -77,7 +78,7 @@ func (a *binaryPartUpgrader) has(key string) bool {
 
 // attachmentKey returns a key that identifies an attachment. The file name is part of it only if the old form has one.
 func attachmentKey(kind, sourceType string, value, mime, file []byte) string {
-	return strings.Join([]string{kind, sourceType, string(keyBytes(value)), string(keyBytes(mime)), string(keyBytes(file))}, "\x00")
+	return strings.Join([]string{kind, sourceType, string(jsonbytes.KeyBytes(value)), string(jsonbytes.KeyBytes(mime)), string(jsonbytes.KeyBytes(file))}, "\x00")
 }
 
 func isNonEmptyString(value []byte) bool { return scan.IsString(value) && len(value) != len(`""`) }

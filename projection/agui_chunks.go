@@ -3,6 +3,7 @@ package projection
 import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/scan"
+	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
 // AG-UI has a short form for streamed texts and tool calls: *_CHUNK events instead of START, CONTENT and END. The first chunk
@@ -19,9 +20,9 @@ const (
 )
 
 // chunkStream is the stream that one agent has open: the run's own agent or a subagent. Each has at most one. Values are JSON
-// strings with quotes, or "" if absent. A key is the decoded text of such a string: see [keyOf].
+// strings with quotes, or "" if absent. A key is the decoded text of such a string: see [jsonbytes.KeyOf].
 type chunkStream struct {
-	owner    string // key of subagentRunId; absentID for the run's own agent
+	owner    string // key of subagentRunId; jsonbytes.AbsentID for the run's own agent
 	subagent string // subagentRunId
 	kind     streamKind
 	id       string // messageId or toolCallId
@@ -143,8 +144,8 @@ func (l *chunkStreams) agentOfChunk(f *eventFields, kind streamKind, idField fie
 		if stream.kind != kind {
 			continue
 		}
-		if stream.owner == absentID {
-			return absentKey, true
+		if stream.owner == jsonbytes.AbsentID {
+			return jsonbytes.AbsentKey, true
 		}
 		if only != nil {
 			ambiguous = true
@@ -157,14 +158,14 @@ func (l *chunkStreams) agentOfChunk(f *eventFields, kind streamKind, idField fie
 	case only != nil:
 		return []byte(only.owner), true
 	}
-	return absentKey, true
+	return jsonbytes.AbsentKey, true
 }
 
 // matchesFirstChunk reports whether a continuing chunk has the same fields as the first one, or omits them. The client stops at a
 // chunk with other values. In the folds, the values of the first chunk count.
 func (stream *chunkStream) matchesFirstChunk(f *eventFields) bool {
 	same := func(n field, first string) bool {
-		return !f.has(n) || (first != "" && string(f.key(n)) == keyOf(first))
+		return !f.has(n) || (first != "" && string(f.key(n)) == jsonbytes.KeyOf(first))
 	}
 	switch stream.kind {
 	case streamText:

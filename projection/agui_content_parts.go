@@ -6,6 +6,7 @@ import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/scan"
 	"github.com/runlog/runlog/projection/export"
+	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
 // The content of a message can be a list of parts: texts, images, documents and so on. This file brings such a list into the
@@ -76,7 +77,7 @@ func normalizedParts(raw []byte) []byte {
 		case partUnknown:
 			out = append(out[:start], v...)
 		case partMalformed:
-			out = append(append(append(out[:start], `{"type":"text","text":`...), quote(string(v))...), '}')
+			out = append(append(append(out[:start], `{"type":"text","text":`...), jsonbytes.Quote(string(v))...), '}')
 		}
 	}
 	return append(out, ']')
@@ -91,8 +92,8 @@ func appendTypedObject(dst, raw []byte, kinds map[string]map[string]fieldRule) (
 	if !scan.IsString(typ) {
 		return dst, partUnknown
 	}
-	// keyBytes decodes a JSON string.
-	allowed, ok := kinds[string(keyBytes(typ))]
+	// jsonbytes.KeyBytes decodes a JSON string.
+	allowed, ok := kinds[string(jsonbytes.KeyBytes(typ))]
 	if !ok {
 		return dst, partUnknown
 	}
@@ -125,7 +126,7 @@ func appendAllowedFields(dst, raw []byte, allowed map[string]fieldRule) ([]byte,
 		if (rule == optionalString || rule == requiredString) && !scan.IsString(v) {
 			return dst, partMalformed
 		}
-		dst = appendFieldName(dst, string(name))
+		dst = jsonbytes.AppendFieldName(dst, string(name))
 		if rule != requiredSource {
 			dst = append(dst, v...)
 			continue

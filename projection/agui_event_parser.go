@@ -5,6 +5,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/scan"
+	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
 // Each fold begins by parsing an event. The parser decodes nothing: in one pass, it finds where the fields are that folds read.
@@ -79,9 +80,9 @@ func (f *eventFields) body(n field) []byte {
 	return v[1 : len(v)-1]
 }
 
-// key returns the decoded text of a string field, for use as a map key. For an absent field it returns absentID, a text that no
+// key returns the decoded text of a string field, for use as a map key. For an absent field it returns jsonbytes.AbsentID, a text that no
 // JSON string can have.
-func (f *eventFields) key(n field) []byte { return keyBytes(f.get(n)) }
+func (f *eventFields) key(n field) []byte { return jsonbytes.KeyBytes(f.get(n)) }
 
 // parse parses raw. It returns false for events that no fold can use: unknown types, and events without the fields
 // that say what they are about. Old logs, and runs that were created as lenient, can contain events that AG-UI's own client
@@ -97,7 +98,7 @@ func (f *eventFields) parse(raw []byte) bool {
 		}
 	}
 	if v := f.get(fType); scan.IsString(v) {
-		f.typ = event.TypeOf(string(keyBytes(v)))
+		f.typ = event.TypeOf(string(jsonbytes.KeyBytes(v)))
 	}
 	return f.typ != event.TypeUnknown && f.wellFormed()
 }

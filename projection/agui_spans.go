@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
 // A span is something with a start event and an end event: a message, a tool call, a step or a subagent. The transcript tracks
@@ -99,7 +100,7 @@ func (s *spans) start(f *eventFields, key spanKey) {
 	b := append([]byte(`{"type":"`), f.typ.String()...)
 	b = append(b, '"')
 	for _, sf := range startFields {
-		b = appendField(b, sf.name, string(f.get(sf.n)))
+		b = jsonbytes.AppendField(b, sf.name, string(f.get(sf.n)))
 	}
 	if existing != nil { // a call that is started again can have another name
 		s.bytes += len(b) + 1 - len(existing.start) // 1 is for the closing brace
@@ -132,7 +133,7 @@ func (s *spans) end(key spanKey) {
 func (s *spans) endSubagent(f *eventFields) {
 	key := spanKey{spanSubagent, "", string(f.key(fSubagent))}
 	if sp := s.open[key]; sp != nil && sp.end == "" {
-		sp.end = string(appendField([]byte(`{"type":"SUBAGENT_FINISHED"`), "subagentRunId", string(f.get(fSubagent)))) + "}"
+		sp.end = string(jsonbytes.AppendField([]byte(`{"type":"SUBAGENT_FINISHED"`), "subagentRunId", string(f.get(fSubagent)))) + "}"
 		s.bytes += len(sp.end)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
 // Terminal reads a run's terminal event: the error and the usage of a RUN_ERROR; the outcome, the usage and the result
@@ -16,7 +17,7 @@ func Terminal(raw []byte) (err *event.RunError, outcome, usage, result json.RawM
 	}
 	switch f.typ {
 	case event.TypeRunError:
-		err = &event.RunError{Message: goString(f.get(fMessage)), Code: goString(f.get(fCode))}
+		err = &event.RunError{Message: jsonbytes.GoString(f.get(fMessage)), Code: jsonbytes.GoString(f.get(fCode))}
 		return err, nil, f.get(fUsage), nil
 	case event.TypeRunFinished:
 		return nil, f.get(fOutcome), f.get(fUsage), f.get(fResult)

@@ -4,6 +4,7 @@ import (
 	"strconv"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
 // thinkingConverter converts the THINKING_* events of agents before AG-UI 1.0 to reasoning events, as AG-UI's own client library
@@ -63,9 +64,9 @@ func (f *eventFields) convertTo(typ event.Type, prefix string, number uint64) bo
 	if typ == event.TypeReasoningMessageStart {
 		raw = append(raw, `,"role":"reasoning"`...)
 	}
-	raw = appendField(raw, "delta", string(f.get(fDelta)))
-	raw = appendField(raw, "subagentRunId", string(f.get(fSubagent)))
-	raw = appendField(raw, "metadata", string(f.get(fMetadata)))
+	raw = jsonbytes.AppendField(raw, "delta", string(f.get(fDelta)))
+	raw = jsonbytes.AppendField(raw, "subagentRunId", string(f.get(fSubagent)))
+	raw = jsonbytes.AppendField(raw, "metadata", string(f.get(fMetadata)))
 	f.parse(append(raw, '}'))
 	return true
 }

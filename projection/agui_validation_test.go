@@ -11,6 +11,8 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/projection/internal/foldtest"
+	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
 // anyField draws the name of one of an event's fields.
@@ -26,7 +28,7 @@ func TestFieldsOfTheWrongForm(t *testing.T) {
 	t.Parallel()
 	values := rapid.SampledFrom([]string{`{"a":"b"}`, `null`, `["a"]`, `123`, `""`, `true`})
 	rapid.Check(t, func(t *rapid.T) {
-		run := anyRun(t)
+		run := foldtest.AnyRun(t)
 		for i, r := range run {
 			if rapid.Bool().Draw(t, "wrong") {
 				run[i].Raw = replaceField(r.Raw, anyField(t, r.Raw), []byte(values.Draw(t, "value")))
@@ -61,11 +63,11 @@ func TestFieldsOfTheWrongForm(t *testing.T) {
 func TestNullIsAbsent(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
-		absent := anyRun(t)
+		absent := foldtest.AnyRun(t)
 		null := slices.Clone(absent)
 		for i, r := range absent {
 			if name := anyField(t, r.Raw); name != "snapshot" && rapid.Bool().Draw(t, "null") {
-				absent[i].Raw = withoutFields(r.Raw, name)
+				absent[i].Raw = jsonbytes.WithoutFields(r.Raw, name)
 				null[i].Raw = fmt.Appendf(nil, `%s,"\u%04x%s":null}`, r.Raw[:len(r.Raw)-1], name[0], name[1:])
 			}
 		}

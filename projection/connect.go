@@ -5,6 +5,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/scan"
+	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
 // Connect returns the events that bring a connecting AG-UI client up to date. Like [Prelude], it sends RUN_STARTED, snapshots of
@@ -59,7 +60,7 @@ func (t *transcriptFold) differsInOrder(clientIDs []string) bool {
 		if t.conv.byID[id] == nil {
 			continue // the snapshot removes it
 		}
-		if e == nil || keyOf(e.msg.id) != id {
+		if e == nil || jsonbytes.KeyOf(e.msg.id) != id {
 			// Without a first id there can be no clearing snapshot, so the difference does not count.
 			return t.conv.firstID() != ""
 		}
@@ -85,12 +86,12 @@ func (c *conversation) hasActivity() bool {
 // same result as the last run.
 func ConnectEnd(run event.RunID, thread event.ThreadID, terminal []byte, pending []json.RawMessage) []byte {
 	_, outcome, _, _ := Terminal(terminal)
-	isInterrupted := string(keyBytes(scan.Field(outcome, "type"))) == "interrupt"
+	isInterrupted := string(jsonbytes.KeyBytes(scan.Field(outcome, "type"))) == "interrupt"
 	if len(pending) == 0 && !isInterrupted {
 		return terminal
 	}
-	b := appendField([]byte(`{"type":"RUN_FINISHED"`), "threadId", quote(string(thread)))
-	b = appendField(b, "runId", quote(string(run)))
+	b := jsonbytes.AppendField([]byte(`{"type":"RUN_FINISHED"`), "threadId", jsonbytes.Quote(string(thread)))
+	b = jsonbytes.AppendField(b, "runId", jsonbytes.Quote(string(run)))
 	if len(pending) == 0 {
 		return append(b, '}')
 	}
@@ -108,7 +109,7 @@ func ConnectEnd(run event.RunID, thread event.ThreadID, terminal []byte, pending
 // MESSAGES_SNAPSHOT, because this would remove what the client shows before the first run.
 func ConnectEmpty(run event.RunID, thread event.ThreadID) [][]byte {
 	// ids is the beginning of a JSON object with both ids. ids[1:] leaves out its "{".
-	ids := appendField(appendField([]byte{'{'}, "threadId", quote(string(thread))), "runId", quote(string(run)))
+	ids := jsonbytes.AppendField(jsonbytes.AppendField([]byte{'{'}, "threadId", jsonbytes.Quote(string(thread))), "runId", jsonbytes.Quote(string(run)))
 	return [][]byte{
 		append(append([]byte(`{"type":"RUN_STARTED",`), ids[1:]...), '}'),
 		append(append([]byte(`{"type":"RUN_FINISHED",`), ids[1:]...), '}'),

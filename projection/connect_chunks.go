@@ -1,6 +1,10 @@
 package projection
 
-import "bytes"
+import (
+	"bytes"
+
+	"github.com/runlog/runlog/projection/internal/jsonbytes"
+)
 
 // A chunk stream is a text or a tool call that comes as *_CHUNK events. Only its first chunk must have an id, and most other
 // events of the same agent end it.
@@ -47,7 +51,7 @@ func (j *Joined) restoreStream(f *eventFields) (out [][]byte) {
 	switch {
 	// The run continues a stream that has ended for the client. Open it again, with a call's arguments so far.
 	case !s.start && clientStream == nil:
-		out = j.synthesize(s.stream.reopen(withQuotes(bytes.Join(streams.args[s.stream.owner], nil))))
+		out = j.synthesize(s.stream.reopen(jsonbytes.WithQuotes(bytes.Join(streams.args[s.stream.owner], nil))))
 	// The run starts a call again that is still open for the client. End it, or the client would append to the old arguments.
 	case s.start && clientStream != nil && clientStream.kind == streamTool:
 		out = j.endStream(clientStream)
@@ -61,7 +65,7 @@ func (j *Joined) restoreStream(f *eventFields) (out [][]byte) {
 
 // endStream ends a chunk stream of the client. AG-UI has no event for that, so it returns an empty STATE_DELTA of the same agent.
 func (j *Joined) endStream(stream *chunkStream) [][]byte {
-	change := appendField([]byte(`{"type":"STATE_DELTA","delta":[]`), "subagentRunId", stream.subagent)
+	change := jsonbytes.AppendField([]byte(`{"type":"STATE_DELTA","delta":[]`), "subagentRunId", stream.subagent)
 	return j.synthesize(append(change, '}'))
 }
 

@@ -3,6 +3,8 @@ package projection
 import (
 	"strings"
 	"testing"
+
+	"github.com/runlog/runlog/projection/internal/foldtest"
 )
 
 // If an added event has ended the client's stream, the client gets all arguments again, however they were divided.
@@ -18,7 +20,7 @@ func TestJoinedRepeatsLongArguments(t *testing.T) {
 		client.synthesize([]byte(`{"type":"STATE_DELTA","delta":[]}`))
 		got := client.Event(raw)
 		if want := opening + `,"delta":"` + args + `"}`; len(got) != 2 || string(got[0]) != want {
-			t.Fatalf("before delta %d, the client gets %s, want %s", i, list(got), want)
+			t.Fatalf("before delta %d, the client gets %s, want %s", i, foldtest.Lines(got), want)
 		}
 		args += delta
 		clear(raw)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/scan"
+	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
 // Joined repairs the events for a client that has connected to a run after its start. Such a client "joins" the run.
@@ -33,7 +34,7 @@ type Joined struct {
 // Join returns a Joined for a client that joins a run. transcript must contain the events up to the point where the
 // client joins, and must take no more events.
 func Join(run event.RunID, thread event.ThreadID, transcript Fold) *Joined {
-	j := &Joined{names: *NamesOf(transcript), run: quote(string(run)), thread: quote(string(thread))}
+	j := &Joined{names: *NamesOf(transcript), run: jsonbytes.Quote(string(run)), thread: jsonbytes.Quote(string(thread))}
 	j.client.reset()
 	return j
 }
@@ -147,7 +148,7 @@ func (j *Joined) chunk(f *eventFields) (out [][]byte) {
 	// The first chunk of this sender's stream was given to another agent: see [clientState.correctChunkOwner]. A later chunk
 	// without an id would not find that stream. So it loses its subagentRunId, and gets idField, such as "messageId":"m1".
 	if idField, ok := client.reassigned[sender]; ok && !f.has(fMessageID) && !f.has(fToolCallID) {
-		raw := withoutFields(f.raw, "subagentRunId")
+		raw := jsonbytes.WithoutFields(f.raw, "subagentRunId")
 		f.parse(slices.Concat(raw[:len(raw)-1], []byte(","+idField+"}")))
 	}
 	if f.has(fMessageID) || f.has(fToolCallID) {
@@ -166,7 +167,7 @@ func (j *Joined) chunk(f *eventFields) (out [][]byte) {
 	}
 	// The client stops at a later chunk whose fields differ from those of the first one.
 	if !result.start && !result.stream.matchesFirstChunk(f) {
-		f.parse(withoutFields(f.raw, "role", "name", "toolCallName", "parentMessageId"))
+		f.parse(jsonbytes.WithoutFields(f.raw, "role", "name", "toolCallName", "parentMessageId"))
 	}
 	return append(out, f.raw)
 }
@@ -176,7 +177,7 @@ func (j *Joined) chunk(f *eventFields) (out [][]byte) {
 func (v *clientState) correctChunkOwner(f *eventFields, key spanKey, sender string) {
 	if stream := v.chunks.withSpan(key); stream != nil {
 		if f.has(fSubagent) && string(f.key(fSubagent)) != stream.owner {
-			f.parse(withoutFields(f.raw, "subagentRunId"))
+			f.parse(jsonbytes.WithoutFields(f.raw, "subagentRunId"))
 		}
 		return
 	}
@@ -184,8 +185,8 @@ func (v *clientState) correctChunkOwner(f *eventFields, key spanKey, sender stri
 	v.recordOwner(f) // this also rewrites the subagentRunId in f, if the message or call belongs to another agent
 	if sender != string(f.key(fSubagent)) {
 		// Keep the id as a piece of JSON, which [Joined.chunk] adds to the sender's later chunks.
-		idField := appendField(nil, "messageId", string(f.get(fMessageID)))
-		idField = appendField(idField, "toolCallId", string(f.get(fToolCallID)))
+		idField := jsonbytes.AppendField(nil, "messageId", string(f.get(fMessageID)))
+		idField = jsonbytes.AppendField(idField, "toolCallId", string(f.get(fToolCallID)))
 		v.reassigned[sender] = string(idField)
 	}
 }
@@ -206,7 +207,7 @@ func (j *Joined) substitute(f *eventFields) (out [][]byte) {
 // withRunIDs returns a RUN_STARTED or RUN_FINISHED with the ids that the client needs, also in the run's input.
 func (j *Joined) withRunIDs(f *eventFields) []byte {
 	ids := []defaultField{{"threadId", j.thread}, {"runId", j.run}}
-	var edits []edit
+	var edits []jsonbytes.Edit
 	if input := f.get(fInput); f.typ == event.TypeRunStarted && scan.IsObject(input) {
 		edits = append(edits, addMissingFields(f.raw, input, append(ids, defaultField{"messages", "[]"}))...)
 	}
@@ -214,18 +215,18 @@ func (j *Joined) withRunIDs(f *eventFields) []byte {
 	if len(edits) == 0 {
 		return f.raw
 	}
-	return splice(f.raw, edits)
+	return jsonbytes.Splice(f.raw, edits)
 }
 
 // defaultField is a field that the client needs, with the JSON value that it gets if it is missing.
 type defaultField struct{ name, value string }
 
 // addMissingFields returns the edit that adds the missing fields to object, which must be a slice of the event raw.
-func addMissingFields(raw, object []byte, wanted []defaultField) []edit {
+func addMissingFields(raw, object []byte, wanted []defaultField) []jsonbytes.Edit {
 	var added []byte
 	for _, m := range wanted {
 		if v := scan.Field(object, m.name); v == nil || scan.IsNull(v) {
-			added = appendField(added, m.name, m.value)
+			added = jsonbytes.AppendField(added, m.name, m.value)
 		}
 	}
 	if added == nil {
@@ -237,7 +238,7 @@ func addMissingFields(raw, object []byte, wanted []defaultField) []edit {
 	}
 	// The difference of the capacities is where object begins in raw. The fields go before its closing brace.
 	end := cap(raw) - cap(object) + len(object) - 1
-	return []edit{{end, end, string(added)}}
+	return []jsonbytes.Edit{{From: end, To: end, Text: string(added)}}
 }
 
 // parseRepaired parses an event at which the client would stop. It keeps only the fields that the client needs, and reports
@@ -251,7 +252,7 @@ func (f *eventFields) parseRepaired(raw []byte) bool {
 	b = append(b, '"')
 	// Copy the fields that identify the event: its ids, its names and its role. The switch adds the content.
 	for _, m := range startFields {
-		b = appendField(b, m.name, string(f.get(m.n)))
+		b = jsonbytes.AppendField(b, m.name, string(f.get(m.n)))
 	}
 	switch f.typ {
 	case event.TypeRunError:
@@ -259,19 +260,19 @@ func (f *eventFields) parseRepaired(raw []byte) bool {
 		if !scan.IsString(message) {
 			message = []byte(`""`)
 		}
-		b = appendField(b, "message", string(message))
+		b = jsonbytes.AppendField(b, "message", string(message))
 	// Keep the interrupts if they can be made valid. Otherwise the event has no outcome.
 	case event.TypeRunFinished:
-		if withOutcome := appendField(slices.Clone(b), "outcome", interruptOutcome(f.get(fOutcome))); f.parseIfValid(append(withOutcome, '}')) {
+		if withOutcome := jsonbytes.AppendField(slices.Clone(b), "outcome", interruptOutcome(f.get(fOutcome))); f.parseIfValid(append(withOutcome, '}')) {
 			return true
 		}
 	case event.TypeMessagesSnapshot:
-		b = append(appendFieldName(b, "messages"), readableMessages(f.get(fMessages))...)
+		b = append(jsonbytes.AppendFieldName(b, "messages"), readableMessages(f.get(fMessages))...)
 	case event.TypeTextMessageContent, event.TypeTextMessageChunk, event.TypeReasoningMessageContent, event.TypeReasoningMessageChunk,
 		event.TypeToolCallArgs, event.TypeToolCallChunk:
-		b = appendField(b, "delta", string(f.get(fDelta)))
+		b = jsonbytes.AppendField(b, "delta", string(f.get(fDelta)))
 	case event.TypeToolCallResult:
-		b = appendField(b, "content", string(f.get(fContent)))
+		b = jsonbytes.AppendField(b, "content", string(f.get(fContent)))
 	}
 	return f.parseIfValid(append(b, '}'))
 }
@@ -292,8 +293,8 @@ func interruptOutcome(outcome []byte) string {
 			b = append(b, ',')
 		}
 		if !scan.IsString(scan.Field(v, "reason")) {
-			v = withoutFields(v, "reason")
-			v = append(appendField(v[:len(v)-1], "reason", `""`), '}')
+			v = jsonbytes.WithoutFields(v, "reason")
+			v = append(jsonbytes.AppendField(v[:len(v)-1], "reason", `""`), '}')
 		}
 		b = append(b, v...)
 	}

@@ -5,30 +5,21 @@ import (
 	"testing"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/projection/internal/foldtest"
 )
 
-func list(events ...[][]byte) string {
-	var all []string
-	for _, some := range events {
-		for _, e := range some {
-			all = append(all, string(e))
-		}
-	}
-	return strings.Join(all, "\n")
-}
-
-// These are the kinds of corrections. Each line is an event for [expand]. With "-" it is only in the run, and with "+"
+// These are the kinds of corrections. Each line is an event for [foldtest.Expand]. With "-" it is only in the run, and with "+"
 // only the client gets it. The usual RUN_STARTED is not written. test/agui tests Joined with the published client.
 func TestJoinedClientsGetEventsThatPairUp(t *testing.T) {
 	t.Parallel()
-	eachScript(t, "testdata/joined.txtar", func(t *testing.T, lines []string) {
+	foldtest.EachScript(t, "testdata/joined.txtar", func(t *testing.T, lines []string) {
 		if !strings.Contains(lines[0], "RUN_STARTED") {
 			lines = append([]string{"RUN_STARTED threadId=t runId=r"}, lines...)
 		}
 		client, transcript := Join("r", "t", New(KindTranscript)), New(KindTranscript)
 		var got, want [][]byte
 		for _, line := range lines {
-			raw := expand(strings.TrimLeft(line, "+-"))
+			raw := foldtest.Expand(strings.TrimLeft(line, "+-"))
 			if line[0] != '-' {
 				want = append(want, raw)
 			}
@@ -41,8 +32,8 @@ func TestJoinedClientsGetEventsThatPairUp(t *testing.T) {
 				got = append(got, client.Event(raw)...)
 			}
 		}
-		if list(got) != list(want) {
-			t.Errorf("got\n%s\nwant\n%s", list(got), list(want))
+		if foldtest.Lines(got) != foldtest.Lines(want) {
+			t.Errorf("got\n%s\nwant\n%s", foldtest.Lines(got), foldtest.Lines(want))
 		}
 	})
 }
@@ -70,12 +61,12 @@ func TestJoinedClientsGetTheStoredBytes(t *testing.T) {
 		}
 		client := Join("r", "t", transcript)
 		for _, e := range told {
-			if got := list(client.Tell(e)); got != string(e) {
+			if got := foldtest.Lines(client.Tell(e)); got != string(e) {
 				t.Fatalf("joined at %d: the snapshot's %s became %s", at, e, got)
 			}
 		}
 		for _, e := range events[at:] {
-			if got := list(client.Event([]byte(e))); got != e {
+			if got := foldtest.Lines(client.Event([]byte(e))); got != e {
 				t.Fatalf("joined at %d: %s became %s", at, e, got)
 			}
 		}

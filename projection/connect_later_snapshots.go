@@ -4,6 +4,7 @@ import (
 	"bytes"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
 // An AG-UI client that joins a run in the middle gets the messages so far, and then the later events, which [Joined] converts
@@ -39,9 +40,9 @@ func (j *Joined) Snapshot(raw []byte, transcript Fold) [][]byte {
 	}
 	// The client gets two snapshots: one that makes it drop its messages, and then the event with the transcript's messages in
 	// their order.
-	others := withoutFields(f.raw, "messages")
+	others := jsonbytes.WithoutFields(f.raw, "messages")
 	// Open the object again by cutting its closing brace, and add the transcript as "messages".
-	ordered := t.AppendJSON(appendFieldName(others[:len(others)-1], "messages"))
+	ordered := t.AppendJSON(jsonbytes.AppendFieldName(others[:len(others)-1], "messages"))
 	clearing := t.conv.clearingSnapshot(hadActivity || t.conv.hasActivity())
 	return append(j.Tell(clearing), j.Tell(append(ordered, '}'))...)
 }
@@ -51,10 +52,10 @@ func (j *Joined) Snapshot(raw []byte, transcript Fold) [][]byte {
 func reorders(t *transcriptFold, clientMessages []*message) bool {
 	visible := t.visibleMessages()
 	for _, m := range clientMessages {
-		if t.conv.byID[keyOf(m.id)] == nil {
+		if t.conv.byID[jsonbytes.KeyOf(m.id)] == nil {
 			continue // the snapshot removes it
 		}
-		if len(visible) == 0 || keyOf(visible[0].id) != keyOf(m.id) {
+		if len(visible) == 0 || jsonbytes.KeyOf(visible[0].id) != jsonbytes.KeyOf(m.id) {
 			// The snapshot that clears a client needs the id of the transcript's first message. Without one, the client cannot be
 			// cleared, so the difference does not count.
 			return t.conv.firstID() != ""

@@ -3,6 +3,7 @@ package projection
 import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/scan"
+	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
 // A client can join a run in the middle of a text or a tool call. It would reject the next event, because it has not seen the
@@ -33,8 +34,8 @@ func Prelude(run event.RunID, thread event.ThreadID, transcript, state Fold) [][
 // prelude returns the events of Prelude. If clearingSnapshot is not nil, it comes before the MESSAGES_SNAPSHOT, and makes the
 // client drop the messages that it has: see [Connect].
 func prelude(run event.RunID, thread event.ThreadID, t *transcriptFold, state Fold, clearingSnapshot []byte) [][]byte {
-	started := appendField([]byte(`{"type":"RUN_STARTED"`), "threadId", quote(string(thread)))
-	out := [][]byte{append(appendField(started, "runId", quote(string(run))), '}')}
+	started := jsonbytes.AppendField([]byte(`{"type":"RUN_STARTED"`), "threadId", jsonbytes.Quote(string(thread)))
+	out := [][]byte{append(jsonbytes.AppendField(started, "runId", jsonbytes.Quote(string(run))), '}')}
 	if s, ok := state.(*stateFold); ok && s.set {
 		b := s.AppendJSON([]byte(`{"type":"STATE_SNAPSHOT","snapshot":`))
 		out = append(out, append(b, '}'))
@@ -61,8 +62,8 @@ func prelude(run event.RunID, thread event.ThreadID, t *transcriptFold, state Fo
 			out = append(out, []byte(sp.end))
 		}
 		if args := t.argumentsSoFar(k.id); k.kind == spanCall && args != "" {
-			b := appendField([]byte(`{"type":"TOOL_CALL_ARGS"`), "toolCallId", quote(k.id))
-			b = appendField(appendField(b, "subagentRunId", string(scan.Field([]byte(sp.start), "subagentRunId"))), "delta", args)
+			b := jsonbytes.AppendField([]byte(`{"type":"TOOL_CALL_ARGS"`), "toolCallId", jsonbytes.Quote(k.id))
+			b = jsonbytes.AppendField(jsonbytes.AppendField(b, "subagentRunId", string(scan.Field([]byte(sp.start), "subagentRunId"))), "delta", args)
 			out = append(out, append(b, '}'))
 		}
 	}
@@ -90,7 +91,7 @@ func (t *transcriptFold) argumentsSoFar(key string) string {
 	if restarted, streaming := t.streaming[key]; !ok || !streaming || restarted || len(ref.call.args) == 0 {
 		return ""
 	}
-	return withQuotes(ref.call.args)
+	return jsonbytes.WithQuotes(ref.call.args)
 }
 
 // wasRemoved reports whether the message or call of an open span is no longer in the transcript.
@@ -112,7 +113,7 @@ func (t *transcriptFold) startOfRemoved(k spanKey) []byte {
 	it := scan.Fields([]byte(t.spans.open[k].start))
 	for name, value, ok := it.Next(); ok; name, value, ok = it.Next() {
 		if string(name) != "parentMessageId" {
-			b = appendField(b, string(name), string(value))
+			b = jsonbytes.AppendField(b, string(name), string(value))
 		}
 	}
 	if k.kind == spanCall {
@@ -120,7 +121,7 @@ func (t *transcriptFold) startOfRemoved(k spanKey) []byte {
 		for t.conv.byID[parent] != nil {
 			parent += "-"
 		}
-		b = appendField(b, "parentMessageId", quote(parent))
+		b = jsonbytes.AppendField(b, "parentMessageId", jsonbytes.Quote(parent))
 	}
 	return append(b, '}')
 }
@@ -130,14 +131,14 @@ func (stream *chunkStream) reopen(args string) []byte {
 	var b []byte
 	switch stream.kind {
 	case streamText:
-		b = appendField([]byte(`{"type":"TEXT_MESSAGE_CHUNK"`), "messageId", stream.id)
-		b = appendField(appendField(b, "role", stream.role), "name", stream.name)
+		b = jsonbytes.AppendField([]byte(`{"type":"TEXT_MESSAGE_CHUNK"`), "messageId", stream.id)
+		b = jsonbytes.AppendField(jsonbytes.AppendField(b, "role", stream.role), "name", stream.name)
 	case streamTool:
-		b = appendField([]byte(`{"type":"TOOL_CALL_CHUNK"`), "toolCallId", stream.id)
-		b = appendField(appendField(b, "toolCallName", stream.name), "parentMessageId", stream.parent)
-		b = appendField(b, "delta", args)
+		b = jsonbytes.AppendField([]byte(`{"type":"TOOL_CALL_CHUNK"`), "toolCallId", stream.id)
+		b = jsonbytes.AppendField(jsonbytes.AppendField(b, "toolCallName", stream.name), "parentMessageId", stream.parent)
+		b = jsonbytes.AppendField(b, "delta", args)
 	case streamReasoning:
-		b = appendField([]byte(`{"type":"REASONING_MESSAGE_CHUNK"`), "messageId", stream.id)
+		b = jsonbytes.AppendField([]byte(`{"type":"REASONING_MESSAGE_CHUNK"`), "messageId", stream.id)
 	}
-	return append(appendField(b, "subagentRunId", stream.subagent), '}')
+	return append(jsonbytes.AppendField(b, "subagentRunId", stream.subagent), '}')
 }

@@ -4,11 +4,12 @@ import (
 	"bytes"
 	"testing"
 
-	"github.com/runlog/runlog/event"
 	"pgregory.net/rapid"
 
+	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/test/corpus"
 	"github.com/runlog/runlog/internal/test/tier"
+	"github.com/runlog/runlog/projection/internal/foldtest"
 )
 
 // arranged returns the transcript as it is after a snapshot of it: each result directly after its call. A client that
@@ -34,7 +35,7 @@ func takeAsClient(f Fold, raw []byte) {
 
 // A joining client gets the prelude and then the rest of the run. The result is the same as for the whole run.
 // (test/agui tests this with the published client and its verifier.)
-func checkPrelude(t fataler, run []event.Record, cut int) {
+func checkPrelude(t foldtest.Fataler, run []event.Record, cut int) {
 	joined := [2]Fold{New(KindTranscript), New(KindState)}
 	at := [2]Fold{foldAll(KindTranscript, run[:cut]), foldAll(KindState, run[:cut])}
 	prelude := Prelude("r", "t", at[0], at[1])
@@ -64,7 +65,7 @@ func TestPreludeAnywhereInTheCorpus(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	for _, r := range corpus.OfAgents(t) {
-		run := records(r.Events)
+		run := foldtest.Records(r.Events)
 		for cut := range run {
 			// In lenient runs, no client can distinguish messages without ids.
 			if cut > 0 && bytes.Contains(foldAll(KindTranscript, run).AppendJSON(nil), []byte(`{"role"`)) {
@@ -79,7 +80,7 @@ func TestPreludeAnywhereInTheCorpus(t *testing.T) {
 func TestPreludeAnywhere(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
-		run := records(legalRun(t))
+		run := foldtest.Records(foldtest.LegalRun(t))
 		checkPrelude(t, run, rapid.IntRange(1, len(run)).Draw(t, "cut"))
 	})
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/scan"
+	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
 // For AG-UI's client, each message and call has an owner: the run's own agent, or the subagent that its first event names in
@@ -91,9 +92,9 @@ func (v *clientState) checkOwner(f *eventFields, kind ownerKind, id field) {
 // subagentRunId, because the event then still belongs to the same message. But such an event would end an open chunk stream
 // of the run's own agent. In that case, it gets the id of the owner.
 func (v *clientState) setAgent(f *eventFields, owner uint64) {
-	raw := withoutFields(f.raw, "subagentRunId")
-	if owner != ownAgent && v.chunks.ofAgent(absentKey) != nil { // absentKey is the run's own agent, too
-		raw = append(appendField(raw[:len(raw)-1], "subagentRunId", v.agents[owner]), '}')
+	raw := jsonbytes.WithoutFields(f.raw, "subagentRunId")
+	if owner != ownAgent && v.chunks.ofAgent(jsonbytes.AbsentKey) != nil { // jsonbytes.AbsentKey is the run's own agent, too
+		raw = append(jsonbytes.AppendField(raw[:len(raw)-1], "subagentRunId", v.agents[owner]), '}')
 	}
 	f.parse(raw)
 }
@@ -108,12 +109,12 @@ func (v *clientState) recordCallOwner(f *eventFields) {
 	named := v.agentHash(f.get(fSubagent))
 	contradictsOwner := parentIsKnown && named != parentOwner || callIsKnown && named != callOwner
 	if named != ownAgent && contradictsOwner {
-		f.parse(withoutFields(f.raw, "subagentRunId"))
+		f.parse(jsonbytes.WithoutFields(f.raw, "subagentRunId"))
 	}
 	switch {
 	// A call that starts again names a message of another agent.
 	case callIsKnown && parentIsKnown && callOwner != parentOwner:
-		f.parse(withoutFields(f.raw, "parentMessageId"))
+		f.parse(jsonbytes.WithoutFields(f.raw, "parentMessageId"))
 	case !callIsKnown && parentIsKnown:
 		v.owners[key] = parentOwner
 	case !callIsKnown:
@@ -131,17 +132,17 @@ func (v *clientState) recordListOwners(list []byte, replace bool) {
 	it := scan.Elements(list)
 	for m, ok := it.Next(); ok; m, ok = it.Next() {
 		kind := ownsMessage
-		switch string(keyBytes(scan.Field(m, "role"))) {
+		switch string(jsonbytes.KeyBytes(scan.Field(m, "role"))) {
 		case "reasoning":
 			kind = ownsReasoning
 		case "activity":
 			kind = ownsActivity
 		}
 		owner := v.agentHash(scan.Field(m, "subagentRunId"))
-		set(kind.key(keyBytes(scan.Field(m, "id"))), owner)
+		set(kind.key(jsonbytes.KeyBytes(scan.Field(m, "id"))), owner)
 		calls := scan.Elements(scan.Field(m, "toolCalls"))
 		for c, ok := calls.Next(); ok; c, ok = calls.Next() {
-			set(ownsCall.key(keyBytes(scan.Field(c, "id"))), owner)
+			set(ownsCall.key(jsonbytes.KeyBytes(scan.Field(c, "id"))), owner)
 		}
 	}
 }
@@ -151,7 +152,7 @@ func (v *clientState) agentHash(subagent []byte) uint64 {
 	if subagent == nil {
 		return ownAgent
 	}
-	h := xxhash.Sum64(keyBytes(subagent)) | 1 // never ownAgent
+	h := xxhash.Sum64(jsonbytes.KeyBytes(subagent)) | 1 // never ownAgent
 	if _, known := v.agents[h]; !known {
 		v.agents[h] = string(subagent)
 	}

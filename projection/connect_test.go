@@ -10,6 +10,8 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/projection/internal/foldtest"
+	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
 // A client that has the messages of an earlier part of the thread and connects again gets all messages of the thread in
@@ -28,19 +30,19 @@ func TestConnectHoldingMessages(t *testing.T) {
 		t.Error("no case needs the client to let go of anything")
 	}
 	rapid.Check(t, func(t *rapid.T) {
-		run := records(legalRun(t))
+		run := foldtest.Records(foldtest.LegalRun(t))
 		cut := rapid.IntRange(1, len(run)).Draw(t, "cut")
 		checkConnect(t, run, rapid.IntRange(0, cut).Draw(t, "from"), cut)
 	})
 }
 
 // checkConnect gives a client the messages of the events from first on, and then lets it join at cut.
-func checkConnect(t fataler, run []event.Record, from, cut int) (cleared int) {
+func checkConnect(t foldtest.Fataler, run []event.Record, from, cut int) (cleared int) {
 	joined := foldAll(KindTranscript, run[:from])
 	var held []string
 	for _, m := range joined.(*transcriptFold).conv.list() {
 		if m.role != roleActivity { // which a client does not tell
-			held = append(held, keyOf(m.id))
+			held = append(held, jsonbytes.KeyOf(m.id))
 		}
 	}
 	transcript := foldAll(KindTranscript, run[:cut])
@@ -61,10 +63,10 @@ func displayOnly(a, b Fold) bool {
 		c := &f.(*transcriptFold).conv
 		for _, m := range c.list() {
 			if m.role != roleReasoning && m.role != roleActivity {
-				ids = append(ids, keyOf(m.id))
+				ids = append(ids, jsonbytes.KeyOf(m.id))
 			}
 		}
-		return ids, c.byID[absentID] != nil
+		return ids, c.byID[jsonbytes.AbsentID] != nil
 	}
 	x, odd := own(a)
 	y, odder := own(b)
@@ -77,7 +79,7 @@ func TestConnectClearsOnlyAWrongOrder(t *testing.T) {
 	t.Parallel()
 	transcript := snapshotOf(`{"id":"a","role":"user"}`, `{"id":"plan","role":"activity"}`, `{"id":"b","role":"user"}`)
 	for known, clears := range map[string]bool{"a b": false, "a removed b": false, "b": true, "b a": true} {
-		got := list(Connect("r", "t", transcript, nil, strings.Fields(known)))
+		got := foldtest.Lines(Connect("r", "t", transcript, nil, strings.Fields(known)))
 		if strings.Contains(got, `"authoritativeActivityTypes":null`) != clears {
 			t.Errorf("a client with %q gets\n%s", known, got)
 		}

@@ -3,6 +3,7 @@ package projection
 import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/scan"
+	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
 // clientState mirrors what AG-UI's own client library knows about the events that it has got (its verify.ts and
@@ -101,7 +102,7 @@ func (v *clientState) admitStepOrSubagent(f *eventFields) bool {
 	case event.TypeSubagentStarted:
 		// The client accepts only a parent that was started.
 		if f.has(fParentSubagent) && v.spans.open[spanKey{spanSubagent, "", string(f.key(fParentSubagent))}] == nil {
-			f.parse(withoutFields(f.raw, "parentSubagentRunId"))
+			f.parse(jsonbytes.WithoutFields(f.raw, "parentSubagentRunId"))
 		}
 		return sp == nil && f.has(fSubagent)
 	}
@@ -150,8 +151,8 @@ var endTypes = [...]struct{ typ, idField string }{
 func endEvent(key spanKey, sp *span) []byte {
 	end, start := endTypes[key.kind], []byte(sp.start)
 	b := append([]byte(`{"type":"`), end.typ...)
-	b = appendField(append(b, '"'), end.idField, string(scan.Field(start, end.idField)))
-	return append(appendField(b, "subagentRunId", string(scan.Field(start, "subagentRunId"))), '}')
+	b = jsonbytes.AppendField(append(b, '"'), end.idField, string(scan.Field(start, end.idField)))
+	return append(jsonbytes.AppendField(b, "subagentRunId", string(scan.Field(start, "subagentRunId"))), '}')
 }
 
 // restartEvent returns an event that opens a message again, so that it can get more text.
@@ -160,5 +161,5 @@ func restartEvent(f *eventFields) []byte {
 	if f.typ == event.TypeReasoningMessageContent {
 		b = []byte(`{"type":"REASONING_MESSAGE_START","role":"reasoning"`)
 	}
-	return append(appendField(b, "messageId", string(f.get(fMessageID))), '}')
+	return append(jsonbytes.AppendField(b, "messageId", string(f.get(fMessageID))), '}')
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
 // A step can stop in the middle of a message or a tool call. Before the step runs again, its host "withdraws" the unfinished
@@ -62,6 +63,6 @@ func (t *transcriptFold) replaceReasoning(end []byte) []byte {
 			return nil
 		}
 	}
-	b := appendField([]byte(`{"type":"ACTIVITY_SNAPSHOT"`), "messageId", string(f.get(fMessageID)))
+	b := jsonbytes.AppendField([]byte(`{"type":"ACTIVITY_SNAPSHOT"`), "messageId", string(f.get(fMessageID)))
 	return append(b, `,"activityType":`+withdrawnActivity+`,"content":{}}`...)
 }

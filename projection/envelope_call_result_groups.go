@@ -9,6 +9,7 @@ import (
 
 	"github.com/runlog/runlog/event/scan"
 	"github.com/runlog/runlog/projection/export"
+	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
 // To shorten a conversation for a model, runlog omits older messages and cuts long texts. But providers reject a tool call
@@ -19,7 +20,7 @@ import (
 // if the provider has added a signature to it (field encrypted, or the metadata), and needs both back unchanged.
 //
 // Messages keep their strings as JSON: ids with their quotes, and texts and arguments as a "body", without the quotes. quote and
-// bodyOf encode a Go string in these two forms. withQuotes puts quotes around a body, and decoded returns the Go string.
+// jsonbytes.BodyOf encode a Go string in these two forms. jsonbytes.WithQuotes puts quotes around a body, and decoded returns the Go string.
 
 // messageGroup is one message, followed by exactly one result for each of its tool calls. Signed reasoning can precede a reply.
 //
@@ -77,7 +78,7 @@ func groupsWith(msgs []*message, ofActivity func(*message) []messageGroup) (grou
 	results := make(map[string][]*message)
 	for _, m := range msgs {
 		if m.role == roleTool {
-			results[keyOf(m.toolCallID)] = append(results[keyOf(m.toolCallID)], m)
+			results[jsonbytes.KeyOf(m.toolCallID)] = append(results[jsonbytes.KeyOf(m.toolCallID)], m)
 		}
 	}
 	seen := make(map[string]bool) // the calls so far
@@ -129,22 +130,22 @@ func newGroup(m *message, results map[string][]*message, seen map[string]bool) m
 	copied := &message{id: m.id, role: m.role, kind: m.kind, text: m.text, name: m.name, encrypted: m.encrypted, isSummary: m.isSummary}
 	if m.role == roleOther { // AG-UI does not define the role, so no provider knows it. activityType has its name
 		copied.role = roleAssistant
-		copied.setText("[" + decoded(m.activityType) + "] " + m.plainText())
+		copied.setText("[" + jsonbytes.Decoded(m.activityType) + "] " + m.plainText())
 	}
 	g := messageGroup{messages: []*message{copied}, messageCount: 1}
 	for _, c := range m.calls {
 		if c.id == "" { // only in lenient runs
 			named := *c
-			named.id = quote("call-without-id-" + strconv.Itoa(len(seen)+1))
+			named.id = jsonbytes.Quote("call-without-id-" + strconv.Itoa(len(seen)+1))
 			c = &named
 		}
-		key := keyOf(c.id)
+		key := jsonbytes.KeyOf(c.id)
 		if seen[key] {
 			continue // with two calls of one id, a model could not match the results
 		}
 		seen[key] = true
 		copied.hasCalls = true
-		copied.calls = append(copied.calls, &call{id: c.id, name: orEmpty(c.name), args: validArguments(c.args), encrypted: c.encrypted, meta: c.meta})
+		copied.calls = append(copied.calls, &call{id: c.id, name: jsonbytes.OrEmpty(c.name), args: validArguments(c.args), encrypted: c.encrypted, meta: c.meta})
 		g.messages = append(g.messages, resultOf(c, results[key]))
 		g.messageCount += len(results[key])
 	}
@@ -157,7 +158,7 @@ func newGroup(m *message, results map[string][]*message, seen map[string]bool) m
 // resultOf returns the one result that an envelope has for a call. This is the first real result. If there is none, it is a
 // text about how the call ended.
 func resultOf(c *call, results []*message) *message {
-	result := &message{id: quote(keyOf(c.id) + export.UnansweredSuffix), role: roleTool, toolCallID: c.id}
+	result := &message{id: jsonbytes.Quote(jsonbytes.KeyOf(c.id) + export.UnansweredSuffix), role: roleTool, toolCallID: c.id}
 	var interrupted *message
 	for _, r := range results {
 		if r.meta.isTrue("interrupted") {
@@ -187,32 +188,32 @@ func resultOf(c *call, results []*message) *message {
 // validArguments returns the body of a JSON string that contains JSON. Hosts parse the arguments of every call in a
 // history, and fail if they are incomplete.
 func validArguments(args []byte) []byte {
-	text := decoded(withQuotes(args))
+	text := jsonbytes.Decoded(jsonbytes.WithQuotes(args))
 	switch {
 	case strings.TrimSpace(text) == "":
 		return []byte(`{}`)
 	case json.Valid([]byte(text)):
 		return args
 	}
-	return bodyOf(`{"incomplete":` + quote(text) + `}`)
+	return jsonbytes.BodyOf(`{"incomplete":` + jsonbytes.Quote(text) + `}`)
 }
 
 func (m *message) markAsEnvelope() { m.meta.merge([]byte(`{"` + envelopeMark + `":1}`)) }
 
-func (m *message) setText(s string) { m.kind, m.text = contentText, bodyOf(s) }
+func (m *message) setText(s string) { m.kind, m.text = contentText, jsonbytes.BodyOf(s) }
 
 // plainText returns the content as readable text.
 func (m *message) plainText() string {
 	if m.kind == contentText {
-		return decoded(withQuotes(m.text))
+		return jsonbytes.Decoded(jsonbytes.WithQuotes(m.text))
 	}
 	var parts []string
 	it := scan.Elements(m.text)
 	for v, ok := it.Next(); ok; v, ok = it.Next() {
 		if text := scan.Field(v, "text"); scan.IsString(text) {
-			parts = append(parts, goString(text))
+			parts = append(parts, jsonbytes.GoString(text))
 		} else {
-			parts = append(parts, "["+goString(scan.Field(v, "type"))+" left out]")
+			parts = append(parts, "["+jsonbytes.GoString(scan.Field(v, "type"))+" left out]")
 		}
 	}
 	return strings.Join(parts, "\n")
@@ -239,7 +240,7 @@ func (g messageGroup) cut(limit int) messageGroup {
 			short.setText(clip(m.plainText(), limit))
 		}
 		if utf8.RuneCountInString(m.errorText) > limit {
-			short.errorText = quote(clip(decoded(m.errorText), limit))
+			short.errorText = jsonbytes.Quote(clip(jsonbytes.Decoded(m.errorText), limit))
 		}
 		short.calls = nil
 		for _, c := range m.calls {
@@ -248,7 +249,7 @@ func (g messageGroup) cut(limit int) messageGroup {
 				copied.encrypted = ""
 			}
 			if utf8.RuneCount(c.args) > limit {
-				copied.args = bodyOf(`{"cut":` + quote(clip(decoded(withQuotes(c.args)), limit)) + `}`)
+				copied.args = jsonbytes.BodyOf(`{"cut":` + jsonbytes.Quote(clip(jsonbytes.Decoded(jsonbytes.WithQuotes(c.args)), limit)) + `}`)
 			}
 			short.calls = append(short.calls, &copied)
 		}
@@ -274,9 +275,9 @@ func (g messageGroup) text() string {
 			continue
 		}
 		if m.role == roleTool {
-			fmt.Fprintf(&b, "[result of %s]\n%s\n", decoded(m.toolCallID), m.plainText())
+			fmt.Fprintf(&b, "[result of %s]\n%s\n", jsonbytes.Decoded(m.toolCallID), m.plainText())
 			if m.errorText != "" {
-				fmt.Fprintf(&b, "[error] %s\n", decoded(m.errorText))
+				fmt.Fprintf(&b, "[error] %s\n", jsonbytes.Decoded(m.errorText))
 			}
 			continue
 		}
@@ -285,7 +286,7 @@ func (g messageGroup) text() string {
 			b.WriteString(m.plainText() + "\n")
 		}
 		for _, c := range m.calls {
-			fmt.Fprintf(&b, "[call %s of %s] %s\n", decoded(c.id), decoded(c.name), decoded(withQuotes(c.args)))
+			fmt.Fprintf(&b, "[call %s of %s] %s\n", jsonbytes.Decoded(c.id), jsonbytes.Decoded(c.name), jsonbytes.Decoded(jsonbytes.WithQuotes(c.args)))
 		}
 	}
 	// The marker lines around a text envelope contain "runlog-envelope". No message may be mistaken for one of them.

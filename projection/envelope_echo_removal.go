@@ -6,6 +6,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/runlog/runlog/event/scan"
+	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
 // An envelope is a thread's earlier conversation, which runlog gives to the host of a new run. Hosts send it back in a run's input
@@ -96,11 +97,11 @@ func (m *message) isBlank() bool {
 		}
 		return len(bytes.TrimSpace(scan.Text(m.text))) == 0
 	}
-	// A list of parts is blank if each part has a text that is blank. keyBytes decodes a JSON string.
+	// A list of parts is blank if each part has a text that is blank. jsonbytes.KeyBytes decodes a JSON string.
 	it := scan.Elements(m.text)
 	for v, ok := it.Next(); ok; v, ok = it.Next() {
 		text := scan.Field(v, "text")
-		if !scan.IsString(text) || len(bytes.TrimSpace(keyBytes(text))) > 0 {
+		if !scan.IsString(text) || len(bytes.TrimSpace(jsonbytes.KeyBytes(text))) > 0 {
 			return false
 		}
 	}

@@ -13,6 +13,8 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/projection/internal/foldtest"
+	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
 func foldRaw(events ...string) Fold {
@@ -28,7 +30,7 @@ func envelopeJSON(r Rehydration) []byte {
 	return b
 }
 
-func mustEnvelope(t fataler, f Fold, chars int, format EnvelopeFormat) Rehydration {
+func mustEnvelope(t foldtest.Fataler, f Fold, chars int, format EnvelopeFormat) Rehydration {
 	r, err := Envelope(f, chars, format)
 	if err != nil {
 		t.Fatalf("%d %s: %v", chars, format, err)
@@ -41,10 +43,10 @@ func mustEnvelope(t fataler, f Fold, chars int, format EnvelopeFormat) Rehydrati
 func TestEnvelope(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
-		run := anyRun(t)
+		run := foldtest.AnyRun(t)
 		for i := range rapid.IntRange(0, 12).Draw(t, "long") {
 			text := strings.Repeat(rapid.SampledFrom([]string{"x", "中\\n", `\"`, "\\ud83d\\ude00"}).Draw(t, "unit"), rapid.IntRange(1, 3000).Draw(t, "times"))
-			run = append(run, records([]json.RawMessage{
+			run = append(run, foldtest.Records([]json.RawMessage{
 				fmt.Appendf(nil, `{"type":"TEXT_MESSAGE_START","messageId":"l%d"}`, i),
 				fmt.Appendf(nil, `{"type":"TEXT_MESSAGE_CONTENT","messageId":"l%d","delta":"%s"}`, i, text),
 				fmt.Appendf(nil, `{"type":"TOOL_CALL_START","toolCallId":"lc%d","toolCallName":"f","parentMessageId":"l%d"}`, i, i),
@@ -72,10 +74,10 @@ func TestEnvelope(t *testing.T) {
 	})
 }
 
-func checkEnvelope(t fataler, r Rehydration, f Fold) {
+func checkEnvelope(t foldtest.Fataler, r Rehydration, f Fold) {
 	raw := envelopeJSON(r)
-	msgs := decodeMessages(t, raw)
-	if s := flaw(msgs); s != "" {
+	msgs := foldtest.DecodeMessages(t, raw)
+	if s := foldtest.Flaw(msgs); s != "" {
 		t.Fatalf("%s:\n%s", s, raw)
 	}
 	want := map[string]int{}
@@ -108,7 +110,7 @@ func checkEnvelope(t fataler, r Rehydration, f Fold) {
 	for _, turn := range turns {
 		for _, m := range turn.messages {
 			if m.role != roleTool && m.role != roleReasoning {
-				ids = append(ids, decoded(m.id))
+				ids = append(ids, jsonbytes.Decoded(m.id))
 			}
 		}
 	}
@@ -119,7 +121,7 @@ func checkEnvelope(t fataler, r Rehydration, f Fold) {
 		}
 	}
 	latest := kept
-	if len(kept) > 0 && msgs[1].Role == "user" && !slices.ContainsFunc(msgs[2:], func(m historyMessage) bool { return m.Role == "user" }) {
+	if len(kept) > 0 && msgs[1].Role == "user" && !slices.ContainsFunc(msgs[2:], func(m foldtest.HistoryMessage) bool { return m.Role == "user" }) {
 		latest = kept[1:] // messages can be missing after the user's request
 	}
 	if len(kept) > len(ids) || !slices.Equal(ids[len(ids)-len(latest):], latest) {
@@ -149,12 +151,12 @@ func mapValues(m map[string]int) (vs []int) {
 func TestEnvelopeIsNotRecordedAgain(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
-		f := foldThread(KindTranscript, anyRun(t))
+		f := foldThread(KindTranscript, foldtest.AnyRun(t))
 		chars := rapid.IntRange(MinEnvelopeChars, 5_000).Draw(t, "chars")
-		agui, text := mustEnvelope(t, f, chars, EnvelopeAGUI), mustEnvelope(t, f, chars, EnvelopeText)
+		asAGUI, text := mustEnvelope(t, f, chars, EnvelopeAGUI), mustEnvelope(t, f, chars, EnvelopeText)
 		quotedText, _ := json.Marshal(text.Text)
 		prompt, _ := json.Marshal(text.Text + "\n\nwhat next?")
-		input := append(slices.Clone(agui.Messages),
+		input := append(slices.Clone(asAGUI.Messages),
 			json.RawMessage(fmt.Sprintf(`{"id":"e","role":"user","content":%s}`, quotedText)),
 			json.RawMessage(fmt.Sprintf(`{"id":"p","role":"developer","content":%s}`, quotedText)),
 			json.RawMessage(fmt.Sprintf(`{"id":"parts","role":"user","content":[{"type":"text","text":%s}]}`, quotedText)),
@@ -270,7 +272,7 @@ func TestEnvelopeIsCutOut(t *testing.T) {
 		}
 		f := foldRaw(fmt.Sprintf(`{"type":"RUN_STARTED","input":{"messages":[{"id":"m","role":"user","content":%s}]}}`, content))
 		got := f.AppendJSON(nil)
-		msgs := decodeMessages(t, got)
+		msgs := foldtest.DecodeMessages(t, got)
 		var first []struct{ Content any }
 		if len(msgs) != 1 || json.Unmarshal(got, &first) != nil || bytes.Contains(got, []byte(envelopeBegin)) {
 			t.Fatalf("%s became %s", content, got)

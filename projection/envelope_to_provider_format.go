@@ -5,6 +5,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/runlog/runlog/projection/export"
+	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
 // providerWriter writes an envelope, which is a thread's shortened conversation, as the messages of a model provider's API. It also
@@ -51,7 +52,7 @@ const providerSlack = len(`{"role":"assistant","content":[]},`)
 // measure converts the groups, and returns the number of characters in the result.
 func (w providerWriter) measure(groups ...messageGroup) int {
 	r := w.convert(groups, export.Options{})
-	n := utf8.RuneCountInString(quote(r.System))
+	n := utf8.RuneCountInString(jsonbytes.Quote(r.System))
 	for _, m := range r.Messages {
 		n += export.Chars(m) + 1
 	}

@@ -14,6 +14,8 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/runlog/runlog/projection/export"
+	"github.com/runlog/runlog/projection/internal/foldtest"
+	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
 var providers = []EnvelopeFormat{EnvelopeOpenAI, EnvelopeAnthropic}
@@ -42,7 +44,7 @@ func TestExport(t *testing.T) {
 			if whole := ForProvider(History(fold), format); whole.System != r.System || !bytes.Equal(envelopeJSON(whole), envelopeJSON(r)) {
 				t.Errorf("%s: ForProvider differs from the envelope for %s", file, format)
 			}
-			a.Files = append(a.Files, txtar.File{Name: fmt.Sprintf("%s, system %q", format, r.System), Data: bytes.Join(rawLines(r.Messages), []byte("\n"))})
+			a.Files = append(a.Files, txtar.File{Name: fmt.Sprintf("%s, system %q", format, r.System), Data: bytes.Join(foldtest.RawLines(r.Messages), []byte("\n"))})
 		}
 		conversation := export.Conversation{Kind: "Thread", ID: "t", Messages: History(fold), Calls: CallStates(fold, New(KindTools), nil)}
 		a.Files = append(a.Files, txtar.File{Name: "markdown", Data: export.Markdown(conversation)})
@@ -73,7 +75,7 @@ func TestProviderEnvelopeLimit(t *testing.T) {
 		chars := rapid.IntRange(MinEnvelopeChars+200, 6000).Draw(t, "chars")
 		for _, format := range providers {
 			r := mustEnvelope(t, fold, chars, format)
-			all := quote(r.System) + "[" + string(bytes.Join(rawLines(r.Messages), []byte(","))) + "]"
+			all := jsonbytes.Quote(r.System) + "[" + string(bytes.Join(foldtest.RawLines(r.Messages), []byte(","))) + "]"
 			if n := utf8.RuneCountInString(all); n > chars || !strings.Contains(all, "Be brief.") || !strings.Contains(all, "And now?") ||
 				strings.Contains(all, "are left out") != (r.Omitted > 0) {
 				t.Fatalf("%s: %d characters of %d, %d messages omitted: %s", format, n, chars, r.Omitted, all)

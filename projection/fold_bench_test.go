@@ -6,6 +6,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/test/corpus"
+	"github.com/runlog/runlog/projection/internal/foldtest"
 )
 
 // BenchmarkFold measures one delta event for a transcript that already has many messages. The cost must not depend on
@@ -40,7 +41,7 @@ func BenchmarkFoldRun(b *testing.B) {
 		all = corpus.Generated(b)
 	}
 	for _, r := range all {
-		runs = append(runs, records(r.Events))
+		runs = append(runs, foldtest.Records(r.Events))
 		events += len(r.Events)
 	}
 	for _, kind := range kinds {

@@ -6,10 +6,11 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/runlog/runlog/event"
 	"pgregory.net/rapid"
 
+	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/test/corpus"
+	"github.com/runlog/runlog/projection/internal/foldtest"
 )
 
 var kinds = []Kind{KindTranscript, KindTools, KindState, KindOutline, KindLevel15Transcript, KindLevel17Transcript, KindLevel18Transcript}
@@ -19,7 +20,7 @@ var kinds = []Kind{KindTranscript, KindTools, KindState, KindOutline, KindLevel1
 func TestCheckpointAnywhere(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
-		run := anyRun(t)
+		run := foldtest.AnyRun(t)
 		cut := rapid.IntRange(0, len(run)).Draw(t, "cut")
 		for _, kind := range kinds {
 			checkCut(t, kind, run, cut)
@@ -30,7 +31,7 @@ func TestCheckpointAnywhere(t *testing.T) {
 func TestCheckpointAnywhereInTheCorpus(t *testing.T) {
 	t.Parallel()
 	for _, r := range corpus.OfAgents(t) {
-		run := records(r.Events)
+		run := foldtest.Records(r.Events)
 		for _, kind := range kinds {
 			for _, cut := range []int{0, 1, len(run) / 3, len(run) / 2, len(run) - 1} {
 				checkCut(t, kind, run, cut)
@@ -39,11 +40,7 @@ func TestCheckpointAnywhereInTheCorpus(t *testing.T) {
 	}
 }
 
-type fataler interface {
-	Fatalf(format string, args ...any)
-}
-
-func checkCut(t fataler, kind Kind, run []event.Record, cut int) {
+func checkCut(t foldtest.Fataler, kind Kind, run []event.Record, cut int) {
 	whole := foldAll(kind, run)
 	f := foldAll(kind, run[:cut])
 	data, err := f.MarshalBinary()
@@ -85,7 +82,7 @@ func checkCut(t fataler, kind Kind, run []event.Record, cut int) {
 func TestFoldKeepsNoReference(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
-		run := anyRun(t)
+		run := foldtest.AnyRun(t)
 		for _, kind := range kinds {
 			want := foldAll(kind, run).AppendJSON(nil)
 			f := New(kind)

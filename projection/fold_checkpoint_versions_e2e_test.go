@@ -18,6 +18,7 @@ import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/test/corpus"
 	"github.com/runlog/runlog/internal/test/release"
+	"github.com/runlog/runlog/projection/internal/foldtest"
 )
 
 // Two commits with the same version of a fold must write the same checkpoints. The earlier code gets today's inputs, so the
@@ -83,12 +84,12 @@ func runsToCompare(t *testing.T) (runs [][][]byte) {
 		}
 		runs = append(runs, events)
 	}
-	eachScript(t, "testdata/script/*.txtar", func(_ *testing.T, lines []string) {
+	foldtest.EachScript(t, "testdata/script/*.txtar", func(_ *testing.T, lines []string) {
 		var events []json.RawMessage
 		for _, line := range lines {
 			if !strings.HasPrefix(line, ">") {
-				events = append(events, expand(line))
-				add(records(events))
+				events = append(events, foldtest.Expand(line))
+				add(foldtest.Records(events))
 			}
 		}
 	})
@@ -96,10 +97,10 @@ func runsToCompare(t *testing.T) (runs [][][]byte) {
 		add(r.records)
 	}
 	for _, r := range corpus.HandMade(t) {
-		add(records(r.Events))
+		add(foldtest.Records(r.Events))
 	}
 	for seed := range 1000 {
-		add(rapid.Custom(anyRun).Example(seed))
+		add(rapid.Custom(foldtest.AnyRun).Example(seed))
 	}
 	return runs
 }

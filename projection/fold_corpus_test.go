@@ -13,15 +13,8 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/test/corpus"
+	"github.com/runlog/runlog/projection/internal/foldtest"
 )
-
-func records(events []json.RawMessage) []event.Record {
-	rs := make([]event.Record, len(events))
-	for i, raw := range events {
-		rs[i] = event.Record{Offset: event.Offset(i), Time: event.Time(1000 + i), Raw: raw}
-	}
-	return rs
-}
 
 func foldAll(kind Kind, rs []event.Record) Fold {
 	f := New(kind)
@@ -64,7 +57,7 @@ func compareCorpus(t *testing.T, runs []corpus.Run, want int) {
 		t.Errorf("the corpus has %d runs, want %d", len(runs), want)
 	}
 	for _, r := range runs {
-		got := inClientOrder(t, foldAll(KindTranscript, records(r.Events)), foldAll(KindLevel15Transcript, withNames(NamesOf(New(KindTranscript)), records(r.Events))))
+		got := inClientOrder(t, foldAll(KindTranscript, foldtest.Records(r.Events)), foldAll(KindLevel15Transcript, withNames(NamesOf(New(KindTranscript)), foldtest.Records(r.Events))))
 		if digest(t, knownToClients(t, got)) != ends[r.Name] {
 			t.Errorf("%s: the client holds something else than %s", r.Name, got)
 		}
@@ -97,13 +90,13 @@ func TestCorpusUpToTheFirstTerminal(t *testing.T) {
 	t.Parallel()
 	for _, r := range corpus.OfAgents(t) {
 		f := New(KindTranscript)
-		for _, rec := range records(r.Events) {
+		for _, rec := range foldtest.Records(r.Events) {
 			f.Apply(rec)
 			if bytes.Contains(rec.Raw, []byte(`"RUN_FINISHED"`)) || bytes.Contains(rec.Raw, []byte(`"RUN_ERROR"`)) {
 				break
 			}
 		}
-		if got, want := f.AppendJSON(nil), foldAll(KindTranscript, records(r.Events)).AppendJSON(nil); !bytes.Equal(got, want) {
+		if got, want := f.AppendJSON(nil), foldAll(KindTranscript, foldtest.Records(r.Events)).AppendJSON(nil); !bytes.Equal(got, want) {
 			t.Errorf("%s:\n got %s\nwant %s", r.Name, got, want)
 		}
 	}
@@ -164,7 +157,7 @@ func TestEveryPrefixIsWhatTheClientHolds(t *testing.T) {
 			state.Apply(r.records[i])
 			got := append([]byte(`{"messages":`), inClientOrder(t, transcript, level15)...)
 			got = state.AppendJSON(append(got, `,"state":`...))
-			sameJSON(t, r.name+" after "+string(r.records[i].Raw), knownToClients(t, append(got, '}')), want, true)
+			foldtest.SameJSON(t, r.name+" after "+string(r.records[i].Raw), knownToClients(t, append(got, '}')), want, true)
 		}
 		if gaveUp := string(r.client[len(r.client)-1]) == "error"; !gaveUp && len(r.client) != len(r.records) {
 			t.Errorf("%s: %d events, but the client's part has %d lines: run npm run golden", r.name, len(r.records), len(r.client))

@@ -4,68 +4,35 @@ import (
 	"encoding/json"
 	"fmt"
 	"math"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 
-	"github.com/rogpeppe/go-internal/txtar"
 	"github.com/tidwall/gjson"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/projection/internal/foldtest"
 )
 
-// expand returns the JSON of an event in the short form `TYPE field=value …`. Values have no spaces. A value that is
-// not JSON is a string.
-func expand(line string) json.RawMessage {
-	words := strings.Fields(line)
-	raw := fmt.Appendf(nil, `{"type":%q`, words[0])
-	for _, word := range words[1:] {
-		name, value, _ := strings.Cut(word, "=")
-		if !json.Valid([]byte(value)) {
-			value = quote(value)
-		}
-		raw = fmt.Appendf(raw, `,%q:%s`, name, value)
-	}
-	return append(raw, '}')
-}
-
-// eachScript runs a subtest for each part of the archives that match the pattern.
-func eachScript(t *testing.T, pattern string, test func(t *testing.T, lines []string)) {
-	files, _ := filepath.Glob(pattern)
-	if len(files) == 0 {
-		t.Fatalf("no files match %s", pattern)
-	}
-	for _, file := range files {
-		a, err := txtar.ParseFile(file)
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, part := range a.Files {
-			t.Run(part.Name, func(t *testing.T) { test(t, strings.Split(strings.TrimSpace(string(part.Data)), "\n")) })
-		}
-	}
-}
-
-// A script in testdata/script states one rule. Its lines are events for [expand], or checks `> VIEW PATH JSON`: after
+// A script in testdata/script states one rule. Its lines are events for [foldtest.Expand], or checks `> VIEW PATH JSON`: after
 // the events so far, the [view] has this JSON at this path of gjson. The events must also give the same folds in a
 // [WholeRun], and from a checkpoint at any offset.
 func TestScripts(t *testing.T) {
 	t.Parallel()
-	eachScript(t, "testdata/script/*.txtar", func(t *testing.T, lines []string) {
+	foldtest.EachScript(t, "testdata/script/*.txtar", func(t *testing.T, lines []string) {
 		var events []json.RawMessage
 		for _, line := range lines {
 			check := strings.SplitN(line, " ", 4)
 			if check[0] != ">" {
-				events = append(events, expand(line))
-			} else if all := view(t, check[1], records(events)); !json.Valid(all) || gjson.GetBytes(all, check[2]).Raw != check[3] {
+				events = append(events, foldtest.Expand(line))
+			} else if all := view(t, check[1], foldtest.Records(events)); !json.Valid(all) || gjson.GetBytes(all, check[2]).Raw != check[3] {
 				t.Errorf("%s\ngot %s\n in %s", line, gjson.GetBytes(all, check[2]).Raw, all)
 			}
 		}
-		compareWholeRun(t, records(events), 1, math.MaxInt)
+		compareWholeRun(t, foldtest.Records(events), 1, math.MaxInt)
 		for cut := range len(events) + 1 {
 			for _, kind := range kinds {
-				checkCut(t, kind, records(events), cut)
+				checkCut(t, kind, foldtest.Records(events), cut)
 			}
 		}
 	})
@@ -106,7 +73,7 @@ func view(t *testing.T, name string, rs []event.Record) []byte {
 		}
 		for m := range reading.Messages() {
 			source := [...]string{SourceStream: "stream", SourceTurn: "turn", SourceHistory: "history"}[m.Source]
-			values = append(values, map[string]any{"offset": m.Offset, "source": source, "texts": list(m.Texts)})
+			values = append(values, map[string]any{"offset": m.Offset, "source": source, "texts": foldtest.Lines(m.Texts)})
 		}
 	default:
 		t.Fatalf("no view %q", name)

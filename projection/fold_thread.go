@@ -1,6 +1,9 @@
 package projection
 
-import "github.com/runlog/runlog/event"
+import (
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/projection/internal/jsonbytes"
+)
 
 // ThreadFold contains projections of a thread, or of some of its runs, at one moment.
 type ThreadFold struct {
@@ -48,7 +51,7 @@ func BeginRun(f Fold, run event.RunID) {
 	case *toolsFold:
 		f.chunks = chunkStreams{}
 		f.leaveRun()
-		f.run = quote(string(run))
+		f.run = jsonbytes.Quote(string(run))
 		f.ids.nextRun()
 	case *outlineFold:
 		f.chunks = chunkStreams{}

@@ -17,6 +17,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/test/corpus"
+	"github.com/runlog/runlog/projection/internal/foldtest"
 )
 
 // Runs of one agent, three in a row as one thread. At the end of each run, the folds give the same
@@ -26,7 +27,7 @@ func TestThreadsOfTheCorpus(t *testing.T) {
 	t.Parallel()
 	byName := map[string][]event.Record{}
 	for _, r := range corpus.OfAgents(t) {
-		rs := records(r.Events)
+		rs := foldtest.Records(r.Events)
 		for i, rec := range rs {
 			if bytes.Contains(rec.Raw, []byte(`"RUN_FINISHED"`)) || bytes.Contains(rec.Raw, []byte(`"RUN_ERROR"`)) {
 				rs = rs[:i+1]
@@ -79,11 +80,11 @@ func TestThreadsOfTheCorpus(t *testing.T) {
 // digest gives the same hash as test/agui/digest.mjs.
 func digest(t testing.TB, raw []byte) string {
 	h := sha256.New()
-	digestValue(t, h, parseValue(t, raw))
+	digestValue(t, h, foldtest.ParseValue(t, raw))
 	return hex.EncodeToString(h.Sum(nil))
 }
 
-func digestValue(t testing.TB, h hash.Hash, v value) {
+func digestValue(t testing.TB, h hash.Hash, v foldtest.Value) {
 	head := func(letter byte, count int) {
 		h.Write(binary.BigEndian.AppendUint32([]byte{letter}, uint32(count)))
 	}
@@ -91,28 +92,28 @@ func digestValue(t testing.TB, h hash.Hash, v value) {
 		head('s', len(s)/2)
 		h.Write([]byte(s))
 	}
-	switch v.kind {
+	switch v.Kind {
 	case 'n', 't', 'f':
-		head(v.kind, 0)
+		head(v.Kind, 0)
 	case '0':
-		n, err := strconv.ParseFloat(v.text, 64)
-		if err != nil && !isRange(err) {
-			t.Fatal(fmt.Errorf("number %s: %w", v.text, err))
+		n, err := strconv.ParseFloat(v.Text, 64)
+		if err != nil && !foldtest.IsRange(err) {
+			t.Fatal(fmt.Errorf("number %s: %w", v.Text, err))
 		}
 		head('d', 0)
 		h.Write(binary.BigEndian.AppendUint64(nil, math.Float64bits(n)))
 	case '"':
-		text(v.text)
+		text(v.Text)
 	case '[':
-		head('a', len(v.elems))
-		for _, e := range v.elems {
+		head('a', len(v.Elems))
+		for _, e := range v.Elems {
 			digestValue(t, h, e)
 		}
 	case '{':
-		head('o', len(v.fields))
-		for _, name := range slices.Sorted(maps.Keys(v.fields)) {
+		head('o', len(v.Fields))
+		for _, name := range slices.Sorted(maps.Keys(v.Fields)) {
 			text(name)
-			digestValue(t, h, v.fields[name])
+			digestValue(t, h, v.Fields[name])
 		}
 	}
 }

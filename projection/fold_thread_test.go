@@ -14,6 +14,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/test/corpus"
+	"github.com/runlog/runlog/projection/internal/foldtest"
 )
 
 // foldThread processes the events of a thread. Each RUN_STARTED begins a run, and its offsets start at 0.
@@ -58,14 +59,14 @@ func TestThreads(t *testing.T) {
 		for _, line := range bytes.Split(bytes.TrimSpace(*part("events")), []byte("\n")) {
 			events = append(events, line)
 		}
-		transcript := foldThread(KindTranscript, records(events))
-		history := lines(rawLines(History(transcript)))
+		transcript := foldThread(KindTranscript, foldtest.Records(events))
+		history := lines(foldtest.RawLines(History(transcript)))
 		var calls []json.RawMessage
-		if err := json.Unmarshal(foldThread(KindTools, records(events)).AppendJSON(nil), &calls); err != nil {
+		if err := json.Unmarshal(foldThread(KindTools, foldtest.Records(events)).AppendJSON(nil), &calls); err != nil {
 			t.Fatal(err)
 		}
 		if *update {
-			*part("history"), *part("calls") = history, lines(rawLines(calls))
+			*part("history"), *part("calls") = history, lines(foldtest.RawLines(calls))
 			if err := os.WriteFile(file, txtar.Format(a), 0o644); err != nil {
 				t.Fatal(err)
 			}
@@ -74,7 +75,7 @@ func TestThreads(t *testing.T) {
 		if got, want := history, *part("history"); !bytes.Equal(got, want) {
 			t.Errorf("%s: history\n%s\nwant\n%s", file, got, want)
 		}
-		if got, want := lines(rawLines(calls)), *part("calls"); !bytes.Equal(got, want) {
+		if got, want := lines(foldtest.RawLines(calls)), *part("calls"); !bytes.Equal(got, want) {
 			t.Errorf("%s: calls\n%s\nwant\n%s", file, got, want)
 		}
 	}
@@ -99,55 +100,11 @@ func TestThreadIsWhatTheClientHolds(t *testing.T) {
 	}
 }
 
-type historyMessage struct {
-	ID         *string
-	Role       string
-	ToolCallID string
-	ToolCalls  []struct {
-		ID       string
-		Function struct{ Arguments string }
-	}
-}
-
-func decodeMessages(t fataler, raw []byte) (msgs []historyMessage) {
-	if err := json.Unmarshal(raw, &msgs); err != nil {
-		t.Fatalf("%s: %v", raw, err)
-	}
-	return msgs
-}
-
-// flaw returns why a model provider would reject a history, or "".
-func flaw(msgs []historyMessage) string {
-	ids, owners := map[string]bool{}, map[string]int{}
-	for i, m := range msgs {
-		if m.ID != nil && ids[*m.ID] {
-			return "id " + *m.ID + " stands twice"
-		}
-		if m.ID != nil {
-			ids[*m.ID] = true
-		}
-		for _, c := range m.ToolCalls {
-			if _, ok := owners[c.ID]; !ok {
-				owners[c.ID] = i
-			}
-		}
-	}
-	home := -1
-	for i, m := range msgs {
-		if m.Role != "tool" {
-			home = i
-		} else if owner, ok := owners[m.ToolCallID]; ok && owner != home {
-			return fmt.Sprintf("the result %d of %s does not follow message %d", i, m.ToolCallID, owner)
-		}
-	}
-	return ""
-}
-
 // For any runs, a history has no flaw and contains every id of the transcript. If the transcript has no flaw, both are
 // the same.
 func TestHistory(t *testing.T) {
 	t.Parallel()
-	rapid.Check(t, func(t *rapid.T) { checkHistory(t, anyRun(t)) })
+	rapid.Check(t, func(t *rapid.T) { checkHistory(t, foldtest.AnyRun(t)) })
 }
 
 // TestHistoryPairsRepeatedCalls: the result of a call comes after the first message of the history that made the call.
@@ -169,22 +126,22 @@ func TestHistoryPairsRepeatedCalls(t *testing.T) {
 		for _, raw := range run {
 			raws = append(raws, json.RawMessage(raw))
 		}
-		checkHistory(t, records(raws))
+		checkHistory(t, foldtest.Records(raws))
 	}
 }
 
 func TestHistoryOfTheCorpus(t *testing.T) {
 	t.Parallel()
 	for _, r := range corpus.OfAgents(t) {
-		checkHistory(t, records(r.Events))
+		checkHistory(t, foldtest.Records(r.Events))
 	}
 }
 
-func checkHistory(t fataler, run []event.Record) {
+func checkHistory(t foldtest.Fataler, run []event.Record) {
 	f := foldThread(KindTranscript, run)
 	transcript, history := f.AppendJSON(nil), AppendHistory(nil, f)
-	was, is := decodeMessages(t, transcript), decodeMessages(t, history)
-	if s := flaw(is); s != "" {
+	was, is := foldtest.DecodeMessages(t, transcript), foldtest.DecodeMessages(t, history)
+	if s := foldtest.Flaw(is); s != "" {
 		t.Fatalf("%s:\n%s", s, history)
 	}
 	seen := map[string]bool{}
@@ -199,7 +156,7 @@ func checkHistory(t fataler, run []event.Record) {
 		}
 	}
 	retold := len(strings.Join(arguments(was), "")) != len(strings.Join(arguments(is), ""))
-	if flaw(was) == "" && !retold && !bytes.Equal(transcript, history) {
+	if foldtest.Flaw(was) == "" && !retold && !bytes.Equal(transcript, history) {
 		t.Fatalf("got %s\nwant %s", history, transcript)
 	}
 	if again := f.AppendJSON(nil); !bytes.Equal(again, transcript) {
@@ -207,7 +164,7 @@ func checkHistory(t fataler, run []event.Record) {
 	}
 }
 
-func arguments(msgs []historyMessage) (args []string) {
+func arguments(msgs []foldtest.HistoryMessage) (args []string) {
 	for _, m := range msgs {
 		for _, c := range m.ToolCalls {
 			args = append(args, c.Function.Arguments)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/test/corpus"
+	"github.com/runlog/runlog/projection/internal/foldtest"
 )
 
 // compareWholeRun compares a [WholeRun] with separate folds.
@@ -51,21 +52,21 @@ func TestWholeRunEqualsSeparateFolds(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		maxBytes := rapid.SampledFrom([]int{math.MaxInt, 1000}).Draw(t, "maxBytes")
-		compareWholeRun(t, anyRun(t), rapid.Uint64Range(1, 20).Draw(t, "number"), maxBytes)
+		compareWholeRun(t, foldtest.AnyRun(t), rapid.Uint64Range(1, 20).Draw(t, "number"), maxBytes)
 	})
 }
 
 func TestWholeRunsOfTheCorpus(t *testing.T) {
 	t.Parallel()
 	for _, run := range corpus.OfAgents(t) {
-		compareWholeRun(t, records(run.Events), 7, math.MaxInt)
+		compareWholeRun(t, foldtest.Records(run.Events), 7, math.MaxInt)
 	}
 }
 
 func TestReaderOfTextsCanStop(t *testing.T) {
 	t.Parallel()
 	whole := NewWholeRun(1, math.MaxInt)
-	whole.Apply(event.Record{Raw: expand(`MESSAGES_SNAPSHOT messages=[{"content":"a"},{"content":"b"},{"content":"c"}]`)})
+	whole.Apply(event.Record{Raw: foldtest.Expand(`MESSAGES_SNAPSHOT messages=[{"content":"a"},{"content":"b"},{"content":"c"}]`)})
 	texts, _ := whole.Texts()
 	read := ""
 	texts(func(text []byte) bool {

@@ -7,10 +7,11 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/projection/internal/foldtest"
 )
 
 // checkHashes fails if a message has changed, and its hash has not. A frontend would keep the old message.
-func checkHashes(t fataler, transcript Fold) {
+func checkHashes(t foldtest.Fataler, transcript Fold) {
 	list := ListHistory(transcript)
 	for i := range list.Len() {
 		if message := list.Append(nil, i); list.Hash(i) != xxhash.Sum64(message) {
@@ -19,7 +20,7 @@ func checkHashes(t fataler, transcript Fold) {
 	}
 }
 
-func checkHashesAfterEach(t fataler, records []event.Record) {
+func checkHashesAfterEach(t foldtest.Fataler, records []event.Record) {
 	transcript := New(KindTranscript)
 	for _, r := range records {
 		transcript.Apply(r)
@@ -29,5 +30,5 @@ func checkHashesAfterEach(t fataler, records []event.Record) {
 
 func TestHashesFollowChanges(t *testing.T) {
 	t.Parallel()
-	rapid.Check(t, func(t *rapid.T) { checkHashesAfterEach(t, anyRun(t)) })
+	rapid.Check(t, func(t *rapid.T) { checkHashesAfterEach(t, foldtest.AnyRun(t)) })
 }

@@ -4,6 +4,8 @@ import (
 	"encoding/json"
 
 	"github.com/cespare/xxhash/v2"
+
+	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
 // History returns the messages of a transcript, each as JSON, for readers of a thread and for models. There is one
@@ -73,7 +75,7 @@ func (t *transcriptFold) history() []*message {
 	for _, m := range visible {
 		if m.role != roleTool {
 			preceding = m
-		} else if ref, ok := t.conv.calls[keyOf(m.toolCallID)]; ok && ref.owner.msg != preceding {
+		} else if ref, ok := t.conv.calls[jsonbytes.KeyOf(m.toolCallID)]; ok && ref.owner.msg != preceding {
 			separated[ref.owner.msg] = append(separated[ref.owner.msg], m)
 			continue
 		}
@@ -105,7 +107,7 @@ func TurnEnds(branch *ThreadFold) []int {
 	t := branch.Folds[0].(*transcriptFold)
 	messages, ends := t.history(), make([]int, 0, len(branch.Runs))
 	for i, m := range messages {
-		for m.role != roleTool && len(ends) < positions[t.ids.runOf(keyOf(m.id))] {
+		for m.role != roleTool && len(ends) < positions[t.ids.runOf(jsonbytes.KeyOf(m.id))] {
 			ends = append(ends, i)
 		}
 	}

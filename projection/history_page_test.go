@@ -8,6 +8,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/projection/internal/foldtest"
 )
 
 func TestPagesMakeTheHistory(t *testing.T) {
@@ -16,7 +17,7 @@ func TestPagesMakeTheHistory(t *testing.T) {
 		var runs [][]event.Record
 		for range rapid.IntRange(1, 5).Draw(t, "runs") {
 			asked := event.Record{Raw: []byte(`{"type":"TEXT_MESSAGE_CHUNK","messageId":"u","role":"user","delta":"More"}`)}
-			runs = append(runs, []event.Record{asked}, anyRun(t))
+			runs = append(runs, []event.Record{asked}, foldtest.AnyRun(t))
 		}
 		history := ListHistory(foldThread(KindTranscript, slices.Concat(runs...)))
 		var all []*message

@@ -7,6 +7,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/scan"
+	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
 // This file reads what an [outcomeTracker] needs from events whose ids are unique: results, decisions and the ends of runs.
@@ -30,7 +31,7 @@ const maxStandInBytes = len(`\u0000`)*len(withheldResult) + len(`""`)
 // kindOfResult takes the content and the metadata of a result as JSON. hasError says that its message has AG-UI's field error.
 func kindOfResult(content, metadata []byte, hasError bool) resultKind {
 	if len(content) <= maxStandInBytes && scan.IsString(content) {
-		if kind, isStandIn := standInResults[string(keyBytes(content))]; isStandIn {
+		if kind, isStandIn := standInResults[string(jsonbytes.KeyBytes(content))]; isStandIn {
 			return kind
 		}
 	}
@@ -63,7 +64,7 @@ func (m *message) resultKind() resultKind {
 // textOf returns the text of a field, or "" if it is no string.
 func textOf(object []byte, name string) string {
 	if value := scan.Field(object, name); scan.IsString(value) {
-		return string(keyBytes(value))
+		return string(jsonbytes.KeyBytes(value))
 	}
 	return ""
 }
@@ -127,7 +128,7 @@ func (f *eventFields) runEnd(openCalls func() []Call) runEnd[string] {
 	end, named := runEnd[string]{kind: endSuccess}, scan.Elements(scan.Field(outcome, "pendingToolCallIds"))
 	for id, ok := named.Next(); ok; id, ok = named.Next() {
 		if scan.IsString(id) {
-			end.pending = append(end.pending, string(keyBytes(id)))
+			end.pending = append(end.pending, string(jsonbytes.KeyBytes(id)))
 		}
 	}
 	return end

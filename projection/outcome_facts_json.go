@@ -4,6 +4,8 @@ import (
 	"encoding/json"
 	"slices"
 	"strconv"
+
+	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
 // The archive's tables have one run at a time, so SQL must follow a call from run to run, as an [outcomeTracker] does. This file gives
@@ -93,22 +95,22 @@ func (w *WholeRun) misleadingResults() (out []resultJSON) {
 	}
 	listed := make(map[string]bool)
 	for e := w.transcript.conv.head; e != nil; e = e.next {
-		if e.msg.role != roleTool || listed[keyOf(e.msg.toolCallID)] {
+		if e.msg.role != roleTool || listed[jsonbytes.KeyOf(e.msg.toolCallID)] {
 			continue
 		}
-		id := keyOf(e.msg.toolCallID)
+		id := jsonbytes.KeyOf(e.msg.toolCallID)
 		listed[id] = true
 		kind := late[callKey(id)]
 		if own := w.tools.byID[id]; own != nil {
 			kind = own.resultKind
 		}
 		if kind != noResult && kind != e.msg.resultKind() {
-			out = append(out, resultJSON{json.RawMessage(quote(id)), resultKindNames[kind]})
+			out = append(out, resultJSON{json.RawMessage(jsonbytes.Quote(id)), resultKindNames[kind]})
 		}
 	}
 	for _, c := range w.tools.list {
-		if id := keyOf(c.id); c.resultKind != noResult && !listed[id] { // a snapshot has removed the whole message
-			out = append(out, resultJSON{json.RawMessage(quote(id)), resultKindNames[c.resultKind]})
+		if id := jsonbytes.KeyOf(c.id); c.resultKind != noResult && !listed[id] { // a snapshot has removed the whole message
+			out = append(out, resultJSON{json.RawMessage(jsonbytes.Quote(id)), resultKindNames[c.resultKind]})
 		}
 	}
 	return out
@@ -116,7 +118,7 @@ func (w *WholeRun) misleadingResults() (out []resultJSON) {
 
 func subjectsJSON(subjects []subject[string]) (out []subjectJSON) {
 	for _, s := range subjects {
-		entry := subjectJSON{ID: json.RawMessage(quote(s.call)), Role: subjectRoleNames[s.role]}
+		entry := subjectJSON{ID: json.RawMessage(jsonbytes.Quote(s.call)), Role: subjectRoleNames[s.role]}
 		if s.role == subjectReviewed {
 			entry.Position = new(s.position + 1)
 		}

@@ -12,6 +12,8 @@ import (
 	"github.com/tidwall/gjson"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/projection/internal/foldtest"
+	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
 // The parts of the stories below. The call c is a refund, and the interrupt i is about it.
@@ -131,8 +133,8 @@ func TestOutcomes(t *testing.T) {
 		for _, raw := range slices.Concat([]string{nextRun, refund}, story.events) {
 			events = append(events, json.RawMessage(raw))
 		}
-		rs, want := records(events), strings.Fields(story.want)
-		if got := stringsAt(gjson.ParseBytes(foldThread(KindTools, rs).AppendJSON(nil)), "#.outcome"); !slices.Equal(got, want) {
+		rs, want := foldtest.Records(events), strings.Fields(story.want)
+		if got := foldtest.StringsAt(gjson.ParseBytes(foldThread(KindTools, rs).AppendJSON(nil)), "#.outcome"); !slices.Equal(got, want) {
 			t.Errorf("%s: the outcomes are %v, want %v", name, got, want)
 		}
 		if got, want := countedOutcomes(rs), countOf(want); got != want {
@@ -189,12 +191,12 @@ func FuzzReviews(f *testing.F) {
 		}
 		var events []json.RawMessage
 		for _, raw := range []string{
-			nextRun, calls("c", "refund", "{}"), asks("c", asInput+`,"message":`+quote(message)), decides(`"resolved","payload":` + payload), finishes,
+			nextRun, calls("c", "refund", "{}"), asks("c", asInput+`,"message":`+jsonbytes.Quote(message)), decides(`"resolved","payload":` + payload), finishes,
 		} {
 			events = append(events, json.RawMessage(raw))
 		}
-		outcomes := stringsAt(gjson.ParseBytes(foldThread(KindTools, records(events)).AppendJSON(nil)), "#.outcome")
-		if got := countedOutcomes(records(events)); got != countOf(outcomes) || slices.Contains(outcomes, "succeeded") {
+		outcomes := foldtest.StringsAt(gjson.ParseBytes(foldThread(KindTools, foldtest.Records(events)).AppendJSON(nil)), "#.outcome")
+		if got := countedOutcomes(foldtest.Records(events)); got != countOf(outcomes) || slices.Contains(outcomes, "succeeded") {
 			t.Errorf("the outcomes are %v, and the statistics count %+v", outcomes, got)
 		}
 	})

@@ -1,6 +1,9 @@
 package projection
 
-import "github.com/runlog/runlog/event"
+import (
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/projection/internal/jsonbytes"
+)
 
 // The outline of a run says when its events were written, without their texts. The web UI draws a timeline from it. This file
 // writes and reads the checkpoint of an [outlineFold], which is its saved state. A [moment] is an event's offset and time.
@@ -61,7 +64,7 @@ func (o *outlineFold) UnmarshalBinary(data []byte) error {
 		}
 		fold.messages = append(fold.messages, msg)
 		if !msg.withdrawn {
-			fold.byID[keyOf(msg.id)] = msg
+			fold.byID[jsonbytes.KeyOf(msg.id)] = msg
 		}
 		fold.bytes += 2*overhead + len(msg.id) // the estimate of the memory is not stored
 	}

@@ -5,13 +5,14 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/scan"
+	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
 // outlineFold computes when the events of a run were written: by which epochs, in which bursts, and for which messages.
 // It contains no text, so it stays small for runs of any length. The web UI draws a run's timeline from it.
 //
 // ids makes message ids unique, as in the transcript. chunks assigns each *_CHUNK event to its message. A [moment] is the offset
-// and the time of an event. Ids are JSON strings, and byID has them decoded (keyOf).
+// and the time of an event. Ids are JSON strings, and byID has them decoded (jsonbytes.KeyOf).
 type outlineFold struct {
 	ids        uniqueIDs
 	chunks     chunkStreams
@@ -147,9 +148,9 @@ func (o *outlineFold) applyMessageEvent(f *eventFields, chunk expansion, now mom
 		o.recordInboxMessages(f.takenMessages(), now)
 	case event.TypeTextMessageContent, event.TypeTextMessageEnd, event.TypeReasoningMessageContent, event.TypeReasoningMessageEnd:
 		o.recordWrite(id, roleNone, false, now)
-		if w := o.byID[keyOf(id)]; w != nil && f.withdraws() {
+		if w := o.byID[jsonbytes.KeyOf(id)]; w != nil && f.withdraws() {
 			w.withdrawn = true
-			delete(o.byID, keyOf(id)) // a later start begins another message
+			delete(o.byID, jsonbytes.KeyOf(id)) // a later start begins another message
 		}
 	}
 }
@@ -166,13 +167,13 @@ func (o *outlineFold) recordInboxMessages(messages []byte, now moment) {
 
 // recordWrite records that an event has written to a message. Only an event with start can begin a new message.
 func (o *outlineFold) recordWrite(id string, r role, start bool, now moment) {
-	w := o.byID[keyOf(id)]
+	w := o.byID[jsonbytes.KeyOf(id)]
 	if w == nil {
 		if !start {
 			return
 		}
 		w = &messageTiming{id: id, role: r, first: now}
-		o.byID[keyOf(id)] = w
+		o.byID[jsonbytes.KeyOf(id)] = w
 		o.messages = append(o.messages, w)
 		o.bytes += 2*overhead + len(id)
 	}
@@ -187,23 +188,23 @@ func (o *outlineFold) AppendJSON(dst []byte) []byte {
 		dst = strconv.AppendUint(dst, uint64(e.epoch), 10)
 		dst = appendMoment(dst, "started", &e.first)
 		if e.waitsFor != "" {
-			dst = appendMoment(appendField(dst, "waitsFor", e.waitsFor), "wait", &e.wait)
+			dst = appendMoment(jsonbytes.AppendField(dst, "waitsFor", e.waitsFor), "wait", &e.wait)
 		}
 		dst = append(dst, '}')
 	}
 	dst = append(dst, `],"activity":[`...)
 	for i, b := range o.bursts {
 		dst = appendMoment(append(appendSeparator(dst, i), '{'), "started", &b.first)
-		dst = append(strconv.AppendInt(appendFieldName(dst, "lastAt"), int64(b.last), 10), '}')
+		dst = append(strconv.AppendInt(jsonbytes.AppendFieldName(dst, "lastAt"), int64(b.last), 10), '}')
 	}
 	dst = append(dst, `],"messages":[`...)
 	for i, w := range o.messages {
-		dst = appendField(append(appendSeparator(dst, i), '{'), "messageId", orEmpty(w.id))
+		dst = jsonbytes.AppendField(append(appendSeparator(dst, i), '{'), "messageId", jsonbytes.OrEmpty(w.id))
 		// roleNames ends at roleActivity, so min keeps the index in range.
-		dst = appendField(dst, "role", `"`+roleNames[min(w.role, roleActivity)]+`"`)
+		dst = jsonbytes.AppendField(dst, "role", `"`+roleNames[min(w.role, roleActivity)]+`"`)
 		dst = appendMoment(appendMoment(dst, "started", &w.first), "last", &w.last)
 		if w.withdrawn {
-			dst = appendField(dst, "withdrawn", "true")
+			dst = jsonbytes.AppendField(dst, "withdrawn", "true")
 		}
 		dst = append(dst, '}')
 	}

@@ -11,6 +11,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/projection/internal/foldtest"
 )
 
 type outline struct {
@@ -22,7 +23,7 @@ type outline struct {
 	}
 }
 
-func outlineOf(t fataler, records []event.Record) (o outline) {
+func outlineOf(t foldtest.Fataler, records []event.Record) (o outline) {
 	if err := json.Unmarshal(foldAll(KindOutline, records).AppendJSON(nil), &o); err != nil {
 		t.Fatalf("%v", err)
 	}
@@ -74,9 +75,9 @@ func TestOutlineActivity(t *testing.T) {
 // A long run has a limited number of groups. Its time does not go back when the clock of a new leader does.
 func TestOutlineOfALongRun(t *testing.T) {
 	t.Parallel()
-	run := records(slices.Repeat([]json.RawMessage{expand("RAW")}, 5*maxBursts))
+	run := foldtest.Records(slices.Repeat([]json.RawMessage{foldtest.Expand("RAW")}, 5*maxBursts))
 	latest := run[len(run)-1].Time
-	groups := outlineOf(t, append(run, event.Record{Offset: 5 * maxBursts, Time: 1, Raw: expand("RAW")})).Activity
+	groups := outlineOf(t, append(run, event.Record{Offset: 5 * maxBursts, Time: 1, Raw: foldtest.Expand("RAW")})).Activity
 	if n := len(groups); n < maxBursts/4 || n > maxBursts || groups[n-1].LastAt != uint64(latest) {
 		t.Errorf("%d groups, the last is %+v", n, groups[n-1])
 	}

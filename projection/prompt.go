@@ -7,6 +7,7 @@ import (
 
 	"github.com/runlog/runlog/event/scan"
 	"github.com/runlog/runlog/projection/export"
+	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
 // A prompt is the conversation that a host sends to a model. This file selects its messages from a transcript. Say a chat has 100
@@ -72,7 +73,7 @@ func (p Packing) PromptOptions() export.Options {
 // progress display. But one can stand for a file or an unknown item in a model's reply, and a reply can consist of nothing else.
 // The group has content only for a picture.
 func activityGroup(m *message) []messageGroup {
-	kind := decoded(m.activityType)
+	kind := jsonbytes.Decoded(m.activityType)
 	isPartOfReply := kind == "file" || kind == "custom"
 	isFromClient := m.isFromEnvelope() || m.untrusted()
 	if !isPartOfReply || isFromClient {

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/runlog/runlog/projection/export"
+	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
 // This file shortens a prompt to its size limit, for runs in which reasoning and files count too ([Packing.Weighed]). It keeps or
@@ -76,7 +77,7 @@ func (p Packing) withSentReasoning(groups []messageGroup, replies []export.Answe
 func (g messageGroup) replyIDs() []string {
 	for _, m := range g.messages {
 		if m.role == roleAssistant {
-			return export.AnswerIDsOf(decoded(m.id))
+			return export.AnswerIDsOf(jsonbytes.Decoded(m.id))
 		}
 	}
 	return nil
@@ -108,7 +109,7 @@ func (g messageGroup) withFiles() messageGroup {
 		parts, text := whole.contentParts(), cut.text
 		for i, part := range parts {
 			if !isAttachment(part) {
-				parts[i], text = textPart(withQuotes(text)), nil
+				parts[i], text = textPart(jsonbytes.WithQuotes(text)), nil
 			}
 		}
 		whole = whole.withParts(parts)

@@ -1,6 +1,10 @@
 package projection
 
-import "bytes"
+import (
+	"bytes"
+
+	"github.com/runlog/runlog/projection/internal/jsonbytes"
+)
 
 // A tool call in a prompt can get its result after the prompt's end, for example when a person has approved it. This file puts such
 // results from a later transcript into the prompt.
@@ -19,7 +23,7 @@ func withLaterResults(groups []messageGroup, before, later map[string]*message) 
 			if m.role != roleTool {
 				continue
 			}
-			key := keyOf(m.toolCallID)
+			key := jsonbytes.KeyOf(m.toolCallID)
 			if newer := later[key]; newer != nil && (!bytes.Equal(newer.text, before[key].text) || newer.errorText != before[key].errorText) {
 				g.messages[i], changed = newer, true
 			}
@@ -37,7 +41,7 @@ func resultsOf(groups []messageGroup) map[string]*message {
 	for _, g := range groups {
 		for _, m := range g.messages {
 			if m.role == roleTool {
-				results[keyOf(m.toolCallID)] = m
+				results[jsonbytes.KeyOf(m.toolCallID)] = m
 			}
 		}
 	}

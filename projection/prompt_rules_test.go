@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"github.com/tidwall/gjson"
+
+	"github.com/runlog/runlog/projection/internal/foldtest"
 )
 
 // requestRules has what each provider requires of the order and the content of messages. test/export checks their syntax.
@@ -19,31 +21,24 @@ var requestRules = map[EnvelopeFormat]struct {
 	read  func(m gjson.Result) requestMessage
 }{
 	EnvelopeOpenAI: {regexp.MustCompile(`^S?U(CR+|AU)*$`), func(m gjson.Result) requestMessage {
-		return requestMessage{stringsAt(m, "tool_calls.#.id"), stringsAt(m, "tool_call_id"), stringsAt(m, "content")}
+		return requestMessage{foldtest.StringsAt(m, "tool_calls.#.id"), foldtest.StringsAt(m, "tool_call_id"), foldtest.StringsAt(m, "content")}
 	}},
 	EnvelopeResponses: {regexp.MustCompile(`^S?U(A*C+R+|A+U)*$`), func(m gjson.Result) requestMessage {
 		if m.Get("output").Exists() {
-			return requestMessage{results: stringsAt(m, "call_id")}
+			return requestMessage{results: foldtest.StringsAt(m, "call_id")}
 		}
-		return requestMessage{calls: stringsAt(m, "call_id"), content: stringsAt(m, "content")}
+		return requestMessage{calls: foldtest.StringsAt(m, "call_id"), content: foldtest.StringsAt(m, "content")}
 	}},
 	EnvelopeAnthropic: {regexp.MustCompile(`^U(CR|AU)*$`), func(m gjson.Result) requestMessage {
-		return requestMessage{stringsAt(m, "content.#.id"), stringsAt(m, "content.#.tool_use_id"), stringsAt(m, "[content.#.text,content.#.source].@flatten")}
+		return requestMessage{foldtest.StringsAt(m, "content.#.id"), foldtest.StringsAt(m, "content.#.tool_use_id"), foldtest.StringsAt(m, "[content.#.text,content.#.source].@flatten")}
 	}},
 	EnvelopeGemini: {regexp.MustCompile(`^U(CR|AU)*$`), func(m gjson.Result) requestMessage {
-		return requestMessage{stringsAt(m, "parts.#.functionCall.name"), stringsAt(m, "parts.#.functionResponse.name"), stringsAt(m, "[parts.#.text,parts.#.fileData,parts.#.inlineData].@flatten")}
+		return requestMessage{foldtest.StringsAt(m, "parts.#.functionCall.name"), foldtest.StringsAt(m, "parts.#.functionResponse.name"), foldtest.StringsAt(m, "[parts.#.text,parts.#.fileData,parts.#.inlineData].@flatten")}
 	}},
 }
 
 // requestMessage is a message of any format.
 type requestMessage struct{ calls, results, content []string }
-
-func stringsAt(value gjson.Result, path string) (all []string) {
-	for _, v := range value.Get(path).Array() {
-		all = append(all, v.String())
-	}
-	return all
-}
 
 // checkRequest returns the reason why a provider would reject a JSON array of messages.
 func checkRequest(format EnvelopeFormat, messages string) error {

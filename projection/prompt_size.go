@@ -6,6 +6,7 @@ import (
 
 	"github.com/runlog/runlog/event/scan"
 	"github.com/runlog/runlog/projection/export"
+	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
 // This file measures how much of a prompt's size limit a message uses. A model does not read a binary file as base64 text, so
@@ -81,7 +82,7 @@ func (g messageGroup) withFileNotes(leavesOut func(*message, export.File) bool) 
 		parts, changed := m.contentParts(), false
 		for at, part := range parts {
 			if f, ok := export.FileOf(part); ok && leavesOut(m, f) {
-				parts[at], changed = textPart(quote(f.Note())), true
+				parts[at], changed = textPart(jsonbytes.Quote(f.Note())), true
 			}
 		}
 		if changed {

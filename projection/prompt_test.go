@@ -13,6 +13,7 @@ import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/test/tier"
 	"github.com/runlog/runlog/projection/export"
+	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
 // What a drawn chat consists of. # is a new number, and TEXT a text of any length. A chat can begin with any of them, because
@@ -60,7 +61,7 @@ func drawChat(t *rapid.T, weighed bool) Fold {
 			if strings.Contains(raw, "RUN_STARTED") {
 				BeginRun(fold, event.RunID(fmt.Sprint(number)))
 			}
-			fold.Apply(event.Record{Raw: []byte(strings.NewReplacer("#", fmt.Sprint(number), `"TEXT"`, quote(text)).Replace(raw))})
+			fold.Apply(event.Record{Raw: []byte(strings.NewReplacer("#", fmt.Sprint(number), `"TEXT"`, jsonbytes.Quote(text)).Replace(raw))})
 		}
 	}
 	if rapid.Bool().Draw(t, "instructions") {

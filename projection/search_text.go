@@ -10,6 +10,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/scan"
+	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
 // Reading computes the messages of one run as the plain text that people read, for a search. It has the same messages
@@ -83,7 +84,7 @@ func (o origin) hasMessageList() bool {
 // recordOrigin records the event in which a message has appeared, unless an earlier one had it.
 func (r *Reading) recordOrigin(m *message, at origin) {
 	r.hasUserMessage = r.hasUserMessage || m.role == roleUser
-	key := keyOf(m.id)
+	key := jsonbytes.KeyOf(m.id)
 	if _, known := r.origins[key]; !known {
 		r.origins[key] = at
 	}
@@ -141,8 +142,8 @@ func (r *Reading) Messages() iter.Seq[PlainMessage] {
 				continue
 			}
 			texts = m.appendTexts(texts[:0])
-			at := r.origins[keyOf(m.id)]
-			plain := PlainMessage{ID: goString([]byte(m.id)), Role: m.roleName(), Offset: at.offset, Texts: texts}
+			at := r.origins[jsonbytes.KeyOf(m.id)]
+			plain := PlainMessage{ID: jsonbytes.GoString([]byte(m.id)), Role: m.roleName(), Offset: at.offset, Texts: texts}
 			if at.hasMessageList() {
 				plain.Source = source
 			}
@@ -158,7 +159,7 @@ func (r *Reading) Messages() iter.Seq[PlainMessage] {
 func (r *Reading) turnStart() *entry {
 	conv := &r.transcript.conv
 	for e := conv.tail; e != nil; e = e.prev {
-		at := r.origins[keyOf(e.msg.id)]
+		at := r.origins[jsonbytes.KeyOf(e.msg.id)]
 		switch {
 		case e.msg.role == roleUser:
 			return e
@@ -181,12 +182,12 @@ func (w Withdrawn) Has(id string) bool { return w[hashID(messageIDs, id)] }
 
 func (m *message) roleName() string {
 	if m.role == roleOther { // AG-UI does not define this role. Its name is then stored in activityType
-		return goString([]byte(m.activityType))
+		return jsonbytes.GoString([]byte(m.activityType))
 	}
 	return roleNames[m.role]
 }
 
-// appendTexts appends the decoded texts of the message and of its calls. They are stored as JSON: keyBytes decodes a string
+// appendTexts appends the decoded texts of the message and of its calls. They are stored as JSON: jsonbytes.KeyBytes decodes a string
 // with its quotes, and scan.Text one without them.
 func (m *message) appendTexts(texts [][]byte) [][]byte {
 	from := len(texts)
@@ -199,11 +200,11 @@ func (m *message) appendTexts(texts [][]byte) [][]byte {
 		}
 	}
 	if m.errorText != "" {
-		texts = append(texts, keyBytes([]byte(m.errorText)))
+		texts = append(texts, jsonbytes.KeyBytes([]byte(m.errorText)))
 	}
 	for _, c := range m.calls {
 		if c.name != "" {
-			texts = append(texts, keyBytes([]byte(c.name)))
+			texts = append(texts, jsonbytes.KeyBytes([]byte(c.name)))
 		}
 		args := scan.Text(c.args)
 		if start := args[scan.SkipSpace(args, 0):]; scan.IsObject(start) || scan.IsArray(start) || scan.IsString(start) {
@@ -292,7 +293,7 @@ func (m *message) appendContentTexts(texts [][]byte) [][]byte {
 		parts := scan.Elements(m.text)
 		for part, ok := parts.Next(); ok; part, ok = parts.Next() {
 			if text := scan.Field(part, "text"); scan.IsString(text) {
-				texts = append(texts, keyBytes(text))
+				texts = append(texts, jsonbytes.KeyBytes(text))
 			}
 		}
 	}

@@ -10,6 +10,8 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/test/corpus"
+	"github.com/runlog/runlog/projection/internal/foldtest"
+	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
 // A reading has the messages of the transcript, and each has the offset at which the transcript first shows it.
@@ -50,7 +52,7 @@ func TestReadingOfTheCorpus(t *testing.T) {
 func TestReadingAndTallyOfAnyRun(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		reading, tallier, transcript, tools := NewReading(1), NewTallier(), New(KindTranscript), New(KindTools)
-		for _, r := range anyRun(t) {
+		for _, r := range foldtest.AnyRun(t) {
 			for _, apply := range []func(event.Record){reading.Apply, tallier.Apply, transcript.Apply, tools.Apply} {
 				apply(r)
 			}
@@ -113,7 +115,7 @@ func TestLayersOfJSONAreLimited(t *testing.T) {
 		if strings.Contains(got, "ü") != (layers <= maxJSONLayers) {
 			t.Errorf("%d layers are read as %s", layers, got)
 		}
-		text = string(bodyOf(`"` + text + `"`))
+		text = string(jsonbytes.BodyOf(`"` + text + `"`))
 	}
 }
 

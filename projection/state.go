@@ -1,14 +1,17 @@
 package projection
 
-import "github.com/runlog/runlog/event"
+import (
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/projection/internal/jsonpatch"
+)
 
 // stateFold computes AG-UI's shared state from STATE_SNAPSHOT and STATE_DELTA. The state starts as {}.
 type stateFold struct {
-	doc *document
+	doc *jsonpatch.Document
 	set bool // an event has set or changed the state
 }
 
-func newState() *stateFold { return &stateFold{doc: newDocument([]byte("{}"))} }
+func newState() *stateFold { return &stateFold{doc: jsonpatch.NewDocument([]byte("{}"))} }
 
 // Apply processes one record. A patch that cannot be applied changes nothing.
 func (s *stateFold) Apply(r event.Record) {
@@ -18,25 +21,25 @@ func (s *stateFold) Apply(r event.Record) {
 	}
 	switch f.typ {
 	case event.TypeStateSnapshot:
-		s.doc, s.set = newDocument(f.get(fSnapshot)), true
+		s.doc, s.set = jsonpatch.NewDocument(f.get(fSnapshot)), true
 	case event.TypeStateDelta:
-		if ops, ok := parsePatch(f.get(fDelta)); ok && s.doc.apply(ops) {
+		if ops, ok := jsonpatch.Parse(f.get(fDelta)); ok && s.doc.Apply(ops) {
 			s.set = true
 		}
 	}
 }
 
 // AppendJSON appends the state.
-func (s *stateFold) AppendJSON(dst []byte) []byte { return s.doc.appendJSON(dst) }
+func (s *stateFold) AppendJSON(dst []byte) []byte { return s.doc.AppendJSON(dst) }
 
 // Size estimates the serialised size in bytes.
-func (s *stateFold) Size() int { return s.doc.size + 8 }
+func (s *stateFold) Size() int { return s.doc.Size + 8 }
 
 // MarshalBinary returns the fold's checkpoint: whether the state is set, and its JSON.
 func (s *stateFold) MarshalBinary() ([]byte, error) {
 	e := newEncoder(KindState, stateVersion, s.Size())
 	e.Flag(s.set)
-	e.Bytes(s.doc.appendJSON(nil))
+	e.Bytes(s.doc.AppendJSON(nil))
 	return e.B, nil
 }
 
@@ -47,7 +50,7 @@ func (s *stateFold) UnmarshalBinary(data []byte) error {
 		return err
 	}
 	n := stateFold{set: d.Flag()}
-	n.doc = newDocument(d.Bytes())
+	n.doc = jsonpatch.NewDocument(d.Bytes())
 	if err := d.end(); err != nil {
 		return err
 	}

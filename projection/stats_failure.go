@@ -8,6 +8,7 @@ import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/scan"
 	"github.com/runlog/runlog/projection/failedstep"
+	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
 // TalliedFailure says why a run has ended with a RUN_ERROR. It has only the beginning of a long text.
@@ -39,14 +40,14 @@ func (t *failureTallier) addStepRecord(raw []byte) {
 	}
 	if cause := event.CauseOfFailure(raw); cause != nil {
 		// In JavaScript, the name of many classes is just "Error".
-		t.failure.Exception = failureText(cmp.Or(goString(scan.Field(cause, "className")), goString(scan.Field(cause, "name"))))
-		t.failure.ExceptionMessage = failureText(goString(scan.Field(cause, "message")))
+		t.failure.Exception = failureText(cmp.Or(jsonbytes.GoString(scan.Field(cause, "className")), jsonbytes.GoString(scan.Field(cause, "name"))))
+		t.failure.ExceptionMessage = failureText(jsonbytes.GoString(scan.Field(cause, "message")))
 	}
 }
 
 // addError reads the RUN_ERROR. toolOf returns the name of a call's tool, or "".
 func (t *failureTallier) addError(f *eventFields, toolOf func(callID string) string) {
-	runError := event.RunError{Code: goString(f.get(fCode)), Message: goString(f.get(fMessage))}
+	runError := event.RunError{Code: jsonbytes.GoString(f.get(fCode)), Message: jsonbytes.GoString(f.get(fMessage))}
 	step := t.steps.Step(runError)
 	runError = ShortError(runError)
 	t.hasError, t.failure.Code, t.failure.Message = true, runError.Code, runError.Message

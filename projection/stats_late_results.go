@@ -5,6 +5,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/scan"
+	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
 // lateResults collects the results that a run has for the calls of earlier runs. A tally knows nothing of those runs, so it cannot
@@ -46,7 +47,7 @@ func withListed(results []LateResult, raw []byte, own *toolsFold) []LateResult {
 	}
 	hasLaterUse := make(map[CallKey]bool)
 	for _, c := range own.list {
-		hasLaterUse[callKey(keyOf(c.id))] = true
+		hasLaterUse[callKey(jsonbytes.KeyOf(c.id))] = true
 	}
 	var newestFirst []LateResult
 	hasSeenReply := false
@@ -55,9 +56,9 @@ func withListed(results []LateResult, raw []byte, own *toolsFold) []LateResult {
 			break
 		}
 		for _, id := range m.calls {
-			hasLaterUse[callKey(string(keyBytes(id)))] = true
+			hasLaterUse[callKey(string(jsonbytes.KeyBytes(id)))] = true
 		}
-		if key := callKey(string(keyBytes(m.resultOf))); m.resultOf != nil && !hasLaterUse[key] {
+		if key := callKey(string(jsonbytes.KeyBytes(m.resultOf))); m.resultOf != nil && !hasLaterUse[key] {
 			hasLaterUse[key] = true
 			result := parseMessage(m.raw)
 			newestFirst = append(newestFirst, LateResult{Call: key, Failed: result.reportsFailure(), kind: result.resultKind()})

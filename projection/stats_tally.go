@@ -8,6 +8,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/projection/internal/jsonbytes"
 	"github.com/runlog/runlog/projection/spending"
 )
 
@@ -201,8 +202,8 @@ func (t *Tallier) countCalls(f eventFields, now moment) {
 // toolOf returns the tool of the run's last call with an id, or "".
 func (t *Tallier) toolOf(callID string) string {
 	for _, c := range slices.Backward(t.tools.list) {
-		if decoded(c.id) == callID {
-			return decoded(c.name)
+		if jsonbytes.Decoded(c.id) == callID {
+			return jsonbytes.Decoded(c.name)
 		}
 	}
 	return ""
@@ -251,14 +252,14 @@ func (t *Tallier) Tally() *Tally {
 	}
 	for i, c := range t.tools.list {
 		out.Calls[i] = c.tallied()
-		out.Calls[i].isEdited = t.tools.ids.turn.editedTools[decoded(c.name)]
+		out.Calls[i].isEdited = t.tools.ids.turn.editedTools[jsonbytes.Decoded(c.name)]
 		out.ToolCalls++
 		if t.tools.outcome(c) == event.CallFailed {
 			out.FailedToolCalls++
 		}
 		// The id that a call without one has got belongs to its run alone.
 		var key CallKey
-		if id := keyOf(c.id); !strings.HasPrefix(id, unnamedPrefix) {
+		if id := jsonbytes.KeyOf(c.id); !strings.HasPrefix(id, unnamedPrefix) {
 			key = callKey(id)
 		}
 		out.Started, out.startedTools = append(out.Started, key), append(out.startedTools, toolKeyOf(out.Calls[i].comparedName()))
@@ -273,11 +274,11 @@ func (t *Tallier) Tally() *Tally {
 }
 
 func (c *toolCall) tallied() TalliedCall {
-	out := TalliedCall{Name: event.ShortName(decoded(c.name)), Failed: c.failed, Interrupted: c.interrupted, LoggedMs: -1, RecordedMs: -1}
+	out := TalliedCall{Name: event.ShortName(jsonbytes.Decoded(c.name)), Failed: c.failed, Interrupted: c.interrupted, LoggedMs: -1, RecordedMs: -1}
 	out.result = c.resultKind
 	switch {
 	case c.resulted == nil:
-		out.Waiting = callKey(keyOf(c.id))
+		out.Waiting = callKey(jsonbytes.KeyOf(c.id))
 	case !c.interrupted: // the end of an interrupted call says nothing about the tool
 		out.LoggedMs = int64(c.resulted.at - c.started.at)
 		if ms, ok := c.recordedMs(); ok {

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/runlog/runlog/projection/export"
+	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
 // In a long chat, a model writes a summary of the older messages, and the run stores it as an activity message. The summary names
@@ -59,7 +60,7 @@ func SummarizedBranch(branch ThreadFold) ShortConversation {
 func withSummary(short ShortConversation) ShortConversation {
 	t := short.Transcript.(*transcriptFold)
 	short.fullTranscript = t
-	summaryEntry := t.conv.byID[keyOf(t.summary.id)]
+	summaryEntry := t.conv.byID[jsonbytes.KeyOf(t.summary.id)]
 	if t.summary.id == "" || summaryEntry == nil || !summaryEntry.msg.isSummaryActivity() { // a snapshot can remove it
 		return short
 	}
@@ -78,7 +79,7 @@ func withSummary(short ShortConversation) ShortConversation {
 	}
 	older := slices.DeleteFunc(append(survivingCalls, notCovered...), short.leavesOut)
 	for _, m := range older {
-		put(&short.Older, decoded(m.id), true) // put creates the map if it is nil
+		put(&short.Older, jsonbytes.Decoded(m.id), true) // put creates the map if it is nil
 	}
 	rest := append(older, newer...)
 	view, summary := newTranscript(), t.summary.asMessages(rest)
@@ -94,7 +95,7 @@ func withSummary(short ShortConversation) ShortConversation {
 
 // firstAfterCut returns the message that the summary names, or nil if it is gone.
 func firstAfterCut(t *transcriptFold) *message {
-	id := keyOf(t.summary.before)
+	id := jsonbytes.KeyOf(t.summary.before)
 	for _, key := range []string{id, t.ids.latest(messageIDs, id)} { // an id can change when earlier runs are deleted
 		if e := t.conv.byID[key]; e != nil {
 			return e.msg
@@ -117,7 +118,7 @@ func findCut(msgs []*message, first *message) int {
 func lastReplyID(msgs []*message) (id string) {
 	for _, m := range slices.Backward(msgs) {
 		if m.role == roleAssistant {
-			return decoded(m.id)
+			return jsonbytes.Decoded(m.id)
 		}
 	}
 	return ""
@@ -133,7 +134,7 @@ func (s ShortConversation) leavesOut(m *message) bool {
 }
 
 func (m *message) isSummaryActivity() bool {
-	return m.role == roleActivity && keyOf(m.activityType) == summaryType
+	return m.role == roleActivity && jsonbytes.KeyOf(m.activityType) == summaryType
 }
 
 // keepsReasoningMark is a key in the metadata of the summary. It says that the older replies which follow the summary still have
@@ -152,7 +153,7 @@ func (s *newestSummary) asMessages(rest []*message) []*message {
 	if next < 0 || rest[next].role != roleUser {
 		return []*message{summary}
 	}
-	reply := &message{id: quote(decoded(s.id) + "-noted"), role: roleAssistant}
+	reply := &message{id: jsonbytes.Quote(jsonbytes.Decoded(s.id) + "-noted"), role: roleAssistant}
 	reply.setText("Understood.")
 	return []*message{summary, reply}
 }

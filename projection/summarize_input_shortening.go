@@ -9,14 +9,15 @@ import (
 	"unicode/utf8"
 
 	"github.com/runlog/runlog/projection/export"
+	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
 // In a long chat, a model writes a summary of the older messages. These messages can themselves be too long for that model. So
 // this file shortens their texts in stages, until they fit: first tool results, then tool arguments, then all other texts. A text
 // is shortened by removing its middle.
 //
-// A message keeps its strings as JSON, and its text and arguments as a "body", without the quotes. quote and bodyOf encode a Go
-// string in these two forms. withQuotes puts quotes around a body, and decoded returns the Go string.
+// A message keeps its strings as JSON, and its text and arguments as a "body", without the quotes. quote and jsonbytes.BodyOf encode a Go
+// string in these two forms. jsonbytes.WithQuotes puts quotes around a body, and decoded returns the Go string.
 
 // summaryInput has the messages that a summary covers, prepared for shortening.
 type summaryInput []inputMessage
@@ -90,7 +91,7 @@ func summaryInputOf(msgs []*message) (in summaryInput) {
 			decodedMessage.whole.setText(text)
 		}
 		for _, c := range m.calls {
-			decodedMessage.arguments = append(decodedMessage.arguments, decoded(withQuotes(c.args)))
+			decodedMessage.arguments = append(decodedMessage.arguments, jsonbytes.Decoded(jsonbytes.WithQuotes(c.args)))
 		}
 		in = append(in, decodedMessage)
 	}
@@ -149,14 +150,14 @@ func (m inputMessage) cut(limits textLimits) *message {
 	if text, isCut := m.content(limit); isCut {
 		short.setText(text)
 	}
-	if text, isCut := withoutMiddle(decoded(short.errorText), limit); isCut {
-		short.errorText = quote(text)
+	if text, isCut := withoutMiddle(jsonbytes.Decoded(short.errorText), limit); isCut {
+		short.errorText = jsonbytes.Quote(text)
 	}
 	short.calls = slices.Clone(short.calls)
 	for i, c := range short.calls {
 		if text, isCut := withoutMiddle(m.arguments[i], limits[argumentTexts]); isCut {
 			// Arguments without their middle are no valid JSON. So they become a string in an object.
-			short.calls[i] = &call{id: c.id, name: c.name, args: bodyOf(`{"cut":` + quote(text) + `}`)}
+			short.calls[i] = &call{id: c.id, name: c.name, args: jsonbytes.BodyOf(`{"cut":` + jsonbytes.Quote(text) + `}`)}
 		}
 	}
 	return &short
@@ -206,7 +207,7 @@ func withListedCalls(msgs []*message) (out []*message) {
 				list.setText("[Tool calls, cut to their names and outcomes]")
 				out = append(out, list)
 			}
-			list.appendText(bodyOf("\n" + decoded(c.name) + ": " + outcomeText(results[keyOf(c.id)])))
+			list.appendText(jsonbytes.BodyOf("\n" + jsonbytes.Decoded(c.name) + ": " + outcomeText(results[jsonbytes.KeyOf(c.id)])))
 		}
 	}
 	return out
@@ -224,7 +225,7 @@ func outcomeText(result *message) string {
 		}
 	}
 	if result.errorText != "" {
-		return "[failed] " + decoded(result.errorText)
+		return "[failed] " + jsonbytes.Decoded(result.errorText)
 	}
 	return result.plainText()
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/tidwall/gjson"
 
 	"github.com/runlog/runlog/internal/test/tier"
+	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
 // inputOfSummary returns the messages that a summary covers, if a further user message follows.
@@ -41,7 +42,7 @@ func TestALargeTurnIsShortenedForItsSummary(t *testing.T) {
 		"a long loop":   {0, 150, 0, 1000, 150},
 		"only a list":   {0, 600, 0, 100, 600},
 	} {
-		got := inputOfSummary(above, loopOf(quote(text(c.userMessage)), c.calls, text(c.argument), `"metadata":{"failed":true},"content":`+quote(text(c.result)))...)
+		got := inputOfSummary(above, loopOf(jsonbytes.Quote(text(c.userMessage)), c.calls, text(c.argument), `"metadata":{"failed":true},"content":`+jsonbytes.Quote(text(c.result)))...)
 		if size := utf8.RuneCountInString(got); size > above || size < above/2 || !gjson.Valid(got) || strings.Contains(got, "\uFFFD") {
 			t.Errorf("%s: %d characters: %.300s", name, size, got)
 		}
@@ -81,10 +82,10 @@ func TestOnlyATypedScreenshotCountsAsAFile(t *testing.T) {
 	parts := "[" + filePart("image", "image/png", "SHOT", 100_000) + "]"
 	ofAgents := `[{"type":"text","text":"Here"},{"type":"image","image_url":"data:image/png;base64,` + strings.Repeat("A", 100_000) + `"}]`
 	for fields, isFile := range map[string]bool{
-		`"content":` + parts:        true,
-		`"content":` + quote(parts): false,
-		`"metadata":{"runlog.parts":true},"content":` + quote(parts):               true,
-		`"metadata":{"openai-agents":{"parts":true}},"content":` + quote(ofAgents): true,
+		`"content":` + parts:                  true,
+		`"content":` + jsonbytes.Quote(parts): false,
+		`"metadata":{"runlog.parts":true},"content":` + jsonbytes.Quote(parts):               true,
+		`"metadata":{"openai-agents":{"parts":true}},"content":` + jsonbytes.Quote(ofAgents): true,
 	} {
 		if isDue := inputOfSummary(10_000, loopOf(`"?"`, 1, "", fields)...) != ""; isDue == isFile {
 			t.Errorf("%.100s: a summary is due: %t", fields, isDue)

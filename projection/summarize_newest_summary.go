@@ -3,6 +3,7 @@ package projection
 import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/scan"
+	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
 // In a long chat, a model writes a summary that replaces the older messages in later prompts. A run stores it as an
@@ -54,7 +55,7 @@ func (s *newestSummary) apply(f *eventFields, conv *conversation) {
 		interrupts := scan.Elements(scan.Field(f.get(fOutcome), "interrupts"))
 		for v, ok := interrupts.Next(); ok; v, ok = interrupts.Next() {
 			if call := scan.Field(v, "toolCallId"); scan.IsString(call) {
-				put(&s.interruptCalls, goString(scan.Field(v, "id")), string(keyBytes(call)))
+				put(&s.interruptCalls, jsonbytes.GoString(scan.Field(v, "id")), string(jsonbytes.KeyBytes(call)))
 			}
 		}
 	case s.id == "": // without a summary, no call is uncovered
@@ -65,7 +66,7 @@ func (s *newestSummary) apply(f *eventFields, conv *conversation) {
 	case f.typ == event.TypeRunStarted:
 		decisions := scan.Elements(scan.Field(f.get(fInput), "resume"))
 		for v, ok := decisions.Next(); ok; v, ok = decisions.Next() {
-			if call, found := s.interruptCalls[goString(scan.Field(v, "interruptId"))]; found {
+			if call, found := s.interruptCalls[jsonbytes.GoString(scan.Field(v, "interruptId"))]; found {
 				put(&s.uncovered, call, true)
 			}
 		}
@@ -78,7 +79,7 @@ func (c *conversation) openCalls() (open map[string]bool) {
 		put(&open, key, true)
 	}
 	for e := c.head; e != nil; e = e.next {
-		delete(open, keyOf(e.msg.toolCallID))
+		delete(open, jsonbytes.KeyOf(e.msg.toolCallID))
 	}
 	return open
 }

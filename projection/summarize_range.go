@@ -3,6 +3,8 @@ package projection
 import (
 	"iter"
 	"slices"
+
+	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
 // In a long chat, a model writes a summary that replaces the older messages in later prompts. This file decides whether a new
@@ -37,8 +39,8 @@ func (s ShortConversation) NextSummary(limits SummaryLimits) []byte {
 	if covered == 0 {
 		return nil
 	}
-	next := appendField([]byte{'{'}, "before", parts[covered][0].id)
-	return append(appendMessages(appendFieldName(next, "messages"), input), '}')
+	next := jsonbytes.AppendField([]byte{'{'}, "before", parts[covered][0].id)
+	return append(appendMessages(jsonbytes.AppendFieldName(next, "messages"), input), '}')
 }
 
 // keptFileBytes is the room for the files of the turns that a summary does not cover.

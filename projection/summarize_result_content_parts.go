@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/runlog/runlog/event/scan"
+	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
 // Whether a chat needs a summary depends on its size. A tool can return files, such as a screenshot, and these must count as files
@@ -56,10 +57,10 @@ func resultPart(part []byte) json.RawMessage {
 		return ""
 	}
 	file := func(kind, from, value string) json.RawMessage {
-		return fmt.Appendf(nil, `{"type":%q,"source":{"type":%q,"value":%s},"metadata":{"filename":%s}}`, kind, from, value, orEmpty(field("filename")))
+		return fmt.Appendf(nil, `{"type":%q,"source":{"type":%q,"value":%s},"metadata":{"filename":%s}}`, kind, from, value, jsonbytes.OrEmpty(field("filename")))
 	}
 	text, address := cmp.Or(field("text"), field("content")), cmp.Or(field("image_url"), field("file_url"), field("file_id"))
-	switch kind := decoded(field("type")); {
+	switch kind := jsonbytes.Decoded(field("type")); {
 	case kind == "text" && text != "":
 		return textPart(text)
 	case kind == "image" && address != "":

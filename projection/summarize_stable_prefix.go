@@ -1,6 +1,10 @@
 package projection
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/runlog/runlog/projection/internal/jsonbytes"
+)
 
 // In a long chat, a summary replaces the older messages in later prompts. But runs of one thread can overlap: an older run can still
 // be open or queued while a newer one writes the summary. The summary must end before the older run's messages, because it would
@@ -23,10 +27,10 @@ func (s ShortConversation) countStableParts(parts [][]*message) int {
 	for _, call := range s.fullTranscript.summary.interruptCalls {
 		hasInterrupt[call] = true
 	}
-	lacksResult := func(c *call) bool { return withoutResult[keyOf(c.id)] }
+	lacksResult := func(c *call) bool { return withoutResult[jsonbytes.KeyOf(c.id)] }
 	for i, part := range parts {
 		for at, m := range part {
-			runNumber := s.fullTranscript.ids.runOf(keyOf(m.id))
+			runNumber := s.fullTranscript.ids.runOf(jsonbytes.KeyOf(m.id))
 			switch {
 			case m.isSummary: // it belongs to no turn
 			// A later run begins this part. So the open run has no message yet, and will continue the part before.
@@ -35,7 +39,7 @@ func (s ShortConversation) countStableParts(parts [][]*message) int {
 			case sinceOpen[runNumber]:
 				return i
 			// An older message has a call without a result, or is the unsuccessful result of a call that an interrupt names.
-			case slices.ContainsFunc(m.calls, lacksResult), m.isUnsuccessful() && hasInterrupt[keyOf(m.toolCallID)]:
+			case slices.ContainsFunc(m.calls, lacksResult), m.isUnsuccessful() && hasInterrupt[jsonbytes.KeyOf(m.toolCallID)]:
 				return i // the open run may approve this tool call, and give it a result
 			}
 		}

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/runlog/runlog/event/scan"
+	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
 // A summary replaces the older messages of a chat, but it cannot know the outcome of every tool call in them. Say a call waits for an
@@ -13,8 +14,10 @@ import (
 // survivors returns those of the covered messages, the older ones that the summary is about, that it does not replace: the
 // instructions, and the messages with uncovered calls, with their results.
 func (s *newestSummary) survivors(covered []*message, abandonedCalls map[string]bool) (instructions, calls []*message) {
-	// The id of a call is a raw JSON string, and keyOf decodes it.
-	isUncovered := func(c *call) bool { return s.uncovered[keyOf(c.id)] && !abandonedCalls[keyOf(c.id)] }
+	// The id of a call is a raw JSON string, and jsonbytes.KeyOf decodes it.
+	isUncovered := func(c *call) bool {
+		return s.uncovered[jsonbytes.KeyOf(c.id)] && !abandonedCalls[jsonbytes.KeyOf(c.id)]
+	}
 	stays := false
 	for _, m := range covered {
 		if m.role != roleTool { // results follow the message with their call
@@ -36,12 +39,12 @@ func (s *newestSummary) abandonedCalls(msgs []*message) (calls map[string]bool) 
 	var withoutResult []string
 	for _, m := range msgs {
 		for _, c := range m.calls {
-			if s.uncovered[keyOf(c.id)] {
-				withoutResult = append(withoutResult, keyOf(c.id))
+			if s.uncovered[jsonbytes.KeyOf(c.id)] {
+				withoutResult = append(withoutResult, jsonbytes.KeyOf(c.id))
 			}
 		}
 		if m.role == roleTool { // it follows the message with its call, also if it came later
-			withoutResult = slices.DeleteFunc(withoutResult, func(id string) bool { return id == keyOf(m.toolCallID) })
+			withoutResult = slices.DeleteFunc(withoutResult, func(id string) bool { return id == jsonbytes.KeyOf(m.toolCallID) })
 		}
 		if m.isSummaryActivity() { // a previous summary
 			for _, id := range withoutResult {

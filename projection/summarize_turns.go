@@ -1,5 +1,7 @@
 package projection
 
+import "github.com/runlog/runlog/projection/internal/jsonbytes"
+
 // splitIntoTurns divides the conversation into the parts that a summary covers or keeps as a whole. A part begins with a user
 // message. For example, with the user messages u1 to u4, of which the last two came in one input:
 //
@@ -30,12 +32,12 @@ func (s ShortConversation) splitIntoTurns() (parts [][]*message) {
 // turnStarts returns the indexes of the user messages at which a part can begin. A summary names its end by a message's id, so such a
 // message needs an id that no earlier message has.
 func turnStarts(msgs []*message) (starts []int) {
-	unusableIDs := map[string]bool{absentID: true}
+	unusableIDs := map[string]bool{jsonbytes.AbsentID: true}
 	for i, m := range msgs {
-		if m.role == roleUser && !m.isSummary && m.subagent == "" && !unusableIDs[keyOf(m.id)] {
+		if m.role == roleUser && !m.isSummary && m.subagent == "" && !unusableIDs[jsonbytes.KeyOf(m.id)] {
 			starts = append(starts, i)
 		}
-		unusableIDs[keyOf(m.id)] = true
+		unusableIDs[jsonbytes.KeyOf(m.id)] = true
 	}
 	return starts
 }

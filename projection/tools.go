@@ -3,6 +3,7 @@ package projection
 import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/scan"
+	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
 // toolsFold computes the history of a run's tool calls. If a call appears only in a message (of a snapshot or of the
@@ -167,16 +168,16 @@ func (t *toolsFold) chunk(f *eventFields, s expansion, now moment) {
 // start adds a call, or opens an existing one again. The next arguments then replace the old ones, as in the
 // transcript. now is the event's place and time in the log, and timestamp is the time that the event itself states.
 func (t *toolsFold) start(id, name, parent, subagent string, now moment, timestamp stamp) {
-	c := t.byID[keyOf(id)]
+	c := t.byID[jsonbytes.KeyOf(id)]
 	if c == nil {
 		c = &toolCall{id: id, name: name, parent: parent, subagent: subagent, run: t.run, started: now, startStamp: timestamp}
-		t.byID[keyOf(id)] = c
+		t.byID[jsonbytes.KeyOf(id)] = c
 		t.list = append(t.list, c)
 		t.bytes += c.size()
-		if previous := t.byID[previousCall(t.ids.reused, keyOf(id))]; previous != nil && previous.resulted == nil {
-			t.outcomes.abandon(keyOf(previous.id))
+		if previous := t.byID[previousCall(t.ids.reused, jsonbytes.KeyOf(id))]; previous != nil && previous.resulted == nil {
+			t.outcomes.abandon(jsonbytes.KeyOf(previous.id))
 		}
-		t.outcomes.begin(keyOf(id))
+		t.outcomes.begin(jsonbytes.KeyOf(id))
 	} else {
 		if !c.inRun {
 			t.resume(c, now)
@@ -195,7 +196,7 @@ func (t *toolsFold) start(id, name, parent, subagent string, now moment, timesta
 
 // resume records that the current run streams a call of an earlier run again.
 func (t *toolsFold) resume(c *toolCall, now moment) {
-	t.outcomes.resume(keyOf(c.id))
+	t.outcomes.resume(jsonbytes.KeyOf(c.id))
 	if use := t.useInRun(c); use != nil {
 		use.isStreamed, use.startedAt = true, now.offset
 	}
@@ -234,7 +235,7 @@ func (t *toolsFold) applyResult(f *eventFields, now moment) {
 		return
 	}
 	corrects := message != "" && message == c.resultMessageID
-	facts, kind := t.outcomes.facts(keyOf(c.id)), f.resultKind()
+	facts, kind := t.outcomes.facts(jsonbytes.KeyOf(c.id)), f.resultKind()
 	hasSucceededEarlier := facts.result.isSuccess() && c.resultRun != t.run
 	replaces := !facts.result.isSuccess() && c.resultRun != t.run
 	if c.resulted != nil && !c.provisional && !corrects && !replaces || hasSucceededEarlier && facts.judge(kind) == resultDenial {
@@ -254,7 +255,7 @@ func (t *toolsFold) applyResult(f *eventFields, now moment) {
 }
 
 func (t *toolsFold) setResult(c *toolCall, messageID string, content []byte, kind resultKind, now moment) {
-	t.outcomes.facts(keyOf(c.id)).setResult(kind, c.resulted != nil && c.resultRun == t.run)
+	t.outcomes.facts(jsonbytes.KeyOf(c.id)).setResult(kind, c.resulted != nil && c.resultRun == t.run)
 	t.useInRun(c)
 	t.bytes += len(content) + len(messageID) + len(t.run) - len(c.result) - len(c.resultMessageID) - len(c.resultRun)
 	c.resulted, c.pending, c.provisional, c.resultRun = &now, false, false, t.run
@@ -273,7 +274,7 @@ func (t *toolsFold) leaveRun() {
 // calls that the outcome names. If it names none, they are the run's calls without a result. After an interrupt, they
 // are the calls that the interrupts name. After a cancel there are none.
 func (t *toolsFold) finish(outcome []byte) {
-	switch kind := scan.Field(outcome, "type"); string(keyBytes(kind)) {
+	switch kind := scan.Field(outcome, "type"); string(jsonbytes.KeyBytes(kind)) {
 	case "cancelled":
 	case "interrupt":
 		it := scan.Elements(scan.Field(outcome, "interrupts"))
@@ -284,7 +285,7 @@ func (t *toolsFold) finish(outcome []byte) {
 		named := scan.Elements(scan.Field(outcome, "pendingToolCallIds"))
 		v, more := named.Next()
 		// No calls are named, or the outcome is missing or has an unknown type.
-		if !more || string(keyBytes(kind)) != "success" {
+		if !more || string(jsonbytes.KeyBytes(kind)) != "success" {
 			for _, c := range t.started {
 				c.pending = c.resulted == nil
 			}
@@ -301,7 +302,7 @@ func (t *toolsFold) markPending(id []byte) {
 	if !scan.IsString(id) {
 		return
 	}
-	if c := t.byID[string(keyBytes(id))]; c != nil && c.resulted == nil {
+	if c := t.byID[string(jsonbytes.KeyBytes(id))]; c != nil && c.resulted == nil {
 		c.pending = true
 	}
 }

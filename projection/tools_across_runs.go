@@ -5,6 +5,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/scan"
+	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
 // One run makes a call, and a later run can decide about it, stream it again, or give it its result. This file selects the calls
@@ -58,7 +59,7 @@ type CallSelection struct {
 func (s CallSelection) Append(dst []byte, tools Fold) []byte {
 	wanted := make(map[string]bool, len(s.Runs))
 	for _, run := range s.Runs {
-		wanted[quote(string(run))] = true
+		wanted[jsonbytes.Quote(string(run))] = true
 	}
 	t := tools.(*toolsFold)
 	calls := slices.DeleteFunc(slices.Clone(t.list), func(c *toolCall) bool {
@@ -77,7 +78,7 @@ type RelatedCalls struct {
 
 // NewRelatedCalls begins with the tool history of the run alone.
 func NewRelatedCalls(run event.RunID, tools Fold) *RelatedCalls {
-	return &RelatedCalls{run: quote(string(run)), own: tools.(*toolsFold)}
+	return &RelatedCalls{run: jsonbytes.Quote(string(run)), own: tools.(*toolsFold)}
 }
 
 // NeedsEarlierRuns reports whether the run resumes an interrupt, or has a result for a call that it has not made.
@@ -133,7 +134,7 @@ func (r *RelatedCalls) AppendJSON(dst []byte, brief bool) []byte {
 		}
 		dst = r.all.appendCall(dst, c, brief)
 		if own := r.ownCall(c); own != nil {
-			dst = append(appendField(dst[:len(dst)-1], "ownCallId", orEmpty(own.id)), '}')
+			dst = append(jsonbytes.AppendField(dst[:len(dst)-1], "ownCallId", jsonbytes.OrEmpty(own.id)), '}')
 		}
 	}
 	return append(dst, ']')
@@ -144,7 +145,7 @@ func (r *RelatedCalls) AppendJSON(dst []byte, brief bool) []byte {
 func SetCallOutcome(interrupt *event.ListedInterrupt, tools Fold) {
 	t := tools.(*toolsFold)
 	r := t.outcomes.requests[interruptKeyOf(interrupt.InterruptID)]
-	if r == nil || r.run != quote(string(interrupt.RunID)) || len(r.subjects) == 0 {
+	if r == nil || r.run != jsonbytes.Quote(string(interrupt.RunID)) || len(r.subjects) == 0 {
 		return
 	}
 	at := 0
@@ -152,7 +153,7 @@ func SetCallOutcome(interrupt *event.ListedInterrupt, tools Fold) {
 		at = max(0, slices.IndexFunc(r.subjects, func(s subject[string]) bool { return mayHaveEffect(t.outcomes.outcome(s.call)) }))
 	}
 	if c := t.byID[r.subjects[at].call]; c != nil {
-		interrupt.CallOutcome, interrupt.ResultRunID = t.outcome(c), event.RunID(goString([]byte(c.resultRun)))
+		interrupt.CallOutcome, interrupt.ResultRunID = t.outcome(c), event.RunID(jsonbytes.GoString([]byte(c.resultRun)))
 	}
 }
 
@@ -173,12 +174,12 @@ func CorrectDenials(branch, thread Fold) {
 	effects := make(map[start]*callFacts) // the id of a call can differ between the two
 	for _, c := range t.list {
 		if mayHaveEffect(t.outcome(c)) {
-			effects[start{c.run, c.started.offset}] = t.outcomes.facts(keyOf(c.id))
+			effects[start{c.run, c.started.offset}] = t.outcomes.facts(jsonbytes.KeyOf(c.id))
 		}
 	}
 	for _, c := range b.list {
 		if facts := effects[start{c.run, c.started.offset}]; facts != nil && b.outcome(c) == event.CallDenied {
-			*b.outcomes.facts(keyOf(c.id)) = *facts
+			*b.outcomes.facts(jsonbytes.KeyOf(c.id)) = *facts
 		}
 	}
 }

@@ -3,6 +3,7 @@ package projection
 import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/projection/export"
+	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
 // This file gives the calls in a transcript their outcomes from a tool history, for a Markdown document.
@@ -13,7 +14,7 @@ func CallStates(transcript, tools Fold, pending []event.Interrupt) map[string]ex
 	states, t := unlistedCallStates(transcript), tools.(*toolsFold)
 	decidable := t.decidableCalls(pending)
 	for _, c := range t.list {
-		states[keyOf(c.id)] = t.state(c, decidable)
+		states[jsonbytes.KeyOf(c.id)] = t.state(c, decidable)
 	}
 	return states
 }
@@ -28,11 +29,11 @@ func (r *RelatedCalls) CallStates(transcript Fold, pending []event.Interrupt) ma
 	for _, c := range r.calls {
 		state := r.all.state(c, decidable)
 		if c.resultRun != r.run {
-			state.ResultRun = event.RunID(decoded(c.resultRun))
+			state.ResultRun = event.RunID(jsonbytes.Decoded(c.resultRun))
 		}
 		if own := r.ownCall(c); own != nil {
-			states[keyOf(own.id)] = state
-		} else if id := withoutSuffix(keyOf(c.id)); r.own.byID[id] == nil {
+			states[jsonbytes.KeyOf(own.id)] = state
+		} else if id := withoutSuffix(jsonbytes.KeyOf(c.id)); r.own.byID[id] == nil {
 			states[id] = state // the run has at most its result
 		}
 	}
@@ -41,14 +42,14 @@ func (r *RelatedCalls) CallStates(transcript Fold, pending []event.Interrupt) ma
 
 func (t *toolsFold) state(c *toolCall, decidable map[string]bool) export.CallState {
 	outcome := t.outcome(c)
-	return export.CallState{Outcome: outcome, IsClosed: outcome == event.CallWaiting && !decidable[keyOf(c.id)]}
+	return export.CallState{Outcome: outcome, IsClosed: outcome == event.CallWaiting && !decidable[jsonbytes.KeyOf(c.id)]}
 }
 
 // decidableCalls returns the calls that some pending interrupts are about.
 func (t *toolsFold) decidableCalls(pending []event.Interrupt) (calls map[string]bool) {
 	for _, i := range pending {
 		// The history of one run does not name that run.
-		if r := t.outcomes.requests[interruptKeyOf(i.InterruptID)]; r != nil && (r.run == "" || r.run == quote(string(i.RunID))) {
+		if r := t.outcomes.requests[interruptKeyOf(i.InterruptID)]; r != nil && (r.run == "" || r.run == jsonbytes.Quote(string(i.RunID))) {
 			for _, s := range r.subjects {
 				put(&calls, s.call, true)
 			}
@@ -62,11 +63,11 @@ func unlistedCallStates(transcript Fold) map[string]export.CallState {
 	states := make(map[string]export.CallState)
 	for _, m := range transcript.(*transcriptFold).history() {
 		for _, c := range m.calls {
-			states[keyOf(c.id)] = export.CallState{Outcome: event.CallOpen}
+			states[jsonbytes.KeyOf(c.id)] = export.CallState{Outcome: event.CallOpen}
 		}
 		if m.role == roleTool {
 			facts := callFacts{result: m.resultKind()}
-			states[keyOf(m.toolCallID)] = export.CallState{Outcome: facts.outcome()}
+			states[jsonbytes.KeyOf(m.toolCallID)] = export.CallState{Outcome: facts.outcome()}
 		}
 	}
 	return states

@@ -1,6 +1,9 @@
 package projection
 
-import "github.com/runlog/runlog/event"
+import (
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/projection/internal/jsonbytes"
+)
 
 // A checkpoint stores the state of a fold, so that a reader need not process all events again. This file encodes and decodes the
 // checkpoint of the tool history. A call has two kinds of times: a moment is an event's offset and time in the log, and a stamp
@@ -49,7 +52,7 @@ func (t *toolsFold) UnmarshalBinary(data []byte) error {
 	for range d.count() {
 		c := d.toolCall()
 		n.list = append(n.list, c)
-		n.byID[keyOf(c.id)] = c
+		n.byID[jsonbytes.KeyOf(c.id)] = c
 		n.bytes += c.size()
 	}
 	for range d.count() {

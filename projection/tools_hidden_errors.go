@@ -6,6 +6,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/scan"
+	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
 // Readers get [event.ToolFailedText] for the exception of a tool. The model needs the original, so that it can react to it. This
@@ -25,7 +26,7 @@ type HiddenError struct {
 func HiddenErrors(tools Fold) (hidden []HiddenError) {
 	for _, c := range tools.(*toolsFold).list {
 		if c.failed && c.resulted != nil && c.result == hiddenErrorJSON {
-			hidden = append(hidden, HiddenError{keyOf(c.id), event.RunID(decoded(c.resultRun)), c.resulted.offset})
+			hidden = append(hidden, HiddenError{jsonbytes.KeyOf(c.id), event.RunID(jsonbytes.Decoded(c.resultRun)), c.resulted.offset})
 		}
 	}
 	return hidden
@@ -58,7 +59,7 @@ func (p Packing) withToolErrors(messages []*message) []*message {
 		if m.role != roleTool || m.kind != contentText || string(m.text) != event.ToolFailedText {
 			continue
 		}
-		if original, ok := p.ToolErrors[keyOf(m.toolCallID)]; ok {
+		if original, ok := p.ToolErrors[jsonbytes.KeyOf(m.toolCallID)]; ok {
 			copied := *m
 			copied.text, copied.hash = original[1:len(original)-1], 0
 			messages[i] = &copied

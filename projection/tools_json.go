@@ -4,6 +4,7 @@ import (
 	"strconv"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
 // This file writes a tool history as the HTTP API has it.
@@ -42,7 +43,9 @@ func (t *toolsFold) AppendJSON(dst []byte) []byte {
 	return t.appendCalls(dst, t.list, false)
 }
 
-func (t *toolsFold) outcome(c *toolCall) event.CallOutcome { return t.outcomes.outcome(keyOf(c.id)) }
+func (t *toolsFold) outcome(c *toolCall) event.CallOutcome {
+	return t.outcomes.outcome(jsonbytes.KeyOf(c.id))
+}
 
 func (t *toolsFold) appendCall(dst []byte, c *toolCall, brief bool) []byte {
 	if brief {
@@ -64,10 +67,10 @@ func (t *toolsFold) appendCalls(dst []byte, calls []*toolCall, brief bool) []byt
 
 // appendBrief appends the call without its result, and with the beginning of its arguments.
 func (c *toolCall) appendBrief(dst []byte, outcome event.CallOutcome) []byte {
-	dst = appendField(append(dst, '{'), "toolCallId", orEmpty(c.id))
-	dst = appendField(dst, "runId", c.run)
-	dst = appendField(dst, "name", orEmpty(c.name))
-	dst = append(append(append(appendFieldName(dst, "arguments"), '"'), beginning(c.args, briefArguments)...), '"')
+	dst = jsonbytes.AppendField(append(dst, '{'), "toolCallId", jsonbytes.OrEmpty(c.id))
+	dst = jsonbytes.AppendField(dst, "runId", c.run)
+	dst = jsonbytes.AppendField(dst, "name", jsonbytes.OrEmpty(c.name))
+	dst = append(append(append(jsonbytes.AppendFieldName(dst, "arguments"), '"'), beginning(c.args, briefArguments)...), '"')
 	dst = c.appendOutcome(dst, outcome)
 	dst = appendMoment(dst, "started", &c.started)
 	dst = appendMoment(dst, "ended", c.ended)
@@ -78,41 +81,41 @@ func (c *toolCall) appendBrief(dst []byte, outcome event.CallOutcome) []byte {
 func (c *toolCall) appendResultPosition(dst []byte) []byte {
 	dst = appendMoment(dst, "result", c.resulted)
 	if c.resultRun != c.run {
-		dst = appendField(dst, "resultRunId", c.resultRun)
+		dst = jsonbytes.AppendField(dst, "resultRunId", c.resultRun)
 	}
 	return dst
 }
 
 func (c *toolCall) appendJSON(dst []byte, outcome event.CallOutcome) []byte {
 	dst = append(dst, '{')
-	dst = appendField(dst, "toolCallId", orEmpty(c.id))
-	dst = appendField(dst, "runId", c.run)
-	dst = appendField(dst, "name", orEmpty(c.name))
-	dst = append(appendFieldName(dst, "arguments"), '"')
+	dst = jsonbytes.AppendField(dst, "toolCallId", jsonbytes.OrEmpty(c.id))
+	dst = jsonbytes.AppendField(dst, "runId", c.run)
+	dst = jsonbytes.AppendField(dst, "name", jsonbytes.OrEmpty(c.name))
+	dst = append(jsonbytes.AppendFieldName(dst, "arguments"), '"')
 	dst = append(append(dst, c.args...), '"')
 	dst = c.appendOutcome(dst, outcome)
-	dst = appendField(dst, "parentMessageId", c.parent)
-	dst = appendField(dst, "subagentRunId", c.subagent)
+	dst = jsonbytes.AppendField(dst, "parentMessageId", c.parent)
+	dst = jsonbytes.AppendField(dst, "subagentRunId", c.subagent)
 	dst = appendMoment(dst, "started", &c.started)
 	dst = appendMoment(dst, "ended", c.ended)
 	dst = c.appendResultPosition(dst)
-	dst = appendField(dst, "resultMessageId", c.resultMessageID)
-	dst = appendField(dst, "result", c.result)
+	dst = jsonbytes.AppendField(dst, "resultMessageId", c.resultMessageID)
+	dst = jsonbytes.AppendField(dst, "result", c.result)
 	return append(dst, '}')
 }
 
 // appendOutcome appends the fields that say how the call went.
 func (c *toolCall) appendOutcome(dst []byte, outcome event.CallOutcome) []byte {
-	dst = appendField(dst, "status", `"`+c.status()+`"`)
+	dst = jsonbytes.AppendField(dst, "status", `"`+c.status()+`"`)
 	if c.failed {
-		dst = appendField(dst, "failed", "true")
+		dst = jsonbytes.AppendField(dst, "failed", "true")
 	}
-	dst = appendField(dst, "outcome", `"`+string(outcome)+`"`)
+	dst = jsonbytes.AppendField(dst, "outcome", `"`+string(outcome)+`"`)
 	if ms, ok := c.tookMs(); ok {
-		dst = strconv.AppendInt(appendFieldName(dst, "tookMs"), ms, 10)
+		dst = strconv.AppendInt(jsonbytes.AppendFieldName(dst, "tookMs"), ms, 10)
 	}
 	if ms, ok := c.recordedMs(); ok && c.showRecorded {
-		dst = strconv.AppendInt(appendFieldName(dst, "recordedMs"), ms, 10)
+		dst = strconv.AppendInt(jsonbytes.AppendFieldName(dst, "recordedMs"), ms, 10)
 	}
 	return dst
 }
@@ -122,6 +125,6 @@ func appendMoment(dst []byte, what string, m *moment) []byte {
 	if m == nil {
 		return dst
 	}
-	dst = strconv.AppendUint(appendFieldName(dst, what+"Offset"), uint64(m.offset), 10)
-	return strconv.AppendInt(appendFieldName(dst, what+"At"), int64(m.at), 10)
+	dst = strconv.AppendUint(jsonbytes.AppendFieldName(dst, what+"Offset"), uint64(m.offset), 10)
+	return strconv.AppendInt(jsonbytes.AppendFieldName(dst, what+"At"), int64(m.at), 10)
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/scan"
+	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
 // A call usually gets its result from a TOOL_CALL_RESULT. But the result can also be a tool message in a list of messages: in
@@ -35,7 +36,7 @@ func (t *toolsFold) snapshotArguments(f *eventFields) {
 			continue
 		}
 		for _, listed := range parseMessage(m).calls {
-			if c := t.byID[keyOf(listed.id)]; c != nil && c.lacksArguments() {
+			if c := t.byID[jsonbytes.KeyOf(listed.id)]; c != nil && c.lacksArguments() {
 				c.args, c.restarted = listed.args, c.ended == nil // an open call can still stream its own
 				t.bytes += len(c.args)
 			}
@@ -71,7 +72,7 @@ func (t *toolsFold) listedResults(messages []byte, wanted func(*toolCall) bool) 
 			if !scan.IsString(id) {
 				continue
 			}
-			c := t.byID[string(keyBytes(id))]
+			c := t.byID[string(jsonbytes.KeyBytes(id))]
 			if c == nil || seen[c] || !wanted(c) {
 				continue
 			}

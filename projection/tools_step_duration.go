@@ -7,6 +7,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/scan"
+	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
 // The time from a call's start to its result includes the wait for other tools and for a person. Only the step of a tool measures how
@@ -25,7 +26,7 @@ func toolStepDuration(raw []byte) (callID string, ms int64, ok bool) {
 		return "", 0, false
 	}
 	record := scan.Field(raw, "event")
-	name := goString(scan.Field(record, "step")) // such as "outer#1/tool:CALL#1"
+	name := jsonbytes.GoString(scan.Field(record, "step")) // such as "outer#1/tool:CALL#1"
 	label, _, _ := strings.Cut(name[strings.LastIndexByte(name, '/')+1:], "#")
 	kind, escaped, _ := strings.Cut(label, ":")
 	callID, err := url.PathUnescape(escaped)

@@ -9,7 +9,9 @@ import (
 	"testing"
 
 	"github.com/rogpeppe/go-internal/txtar"
+
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/projection/internal/foldtest"
 )
 
 var update = flag.Bool("update", false, "rewrite the golden files in testdata")
@@ -39,7 +41,7 @@ func TestTools(t *testing.T) {
 		if err := json.Unmarshal(f.AppendJSON(nil), &calls); err != nil {
 			t.Fatalf("%s: %v", file, err)
 		}
-		got := append(bytes.Join(rawLines(calls), []byte("\n")), '\n')
+		got := append(bytes.Join(foldtest.RawLines(calls), []byte("\n")), '\n')
 		if *update {
 			a.Files = append(a.Files[:1], txtar.File{Name: "calls", Data: got})
 			if err := os.WriteFile(file, txtar.Format(a), 0o644); err != nil {
@@ -51,12 +53,4 @@ func TestTools(t *testing.T) {
 			t.Errorf("%s: run with -update and read the diff; got\n%s", file, got)
 		}
 	}
-}
-
-func rawLines(in []json.RawMessage) [][]byte {
-	out := make([][]byte, len(in))
-	for i, v := range in {
-		out[i] = v
-	}
-	return out
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
 // transcriptFold computes the messages of a run or a thread. Each event is parsed, and gets unique ids. A *_CHUNK event is then
@@ -145,7 +146,7 @@ func (t *transcriptFold) push(m *message) *entry {
 
 // textStart starts a text or reasoning message, or continues the message with that id.
 func (t *transcriptFold) textStart(f *eventFields, id string, r role, name, subagent string) {
-	e := t.conv.byID[keyOf(id)].beforeEdit()
+	e := t.conv.byID[jsonbytes.KeyOf(id)].beforeEdit()
 	if e == nil {
 		e = t.push(&message{id: id, role: r, kind: contentText, name: name, subagent: subagent})
 	} else if e.msg.role == roleActivity {
@@ -166,7 +167,7 @@ func (t *transcriptFold) textContent(f *eventFields, key []byte) {
 
 // callStart adds a call to its message, or starts an existing call again.
 func (t *transcriptFold) callStart(f *eventFields, id, name, parent, subagent string) {
-	key := keyOf(id)
+	key := jsonbytes.KeyOf(id)
 	ref, exists := t.conv.calls[key]
 	// If the call exists and has ended, its next arguments replace the old ones. A repeated start of an open call changes nothing here.
 	if _, open := t.streaming[key]; !open {
@@ -190,7 +191,7 @@ func (t *transcriptFold) callStart(f *eventFields, id, name, parent, subagent st
 func (t *transcriptFold) findOrAddCallOwner(callID, parent, subagent string) *entry {
 	id := callID
 	if len(parent) > len(`""`) { // an empty string does not name a parent
-		existing := t.conv.byID[keyOf(parent)].beforeEdit()
+		existing := t.conv.byID[jsonbytes.KeyOf(parent)].beforeEdit()
 		if existing != nil && existing.msg.role == roleAssistant {
 			return existing
 		}
@@ -201,7 +202,7 @@ func (t *transcriptFold) findOrAddCallOwner(callID, parent, subagent string) *en
 	id = t.conv.freeID(id)
 	m := &message{id: id, role: roleAssistant, hasCalls: true}
 	// A missing id is "", and freeID leaves it so. Several messages can have that id. Only the first gets the subagent.
-	if t.conv.byID[keyOf(id)] == nil {
+	if t.conv.byID[jsonbytes.KeyOf(id)] == nil {
 		m.subagent = subagent
 	}
 	return t.push(m)
@@ -243,7 +244,7 @@ func (t *transcriptFold) callResult(f *eventFields) {
 	}
 	// e is the message to correct, or nil. If another message has the id, the returned id has a suffix.
 	id, e := t.conv.resolveID(string(f.get(fMessageID)), func(m *message) bool {
-		return m.role == roleTool && keyOf(m.toolCallID) == string(f.key(fToolCallID))
+		return m.role == roleTool && jsonbytes.KeyOf(m.toolCallID) == string(f.key(fToolCallID))
 	})
 	// This is a correction. It changes a copy, because another position of the array can share the message.
 	if e.beforeEdit() != nil {

@@ -1,5 +1,7 @@
 package projection
 
+import "github.com/runlog/runlog/projection/internal/jsonpatch"
+
 // An activity is a message whose content is a JSON object, such as a plan or a progress bar. ACTIVITY_SNAPSHOT sets that
 // content, and ACTIVITY_DELTA patches it.
 //
@@ -19,7 +21,7 @@ func (t *transcriptFold) activitySnapshot(f *eventFields) {
 		// Copy the message, because another entry that shares it must keep the old content.
 		m := *e.msg
 		m.meta = e.msg.meta.clone()
-		m.doc, m.activityType = newDocument(f.get(fContent)), string(f.get(fActivityType))
+		m.doc, m.activityType = jsonpatch.NewDocument(f.get(fContent)), string(f.get(fActivityType))
 		m.subagent = string(f.get(fSubagent))
 		t.bytes += m.size() - e.msg.size()
 		e.msg = &m
@@ -40,7 +42,7 @@ func (t *transcriptFold) activitySnapshot(f *eventFields) {
 func newActivity(f *eventFields) *message {
 	return &message{
 		id: string(f.get(fMessageID)), role: roleActivity, kind: contentDoc,
-		doc: newDocument(f.get(fContent)), activityType: string(f.get(fActivityType)),
+		doc: jsonpatch.NewDocument(f.get(fContent)), activityType: string(f.get(fActivityType)),
 		subagent: string(f.get(fSubagent)),
 	}
 }
@@ -52,22 +54,22 @@ func (t *transcriptFold) activityDelta(f *eventFields) {
 	if e == nil || e.msg.role != roleActivity {
 		return
 	}
-	p, ok := parsePatch(f.get(fPatch))
+	p, ok := jsonpatch.Parse(f.get(fPatch))
 	if !ok {
 		return // malformed: the whole event is ignored, also its metadata
 	}
 	t.bytes += e.msg.meta.merge(f.get(fMetadata))
 	m := *e.msg
 	if t.shared(e) {
-		m.doc = m.doc.clone()
+		m.doc = m.doc.Clone()
 		m.meta = m.meta.clone()
 	}
-	before := m.doc.size
-	if !m.doc.apply(p) {
+	before := m.doc.Size
+	if !m.doc.Apply(p) {
 		return
 	}
 	m.activityType = string(f.get(fActivityType))
-	t.bytes += m.doc.size - before
+	t.bytes += m.doc.Size - before
 	e.msg = &m
 }
 

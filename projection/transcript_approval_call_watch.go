@@ -1,6 +1,9 @@
 package projection
 
-import "github.com/runlog/runlog/event/scan"
+import (
+	"github.com/runlog/runlog/event/scan"
+	"github.com/runlog/runlog/projection/internal/jsonbytes"
+)
 
 // CallWatch detects that a tool call was replaced while it waits for a person's approval. Later events can give its id to a call with
 // another name or other arguments, and the approval must not count for that other call.
@@ -42,7 +45,7 @@ func (w *CallWatch) Replaced() bool {
 func (w *CallWatch) countDuplicates() (duplicates int) {
 	for e := w.transcript.(*transcriptFold).conv.head; e != nil; e = e.next {
 		for _, c := range e.msg.calls {
-			if keyOf(c.id) == w.watched.ID && !sameCall(Call{Name: keyOf(c.name), Arguments: string(scan.Text(c.args))}, w.watched) {
+			if jsonbytes.KeyOf(c.id) == w.watched.ID && !sameCall(Call{Name: jsonbytes.KeyOf(c.name), Arguments: string(scan.Text(c.args))}, w.watched) {
 				duplicates++
 			}
 		}

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/runlog/runlog/event/scan"
+	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
 // This file looks up a tool call in a transcript. A call has two ids: models use ids again, so the transcript gives each call a
@@ -22,7 +23,7 @@ type Call struct {
 
 // callWith returns a call from the JSON strings of its id and name, and the body of its arguments.
 func callWith(id, name string, args []byte) Call {
-	return Call{ID: keyOf(id), Name: keyOf(name), Arguments: string(scan.Text(args))}
+	return Call{ID: jsonbytes.KeyOf(id), Name: jsonbytes.KeyOf(name), Arguments: string(scan.Text(args))}
 }
 
 // CallOfEvent looks up a call by an id as events have it. If several calls have used that id, it returns the call that a new event
@@ -49,12 +50,12 @@ func CallWithID(transcript Fold, id string) Call {
 	}
 	c.Reused = t.ids.latest(callIDs, c.OriginalID) != id
 	if ref, ok := t.conv.calls[id]; ok {
-		// keyOf and scan.Text decode JSON strings.
-		c.Known, c.Name, c.Arguments = true, keyOf(ref.call.name), string(scan.Text(ref.call.args))
+		// jsonbytes.KeyOf and scan.Text decode JSON strings.
+		c.Known, c.Name, c.Arguments = true, jsonbytes.KeyOf(ref.call.name), string(scan.Text(ref.call.args))
 	}
 	// Find the call's newest result, from the last message backward.
 	for e := t.conv.tail; e != nil; e = e.prev {
-		if e.msg.role == roleTool && keyOf(e.msg.toolCallID) == id {
+		if e.msg.role == roleTool && jsonbytes.KeyOf(e.msg.toolCallID) == id {
 			c.Answered = !e.msg.meta.isTrue("denied") // a denial does not tell what a tool has done after a later approval
 			break
 		}

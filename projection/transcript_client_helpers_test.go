@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/runlog/runlog/event/scan"
+	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
 // knownToClients returns a transcript, or an object with a transcript in "messages", without the data that the
@@ -28,7 +29,7 @@ func knownToClients(t testing.TB, raw []byte) []byte {
 			known := []byte{'['}
 			for _, part := range elementsOf(content) {
 				source := scan.Field(part, "source")
-				if partFields[goString(scan.Field(part, "type"))] != nil && (source == nil || sourceFields[goString(scan.Field(source, "type"))] != nil) {
+				if partFields[jsonbytes.GoString(scan.Field(part, "type"))] != nil && (source == nil || sourceFields[jsonbytes.GoString(scan.Field(source, "type"))] != nil) {
 					known = appendElement(known, part)
 				}
 			}
@@ -62,7 +63,7 @@ func replaceField(object []byte, name string, value []byte) []byte {
 		if string(n) == name {
 			v = value
 		}
-		out = append(appendFieldName(out, string(n)), v...)
+		out = append(jsonbytes.AppendFieldName(out, string(n)), v...)
 	}
 	return append(out, '}')
 }

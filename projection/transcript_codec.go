@@ -1,5 +1,10 @@
 package projection
 
+import (
+	"github.com/runlog/runlog/projection/internal/jsonbytes"
+	"github.com/runlog/runlog/projection/internal/jsonpatch"
+)
+
 // MarshalBinary returns a checkpoint of the transcript, from which its computation can continue. It has, in this order: the
 // messages (each once), their order in the transcript, the calls whose arguments are being sent, the unique ids, the open chunk
 // streams, the open spans (what has had a START event and no END yet), the newest summary, what snapshots have removed,
@@ -106,7 +111,7 @@ func (e *encoder) message(m *message) {
 	case contentText, contentJSON:
 		e.Bytes(m.text)
 	case contentDoc:
-		e.Bytes(m.doc.appendJSON(nil))
+		e.Bytes(m.doc.AppendJSON(nil))
 	}
 	e.Text(m.name)
 	e.Flag(m.hasCalls)
@@ -134,7 +139,7 @@ func (d *decoder) message() *message {
 	case contentText, contentJSON:
 		m.text = d.bytesCopy()
 	case contentDoc:
-		m.doc = newDocument(d.Bytes())
+		m.doc = jsonpatch.NewDocument(d.Bytes())
 	default:
 		d.Fail()
 	}
@@ -172,7 +177,7 @@ func (d *decoder) metadata(m *metadata) {
 	m.set = d.Flag()
 	for range d.count() {
 		mf := metadataField{name: d.jsonString(), value: d.Text()}
-		mf.key = keyOf(mf.name)
+		mf.key = jsonbytes.KeyOf(mf.name)
 		m.add(mf)
 	}
 }
@@ -193,7 +198,7 @@ func (d *decoder) chunkStreams(l *chunkStreams) {
 		for _, p := range []*string{&stream.subagent, &stream.id, &stream.role, &stream.name, &stream.parent} {
 			*p = d.jsonString()
 		}
-		stream.owner, stream.key = keyOf(stream.subagent), keyOf(stream.id)
+		stream.owner, stream.key = jsonbytes.KeyOf(stream.subagent), jsonbytes.KeyOf(stream.id)
 		// A text stream has a role, and no other stream has.
 		if stream.kind < streamText || stream.kind > streamReasoning || (stream.kind == streamText) != (stream.role != "") {
 			d.Fail()

@@ -3,6 +3,7 @@ package projection
 import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/scan"
+	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
 // A user can send a message while a run is still open. The message becomes a run that is queued in the thread, and such runs are
@@ -51,8 +52,8 @@ func Take(transcript Fold, run event.RunID, input []byte) (events [][]byte) {
 }
 
 func takenEvent(run event.RunID, messages []byte) []byte {
-	b := append([]byte(`{"type":"CUSTOM","name":"`+event.TakenEventName+`","value":{"runId":`), quote(string(run))...)
-	return append(append(appendFieldName(b, "messages"), messages...), "}}"...)
+	b := append([]byte(`{"type":"CUSTOM","name":"`+event.TakenEventName+`","value":{"runId":`), jsonbytes.Quote(string(run))...)
+	return append(append(jsonbytes.AppendFieldName(b, "messages"), messages...), "}}"...)
 }
 
 // takenAsText returns events that write the messages, or none if such events cannot write all of them exactly.
@@ -65,11 +66,11 @@ func takenAsText(messages []*message) (events [][]byte) {
 		if size += m.size(); !plain || i == maxTakenTexts || size > maxTakenTextBytes {
 			return nil
 		}
-		start := appendField([]byte(`{"type":"TEXT_MESSAGE_START"`), "messageId", m.id)
-		start = appendField(appendField(start, "role", `"user"`), "name", m.name)
-		start = appendField(start, "metadata", string(scan.Field(m.appendJSON(nil), "metadata")))
-		content := appendField(appendField([]byte(`{"type":"TEXT_MESSAGE_CONTENT"`), "messageId", m.id), "delta", withQuotes(m.text))
-		end := appendField([]byte(`{"type":"TEXT_MESSAGE_END"`), "messageId", m.id)
+		start := jsonbytes.AppendField([]byte(`{"type":"TEXT_MESSAGE_START"`), "messageId", m.id)
+		start = jsonbytes.AppendField(jsonbytes.AppendField(start, "role", `"user"`), "name", m.name)
+		start = jsonbytes.AppendField(start, "metadata", string(scan.Field(m.appendJSON(nil), "metadata")))
+		content := jsonbytes.AppendField(jsonbytes.AppendField([]byte(`{"type":"TEXT_MESSAGE_CONTENT"`), "messageId", m.id), "delta", jsonbytes.WithQuotes(m.text))
+		end := jsonbytes.AppendField([]byte(`{"type":"TEXT_MESSAGE_END"`), "messageId", m.id)
 		events = append(events, append(start, '}'), append(content, '}'), append(end, '}'))
 	}
 	// A flaw is a field that an AG-UI client would reject.

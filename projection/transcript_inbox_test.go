@@ -6,6 +6,9 @@ import (
 	"testing"
 
 	"github.com/tidwall/gjson"
+
+	"github.com/runlog/runlog/projection/internal/foldtest"
+	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
 // The events of Take have only the new messages, and give the transcript that Take has left. Text events come first if
@@ -16,7 +19,7 @@ func TestTake(t *testing.T) {
 	for content, textEvents := range map[string]int{
 		`"\ud83d"`:                     3,
 		`[{"type":"text","text":"x"}]`: 0,
-		quote(strings.Repeat("x", maxTakenTextBytes)): 0,
+		jsonbytes.Quote(strings.Repeat("x", maxTakenTextBytes)): 0,
 	} {
 		added := `{"id":"new","role":"user","content":` + content + `}`
 		taker, reader := snapshotOf(old), snapshotOf(old)
@@ -28,7 +31,7 @@ func TestTake(t *testing.T) {
 			takeAsClient(reader, raw)
 		}
 		for _, f := range []Fold{taker, reader} {
-			sameJSON(t, "transcript", f.AppendJSON(nil), []byte("["+old+","+added+"]"), false)
+			foldtest.SameJSON(t, "transcript", f.AppendJSON(nil), []byte("["+old+","+added+"]"), false)
 		}
 	}
 }

@@ -3,6 +3,8 @@ package projection
 import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/scan"
+	"github.com/runlog/runlog/projection/internal/jsonbytes"
+	"github.com/runlog/runlog/projection/internal/jsonpatch"
 )
 
 // role is the role of a message. The numbers are persisted.
@@ -58,7 +60,7 @@ type message struct {
 	role         role
 	kind         contentKind
 	text         []byte
-	doc          *document
+	doc          *jsonpatch.Document
 	name         string
 	calls        []*call
 	hasCalls     bool // an empty toolCalls array differs from an absent one
@@ -96,20 +98,20 @@ func (m *message) appendText(body []byte) {
 
 func (m *message) appendJSON(dst []byte) []byte {
 	dst = append(dst, '{')
-	dst = appendField(dst, "id", m.id)
+	dst = jsonbytes.AppendField(dst, "id", m.id)
 	if m.role == roleOther {
-		dst = appendField(dst, "role", m.activityType)
-		dst = appendField(dst, "name", m.name)
+		dst = jsonbytes.AppendField(dst, "role", m.activityType)
+		dst = jsonbytes.AppendField(dst, "name", m.name)
 	} else {
-		dst = appendField(dst, "role", `"`+roleNames[m.role]+`"`)
-		dst = appendField(dst, "name", m.name)
-		dst = appendField(dst, "activityType", m.activityType)
+		dst = jsonbytes.AppendField(dst, "role", `"`+roleNames[m.role]+`"`)
+		dst = jsonbytes.AppendField(dst, "name", m.name)
+		dst = jsonbytes.AppendField(dst, "activityType", m.activityType)
 	}
 	if m.kind != contentNone {
-		dst = m.appendContent(appendFieldName(dst, "content"))
+		dst = m.appendContent(jsonbytes.AppendFieldName(dst, "content"))
 	}
 	if m.hasCalls {
-		dst = append(appendFieldName(dst, "toolCalls"), '[')
+		dst = append(jsonbytes.AppendFieldName(dst, "toolCalls"), '[')
 		for i, c := range m.calls {
 			if i > 0 {
 				dst = append(dst, ',')
@@ -118,12 +120,12 @@ func (m *message) appendJSON(dst []byte) []byte {
 		}
 		dst = append(dst, ']')
 	}
-	dst = appendField(dst, "toolCallId", m.toolCallID)
-	dst = appendField(dst, "error", m.errorText)
-	dst = appendField(dst, "subagentRunId", m.subagent)
-	dst = appendField(dst, "encryptedValue", m.encrypted)
+	dst = jsonbytes.AppendField(dst, "toolCallId", m.toolCallID)
+	dst = jsonbytes.AppendField(dst, "error", m.errorText)
+	dst = jsonbytes.AppendField(dst, "subagentRunId", m.subagent)
+	dst = jsonbytes.AppendField(dst, "encryptedValue", m.encrypted)
 	if m.meta.set {
-		dst = m.meta.appendJSON(appendFieldName(dst, "metadata"))
+		dst = m.meta.appendJSON(jsonbytes.AppendFieldName(dst, "metadata"))
 	}
 	return append(dst, '}')
 }
@@ -137,21 +139,21 @@ func (m *message) appendContent(dst []byte) []byte {
 	case contentJSON:
 		return append(dst, m.text...)
 	case contentDoc:
-		return m.doc.appendJSON(dst)
+		return m.doc.AppendJSON(dst)
 	}
 	return dst
 }
 
 func (c *call) appendJSON(dst []byte) []byte {
 	dst = append(dst, '{')
-	dst = appendField(dst, "id", c.id)
-	dst = append(appendFieldName(dst, "type"), `"function","function":{`...)
-	dst = appendField(dst, "name", c.name)
-	dst = append(appendFieldName(dst, "arguments"), '"')
+	dst = jsonbytes.AppendField(dst, "id", c.id)
+	dst = append(jsonbytes.AppendFieldName(dst, "type"), `"function","function":{`...)
+	dst = jsonbytes.AppendField(dst, "name", c.name)
+	dst = append(jsonbytes.AppendFieldName(dst, "arguments"), '"')
 	dst = append(append(dst, c.args...), '"', '}')
-	dst = appendField(dst, "encryptedValue", c.encrypted)
+	dst = jsonbytes.AppendField(dst, "encryptedValue", c.encrypted)
 	if c.meta.set {
-		dst = c.meta.appendJSON(appendFieldName(dst, "metadata"))
+		dst = c.meta.appendJSON(jsonbytes.AppendFieldName(dst, "metadata"))
 	}
 	return append(dst, '}')
 }
@@ -163,7 +165,7 @@ func (m *message) size() int {
 	n := overhead + len(m.id) + len(m.text) + len(m.name) + len(m.toolCallID) + len(m.errorText) +
 		len(m.activityType) + len(m.encrypted) + len(m.subagent) + m.meta.size()
 	if m.doc != nil {
-		n += m.doc.size
+		n += m.doc.Size
 	}
 	for _, c := range m.calls {
 		n += c.size()

@@ -3,11 +3,13 @@ package projection
 import (
 	"slices"
 	"strconv"
+
+	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
 // conversation is the array of a transcript's messages, as a linked list with indexes. AG-UI's published client ("the client")
 // searches its array for "the first message with this id", "the first message that owns this call" and "after the tool messages
-// that follow it". The indexes make these searches unnecessary. Their keys come from keyOf, which decodes an id's JSON string.
+// that follow it". The indexes make these searches unnecessary. Their keys come from jsonbytes.KeyOf, which decodes an id's JSON string.
 //
 // An activity is a message that comes from ACTIVITY_* events, and is only for the frontend.
 type conversation struct {
@@ -60,7 +62,7 @@ func (c *conversation) resolveID(id string, same func(*message) bool) (string, *
 		return "", nil
 	}
 	for name, n := id, 2; ; n++ {
-		if e := c.byID[keyOf(name)]; e == nil || same(e.msg) {
+		if e := c.byID[jsonbytes.KeyOf(name)]; e == nil || same(e.msg) {
 			return name, e
 		}
 		// The suffix goes before the closing quote.
@@ -80,9 +82,9 @@ func (c *conversation) renameDuplicates() {
 		return
 	}
 	for e := c.head; e != nil; e = e.next {
-		if m := e.msg; m.id != "" && c.byID[keyOf(m.id)].msg != m {
+		if m := e.msg; m.id != "" && c.byID[jsonbytes.KeyOf(m.id)].msg != m {
 			e.beforeEdit().msg.id = c.freeID(m.id)
-			c.byID[keyOf(m.id)] = e
+			c.byID[jsonbytes.KeyOf(m.id)] = e
 		}
 	}
 }
@@ -106,7 +108,7 @@ func (c *conversation) push(m *message) *entry {
 		}
 		e.sequence.last = e
 	}
-	if key := keyOf(m.id); c.byID[key] == nil {
+	if key := jsonbytes.KeyOf(m.id); c.byID[key] == nil {
 		c.byID[key] = e
 	} else {
 		c.hasDuplicates = true
@@ -117,7 +119,7 @@ func (c *conversation) push(m *message) *entry {
 
 func (c *conversation) indexCalls(e *entry) {
 	for _, cl := range e.msg.calls {
-		key := keyOf(cl.id)
+		key := jsonbytes.KeyOf(cl.id)
 		if _, ok := c.calls[key]; !ok {
 			c.calls[key] = callRef{e, cl}
 		} else {
@@ -144,7 +146,7 @@ func (c *conversation) insertResult(owner *entry, m *message) {
 	e.sequence.last = e
 	after.next, e.next.prev = e, e
 	c.len++
-	key := keyOf(m.id)
+	key := jsonbytes.KeyOf(m.id)
 	other := c.byID[key]
 	c.hasDuplicates = c.hasDuplicates || other != nil
 	if other == nil || e.before(other) {
@@ -166,7 +168,7 @@ func (e *entry) before(o *entry) bool {
 func (c *conversation) addCall(e *entry, cl *call) {
 	e.msg.hasCalls = true
 	e.msg.calls = append(e.msg.calls, cl)
-	c.calls[keyOf(cl.id)] = callRef{e, cl}
+	c.calls[jsonbytes.KeyOf(cl.id)] = callRef{e, cl}
 }
 
 // remove removes e's message, which must be neither a result nor an activity, and must have no calls. It returns the
@@ -184,17 +186,17 @@ func (c *conversation) remove(e *entry) (bytes int) {
 		c.tail = e.prev
 	}
 	c.len--
-	delete(c.byID, keyOf(e.msg.id))
+	delete(c.byID, jsonbytes.KeyOf(e.msg.id))
 	return e.msg.size()
 }
 
 // removeCall removes a call from its message. If the call has results, it removes them too, and returns their size.
 func (c *conversation) removeCall(ref callRef) (bytes int) {
-	m, key := ref.owner.msg, keyOf(ref.call.id)
+	m, key := ref.owner.msg, jsonbytes.KeyOf(ref.call.id)
 	m.calls = deleteLast(m.calls, ref.call)
 	m.hasCalls = len(m.calls) > 0
 	delete(c.calls, key)
-	isResult := func(m *message) bool { return m.role == roleTool && keyOf(m.toolCallID) == key }
+	isResult := func(m *message) bool { return m.role == roleTool && jsonbytes.KeyOf(m.toolCallID) == key }
 	for e := ref.owner; e != nil; e = e.next {
 		if isResult(e.msg) {
 			return c.removeAll(isResult)
@@ -249,7 +251,7 @@ func (c *conversation) list() []*message {
 
 // entryOf returns the first entry with a message of the array.
 func (c *conversation) entryOf(m *message) *entry {
-	e := c.byID[keyOf(m.id)]
+	e := c.byID[jsonbytes.KeyOf(m.id)]
 	for e.msg != m {
 		e = e.next
 	}

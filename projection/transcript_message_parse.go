@@ -1,6 +1,10 @@
 package projection
 
-import "github.com/runlog/runlog/event/scan"
+import (
+	"github.com/runlog/runlog/event/scan"
+	"github.com/runlog/runlog/projection/internal/jsonbytes"
+	"github.com/runlog/runlog/projection/internal/jsonpatch"
+)
 
 // parseMessages reads a messages array as the published AG-UI client does: fields that the protocol does not describe are
 // dropped. There are two differences. A message with an unknown role is kept with its role, while the client ignores
@@ -34,7 +38,7 @@ func parseMessage(raw []byte) *message {
 	}
 	// The content of an activity is always a JSON object (doc), so a missing one becomes empty.
 	if m.role == roleActivity && m.doc == nil {
-		m.kind, m.doc = contentDoc, newDocument([]byte("{}"))
+		m.kind, m.doc = contentDoc, jsonpatch.NewDocument([]byte("{}"))
 	}
 	// An envelope is the shortened transcript that a new run gets. A host can send it back inside a message.
 	m.removeEnvelopes()
@@ -101,7 +105,7 @@ func (m *message) setContent(v []byte) {
 		if !scan.IsObject(v) {
 			return
 		}
-		m.kind, m.doc = contentDoc, newDocument(v)
+		m.kind, m.doc = contentDoc, jsonpatch.NewDocument(v)
 	case scan.IsString(v):
 		// The text is stored without its quotes, and its escapes stay.
 		m.kind, m.text = contentText, append([]byte(nil), v[1:len(v)-1]...)
@@ -157,6 +161,6 @@ func (c *call) setFunction(raw []byte) {
 	case scan.IsString(args):
 		c.args = append([]byte(nil), args[1:len(args)-1]...)
 	case args != nil && !scan.IsNull(args):
-		c.args = bodyOf(string(args)) // some hosts send them as JSON, not as a string
+		c.args = jsonbytes.BodyOf(string(args)) // some hosts send them as JSON, not as a string
 	}
 }

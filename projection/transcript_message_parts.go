@@ -6,6 +6,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/runlog/runlog/event/scan"
+	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
 // Servers and clients write one conversation in several ways. They give messages new ids or none, and put a text and its calls
@@ -24,12 +25,12 @@ func (m *message) parts() (parts []messagePart) {
 	case m.role == roleReasoning || m.role == roleActivity || m.isFromEnvelope():
 		return nil
 	case m.toolCallID != "":
-		return []messagePart{{role: roleTool, call: withoutSuffix(keyOf(m.toolCallID))}}
+		return []messagePart{{role: roleTool, call: withoutSuffix(jsonbytes.KeyOf(m.toolCallID))}}
 	case len(m.text) > 0:
 		parts = append(parts, m.textPart())
 	}
 	for _, c := range m.calls {
-		parts = append(parts, messagePart{role: m.role, call: withoutSuffix(keyOf(c.id))})
+		parts = append(parts, messagePart{role: m.role, call: withoutSuffix(jsonbytes.KeyOf(c.id))})
 	}
 	return parts
 }

@@ -1,6 +1,9 @@
 package projection
 
-import "github.com/runlog/runlog/event/scan"
+import (
+	"github.com/runlog/runlog/event/scan"
+	"github.com/runlog/runlog/projection/internal/jsonbytes"
+)
 
 // metadata is what events have attached to a message or a tool call. It is an object that is merged key by key. The
 // last value of a key replaces the earlier ones, and nested objects are not merged (npm @ag-ui/core 1.0.0,
@@ -43,7 +46,7 @@ func (m *metadata) merge(raw []byte) int {
 			}
 			continue
 		}
-		m.add(metadataField{name: withQuotes(name), key: string(key), value: string(value)})
+		m.add(metadataField{name: jsonbytes.WithQuotes(name), key: string(key), value: string(value)})
 		added += len(name) + len(value) + 4 // two quotes, a colon and a comma
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
 // A reader that opens a long run needs only a little at first. This file has the short forms: the newest messages of a
@@ -28,7 +29,7 @@ func RunsOfNewest(branch *ThreadFold, n int) []event.RunID {
 	t := branch.Folds[0].(*transcriptFold)
 	all, runs := t.visibleMessages(), []event.RunID{}
 	for _, m := range all[max(0, len(all)-n):] {
-		runs = append(runs, byNumber[t.ids.runOf(keyOf(m.id))])
+		runs = append(runs, byNumber[t.ids.runOf(jsonbytes.KeyOf(m.id))])
 	}
 	return runs
 }

@@ -3,6 +3,8 @@ package projection
 import (
 	"slices"
 	"strconv"
+
+	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
 // A MESSAGES_SNAPSHOT can remove earlier turns, as a summarising graph's does. A guardrail removes text in the same way, so the
@@ -14,13 +16,13 @@ func recordRemovals(removedBy *map[string]uint64, before []*message, conv *conve
 	var gone []*message
 	kept := make(map[*message]bool, len(before))
 	for _, m := range before {
-		if e := conv.byID[keyOf(m.id)]; e != nil {
+		if e := conv.byID[jsonbytes.KeyOf(m.id)]; e != nil {
 			kept[e.msg] = true
 		} else {
 			gone = append(gone, m)
 		}
 	}
-	isFromEarlierRun := func(m *message) bool { return ids.runOf(keyOf(m.id)) < ids.run }
+	isFromEarlierRun := func(m *message) bool { return ids.runOf(jsonbytes.KeyOf(m.id)) < ids.run }
 	if !slices.ContainsFunc(gone, isFromEarlierRun) {
 		return
 	}
@@ -36,7 +38,7 @@ func recordRemovals(removedBy *map[string]uint64, before []*message, conv *conve
 	for _, m := range slices.Backward(gone) {
 		for _, part := range m.parts() {
 			if added[part]--; added[part] < 0 && isFromEarlierRun(m) {
-				put(removedBy, keyOf(m.id), ids.run)
+				put(removedBy, jsonbytes.KeyOf(m.id), ids.run)
 			}
 		}
 	}
@@ -56,8 +58,8 @@ func AppendRemovals(dst []byte, branch *ThreadFold) []byte {
 	listed := 0
 	for _, r := range branch.Runs {
 		if counts[r.Number] > 0 {
-			dst = appendField(append(appendSeparator(dst, listed), '{'), "runId", quote(string(r.RunID)))
-			dst = append(strconv.AppendUint(appendFieldName(dst, "messages"), counts[r.Number], 10), '}')
+			dst = jsonbytes.AppendField(append(appendSeparator(dst, listed), '{'), "runId", jsonbytes.Quote(string(r.RunID)))
+			dst = append(strconv.AppendUint(jsonbytes.AppendFieldName(dst, "messages"), counts[r.Number], 10), '}')
 			listed++
 		}
 	}

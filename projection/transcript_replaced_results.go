@@ -3,6 +3,8 @@ package projection
 import (
 	"slices"
 	"strings"
+
+	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
 // A tool can run again in a later run, after it has failed, was interrupted or was denied. Its call then gets a second
@@ -18,7 +20,7 @@ func (m *message) isUnsuccessful() bool {
 // runOf returns the number of the run that added a message, counted from 1. A run's input counts as older than the run, so the
 // input of the first run has 0. The rules of this file leave the results in that input alone.
 func (t *transcriptFold) runOf(m *message) uint64 {
-	id := keyOf(m.id)
+	id := jsonbytes.KeyOf(m.id)
 	// A message whose id was taken has a suffix such as "--m2", which t.ids does not know. Look it up without the suffix.
 	if at := strings.LastIndex(id, messageMark); at >= 0 && !t.ids.isUsed(messageIDs, id) {
 		id = id[:at]
@@ -34,17 +36,17 @@ func (t *transcriptFold) replacedResults() (replaced map[*message]bool) {
 	for e := t.conv.head; e != nil; e = e.next {
 		if e.msg.isUnsuccessful() && t.runOf(e.msg) > 0 && e.msg.toolCallID != "" {
 			candidates = append(candidates, e.msg)
-			put(&newest, keyOf(e.msg.toolCallID), 0)
+			put(&newest, jsonbytes.KeyOf(e.msg.toolCallID), 0)
 		}
 	}
 	for e := t.conv.head; e != nil && newest != nil; e = e.next {
-		call := keyOf(e.msg.toolCallID)
+		call := jsonbytes.KeyOf(e.msg.toolCallID)
 		if run, isCandidate := newest[call]; isCandidate {
 			newest[call] = max(run, t.runOf(e.msg))
 		}
 	}
 	for _, m := range candidates {
-		if t.runOf(m) < newest[keyOf(m.toolCallID)] {
+		if t.runOf(m) < newest[jsonbytes.KeyOf(m.toolCallID)] {
 			put(&replaced, m, true) // creates the map if it is nil
 		}
 	}

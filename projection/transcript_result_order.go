@@ -1,6 +1,10 @@
 package projection
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/runlog/runlog/projection/internal/jsonbytes"
+)
 
 // moveResultsToCalls puts each tool result directly after the message with its call. For example, [call, user, result] becomes
 // [call, result, user]. Model providers reject a history in which another message is between the two. The AG-UI client does the
@@ -59,7 +63,7 @@ func strayResults(msgs []*message) map[int][]int {
 		case m.separatesResult():
 			finder.addSeparator(m, i)
 		case m.role == roleTool && m.toolCallID != "":
-			finder.addResult(keyOf(m.toolCallID), i)
+			finder.addResult(jsonbytes.KeyOf(m.toolCallID), i)
 		}
 	}
 	moves := make(map[int][]int)
@@ -83,7 +87,7 @@ func (s *strayFinder) addSeparator(m *message, index int) {
 	s.preceding = index
 	for _, c := range m.calls {
 		if c.id != "" {
-			s.callPositions[keyOf(c.id)] = index
+			s.callPositions[jsonbytes.KeyOf(c.id)] = index
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/scan"
+	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
 // A retry begins by withdrawing what the failed run has left unfinished. The metadata of its RUN_STARTED lists these messages and
@@ -17,7 +18,7 @@ func (f *eventFields) leftover(list string) iter.Seq[string] {
 	return func(yield func(string) bool) {
 		ids := scan.Elements(scan.Field(scan.Field(f.get(fMetadata), event.RetryKey), list))
 		for id, ok := ids.Next(); ok; id, ok = ids.Next() {
-			if scan.IsString(id) && !yield(string(keyBytes(id))) {
+			if scan.IsString(id) && !yield(string(jsonbytes.KeyBytes(id))) {
 				return
 			}
 		}

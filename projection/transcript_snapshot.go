@@ -3,6 +3,7 @@ package projection
 import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/scan"
+	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
 // Two events carry a whole list of messages. A MESSAGES_SNAPSHOT replaces the conversation, and the input of a RUN_STARTED adds to
@@ -73,7 +74,7 @@ func (o *omissions) keeps(m *message) bool {
 		return !o.reasoning
 	case roleActivity:
 		if o.declared {
-			return !o.ownsAll && !o.owned[keyOf(m.activityType)]
+			return !o.ownsAll && !o.owned[jsonbytes.KeyOf(m.activityType)]
 		}
 		return !o.activity
 	}
@@ -107,7 +108,7 @@ func activityAuthority(meta []byte) (owned map[string]bool, all, declared bool) 
 		if !scan.IsString(v) {
 			return nil, false, true
 		}
-		owned[string(keyBytes(v))] = true
+		owned[string(jsonbytes.KeyBytes(v))] = true
 	}
 }
 
@@ -124,7 +125,7 @@ func (t *transcriptFold) runStarted(f *eventFields) {
 func (t *transcriptFold) appendInput(raw []byte) {
 	msgs, _ := parseMessages(raw)
 	for _, m := range nameMessages(msgs, inInput, &t.conv, &t.ids) {
-		if t.conv.byID[keyOf(m.id)] == nil && !m.isFromEnvelope() && !t.wasWithdrawn(m) {
+		if t.conv.byID[jsonbytes.KeyOf(m.id)] == nil && !m.isFromEnvelope() && !t.wasWithdrawn(m) {
 			t.push(m)
 		}
 	}

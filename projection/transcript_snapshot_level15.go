@@ -1,5 +1,7 @@
 package projection
 
+import "github.com/runlog/runlog/projection/internal/jsonbytes"
+
 // Up to level 15, a transcript merged a MESSAGES_SNAPSHOT in the same order as the published AG-UI client. The prompts of runs
 // from that time must not change, so the old rule stays here. transcript_snapshot_order.go has the current one.
 
@@ -13,15 +15,15 @@ func (c *conversation) inClientOrder(snapshot []*message, omitted *omissions) []
 	inEnvelope := make(map[string]bool)                  // ids that an envelope repeats: these messages still exist
 	for _, m := range snapshot {
 		if m.isFromEnvelope() {
-			inEnvelope[keyOf(m.id)] = true
+			inEnvelope[jsonbytes.KeyOf(m.id)] = true
 		} else {
-			lastByID[keyOf(m.id)] = m
+			lastByID[jsonbytes.KeyOf(m.id)] = m
 		}
 	}
 	msgs := make([]*message, 0, max(c.len, len(snapshot)))
 	present := make(map[string]bool, len(msgs))
 	for e := c.head; e != nil; e = e.next {
-		key := keyOf(e.msg.id)
+		key := jsonbytes.KeyOf(e.msg.id)
 		m := lastByID[key]
 		switch {
 		// The snapshot's version replaces the message. If its id occurs twice in the conversation, both positions share that version.
@@ -39,7 +41,7 @@ func (c *conversation) inClientOrder(snapshot []*message, omitted *omissions) []
 		msgs = append(msgs, m)
 	}
 	for _, m := range snapshot {
-		if !present[keyOf(m.id)] && !m.isFromEnvelope() {
+		if !present[jsonbytes.KeyOf(m.id)] && !m.isFromEnvelope() {
 			msgs = append(msgs, m)
 		}
 	}

@@ -4,6 +4,8 @@ import (
 	"slices"
 
 	"github.com/cespare/xxhash/v2"
+
+	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
 // A MESSAGES_SNAPSHOT lists the messages of a conversation, and its order counts. But some existing messages stay although it does
@@ -22,7 +24,7 @@ func (c *conversation) inSnapshotOrder(snapshot []*message, omitted *omissions, 
 	listed, positions := c.listedMessages(snapshot)
 	existing := c.list()
 	stays := func(m *message) bool {
-		_, isListed := positions[keyOf(m.id)]
+		_, isListed := positions[jsonbytes.KeyOf(m.id)]
 		return !isListed && omitted.keeps(m)
 	}
 	if !slices.ContainsFunc(existing, stays) {
@@ -37,7 +39,7 @@ func (c *conversation) inSnapshotOrder(snapshot []*message, omitted *omissions, 
 func (c *conversation) listedMessages(snapshot []*message) (listed []*message, positions map[string]int) {
 	positions = make(map[string]int, len(snapshot))
 	for _, m := range snapshot {
-		key := keyOf(m.id)
+		key := jsonbytes.KeyOf(m.id)
 		_, repeated := positions[key]
 		switch e := c.byID[key]; {
 		// An envelope is the shortened transcript that a new run gets. Its copy of a message adds nothing if the original is gone, or
@@ -72,7 +74,7 @@ func (s *snapshotMerge) match(existing []*message, byID map[string]int) {
 	s.positions = make(map[*message]int, len(existing))
 	isOld := make([]bool, len(s.listed))
 	for _, m := range existing {
-		if at, ok := byID[keyOf(m.id)]; ok {
+		if at, ok := byID[jsonbytes.KeyOf(m.id)]; ok {
 			s.positions[m], isOld[at] = at, true
 		}
 	}
@@ -163,7 +165,7 @@ func (s *snapshotMerge) positionBetween(previous, m, next *message) int {
 }
 
 // runOf returns the number of the run that has brought a message. Later runs have higher numbers. s.ids.run is the current one.
-func (s *snapshotMerge) runOf(m *message) uint64 { return s.ids.runOf(keyOf(m.id)) }
+func (s *snapshotMerge) runOf(m *message) uint64 { return s.ids.runOf(jsonbytes.KeyOf(m.id)) }
 
 // contentKey is the same for a message and its copy with a new id.
 type contentKey struct {
@@ -175,9 +177,9 @@ type contentKey struct {
 func (m *message) contentKey() contentKey {
 	switch {
 	case len(m.calls) > 0:
-		return contentKey{role: m.role, call: keyOf(m.calls[0].id)}
+		return contentKey{role: m.role, call: jsonbytes.KeyOf(m.calls[0].id)}
 	case m.role == roleTool:
-		return contentKey{role: m.role, call: keyOf(m.toolCallID)}
+		return contentKey{role: m.role, call: jsonbytes.KeyOf(m.toolCallID)}
 	}
 	return contentKey{role: m.role, text: xxhash.Sum64String(m.plainText())}
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/projection/internal/foldtest"
 )
 
 // A run of records {"v","seq","chunk"} gives the same result as a run of its bare events.
@@ -68,7 +69,7 @@ func TestSizeCountsContent(t *testing.T) {
 		`TEXT_MESSAGE_CHUNK messageId=m delta=%s`, `TEXT_MESSAGE_START messageId=m metadata={"a":%q}`,
 		`TOOL_CALL_CHUNK toolCallId=c toolCallName=f delta=%s`, `TOOL_CALL_RESULT content=%s`, `ACTIVITY_SNAPSHOT content={"a":%q}`,
 	} {
-		if size := foldRaw(string(expand(fmt.Sprintf(format, text)))).Size(); size < len(text) || size > len(text)+1000 {
+		if size := foldRaw(string(foldtest.Expand(fmt.Sprintf(format, text)))).Size(); size < len(text) || size > len(text)+1000 {
 			t.Errorf("%s: %d bytes", format, size)
 		}
 	}

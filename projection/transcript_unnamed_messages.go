@@ -3,6 +3,8 @@ package projection
 import (
 	"slices"
 	"strconv"
+
+	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
 // The messages of an input or a snapshot can lack ids, as in an old chat with only "role" and "content". Such a message is
@@ -30,7 +32,7 @@ func nameMessages(list []*message, snapshot bool, conv *conversation, ids *uniqu
 		isNew := i >= repeated && !hasOnlyWithdrawnParts(m, ids)
 		switch {
 		case m.toolCallID != "":
-			isNew = !hasResult[keyOf(m.toolCallID)]
+			isNew = !hasResult[jsonbytes.KeyOf(m.toolCallID)]
 		case m.isInstruction():
 			equal := instructions[m.textPart()]
 			if equal != nil && equal.untrusted() {
@@ -39,7 +41,7 @@ func nameMessages(list []*message, snapshot bool, conv *conversation, ids *uniqu
 			isNew = (i >= repeated || equal == nil) && !hasOnlyWithdrawnParts(m, ids)
 		}
 		if snapshot || isNew {
-			m.id = quote(ids.addListedMessage(id, roleNone, snapshot))
+			m.id = jsonbytes.Quote(ids.addListedMessage(id, roleNone, snapshot))
 			named = append(named, m)
 		}
 	}
@@ -52,7 +54,7 @@ func (c *conversation) instructionsAndResults() (instructions map[messagePart]*m
 	for e := c.head; e != nil; e = e.next {
 		switch m := e.msg; {
 		case m.toolCallID != "":
-			put(&hasResult, keyOf(m.toolCallID), true)
+			put(&hasResult, jsonbytes.KeyOf(m.toolCallID), true)
 		case m.isInstruction() && (m.untrusted() || instructions[m.textPart()] == nil):
 			put(&instructions, m.textPart(), m)
 		}
@@ -137,7 +139,7 @@ func recordWithdrawnText(m *message, ids *uniqueIDs) {
 
 // key returns a text that no id can have.
 func (p messagePart) key() string {
-	return absentID + string(rune(p.role)) + strconv.FormatUint(p.text, 36)
+	return jsonbytes.AbsentID + string(rune(p.role)) + strconv.FormatUint(p.text, 36)
 }
 
 func isWithdrawnPart(part messagePart, ids *uniqueIDs) bool {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/projection/export"
+	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
 // A prompt needs a result for each call. For a call that waits for a decision, the usual warning would be wrong: the model would
@@ -42,7 +43,7 @@ func openCallsIn(conv *conversation, ids *uniqueIDs) (calls []Call) {
 	}
 	for e := conv.tail; e != nil && (len(calls) < len(open) || conv.hasDuplicates); e = e.prev {
 		for _, c := range slices.Backward(e.msg.calls) {
-			if open[keyOf(c.id)] {
+			if open[jsonbytes.KeyOf(c.id)] {
 				calls = append(calls, callWith(c.id, c.name, c.args))
 			}
 		}
@@ -68,7 +69,7 @@ func (p Packing) markWaitingCalls(transcript Fold, groups []messageGroup) []mess
 			if m.role != roleTool {
 				continue
 			}
-			if call := keyOf(m.toolCallID); outcomes.outcome(call) == event.CallWaiting && keyOf(m.id) == call+export.UnansweredSuffix {
+			if call := jsonbytes.KeyOf(m.toolCallID); outcomes.outcome(call) == event.CallWaiting && jsonbytes.KeyOf(m.id) == call+export.UnansweredSuffix {
 				m.setText(waitingResult)
 			}
 		}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/scan"
+	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
 // When a step is cut off and runs again, an END event withdraws the text or call that it has left unfinished. This file removes
@@ -14,7 +15,7 @@ import (
 // follows the texts of the step's finished inner steps, which were not withdrawn.
 //
 // Agents can use an id twice, so all ids here are the unique ones that [uniqueIDs] has assigned. A snapshot is a
-// MESSAGES_SNAPSHOT event. The key of a message or call is made from its id by keyOf. The field bytes of each fold is its
+// MESSAGES_SNAPSHOT event. The key of a message or call is made from its id by jsonbytes.KeyOf. The field bytes of each fold is its
 // estimated size, which every removal must lower.
 
 // withdraws reports whether the event withdraws its message or call; see [event.WithdrawnKey].
@@ -85,21 +86,21 @@ func (t *transcriptFold) withdrawCall(key string) {
 	t.bytes -= t.conv.removeCall(ref)
 	// Remove the message if it has neither calls nor content. But it stays while its text is still being written: as an open span
 	// (after a START event), or as an open stream of CHUNK events.
-	text := spanKey{spanText, "", keyOf(m.id)}
+	text := spanKey{spanText, "", jsonbytes.KeyOf(m.id)}
 	if !m.hasCalls && m.kind == contentNone && t.spans.open[text] == nil && t.chunks.withSpan(text) == nil {
 		t.removeMessage(t.conv.entryOf(m))
 	}
 }
 
 func (t *transcriptFold) removeMessage(e *entry) {
-	t.ids.withdraw(messageIDs, keyOf(e.msg.id))
+	t.ids.withdraw(messageIDs, jsonbytes.KeyOf(e.msg.id))
 	t.bytes -= t.conv.remove(e)
 }
 
 // wasWithdrawn reports whether a message of a run's input was withdrawn, or is the result of a withdrawn call. A client that
 // followed the plain events still has such messages, and sends them back.
 func (t *transcriptFold) wasWithdrawn(m *message) bool {
-	return t.ids.isWithdrawn(messageIDs, keyOf(m.id)) || m.role == roleTool && t.ids.isWithdrawn(callIDs, keyOf(m.toolCallID))
+	return t.ids.isWithdrawn(messageIDs, jsonbytes.KeyOf(m.id)) || m.role == roleTool && t.ids.isWithdrawn(callIDs, jsonbytes.KeyOf(m.toolCallID))
 }
 
 // withdraw removes a call from the history.

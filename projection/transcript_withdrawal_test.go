@@ -11,6 +11,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/projection/internal/foldtest"
 )
 
 const withdrawing = `,"metadata":{"runlog.withdrawn":true}`
@@ -68,7 +69,7 @@ func TestWithdrawal(t *testing.T) {
 		{"the host brings it back", callEvents("c", "", withdrawing) + `{"type":"MESSAGES_SNAPSHOT","messages":[{"id":"c","role":"assistant","toolCalls":[` + callJSON + `]}]}` + "\n" + result,
 			`[{"id":"c","role":"assistant","toolCalls":[` + callJSON + `]},{"id":"r","role":"tool","content":"x","toolCallId":"c"}]`, 0},
 	} {
-		run := records(eventLines(c.events))
+		run := foldtest.Records(eventLines(c.events))
 		transcript := foldAll(KindTranscript, run)
 		if got := transcript.AppendJSON(nil); string(got) != c.want {
 			t.Errorf("%s:\n got %s\nwant %s", c.name, got, c.want)
@@ -90,7 +91,7 @@ func TestOutlineMarksWithdrawals(t *testing.T) {
 			Withdrawn                 bool
 		}
 	}
-	run := records(eventLines(textEvents("m", "half", withdrawing) + textEvents("m", "new", "")))
+	run := foldtest.Records(eventLines(textEvents("m", "half", withdrawing) + textEvents("m", "new", "")))
 	if err := json.Unmarshal(foldAll(KindOutline, run).AppendJSON(nil), &got); err != nil {
 		t.Fatal(err)
 	}
@@ -170,7 +171,7 @@ func TestIndexesMatchTheMessages(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		fold := newTranscript()
-		for _, r := range anyRun(t) {
+		for _, r := range foldtest.AnyRun(t) {
 			fold.Apply(r)
 			var built conversation
 			built.rebuild(fold.conv.list())

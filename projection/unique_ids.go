@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"github.com/cespare/xxhash/v2"
+
+	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
 // uniqueIDs gives every message and every tool call of a conversation a unique id. In this file, a producer is the program that
@@ -89,7 +91,7 @@ func (m *messageUse) continuesAs(r role) bool {
 // text with the same id.
 func (n *uniqueIDs) useKey(id string, r role) string {
 	if r == roleReasoning && !n.level15 {
-		return absentID + id
+		return jsonbytes.AbsentID + id
 	}
 	return id
 }

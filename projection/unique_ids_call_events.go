@@ -6,6 +6,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/scan"
+	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
 // This file puts unique ids into the events that start a tool call, give it its result, or wait for it (see unique_ids_events.go).
@@ -44,14 +45,14 @@ func (r *idRewriter) callStart(f *eventFields) {
 	// The event has no parent, so AG-UI's client would take the call's id for the owner's. But another message has that id.
 	case c.owner != c.uniqueID && r.isUsed(messageIDs, c.uniqueID):
 		at := bytes.LastIndexByte(f.raw, '}') // at the end, so that it overrides a "parentMessageId":null
-		r.edits = append(r.edits, edit{at, at, `,"parentMessageId":` + quote(c.owner)})
+		r.edits = append(r.edits, jsonbytes.Edit{From: at, To: at, Text: `,"parentMessageId":` + jsonbytes.Quote(c.owner)})
 	}
 }
 
 // startedCall returns the call that an event continues, or adds a new one. An id can begin another call only when its last call has
 // a result, or is from an earlier run and for another tool.
 func (r *idRewriter) startedCall(f *eventFields, id string) *callUse {
-	c, name := r.waiting(id), goString(f.get(fToolCallName))
+	c, name := r.waiting(id), jsonbytes.GoString(f.get(fToolCallName))
 	isEdited := r.turn.editedTools[name]
 	if c != nil && c.run != r.run && namesOtherTool(c.name, name) && !isEdited && !r.level17 {
 		r.displace(id)
@@ -126,7 +127,7 @@ func (r *idRewriter) outcome(f *eventFields) {
 	pending := scan.Elements(scan.Field(outcome, "pendingToolCallIds"))
 	for v, ok := pending.Next(); ok; v, ok = pending.Next() {
 		if scan.IsString(v) {
-			r.set(v, r.uniqueIDs.call(string(keyBytes(v))))
+			r.set(v, r.uniqueIDs.call(string(jsonbytes.KeyBytes(v))))
 		}
 	}
 	interrupts := scan.Elements(scan.Field(outcome, "interrupts"))
@@ -142,14 +143,14 @@ func (r *idRewriter) interrupt(raw []byte) {
 	if !scan.IsString(callID) {
 		return
 	}
-	uniqueCallID := r.uniqueIDs.call(string(keyBytes(callID)))
+	uniqueCallID := r.uniqueIDs.call(string(jsonbytes.KeyBytes(callID)))
 	r.set(callID, uniqueCallID)
 	if !scan.IsString(id) {
 		return
 	}
-	if uniqueCallID != string(keyBytes(callID)) {
-		put(&r.interruptCalls, string(keyBytes(id)), uniqueCallID)
+	if uniqueCallID != string(jsonbytes.KeyBytes(callID)) {
+		put(&r.interruptCalls, string(jsonbytes.KeyBytes(id)), uniqueCallID)
 	} else {
-		delete(r.interruptCalls, string(keyBytes(id))) // an earlier interrupt can have had the same id
+		delete(r.interruptCalls, string(jsonbytes.KeyBytes(id))) // an earlier interrupt can have had the same id
 	}
 }

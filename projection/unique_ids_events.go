@@ -1,10 +1,9 @@
 package projection
 
 import (
-	"slices"
-
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/scan"
+	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
 // Models use the ids of messages and tool calls again, so [uniqueIDs] gives each of them a unique id. This file knows where each type
@@ -19,12 +18,12 @@ import (
 func (n *uniqueIDs) apply(f *eventFields) {
 	n.addMissingIDs(f)
 	if edits := n.edits(f); len(edits) > 0 {
-		f.parse(splice(f.raw, edits))
+		f.parse(jsonbytes.Splice(f.raw, edits))
 	}
 }
 
 // edits updates n with an event, and returns the edits that make the event's ids unique.
-func (n *uniqueIDs) edits(f *eventFields) []edit {
+func (n *uniqueIDs) edits(f *eventFields) []jsonbytes.Edit {
 	r := idRewriter{uniqueIDs: n, raw: f.raw}
 	switch f.typ {
 	case event.TypeTextMessageContent, event.TypeTextMessageEnd:
@@ -91,13 +90,7 @@ const inSnapshot, inInput = true, false
 type idRewriter struct {
 	*uniqueIDs
 	raw   []byte
-	edits []edit
-}
-
-// edit replaces the bytes [from:to] of an event by text.
-type edit struct {
-	from, to int
-	text     string
+	edits []jsonbytes.Edit
 }
 
 // message replaces the id in idField, which refers to an existing message. If no id has been reused yet, there is nothing to do.
@@ -123,26 +116,11 @@ func (r *idRewriter) text(f *eventFields, role role) {
 
 // set adds an edit that replaces value, a JSON string in the event, by id. It does nothing if they are equal.
 func (r *idRewriter) set(value []byte, id string) {
-	if string(keyBytes(value)) != id {
+	if string(jsonbytes.KeyBytes(value)) != id {
 		at := r.position(value)
-		r.edits = append(r.edits, edit{at, at + len(value), quote(id)})
+		r.edits = append(r.edits, jsonbytes.Edit{From: at, To: at + len(value), Text: jsonbytes.Quote(id)})
 	}
 }
 
 // position returns where a value starts in its event. value must be a slice of r.raw, so their capacities differ by that index.
 func (r *idRewriter) position(value []byte) int { return cap(r.raw) - cap(value) }
-
-// splice returns raw after the edits.
-func splice(raw []byte, edits []edit) []byte {
-	slices.SortFunc(edits, func(a, b edit) int { return a.from - b.from })
-	size := len(raw)
-	for _, e := range edits {
-		size += len(e.text)
-	}
-	out, at := make([]byte, 0, size), 0
-	for _, e := range edits {
-		out = append(append(out, raw[at:e.from]...), e.text...)
-		at = e.to
-	}
-	return append(out, raw[at:]...)
-}

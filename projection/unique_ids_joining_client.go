@@ -6,6 +6,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/scan"
+	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
 // Models use the ids of messages and tool calls again, so a transcript renames repeated ids: see [uniqueIDs]. A client that joins
@@ -30,16 +31,16 @@ func (n *Names) Event(raw []byte) []byte {
 	isRebuilt := n.ids.addMissingIDs(&f) // f.raw is then no longer a slice of raw
 	edits := n.ids.edits(&f)
 	if isRebuilt {
-		return slices.Concat(raw[:start], splice(f.raw, edits), raw[start+length:])
+		return slices.Concat(raw[:start], jsonbytes.Splice(f.raw, edits), raw[start+length:])
 	}
 	if len(edits) == 0 {
 		return raw
 	}
 	for i := range edits {
-		edits[i].from += start
-		edits[i].to += start
+		edits[i].From += start
+		edits[i].To += start
 	}
-	return splice(raw, edits)
+	return jsonbytes.Splice(raw, edits)
 }
 
 // NameInterrupts replaces the call ids in interrupts by the ids that the transcript uses.
@@ -52,6 +53,6 @@ func NameInterrupts(transcript Fold, interrupts []event.Interrupt) {
 			continue
 		}
 		at := cap(interrupts[i].Interrupt) - cap(callID) // callID is a slice of the interrupt, so its capacity shows where it starts
-		interrupts[i].Interrupt = json.RawMessage(splice(interrupts[i].Interrupt, []edit{{at, at + len(callID), quote(uniqueID)}}))
+		interrupts[i].Interrupt = json.RawMessage(jsonbytes.Splice(interrupts[i].Interrupt, []jsonbytes.Edit{{From: at, To: at + len(callID), Text: jsonbytes.Quote(uniqueID)}}))
 	}
 }

@@ -1,6 +1,10 @@
 package projection
 
-import "bytes"
+import (
+	"bytes"
+
+	"github.com/runlog/runlog/projection/internal/jsonbytes"
+)
 
 // duplicateFinder finds the messages that a list has twice.
 type duplicateFinder struct {
@@ -20,7 +24,7 @@ type keptMessage struct {
 // isDuplicate reports whether the next message has the same bytes as the last one with its id. But two calls with one id can have
 // equal arguments, and get equal results. So a further call is no duplicate, nor is the first result of a call.
 func (d *duplicateFinder) isDuplicate(m listedMessage) bool {
-	id, call := string(keyBytes(m.id)), pairingID(d.ids, m.resultOf)
+	id, call := string(jsonbytes.KeyBytes(m.id)), pairingID(d.ids, m.resultOf)
 	isFirstResult := d.lackResults[call] > 0
 	isEqual := m.id != nil && bytes.Equal(d.last[id].raw, m.raw)
 	d.repeats = isEqual && (d.ids.level15 || !isFirstResult) && !d.isFurtherCall(m, d.last[id])
@@ -57,7 +61,7 @@ func (d *duplicateFinder) isFurtherCall(m listedMessage, equal keptMessage) bool
 	if len(m.calls) == 0 || d.ids.level18 {
 		return false
 	}
-	call := string(keyBytes(m.calls[0]))
+	call := string(jsonbytes.KeyBytes(m.calls[0]))
 	canShareID := m.key == call || d.ids.reused[idKey{messageIDs, m.key}] != nil
 	isInNewTurn := d.turn > equal.turn && !d.repeats
 	isUnseen := !d.snapshot && !d.ids.isUsed(callIDs, call)

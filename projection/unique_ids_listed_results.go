@@ -3,6 +3,8 @@ package projection
 import (
 	"maps"
 	"slices"
+
+	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
 // This file finds the call of each result in a list of messages. Results follow the message with their calls, in the order of those
@@ -25,7 +27,7 @@ type listedCall struct {
 
 // pairingID returns an id that is the same for both names of a call.
 func pairingID(n *uniqueIDs, id []byte) string {
-	key := string(keyBytes(id))
+	key := string(jsonbytes.KeyBytes(id))
 	if original := withoutSuffix(key); pairsInOrder(n, original) {
 		return original
 	}
@@ -69,7 +71,7 @@ func newResultPairing(ids *uniqueIDs, list []listedMessage) resultPairing {
 // addCalls records the calls of the message at an index. Call it for each message, in order.
 func (p *resultPairing) addCalls(at int, calls []listedCall) {
 	for _, id := range p.list[at].calls {
-		put(&p.owners, string(keyBytes(id)), at)
+		put(&p.owners, string(jsonbytes.KeyBytes(id)), at)
 		delete(p.unanswered, pairingID(p.ids, id))
 	}
 	for _, c := range calls {
@@ -91,7 +93,7 @@ func (p *resultPairing) next(at int) listedCall {
 	if resultOf == nil {
 		return listedCall{}
 	}
-	named, id := string(keyBytes(resultOf)), pairingID(p.ids, resultOf)
+	named, id := string(jsonbytes.KeyBytes(resultOf)), pairingID(p.ids, resultOf)
 	for i, c := range p.unanswered[id] {
 		if named == id || named == c.uniqueID {
 			p.unanswered[id] = p.unanswered[id][i+1:]
@@ -107,7 +109,7 @@ func (p *resultPairing) callOfNewResult(at int, paired listedCall) string {
 	resultOf := p.list[at].resultOf
 	id := pairingID(p.ids, resultOf)
 	isLast := at > p.lastReply && p.lastResults[id] == at
-	if waiting := p.ids.waiting(string(keyBytes(resultOf))); waiting != nil && isLast && !paired.isNew && pairsInOrder(p.ids, id) {
+	if waiting := p.ids.waiting(string(jsonbytes.KeyBytes(resultOf))); waiting != nil && isLast && !paired.isNew && pairsInOrder(p.ids, id) {
 		return waiting.uniqueID
 	}
 	return paired.uniqueID
@@ -116,7 +118,7 @@ func (p *resultPairing) callOfNewResult(at int, paired listedCall) string {
 // isAwaited reports whether the message at an index is the result of a call that waits. paired is from [resultPairing.next], and
 // listedCalls has the unique ids of the list's calls so far.
 func (p *resultPairing) isAwaited(at int, paired listedCall, listedCalls map[string]string) bool {
-	id := string(keyBytes(p.list[at].resultOf))
+	id := string(jsonbytes.KeyBytes(p.list[at].resultOf))
 	call := p.ids.waiting(id)
 	if call == nil {
 		return false

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/runlog/runlog/event/scan"
+	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
 // Models use the ids of messages and tool calls again, so [uniqueIDs] gives each use of an id a unique id. This file does that for a
@@ -121,7 +122,7 @@ func (n *uniqueIDs) readList(raw []byte) (list []listedMessage, l listIDs) {
 		m.key = m.matchingID(n)
 		l.count(messageIDs, m.key)
 		for _, id := range m.calls {
-			l.count(callIDs, string(keyBytes(id)))
+			l.count(callIDs, string(jsonbytes.KeyBytes(id)))
 		}
 		list = append(list, m)
 	}
@@ -132,14 +133,14 @@ func (n *uniqueIDs) readList(raw []byte) (list []listedMessage, l listIDs) {
 // message that is named after a known call can have a suffix that this conversation lacks, because the client has read it in the
 // transcript of one run, or by older rules. Such a message counts as having the producer's id.
 func (m listedMessage) matchingID(n *uniqueIDs) string {
-	id, call := string(keyBytes(m.id)), m.resultOf
+	id, call := string(jsonbytes.KeyBytes(m.id)), m.resultOf
 	if len(m.calls) > 0 {
 		call = m.calls[0]
 	}
 	if len(n.reused) == 0 || call == nil || n.level18 || n.isUsed(messageIDs, n.latest(messageIDs, id)) {
 		return id
 	}
-	callID := string(keyBytes(call))
+	callID := string(jsonbytes.KeyBytes(call))
 	original := withoutSuffix(callID)
 	if strings.HasPrefix(id, original+countMark) && n.isUsed(callIDs, callID) && n.reused[idKey{messageIDs, original}] != nil {
 		return original
@@ -216,7 +217,7 @@ func (r *idRewriter) list(raw []byte, snapshot bool) {
 		pairing.addCalls(i, r.listCalls(m, l, listedCalls, snapshot))
 		paired := pairing.next(i)
 		if !snapshot && !r.level15 && m.found && pairing.isAwaited(i, paired, listedCalls) {
-			m.uniqueID, m.found = r.addListedMessage(string(keyBytes(m.id)), m.role, snapshot), false
+			m.uniqueID, m.found = r.addListedMessage(string(jsonbytes.KeyBytes(m.id)), m.role, snapshot), false
 		}
 		if m.id != nil {
 			r.set(m.id, m.uniqueID)
@@ -246,9 +247,9 @@ func (r *idRewriter) forgetEarlierCalls(listedCalls map[string]string, list []li
 	lacksResult, callsInTurn := make(map[string]bool), countTurnCalls(list, beginning)
 	for _, m := range list[:beginning] {
 		for _, id := range m.calls {
-			lacksResult[string(keyBytes(id))] = true
+			lacksResult[string(jsonbytes.KeyBytes(id))] = true
 		}
-		delete(lacksResult, string(keyBytes(m.resultOf)))
+		delete(lacksResult, string(jsonbytes.KeyBytes(m.resultOf)))
 	}
 	maps.DeleteFunc(listedCalls, func(id, _ string) bool {
 		return r.turn.streamed[id] > 0 && r.waiting(id) != nil && !(lacksResult[id] && callsInTurn[id] > 0)
@@ -269,7 +270,7 @@ func (r *idRewriter) listMessages(list []listedMessage, l listIDs, snapshot bool
 			kept = append(kept, m)
 			continue
 		}
-		id := string(keyBytes(m.id))
+		id := string(jsonbytes.KeyBytes(m.id))
 		if m.uniqueID, m.found = l.next(r.uniqueIDs, messageIDs, m.key); !m.found {
 			m.uniqueID = r.addListedMessage(id, m.role, snapshot)
 		}
@@ -292,7 +293,7 @@ func (r *idRewriter) uncountCalls(m listedMessage, l listIDs) {
 		return
 	}
 	for _, id := range m.calls {
-		l[idKey{callIDs, string(keyBytes(id))}].inList--
+		l[idKey{callIDs, string(jsonbytes.KeyBytes(id))}].inList--
 		r.hadDuplicateCall = true
 	}
 }
@@ -310,14 +311,14 @@ func (r *idRewriter) useOf(id, uniqueID string) *messageUse {
 // listCalls gives the calls of a listed message their unique ids, adds them to listedCalls, and returns them.
 func (r *idRewriter) listCalls(m listedMessage, l listIDs, listedCalls map[string]string, snapshot bool) (calls []listedCall) {
 	for i, c := range m.calls {
-		id := string(keyBytes(c))
+		id := string(jsonbytes.KeyBytes(c))
 		call, found := l.next(r.uniqueIDs, callIDs, id)
 		if !found && m.found && !snapshot {
 			continue // an input does not change existing messages
 		}
 		if !found {
 			added := r.addListedCall(id, snapshot)
-			added.owner, added.name = m.uniqueID, goString(scan.Field(scan.Field(m.rawCalls[i], "function"), "name"))
+			added.owner, added.name = m.uniqueID, jsonbytes.GoString(scan.Field(scan.Field(m.rawCalls[i], "function"), "name"))
 			call = added.uniqueID
 		}
 		if snapshot {
@@ -333,7 +334,7 @@ func (r *idRewriter) listCalls(m listedMessage, l listIDs, listedCalls map[strin
 
 // listResult makes a listed result refer to the unique id of its call. paired is that id, or "" if [resultPairing] has found none.
 func (r *idRewriter) listResult(m listedMessage, paired string, listedCalls map[string]string, snapshot, inEarlierTurn bool) {
-	callID := string(keyBytes(m.resultOf))
+	callID := string(jsonbytes.KeyBytes(m.resultOf))
 	call, isListed := listedCalls[callID]
 	switch {
 	case paired != "":
@@ -359,7 +360,7 @@ func (r *idRewriter) listResult(m listedMessage, paired string, listedCalls map[
 // first call with that id, which lacks a result if it was displaced.
 func (r *idRewriter) repeatResult(m listedMessage) {
 	callHash := r.results[hashID(messageIDs, m.uniqueID)]
-	for _, call := range slices.Backward(r.callUses(string(keyBytes(m.resultOf)))) {
+	for _, call := range slices.Backward(r.callUses(string(jsonbytes.KeyBytes(m.resultOf)))) {
 		if hashID(callIDs, call) == callHash {
 			r.set(m.resultOf, call)
 			return
@@ -383,7 +384,7 @@ func (r *idRewriter) detachMissingCalls(listedCalls map[string]string) {
 // removeElement removes an element from its array, with the comma before it.
 func (r *idRewriter) removeElement(v []byte) {
 	at := r.position(v)
-	r.edits = append(r.edits, edit{bytes.LastIndexByte(r.raw[:at], ','), at + len(v), ""})
+	r.edits = append(r.edits, jsonbytes.Edit{From: bytes.LastIndexByte(r.raw[:at], ','), To: at + len(v)})
 }
 
 // addListedMessage returns the unique id of a message that appears only in a list. An activity continues from run to run, so it

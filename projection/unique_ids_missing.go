@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
 // Lenient runs have events without ids. This file gives them ids, so that each START and each result begins something new:
@@ -87,8 +88,8 @@ func (counts *unnamedCounts) addCallID(f *eventFields, run uint64) bool {
 
 // setID gives the event a field with an id. The event can have that field with the value null.
 func (f *eventFields) setID(name, id string) {
-	raw := withoutFields(f.raw, name)
-	f.parse(append(appendField(raw[:len(raw)-1], name, quote(id)), '}'))
+	raw := jsonbytes.WithoutFields(f.raw, name)
+	f.parse(append(jsonbytes.AppendField(raw[:len(raw)-1], name, jsonbytes.Quote(id)), '}'))
 }
 
 // nextListedID returns the id for the next message of a list that has none.

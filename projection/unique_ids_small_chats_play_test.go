@@ -8,6 +8,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/scan"
+	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
 // This file plays a [chatPlan]. The chat notes what it does, and never reads that from a fold.
@@ -220,4 +221,6 @@ func chatMessages(transcript Fold) (list []chatMessage) {
 	return list
 }
 
-func textField(object []byte, name string) string { return goString(scan.Field(object, name)) }
+func textField(object []byte, name string) string {
+	return jsonbytes.GoString(scan.Field(object, name))
+}

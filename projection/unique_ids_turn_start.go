@@ -7,6 +7,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/runlog/runlog/event/scan"
+	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
 // A turn is a user message with all that follows it. A MESSAGES_SNAPSHOT ("snapshot") has the whole conversation, and does not say where
@@ -36,14 +37,14 @@ func (t *turnIDs) callCount(id string) int { return t.streamed[id] + t.listed[id
 
 // beginAt records the user's message that begins the turn.
 func (t *turnIDs) beginAt(m listedMessage) {
-	t.userMessage, t.userContent = cmp.Or(m.uniqueID, absentID), m.contentHash()
+	t.userMessage, t.userContent = cmp.Or(m.uniqueID, jsonbytes.AbsentID), m.contentHash()
 }
 
 // contentHash returns a hash of the message's content. A JSON string is decoded first, so that its escapes make no difference.
 func (m listedMessage) contentHash() uint64 {
 	content := scan.Field(m.raw, "content")
 	if scan.IsString(content) {
-		content = keyBytes(content)
+		content = jsonbytes.KeyBytes(content)
 	}
 	return xxhash.Sum64(content)
 }
@@ -127,7 +128,7 @@ func countTurnCalls(list []listedMessage, beginning int) map[string]int {
 			inTurn = 1
 		}
 		for _, c := range m.calls {
-			counts[string(keyBytes(c))] += inTurn
+			counts[string(jsonbytes.KeyBytes(c))] += inTurn
 		}
 	}
 	return counts

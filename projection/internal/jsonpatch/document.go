@@ -1,13 +1,16 @@
-package projection
+package jsonpatch
 
-import "github.com/runlog/runlog/event/scan"
+import (
+	"github.com/runlog/runlog/event/scan"
+	"github.com/runlog/runlog/projection/internal/jsonbytes"
+)
 
-// document is a JSON value that can be patched: AG-UI's shared state, or the content of an activity message. Values are kept as
+// Document is a JSON value that can be patched: AG-UI's shared state, or the content of an activity message. Values are kept as
 // the bytes that were sent, and parsed only along the paths of patches. So numbers keep their digits, and a large state that is
 // never patched costs only a copy.
-type document struct {
+type Document struct {
 	root   *jsonNode
-	size   int           // of the serialised value, in bytes, approximately
+	Size   int           // of the serialised value, in bytes, approximately
 	undo   []func()      // of the patch being applied
 	shrunk []*objectNode // objects from which the current patch removed fields
 }
@@ -34,18 +37,20 @@ type objectField struct {
 	removed bool
 }
 
-// newDocument returns a document with a copy of raw, which must be a JSON value.
-func newDocument(raw []byte) *document {
-	return &document{root: newLeaf(raw), size: len(raw)}
+// NewDocument returns a document with a copy of raw, which must be a JSON value.
+func NewDocument(raw []byte) *Document {
+	return &Document{root: newLeaf(raw), Size: len(raw)}
 }
 
 func newLeaf(raw []byte) *jsonNode { return &jsonNode{raw: append([]byte(nil), raw...)} }
 
-func (d *document) clone() *document {
-	return &document{root: d.root.clone(), size: d.size}
+// Clone returns a copy that patches of d do not change.
+func (d *Document) Clone() *Document {
+	return &Document{root: d.root.clone(), Size: d.Size}
 }
 
-func (d *document) appendJSON(dst []byte) []byte { return d.root.appendJSON(dst) }
+// AppendJSON appends the value.
+func (d *Document) AppendJSON(dst []byte) []byte { return d.root.appendJSON(dst) }
 
 // isScalar reports whether the value is neither an object nor an array.
 func (n *jsonNode) isScalar() bool {
@@ -63,7 +68,7 @@ func (n *jsonNode) parse() {
 			if !ok {
 				break
 			}
-			o.set(string(scan.Text(name)), withQuotes(name), &jsonNode{raw: value})
+			o.set(string(scan.Text(name)), jsonbytes.WithQuotes(name), &jsonNode{raw: value})
 		}
 		n.raw, n.obj = nil, o
 	case scan.IsArray(n.raw):

@@ -1,10 +1,11 @@
-package projection
+package jsonpatch
 
 import (
 	"slices"
 	"strconv"
 
 	"github.com/runlog/runlog/event/scan"
+	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
 // equalNodes compares two values as JavaScript does after JSON.parse: numbers as float64, strings by their decoded text,
@@ -18,9 +19,9 @@ func equalNodes(a, b *jsonNode) bool {
 		return equalObjects(a, b)
 	case a.isArray || b.isArray:
 		return a.isArray == b.isArray && slices.EqualFunc(a.arr, b.arr, equalNodes)
-	// keyBytes decodes a JSON string.
+	// jsonbytes.KeyBytes decodes a JSON string.
 	case scan.IsString(a.raw) || scan.IsString(b.raw):
-		return scan.IsString(a.raw) && scan.IsString(b.raw) && string(keyBytes(a.raw)) == string(keyBytes(b.raw))
+		return scan.IsString(a.raw) && scan.IsString(b.raw) && string(jsonbytes.KeyBytes(a.raw)) == string(jsonbytes.KeyBytes(b.raw))
 	}
 	x, errX := parseNumber(a.raw)
 	y, errY := parseNumber(b.raw)

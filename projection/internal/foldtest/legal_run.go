@@ -1,4 +1,4 @@
-package projection
+package foldtest
 
 import (
 	"encoding/json"
@@ -7,9 +7,9 @@ import (
 	"pgregory.net/rapid"
 )
 
-// legalRun draws a run that the grammar accepts and that can stop at any event: explicit streams that overlap, chunk
+// LegalRun draws a run that the grammar accepts and that can stop at any event: explicit streams that overlap, chunk
 // streams between them, results, activities, state.
-func legalRun(t *rapid.T) []json.RawMessage {
+func LegalRun(t *rapid.T) []json.RawMessage {
 	run := []json.RawMessage{json.RawMessage(`{"type":"RUN_STARTED","threadId":"t","runId":"r"}`)}
 	add := func(format string, a ...any) { run = append(run, fmt.Appendf(nil, format, a...)) }
 	delta := rapid.SampledFrom([]string{`"a"`, `""`, `"\ud83d"`, `"\ude00"`, `"\n中"`})

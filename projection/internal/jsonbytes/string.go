@@ -1,4 +1,4 @@
-package projection
+package jsonbytes
 
 import (
 	"strings"
@@ -12,13 +12,13 @@ import (
 // half of a surrogate pair is written like any other code point. The decoded text of an id is called its key. The body of a
 // JSON string is the text between its quotes, with its escapes.
 
-// absentID is the key of an absent id. No JSON string has this text, because 0xff is not valid in UTF-8.
-const absentID = "\xff"
+// AbsentID is the key of an absent id. No JSON string has this text, because 0xff is not valid in UTF-8.
+const AbsentID = "\xff"
 
-// keyOf returns the decoded text of a JSON string, or absentID if raw is empty.
-func keyOf(raw string) string {
+// KeyOf returns the decoded text of a JSON string, or AbsentID if raw is empty.
+func KeyOf(raw string) string {
 	if len(raw) < 2 {
-		return absentID
+		return AbsentID
 	}
 	body := raw[1 : len(raw)-1]
 	if strings.IndexByte(body, '\\') < 0 {
@@ -27,32 +27,33 @@ func keyOf(raw string) string {
 	return string(scan.Unescape([]byte(body)))
 }
 
-// keyBytes is keyOf for bytes. Its result can alias raw.
-func keyBytes(raw []byte) []byte {
+// KeyBytes is KeyOf for bytes. Its result can alias raw.
+func KeyBytes(raw []byte) []byte {
 	if len(raw) < 2 {
-		return absentKey
+		return AbsentKey
 	}
 	return scan.Text(raw[1 : len(raw)-1])
 }
 
-var absentKey = []byte(absentID)
+// AbsentKey is [AbsentID] as bytes. It must not be changed.
+var AbsentKey = []byte(AbsentID)
 
-// goString returns the decoded text of a JSON string as a Go string. A single half of a surrogate pair becomes U+FFFD,
+// GoString returns the decoded text of a JSON string as a Go string. A single half of a surrogate pair becomes U+FFFD,
 // because UTF-8 cannot contain it.
-func goString(raw []byte) string {
+func GoString(raw []byte) string {
 	if !scan.IsString(raw) {
 		return ""
 	}
 	return strings.ToValidUTF8(string(scan.Text(raw[1:len(raw)-1])), "\uFFFD")
 }
 
-// decoded is goString for JSON in a Go string. It returns "" for an absent value.
-func decoded(raw string) string { return goString([]byte(raw)) }
+// Decoded is GoString for JSON in a Go string. It returns "" for an absent value.
+func Decoded(raw string) string { return GoString([]byte(raw)) }
 
 const hexDigits = "0123456789abcdef"
 
-// quote writes WTF-8 as a JSON string; lone surrogate halves are escaped.
-func quote(s string) string {
+// Quote writes WTF-8 as a JSON string; lone surrogate halves are escaped.
+func Quote(s string) string {
 	b := append(make([]byte, 0, len(s)+2), '"')
 	for i := 0; i < len(s); i++ {
 		c := s[i]
@@ -74,17 +75,17 @@ func quote(s string) string {
 	return string(append(b, '"'))
 }
 
-// withQuotes returns the JSON string with this body.
-func withQuotes(body []byte) string { return `"` + string(body) + `"` }
+// WithQuotes returns the JSON string with this body.
+func WithQuotes(body []byte) string { return `"` + string(body) + `"` }
 
-// bodyOf returns a text as the body of a JSON string.
-func bodyOf(s string) []byte {
-	q := quote(s)
+// BodyOf returns a text as the body of a JSON string.
+func BodyOf(s string) []byte {
+	q := Quote(s)
 	return []byte(q[1 : len(q)-1])
 }
 
-// orEmpty returns a JSON string, or the empty JSON string if it is absent.
-func orEmpty(s string) string {
+// OrEmpty returns a JSON string, or the empty JSON string if it is absent.
+func OrEmpty(s string) string {
 	if s == "" {
 		return `""`
 	}

@@ -1,4 +1,4 @@
-package projection
+package foldtest
 
 import (
 	"encoding/json"
@@ -124,7 +124,8 @@ func anyEvent(t *rapid.T) json.RawMessage {
 	return json.RawMessage(`{"type":` + rapid.SampledFrom(events).Draw(t, "event")() + `}`)
 }
 
-func anyRun(t *rapid.T) []event.Record {
+// AnyRun draws a run whose events need not follow the grammar.
+func AnyRun(t *rapid.T) []event.Record {
 	n := rapid.IntRange(0, 60).Draw(t, "length") // slices alone would nearly all be short
-	return records(rapid.SliceOfN(rapid.Custom(anyEvent), n, n).Draw(t, "run"))
+	return Records(rapid.SliceOfN(rapid.Custom(anyEvent), n, n).Draw(t, "run"))
 }

@@ -1,4 +1,4 @@
-package projection
+package foldtest
 
 import (
 	"errors"
@@ -9,13 +9,13 @@ import (
 	"unicode/utf8"
 )
 
-// value is JSON that was read by an independent parser. Strings are UTF-16 units, including single halves of surrogate
+// Value is JSON that was read by an independent parser. Strings are UTF-16 units, including single halves of surrogate
 // pairs. Numbers keep their text.
-type value struct {
-	kind   byte // '{' '[' '"' '0' or the literal's first letter
-	text   string
-	elems  []value
-	fields map[string]value
+type Value struct {
+	Kind   byte // '{' '[' '"' '0' or the literal's first letter
+	Text   string
+	Elems  []Value
+	Fields map[string]Value
 }
 
 type valueParser struct {
@@ -24,7 +24,8 @@ type valueParser struct {
 	i  int
 }
 
-func parseValue(t testing.TB, raw []byte) value {
+// ParseValue parses JSON, and fails the test if it is invalid.
+func ParseValue(t testing.TB, raw []byte) Value {
 	t.Helper()
 	p := valueParser{t: t, in: raw}
 	v := p.value()
@@ -52,25 +53,25 @@ func (p *valueParser) peek() byte {
 	return p.in[p.i]
 }
 
-func (p *valueParser) value() value {
+func (p *valueParser) value() Value {
 	switch c := p.peek(); c {
 	case '{':
-		v := value{kind: '{', fields: map[string]value{}}
+		v := Value{Kind: '{', Fields: map[string]Value{}}
 		p.list('}', func() {
 			name := p.str()
 			if p.peek() != ':' {
 				p.fail("no colon")
 			}
 			p.i++
-			v.fields[name] = p.value()
+			v.Fields[name] = p.value()
 		})
 		return v
 	case '[':
-		v := value{kind: '['}
-		p.list(']', func() { v.elems = append(v.elems, p.value()) })
+		v := Value{Kind: '['}
+		p.list(']', func() { v.Elems = append(v.Elems, p.value()) })
 		return v
 	case '"':
-		return value{kind: '"', text: p.str()}
+		return Value{Kind: '"', Text: p.str()}
 	}
 	start := p.i
 	for p.i < len(p.in) && p.in[p.i] > ' ' && p.in[p.i] != ',' && p.in[p.i] != ']' && p.in[p.i] != '}' {
@@ -79,12 +80,12 @@ func (p *valueParser) value() value {
 	text := string(p.in[start:p.i])
 	switch text {
 	case "true", "false", "null":
-		return value{kind: text[0]}
+		return Value{Kind: text[0]}
 	}
-	if _, err := strconv.ParseFloat(text, 64); text == "" || (err != nil && !isRange(err)) {
+	if _, err := strconv.ParseFloat(text, 64); text == "" || (err != nil && !IsRange(err)) {
 		p.fail("no value")
 	}
-	return value{kind: '0', text: text}
+	return Value{Kind: '0', Text: text}
 }
 
 func (p *valueParser) list(end byte, item func()) {
@@ -152,14 +153,14 @@ func (p *valueParser) str() string {
 
 // differ returns the path where got and want differ, or "". Numbers are compared as text. With asJavaScript they are
 // compared as JavaScript numbers.
-func differ(got, want value, asJavaScript bool) string {
-	if got.kind != want.kind {
-		return fmt.Sprintf(": kind %c, want %c", got.kind, want.kind)
+func differ(got, want Value, asJavaScript bool) string {
+	if got.Kind != want.Kind {
+		return fmt.Sprintf(": kind %c, want %c", got.Kind, want.Kind)
 	}
-	switch got.kind {
+	switch got.Kind {
 	case '{':
-		for name, w := range want.fields {
-			g, ok := got.fields[name]
+		for name, w := range want.Fields {
+			g, ok := got.Fields[name]
 			if !ok {
 				return "." + plain(name) + ": missing"
 			}
@@ -167,32 +168,32 @@ func differ(got, want value, asJavaScript bool) string {
 				return "." + plain(name) + d
 			}
 		}
-		for name := range got.fields {
-			if _, ok := want.fields[name]; !ok {
+		for name := range got.Fields {
+			if _, ok := want.Fields[name]; !ok {
 				return "." + plain(name) + ": not wanted"
 			}
 		}
 	case '[':
-		for i := range min(len(got.elems), len(want.elems)) {
-			if d := differ(got.elems[i], want.elems[i], asJavaScript); d != "" {
+		for i := range min(len(got.Elems), len(want.Elems)) {
+			if d := differ(got.Elems[i], want.Elems[i], asJavaScript); d != "" {
 				return fmt.Sprintf("[%d]%s", i, d)
 			}
 		}
-		if len(got.elems) != len(want.elems) {
-			return fmt.Sprintf(": %d elements, want %d", len(got.elems), len(want.elems))
+		if len(got.Elems) != len(want.Elems) {
+			return fmt.Sprintf(": %d elements, want %d", len(got.Elems), len(want.Elems))
 		}
 	case '0':
 		if asJavaScript {
-			g, _ := strconv.ParseFloat(got.text, 64)
-			w, _ := strconv.ParseFloat(want.text, 64)
+			g, _ := strconv.ParseFloat(got.Text, 64)
+			w, _ := strconv.ParseFloat(want.Text, 64)
 			if g == w {
 				return ""
 			}
 		}
 		fallthrough
 	default:
-		if got.text != want.text {
-			return fmt.Sprintf(": %q, want %q", plain(got.text), plain(want.text))
+		if got.Text != want.Text {
+			return fmt.Sprintf(": %q, want %q", plain(got.Text), plain(want.Text))
 		}
 	}
 	return ""
@@ -209,11 +210,13 @@ func plain(units string) string {
 	return string(utf16.Decode(u))
 }
 
-func sameJSON(t testing.TB, what string, got, want []byte, asJavaScript bool) {
+// SameJSON fails the test if two JSON values differ. With asJavaScript, it compares numbers as float64.
+func SameJSON(t testing.TB, what string, got, want []byte, asJavaScript bool) {
 	t.Helper()
-	if d := differ(parseValue(t, got), parseValue(t, want), asJavaScript); d != "" {
+	if d := differ(ParseValue(t, got), ParseValue(t, want), asJavaScript); d != "" {
 		t.Errorf("%s%s\n got %.3000s\nwant %.3000s", what, d, got, want)
 	}
 }
 
-func isRange(err error) bool { return errors.Is(err, strconv.ErrRange) }
+// IsRange reports whether an error of strconv says that a number is out of range.
+func IsRange(err error) bool { return errors.Is(err, strconv.ErrRange) }

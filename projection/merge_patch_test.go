@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/runlog/runlog/projection/internal/foldtest"
 )
 
 // The cases of RFC 7396, appendix A, and what the RFC leaves open.
@@ -87,7 +89,7 @@ func TestMergePatchAgreesWithTheModel(t *testing.T) {
 		return out
 	}
 	rapid.Check(t, func(t *rapid.T) {
-		target, patch := anyJSON(3).Draw(t, "target"), anyJSON(3).Draw(t, "patch")
+		target, patch := foldtest.AnyJSON(3).Draw(t, "target"), foldtest.AnyJSON(3).Draw(t, "patch")
 		got, err := MergePatch([]byte(target), []byte(patch))
 		if err != nil {
 			t.Fatal(err)
@@ -104,30 +106,5 @@ func TestMergePatchAgreesWithTheModel(t *testing.T) {
 		if again, _ := json.Marshal(v); !bytes.Equal(again, want) {
 			t.Fatalf("MergePatch(%s, %s) = %s, want %s", target, patch, got, want)
 		}
-	})
-}
-
-// anyJSON draws small JSON values whose objects share names.
-func anyJSON(depth int) *rapid.Generator[string] {
-	return rapid.Custom(func(t *rapid.T) string {
-		kind := rapid.IntRange(0, 5).Draw(t, "kind")
-		if depth == 0 || kind < 2 {
-			return rapid.SampledFrom([]string{"null", "1", "-2.5", `"s"`, "true", `""`, "[]", "{}"}).Draw(t, "leaf")
-		}
-		var b strings.Builder
-		n := rapid.IntRange(0, 3).Draw(t, "n")
-		for i := range n {
-			if i > 0 {
-				b.WriteByte(',')
-			}
-			if kind > 2 {
-				b.WriteString(`"` + []string{"a", "b", "c"}[i] + `":`)
-			}
-			b.WriteString(anyJSON(depth-1).Draw(t, "value"))
-		}
-		if kind > 2 {
-			return "{" + b.String() + "}"
-		}
-		return "[" + b.String() + "]"
 	})
 }

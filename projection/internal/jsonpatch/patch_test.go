@@ -1,4 +1,4 @@
-package projection
+package jsonpatch
 
 import (
 	"encoding/json"
@@ -9,18 +9,21 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/runlog/runlog/projection/internal/foldtest"
+	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
-func patched(t fataler, doc, patch string) (string, bool) {
-	ops, ok := parsePatch([]byte(patch))
+func patched(t foldtest.Fataler, doc, patch string) (string, bool) {
+	ops, ok := Parse([]byte(patch))
 	if !ok {
 		return doc, false
 	}
-	d := newDocument([]byte(doc))
-	ok = d.apply(ops)
-	got := string(d.appendJSON(nil))
-	if exact := d.root.sizeOf(); ok && (d.size > exact+2*len(ops)+len(got)/2+16 || exact > d.size+len(doc)+16) {
-		t.Fatalf("size %d, exactly %d: %s", d.size, exact, got)
+	d := NewDocument([]byte(doc))
+	ok = d.Apply(ops)
+	got := string(d.AppendJSON(nil))
+	if exact := d.root.sizeOf(); ok && (d.Size > exact+2*len(ops)+len(got)/2+16 || exact > d.Size+len(doc)+16) {
+		t.Fatalf("size %d, exactly %d: %s", d.Size, exact, got)
 	}
 	return got, ok
 }
@@ -89,7 +92,7 @@ func TestPatch(t *testing.T) {
 		got, ok := patched(t, c.doc, c.patch)
 		switch {
 		case c.want == fails && (ok || got != c.doc):
-			sameJSON(t, c.patch, []byte(got), []byte(c.doc), false)
+			foldtest.SameJSON(t, c.patch, []byte(got), []byte(c.doc), false)
 			if ok {
 				t.Errorf("%s applied to %s", c.patch, c.doc)
 			}
@@ -123,7 +126,7 @@ func TestPatchBoundsOfParsedValues(t *testing.T) {
 	const patch = `[{"op":"add","path":"/a/0/n","value":1},{"op":"copy","from":"","path":"/b"}]`
 	for value, fits := range map[string]bool{
 		`"small"`: true,
-		quote(strings.Repeat("x", maxDocumentBytes/2)):                                    false,
+		jsonbytes.Quote(strings.Repeat("x", maxDocumentBytes/2)):                          false,
 		strings.Repeat("[", maxDocumentDepth-3) + strings.Repeat("]", maxDocumentDepth-3): false,
 	} {
 		if _, ok := patched(t, `{"a":[{"v":`+value+`}]}`, patch); ok != fits {
@@ -135,22 +138,22 @@ func TestPatchBoundsOfParsedValues(t *testing.T) {
 // A document cannot grow above its limits.
 func TestPatchBounds(t *testing.T) {
 	t.Parallel()
-	d := newDocument([]byte(`{"a":"` + strings.Repeat("x", 1<<20) + `"}`))
-	double, _ := parsePatch([]byte(`[{"op":"copy","from":"","path":"/b"}]`))
+	d := NewDocument([]byte(`{"a":"` + strings.Repeat("x", 1<<20) + `"}`))
+	double, _ := Parse([]byte(`[{"op":"copy","from":"","path":"/b"}]`))
 	n := 0
-	for ; d.apply(double); n++ {
+	for ; d.Apply(double); n++ {
 		if n > 1000 {
 			t.Fatal("copying onto itself has no end")
 		}
 	}
-	if size := len(d.appendJSON(nil)); size > maxDocumentBytes {
+	if size := len(d.AppendJSON(nil)); size > maxDocumentBytes {
 		t.Errorf("the document has %d bytes", size)
 	}
-	deep := newDocument([]byte(`{}`))
+	deep := NewDocument([]byte(`{}`))
 	path := ""
 	for n = 0; ; n++ {
-		ops, _ := parsePatch([]byte(`[{"op":"add","path":"` + path + `/a","value":{}}]`))
-		if !deep.apply(ops) {
+		ops, _ := Parse([]byte(`[{"op":"add","path":"` + path + `/a","value":{}}]`))
+		if !deep.Apply(ops) {
 			break
 		}
 		if path += "/a"; n > 2*maxDocumentDepth {
@@ -165,14 +168,14 @@ func TestPatchBounds(t *testing.T) {
 // Fields that are added and removed leave nothing behind, and the other fields keep their order.
 func TestPatchForgetsRemovedFields(t *testing.T) {
 	t.Parallel()
-	d := newDocument([]byte(`{"first":1,"last":2}`))
+	d := NewDocument([]byte(`{"first":1,"last":2}`))
 	for i := range 1000 {
-		ops, _ := parsePatch(fmt.Appendf(nil, `[{"op":"add","path":"/k%d","value":%d},{"op":"remove","path":"/k%d"}]`, i, i, i))
-		if !d.apply(ops) {
+		ops, _ := Parse(fmt.Appendf(nil, `[{"op":"add","path":"/k%d","value":%d},{"op":"remove","path":"/k%d"}]`, i, i, i))
+		if !d.Apply(ops) {
 			t.Fatal("does not apply")
 		}
 	}
-	if got, want := string(d.appendJSON(nil)), `{"first":1,"last":2}`; got != want {
+	if got, want := string(d.AppendJSON(nil)), `{"first":1,"last":2}`; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
 	if n := len(d.root.obj.fields); n > 16 {
@@ -184,14 +187,14 @@ func TestPatchForgetsRemovedFields(t *testing.T) {
 func TestPatchAgreesWithTheModel(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
-		doc := anyJSON(3).Draw(t, "doc")
-		d := newDocument([]byte(doc))
+		doc := foldtest.AnyJSON(3).Draw(t, "doc")
+		d := NewDocument([]byte(doc))
 		var model any
 		decode(doc, &model)
 		for range rapid.IntRange(1, 8).Draw(t, "patches") {
 			patch := anyPatch().Draw(t, "patch")
 			raw, _ := json.Marshal(patch)
-			ops, ok := parsePatch(raw)
+			ops, ok := Parse(raw)
 			if !ok {
 				t.Fatalf("malformed: %s", raw)
 			}
@@ -199,11 +202,11 @@ func TestPatchAgreesWithTheModel(t *testing.T) {
 			if applies {
 				model = next
 			}
-			if got := d.apply(ops); got != applies {
-				t.Fatalf("%s on %s: applied %v, want %v", raw, d.appendJSON(nil), got, applies)
+			if got := d.Apply(ops); got != applies {
+				t.Fatalf("%s on %s: applied %v, want %v", raw, d.AppendJSON(nil), got, applies)
 			}
 			var v any
-			decode(string(d.appendJSON(nil)), &v)
+			decode(string(d.AppendJSON(nil)), &v)
 			got, _ := json.Marshal(v)
 			want, _ := json.Marshal(model)
 			if string(got) != string(want) {
@@ -233,7 +236,7 @@ func anyPatch() *rapid.Generator[[]modelOp] {
 			Op:   rapid.SampledFrom([]string{"add", "add", "remove", "replace", "move", "copy", "test"}).Draw(t, "op"),
 			Path: path.Draw(t, "path"), From: path.Draw(t, "from"),
 		}
-		decode(anyJSON(2).Draw(t, "value"), &op.Value)
+		decode(foldtest.AnyJSON(2).Draw(t, "value"), &op.Value)
 		return op
 	}), 1, 3)
 }

@@ -1,4 +1,4 @@
-package projection
+package jsonpatch
 
 import (
 	"math"
@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/runlog/runlog/event/scan"
+	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
 // This file applies a JSON Patch (RFC 6902) as the published client of AG-UI does (npm @ag-ui/client), so that runlog and a
@@ -23,8 +24,8 @@ import (
 //   - A missing value is moved or copied to the root. The client's document becomes undefined, which is not JSON.
 //   - An operation needs a value inside the document 0, false or "". The client checks no path in such a document.
 
-// patchOp is one parsed operation.
-type patchOp struct {
+// Op is one parsed operation.
+type Op struct {
 	op         string
 	path, from []string // reference tokens, unescaped
 	value      []byte
@@ -37,9 +38,9 @@ const (
 	maxDocumentDepth = 1024
 )
 
-// parsePatch parses a patch. It returns false if the client would reject it as malformed.
-func parsePatch(raw []byte) ([]patchOp, bool) {
-	var ops []patchOp
+// Parse parses a patch. It returns false if the client would reject it as malformed.
+func Parse(raw []byte) ([]Op, bool) {
+	var ops []Op
 	it := scan.Elements(raw)
 	for {
 		v, ok := it.Next()
@@ -60,7 +61,7 @@ func parsePatch(raw []byte) ([]patchOp, bool) {
 }
 
 // parseOp parses one operation. known is false for an unknown kind of operation, and ok is false for a malformed one.
-func parseOp(raw []byte) (op patchOp, known, ok bool) {
+func parseOp(raw []byte) (op Op, known, ok bool) {
 	var path, from []byte
 	it := scan.Fields(raw)
 	for {
@@ -72,7 +73,7 @@ func parseOp(raw []byte) (op patchOp, known, ok bool) {
 		case "op":
 			op.op = ""
 			if scan.IsString(v) {
-				op.op = string(keyBytes(v))
+				op.op = string(jsonbytes.KeyBytes(v))
 			}
 		case "path":
 			path = v
@@ -102,7 +103,7 @@ func parsePointer(raw []byte) ([]string, bool) {
 	if !scan.IsString(raw) {
 		return nil, false
 	}
-	s := string(keyBytes(raw))
+	s := string(jsonbytes.KeyBytes(raw))
 	if s == "" {
 		return nil, true
 	}
@@ -121,16 +122,16 @@ func parsePointer(raw []byte) ([]string, bool) {
 	return tokens, true
 }
 
-// apply applies the operations in order. If one fails, it undoes all of them and returns false.
-func (d *document) apply(ops []patchOp) bool {
-	size := d.size
+// Apply applies the operations in order. If one fails, it undoes all of them and returns false.
+func (d *Document) Apply(ops []Op) bool {
+	size := d.Size
 	d.undo, d.shrunk = nil, nil
 	for _, op := range ops {
 		if !d.applyOp(op) {
 			for _, undo := range slices.Backward(d.undo) {
 				undo()
 			}
-			d.size, d.undo = size, nil
+			d.Size, d.undo = size, nil
 			return false
 		}
 	}
@@ -143,8 +144,8 @@ func (d *document) apply(ops []patchOp) bool {
 }
 
 // applyOp applies one operation, and records how to undo it. It returns false if the operation fails. The last argument of
-// [document.find] says whether indexes are read strictly, and that of [document.add] whether an index may be after the end.
-func (d *document) applyOp(op patchOp) bool {
+// [Document.find] says whether indexes are read strictly, and that of [Document.add] whether an index may be after the end.
+func (d *Document) applyOp(op Op) bool {
 	if isForbiddenPath(op.path) || isForbiddenPath(op.from) {
 		return false
 	}
@@ -173,7 +174,7 @@ func (d *document) applyOp(op patchOp) bool {
 }
 
 // moveOrCopy applies a move or a copy whose target is not the root.
-func (d *document) moveOrCopy(op patchOp) bool {
+func (d *Document) moveOrCopy(op Op) bool {
 	src := d.find(op.from, true)
 	if src == nil || d.find(op.path[:len(op.path)-1], false) == nil {
 		return false
@@ -196,7 +197,7 @@ func isForbiddenPath(path []string) bool {
 }
 
 // applyAtRoot is applyOp for an operation on the whole document.
-func (d *document) applyAtRoot(op patchOp) bool {
+func (d *Document) applyAtRoot(op Op) bool {
 	switch op.op {
 	case "add", "replace":
 		d.setRoot(newLeaf(op.value))
@@ -214,15 +215,15 @@ func (d *document) applyAtRoot(op patchOp) bool {
 	return true
 }
 
-func (d *document) setRoot(n *jsonNode) {
+func (d *Document) setRoot(n *jsonNode) {
 	old := d.root
 	d.undo = append(d.undo, func() { d.root = old })
-	d.root, d.size = n, n.sizeOf()
+	d.root, d.Size = n, n.sizeOf()
 }
 
 // find returns the value at path, or nil. If strict is set, an index must be a number without leading zeros and less
 // than the length. Otherwise the token is read as the client reads it.
-func (d *document) find(path []string, strict bool) *jsonNode {
+func (d *Document) find(path []string, strict bool) *jsonNode {
 	n := d.root
 	for _, token := range path {
 		n.parse() // a node stays raw JSON until this call, which sets n.obj or n.isArray
@@ -265,7 +266,7 @@ func arrayIndex(token string, length int) (int, bool) {
 }
 
 // add puts n at path. The parent must exist. With clamp, an index after the end appends.
-func (d *document) add(path []string, n *jsonNode, clamp bool) bool {
+func (d *Document) add(path []string, n *jsonNode, clamp bool) bool {
 	parent := d.find(path[:len(path)-1], false)
 	if parent == nil {
 		return false
@@ -291,14 +292,14 @@ func (d *document) add(path []string, n *jsonNode, clamp bool) bool {
 	return false
 }
 
-func (d *document) setField(o *objectNode, key string, n *jsonNode, depth int) bool {
+func (d *Document) setField(o *objectNode, key string, n *jsonNode, depth int) bool {
 	if i, ok := o.index[key]; ok {
 		old := o.fields[i].value
 		o.fields[i].value = n
 		d.undo = append(d.undo, func() { o.fields[i].value = old })
 		return d.grow(n.sizeOf()-old.sizeOf(), n, depth)
 	}
-	name := quote(key)
+	name := jsonbytes.Quote(key)
 	o.set(key, name, n)
 	d.undo = append(d.undo, func() {
 		delete(o.index, key)
@@ -307,7 +308,7 @@ func (d *document) setField(o *objectNode, key string, n *jsonNode, depth int) b
 	return d.grow(n.sizeOf()+len(name)+2, n, depth) // 2 for the colon and the comma
 }
 
-func (d *document) replace(path []string, n *jsonNode) bool {
+func (d *Document) replace(path []string, n *jsonNode) bool {
 	parent := d.find(path[:len(path)-1], true)
 	token := path[len(path)-1]
 	if parent.obj != nil {
@@ -321,7 +322,7 @@ func (d *document) replace(path []string, n *jsonNode) bool {
 }
 
 // remove removes the value at path. The index rules are those of find with strict.
-func (d *document) remove(path []string) bool {
+func (d *Document) remove(path []string) bool {
 	parent := d.find(path[:len(path)-1], true)
 	token := path[len(path)-1]
 	if parent.isArray {
@@ -329,7 +330,7 @@ func (d *document) remove(path []string) bool {
 		old := parent.arr[i]
 		parent.arr = slices.Delete(parent.arr, i, i+1)
 		d.undo = append(d.undo, func() { parent.arr = slices.Insert(parent.arr, i, old) })
-		d.size -= old.sizeOf() + 1
+		d.Size -= old.sizeOf() + 1
 		return true
 	}
 	o := parent.obj
@@ -338,12 +339,12 @@ func (d *document) remove(path []string) bool {
 	delete(o.index, token)
 	d.shrunk = append(d.shrunk, o)
 	d.undo = append(d.undo, func() { o.fields[i].removed, o.index[token] = false, i })
-	d.size -= o.fields[i].value.sizeOf() + len(o.fields[i].name) + 2
+	d.Size -= o.fields[i].value.sizeOf() + len(o.fields[i].name) + 2
 	return true
 }
 
 // grow updates the document's size for n at a depth. It returns false if the document becomes too large or too deep.
-func (d *document) grow(by int, n *jsonNode, depth int) bool {
-	d.size += by
-	return d.size <= maxDocumentBytes && depth+n.depth() <= maxDocumentDepth
+func (d *Document) grow(by int, n *jsonNode, depth int) bool {
+	d.Size += by
+	return d.Size <= maxDocumentBytes && depth+n.depth() <= maxDocumentDepth
 }
