@@ -5,6 +5,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/scan"
+	"github.com/runlog/runlog/projection/internal/chat"
 )
 
 // This file checks the form of the event fields that the folds read. A run with the strict grammar has only events that AG-UI's
@@ -92,7 +93,7 @@ func (f *eventFields) wellFormedValues() bool {
 	case event.TypeTextMessageContent, event.TypeReasoningMessageContent, event.TypeThinkingTextMessageContent, event.TypeToolCallArgs:
 		return f.has(fDelta)
 	case event.TypeTextMessageStart, event.TypeTextMessageChunk:
-		if f.has(fRole) && textRole(f.body(fRole)) == roleNone {
+		if f.has(fRole) && chat.TextRole(f.body(fRole)) == chat.RoleNone {
 			f.drop(fRole) // it is streamed like an assistant's message
 		}
 	case event.TypeStateSnapshot:

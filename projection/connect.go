@@ -5,6 +5,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/scan"
+	"github.com/runlog/runlog/projection/internal/chat"
 	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
@@ -28,8 +29,8 @@ func Connect(run event.RunID, thread event.ThreadID, transcript, state Fold, cli
 func (c *conversation) clearingSnapshot(clientHasActivity bool) []byte {
 	// The message is only a placeholder, which the real snapshot replaces. It is a reasoning message, because the client keeps
 	// all its reasoning if a snapshot has none.
-	m := &message{id: c.firstID(), role: roleReasoning, kind: contentText}
-	b := append(m.appendJSON([]byte(`{"type":"MESSAGES_SNAPSHOT","messages":[`)), ']')
+	m := &chat.Message{ID: c.firstID(), Role: chat.RoleReasoning, Kind: chat.ContentText}
+	b := append(m.AppendJSON([]byte(`{"type":"MESSAGES_SNAPSHOT","messages":[`)), ']')
 	// An activity is an AG-UI message that is only for display, such as a plan. The client keeps its activities if a snapshot
 	// has none. This metadata says that the snapshot is complete for all types of activities, so the client drops them.
 	if clientHasActivity {
@@ -41,8 +42,8 @@ func (c *conversation) clearingSnapshot(clientHasActivity bool) []byte {
 // firstID returns the id of the first message that a client keeps. Clients ignore a message whose role they do not know.
 func (c *conversation) firstID() string {
 	for e := c.head; e != nil; e = e.next {
-		if e.msg.role != roleOther {
-			return e.msg.id
+		if e.msg.Role != chat.RoleOther {
+			return e.msg.ID
 		}
 	}
 	return ""
@@ -54,13 +55,13 @@ func (c *conversation) firstID() string {
 func (t *transcriptFold) differsInOrder(clientIDs []string) bool {
 	e := t.conv.head
 	for _, id := range clientIDs {
-		for e != nil && e.msg.role == roleActivity {
+		for e != nil && e.msg.Role == chat.RoleActivity {
 			e = e.next
 		}
 		if t.conv.byID[id] == nil {
 			continue // the snapshot removes it
 		}
-		if e == nil || jsonbytes.KeyOf(e.msg.id) != id {
+		if e == nil || jsonbytes.KeyOf(e.msg.ID) != id {
 			// Without a first id there can be no clearing snapshot, so the difference does not count.
 			return t.conv.firstID() != ""
 		}
@@ -71,7 +72,7 @@ func (t *transcriptFold) differsInOrder(clientIDs []string) bool {
 
 func (c *conversation) hasActivity() bool {
 	for e := c.head; e != nil; e = e.next {
-		if e.msg.role == roleActivity {
+		if e.msg.Role == chat.RoleActivity {
 			return true
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/projection/internal/chat"
 	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
@@ -49,13 +50,13 @@ func (j *Joined) Snapshot(raw []byte, transcript Fold) [][]byte {
 
 // reorders reports whether a client with these messages would show the transcript in another order. The order is the same only
 // if those of its messages that the transcript still has are the transcript's first ones.
-func reorders(t *transcriptFold, clientMessages []*message) bool {
+func reorders(t *transcriptFold, clientMessages []*chat.Message) bool {
 	visible := t.visibleMessages()
 	for _, m := range clientMessages {
-		if t.conv.byID[jsonbytes.KeyOf(m.id)] == nil {
+		if t.conv.byID[jsonbytes.KeyOf(m.ID)] == nil {
 			continue // the snapshot removes it
 		}
-		if len(visible) == 0 || jsonbytes.KeyOf(visible[0].id) != jsonbytes.KeyOf(m.id) {
+		if len(visible) == 0 || jsonbytes.KeyOf(visible[0].ID) != jsonbytes.KeyOf(m.ID) {
 			// The snapshot that clears a client needs the id of the transcript's first message. Without one, the client cannot be
 			// cleared, so the difference does not count.
 			return t.conv.firstID() != ""

@@ -88,10 +88,10 @@ func (t *transcriptFold) reopenChunkStreams() (out [][]byte) {
 func (t *transcriptFold) argumentsSoFar(key string) string {
 	ref, ok := t.conv.calls[key]
 	// t.streaming has an entry for each call whose arguments are being sent.
-	if restarted, streaming := t.streaming[key]; !ok || !streaming || restarted || len(ref.call.args) == 0 {
+	if restarted, streaming := t.streaming[key]; !ok || !streaming || restarted || len(ref.call.Args) == 0 {
 		return ""
 	}
-	return jsonbytes.WithQuotes(ref.call.args)
+	return jsonbytes.WithQuotes(ref.call.Args)
 }
 
 // wasRemoved reports whether the message or call of an open span is no longer in the transcript.

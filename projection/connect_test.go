@@ -10,6 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/projection/internal/chat"
 	"github.com/runlog/runlog/projection/internal/foldtest"
 	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
@@ -41,8 +42,8 @@ func checkConnect(t foldtest.Fataler, run []event.Record, from, cut int) (cleare
 	joined := foldAll(KindTranscript, run[:from])
 	var held []string
 	for _, m := range joined.(*transcriptFold).conv.list() {
-		if m.role != roleActivity { // which a client does not tell
-			held = append(held, jsonbytes.KeyOf(m.id))
+		if m.Role != chat.RoleActivity { // which a client does not tell
+			held = append(held, jsonbytes.KeyOf(m.ID))
 		}
 	}
 	transcript := foldAll(KindTranscript, run[:cut])
@@ -62,8 +63,8 @@ func displayOnly(a, b Fold) bool {
 	own := func(f Fold) (ids []string, odd bool) {
 		c := &f.(*transcriptFold).conv
 		for _, m := range c.list() {
-			if m.role != roleReasoning && m.role != roleActivity {
-				ids = append(ids, jsonbytes.KeyOf(m.id))
+			if m.Role != chat.RoleReasoning && m.Role != chat.RoleActivity {
+				ids = append(ids, jsonbytes.KeyOf(m.ID))
 			}
 		}
 		return ids, c.byID[jsonbytes.AbsentID] != nil

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/projection/internal/chat"
 	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
@@ -59,7 +60,7 @@ func (t *transcriptFold) replaceReasoning(end []byte) []byte {
 	}
 	// If other reasoning is left, the snapshot has it, and so removes the withdrawn message by itself.
 	for e := t.conv.head; e != nil; e = e.next {
-		if e.msg.role == roleReasoning {
+		if e.msg.Role == chat.RoleReasoning {
 			return nil
 		}
 	}

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/runlog/runlog/event/scan"
 	"github.com/runlog/runlog/projection/export"
+	"github.com/runlog/runlog/projection/internal/chat"
 	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
@@ -27,14 +27,14 @@ import (
 // The messages are copies, without the data that only the original run can use. Reasoning, tool calls and results keep their
 // metadata, which is not copied but shared with the transcript.
 type messageGroup struct {
-	messages     []*message
+	messages     []*chat.Message
 	messageCount int // how many of the transcript's messages it represents
 	noteChars    int // the room for placeholders that a prompt adds after it, as for a missing reply
 
 	// Only a [promptSizer] uses the following.
-	reasoning   []*message // the transcript's reasoning that belongs to the group, also if it has no signature
-	pinnedChars int        // the size of what is sent even above the size limit, such as the user's files
-	userMessage *message   // the user's message with its files, after [promptSizer.pinFiles]
+	reasoning   []*chat.Message // the transcript's reasoning that belongs to the group, also if it has no signature
+	pinnedChars int             // the size of what is sent even above the size limit, such as the user's files
+	userMessage *chat.Message   // the user's message with its files, after [promptSizer.pinFiles]
 }
 
 // total adds up the sizes of groups.
@@ -45,23 +45,23 @@ func total(groups []messageGroup, size func(messageGroup) int) (n int) {
 	return n
 }
 
-func (g messageGroup) isSummary() bool { return g.messages[0].isSummary }
+func (g messageGroup) isSummary() bool { return g.messages[0].IsSummary }
 
 // staysFirst reports whether a shortened conversation keeps the group at its start.
 func (g messageGroup) staysFirst() bool {
-	return g.messages[0].role == roleSystem || g.messages[0].role == roleDeveloper || g.isSummary()
+	return g.messages[0].Role == chat.RoleSystem || g.messages[0].Role == chat.RoleDeveloper || g.isSummary()
 }
 
 // isConversational reports whether an envelope keeps and counts such a message. Reasoning, activities, untrusted messages and
 // the messages of another envelope do not count.
-func (m *message) isConversational() bool {
-	return m.role != roleReasoning && m.role != roleActivity && !m.isFromEnvelope() && !m.untrusted()
+func isConversational(m *chat.Message) bool {
+	return m.Role != chat.RoleReasoning && m.Role != chat.RoleActivity && !m.IsFromEnvelope() && !m.Untrusted()
 }
 
 // countConversational returns the number of messages that an envelope could keep.
-func countConversational(msgs []*message) (n int) {
+func countConversational(msgs []*chat.Message) (n int) {
 	for _, m := range msgs {
-		if m.isConversational() {
+		if isConversational(m) {
 			n++
 		}
 	}
@@ -69,21 +69,21 @@ func countConversational(msgs []*message) (n int) {
 }
 
 // groupsOf divides messages into groups, the oldest first.
-func groupsOf(msgs []*message) []messageGroup {
-	return groupsWith(msgs, func(*message) []messageGroup { return nil })
+func groupsOf(msgs []*chat.Message) []messageGroup {
+	return groupsWith(msgs, func(*chat.Message) []messageGroup { return nil })
 }
 
 // groupsWith is groupsOf for a caller that keeps some activity messages. ofActivity returns the groups for one activity, or nil.
-func groupsWith(msgs []*message, ofActivity func(*message) []messageGroup) (groups []messageGroup) {
-	results := make(map[string][]*message)
+func groupsWith(msgs []*chat.Message, ofActivity func(*chat.Message) []messageGroup) (groups []messageGroup) {
+	results := make(map[string][]*chat.Message)
 	for _, m := range msgs {
-		if m.role == roleTool {
-			results[jsonbytes.KeyOf(m.toolCallID)] = append(results[jsonbytes.KeyOf(m.toolCallID)], m)
+		if m.Role == chat.RoleTool {
+			results[jsonbytes.KeyOf(m.ToolCallID)] = append(results[jsonbytes.KeyOf(m.ToolCallID)], m)
 		}
 	}
 	seen := make(map[string]bool) // the calls so far
-	var signed []*message         // reasoning that providers need back, before the message that follows it
-	var reasoning []*message      // all reasoning that has no group yet
+	var signed []*chat.Message    // reasoning that providers need back, before the message that follows it
+	var reasoning []*chat.Message // all reasoning that has no group yet
 	// flushReasoning gives the reasoning that no reply has taken to the last group so far.
 	flushReasoning := func() {
 		if last := len(groups) - 1; last >= 0 {
@@ -91,24 +91,24 @@ func groupsWith(msgs []*message, ofActivity func(*message) []messageGroup) (grou
 		}
 	}
 	for _, m := range msgs {
-		if m.role == roleReasoning {
+		if m.Role == chat.RoleReasoning {
 			reasoning = append(reasoning, m)
 		}
-		if m.role == roleReasoning && m.hasProviderData() {
-			signed = append(signed, &message{id: m.id, role: m.role, kind: m.kind, text: m.text, encrypted: m.encrypted, meta: m.meta})
+		if m.Role == chat.RoleReasoning && m.HasProviderData() {
+			signed = append(signed, &chat.Message{ID: m.ID, Role: m.Role, Kind: m.Kind, Text: m.Text, Encrypted: m.Encrypted, Meta: m.Meta})
 		}
-		if m.role == roleActivity {
+		if m.Role == chat.RoleActivity {
 			groups = append(groups, ofActivity(m)...)
 		}
-		if !m.isConversational() {
+		if !isConversational(m) {
 			continue
 		}
-		if m.role == roleTool {
+		if m.Role == chat.RoleTool {
 			continue // it belongs to its call's group, or it has no call
 		}
 		group := newGroup(m, results, seen)
 		if len(group.messages) > 0 {
-			if m.role == roleAssistant {
+			if m.Role == chat.RoleAssistant {
 				group.messages = append(signed, group.messages...)
 				group.reasoning, reasoning = reasoning, nil
 			}
@@ -121,35 +121,32 @@ func groupsWith(msgs []*message, ofActivity func(*message) []messageGroup) (grou
 	return groups
 }
 
-// hasProviderData reports whether a reasoning message can have a provider's signature. The AI SDK stores signatures in the metadata.
-func (m *message) hasProviderData() bool { return m.encrypted != "" || m.meta.set }
-
 // newGroup returns the group of m: a copy of m, and one result for each of its tool calls. results has the transcript's tool results
 // by call id. seen has the ids of the earlier calls: newGroup skips these calls, and adds the new ids.
-func newGroup(m *message, results map[string][]*message, seen map[string]bool) messageGroup {
-	copied := &message{id: m.id, role: m.role, kind: m.kind, text: m.text, name: m.name, encrypted: m.encrypted, isSummary: m.isSummary}
-	if m.role == roleOther { // AG-UI does not define the role, so no provider knows it. activityType has its name
-		copied.role = roleAssistant
-		copied.setText("[" + jsonbytes.Decoded(m.activityType) + "] " + m.plainText())
+func newGroup(m *chat.Message, results map[string][]*chat.Message, seen map[string]bool) messageGroup {
+	copied := &chat.Message{ID: m.ID, Role: m.Role, Kind: m.Kind, Text: m.Text, Name: m.Name, Encrypted: m.Encrypted, IsSummary: m.IsSummary}
+	if m.Role == chat.RoleOther { // AG-UI does not define the role, so no provider knows it. activityType has its name
+		copied.Role = chat.RoleAssistant
+		copied.SetText("[" + jsonbytes.Decoded(m.ActivityType) + "] " + m.PlainText())
 	}
-	g := messageGroup{messages: []*message{copied}, messageCount: 1}
-	for _, c := range m.calls {
-		if c.id == "" { // only in lenient runs
+	g := messageGroup{messages: []*chat.Message{copied}, messageCount: 1}
+	for _, c := range m.Calls {
+		if c.ID == "" { // only in lenient runs
 			named := *c
-			named.id = jsonbytes.Quote("call-without-id-" + strconv.Itoa(len(seen)+1))
+			named.ID = jsonbytes.Quote("call-without-id-" + strconv.Itoa(len(seen)+1))
 			c = &named
 		}
-		key := jsonbytes.KeyOf(c.id)
+		key := jsonbytes.KeyOf(c.ID)
 		if seen[key] {
 			continue // with two calls of one id, a model could not match the results
 		}
 		seen[key] = true
-		copied.hasCalls = true
-		copied.calls = append(copied.calls, &call{id: c.id, name: jsonbytes.OrEmpty(c.name), args: validArguments(c.args), encrypted: c.encrypted, meta: c.meta})
+		copied.HasCalls = true
+		copied.Calls = append(copied.Calls, &chat.ToolCall{ID: c.ID, Name: jsonbytes.OrEmpty(c.Name), Args: validArguments(c.Args), Encrypted: c.Encrypted, Meta: c.Meta})
 		g.messages = append(g.messages, resultOf(c, results[key]))
 		g.messageCount += len(results[key])
 	}
-	if copied.kind == contentNone && !copied.hasCalls {
+	if copied.Kind == chat.ContentNone && !copied.HasCalls {
 		return messageGroup{messageCount: 1}
 	}
 	return g
@@ -157,31 +154,31 @@ func newGroup(m *message, results map[string][]*message, seen map[string]bool) m
 
 // resultOf returns the one result that an envelope has for a call. This is the first real result. If there is none, it is a
 // text about how the call ended.
-func resultOf(c *call, results []*message) *message {
-	result := &message{id: jsonbytes.Quote(jsonbytes.KeyOf(c.id) + export.UnansweredSuffix), role: roleTool, toolCallID: c.id}
-	var interrupted *message
+func resultOf(c *chat.ToolCall, results []*chat.Message) *chat.Message {
+	result := &chat.Message{ID: jsonbytes.Quote(jsonbytes.KeyOf(c.ID) + export.UnansweredSuffix), Role: chat.RoleTool, ToolCallID: c.ID}
+	var interrupted *chat.Message
 	for _, r := range results {
-		if r.meta.isTrue("interrupted") {
+		if r.Meta.IsTrue("interrupted") {
 			if interrupted == nil {
 				interrupted = r
 			}
 			continue
 		}
-		result.id, result.kind, result.text, result.errorText, result.encrypted = r.id, r.kind, r.text, r.errorText, r.encrypted
-		result.meta = r.meta
-		if r.kind == contentNone {
-			result.setText("")
+		result.ID, result.Kind, result.Text, result.ErrorText, result.Encrypted = r.ID, r.Kind, r.Text, r.ErrorText, r.Encrypted
+		result.Meta = r.Meta
+		if r.Kind == chat.ContentNone {
+			result.SetText("")
 		}
 		return result
 	}
 	if interrupted == nil {
-		result.setText("No result of this call was recorded. It may have taken effect all the same: check before making it again.")
+		result.SetText("No result of this call was recorded. It may have taken effect all the same: check before making it again.")
 		return result
 	}
-	result.id, result.meta = interrupted.id, interrupted.meta
-	result.setText("This call was interrupted: its run ended before a result was recorded. " +
+	result.ID, result.Meta = interrupted.ID, interrupted.Meta
+	result.SetText("This call was interrupted: its run ended before a result was recorded. " +
 		"It may have taken effect all the same: check before making it again. " +
-		"What was recorded: " + interrupted.plainText())
+		"What was recorded: " + interrupted.PlainText())
 	return result
 }
 
@@ -198,27 +195,6 @@ func validArguments(args []byte) []byte {
 	return jsonbytes.BodyOf(`{"incomplete":` + jsonbytes.Quote(text) + `}`)
 }
 
-func (m *message) markAsEnvelope() { m.meta.merge([]byte(`{"` + envelopeMark + `":1}`)) }
-
-func (m *message) setText(s string) { m.kind, m.text = contentText, jsonbytes.BodyOf(s) }
-
-// plainText returns the content as readable text.
-func (m *message) plainText() string {
-	if m.kind == contentText {
-		return jsonbytes.Decoded(jsonbytes.WithQuotes(m.text))
-	}
-	var parts []string
-	it := scan.Elements(m.text)
-	for v, ok := it.Next(); ok; v, ok = it.Next() {
-		if text := scan.Field(v, "text"); scan.IsString(text) {
-			parts = append(parts, jsonbytes.GoString(text))
-		} else {
-			parts = append(parts, "["+jsonbytes.GoString(scan.Field(v, "type"))+" left out]")
-		}
-	}
-	return strings.Join(parts, "\n")
-}
-
 // cut returns the group with each text cut to about limit characters. If a signed text is cut, the provider's signature
 // is removed.
 func (g messageGroup) cut(limit int) messageGroup {
@@ -227,31 +203,31 @@ func (g messageGroup) cut(limit int) messageGroup {
 	for _, m := range g.messages {
 		short := *m
 		// Without encrypted, the signature is in the metadata. Reasoning is left out if that is too long.
-		if m.role == roleReasoning && m.encrypted == "" && m.meta.size() > limit {
+		if m.Role == chat.RoleReasoning && m.Encrypted == "" && m.Meta.Size() > limit {
 			continue
 		}
-		if utf8.RuneCount(m.text) > limit || len(m.encrypted) > limit {
-			if m.role == roleReasoning {
+		if utf8.RuneCount(m.Text) > limit || len(m.Encrypted) > limit {
+			if m.Role == chat.RoleReasoning {
 				continue // it is useless without its signature
 			}
-			short.encrypted = ""
+			short.Encrypted = ""
 		}
-		if utf8.RuneCount(m.text) > limit {
-			short.setText(clip(m.plainText(), limit))
+		if utf8.RuneCount(m.Text) > limit {
+			short.SetText(clip(m.PlainText(), limit))
 		}
-		if utf8.RuneCountInString(m.errorText) > limit {
-			short.errorText = jsonbytes.Quote(clip(jsonbytes.Decoded(m.errorText), limit))
+		if utf8.RuneCountInString(m.ErrorText) > limit {
+			short.ErrorText = jsonbytes.Quote(clip(jsonbytes.Decoded(m.ErrorText), limit))
 		}
-		short.calls = nil
-		for _, c := range m.calls {
+		short.Calls = nil
+		for _, c := range m.Calls {
 			copied := *c
-			if utf8.RuneCount(c.args) > limit || len(c.encrypted) > limit {
-				copied.encrypted = ""
+			if utf8.RuneCount(c.Args) > limit || len(c.Encrypted) > limit {
+				copied.Encrypted = ""
 			}
-			if utf8.RuneCount(c.args) > limit {
-				copied.args = jsonbytes.BodyOf(`{"cut":` + jsonbytes.Quote(clip(jsonbytes.Decoded(jsonbytes.WithQuotes(c.args)), limit)) + `}`)
+			if utf8.RuneCount(c.Args) > limit {
+				copied.Args = jsonbytes.BodyOf(`{"cut":` + jsonbytes.Quote(clip(jsonbytes.Decoded(jsonbytes.WithQuotes(c.Args)), limit)) + `}`)
 			}
-			short.calls = append(short.calls, &copied)
+			short.Calls = append(short.Calls, &copied)
 		}
 		out.messages = append(out.messages, &short)
 	}
@@ -271,22 +247,22 @@ func clip(s string, limit int) string {
 func (g messageGroup) text() string {
 	var b strings.Builder
 	for _, m := range g.messages {
-		if m.role == roleReasoning {
+		if m.Role == chat.RoleReasoning {
 			continue
 		}
-		if m.role == roleTool {
-			fmt.Fprintf(&b, "[result of %s]\n%s\n", jsonbytes.Decoded(m.toolCallID), m.plainText())
-			if m.errorText != "" {
-				fmt.Fprintf(&b, "[error] %s\n", jsonbytes.Decoded(m.errorText))
+		if m.Role == chat.RoleTool {
+			fmt.Fprintf(&b, "[result of %s]\n%s\n", jsonbytes.Decoded(m.ToolCallID), m.PlainText())
+			if m.ErrorText != "" {
+				fmt.Fprintf(&b, "[error] %s\n", jsonbytes.Decoded(m.ErrorText))
 			}
 			continue
 		}
-		fmt.Fprintf(&b, "\n[%s]\n", roleNames[m.role])
-		if m.kind != contentNone {
-			b.WriteString(m.plainText() + "\n")
+		fmt.Fprintf(&b, "\n[%s]\n", chat.RoleNames[m.Role])
+		if m.Kind != chat.ContentNone {
+			b.WriteString(m.PlainText() + "\n")
 		}
-		for _, c := range m.calls {
-			fmt.Fprintf(&b, "[call %s of %s] %s\n", jsonbytes.Decoded(c.id), jsonbytes.Decoded(c.name), jsonbytes.Decoded(jsonbytes.WithQuotes(c.args)))
+		for _, c := range m.Calls {
+			fmt.Fprintf(&b, "[call %s of %s] %s\n", jsonbytes.Decoded(c.ID), jsonbytes.Decoded(c.Name), jsonbytes.Decoded(jsonbytes.WithQuotes(c.Args)))
 		}
 	}
 	// The marker lines around a text envelope contain "runlog-envelope". No message may be mistaken for one of them.

@@ -3,6 +3,8 @@ package projection
 import (
 	"strings"
 	"testing"
+
+	"github.com/runlog/runlog/projection/internal/chat"
 )
 
 // In these messages, LONG stands for a text that does not fit into the envelope.
@@ -40,7 +42,7 @@ func TestEnvelopeMessageGroups(t *testing.T) {
 func TestCallInTwoMessagesIsOneCall(t *testing.T) {
 	t.Parallel()
 	const calls = `"role":"assistant","toolCalls":[{"id":"c","function":{"name":"pay"}}]`
-	msgs, _ := parseMessages([]byte(`[{"id":"a",` + calls + `},{"id":"r","role":"tool","toolCallId":"c","content":"paid"},{"id":"b",` + calls + `}]`))
+	msgs, _ := chat.ParseMessages([]byte(`[{"id":"a",` + calls + `},{"id":"r","role":"tool","toolCallId":"c","content":"paid"},{"id":"b",` + calls + `}]`))
 	var got string
 	for _, group := range groupsOf(msgs) {
 		got += group.text()
@@ -58,9 +60,9 @@ func TestReasoningIsNeverCut(t *testing.T) {
 		`"content":"longer than the limit","encryptedValue":"e"`:  1,
 		`"content":"short","metadata":{"signature":"a long one"}`: 1,
 	} {
-		msgs, _ := parseMessages([]byte(`[{"role":"reasoning",` + fields + `},{"role":"assistant","content":"yes"}]`))
+		msgs, _ := chat.ParseMessages([]byte(`[{"role":"reasoning",` + fields + `},{"role":"assistant","content":"yes"}]`))
 		if got := groupsOf(msgs)[0].cut(10).messages; len(got) != want {
-			t.Errorf("%s: the turn has %s", fields, appendMessages(nil, got))
+			t.Errorf("%s: the turn has %s", fields, chat.AppendMessages(nil, got))
 		}
 	}
 }

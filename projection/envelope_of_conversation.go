@@ -9,6 +9,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/runlog/runlog/projection/export"
+	"github.com/runlog/runlog/projection/internal/chat"
 )
 
 // A new run can need the earlier conversation of its thread, which can be too long for a model. An envelope is that
@@ -73,7 +74,7 @@ type Rehydration struct {
 //
 // A message with calls stays together with their results: each call has exactly one result, and each result has its call. If a call
 // was interrupted or has no result, the envelope says this, because nobody knows whether the call took effect. The
-// AG-UI messages have the metadata [envelopeMark], and the text stands between two marker lines. So if they come back in a run's
+// AG-UI messages have the metadata [chat.EnvelopeMark], and the text stands between two marker lines. So if they come back in a run's
 // input or in a snapshot, they do not become part of the transcript. Messages with [event.UntrustedKey] are left out.
 //
 // transcript must come from [New] with KindTranscript. The errors are [ErrEnvelopeChars] and [ErrEnvelopeFormat].
@@ -130,7 +131,7 @@ func (p Packing) Envelope(transcript Fold) (Rehydration, error) {
 
 // pack does the last step after the groups were chosen. groups are all groups of msgs, and kept are those that fit. It returns
 // kept without the reasoning that Anthropic would reject, and a result that has the counts, but no messages yet.
-func (p Packing) pack(msgs []*message, groups, kept []messageGroup) ([]messageGroup, Rehydration) {
+func (p Packing) pack(msgs []*chat.Message, groups, kept []messageGroup) ([]messageGroup, Rehydration) {
 	r := Rehydration{Omitted: countConversational(msgs)}
 	for _, g := range kept {
 		r.Kept += g.messageCount
@@ -148,7 +149,7 @@ func (p Packing) pack(msgs []*message, groups, kept []messageGroup) ([]messageGr
 func withoutReasoning(groups []messageGroup) []messageGroup {
 	groups = slices.Clone(groups)
 	for i := range groups {
-		groups[i].messages = slices.DeleteFunc(slices.Clone(groups[i].messages), func(m *message) bool { return m.role == roleReasoning })
+		groups[i].messages = slices.DeleteFunc(slices.Clone(groups[i].messages), func(m *chat.Message) bool { return m.Role == chat.RoleReasoning })
 	}
 	return groups
 }
@@ -185,26 +186,26 @@ func (aguiWriter) chars(g messageGroup) int {
 	return n
 }
 
-// markedMessages returns the messages of a group with [envelopeMark] as their only metadata, and without unsigned reasoning.
+// markedMessages returns the messages of a group with [chat.EnvelopeMark] as their only metadata, and without unsigned reasoning.
 func (g messageGroup) markedMessages() (messages []json.RawMessage) {
 	for _, m := range g.messages {
-		if copied := *m; m.role != roleReasoning || m.encrypted != "" {
-			copied.meta, copied.calls = metadata{}, nil
-			for _, c := range m.calls {
-				copied.calls = append(copied.calls, &call{id: c.id, name: c.name, args: c.args, encrypted: c.encrypted})
+		if copied := *m; m.Role != chat.RoleReasoning || m.Encrypted != "" {
+			copied.Meta, copied.Calls = chat.Metadata{}, nil
+			for _, c := range m.Calls {
+				copied.Calls = append(copied.Calls, &chat.ToolCall{ID: c.ID, Name: c.Name, Args: c.Args, Encrypted: c.Encrypted})
 			}
-			copied.markAsEnvelope()
-			messages = append(messages, copied.appendJSON(nil))
+			copied.MarkAsEnvelope()
+			messages = append(messages, copied.AppendJSON(nil))
 		}
 	}
 	return messages
 }
 
 func (aguiWriter) write(r *Rehydration, groups []messageGroup, _ bool, _ export.Options) {
-	first := &message{id: `"runlog-envelope"`, role: roleSystem}
-	first.setText(explanation(r.Omitted))
-	first.markAsEnvelope()
-	r.Messages = []json.RawMessage{first.appendJSON(nil)}
+	first := &chat.Message{ID: `"runlog-envelope"`, Role: chat.RoleSystem}
+	first.SetText(explanation(r.Omitted))
+	first.MarkAsEnvelope()
+	r.Messages = []json.RawMessage{first.AppendJSON(nil)}
 	for _, g := range groups {
 		r.Messages = append(r.Messages, g.markedMessages()...)
 	}
@@ -217,10 +218,10 @@ func (textWriter) chars(g messageGroup) int { return utf8.RuneCountInString(g.te
 
 func (textWriter) write(r *Rehydration, groups []messageGroup, _ bool, _ export.Options) {
 	var b strings.Builder
-	b.WriteString(envelopeBegin + "\n" + explanation(r.Omitted) + "\n")
+	b.WriteString(chat.EnvelopeBegin + "\n" + explanation(r.Omitted) + "\n")
 	for _, g := range groups {
 		b.WriteString(g.text())
 	}
-	b.WriteString(envelopeEnd + "\n")
+	b.WriteString(chat.EnvelopeEnd + "\n")
 	r.Text = b.String()
 }

@@ -13,6 +13,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/projection/internal/chat"
 	"github.com/runlog/runlog/projection/internal/foldtest"
 	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
@@ -65,7 +66,7 @@ func TestEnvelope(t *testing.T) {
 		if n := utf8.RuneCountInString(text.Text); n > chars {
 			t.Fatalf("%d characters of %d", n, chars)
 		}
-		if strings.Count(text.Text, "runlog-envelope") != 2 || !strings.HasPrefix(text.Text, envelopeBegin) || !strings.HasSuffix(text.Text, envelopeEnd+"\n") {
+		if strings.Count(text.Text, "runlog-envelope") != 2 || !strings.HasPrefix(text.Text, chat.EnvelopeBegin) || !strings.HasSuffix(text.Text, chat.EnvelopeEnd+"\n") {
 			t.Fatalf("not between its lines:\n%s", text.Text)
 		}
 		if !bytes.Equal(f.AppendJSON(nil), before) {
@@ -109,8 +110,8 @@ func checkEnvelope(t foldtest.Fataler, r Rehydration, f Fold) {
 	var ids []string
 	for _, turn := range turns {
 		for _, m := range turn.messages {
-			if m.role != roleTool && m.role != roleReasoning {
-				ids = append(ids, jsonbytes.Decoded(m.id))
+			if m.Role != chat.RoleTool && m.Role != chat.RoleReasoning {
+				ids = append(ids, jsonbytes.Decoded(m.ID))
 			}
 		}
 	}
@@ -258,13 +259,13 @@ func TestEnvelopeInASnapshotKeepsWhatItRepeats(t *testing.T) {
 func TestEnvelopeIsCutOut(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
-		piece := rapid.SampledFrom([]string{envelopeBegin, envelopeEnd, "a", `"`, `\`, "\n", " ", "中", "`", "runlog-envelope"})
+		piece := rapid.SampledFrom([]string{chat.EnvelopeBegin, chat.EnvelopeEnd, "a", `"`, `\`, "\n", " ", "中", "`", "runlog-envelope"})
 		draw := func(label string) string {
 			return strings.Join(rapid.SliceOfN(piece, 0, 8).Draw(t, label), "")
 		}
-		before := "kept" + strings.ReplaceAll(draw("before"), envelopeBegin, "")
+		before := "kept" + strings.ReplaceAll(draw("before"), chat.EnvelopeBegin, "")
 		inside := draw("inside")
-		b, _ := json.Marshal(before + envelopeBegin + inside)
+		b, _ := json.Marshal(before + chat.EnvelopeBegin + inside)
 		content := string(b)
 		parts := rapid.Bool().Draw(t, "parts")
 		if parts {
@@ -274,7 +275,7 @@ func TestEnvelopeIsCutOut(t *testing.T) {
 		got := f.AppendJSON(nil)
 		msgs := foldtest.DecodeMessages(t, got)
 		var first []struct{ Content any }
-		if len(msgs) != 1 || json.Unmarshal(got, &first) != nil || bytes.Contains(got, []byte(envelopeBegin)) {
+		if len(msgs) != 1 || json.Unmarshal(got, &first) != nil || bytes.Contains(got, []byte(chat.EnvelopeBegin)) {
 			t.Fatalf("%s became %s", content, got)
 		}
 		text, _ := first[0].Content.(string)

@@ -5,22 +5,23 @@ import (
 	"unicode/utf8"
 
 	"github.com/runlog/runlog/projection/export"
+	"github.com/runlog/runlog/projection/internal/chat"
 	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
 // providerWriter writes an envelope, which is a thread's shortened conversation, as the messages of a model provider's API. It also
 // measures how long a message is in that format. The result is a [Rehydration]: a conversation that is packed for a new run.
 //
-// As AG-UI messages, an envelope has [envelopeMark] in the metadata of each message. A provider's messages have no metadata, so
+// As AG-UI messages, an envelope has [chat.EnvelopeMark] in the metadata of each message. A provider's messages have no metadata, so
 // they lack this mark.
 type providerWriter EnvelopeFormat
 
 // ForProvider converts all messages of a transcript to the format of a provider. It differs from
 // [Envelope] only in that it has no limit.
 func ForProvider(messages []json.RawMessage, format EnvelopeFormat) Rehydration {
-	msgs := make([]*message, len(messages))
+	msgs := make([]*chat.Message, len(messages))
 	for i, raw := range messages {
-		msgs[i] = parseMessage(raw)
+		msgs[i] = chat.ParseMessage(raw)
 	}
 	return providerWriter(format).convert(groupsOf(msgs), export.Options{})
 }
@@ -38,8 +39,8 @@ func (w providerWriter) chars(g messageGroup) int {
 		w = providerWriter(EnvelopeOpenAI) // the other formats count as it does
 	}
 	var around []messageGroup
-	for _, r := range []role{roleUser, roleAssistant} {
-		around = append(around, messageGroup{messages: []*message{{role: r, kind: contentText, text: []byte(".")}}})
+	for _, r := range []chat.Role{chat.RoleUser, chat.RoleAssistant} {
+		around = append(around, messageGroup{messages: []*chat.Message{{Role: r, Kind: chat.ContentText, Text: []byte(".")}}})
 	}
 	// noteChars is the room for the notes that a prompt adds after the group.
 	return w.measure(around[0], g, around[1]) - w.measure(around...) + providerSlack + g.noteChars

@@ -10,6 +10,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/test/corpus"
+	"github.com/runlog/runlog/projection/internal/chat"
 	"github.com/runlog/runlog/projection/internal/foldtest"
 )
 
@@ -135,8 +136,8 @@ func TestUnmarshalRejectsImpossibleValues(t *testing.T) {
 		"an id that is no string":      &toolsFold{list: []*toolCall{{id: "7"}}},
 		"a call that is not listed":    &toolsFold{started: []*toolCall{{}}},
 		"a text stream without a role": &toolsFold{chunks: chunkStreams{open: []*chunkStream{{kind: streamText}}}},
-		"an unknown role":              &outlineFold{messages: []*messageTiming{{role: roleOther + 1}}},
-		"an activity without content":  &transcriptFold{conv: conversation{head: &entry{msg: &message{role: roleActivity}}}},
+		"an unknown role":              &outlineFold{messages: []*messageTiming{{role: chat.RoleOther + 1}}},
+		"an activity without content":  &transcriptFold{conv: conversation{head: &entry{msg: &chat.Message{Role: chat.RoleActivity}}}},
 	} {
 		data, _ := f.MarshalBinary()
 		if err := f.UnmarshalBinary(data); !errors.Is(err, ErrCorrupt) {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
+	"github.com/runlog/runlog/projection/internal/chat"
 	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
@@ -17,18 +18,18 @@ func History(transcript Fold) []json.RawMessage {
 	msgs := transcript.(*transcriptFold).history()
 	out := make([]json.RawMessage, len(msgs))
 	for i, m := range msgs {
-		out[i] = m.appendJSON(nil)
+		out[i] = m.AppendJSON(nil)
 	}
 	return out
 }
 
 // AppendHistory appends [History] to dst as one JSON array.
 func AppendHistory(dst []byte, transcript Fold) []byte {
-	return appendMessages(dst, transcript.(*transcriptFold).history())
+	return chat.AppendMessages(dst, transcript.(*transcriptFold).history())
 }
 
 // HistoryList is [History] for a reader that needs only some messages. It is valid until its transcript changes.
-type HistoryList struct{ messages []*message }
+type HistoryList struct{ messages []*chat.Message }
 
 // ListHistory returns the messages of [History].
 func ListHistory(transcript Fold) HistoryList {
@@ -41,14 +42,14 @@ func (l HistoryList) Len() int { return len(l.messages) }
 // Hash returns a hash of the JSON of message i. The transcript keeps it until the message changes, so calls must not overlap.
 func (l HistoryList) Hash(i int) uint64 {
 	m := l.messages[i]
-	if m.hash == 0 {
-		m.hash = xxhash.Sum64(m.appendJSON(make([]byte, 0, m.size()+overhead)))
+	if m.Hash == 0 {
+		m.Hash = xxhash.Sum64(m.AppendJSON(make([]byte, 0, m.Size()+chat.Overhead)))
 	}
-	return m.hash
+	return m.Hash
 }
 
 // Append appends the message i as JSON.
-func (l HistoryList) Append(dst []byte, i int) []byte { return l.messages[i].appendJSON(dst) }
+func (l HistoryList) Append(dst []byte, i int) []byte { return l.messages[i].AppendJSON(dst) }
 
 // AppendNewestHistory appends the newest n messages of [History] to dst as one JSON array, and returns how many messages it left
 // out. It can separate a call from its result, because it is meant to show the end of a long conversation first.
@@ -62,20 +63,20 @@ func AppendNewestHistory(dst []byte, transcript Fold, n int) (b []byte, omitted 
 	}
 	all := t.history()
 	omitted = max(0, len(all)-n)
-	return appendMessages(dst, all[omitted:]), omitted
+	return chat.AppendMessages(dst, all[omitted:]), omitted
 }
 
 // history returns the messages in History's order.
-func (t *transcriptFold) history() []*message {
-	separated := make(map[*message][]*message) // results that must move, by the message that made their call
+func (t *transcriptFold) history() []*chat.Message {
+	separated := make(map[*chat.Message][]*chat.Message) // results that must move, by the message that made their call
 	visible := t.visibleMessages()
 	inOrder := visible[:0]
-	var preceding *message // the last message that is not a tool message
+	var preceding *chat.Message // the last message that is not a tool message
 	// First take out each result that does not follow the message with its call. That message is ref.owner.msg.
 	for _, m := range visible {
-		if m.role != roleTool {
+		if m.Role != chat.RoleTool {
 			preceding = m
-		} else if ref, ok := t.conv.calls[jsonbytes.KeyOf(m.toolCallID)]; ok && ref.owner.msg != preceding {
+		} else if ref, ok := t.conv.calls[jsonbytes.KeyOf(m.ToolCallID)]; ok && ref.owner.msg != preceding {
 			separated[ref.owner.msg] = append(separated[ref.owner.msg], m)
 			continue
 		}
@@ -85,10 +86,10 @@ func (t *transcriptFold) history() []*message {
 		return inOrder
 	}
 	// Then put these results back, after that message and the results that it has already.
-	out := make([]*message, 0, t.conv.len)
+	out := make([]*chat.Message, 0, t.conv.len)
 	preceding = nil
 	for _, m := range inOrder {
-		if m.role != roleTool {
+		if m.Role != chat.RoleTool {
 			out = append(out, separated[preceding]...)
 			preceding = m
 		}
@@ -107,7 +108,7 @@ func TurnEnds(branch *ThreadFold) []int {
 	t := branch.Folds[0].(*transcriptFold)
 	messages, ends := t.history(), make([]int, 0, len(branch.Runs))
 	for i, m := range messages {
-		for m.role != roleTool && len(ends) < positions[t.ids.runOf(jsonbytes.KeyOf(m.id))] {
+		for m.Role != chat.RoleTool && len(ends) < positions[t.ids.runOf(jsonbytes.KeyOf(m.ID))] {
 			ends = append(ends, i)
 		}
 	}

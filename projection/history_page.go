@@ -5,6 +5,7 @@ import (
 	"strconv"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/projection/internal/chat"
 )
 
 // PageQuery selects whole turns of a history. A turn is a message of the user and all messages up to the next one. So a page
@@ -56,7 +57,7 @@ func (l HistoryList) Page(q PageQuery) (Page, error) {
 func (l HistoryList) turns() (starts []int, cursors []string) {
 	copies := map[uint64]uint64{} // how often each hash has occurred, so that equal messages get different cursors
 	for i, m := range l.messages {
-		if m.role == roleUser {
+		if m.Role == chat.RoleUser {
 			hash := l.Hash(i)
 			starts, cursors = append(starts, i), append(cursors, strconv.FormatUint(hash+copies[hash], 36))
 			copies[hash]++
@@ -66,4 +67,4 @@ func (l HistoryList) turns() (starts []int, cursors []string) {
 }
 
 // AppendAll appends the messages as one JSON array.
-func (l HistoryList) AppendAll(dst []byte) []byte { return appendMessages(dst, l.messages) }
+func (l HistoryList) AppendAll(dst []byte) []byte { return chat.AppendMessages(dst, l.messages) }

@@ -8,6 +8,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/projection/internal/chat"
 	"github.com/runlog/runlog/projection/internal/foldtest"
 )
 
@@ -20,7 +21,7 @@ func TestPagesMakeTheHistory(t *testing.T) {
 			runs = append(runs, []event.Record{asked}, foldtest.AnyRun(t))
 		}
 		history := ListHistory(foldThread(KindTranscript, slices.Concat(runs...)))
-		var all []*message
+		var all []*chat.Message
 		for q := (PageQuery{Turns: rapid.IntRange(1, 3).Draw(t, "turns")}); ; {
 			page, err := history.Page(q)
 			if all = slices.Concat(page.messages, all); err != nil || !slices.Equal(all, history.messages[page.Omitted:]) {
@@ -29,7 +30,7 @@ func TestPagesMakeTheHistory(t *testing.T) {
 			if q.Before = page.Next; page.Omitted == 0 {
 				break
 			}
-			if again, _ := history.Page(PageQuery{Turns: 1, From: page.Next}); !slices.Equal(again.messages, all) || all[0].role != roleUser {
+			if again, _ := history.Page(PageQuery{Turns: 1, From: page.Next}); !slices.Equal(again.messages, all) || all[0].Role != chat.RoleUser {
 				t.Fatalf("from %s: %s", page.Next, again.AppendAll(nil))
 			}
 		}

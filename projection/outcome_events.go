@@ -7,6 +7,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/scan"
+	"github.com/runlog/runlog/projection/internal/chat"
 	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
@@ -50,15 +51,15 @@ func (f *eventFields) resultKind() resultKind {
 	return kindOfResult(f.get(fContent), f.get(fMetadata), false)
 }
 
-func (m *message) resultKind() resultKind {
+func resultKindOfMessage(m *chat.Message) resultKind {
 	var metadata, content []byte
-	if m.meta.set {
-		metadata = m.meta.appendJSON(nil)
+	if m.Meta.Set {
+		metadata = m.Meta.AppendJSON(nil)
 	}
-	if m.kind == contentText && len(m.text) <= maxStandInBytes {
-		content = m.appendContent(nil)
+	if m.Kind == chat.ContentText && len(m.Text) <= maxStandInBytes {
+		content = m.AppendContent(nil)
 	}
-	return kindOfResult(content, metadata, len(m.errorText) > len(`""`))
+	return kindOfResult(content, metadata, len(m.ErrorText) > len(`""`))
 }
 
 // textOf returns the text of a field, or "" if it is no string.

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/runlog/runlog/projection/internal/chat"
 	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
@@ -95,16 +96,16 @@ func (w *WholeRun) misleadingResults() (out []resultJSON) {
 	}
 	listed := make(map[string]bool)
 	for e := w.transcript.conv.head; e != nil; e = e.next {
-		if e.msg.role != roleTool || listed[jsonbytes.KeyOf(e.msg.toolCallID)] {
+		if e.msg.Role != chat.RoleTool || listed[jsonbytes.KeyOf(e.msg.ToolCallID)] {
 			continue
 		}
-		id := jsonbytes.KeyOf(e.msg.toolCallID)
+		id := jsonbytes.KeyOf(e.msg.ToolCallID)
 		listed[id] = true
 		kind := late[callKey(id)]
 		if own := w.tools.byID[id]; own != nil {
 			kind = own.resultKind
 		}
-		if kind != noResult && kind != e.msg.resultKind() {
+		if kind != noResult && kind != resultKindOfMessage(e.msg) {
 			out = append(out, resultJSON{json.RawMessage(jsonbytes.Quote(id)), resultKindNames[kind]})
 		}
 	}

@@ -2,6 +2,7 @@ package projection
 
 import (
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/projection/internal/chat"
 	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
@@ -58,15 +59,15 @@ func (o *outlineFold) UnmarshalBinary(data []byte) error {
 		fold.bursts = append(fold.bursts, burst{d.moment(), event.Time(d.Uvarint())})
 	}
 	for range d.count() {
-		msg := &messageTiming{id: d.jsonString(), role: role(d.Byte()), first: d.moment(), last: d.moment(), withdrawn: d.Flag()}
-		if msg.role > roleOther {
+		msg := &messageTiming{id: d.jsonString(), role: chat.Role(d.Byte()), first: d.moment(), last: d.moment(), withdrawn: d.Flag()}
+		if msg.role > chat.RoleOther {
 			d.Fail()
 		}
 		fold.messages = append(fold.messages, msg)
 		if !msg.withdrawn {
 			fold.byID[jsonbytes.KeyOf(msg.id)] = msg
 		}
-		fold.bytes += 2*overhead + len(msg.id) // the estimate of the memory is not stored
+		fold.bytes += 2*chat.Overhead + len(msg.id) // the estimate of the memory is not stored
 	}
 	d.uniqueIDs(&fold.ids)
 	d.chunkStreams(&fold.chunks)

@@ -5,6 +5,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/scan"
+	"github.com/runlog/runlog/projection/internal/chat"
 	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
@@ -42,7 +43,7 @@ type burst struct {
 // messageTiming is the time in which a text or reasoning message was written.
 type messageTiming struct {
 	id          string // JSON string
-	role        role
+	role        chat.Role
 	first, last moment
 	withdrawn   bool // its END event has removed it from the transcript: see [event.WithdrawnKey]
 }
@@ -127,27 +128,27 @@ func (o *outlineFold) applyMessageEvent(f *eventFields, chunk expansion, now mom
 	if chunk.stream != nil {
 		if chunk.stream.kind == streamText {
 			// The role is a JSON string, so cut off its quotes.
-			o.recordWrite(chunk.stream.id, textRole([]byte(chunk.stream.role[1:len(chunk.stream.role)-1])), chunk.start, now)
+			o.recordWrite(chunk.stream.id, chat.TextRole([]byte(chunk.stream.role[1:len(chunk.stream.role)-1])), chunk.start, now)
 		} else if chunk.stream.kind == streamReasoning {
-			o.recordWrite(chunk.stream.id, roleReasoning, chunk.start, now)
+			o.recordWrite(chunk.stream.id, chat.RoleReasoning, chunk.start, now)
 		}
 		return
 	}
 	id := string(f.get(fMessageID))
 	switch f.typ {
 	case event.TypeTextMessageStart:
-		r := roleAssistant
+		r := chat.RoleAssistant
 		if f.has(fRole) {
-			r = textRole(f.body(fRole))
+			r = chat.TextRole(f.body(fRole))
 		}
 		o.recordWrite(id, r, true, now)
 	case event.TypeReasoningMessageStart:
-		o.recordWrite(id, roleReasoning, true, now)
+		o.recordWrite(id, chat.RoleReasoning, true, now)
 	// A CUSTOM event can bring user messages that the run has taken from its inbox.
 	case event.TypeCustom:
 		o.recordInboxMessages(f.takenMessages(), now)
 	case event.TypeTextMessageContent, event.TypeTextMessageEnd, event.TypeReasoningMessageContent, event.TypeReasoningMessageEnd:
-		o.recordWrite(id, roleNone, false, now)
+		o.recordWrite(id, chat.RoleNone, false, now)
 		if w := o.byID[jsonbytes.KeyOf(id)]; w != nil && f.withdraws() {
 			w.withdrawn = true
 			delete(o.byID, jsonbytes.KeyOf(id)) // a later start begins another message
@@ -160,13 +161,13 @@ func (o *outlineFold) recordInboxMessages(messages []byte, now moment) {
 	list := scan.Elements(messages)
 	for m, ok := list.Next(); ok; m, ok = list.Next() {
 		if scan.IsObject(m) && scan.IsString(scan.Field(m, "id")) && string(scan.Field(m, "role")) == `"user"` {
-			o.recordWrite(string(scan.Field(m, "id")), roleUser, true, now)
+			o.recordWrite(string(scan.Field(m, "id")), chat.RoleUser, true, now)
 		}
 	}
 }
 
 // recordWrite records that an event has written to a message. Only an event with start can begin a new message.
-func (o *outlineFold) recordWrite(id string, r role, start bool, now moment) {
+func (o *outlineFold) recordWrite(id string, r chat.Role, start bool, now moment) {
 	w := o.byID[jsonbytes.KeyOf(id)]
 	if w == nil {
 		if !start {
@@ -175,7 +176,7 @@ func (o *outlineFold) recordWrite(id string, r role, start bool, now moment) {
 		w = &messageTiming{id: id, role: r, first: now}
 		o.byID[jsonbytes.KeyOf(id)] = w
 		o.messages = append(o.messages, w)
-		o.bytes += 2*overhead + len(id)
+		o.bytes += 2*chat.Overhead + len(id)
 	}
 	w.last = now
 }
@@ -200,8 +201,8 @@ func (o *outlineFold) AppendJSON(dst []byte) []byte {
 	dst = append(dst, `],"messages":[`...)
 	for i, w := range o.messages {
 		dst = jsonbytes.AppendField(append(appendSeparator(dst, i), '{'), "messageId", jsonbytes.OrEmpty(w.id))
-		// roleNames ends at roleActivity, so min keeps the index in range.
-		dst = jsonbytes.AppendField(dst, "role", `"`+roleNames[min(w.role, roleActivity)]+`"`)
+		// chat.RoleNames ends at chat.RoleActivity, so min keeps the index in range.
+		dst = jsonbytes.AppendField(dst, "role", `"`+chat.RoleNames[min(w.role, chat.RoleActivity)]+`"`)
 		dst = appendMoment(appendMoment(dst, "started", &w.first), "last", &w.last)
 		if w.withdrawn {
 			dst = jsonbytes.AppendField(dst, "withdrawn", "true")
@@ -221,5 +222,5 @@ func appendSeparator(dst []byte, i int) []byte {
 
 // Size estimates the serialised size in bytes.
 func (o *outlineFold) Size() int {
-	return o.bytes + overhead*(len(o.epochs)+len(o.bursts)) + overhead
+	return o.bytes + chat.Overhead*(len(o.epochs)+len(o.bursts)) + chat.Overhead
 }

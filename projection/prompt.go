@@ -7,6 +7,7 @@ import (
 
 	"github.com/runlog/runlog/event/scan"
 	"github.com/runlog/runlog/projection/export"
+	"github.com/runlog/runlog/projection/internal/chat"
 	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
@@ -72,26 +73,26 @@ func (p Packing) PromptOptions() export.Options {
 // activityGroup returns the group for an activity, or nil to leave it out. Most activities are no part of the dialogue, such as a
 // progress display. But one can stand for a file or an unknown item in a model's reply, and a reply can consist of nothing else.
 // The group has content only for a picture.
-func activityGroup(m *message) []messageGroup {
-	kind := jsonbytes.Decoded(m.activityType)
+func activityGroup(m *chat.Message) []messageGroup {
+	kind := jsonbytes.Decoded(m.ActivityType)
 	isPartOfReply := kind == "file" || kind == "custom"
-	isFromClient := m.isFromEnvelope() || m.untrusted()
+	isFromClient := m.IsFromEnvelope() || m.Untrusted()
 	if !isPartOfReply || isFromClient {
 		return nil
 	}
-	copied := &message{id: m.id, role: roleActivity}
-	if url := scan.Field(m.appendContent(nil), "url"); kind == "file" && bytes.HasPrefix(url, []byte(`"data:image`)) {
-		copied.kind = contentJSON
-		copied.text = slices.Concat([]byte(`[{"type":"image","source":{"type":"url","value":`), url, []byte(`}}]`))
+	copied := &chat.Message{ID: m.ID, Role: chat.RoleActivity}
+	if url := scan.Field(m.AppendContent(nil), "url"); kind == "file" && bytes.HasPrefix(url, []byte(`"data:image`)) {
+		copied.Kind = chat.ContentJSON
+		copied.Text = slices.Concat([]byte(`[{"type":"image","source":{"type":"url","value":`), url, []byte(`}}]`))
 	}
-	return []messageGroup{{messages: []*message{copied}}}
+	return []messageGroup{{messages: []*chat.Message{copied}}}
 }
 
 // messagesOf returns the messages of all groups as JSON.
 func messagesOf(groups []messageGroup) (messages []json.RawMessage) {
 	for _, g := range groups {
 		for _, m := range g.messages {
-			messages = append(messages, m.appendJSON(make([]byte, 0, m.size())))
+			messages = append(messages, m.AppendJSON(make([]byte, 0, m.Size())))
 		}
 	}
 	return messages

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/runlog/runlog/projection/export"
+	"github.com/runlog/runlog/projection/internal/chat"
 	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
@@ -63,7 +64,7 @@ func (p Packing) withSentReasoning(groups []messageGroup, replies []export.Answe
 			}
 			for _, m := range g.reasoning {
 				// Anthropic's format sends signed reasoning with the group's messages anyway, so restoring does not add it.
-				if isExported := p.Format == EnvelopeAnthropic && m.hasProviderData(); !isExported {
+				if isExported := p.Format == EnvelopeAnthropic && m.HasProviderData(); !isExported {
 					last.reasoning = append(last.reasoning, m)
 				}
 			}
@@ -76,8 +77,8 @@ func (p Packing) withSentReasoning(groups []messageGroup, replies []export.Answe
 // replyIDs returns the values of [export.Answer.MessageID] that the group's reply can have.
 func (g messageGroup) replyIDs() []string {
 	for _, m := range g.messages {
-		if m.role == roleAssistant {
-			return export.AnswerIDsOf(jsonbytes.Decoded(m.id))
+		if m.Role == chat.RoleAssistant {
+			return export.AnswerIDsOf(jsonbytes.Decoded(m.ID))
 		}
 	}
 	return nil
@@ -92,29 +93,29 @@ func (g *messageGroup) pinReasoning() {
 // pinFiles takes the files out of a user message's group, so that shortening the group cannot remove them. It saves the complete
 // message in g.userMessage.
 func (s promptSizer) pinFiles(g *messageGroup) {
-	parts := g.messages[0].contentParts()
-	if !slices.ContainsFunc(parts, isAttachment) {
+	parts := g.messages[0].ContentParts()
+	if !slices.ContainsFunc(parts, chat.IsAttachment) {
 		return
 	}
 	whole := s.chars(*g)
 	g.userMessage, g.messages = g.messages[0], slices.Clone(g.messages)
-	g.messages[0] = g.userMessage.withParts(slices.DeleteFunc(parts, isAttachment))
+	g.messages[0] = g.userMessage.WithParts(slices.DeleteFunc(parts, chat.IsAttachment))
 	g.pinnedChars += whole - s.chars(*g)
 }
 
 // withFiles undoes [promptSizer.pinFiles]. If the texts were cut, the first text part gets what remains of all of them.
 func (g messageGroup) withFiles() messageGroup {
 	whole := g.userMessage
-	if cut := g.messages[0]; cut.kind == contentText {
-		parts, text := whole.contentParts(), cut.text
+	if cut := g.messages[0]; cut.Kind == chat.ContentText {
+		parts, text := whole.ContentParts(), cut.Text
 		for i, part := range parts {
-			if !isAttachment(part) {
-				parts[i], text = textPart(jsonbytes.WithQuotes(text)), nil
+			if !chat.IsAttachment(part) {
+				parts[i], text = chat.TextPart(jsonbytes.WithQuotes(text)), nil
 			}
 		}
-		whole = whole.withParts(parts)
+		whole = whole.WithParts(parts)
 	}
-	g.messages = append([]*message{whole}, g.messages[1:]...)
+	g.messages = append([]*chat.Message{whole}, g.messages[1:]...)
 	return g
 }
 
@@ -131,14 +132,14 @@ func (p Packing) withinFileBudget(s promptSizer, kept, all []messageGroup) []mes
 	protected := make(map[string]bool)
 	for _, g := range p.fit(s.providerWriter, all) {
 		for _, m := range g.messages {
-			if m.kind == contentJSON { // a list of content parts, which can include files
-				protected[m.id] = true
+			if m.Kind == chat.ContentJSON { // a list of content parts, which can include files
+				protected[m.ID] = true
 			}
 		}
 	}
 	for i, g := range kept {
-		kept[i] = g.withFileNotes(func(m *message, f export.File) bool {
-			if excess <= 0 || g.userMessage != nil || protected[m.id] || f.Bytes() == 0 || !s.sends(f) {
+		kept[i] = g.withFileNotes(func(m *chat.Message, f export.File) bool {
+			if excess <= 0 || g.userMessage != nil || protected[m.ID] || f.Bytes() == 0 || !s.sends(f) {
 				return false
 			}
 			excess -= f.Bytes()

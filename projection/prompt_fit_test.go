@@ -5,6 +5,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/runlog/runlog/projection/internal/chat"
 )
 
 // filePart returns a part with so many bytes of base64, which begin with the name. That has four letters.
@@ -17,9 +19,9 @@ func chatWithFiles(lists ...string) Fold {
 	fold := newTranscript()
 	for i, parts := range lists {
 		if i > 0 {
-			fold.push(noteGroup(roleAssistant, "I see.").messages[0])
+			fold.push(noteGroup(chat.RoleAssistant, "I see.").messages[0])
 		}
-		fold.push(&message{id: fmt.Sprintf(`"u%d"`, i), role: roleUser, kind: contentJSON, text: []byte("[" + parts + "]")})
+		fold.push(&chat.Message{ID: fmt.Sprintf(`"u%d"`, i), Role: chat.RoleUser, Kind: chat.ContentJSON, Text: []byte("[" + parts + "]")})
 	}
 	return fold
 }

@@ -3,6 +3,7 @@ package projection
 import (
 	"bytes"
 
+	"github.com/runlog/runlog/projection/internal/chat"
 	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
@@ -12,36 +13,36 @@ import (
 // withLaterResults replaces each tool result that differs between before and later. Both maps come from [resultsOf]. If a result
 // has changed and the conversation ends with a reply, it appends a user message that says so, because providers reject a prompt
 // that ends with a reply.
-func withLaterResults(groups []messageGroup, before, later map[string]*message) []messageGroup {
+func withLaterResults(groups []messageGroup, before, later map[string]*chat.Message) []messageGroup {
 	changed, endsWithReply := false, false
 	for _, g := range groups {
 		for i, m := range g.messages {
 			// The result of a tool that the provider runs itself (providerTool), such as a web search, is part of the reply.
-			if m.role != roleActivity && !m.meta.isTrue("providerTool") {
-				endsWithReply = m.role == roleAssistant
+			if m.Role != chat.RoleActivity && !m.Meta.IsTrue("providerTool") {
+				endsWithReply = m.Role == chat.RoleAssistant
 			}
-			if m.role != roleTool {
+			if m.Role != chat.RoleTool {
 				continue
 			}
-			key := jsonbytes.KeyOf(m.toolCallID)
-			if newer := later[key]; newer != nil && (!bytes.Equal(newer.text, before[key].text) || newer.errorText != before[key].errorText) {
+			key := jsonbytes.KeyOf(m.ToolCallID)
+			if newer := later[key]; newer != nil && (!bytes.Equal(newer.Text, before[key].Text) || newer.ErrorText != before[key].ErrorText) {
 				g.messages[i], changed = newer, true
 			}
 		}
 	}
 	if changed && endsWithReply {
-		return append(groups, noteGroup(roleUser, "[An earlier tool call has now got its result.]"))
+		return append(groups, noteGroup(chat.RoleUser, "[An earlier tool call has now got its result.]"))
 	}
 	return groups
 }
 
 // resultsOf returns the tool results in groups, by the id of their tool call.
-func resultsOf(groups []messageGroup) map[string]*message {
-	results := make(map[string]*message)
+func resultsOf(groups []messageGroup) map[string]*chat.Message {
+	results := make(map[string]*chat.Message)
 	for _, g := range groups {
 		for _, m := range g.messages {
-			if m.role == roleTool {
-				results[jsonbytes.KeyOf(m.toolCallID)] = m
+			if m.Role == chat.RoleTool {
+				results[jsonbytes.KeyOf(m.ToolCallID)] = m
 			}
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/runlog/runlog/projection/export"
+	"github.com/runlog/runlog/projection/internal/chat"
 )
 
 // A note is a short text that runlog adds to a model's prompt. Many models require that user and assistant alternate, and the
@@ -32,18 +33,18 @@ func withOmissionNote(groups []messageGroup, omitted int) []messageGroup {
 	switch {
 	case slices.ContainsFunc(groups[:at], messageGroup.isSummary):
 		// The summary is a user message, so the note takes the assistant's turn.
-		return slices.Insert(groups, at, noteGroup(roleAssistant, note))
-	case groups[at].messages[0].role == roleUser:
+		return slices.Insert(groups, at, noteGroup(chat.RoleAssistant, note))
+	case groups[at].messages[0].Role == chat.RoleUser:
 		// The user must begin, and the next message is the user's too. So a short reply separates it from the note.
-		return slices.Insert(groups, at, noteGroup(roleUser, note), noteGroup(roleAssistant, "Understood."))
+		return slices.Insert(groups, at, noteGroup(chat.RoleUser, note), noteGroup(chat.RoleAssistant, "Understood."))
 	}
 	// The kept messages begin with a reply, so the note takes the user's turn before it.
-	return slices.Insert(groups, at, noteGroup(roleUser, note))
+	return slices.Insert(groups, at, noteGroup(chat.RoleUser, note))
 }
 
 // withSystemOmissionNote puts the omission note first, as a system message. It is for output whose roles need not alternate.
 func withSystemOmissionNote(groups []messageGroup, omitted int) []messageGroup {
-	return append([]messageGroup{noteGroup(roleSystem, omissionText(omitted))}, groups...)
+	return append([]messageGroup{noteGroup(chat.RoleSystem, omissionText(omitted))}, groups...)
 }
 
 func omissionText(omitted int) string {
@@ -51,10 +52,10 @@ func omissionText(omitted int) string {
 }
 
 // noteGroup returns a group with one text message in the given role.
-func noteGroup(from role, text string) messageGroup {
-	note := &message{role: from}
-	note.setText(text)
-	return messageGroup{messages: []*message{note}}
+func noteGroup(from chat.Role, text string) messageGroup {
+	note := &chat.Message{Role: from}
+	note.SetText(text)
+	return messageGroup{messages: []*chat.Message{note}}
 }
 
 // reserveAlternationNotes reserves room for each placeholder that [export.Options.Alternate] may insert. It adds the size of one
@@ -68,28 +69,28 @@ func reserveAlternationNotes(groups []messageGroup) {
 	for i := range groups {
 		g := &groups[i]
 		m := g.messages[len(g.messages)-1]
-		if m.role == roleUser && m.isBlank() {
-			m.setText("[An empty message.]")
+		if m.Role == chat.RoleUser && m.IsBlank() {
+			m.SetText("[An empty message.]")
 		}
 		switch {
-		case m.role == roleUser, m.role == roleActivity && m.kind != contentNone:
+		case m.Role == chat.RoleUser, m.Role == chat.RoleActivity && m.Kind != chat.ContentNone:
 			// This is a user message, or an activity with a picture, which is sent as a user message. If the previous group still
 			// has no reply, a placeholder goes between the two.
 			if awaitsReply != nil {
 				awaitsReply.noteChars += export.SilenceChars
 			}
 			awaitsReply = g
-		case m.role == roleTool:
-			// A result of the kind contentJSON is a list of content parts, which can include attachments. Most formats move those
+		case m.Role == chat.RoleTool:
+			// A result of the kind chat.ContentJSON is a list of content parts, which can include attachments. Most formats move those
 			// into an extra user message after the results, and a placeholder goes before that message.
-			if slices.ContainsFunc(g.messages, func(m *message) bool { return m.kind == contentJSON }) {
+			if slices.ContainsFunc(g.messages, func(m *chat.Message) bool { return m.Kind == chat.ContentJSON }) {
 				g.noteChars += export.SilenceChars
 			}
 			awaitsReply = g
-		case m.role == roleAssistant && !m.isBlank():
+		case m.Role == chat.RoleAssistant && !m.IsBlank():
 			// Consecutive replies are usually joined into one. A reply with an author's name would lose the name that way, so a
 			// placeholder user message can follow it instead.
-			if m.name != "" {
+			if m.Name != "" {
 				g.noteChars += export.SilenceChars
 			}
 			awaitsReply = nil

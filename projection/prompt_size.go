@@ -6,6 +6,7 @@ import (
 
 	"github.com/runlog/runlog/event/scan"
 	"github.com/runlog/runlog/projection/export"
+	"github.com/runlog/runlog/projection/internal/chat"
 	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
@@ -37,7 +38,7 @@ func (s promptSizer) mostChars(g messageGroup) int {
 // measures the group after its binary files were replaced by short texts.
 func (s promptSizer) charsWith(g messageGroup, textChars func(messageGroup) int, fileChars func(export.File) int) (n int) {
 	// Replace every binary file by a note, and add up the sizes of the files on the way.
-	g = g.withFileNotes(func(_ *message, f export.File) bool {
+	g = g.withFileNotes(func(_ *chat.Message, f export.File) bool {
 		if s.sends(f) {
 			n += fileChars(f)
 		}
@@ -50,8 +51,8 @@ func (s promptSizer) charsWith(g messageGroup, textChars func(messageGroup) int,
 // text can be only a summary of these.
 func (g messageGroup) reasoningChars() (n int) {
 	for _, m := range g.reasoning {
-		n += len(`,"reasoning_content":""`) + utf8.RuneCount(m.text) + len(m.encrypted)
-		n += len(scan.Field(m.meta.get("ai-sdk"), "providerMetadata"))
+		n += len(`,"reasoning_content":""`) + utf8.RuneCount(m.Text) + len(m.Encrypted)
+		n += len(scan.Field(m.Meta.Get("ai-sdk"), "providerMetadata"))
 	}
 	return n
 }
@@ -59,7 +60,7 @@ func (g messageGroup) reasoningChars() (n int) {
 // fileBytes returns the size of a group's binary files in a request.
 func (s promptSizer) fileBytes(g messageGroup) (n int) {
 	for _, m := range g.messages {
-		for _, part := range m.contentParts() {
+		for _, part := range m.ContentParts() {
 			if f, ok := export.FileOf(part); ok && s.sends(f) {
 				n += f.Bytes()
 			}
@@ -76,17 +77,17 @@ func (s promptSizer) sends(f export.File) bool {
 // withFileNotes returns a copy of the group in which a note, a short text that names the file, replaces each binary file for which
 // leavesOut is true. leavesOut gets the oldest file first. All content parts keep their indexes, because hosts use these to name
 // the files that a model has rejected.
-func (g messageGroup) withFileNotes(leavesOut func(*message, export.File) bool) messageGroup {
+func (g messageGroup) withFileNotes(leavesOut func(*chat.Message, export.File) bool) messageGroup {
 	g.messages = slices.Clone(g.messages)
 	for i, m := range g.messages {
-		parts, changed := m.contentParts(), false
+		parts, changed := m.ContentParts(), false
 		for at, part := range parts {
 			if f, ok := export.FileOf(part); ok && leavesOut(m, f) {
-				parts[at], changed = textPart(jsonbytes.Quote(f.Note())), true
+				parts[at], changed = chat.TextPart(jsonbytes.Quote(f.Note())), true
 			}
 		}
 		if changed {
-			g.messages[i] = m.withParts(parts)
+			g.messages[i] = m.WithParts(parts)
 		}
 	}
 	return g

@@ -1,6 +1,10 @@
 package projection
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/runlog/runlog/projection/internal/chat"
+)
 
 // A prompt must fit into a size limit, but its exact size is known only after its conversion to the provider's format, which is
 // expensive. This file computes a cheap upper bound, so that most conversations need no exact measurement. The unit is a
@@ -32,10 +36,10 @@ func surelyFit(w providerMeasure, groups []messageGroup, room int) bool {
 // mostChars returns an upper limit of [providerWriter.chars].
 func (w providerWriter) mostChars(g messageGroup) (n int) {
 	for _, m := range g.messages {
-		if m.kind > contentText { // not plain text: attachments have no cheap bound, so measure exactly
+		if m.Kind > chat.ContentText { // not plain text: attachments have no cheap bound, so measure exactly
 			return w.chars(g)
 		}
-		n += 3*m.size() + framingChars*(1+len(m.calls)) // a text can triple: \b can become \u0008
+		n += 3*m.Size() + framingChars*(1+len(m.Calls)) // a text can triple: \b can become \u0008
 	}
 	return n + g.noteChars // the room for the notes that a prompt adds after the group
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/scan"
+	"github.com/runlog/runlog/projection/internal/chat"
 	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
@@ -72,7 +73,7 @@ func (r *Reading) apply(f *eventFields, offset event.Offset) {
 			added = call.owner.next.sequence.last
 		}
 		r.recordOrigin(added.msg, at)
-		r.hasReply = r.hasReply || r.hasUserMessage && added.msg.role != roleUser
+		r.hasReply = r.hasReply || r.hasUserMessage && added.msg.Role != chat.RoleUser
 	}
 }
 
@@ -82,9 +83,9 @@ func (o origin) hasMessageList() bool {
 }
 
 // recordOrigin records the event in which a message has appeared, unless an earlier one had it.
-func (r *Reading) recordOrigin(m *message, at origin) {
-	r.hasUserMessage = r.hasUserMessage || m.role == roleUser
-	key := jsonbytes.KeyOf(m.id)
+func (r *Reading) recordOrigin(m *chat.Message, at origin) {
+	r.hasUserMessage = r.hasUserMessage || m.Role == chat.RoleUser
+	key := jsonbytes.KeyOf(m.ID)
 	if _, known := r.origins[key]; !known {
 		r.origins[key] = at
 	}
@@ -138,12 +139,12 @@ func (r *Reading) Messages() iter.Seq[PlainMessage] {
 				source = SourceTurn
 			}
 			m := e.msg
-			if m.role == roleActivity || replaced[m] {
+			if m.Role == chat.RoleActivity || replaced[m] {
 				continue
 			}
-			texts = m.appendTexts(texts[:0])
-			at := r.origins[jsonbytes.KeyOf(m.id)]
-			plain := PlainMessage{ID: jsonbytes.GoString([]byte(m.id)), Role: m.roleName(), Offset: at.offset, Texts: texts}
+			texts = appendTexts(m, texts[:0])
+			at := r.origins[jsonbytes.KeyOf(m.ID)]
+			plain := PlainMessage{ID: jsonbytes.GoString([]byte(m.ID)), Role: roleNameOf(m), Offset: at.offset, Texts: texts}
 			if at.hasMessageList() {
 				plain.Source = source
 			}
@@ -159,11 +160,11 @@ func (r *Reading) Messages() iter.Seq[PlainMessage] {
 func (r *Reading) turnStart() *entry {
 	conv := &r.transcript.conv
 	for e := conv.tail; e != nil; e = e.prev {
-		at := r.origins[jsonbytes.KeyOf(e.msg.id)]
+		at := r.origins[jsonbytes.KeyOf(e.msg.ID)]
 		switch {
-		case e.msg.role == roleUser:
+		case e.msg.Role == chat.RoleUser:
 			return e
-		case e.msg.role == roleAssistant && at.typ == event.TypeRunStarted:
+		case e.msg.Role == chat.RoleAssistant && at.typ == event.TypeRunStarted:
 			return e.next
 		}
 	}
@@ -180,33 +181,33 @@ func (r *Reading) Withdrawn() Withdrawn { return r.transcript.ids.withdrawn }
 // Has reports whether the message with this id was withdrawn.
 func (w Withdrawn) Has(id string) bool { return w[hashID(messageIDs, id)] }
 
-func (m *message) roleName() string {
-	if m.role == roleOther { // AG-UI does not define this role. Its name is then stored in activityType
-		return jsonbytes.GoString([]byte(m.activityType))
+func roleNameOf(m *chat.Message) string {
+	if m.Role == chat.RoleOther { // AG-UI does not define this role. Its name is then stored in activityType
+		return jsonbytes.GoString([]byte(m.ActivityType))
 	}
-	return roleNames[m.role]
+	return chat.RoleNames[m.Role]
 }
 
 // appendTexts appends the decoded texts of the message and of its calls. They are stored as JSON: jsonbytes.KeyBytes decodes a string
 // with its quotes, and scan.Text one without them.
-func (m *message) appendTexts(texts [][]byte) [][]byte {
+func appendTexts(m *chat.Message, texts [][]byte) [][]byte {
 	from := len(texts)
-	texts = m.appendContentTexts(texts)
-	if m.role == roleTool {
+	texts = appendContentTexts(m, texts)
+	if m.Role == chat.RoleTool {
 		for i, text := range texts[from:] {
 			if bytes.IndexByte(text, '\\') >= 0 {
 				texts[from+i] = appendReadable(nil, text, maxJSONLayers) // many tools return JSON that escapes all letters outside of ASCII
 			}
 		}
 	}
-	if m.errorText != "" {
-		texts = append(texts, jsonbytes.KeyBytes([]byte(m.errorText)))
+	if m.ErrorText != "" {
+		texts = append(texts, jsonbytes.KeyBytes([]byte(m.ErrorText)))
 	}
-	for _, c := range m.calls {
-		if c.name != "" {
-			texts = append(texts, jsonbytes.KeyBytes([]byte(c.name)))
+	for _, c := range m.Calls {
+		if c.Name != "" {
+			texts = append(texts, jsonbytes.KeyBytes([]byte(c.Name)))
 		}
-		args := scan.Text(c.args)
+		args := scan.Text(c.Args)
 		if start := args[scan.SkipSpace(args, 0):]; scan.IsObject(start) || scan.IsArray(start) || scan.IsString(start) {
 			args = appendDecoded(nil, args, maxJSONLayers) // JSON, which can be incomplete
 		}
@@ -285,12 +286,12 @@ func appendDecoded(dst, text []byte, layers int) []byte {
 }
 
 // appendContentTexts appends the decoded content, without images and other attachments.
-func (m *message) appendContentTexts(texts [][]byte) [][]byte {
-	switch m.kind {
-	case contentText:
-		return append(texts, scan.Text(m.text))
-	case contentJSON:
-		parts := scan.Elements(m.text)
+func appendContentTexts(m *chat.Message, texts [][]byte) [][]byte {
+	switch m.Kind {
+	case chat.ContentText:
+		return append(texts, scan.Text(m.Text))
+	case chat.ContentJSON:
+		parts := scan.Elements(m.Text)
 		for part, ok := parts.Next(); ok; part, ok = parts.Next() {
 			if text := scan.Field(part, "text"); scan.IsString(text) {
 				texts = append(texts, jsonbytes.KeyBytes(text))

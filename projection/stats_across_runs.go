@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/projection/internal/chat"
 )
 
 // A call can span several runs: one makes it, and later ones decide about it, stream it again or give it its result. This file
@@ -175,7 +176,7 @@ func (tools *toolCounts) rowOf(name string) *toolStatistics {
 	}
 	tool := &toolStatistics{ToolStats: event.ToolStats{Name: name}}
 	put(&tools.byName, name, tool)
-	tools.bytes += overhead + len(name)
+	tools.bytes += chat.Overhead + len(name)
 	return tool
 }
 

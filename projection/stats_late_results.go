@@ -5,6 +5,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/scan"
+	"github.com/runlog/runlog/projection/internal/chat"
 	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
@@ -52,7 +53,7 @@ func withListed(results []LateResult, raw []byte, own *toolsFold) []LateResult {
 	var newestFirst []LateResult
 	hasSeenReply := false
 	for _, m := range slices.Backward(list) {
-		if hasSeenReply = hasSeenReply || m.role == roleAssistant; hasSeenReply && len(newestFirst) >= maxLinkedCalls {
+		if hasSeenReply = hasSeenReply || m.role == chat.RoleAssistant; hasSeenReply && len(newestFirst) >= maxLinkedCalls {
 			break
 		}
 		for _, id := range m.calls {
@@ -60,8 +61,8 @@ func withListed(results []LateResult, raw []byte, own *toolsFold) []LateResult {
 		}
 		if key := callKey(string(jsonbytes.KeyBytes(m.resultOf))); m.resultOf != nil && !hasLaterUse[key] {
 			hasLaterUse[key] = true
-			result := parseMessage(m.raw)
-			newestFirst = append(newestFirst, LateResult{Call: key, Failed: result.reportsFailure(), kind: result.resultKind()})
+			result := chat.ParseMessage(m.raw)
+			newestFirst = append(newestFirst, LateResult{Call: key, Failed: reportsFailure(result), kind: resultKindOfMessage(result)})
 		}
 	}
 	slices.Reverse(newestFirst)

@@ -3,6 +3,7 @@ package projection
 import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/modelcall"
+	"github.com/runlog/runlog/projection/internal/chat"
 )
 
 // AddTokens adds two numbers of tokens. The sum stops at the largest number that JSON readers can represent exactly.
@@ -44,7 +45,7 @@ func (s *modelSums) add(u event.ModelUsage) {
 	}
 	put(&s.indexes, key, len(s.rows))
 	s.rows = append(s.rows, u)
-	s.bytes += overhead + len(u.Provider) + len(u.Model)
+	s.bytes += chat.Overhead + len(u.Provider) + len(u.Model)
 }
 
 // asRest returns the tokens of u without its names.

@@ -8,6 +8,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/projection/internal/chat"
 	"github.com/runlog/runlog/projection/internal/jsonbytes"
 	"github.com/runlog/runlog/projection/spending"
 )
@@ -80,13 +81,13 @@ func (t *Tally) ConcernsCalls() bool {
 // Size estimates the tally's memory in bytes.
 func (t *Tally) Size() int {
 	// overhead is the approximate size of a struct without its texts. A CallKey has 8 bytes, and a LateResult 24.
-	n := 4*overhead + len(t.Title) + len(t.threadTitle) + 8*(len(t.waiting)+len(t.Started)+len(t.withdrawn)) + 24*len(t.Late)
-	n += overhead * (len(t.decisions) + len(t.end.pending) + len(t.end.raised))
+	n := 4*chat.Overhead + len(t.Title) + len(t.threadTitle) + 8*(len(t.waiting)+len(t.Started)+len(t.withdrawn)) + 24*len(t.Late)
+	n += chat.Overhead * (len(t.decisions) + len(t.end.pending) + len(t.end.raised))
 	if t.Failure != nil {
-		n += overhead + t.Failure.size()
+		n += chat.Overhead + t.Failure.size()
 	}
 	for _, c := range t.Calls {
-		n += overhead + len(c.Name)
+		n += chat.Overhead + len(c.Name)
 	}
 	return n + t.Bill.Size()
 }
@@ -300,25 +301,25 @@ func (r *Reading) titles() (title, threadTitle string) {
 	var reply, other string
 	for e := r.transcript.conv.head; e != nil; e = e.next {
 		switch m := e.msg; {
-		case m.role == roleUser:
-			if text := m.title(); text != "" {
+		case m.Role == chat.RoleUser:
+			if text := titleOf(m); text != "" {
 				title = text
 				if threadTitle == "" {
 					threadTitle = text
 				}
 			}
-		case m.role == roleAssistant && reply == "":
-			reply = m.title()
-		case m.role != roleTool && other == "":
-			other = m.title()
+		case m.Role == chat.RoleAssistant && reply == "":
+			reply = titleOf(m)
+		case m.Role != chat.RoleTool && other == "":
+			other = titleOf(m)
 		}
 	}
 	return cmp.Or(title, reply, other), threadTitle
 }
 
-// title returns the beginning of the message's text, or "" if it has only white space.
-func (m *message) title() string {
-	for _, text := range m.appendContentTexts(nil) {
+// titleOf returns the beginning of the message's text, or "" if it has only white space.
+func titleOf(m *chat.Message) string {
+	for _, text := range appendContentTexts(m, nil) {
 		if len(bytes.TrimSpace(text)) == 0 {
 			continue
 		}

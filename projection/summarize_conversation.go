@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/runlog/runlog/projection/export"
+	"github.com/runlog/runlog/projection/internal/chat"
 	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
@@ -61,7 +62,7 @@ func withSummary(short ShortConversation) ShortConversation {
 	t := short.Transcript.(*transcriptFold)
 	short.fullTranscript = t
 	summaryEntry := t.conv.byID[jsonbytes.KeyOf(t.summary.id)]
-	if t.summary.id == "" || summaryEntry == nil || !summaryEntry.msg.isSummaryActivity() { // a snapshot can remove it
+	if t.summary.id == "" || summaryEntry == nil || !isSummaryActivity(summaryEntry.msg) { // a snapshot can remove it
 		return short
 	}
 	all := t.history()
@@ -79,12 +80,12 @@ func withSummary(short ShortConversation) ShortConversation {
 	}
 	older := slices.DeleteFunc(append(survivingCalls, notCovered...), short.leavesOut)
 	for _, m := range older {
-		put(&short.Older, jsonbytes.Decoded(m.id), true) // put creates the map if it is nil
+		put(&short.Older, jsonbytes.Decoded(m.ID), true) // put creates the map if it is nil
 	}
 	rest := append(older, newer...)
 	view, summary := newTranscript(), t.summary.asMessages(rest)
 	if short.newerRules {
-		summary[0].meta.merge([]byte(`{"` + keepsReasoningMark + `":true}`))
+		summary[0].Meta.Merge([]byte(`{"` + keepsReasoningMark + `":true}`))
 	}
 	for _, m := range slices.Concat(instructions, summary, rest) {
 		view.push(m)
@@ -94,7 +95,7 @@ func withSummary(short ShortConversation) ShortConversation {
 }
 
 // firstAfterCut returns the message that the summary names, or nil if it is gone.
-func firstAfterCut(t *transcriptFold) *message {
+func firstAfterCut(t *transcriptFold) *chat.Message {
 	id := jsonbytes.KeyOf(t.summary.before)
 	for _, key := range []string{id, t.ids.latest(messageIDs, id)} { // an id can change when earlier runs are deleted
 		if e := t.conv.byID[key]; e != nil {
@@ -106,35 +107,35 @@ func firstAfterCut(t *transcriptFold) *message {
 
 // findCut returns the index of the cut among the messages before the summary. first is the message that the summary names. If it
 // is gone, the cut is at the beginning.
-func findCut(msgs []*message, first *message) int {
+func findCut(msgs []*chat.Message, first *chat.Message) int {
 	cut := max(0, slices.Index(msgs, first))
 	// Move the cut past instructions, so that they stay before the summary.
-	for cut < len(msgs) && (msgs[cut].role == roleSystem || msgs[cut].role == roleDeveloper) {
+	for cut < len(msgs) && (msgs[cut].Role == chat.RoleSystem || msgs[cut].Role == chat.RoleDeveloper) {
 		cut++
 	}
 	return cut
 }
 
-func lastReplyID(msgs []*message) (id string) {
+func lastReplyID(msgs []*chat.Message) (id string) {
 	for _, m := range slices.Backward(msgs) {
-		if m.role == roleAssistant {
-			return jsonbytes.Decoded(m.id)
+		if m.Role == chat.RoleAssistant {
+			return jsonbytes.Decoded(m.ID)
 		}
 	}
 	return ""
 }
 
 // leavesOut reports whether an older message must be dropped: a previous summary, or reasoning that a provider could reject.
-func (s ShortConversation) leavesOut(m *message) bool {
-	if m.role != roleReasoning {
-		return m.isSummaryActivity()
+func (s ShortConversation) leavesOut(m *chat.Message) bool {
+	if m.Role != chat.RoleReasoning {
+		return isSummaryActivity(m)
 	}
 	// The older rules drop all such reasoning, and the newer rules only signed thinking.
-	return !s.newerRules || m.hasProviderData() && export.IsSignedThinking(m.appendJSON(nil))
+	return !s.newerRules || m.HasProviderData() && export.IsSignedThinking(m.AppendJSON(nil))
 }
 
-func (m *message) isSummaryActivity() bool {
-	return m.role == roleActivity && jsonbytes.KeyOf(m.activityType) == summaryType
+func isSummaryActivity(m *chat.Message) bool {
+	return m.Role == chat.RoleActivity && jsonbytes.KeyOf(m.ActivityType) == summaryType
 }
 
 // keepsReasoningMark is a key in the metadata of the summary. It says that the older replies which follow the summary still have
@@ -144,16 +145,16 @@ const keepsReasoningMark = "runlog.keepsReasoning"
 // asMessages returns the summary as a user message. As a system message, it could turn text from the conversation into an
 // instruction. If the following messages, rest, also begin with a user message, it adds a short reply, because some models need
 // the roles to alternate.
-func (s *newestSummary) asMessages(rest []*message) []*message {
-	summary := &message{id: s.id, role: roleUser, isSummary: true}
-	summary.appendText([]byte(`[Summary of the earlier conversation]\n`))
-	summary.appendText([]byte(strings.TrimSuffix(strings.TrimPrefix(s.text, `"`), `"`)))
-	summary.meta.merge([]byte(`{"` + summaryType + `":true}`))
-	next := slices.IndexFunc(rest, func(m *message) bool { return m.role == roleUser || m.role == roleAssistant })
-	if next < 0 || rest[next].role != roleUser {
-		return []*message{summary}
+func (s *newestSummary) asMessages(rest []*chat.Message) []*chat.Message {
+	summary := &chat.Message{ID: s.id, Role: chat.RoleUser, IsSummary: true}
+	summary.AppendText([]byte(`[Summary of the earlier conversation]\n`))
+	summary.AppendText([]byte(strings.TrimSuffix(strings.TrimPrefix(s.text, `"`), `"`)))
+	summary.Meta.Merge([]byte(`{"` + summaryType + `":true}`))
+	next := slices.IndexFunc(rest, func(m *chat.Message) bool { return m.Role == chat.RoleUser || m.Role == chat.RoleAssistant })
+	if next < 0 || rest[next].Role != chat.RoleUser {
+		return []*chat.Message{summary}
 	}
-	reply := &message{id: jsonbytes.Quote(jsonbytes.Decoded(s.id) + "-noted"), role: roleAssistant}
-	reply.setText("Understood.")
-	return []*message{summary, reply}
+	reply := &chat.Message{ID: jsonbytes.Quote(jsonbytes.Decoded(s.id) + "-noted"), Role: chat.RoleAssistant}
+	reply.SetText("Understood.")
+	return []*chat.Message{summary, reply}
 }

@@ -9,6 +9,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/runlog/runlog/projection/export"
+	"github.com/runlog/runlog/projection/internal/chat"
 	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
@@ -24,7 +25,7 @@ type summaryInput []inputMessage
 
 // inputMessage is a message with its decoded texts, which can be shortened many times.
 type inputMessage struct {
-	whole     *message
+	whole     *chat.Message
 	passages  []passage
 	arguments []string // of each call
 }
@@ -69,16 +70,16 @@ var noTextLimits = textLimits{math.MaxInt, math.MaxInt, math.MaxInt}
 const maxStructuredChars = 100_000
 
 // summaryInputOf decodes the texts of the messages. A short text that names the file replaces each binary file.
-func summaryInputOf(msgs []*message) (in summaryInput) {
+func summaryInputOf(msgs []*chat.Message) (in summaryInput) {
 	for _, m := range msgs {
-		if !m.isConversational() {
+		if !isConversational(m) {
 			continue
 		}
-		decodedMessage := inputMessage{whole: m.onlyText()}
-		if m.kind == contentText {
-			decodedMessage.passages = []passage{{m.plainText(), m.isSummary}}
+		decodedMessage := inputMessage{whole: onlyText(m)}
+		if m.Kind == chat.ContentText {
+			decodedMessage.passages = []passage{{m.PlainText(), m.IsSummary}}
 		}
-		for _, part := range m.contentParts() {
+		for _, part := range m.ContentParts() {
 			if f, ok := export.FileOf(part); ok {
 				decodedMessage.passages = append(decodedMessage.passages, passage{f.Note(), true})
 			} else {
@@ -86,12 +87,12 @@ func summaryInputOf(msgs []*message) (in summaryInput) {
 			}
 		}
 		// The content is a list of parts. Replace it with one text that joins all passages.
-		if m.kind == contentJSON {
+		if m.Kind == chat.ContentJSON {
 			text, _ := decodedMessage.content(math.MaxInt)
-			decodedMessage.whole.setText(text)
+			decodedMessage.whole.SetText(text)
 		}
-		for _, c := range m.calls {
-			decodedMessage.arguments = append(decodedMessage.arguments, jsonbytes.Decoded(jsonbytes.WithQuotes(c.args)))
+		for _, c := range m.Calls {
+			decodedMessage.arguments = append(decodedMessage.arguments, jsonbytes.Decoded(jsonbytes.WithQuotes(c.Args)))
 		}
 		in = append(in, decodedMessage)
 	}
@@ -101,10 +102,10 @@ func summaryInputOf(msgs []*message) (in summaryInput) {
 // within returns the messages, shortened to about room characters. Nothing is shortened if they fit without counting the previous
 // summary. Otherwise it applies one of [cutStages] after the other. In the first stage that makes the messages fit, a binary search
 // finds the highest limit at which they still fit.
-func (in summaryInput) within(room int) []*message {
+func (in summaryInput) within(room int) []*chat.Message {
 	limits := noTextLimits
 	whole := in.cut(limits)
-	summary := jsonChars(slices.DeleteFunc(slices.Clone(whole), func(m *message) bool { return !m.isSummary }))
+	summary := jsonChars(slices.DeleteFunc(slices.Clone(whole), func(m *chat.Message) bool { return !m.IsSummary }))
 	if jsonChars(whole)-summary <= room {
 		return whole
 	}
@@ -129,12 +130,12 @@ func (in summaryInput) within(room int) []*message {
 }
 
 // inputChars returns the size of some messages for the model that writes a summary, before any cut.
-func inputChars(msgs []*message) int { return jsonChars(summaryInputOf(msgs).cut(noTextLimits)) }
+func inputChars(msgs []*chat.Message) int { return jsonChars(summaryInputOf(msgs).cut(noTextLimits)) }
 
-func jsonChars(msgs []*message) int { return utf8.RuneCount(appendMessages(nil, msgs)) }
+func jsonChars(msgs []*chat.Message) int { return utf8.RuneCount(chat.AppendMessages(nil, msgs)) }
 
-func (in summaryInput) cut(limits textLimits) []*message {
-	out := make([]*message, len(in))
+func (in summaryInput) cut(limits textLimits) []*chat.Message {
+	out := make([]*chat.Message, len(in))
 	for i, m := range in {
 		out[i] = m.cut(limits)
 	}
@@ -142,22 +143,22 @@ func (in summaryInput) cut(limits textLimits) []*message {
 }
 
 // cut returns a copy of the message with its texts shortened to the limits. The texts that fit keep their bytes.
-func (m inputMessage) cut(limits textLimits) *message {
+func (m inputMessage) cut(limits textLimits) *chat.Message {
 	short, limit := *m.whole, limits[otherTexts]
-	if short.role == roleTool {
+	if short.Role == chat.RoleTool {
 		limit = limits[resultTexts]
 	}
 	if text, isCut := m.content(limit); isCut {
-		short.setText(text)
+		short.SetText(text)
 	}
-	if text, isCut := withoutMiddle(jsonbytes.Decoded(short.errorText), limit); isCut {
-		short.errorText = jsonbytes.Quote(text)
+	if text, isCut := withoutMiddle(jsonbytes.Decoded(short.ErrorText), limit); isCut {
+		short.ErrorText = jsonbytes.Quote(text)
 	}
-	short.calls = slices.Clone(short.calls)
-	for i, c := range short.calls {
+	short.Calls = slices.Clone(short.Calls)
+	for i, c := range short.Calls {
 		if text, isCut := withoutMiddle(m.arguments[i], limits[argumentTexts]); isCut {
 			// Arguments without their middle are no valid JSON. So they become a string in an object.
-			short.calls[i] = &call{id: c.id, name: c.name, args: jsonbytes.BodyOf(`{"cut":` + jsonbytes.Quote(text) + `}`)}
+			short.Calls[i] = &chat.ToolCall{ID: c.ID, Name: c.Name, Args: jsonbytes.BodyOf(`{"cut":` + jsonbytes.Quote(text) + `}`)}
 		}
 	}
 	return &short
@@ -194,38 +195,38 @@ func withoutMiddle(text string, limit int) (_ string, isCut bool) {
 
 // withListedCalls replaces neighbouring calls and their results by one message with a line for each call. It is for a loop with
 // so many calls that their ids and their syntax alone are too long.
-func withListedCalls(msgs []*message) (out []*message) {
+func withListedCalls(msgs []*chat.Message) (out []*chat.Message) {
 	results := resultsOf([]messageGroup{{messages: msgs}})
-	var list *message
+	var list *chat.Message
 	for _, m := range msgs {
-		if m.role != roleTool && len(m.calls) == 0 {
+		if m.Role != chat.RoleTool && len(m.Calls) == 0 {
 			out, list = append(out, m), nil
 		}
-		for _, c := range m.calls {
+		for _, c := range m.Calls {
 			if list == nil {
-				list = &message{id: m.id, role: roleAssistant}
-				list.setText("[Tool calls, cut to their names and outcomes]")
+				list = &chat.Message{ID: m.ID, Role: chat.RoleAssistant}
+				list.SetText("[Tool calls, cut to their names and outcomes]")
 				out = append(out, list)
 			}
-			list.appendText(jsonbytes.BodyOf("\n" + jsonbytes.Decoded(c.name) + ": " + outcomeText(results[jsonbytes.KeyOf(c.id)])))
+			list.AppendText(jsonbytes.BodyOf("\n" + jsonbytes.Decoded(c.Name) + ": " + outcomeText(results[jsonbytes.KeyOf(c.ID)])))
 		}
 	}
 	return out
 }
 
 // outcomeText describes a tool result for a line of [withListedCalls]. result is nil if the call has none.
-func outcomeText(result *message) string {
+func outcomeText(result *chat.Message) string {
 	if result == nil {
 		return "[no result]"
 	}
-	// failureMarks are the flags in a result's metadata that say that the tool has not succeeded, such as "denied".
-	for _, mark := range failureMarks {
-		if result.meta.isTrue(mark) {
-			return "[" + mark + "] " + result.plainText()
+	// chat.FailureMarks are the flags in a result's metadata that say that the tool has not succeeded, such as "denied".
+	for _, mark := range chat.FailureMarks {
+		if result.Meta.IsTrue(mark) {
+			return "[" + mark + "] " + result.PlainText()
 		}
 	}
-	if result.errorText != "" {
-		return "[failed] " + jsonbytes.Decoded(result.errorText)
+	if result.ErrorText != "" {
+		return "[failed] " + jsonbytes.Decoded(result.ErrorText)
 	}
-	return result.plainText()
+	return result.PlainText()
 }

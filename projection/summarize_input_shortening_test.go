@@ -9,6 +9,7 @@ import (
 	"github.com/tidwall/gjson"
 
 	"github.com/runlog/runlog/internal/test/tier"
+	"github.com/runlog/runlog/projection/internal/chat"
 	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
@@ -57,11 +58,11 @@ func TestALargeTurnIsShortenedForItsSummary(t *testing.T) {
 func TestThePreviousSummaryIsNeverShortened(t *testing.T) {
 	t.Parallel()
 	text := strings.Repeat("fact ", 1000)
-	summary, answer := &message{role: roleUser, isSummary: true}, &message{role: roleAssistant}
-	summary.setText(text)
-	answer.setText(text)
-	if got := summaryInputOf([]*message{summary, answer}).within(3000); got[0].plainText() != text || len(got[1].text) < 1000 || len(got[1].text) > 1500 {
-		t.Errorf("got %s", appendMessages(nil, got))
+	summary, answer := &chat.Message{Role: chat.RoleUser, IsSummary: true}, &chat.Message{Role: chat.RoleAssistant}
+	summary.SetText(text)
+	answer.SetText(text)
+	if got := summaryInputOf([]*chat.Message{summary, answer}).within(3000); got[0].PlainText() != text || len(got[1].Text) < 1000 || len(got[1].Text) > 1500 {
+		t.Errorf("got %s", chat.AppendMessages(nil, got))
 	}
 }
 

@@ -79,7 +79,7 @@ func (c *conversation) openCalls() (open map[string]bool) {
 		put(&open, key, true)
 	}
 	for e := c.head; e != nil; e = e.next {
-		delete(open, jsonbytes.KeyOf(e.msg.toolCallID))
+		delete(open, jsonbytes.KeyOf(e.msg.ToolCallID))
 	}
 	return open
 }

@@ -4,6 +4,7 @@ import (
 	"iter"
 	"slices"
 
+	"github.com/runlog/runlog/projection/internal/chat"
 	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
@@ -39,8 +40,8 @@ func (s ShortConversation) NextSummary(limits SummaryLimits) []byte {
 	if covered == 0 {
 		return nil
 	}
-	next := jsonbytes.AppendField([]byte{'{'}, "before", parts[covered][0].id)
-	return append(appendMessages(jsonbytes.AppendFieldName(next, "messages"), input), '}')
+	next := jsonbytes.AppendField([]byte{'{'}, "before", parts[covered][0].ID)
+	return append(chat.AppendMessages(jsonbytes.AppendFieldName(next, "messages"), input), '}')
 }
 
 // keptFileBytes is the room for the files of the turns that a summary does not cover.
@@ -48,7 +49,7 @@ const keptFileBytes = maxFileBytes / 2
 
 // cover returns how many parts the next summary covers, and their messages for the model that writes it. covered is 0 if no summary
 // is due. It is for a run that began at [event.LevelConversations] or later: files count too, and long texts are shortened.
-func (s ShortConversation) cover(parts [][]*message, limits SummaryLimits) (covered int, input []*message) {
+func (s ShortConversation) cover(parts [][]*chat.Message, limits SummaryLimits) (covered int, input []*chat.Message) {
 	// Some tool results have their files encoded in a string. Decode them, in parts itself, so that they are measured as files.
 	for _, part := range parts {
 		for i, m := range part {
@@ -79,7 +80,7 @@ func (s ShortConversation) cover(parts [][]*message, limits SummaryLimits) (cove
 
 // coverAsEnvelope is [ShortConversation.cover] for a run that began earlier, and keeps the rules of that time. It counts only
 // characters, and does not shorten texts.
-func coverAsEnvelope(parts [][]*message, limits SummaryLimits) (covered int, input []*message) {
+func coverAsEnvelope(parts [][]*chat.Message, limits SummaryLimits) (covered int, input []*chat.Message) {
 	w := providerWriter(EnvelopeOpenAI)
 	withinLimit := fittingChars(w, parts, limits.AboveChars)
 	if withinLimit == len(parts) {
@@ -88,8 +89,8 @@ func coverAsEnvelope(parts [][]*message, limits SummaryLimits) (covered int, inp
 	kept := max(1, countFitting(slices.Backward(parts), limits.KeepChars, sumOfGroups(w.chars)))
 	covered = max(1, min(withinLimit, len(parts)-kept))
 	for _, m := range slices.Concat(parts[:covered]...) {
-		if m.isConversational() {
-			input = append(input, m.onlyText())
+		if isConversational(m) {
+			input = append(input, onlyText(m))
 		}
 	}
 	return covered, input
@@ -97,17 +98,17 @@ func coverAsEnvelope(parts [][]*message, limits SummaryLimits) (covered int, inp
 
 // endsWithResult reports whether the model is in the middle of its turn, as after a tool of the frontend. It then needs the
 // reasoning of its calls back, which a summary can remove.
-func endsWithResult(msgs []*message) bool {
+func endsWithResult(msgs []*chat.Message) bool {
 	for _, m := range slices.Backward(msgs) {
-		if m.isConversational() {
-			return m.role == roleTool
+		if isConversational(m) {
+			return m.Role == chat.RoleTool
 		}
 	}
 	return false
 }
 
 // countFitting counts the first parts that fit into room. It does not measure the others, which can be most of a long thread.
-func countFitting(parts iter.Seq2[int, []*message], room int, size func(part []*message) int) (n int) {
+func countFitting(parts iter.Seq2[int, []*chat.Message], room int, size func(part []*chat.Message) int) (n int) {
 	for _, part := range parts {
 		if room -= size(part); room < 0 {
 			break
@@ -119,7 +120,7 @@ func countFitting(parts iter.Seq2[int, []*message], room int, size func(part []*
 
 // fittingChars counts how many of the oldest parts fit into room characters. It first tries a cheap upper bound, and measures
 // exactly only if that bound is too large.
-func fittingChars(w providerMeasure, parts [][]*message, room int) int {
+func fittingChars(w providerMeasure, parts [][]*chat.Message, room int) int {
 	if countFitting(slices.All(parts), room, sumOfGroups(w.mostChars)) == len(parts) {
 		return len(parts)
 	}
@@ -127,25 +128,25 @@ func fittingChars(w providerMeasure, parts [][]*message, room int) int {
 }
 
 // sumOfGroups returns a function that measures a part as a prompt does: by groups, each a message with the results of its calls.
-func sumOfGroups(size func(messageGroup) int) func(part []*message) int {
-	return func(part []*message) int { return total(groupsWith(part, activityGroup), size) }
+func sumOfGroups(size func(messageGroup) int) func(part []*chat.Message) int {
+	return func(part []*chat.Message) int { return total(groupsWith(part, activityGroup), size) }
 }
 
 // onlyText returns a copy of a message for the model that writes a summary. Short texts replace its attachments. The copy lacks
 // what the limits do not count: signatures, and all metadata except flags that are true, such as "failed".
-func (m *message) onlyText() *message {
+func onlyText(m *chat.Message) *chat.Message {
 	copied := *m
-	copied.encrypted, copied.meta, copied.calls = "", metadata{}, nil
-	if m.kind == contentJSON {
-		copied.setText(m.plainText())
+	copied.Encrypted, copied.Meta, copied.Calls = "", chat.Metadata{}, nil
+	if m.Kind == chat.ContentJSON {
+		copied.SetText(m.PlainText())
 	}
-	for _, c := range m.calls {
-		copied.calls = append(copied.calls, &call{id: c.id, name: c.name, args: c.args})
+	for _, c := range m.Calls {
+		copied.Calls = append(copied.Calls, &chat.ToolCall{ID: c.ID, Name: c.Name, Args: c.Args})
 	}
-	for _, metaField := range m.meta.fields {
-		if metaField.value == "true" {
-			copied.meta.set = true
-			copied.meta.add(metaField)
+	for _, metaField := range m.Meta.Fields {
+		if metaField.Value == "true" {
+			copied.Meta.Set = true
+			copied.Meta.Add(metaField)
 		}
 	}
 	return &copied

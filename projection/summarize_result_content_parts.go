@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/runlog/runlog/event/scan"
+	"github.com/runlog/runlog/projection/internal/chat"
 	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
@@ -15,11 +16,11 @@ import (
 
 // withResultParts returns a marked tool result with content parts instead of its string, as its adapter gives it to the model. It
 // returns every other message unchanged, even if its text looks like content parts.
-func withResultParts(m *message) *message {
-	if m.role != roleTool || m.kind != contentText || !hasPartsMark(&m.meta) {
+func withResultParts(m *chat.Message) *chat.Message {
+	if m.Role != chat.RoleTool || m.Kind != chat.ContentText || !hasPartsMark(&m.Meta) {
 		return m
 	}
-	list := []byte(m.plainText())
+	list := []byte(m.PlainText())
 	if scan.IsObject(list) {
 		list = fmt.Appendf(nil, "[%s]", list)
 	}
@@ -38,13 +39,13 @@ func withResultParts(m *message) *message {
 	if len(parts) == 0 {
 		return m
 	}
-	return m.withParts(parts)
+	return m.WithParts(parts)
 }
 
 // hasPartsMark reports whether an adapter has marked a result as a JSON text with content parts.
-func hasPartsMark(meta *metadata) bool {
-	agents := meta.get("openai-agents")
-	return meta.isTrue("runlog.parts") || scan.Field(agents, "parts") != nil || scan.Field(agents, "json") != nil
+func hasPartsMark(meta *chat.Metadata) bool {
+	agents := meta.Get("openai-agents")
+	return meta.IsTrue("runlog.parts") || scan.Field(agents, "parts") != nil || scan.Field(agents, "json") != nil
 }
 
 // resultPart converts one content part of OpenAI Agents or TanStack AI to an AG-UI content part. It returns nil for any other value.
@@ -62,7 +63,7 @@ func resultPart(part []byte) json.RawMessage {
 	text, address := cmp.Or(field("text"), field("content")), cmp.Or(field("image_url"), field("file_url"), field("file_id"))
 	switch kind := jsonbytes.Decoded(field("type")); {
 	case kind == "text" && text != "":
-		return textPart(text)
+		return chat.TextPart(text)
 	case kind == "image" && address != "":
 		return file("image", "url", address)
 	case kind == "file" && address != "":
@@ -70,7 +71,7 @@ func resultPart(part []byte) json.RawMessage {
 	case kind == "file" && field("file_data") != "":
 		return file("document", "data", field("file_data"))
 	// The part already has the form of AG-UI: a type that AG-UI defines, and a source.
-	case partFields[kind] != nil && scan.IsObject(scan.Field(part, "source")):
+	case chat.IsKnownPart(kind) && scan.IsObject(scan.Field(part, "source")):
 		return part
 	}
 	return nil

@@ -3,6 +3,7 @@ package projection
 import (
 	"slices"
 
+	"github.com/runlog/runlog/projection/internal/chat"
 	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
@@ -12,7 +13,7 @@ import (
 
 // countStableParts returns how many of the oldest parts a summary may cover, because no older open run can change them. A part is
 // about one turn of the chat: see [ShortConversation.splitIntoTurns].
-func (s ShortConversation) countStableParts(parts [][]*message) int {
+func (s ShortConversation) countStableParts(parts [][]*chat.Message) int {
 	openNumber, later := s.firstOpen()
 	// No run is open, or only the newest one. So no older run can add anything.
 	if len(later) == 0 {
@@ -27,19 +28,19 @@ func (s ShortConversation) countStableParts(parts [][]*message) int {
 	for _, call := range s.fullTranscript.summary.interruptCalls {
 		hasInterrupt[call] = true
 	}
-	lacksResult := func(c *call) bool { return withoutResult[jsonbytes.KeyOf(c.id)] }
+	lacksResult := func(c *chat.ToolCall) bool { return withoutResult[jsonbytes.KeyOf(c.ID)] }
 	for i, part := range parts {
 		for at, m := range part {
-			runNumber := s.fullTranscript.ids.runOf(jsonbytes.KeyOf(m.id))
+			runNumber := s.fullTranscript.ids.runOf(jsonbytes.KeyOf(m.ID))
 			switch {
-			case m.isSummary: // it belongs to no turn
+			case m.IsSummary: // it belongs to no turn
 			// A later run begins this part. So the open run has no message yet, and will continue the part before.
 			case sinceOpen[runNumber] && at == 0 && runNumber != openNumber:
 				return max(0, i-1)
 			case sinceOpen[runNumber]:
 				return i
 			// An older message has a call without a result, or is the unsuccessful result of a call that an interrupt names.
-			case slices.ContainsFunc(m.calls, lacksResult), m.isUnsuccessful() && hasInterrupt[jsonbytes.KeyOf(m.toolCallID)]:
+			case slices.ContainsFunc(m.Calls, lacksResult), m.IsUnsuccessful() && hasInterrupt[jsonbytes.KeyOf(m.ToolCallID)]:
 				return i // the open run may approve this tool call, and give it a result
 			}
 		}

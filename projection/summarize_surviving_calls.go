@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/runlog/runlog/event/scan"
+	"github.com/runlog/runlog/projection/internal/chat"
 	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
@@ -13,19 +14,19 @@ import (
 
 // survivors returns those of the covered messages, the older ones that the summary is about, that it does not replace: the
 // instructions, and the messages with uncovered calls, with their results.
-func (s *newestSummary) survivors(covered []*message, abandonedCalls map[string]bool) (instructions, calls []*message) {
+func (s *newestSummary) survivors(covered []*chat.Message, abandonedCalls map[string]bool) (instructions, calls []*chat.Message) {
 	// The id of a call is a raw JSON string, and jsonbytes.KeyOf decodes it.
-	isUncovered := func(c *call) bool {
-		return s.uncovered[jsonbytes.KeyOf(c.id)] && !abandonedCalls[jsonbytes.KeyOf(c.id)]
+	isUncovered := func(c *chat.ToolCall) bool {
+		return s.uncovered[jsonbytes.KeyOf(c.ID)] && !abandonedCalls[jsonbytes.KeyOf(c.ID)]
 	}
 	stays := false
 	for _, m := range covered {
-		if m.role != roleTool { // results follow the message with their call
-			stays = slices.ContainsFunc(m.calls, isUncovered)
+		if m.Role != chat.RoleTool { // results follow the message with their call
+			stays = slices.ContainsFunc(m.Calls, isUncovered)
 		}
 		if stays {
 			calls = append(calls, m)
-		} else if m.role == roleSystem || m.role == roleDeveloper {
+		} else if m.Role == chat.RoleSystem || m.Role == chat.RoleDeveloper {
 			instructions = append(instructions, m)
 		}
 	}
@@ -35,18 +36,18 @@ func (s *newestSummary) survivors(covered []*message, abandonedCalls map[string]
 // abandonedCalls returns the ids of the uncovered tool calls that need not survive. They are older than the previous summary, and
 // have neither a result nor an interrupt. Some frontend tools never get a result, so their calls would otherwise pile up in the
 // prompt. msgs are the messages before the summary's event.
-func (s *newestSummary) abandonedCalls(msgs []*message) (calls map[string]bool) {
+func (s *newestSummary) abandonedCalls(msgs []*chat.Message) (calls map[string]bool) {
 	var withoutResult []string
 	for _, m := range msgs {
-		for _, c := range m.calls {
-			if s.uncovered[jsonbytes.KeyOf(c.id)] {
-				withoutResult = append(withoutResult, jsonbytes.KeyOf(c.id))
+		for _, c := range m.Calls {
+			if s.uncovered[jsonbytes.KeyOf(c.ID)] {
+				withoutResult = append(withoutResult, jsonbytes.KeyOf(c.ID))
 			}
 		}
-		if m.role == roleTool { // it follows the message with its call, also if it came later
-			withoutResult = slices.DeleteFunc(withoutResult, func(id string) bool { return id == jsonbytes.KeyOf(m.toolCallID) })
+		if m.Role == chat.RoleTool { // it follows the message with its call, also if it came later
+			withoutResult = slices.DeleteFunc(withoutResult, func(id string) bool { return id == jsonbytes.KeyOf(m.ToolCallID) })
 		}
-		if m.isSummaryActivity() { // a previous summary
+		if isSummaryActivity(m) { // a previous summary
 			for _, id := range withoutResult {
 				put(&calls, id, true)
 			}
@@ -61,40 +62,40 @@ func (s *newestSummary) abandonedCalls(msgs []*message) (calls map[string]bool) 
 
 // withWholeReplies returns the survivors with the covered messages that providers require beside them: their reasoning, and the other
 // parts of their replies.
-func withWholeReplies(covered, survivors []*message) (kept []*message) {
+func withWholeReplies(covered, survivors []*chat.Message) (kept []*chat.Message) {
 	if len(survivors) == 0 {
 		return nil
 	}
-	survives, steps := make(map[*message]bool), make(map[string]bool)
+	survives, steps := make(map[*chat.Message]bool), make(map[string]bool)
 	for _, m := range survivors {
-		survives[m], steps[m.modelStep()] = true, true
+		survives[m], steps[modelStepOf(m)] = true, true
 	}
 	delete(steps, "")
 	// A message belongs to the reply of a survivor if it has the same model step. Reasoning without a model step belongs to the
 	// next message that is no activity, so it waits here until that message is kept or dropped.
-	var reasoning []*message
+	var reasoning []*chat.Message
 	stays := false
 	for _, m := range covered {
-		if m.role != roleTool { // results follow the message with their call
-			stays = survives[m] || steps[m.modelStep()]
+		if m.Role != chat.RoleTool { // results follow the message with their call
+			stays = survives[m] || steps[modelStepOf(m)]
 		}
 		switch {
 		case stays:
 			kept, reasoning = append(append(kept, reasoning...), m), nil
-		case m.role == roleReasoning && m.modelStep() == "":
+		case m.Role == chat.RoleReasoning && modelStepOf(m) == "":
 			reasoning = append(reasoning, m)
-		case m.role != roleActivity:
+		case m.Role != chat.RoleActivity:
 			reasoning = nil
 		}
 	}
 	return kept
 }
 
-// modelStep returns a value that identifies the model reply to which m belongs, or "". Only the AI SDK adapter stores it.
-func (m *message) modelStep() string {
-	meta := &m.meta
-	if len(m.calls) > 0 {
-		meta = &m.calls[0].meta
+// modelStepOf returns a value that identifies the model reply to which m belongs, or "". Only the AI SDK adapter stores it.
+func modelStepOf(m *chat.Message) string {
+	meta := &m.Meta
+	if len(m.Calls) > 0 {
+		meta = &m.Calls[0].Meta
 	}
-	return string(scan.Field(meta.get("ai-sdk"), "step"))
+	return string(scan.Field(meta.Get("ai-sdk"), "step"))
 }

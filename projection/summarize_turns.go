@@ -1,6 +1,9 @@
 package projection
 
-import "github.com/runlog/runlog/projection/internal/jsonbytes"
+import (
+	"github.com/runlog/runlog/projection/internal/chat"
+	"github.com/runlog/runlog/projection/internal/jsonbytes"
+)
 
 // splitIntoTurns divides the conversation into the parts that a summary covers or keeps as a whole. A part begins with a user
 // message. For example, with the user messages u1 to u4, of which the last two came in one input:
@@ -8,7 +11,7 @@ import "github.com/runlog/runlog/projection/internal/jsonbytes"
 //	[previous summary, u1, reply] [u2, call, result, reply] [u3, u4]
 //
 // The first part has the previous summary and one whole turn, so each summary makes progress.
-func (s ShortConversation) splitIntoTurns() (parts [][]*message) {
+func (s ShortConversation) splitIntoTurns() (parts [][]*chat.Message) {
 	msgs := s.Transcript.(*transcriptFold).history()
 	starts := turnStarts(msgs)
 	for len(starts) > 1 { // the last user messages stay together if they are neighbours of one run
@@ -31,13 +34,13 @@ func (s ShortConversation) splitIntoTurns() (parts [][]*message) {
 
 // turnStarts returns the indexes of the user messages at which a part can begin. A summary names its end by a message's id, so such a
 // message needs an id that no earlier message has.
-func turnStarts(msgs []*message) (starts []int) {
+func turnStarts(msgs []*chat.Message) (starts []int) {
 	unusableIDs := map[string]bool{jsonbytes.AbsentID: true}
 	for i, m := range msgs {
-		if m.role == roleUser && !m.isSummary && m.subagent == "" && !unusableIDs[jsonbytes.KeyOf(m.id)] {
+		if m.Role == chat.RoleUser && !m.IsSummary && m.Subagent == "" && !unusableIDs[jsonbytes.KeyOf(m.ID)] {
 			starts = append(starts, i)
 		}
-		unusableIDs[jsonbytes.KeyOf(m.id)] = true
+		unusableIDs[jsonbytes.KeyOf(m.ID)] = true
 	}
 	return starts
 }

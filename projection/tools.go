@@ -3,6 +3,7 @@ package projection
 import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/scan"
+	"github.com/runlog/runlog/projection/internal/chat"
 	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
@@ -52,7 +53,7 @@ type toolCall struct {
 
 // size estimates the serialised size of the call in bytes. overhead stands for the fixed parts, such as the names of fields.
 func (c *toolCall) size() int {
-	size := 2*overhead + len(c.id) + len(c.name) + len(c.parent) + len(c.subagent) +
+	size := 2*chat.Overhead + len(c.id) + len(c.name) + len(c.parent) + len(c.subagent) +
 		len(c.args) + len(c.result) + len(c.resultMessageID) + len(c.run) + len(c.resultRun)
 	for _, use := range c.laterUses {
 		size += len(use.run)
@@ -319,4 +320,4 @@ func (f *eventFields) stamp() stamp {
 }
 
 // Size estimates the serialised size in bytes.
-func (t *toolsFold) Size() int { return t.bytes + overhead }
+func (t *toolsFold) Size() int { return t.bytes + chat.Overhead }

@@ -3,6 +3,7 @@ package projection
 import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/projection/export"
+	"github.com/runlog/runlog/projection/internal/chat"
 	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
@@ -62,12 +63,12 @@ func (t *toolsFold) decidableCalls(pending []event.Interrupt) (calls map[string]
 func unlistedCallStates(transcript Fold) map[string]export.CallState {
 	states := make(map[string]export.CallState)
 	for _, m := range transcript.(*transcriptFold).history() {
-		for _, c := range m.calls {
-			states[jsonbytes.KeyOf(c.id)] = export.CallState{Outcome: event.CallOpen}
+		for _, c := range m.Calls {
+			states[jsonbytes.KeyOf(c.ID)] = export.CallState{Outcome: event.CallOpen}
 		}
-		if m.role == roleTool {
-			facts := callFacts{result: m.resultKind()}
-			states[jsonbytes.KeyOf(m.toolCallID)] = export.CallState{Outcome: facts.outcome()}
+		if m.Role == chat.RoleTool {
+			facts := callFacts{result: resultKindOfMessage(m)}
+			states[jsonbytes.KeyOf(m.ToolCallID)] = export.CallState{Outcome: facts.outcome()}
 		}
 	}
 	return states

@@ -6,6 +6,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/scan"
+	"github.com/runlog/runlog/projection/internal/chat"
 	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
@@ -50,18 +51,18 @@ func HidesError(message json.RawMessage) bool {
 }
 
 // withToolErrors returns the messages with the originals of [Packing.ToolErrors]. It does not change those of the transcript.
-func (p Packing) withToolErrors(messages []*message) []*message {
+func (p Packing) withToolErrors(messages []*chat.Message) []*chat.Message {
 	if len(p.ToolErrors) == 0 {
 		return messages
 	}
 	messages = slices.Clone(messages)
 	for i, m := range messages {
-		if m.role != roleTool || m.kind != contentText || string(m.text) != event.ToolFailedText {
+		if m.Role != chat.RoleTool || m.Kind != chat.ContentText || string(m.Text) != event.ToolFailedText {
 			continue
 		}
-		if original, ok := p.ToolErrors[jsonbytes.KeyOf(m.toolCallID)]; ok {
+		if original, ok := p.ToolErrors[jsonbytes.KeyOf(m.ToolCallID)]; ok {
 			copied := *m
-			copied.text, copied.hash = original[1:len(original)-1], 0
+			copied.Text, copied.Hash = original[1:len(original)-1], 0
 			messages[i] = &copied
 		}
 	}

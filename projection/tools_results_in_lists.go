@@ -6,6 +6,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/scan"
+	"github.com/runlog/runlog/projection/internal/chat"
 	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
@@ -19,8 +20,8 @@ import (
 func (t *toolsFold) inputResults(messages []byte, now moment) {
 	t.noteOtherResults(messages, "assistant")
 	for c, m := range t.listedResults(messages, func(c *toolCall) bool { return c.resulted == nil }) {
-		t.setResult(c, m.id, m.appendContent(nil), m.resultKind(), now)
-		c.failed = m.reportsFailure()
+		t.setResult(c, m.ID, m.AppendContent(nil), resultKindOfMessage(m), now)
+		c.failed = reportsFailure(m)
 	}
 }
 
@@ -35,9 +36,9 @@ func (t *toolsFold) snapshotArguments(f *eventFields) {
 		if len(readListed(m).calls) == 0 {
 			continue
 		}
-		for _, listed := range parseMessage(m).calls {
-			if c := t.byID[jsonbytes.KeyOf(listed.id)]; c != nil && c.lacksArguments() {
-				c.args, c.restarted = listed.args, c.ended == nil // an open call can still stream its own
+		for _, listed := range chat.ParseMessage(m).Calls {
+			if c := t.byID[jsonbytes.KeyOf(listed.ID)]; c != nil && c.lacksArguments() {
+				c.args, c.restarted = listed.Args, c.ended == nil // an open call can still stream its own
 				t.bytes += len(c.args)
 			}
 		}
@@ -50,20 +51,20 @@ func (c *toolCall) lacksArguments() bool { return c.inRun && len(c.args) == 0 }
 func (t *toolsFold) snapshotResults(f *eventFields, now moment) {
 	t.noteOtherResults(f.get(fMessages), "user")
 	for c, m := range t.listedResults(f.get(fMessages), func(c *toolCall) bool { return c.resulted == nil || c.provisional }) {
-		content := m.appendContent(nil)
-		if c.provisional && string(content) == c.result && m.reportsFailure() == c.failed {
+		content := m.AppendContent(nil)
+		if c.provisional && string(content) == c.result && reportsFailure(m) == c.failed {
 			continue // the snapshot only repeats it
 		}
-		t.setResult(c, m.id, content, m.resultKind(), now)
+		t.setResult(c, m.ID, content, resultKindOfMessage(m), now)
 		// The call counts as ended at the snapshot's timestamp.
-		c.provisional, c.failed, c.endStamp = true, m.reportsFailure(), f.stamp()
+		c.provisional, c.failed, c.endStamp = true, reportsFailure(m), f.stamp()
 	}
 }
 
 // listedResults returns the first result in a list of messages for each call that is wanted. A result from an envelope does not
 // count. An envelope is the shortened transcript that a new run gets, so it only repeats what the log has.
-func (t *toolsFold) listedResults(messages []byte, wanted func(*toolCall) bool) iter.Seq2[*toolCall, *message] {
-	return func(yield func(*toolCall, *message) bool) {
+func (t *toolsFold) listedResults(messages []byte, wanted func(*toolCall) bool) iter.Seq2[*toolCall, *chat.Message] {
+	return func(yield func(*toolCall, *chat.Message) bool) {
 		var seen map[*toolCall]bool
 		list := scan.Elements(messages)
 		// t.list has the calls of the history. Without calls, no message needs to be read.
@@ -76,7 +77,7 @@ func (t *toolsFold) listedResults(messages []byte, wanted func(*toolCall) bool) 
 			if c == nil || seen[c] || !wanted(c) {
 				continue
 			}
-			if m := parseMessage(v); m.role == roleTool && !m.isFromEnvelope() {
+			if m := chat.ParseMessage(v); m.Role == chat.RoleTool && !m.IsFromEnvelope() {
 				put(&seen, c, true)
 				if !yield(c, m) {
 					return
@@ -88,6 +89,6 @@ func (t *toolsFold) listedResults(messages []byte, wanted func(*toolCall) bool) 
 
 // reportsFailure reports whether a tool message says that its call has failed: by a mark in its metadata, or by a text in
 // AG-UI's error field. errorText is a JSON string with its quotes.
-func (m *message) reportsFailure() bool {
-	return m.meta.set && event.MarksFailure(m.meta.appendJSON(nil)) || len(m.errorText) > len(`""`)
+func reportsFailure(m *chat.Message) bool {
+	return m.Meta.Set && event.MarksFailure(m.Meta.AppendJSON(nil)) || len(m.ErrorText) > len(`""`)
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/projection/internal/chat"
 )
 
 // Run A calls "refund", which fails, and the retry B pays it. Lists then show one call and no failure for A, for B and for their
@@ -48,7 +49,7 @@ func (t *ThreadCalls) Clone() *ThreadCalls {
 
 // Size estimates the memory in bytes.
 func (t *ThreadCalls) Size() int {
-	return overhead * (2*len(t.follower.calls) + len(t.follower.outcomes.requests) + len(t.byRun))
+	return chat.Overhead * (2*len(t.follower.calls) + len(t.follower.outcomes.requests) + len(t.byRun))
 }
 
 // OfThread counts each call of the thread once.

@@ -1,9 +1,8 @@
 package projection
 
 import (
-	"slices"
-
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/projection/internal/chat"
 	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
@@ -72,9 +71,9 @@ func (t *transcriptFold) chunk(f *eventFields, expanded expansion) {
 	switch {
 	case expanded.start && stream.kind == streamText:
 		// The slice removes the quotes of the role.
-		t.textStart(f, stream.id, textRole([]byte(stream.role[1:len(stream.role)-1])), stream.name, stream.subagent)
+		t.textStart(f, stream.id, chat.TextRole([]byte(stream.role[1:len(stream.role)-1])), stream.name, stream.subagent)
 	case expanded.start && stream.kind == streamReasoning:
-		t.textStart(f, stream.id, roleReasoning, "", stream.subagent)
+		t.textStart(f, stream.id, chat.RoleReasoning, "", stream.subagent)
 	case expanded.start:
 		t.callStart(f, stream.id, stream.name, stream.parent, stream.subagent)
 	}
@@ -92,21 +91,21 @@ func (t *transcriptFold) chunk(f *eventFields, expanded expansion) {
 func (t *transcriptFold) reduce(f *eventFields) {
 	switch f.typ {
 	case event.TypeTextMessageStart:
-		r := roleAssistant
+		r := chat.RoleAssistant
 		if f.has(fRole) {
-			r = textRole(f.body(fRole))
+			r = chat.TextRole(f.body(fRole))
 		}
 		t.textStart(f, string(f.get(fMessageID)), r, string(f.get(fName)), string(f.get(fSubagent)))
 	case event.TypeReasoningMessageStart:
-		t.textStart(f, string(f.get(fMessageID)), roleReasoning, "", string(f.get(fSubagent)))
+		t.textStart(f, string(f.get(fMessageID)), chat.RoleReasoning, "", string(f.get(fSubagent)))
 	case event.TypeTextMessageContent, event.TypeReasoningMessageContent:
 		t.textContent(f, f.key(fMessageID))
 	// An END event can withdraw its message or call. A host does so with what a step has left unfinished.
 	case event.TypeTextMessageEnd, event.TypeReasoningMessageEnd:
 		if f.withdraws() {
 			t.withdrawText(string(f.key(fMessageID)))
-		} else if e := t.conv.byID[string(f.key(fMessageID))].beforeEdit(); e != nil && e.msg.role != roleActivity {
-			t.bytes += e.msg.meta.merge(f.get(fMetadata))
+		} else if e := t.conv.byID[string(f.key(fMessageID))].beforeEdit(); e != nil && e.msg.Role != chat.RoleActivity {
+			t.bytes += e.msg.Meta.Merge(f.get(fMetadata))
 		}
 	case event.TypeToolCallStart:
 		t.callStart(f, string(f.get(fToolCallID)), string(f.get(fToolCallName)),
@@ -117,7 +116,7 @@ func (t *transcriptFold) reduce(f *eventFields) {
 		if f.withdraws() {
 			t.withdrawCall(string(f.key(fToolCallID)))
 		} else if c := t.callEnd(f.key(fToolCallID)); c != nil {
-			t.bytes += c.meta.merge(f.get(fMetadata))
+			t.bytes += c.Meta.Merge(f.get(fMetadata))
 		}
 	case event.TypeToolCallResult:
 		t.callResult(f)
@@ -139,30 +138,30 @@ func (t *transcriptFold) reduce(f *eventFields) {
 	}
 }
 
-func (t *transcriptFold) push(m *message) *entry {
-	t.bytes += m.size()
+func (t *transcriptFold) push(m *chat.Message) *entry {
+	t.bytes += m.Size()
 	return t.conv.push(m)
 }
 
 // textStart starts a text or reasoning message, or continues the message with that id.
-func (t *transcriptFold) textStart(f *eventFields, id string, r role, name, subagent string) {
+func (t *transcriptFold) textStart(f *eventFields, id string, r chat.Role, name, subagent string) {
 	e := t.conv.byID[jsonbytes.KeyOf(id)].beforeEdit()
 	if e == nil {
-		e = t.push(&message{id: id, role: r, kind: contentText, name: name, subagent: subagent})
-	} else if e.msg.role == roleActivity {
+		e = t.push(&chat.Message{ID: id, Role: r, Kind: chat.ContentText, Name: name, Subagent: subagent})
+	} else if e.msg.Role == chat.RoleActivity {
 		return // an activity's content is not text
 	}
-	t.bytes += e.msg.meta.merge(f.get(fMetadata))
+	t.bytes += e.msg.Meta.Merge(f.get(fMetadata))
 }
 
 func (t *transcriptFold) textContent(f *eventFields, key []byte) {
 	e := t.conv.byID[string(key)].beforeEdit()
-	if e == nil || e.msg.role == roleActivity {
+	if e == nil || e.msg.Role == chat.RoleActivity {
 		return
 	}
 	delta := f.body(fDelta)
-	e.msg.appendText(delta)
-	t.bytes += len(delta) + e.msg.meta.merge(f.get(fMetadata))
+	e.msg.AppendText(delta)
+	t.bytes += len(delta) + e.msg.Meta.Merge(f.get(fMetadata))
 }
 
 // callStart adds a call to its message, or starts an existing call again.
@@ -175,15 +174,15 @@ func (t *transcriptFold) callStart(f *eventFields, id, name, parent, subagent st
 	}
 	if exists {
 		ref.owner.beforeEdit()
-		ref.call.name = name // the arguments stay until new ones come
-		t.bytes += ref.call.meta.merge(f.get(fMetadata))
+		ref.call.Name = name // the arguments stay until new ones come
+		t.bytes += ref.call.Meta.Merge(f.get(fMetadata))
 		return
 	}
 	t.outcomes.abandon(previousCall(t.ids.reused, key))
 	owner := t.findOrAddCallOwner(id, parent, subagent)
-	c := &call{id: id, name: name}
+	c := &chat.ToolCall{ID: id, Name: name}
 	t.conv.addCall(owner, c)
-	t.bytes += c.size() + c.meta.merge(f.get(fMetadata))
+	t.bytes += c.Size() + c.Meta.Merge(f.get(fMetadata))
 }
 
 // findOrAddCallOwner finds or creates the assistant message for a new call. That is the message that parentMessageId names, and it is
@@ -192,7 +191,7 @@ func (t *transcriptFold) findOrAddCallOwner(callID, parent, subagent string) *en
 	id := callID
 	if len(parent) > len(`""`) { // an empty string does not name a parent
 		existing := t.conv.byID[jsonbytes.KeyOf(parent)].beforeEdit()
-		if existing != nil && existing.msg.role == roleAssistant {
+		if existing != nil && existing.msg.Role == chat.RoleAssistant {
 			return existing
 		}
 		if existing == nil {
@@ -200,10 +199,10 @@ func (t *transcriptFold) findOrAddCallOwner(callID, parent, subagent string) *en
 		}
 	}
 	id = t.conv.freeID(id)
-	m := &message{id: id, role: roleAssistant, hasCalls: true}
+	m := &chat.Message{ID: id, Role: chat.RoleAssistant, HasCalls: true}
 	// A missing id is "", and freeID leaves it so. Several messages can have that id. Only the first gets the subagent.
 	if t.conv.byID[jsonbytes.KeyOf(id)] == nil {
-		m.subagent = subagent
+		m.Subagent = subagent
 	}
 	return t.push(m)
 }
@@ -217,16 +216,16 @@ func (t *transcriptFold) callArgs(f *eventFields, key []byte) {
 	ref.owner.beforeEdit()
 	if t.streaming[string(key)] {
 		t.streaming[string(key)] = false
-		t.bytes -= len(ref.call.args)
-		ref.call.args = nil
+		t.bytes -= len(ref.call.Args)
+		ref.call.Args = nil
 	}
 	delta := f.body(fDelta)
-	ref.call.args = append(ref.call.args, delta...)
-	t.bytes += len(delta) + ref.call.meta.merge(f.get(fMetadata))
+	ref.call.Args = append(ref.call.Args, delta...)
+	t.bytes += len(delta) + ref.call.Meta.Merge(f.get(fMetadata))
 }
 
 // callEnd ends the arguments of a call and returns the call, or nil if there is none.
-func (t *transcriptFold) callEnd(key []byte) *call {
+func (t *transcriptFold) callEnd(key []byte) *chat.ToolCall {
 	ref, ok := t.conv.calls[string(key)]
 	if !ok {
 		return nil
@@ -243,34 +242,34 @@ func (t *transcriptFold) callResult(f *eventFields) {
 		return
 	}
 	// e is the message to correct, or nil. If another message has the id, the returned id has a suffix.
-	id, e := t.conv.resolveID(string(f.get(fMessageID)), func(m *message) bool {
-		return m.role == roleTool && jsonbytes.KeyOf(m.toolCallID) == string(f.key(fToolCallID))
+	id, e := t.conv.resolveID(string(f.get(fMessageID)), func(m *chat.Message) bool {
+		return m.Role == chat.RoleTool && jsonbytes.KeyOf(m.ToolCallID) == string(f.key(fToolCallID))
 	})
 	// This is a correction. It changes a copy, because another position of the array can share the message.
 	if e.beforeEdit() != nil {
 		m := *e.msg
-		m.setContent(f.get(fContent))
-		m.subagent = string(f.get(fSubagent))
-		m.meta = m.meta.clone()
+		m.SetContent(f.get(fContent))
+		m.Subagent = string(f.get(fSubagent))
+		m.Meta = m.Meta.Clone()
 		t.clearFailureMarks(&m)
-		m.meta.merge(f.get(fMetadata))
-		t.bytes += m.size() - e.msg.size()
+		m.Meta.Merge(f.get(fMetadata))
+		t.bytes += m.Size() - e.msg.Size()
 		e.msg = &m
 		return
 	}
-	m := &message{
-		id: id, role: roleTool,
-		toolCallID: string(f.get(fToolCallID)), subagent: string(f.get(fSubagent)),
+	m := &chat.Message{
+		ID: id, Role: chat.RoleTool,
+		ToolCallID: string(f.get(fToolCallID)), Subagent: string(f.get(fSubagent)),
 	}
-	m.setContent(f.get(fContent))
-	m.meta.merge(f.get(fMetadata))
+	m.SetContent(f.get(fContent))
+	m.Meta.Merge(f.get(fMetadata))
 	ref, ok := t.conv.calls[string(f.key(fToolCallID))]
 	// The result of an unknown call goes to the end. Any other goes after its call's message, and after the results there.
 	if !ok || !f.has(fToolCallID) {
 		t.push(m)
 		return
 	}
-	t.bytes += m.size()
+	t.bytes += m.Size()
 	t.conv.insertResult(ref.owner, m)
 }
 
@@ -280,42 +279,27 @@ func (t *transcriptFold) encryptedValue(f *eventFields) {
 	if string(f.key(fSubtype)) == "tool-call" {
 		if ref, ok := t.conv.calls[string(f.key(fEntityID))]; ok {
 			ref.owner.beforeEdit()
-			t.bytes += len(value) - len(ref.call.encrypted)
-			ref.call.encrypted = value
+			t.bytes += len(value) - len(ref.call.Encrypted)
+			ref.call.Encrypted = value
 		}
 		return
 	}
-	if e := t.conv.byID[string(f.key(fEntityID))].beforeEdit(); e != nil && e.msg.role != roleActivity {
-		t.bytes += len(value) - len(e.msg.encrypted)
-		e.msg.encrypted = value
+	if e := t.conv.byID[string(f.key(fEntityID))].beforeEdit(); e != nil && e.msg.Role != chat.RoleActivity {
+		t.bytes += len(value) - len(e.msg.Encrypted)
+		e.msg.Encrypted = value
 	}
 }
 
 // AppendJSON appends the messages array.
 func (t *transcriptFold) AppendJSON(dst []byte) []byte {
-	return appendMessages(dst, t.visibleMessages())
-}
-
-func appendMessages(dst []byte, list []*message) []byte {
-	size := 0
-	for _, m := range list {
-		size += m.size()
-	}
-	dst = append(slices.Grow(dst, size), '[') // otherwise a long thread is copied several times while it grows
-	for i, m := range list {
-		if i > 0 {
-			dst = append(dst, ',')
-		}
-		dst = m.appendJSON(dst)
-	}
-	return append(dst, ']')
+	return chat.AppendMessages(dst, t.visibleMessages())
 }
 
 // MemoryOf estimates the bytes that a transcript takes in memory. Each message has structures and indexes beside its content.
 // They are taken as ten times the overhead, which is the serialised size of a message without content.
 func MemoryOf(transcript Fold) int {
-	return transcript.Size() + 10*overhead*transcript.(*transcriptFold).conv.len
+	return transcript.Size() + 10*chat.Overhead*transcript.(*transcriptFold).conv.len
 }
 
 // Size estimates the serialised size in bytes.
-func (t *transcriptFold) Size() int { return t.bytes + t.spans.bytes + overhead }
+func (t *transcriptFold) Size() int { return t.bytes + t.spans.bytes + chat.Overhead }

@@ -1,6 +1,9 @@
 package projection
 
-import "github.com/runlog/runlog/projection/internal/jsonpatch"
+import (
+	"github.com/runlog/runlog/projection/internal/chat"
+	"github.com/runlog/runlog/projection/internal/jsonpatch"
+)
 
 // An activity is a message whose content is a JSON object, such as a plan or a progress bar. ACTIVITY_SNAPSHOT sets that
 // content, and ACTIVITY_DELTA patches it.
@@ -17,33 +20,33 @@ func (t *transcriptFold) activitySnapshot(f *eventFields) {
 	switch {
 	case e == nil:
 		e = t.push(newActivity(f))
-	case e.msg.role == roleActivity && replace:
+	case e.msg.Role == chat.RoleActivity && replace:
 		// Copy the message, because another entry that shares it must keep the old content.
 		m := *e.msg
-		m.meta = e.msg.meta.clone()
-		m.doc, m.activityType = jsonpatch.NewDocument(f.get(fContent)), string(f.get(fActivityType))
-		m.subagent = string(f.get(fSubagent))
-		t.bytes += m.size() - e.msg.size()
+		m.Meta = e.msg.Meta.Clone()
+		m.Doc, m.ActivityType = jsonpatch.NewDocument(f.get(fContent)), string(f.get(fActivityType))
+		m.Subagent = string(f.get(fSubagent))
+		t.bytes += m.Size() - e.msg.Size()
 		e.msg = &m
 	// The id belongs to a message with another role, which the activity replaces.
-	case e.msg.role != roleActivity && replace:
+	case e.msg.Role != chat.RoleActivity && replace:
 		m := newActivity(f)
-		t.bytes += m.size() - e.msg.size()
+		t.bytes += m.Size() - e.msg.Size()
 		t.conv.replace(e, m)
 		// replace can have built the list again, so the entry must be looked up once more.
 		e = t.conv.byID[string(f.key(fMessageID))].beforeEdit()
 	// With replace: false, a message with another role stays as it is, also its metadata.
-	case e.msg.role != roleActivity:
+	case e.msg.Role != chat.RoleActivity:
 		return
 	}
-	t.bytes += e.msg.meta.merge(f.get(fMetadata))
+	t.bytes += e.msg.Meta.Merge(f.get(fMetadata))
 }
 
-func newActivity(f *eventFields) *message {
-	return &message{
-		id: string(f.get(fMessageID)), role: roleActivity, kind: contentDoc,
-		doc: jsonpatch.NewDocument(f.get(fContent)), activityType: string(f.get(fActivityType)),
-		subagent: string(f.get(fSubagent)),
+func newActivity(f *eventFields) *chat.Message {
+	return &chat.Message{
+		ID: string(f.get(fMessageID)), Role: chat.RoleActivity, Kind: chat.ContentDoc,
+		Doc: jsonpatch.NewDocument(f.get(fContent)), ActivityType: string(f.get(fActivityType)),
+		Subagent: string(f.get(fSubagent)),
 	}
 }
 
@@ -51,35 +54,27 @@ func newActivity(f *eventFields) *message {
 // patch cannot be applied.
 func (t *transcriptFold) activityDelta(f *eventFields) {
 	e := t.conv.byID[string(f.key(fMessageID))].beforeEdit()
-	if e == nil || e.msg.role != roleActivity {
+	if e == nil || e.msg.Role != chat.RoleActivity {
 		return
 	}
 	p, ok := jsonpatch.Parse(f.get(fPatch))
 	if !ok {
 		return // malformed: the whole event is ignored, also its metadata
 	}
-	t.bytes += e.msg.meta.merge(f.get(fMetadata))
+	t.bytes += e.msg.Meta.Merge(f.get(fMetadata))
 	m := *e.msg
 	if t.shared(e) {
-		m.doc = m.doc.Clone()
-		m.meta = m.meta.clone()
+		m.Doc = m.Doc.Clone()
+		m.Meta = m.Meta.Clone()
 	}
-	before := m.doc.Size
-	if !m.doc.Apply(p) {
+	before := m.Doc.Size
+	if !m.Doc.Apply(p) {
 		return
 	}
-	m.activityType = string(f.get(fActivityType))
-	t.bytes += m.doc.Size - before
+	m.ActivityType = string(f.get(fActivityType))
+	t.bytes += m.Doc.Size - before
 	e.msg = &m
 }
 
 // shared reports whether another entry can have the same message as e.
-func (t *transcriptFold) shared(e *entry) bool { return e.msg.shared }
-
-func (m *metadata) clone() metadata {
-	c := metadata{set: m.set}
-	for _, mf := range m.fields {
-		c.add(mf)
-	}
-	return c
-}
+func (t *transcriptFold) shared(e *entry) bool { return e.msg.Shared }

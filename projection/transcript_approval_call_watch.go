@@ -44,8 +44,8 @@ func (w *CallWatch) Replaced() bool {
 // instead of the approved call.
 func (w *CallWatch) countDuplicates() (duplicates int) {
 	for e := w.transcript.(*transcriptFold).conv.head; e != nil; e = e.next {
-		for _, c := range e.msg.calls {
-			if jsonbytes.KeyOf(c.id) == w.watched.ID && !sameCall(Call{Name: jsonbytes.KeyOf(c.name), Arguments: string(scan.Text(c.args))}, w.watched) {
+		for _, c := range e.msg.Calls {
+			if jsonbytes.KeyOf(c.ID) == w.watched.ID && !sameCall(Call{Name: jsonbytes.KeyOf(c.Name), Arguments: string(scan.Text(c.Args))}, w.watched) {
 				duplicates++
 			}
 		}

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/runlog/runlog/event/scan"
+	"github.com/runlog/runlog/projection/internal/chat"
 	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
@@ -51,12 +52,12 @@ func CallWithID(transcript Fold, id string) Call {
 	c.Reused = t.ids.latest(callIDs, c.OriginalID) != id
 	if ref, ok := t.conv.calls[id]; ok {
 		// jsonbytes.KeyOf and scan.Text decode JSON strings.
-		c.Known, c.Name, c.Arguments = true, jsonbytes.KeyOf(ref.call.name), string(scan.Text(ref.call.args))
+		c.Known, c.Name, c.Arguments = true, jsonbytes.KeyOf(ref.call.Name), string(scan.Text(ref.call.Args))
 	}
 	// Find the call's newest result, from the last message backward.
 	for e := t.conv.tail; e != nil; e = e.prev {
-		if e.msg.role == roleTool && jsonbytes.KeyOf(e.msg.toolCallID) == id {
-			c.Answered = !e.msg.meta.isTrue("denied") // a denial does not tell what a tool has done after a later approval
+		if e.msg.Role == chat.RoleTool && jsonbytes.KeyOf(e.msg.ToolCallID) == id {
+			c.Answered = !e.msg.Meta.IsTrue("denied") // a denial does not tell what a tool has done after a later approval
 			break
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/runlog/runlog/event/scan"
+	"github.com/runlog/runlog/projection/internal/chat"
 	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
@@ -22,14 +23,14 @@ func knownToClients(t testing.TB, raw []byte) []byte {
 		if err := json.Unmarshal(m, &head); err != nil {
 			t.Fatal(err)
 		}
-		if !slices.Contains(roleNames[:], head.Role) {
+		if !slices.Contains(chat.RoleNames[:], head.Role) {
 			continue
 		}
 		if content := scan.Field(m, "content"); scan.IsArray(content) {
 			known := []byte{'['}
 			for _, part := range elementsOf(content) {
 				source := scan.Field(part, "source")
-				if partFields[jsonbytes.GoString(scan.Field(part, "type"))] != nil && (source == nil || sourceFields[jsonbytes.GoString(scan.Field(source, "type"))] != nil) {
+				if chat.IsKnownPart(jsonbytes.GoString(scan.Field(part, "type"))) && (source == nil || chat.IsKnownSource(jsonbytes.GoString(scan.Field(source, "type")))) {
 					known = appendElement(known, part)
 				}
 			}

@@ -1,6 +1,7 @@
 package projection
 
 import (
+	"github.com/runlog/runlog/projection/internal/chat"
 	"github.com/runlog/runlog/projection/internal/jsonbytes"
 	"github.com/runlog/runlog/projection/internal/jsonpatch"
 )
@@ -12,8 +13,8 @@ import (
 func (t *transcriptFold) MarshalBinary() ([]byte, error) {
 	e := newEncoder(t.kind(), transcriptVersion, t.Size())
 	// One message can be at several positions of the array. So table has each message once, and order has an index for each position.
-	number := make(map[*message]int, t.conv.len)
-	var table []*message
+	number := make(map[*chat.Message]int, t.conv.len)
+	var table []*chat.Message
 	var order []int
 	for n := t.conv.head; n != nil; n = n.next {
 		i, ok := number[n.msg]
@@ -71,7 +72,7 @@ func (t *transcriptFold) UnmarshalBinary(data []byte) error {
 		return err
 	}
 	loaded := newTranscript()
-	table := make([]*message, d.count())
+	table := make([]*chat.Message, d.count())
 	for i := range table {
 		table[i] = d.message()
 	}
@@ -103,82 +104,82 @@ func (t *transcriptFold) UnmarshalBinary(data []byte) error {
 	return nil
 }
 
-func (e *encoder) message(m *message) {
-	e.Text(m.id)
-	e.Byte(byte(m.role))
-	e.Byte(byte(m.kind))
-	switch m.kind {
-	case contentText, contentJSON:
-		e.Bytes(m.text)
-	case contentDoc:
-		e.Bytes(m.doc.AppendJSON(nil))
+func (e *encoder) message(m *chat.Message) {
+	e.Text(m.ID)
+	e.Byte(byte(m.Role))
+	e.Byte(byte(m.Kind))
+	switch m.Kind {
+	case chat.ContentText, chat.ContentJSON:
+		e.Bytes(m.Text)
+	case chat.ContentDoc:
+		e.Bytes(m.Doc.AppendJSON(nil))
 	}
-	e.Text(m.name)
-	e.Flag(m.hasCalls)
-	e.Uvarint(uint64(len(m.calls)))
-	for _, c := range m.calls {
-		e.Text(c.id)
-		e.Text(c.name)
-		e.Bytes(c.args)
-		e.Text(c.encrypted)
-		e.metadata(&c.meta)
+	e.Text(m.Name)
+	e.Flag(m.HasCalls)
+	e.Uvarint(uint64(len(m.Calls)))
+	for _, c := range m.Calls {
+		e.Text(c.ID)
+		e.Text(c.Name)
+		e.Bytes(c.Args)
+		e.Text(c.Encrypted)
+		e.metadata(&c.Meta)
 	}
-	e.Text(m.toolCallID)
-	e.Text(m.errorText)
-	e.Text(m.activityType)
-	e.Text(m.encrypted)
-	e.Text(m.subagent)
-	e.Flag(m.shared) // the message can be at several positions
-	e.metadata(&m.meta)
+	e.Text(m.ToolCallID)
+	e.Text(m.ErrorText)
+	e.Text(m.ActivityType)
+	e.Text(m.Encrypted)
+	e.Text(m.Subagent)
+	e.Flag(m.Shared) // the message can be at several positions
+	e.metadata(&m.Meta)
 }
 
-func (d *decoder) message() *message {
-	m := &message{id: d.jsonString(), role: role(d.Byte()), kind: contentKind(d.Byte())}
-	switch m.kind {
-	case contentNone:
-	case contentText, contentJSON:
-		m.text = d.bytesCopy()
-	case contentDoc:
-		m.doc = jsonpatch.NewDocument(d.Bytes())
+func (d *decoder) message() *chat.Message {
+	m := &chat.Message{ID: d.jsonString(), Role: chat.Role(d.Byte()), Kind: chat.ContentKind(d.Byte())}
+	switch m.Kind {
+	case chat.ContentNone:
+	case chat.ContentText, chat.ContentJSON:
+		m.Text = d.bytesCopy()
+	case chat.ContentDoc:
+		m.Doc = jsonpatch.NewDocument(d.Bytes())
 	default:
 		d.Fail()
 	}
 	// An activity has a document as its content, and no other message has.
-	if m.role == roleNone || m.role > roleOther || (m.role == roleActivity) != (m.kind == contentDoc) {
+	if m.Role == chat.RoleNone || m.Role > chat.RoleOther || (m.Role == chat.RoleActivity) != (m.Kind == chat.ContentDoc) {
 		d.Fail()
 	}
-	m.name = d.jsonString()
-	m.hasCalls = d.Flag()
+	m.Name = d.jsonString()
+	m.HasCalls = d.Flag()
 	for range d.count() {
-		c := &call{id: d.jsonString(), name: d.jsonString(), args: d.bytesCopy(), encrypted: d.jsonString()}
-		d.metadata(&c.meta)
-		m.calls = append(m.calls, c)
+		c := &chat.ToolCall{ID: d.jsonString(), Name: d.jsonString(), Args: d.bytesCopy(), Encrypted: d.jsonString()}
+		d.metadata(&c.Meta)
+		m.Calls = append(m.Calls, c)
 	}
-	m.toolCallID = d.jsonString()
-	m.errorText = d.jsonString()
-	m.activityType = d.jsonString()
-	m.encrypted = d.jsonString()
-	m.subagent = d.jsonString()
-	m.shared = d.Flag()
-	d.metadata(&m.meta)
+	m.ToolCallID = d.jsonString()
+	m.ErrorText = d.jsonString()
+	m.ActivityType = d.jsonString()
+	m.Encrypted = d.jsonString()
+	m.Subagent = d.jsonString()
+	m.Shared = d.Flag()
+	d.metadata(&m.Meta)
 	return m
 }
 
-func (e *encoder) metadata(m *metadata) {
-	e.Flag(m.set)
-	e.Uvarint(uint64(len(m.fields)))
-	for _, mf := range m.fields {
-		e.Text(mf.name)
-		e.Text(mf.value)
+func (e *encoder) metadata(m *chat.Metadata) {
+	e.Flag(m.Set)
+	e.Uvarint(uint64(len(m.Fields)))
+	for _, mf := range m.Fields {
+		e.Text(mf.Name)
+		e.Text(mf.Value)
 	}
 }
 
-func (d *decoder) metadata(m *metadata) {
-	m.set = d.Flag()
+func (d *decoder) metadata(m *chat.Metadata) {
+	m.Set = d.Flag()
 	for range d.count() {
-		mf := metadataField{name: d.jsonString(), value: d.Text()}
-		mf.key = jsonbytes.KeyOf(mf.name)
-		m.add(mf)
+		mf := chat.MetadataField{Name: d.jsonString(), Value: d.Text()}
+		mf.Key = jsonbytes.KeyOf(mf.Name)
+		m.Add(mf)
 	}
 }
 

@@ -3,6 +3,7 @@ package projection
 import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/scan"
+	"github.com/runlog/runlog/projection/internal/chat"
 	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
@@ -44,11 +45,11 @@ func Take(transcript Fold, run event.RunID, input []byte) (events [][]byte) {
 	if last != nil {
 		first = last.next
 	}
-	var added []*message
+	var added []*chat.Message
 	for e := first; e != nil; e = e.next {
 		added = append(added, e.msg)
 	}
-	return append(takenAsText(added), takenEvent(run, appendMessages(nil, added)))
+	return append(takenAsText(added), takenEvent(run, chat.AppendMessages(nil, added)))
 }
 
 func takenEvent(run event.RunID, messages []byte) []byte {
@@ -57,20 +58,20 @@ func takenEvent(run event.RunID, messages []byte) []byte {
 }
 
 // takenAsText returns events that write the messages, or none if such events cannot write all of them exactly.
-func takenAsText(messages []*message) (events [][]byte) {
+func takenAsText(messages []*chat.Message) (events [][]byte) {
 	size := 0
 	for i, m := range messages {
 		// Text events can write only a user message with an id and a plain text, without further fields. m.id is a JSON string,
 		// so an empty id consists of two quotes.
-		plain := m.role == roleUser && m.kind == contentText && len(m.text) > 0 && len(m.id) > len(`""`) && m.encrypted == "" && m.subagent == ""
-		if size += m.size(); !plain || i == maxTakenTexts || size > maxTakenTextBytes {
+		plain := m.Role == chat.RoleUser && m.Kind == chat.ContentText && len(m.Text) > 0 && len(m.ID) > len(`""`) && m.Encrypted == "" && m.Subagent == ""
+		if size += m.Size(); !plain || i == maxTakenTexts || size > maxTakenTextBytes {
 			return nil
 		}
-		start := jsonbytes.AppendField([]byte(`{"type":"TEXT_MESSAGE_START"`), "messageId", m.id)
-		start = jsonbytes.AppendField(jsonbytes.AppendField(start, "role", `"user"`), "name", m.name)
-		start = jsonbytes.AppendField(start, "metadata", string(scan.Field(m.appendJSON(nil), "metadata")))
-		content := jsonbytes.AppendField(jsonbytes.AppendField([]byte(`{"type":"TEXT_MESSAGE_CONTENT"`), "messageId", m.id), "delta", jsonbytes.WithQuotes(m.text))
-		end := jsonbytes.AppendField([]byte(`{"type":"TEXT_MESSAGE_END"`), "messageId", m.id)
+		start := jsonbytes.AppendField([]byte(`{"type":"TEXT_MESSAGE_START"`), "messageId", m.ID)
+		start = jsonbytes.AppendField(jsonbytes.AppendField(start, "role", `"user"`), "name", m.Name)
+		start = jsonbytes.AppendField(start, "metadata", string(scan.Field(m.AppendJSON(nil), "metadata")))
+		content := jsonbytes.AppendField(jsonbytes.AppendField([]byte(`{"type":"TEXT_MESSAGE_CONTENT"`), "messageId", m.ID), "delta", jsonbytes.WithQuotes(m.Text))
+		end := jsonbytes.AppendField([]byte(`{"type":"TEXT_MESSAGE_END"`), "messageId", m.ID)
 		events = append(events, append(start, '}'), append(content, '}'), append(end, '}'))
 	}
 	// A flaw is a field that an AG-UI client would reject.

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/runlog/runlog/projection/internal/chat"
 	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
@@ -24,7 +25,7 @@ type conversation struct {
 // message. There, as in the client, a MESSAGES_SNAPSHOT puts one message at each position where its id was. A later change
 // then shows at all these positions.
 type entry struct {
-	msg        *message
+	msg        *chat.Message
 	prev, next *entry
 	sequence   *resultSequence // for a tool message or activity: the uninterrupted sequence of such messages to which it belongs
 }
@@ -33,7 +34,7 @@ type entry struct {
 // which can be nil.
 func (e *entry) beforeEdit() *entry {
 	if e != nil {
-		e.msg.hash = 0
+		e.msg.Hash = 0
 	}
 	return e
 }
@@ -44,7 +45,7 @@ type resultSequence struct{ last *entry }
 // callRef is a call and the message that owns it.
 type callRef struct {
 	owner *entry
-	call  *call
+	call  *chat.ToolCall
 }
 
 func (c *conversation) reset() {
@@ -57,7 +58,7 @@ func (c *conversation) reset() {
 // The events have got unique ids from [uniqueIDs] already. But that sees only events, not this list, so it can give out an id
 // that a message here has. This can happen if a snapshot removes the text m1, and m1 later comes back as reasoning. The suffix is
 // added only in the transcript. The tool history and live events keep the id, so a connected client has two messages with it.
-func (c *conversation) resolveID(id string, same func(*message) bool) (string, *entry) {
+func (c *conversation) resolveID(id string, same func(*chat.Message) bool) (string, *entry) {
 	if id == "" {
 		return "", nil
 	}
@@ -72,7 +73,7 @@ func (c *conversation) resolveID(id string, same func(*message) bool) (string, *
 
 // freeID returns the id for a new message; see [conversation.resolveID].
 func (c *conversation) freeID(id string) string {
-	id, _ = c.resolveID(id, func(*message) bool { return false })
+	id, _ = c.resolveID(id, func(*chat.Message) bool { return false })
 	return id
 }
 
@@ -82,15 +83,15 @@ func (c *conversation) renameDuplicates() {
 		return
 	}
 	for e := c.head; e != nil; e = e.next {
-		if m := e.msg; m.id != "" && c.byID[jsonbytes.KeyOf(m.id)].msg != m {
-			e.beforeEdit().msg.id = c.freeID(m.id)
-			c.byID[jsonbytes.KeyOf(m.id)] = e
+		if m := e.msg; m.ID != "" && c.byID[jsonbytes.KeyOf(m.ID)].msg != m {
+			e.beforeEdit().msg.ID = c.freeID(m.ID)
+			c.byID[jsonbytes.KeyOf(m.ID)] = e
 		}
 	}
 }
 
 // push appends m.
-func (c *conversation) push(m *message) *entry {
+func (c *conversation) push(m *chat.Message) *entry {
 	prev := c.tail
 	e := &entry{msg: m, prev: prev}
 	if prev == nil {
@@ -100,7 +101,7 @@ func (c *conversation) push(m *message) *entry {
 	}
 	c.tail = e
 	c.len++
-	if m.isResultOrActivity() {
+	if m.IsResultOrActivity() {
 		if prev != nil && prev.sequence != nil {
 			e.sequence = prev.sequence
 		} else {
@@ -108,7 +109,7 @@ func (c *conversation) push(m *message) *entry {
 		}
 		e.sequence.last = e
 	}
-	if key := jsonbytes.KeyOf(m.id); c.byID[key] == nil {
+	if key := jsonbytes.KeyOf(m.ID); c.byID[key] == nil {
 		c.byID[key] = e
 	} else {
 		c.hasDuplicates = true
@@ -118,8 +119,8 @@ func (c *conversation) push(m *message) *entry {
 }
 
 func (c *conversation) indexCalls(e *entry) {
-	for _, cl := range e.msg.calls {
-		key := jsonbytes.KeyOf(cl.id)
+	for _, cl := range e.msg.Calls {
+		key := jsonbytes.KeyOf(cl.ID)
 		if _, ok := c.calls[key]; !ok {
 			c.calls[key] = callRef{e, cl}
 		} else {
@@ -130,7 +131,7 @@ func (c *conversation) indexCalls(e *entry) {
 
 // insertResult inserts a tool message after the call's owner and after the tool messages and activities that follow the
 // owner.
-func (c *conversation) insertResult(owner *entry, m *message) {
+func (c *conversation) insertResult(owner *entry, m *chat.Message) {
 	after := owner
 	if owner.next != nil && owner.next.sequence != nil {
 		after = owner.next.sequence.last
@@ -146,7 +147,7 @@ func (c *conversation) insertResult(owner *entry, m *message) {
 	e.sequence.last = e
 	after.next, e.next.prev = e, e
 	c.len++
-	key := jsonbytes.KeyOf(m.id)
+	key := jsonbytes.KeyOf(m.ID)
 	other := c.byID[key]
 	c.hasDuplicates = c.hasDuplicates || other != nil
 	if other == nil || e.before(other) {
@@ -165,10 +166,10 @@ func (e *entry) before(o *entry) bool {
 }
 
 // addCall appends a new call to e's message.
-func (c *conversation) addCall(e *entry, cl *call) {
-	e.msg.hasCalls = true
-	e.msg.calls = append(e.msg.calls, cl)
-	c.calls[jsonbytes.KeyOf(cl.id)] = callRef{e, cl}
+func (c *conversation) addCall(e *entry, cl *chat.ToolCall) {
+	e.msg.HasCalls = true
+	e.msg.Calls = append(e.msg.Calls, cl)
+	c.calls[jsonbytes.KeyOf(cl.ID)] = callRef{e, cl}
 }
 
 // remove removes e's message, which must be neither a result nor an activity, and must have no calls. It returns the
@@ -177,7 +178,7 @@ func (c *conversation) remove(e *entry) (bytes int) {
 	// The code below only unlinks an entry from its predecessor. Build the whole list again if there is no predecessor, if
 	// another message can have the id, or if the entry separates two result sequences.
 	if c.hasDuplicates || e.prev == nil || e.prev.sequence != nil && e.next != nil && e.next.sequence != nil {
-		return c.removeAll(func(m *message) bool { return m == e.msg }) // the indexes change, or two result sequences become one
+		return c.removeAll(func(m *chat.Message) bool { return m == e.msg }) // the indexes change, or two result sequences become one
 	}
 	e.prev.next = e.next
 	if e.next != nil {
@@ -186,17 +187,17 @@ func (c *conversation) remove(e *entry) (bytes int) {
 		c.tail = e.prev
 	}
 	c.len--
-	delete(c.byID, jsonbytes.KeyOf(e.msg.id))
-	return e.msg.size()
+	delete(c.byID, jsonbytes.KeyOf(e.msg.ID))
+	return e.msg.Size()
 }
 
 // removeCall removes a call from its message. If the call has results, it removes them too, and returns their size.
 func (c *conversation) removeCall(ref callRef) (bytes int) {
-	m, key := ref.owner.msg, jsonbytes.KeyOf(ref.call.id)
-	m.calls = deleteLast(m.calls, ref.call)
-	m.hasCalls = len(m.calls) > 0
+	m, key := ref.owner.msg, jsonbytes.KeyOf(ref.call.ID)
+	m.Calls = deleteLast(m.Calls, ref.call)
+	m.HasCalls = len(m.Calls) > 0
 	delete(c.calls, key)
-	isResult := func(m *message) bool { return m.role == roleTool && jsonbytes.KeyOf(m.toolCallID) == key }
+	isResult := func(m *chat.Message) bool { return m.Role == chat.RoleTool && jsonbytes.KeyOf(m.ToolCallID) == key }
 	for e := ref.owner; e != nil; e = e.next {
 		if isResult(e.msg) {
 			return c.removeAll(isResult)
@@ -209,19 +210,19 @@ func (c *conversation) removeCall(ref callRef) (bytes int) {
 }
 
 // removeAll removes the messages that match, and returns their size. It builds the array and its indexes again.
-func (c *conversation) removeAll(match func(*message) bool) (bytes int) {
-	c.rebuild(slices.DeleteFunc(c.list(), func(m *message) bool {
+func (c *conversation) removeAll(match func(*chat.Message) bool) (bytes int) {
+	c.rebuild(slices.DeleteFunc(c.list(), func(m *chat.Message) bool {
 		if !match(m) {
 			return false
 		}
-		bytes += m.size()
+		bytes += m.Size()
 		return true
 	}))
 	return bytes
 }
 
 // rebuild replaces the array.
-func (c *conversation) rebuild(msgs []*message) {
+func (c *conversation) rebuild(msgs []*chat.Message) {
 	c.reset()
 	for _, m := range msgs {
 		c.push(m)
@@ -229,20 +230,17 @@ func (c *conversation) rebuild(msgs []*message) {
 }
 
 // replace makes m the message of e.
-func (c *conversation) replace(e *entry, m *message) {
+func (c *conversation) replace(e *entry, m *chat.Message) {
 	old := e.msg
 	e.msg = m
 	// The result sequences change, or the index has calls that are gone.
-	if old.isResultOrActivity() != m.isResultOrActivity() || len(old.calls) > 0 {
+	if old.IsResultOrActivity() != m.IsResultOrActivity() || len(old.Calls) > 0 {
 		c.rebuild(c.list())
 	}
 }
 
-// isResultOrActivity reports whether m can stand between a call and its result. Activities can, because they are not sent to models.
-func (m *message) isResultOrActivity() bool { return m.role == roleTool || m.role == roleActivity }
-
-func (c *conversation) list() []*message {
-	msgs := make([]*message, 0, c.len)
+func (c *conversation) list() []*chat.Message {
+	msgs := make([]*chat.Message, 0, c.len)
 	for e := c.head; e != nil; e = e.next {
 		msgs = append(msgs, e.msg)
 	}
@@ -250,8 +248,8 @@ func (c *conversation) list() []*message {
 }
 
 // entryOf returns the first entry with a message of the array.
-func (c *conversation) entryOf(m *message) *entry {
-	e := c.byID[jsonbytes.KeyOf(m.id)]
+func (c *conversation) entryOf(m *chat.Message) *entry {
+	e := c.byID[jsonbytes.KeyOf(m.ID)]
 	for e.msg != m {
 		e = e.next
 	}

@@ -5,6 +5,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/projection/internal/chat"
 	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
@@ -16,7 +17,7 @@ import (
 func AppendNewest(dst []byte, transcript Fold, n int) ([]byte, int) {
 	all := transcript.(*transcriptFold).visibleMessages()
 	omitted := max(0, len(all)-n)
-	return appendMessages(dst, all[omitted:]), omitted
+	return chat.AppendMessages(dst, all[omitted:]), omitted
 }
 
 // RunsOfNewest returns, for each message of [AppendNewest], the run that has brought it. An id is empty if that is not known.
@@ -29,7 +30,7 @@ func RunsOfNewest(branch *ThreadFold, n int) []event.RunID {
 	t := branch.Folds[0].(*transcriptFold)
 	all, runs := t.visibleMessages(), []event.RunID{}
 	for _, m := range all[max(0, len(all)-n):] {
-		runs = append(runs, byNumber[t.ids.runOf(jsonbytes.KeyOf(m.id))])
+		runs = append(runs, byNumber[t.ids.runOf(jsonbytes.KeyOf(m.ID))])
 	}
 	return runs
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/runlog/runlog/projection/internal/chat"
 	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
@@ -12,33 +13,33 @@ import (
 
 // recordRemovals notes which messages of earlier runs a snapshot has removed. before has the messages before that snapshot. A
 // message still exists if it has only got another id.
-func recordRemovals(removedBy *map[string]uint64, before []*message, conv *conversation, ids *uniqueIDs) {
-	var gone []*message
-	kept := make(map[*message]bool, len(before))
+func recordRemovals(removedBy *map[string]uint64, before []*chat.Message, conv *conversation, ids *uniqueIDs) {
+	var gone []*chat.Message
+	kept := make(map[*chat.Message]bool, len(before))
 	for _, m := range before {
-		if e := conv.byID[jsonbytes.KeyOf(m.id)]; e != nil {
+		if e := conv.byID[jsonbytes.KeyOf(m.ID)]; e != nil {
 			kept[e.msg] = true
 		} else {
 			gone = append(gone, m)
 		}
 	}
-	isFromEarlierRun := func(m *message) bool { return ids.runOf(jsonbytes.KeyOf(m.id)) < ids.run }
+	isFromEarlierRun := func(m *chat.Message) bool { return ids.runOf(jsonbytes.KeyOf(m.ID)) < ids.run }
 	if !slices.ContainsFunc(gone, isFromEarlierRun) {
 		return
 	}
 	added := make(map[messagePart]int)
 	for e := conv.head; e != nil; e = e.next {
 		if !kept[e.msg] {
-			for _, part := range e.msg.parts() {
+			for _, part := range partsOf(e.msg) {
 				added[part]++
 			}
 		}
 	}
 	// Equal parts are matched from the end, because a summary keeps the newest messages.
 	for _, m := range slices.Backward(gone) {
-		for _, part := range m.parts() {
+		for _, part := range partsOf(m) {
 			if added[part]--; added[part] < 0 && isFromEarlierRun(m) {
-				put(removedBy, jsonbytes.KeyOf(m.id), ids.run)
+				put(removedBy, jsonbytes.KeyOf(m.ID), ids.run)
 			}
 		}
 	}

@@ -3,13 +3,14 @@ package projection
 import (
 	"slices"
 
+	"github.com/runlog/runlog/projection/internal/chat"
 	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
 // moveResultsToCalls puts each tool result directly after the message with its call. For example, [call, user, result] becomes
 // [call, result, user]. Model providers reject a history in which another message is between the two. The AG-UI client does the
 // same after a MESSAGES_SNAPSHOT. If a call already has its result in the right position, that result stays there.
-func moveResultsToCalls(msgs []*message) []*message {
+func moveResultsToCalls(msgs []*chat.Message) []*chat.Message {
 	moves := strayResults(msgs)
 	if len(moves) == 0 {
 		return msgs
@@ -21,13 +22,13 @@ func moveResultsToCalls(msgs []*message) []*message {
 			moved[i] = true
 		}
 	}
-	out := make([]*message, 0, len(msgs))
+	out := make([]*chat.Message, 0, len(msgs))
 	var pending []int // the results that belong after the current message
 	// insertPending puts these results at the end of out, but before any reasoning there. Reasoning belongs to the next message.
 	insertPending := func() {
 		at := len(out)
-		for i := at - 1; i >= 0 && (out[i].role == roleActivity || out[i].role == roleReasoning); i-- {
-			if out[i].role == roleReasoning {
+		for i := at - 1; i >= 0 && (out[i].Role == chat.RoleActivity || out[i].Role == chat.RoleReasoning); i-- {
+			if out[i].Role == chat.RoleReasoning {
 				at = i // it belongs to the messages after it
 			}
 		}
@@ -40,7 +41,7 @@ func moveResultsToCalls(msgs []*message) []*message {
 		if moved[i] {
 			continue
 		}
-		if m.separatesResult() {
+		if separatesResult(m) {
 			insertPending()
 			pending = moves[i]
 		}
@@ -51,19 +52,19 @@ func moveResultsToCalls(msgs []*message) []*message {
 }
 
 // separatesResult reports whether m would separate a call from its result if it stood between them.
-func (m *message) separatesResult() bool {
-	return m.role != roleTool && m.role != roleActivity && m.role != roleReasoning
+func separatesResult(m *chat.Message) bool {
+	return m.Role != chat.RoleTool && m.Role != chat.RoleActivity && m.Role != chat.RoleReasoning
 }
 
 // strayResults finds the results to move. It returns their indexes in msgs, by the index of the message that made their call.
-func strayResults(msgs []*message) map[int][]int {
+func strayResults(msgs []*chat.Message) map[int][]int {
 	finder := strayFinder{callPositions: map[string]int{}, hasResult: map[string]bool{}, stray: map[string]int{}, preceding: -1}
 	for i, m := range msgs {
 		switch {
-		case m.separatesResult():
+		case separatesResult(m):
 			finder.addSeparator(m, i)
-		case m.role == roleTool && m.toolCallID != "":
-			finder.addResult(jsonbytes.KeyOf(m.toolCallID), i)
+		case m.Role == chat.RoleTool && m.ToolCallID != "":
+			finder.addResult(jsonbytes.KeyOf(m.ToolCallID), i)
 		}
 	}
 	moves := make(map[int][]int)
@@ -83,11 +84,11 @@ type strayFinder struct {
 	preceding     int             // the index of the last message that separates results
 }
 
-func (s *strayFinder) addSeparator(m *message, index int) {
+func (s *strayFinder) addSeparator(m *chat.Message, index int) {
 	s.preceding = index
-	for _, c := range m.calls {
-		if c.id != "" {
-			s.callPositions[jsonbytes.KeyOf(c.id)] = index
+	for _, c := range m.Calls {
+		if c.ID != "" {
+			s.callPositions[jsonbytes.KeyOf(c.ID)] = index
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/scan"
+	"github.com/runlog/runlog/projection/internal/chat"
 	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
@@ -55,8 +56,8 @@ func (n *uniqueIDs) lastRemainingCall(id string) string {
 func (t *transcriptFold) withdrawLeftover(f *eventFields) {
 	t.ids.withdrawLeftoverCalls(f, t.withdrawCall)
 	for id := range f.leftover("messages") {
-		uniqueID := t.ids.message(id, roleAssistant)
-		if e := t.conv.byID[uniqueID]; e != nil && (e.msg.role == roleAssistant || e.msg.role == roleReasoning) {
+		uniqueID := t.ids.message(id, chat.RoleAssistant)
+		if e := t.conv.byID[uniqueID]; e != nil && (e.msg.Role == chat.RoleAssistant || e.msg.Role == chat.RoleReasoning) {
 			t.withdrawText(uniqueID)
 		}
 	}

@@ -3,6 +3,7 @@ package projection
 import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/scan"
+	"github.com/runlog/runlog/projection/internal/chat"
 	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
@@ -15,12 +16,12 @@ import (
 // messagesSnapshot replaces the messages with those of a MESSAGES_SNAPSHOT. Some messages stay although the snapshot lacks them:
 // see [omissions.keeps].
 func (t *transcriptFold) messagesSnapshot(f *eventFields) {
-	snapshot, ok := parseMessages(f.get(fMessages))
+	snapshot, ok := chat.ParseMessages(f.get(fMessages))
 	if !ok {
 		return
 	}
 	snapshot = nameMessages(snapshot, inSnapshot, &t.conv, &t.ids)
-	var msgs []*message
+	var msgs []*chat.Message
 	// Now the snapshot decides the order. Up to level 15, existing messages kept their order, and new ones followed. The steps of
 	// older runs depend on that rule, so level15 selects it: see [KindLevel15Transcript].
 	if omitted := omissionsOf(snapshot, f.get(fMetadata)); t.ids.level15 {
@@ -34,15 +35,15 @@ func (t *transcriptFold) messagesSnapshot(f *eventFields) {
 	recordRemovals(&t.removedBy, before, &t.conv, &t.ids)
 	t.bytes, t.hasSnapshot = 0, true
 	for _, m := range msgs {
-		t.bytes += m.size()
+		t.bytes += m.Size()
 	}
 }
 
 // inheritUntrusted gives m the mark [event.UntrustedKey] if the message that it replaces has it. The mark keeps a system message from
 // a frontend from becoming an instruction to a model. Many hosts repeat their input without its metadata, which would remove it.
-func (m *message) inheritUntrusted(replaced *message) {
-	if replaced.untrusted() && m.role == replaced.role {
-		m.meta.merge([]byte(`{"` + event.UntrustedKey + `":true}`))
+func inheritUntrusted(m *chat.Message, replaced *chat.Message) {
+	if replaced.Untrusted() && m.Role == replaced.Role {
+		m.Meta.Merge([]byte(`{"` + event.UntrustedKey + `":true}`))
 	}
 }
 
@@ -54,12 +55,12 @@ type omissions struct {
 	owned               map[string]bool // by key of the activity type
 }
 
-func omissionsOf(snapshot []*message, meta []byte) *omissions {
+func omissionsOf(snapshot []*chat.Message, meta []byte) *omissions {
 	omitted := new(omissions)
 	for _, m := range snapshot {
-		if !m.isFromEnvelope() {
-			omitted.activity = omitted.activity || m.role == roleActivity
-			omitted.reasoning = omitted.reasoning || m.role == roleReasoning
+		if !m.IsFromEnvelope() {
+			omitted.activity = omitted.activity || m.Role == chat.RoleActivity
+			omitted.reasoning = omitted.reasoning || m.Role == chat.RoleReasoning
 		}
 	}
 	omitted.owned, omitted.ownsAll, omitted.declared = activityAuthority(meta)
@@ -68,13 +69,13 @@ func omissionsOf(snapshot []*message, meta []byte) *omissions {
 
 // keeps reports whether an existing message stays although the snapshot does not name it. If a host sends no activities
 // (or no reasoning) in its snapshots, it does not know them, so they stay.
-func (o *omissions) keeps(m *message) bool {
-	switch m.role {
-	case roleReasoning:
+func (o *omissions) keeps(m *chat.Message) bool {
+	switch m.Role {
+	case chat.RoleReasoning:
 		return !o.reasoning
-	case roleActivity:
+	case chat.RoleActivity:
 		if o.declared {
-			return !o.ownsAll && !o.owned[jsonbytes.KeyOf(m.activityType)]
+			return !o.ownsAll && !o.owned[jsonbytes.KeyOf(m.ActivityType)]
 		}
 		return !o.activity
 	}
@@ -123,9 +124,9 @@ func (t *transcriptFold) runStarted(f *eventFields) {
 // appendInput appends the messages of an input that are not in the conversation yet. It ignores envelopes, because they repeat
 // what the log contains.
 func (t *transcriptFold) appendInput(raw []byte) {
-	msgs, _ := parseMessages(raw)
+	msgs, _ := chat.ParseMessages(raw)
 	for _, m := range nameMessages(msgs, inInput, &t.conv, &t.ids) {
-		if t.conv.byID[jsonbytes.KeyOf(m.id)] == nil && !m.isFromEnvelope() && !t.wasWithdrawn(m) {
+		if t.conv.byID[jsonbytes.KeyOf(m.ID)] == nil && !m.IsFromEnvelope() && !t.wasWithdrawn(m) {
 			t.push(m)
 		}
 	}

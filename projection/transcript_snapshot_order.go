@@ -5,6 +5,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
+	"github.com/runlog/runlog/projection/internal/chat"
 	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
@@ -20,11 +21,11 @@ import (
 
 // inSnapshotOrder returns the conversation after a snapshot. omitted decides which unlisted messages stay. ids knows from which run
 // each message comes.
-func (c *conversation) inSnapshotOrder(snapshot []*message, omitted *omissions, ids *uniqueIDs) []*message {
+func (c *conversation) inSnapshotOrder(snapshot []*chat.Message, omitted *omissions, ids *uniqueIDs) []*chat.Message {
 	listed, positions := c.listedMessages(snapshot)
 	existing := c.list()
-	stays := func(m *message) bool {
-		_, isListed := positions[jsonbytes.KeyOf(m.id)]
+	stays := func(m *chat.Message) bool {
+		_, isListed := positions[jsonbytes.KeyOf(m.ID)]
 		return !isListed && omitted.keeps(m)
 	}
 	if !slices.ContainsFunc(existing, stays) {
@@ -36,21 +37,21 @@ func (c *conversation) inSnapshotOrder(snapshot []*message, omitted *omissions, 
 }
 
 // listedMessages returns the messages that a snapshot puts into the conversation, and their positions by id.
-func (c *conversation) listedMessages(snapshot []*message) (listed []*message, positions map[string]int) {
+func (c *conversation) listedMessages(snapshot []*chat.Message) (listed []*chat.Message, positions map[string]int) {
 	positions = make(map[string]int, len(snapshot))
 	for _, m := range snapshot {
-		key := jsonbytes.KeyOf(m.id)
+		key := jsonbytes.KeyOf(m.ID)
 		_, repeated := positions[key]
 		switch e := c.byID[key]; {
 		// An envelope is the shortened transcript that a new run gets. Its copy of a message adds nothing if the original is gone, or
 		// is listed already.
-		case m.isFromEnvelope() && (e == nil || repeated):
+		case m.IsFromEnvelope() && (e == nil || repeated):
 			continue
-		case m.isFromEnvelope(): // it stands for the message that it repeats
+		case m.IsFromEnvelope(): // it stands for the message that it repeats
 			m = e.msg
 		case e != nil:
 			// A message from a frontend stays marked as untrusted, even if its copy in the snapshot lacks the mark.
-			m.inheritUntrusted(e.msg)
+			inheritUntrusted(m, e.msg)
 		}
 		positions[key] = len(listed)
 		listed = append(listed, m)
@@ -61,27 +62,27 @@ func (c *conversation) listedMessages(snapshot []*message) (listed []*message, p
 // snapshotMerge puts the unlisted messages that stay between the messages of a snapshot.
 type snapshotMerge struct {
 	ids    *uniqueIDs
-	listed []*message          // the messages of the snapshot
-	stays  func(*message) bool // whether an existing message stays although it is not listed
+	listed []*chat.Message          // the messages of the snapshot
+	stays  func(*chat.Message) bool // whether an existing message stays although it is not listed
 
-	positions        map[*message]int // for each existing message that the snapshot has: its index in listed
-	afterUserMessage []int            // see [snapshotMerge.findUserMessages]
+	positions        map[*chat.Message]int // for each existing message that the snapshot has: its index in listed
+	afterUserMessage []int                 // see [snapshotMerge.findUserMessages]
 }
 
 // match finds the existing messages in the snapshot: by their ids, or else by their content. Some servers create new ids for
 // each snapshot. Equal messages are matched from the end, because the log can lack the beginning of the conversation.
-func (s *snapshotMerge) match(existing []*message, byID map[string]int) {
-	s.positions = make(map[*message]int, len(existing))
+func (s *snapshotMerge) match(existing []*chat.Message, byID map[string]int) {
+	s.positions = make(map[*chat.Message]int, len(existing))
 	isOld := make([]bool, len(s.listed))
 	for _, m := range existing {
-		if at, ok := byID[jsonbytes.KeyOf(m.id)]; ok {
+		if at, ok := byID[jsonbytes.KeyOf(m.ID)]; ok {
 			s.positions[m], isOld[at] = at, true
 		}
 	}
 	byContent := make(map[contentKey][]int)
 	for at, m := range s.listed {
 		if !isOld[at] {
-			key := m.contentKey()
+			key := contentKeyOf(m)
 			byContent[key] = append(byContent[key], at)
 		}
 	}
@@ -89,7 +90,7 @@ func (s *snapshotMerge) match(existing []*message, byID map[string]int) {
 		if _, found := s.positions[m]; found || s.stays(m) {
 			continue
 		}
-		key := m.contentKey()
+		key := contentKeyOf(m)
 		if equal := byContent[key]; len(equal) > 0 {
 			at := equal[len(equal)-1]
 			s.positions[m], isOld[at], byContent[key] = at, true, equal[:len(equal)-1]
@@ -107,7 +108,7 @@ func (s *snapshotMerge) findUserMessages(isOld []bool) {
 	for at, m := range slices.Backward(s.listed) {
 		s.afterUserMessage[at] = at
 		userFollows := s.afterUserMessage[at+1] > at+1
-		if !isOld[at] && (m.role == roleUser || userFollows) {
+		if !isOld[at] && (m.Role == chat.RoleUser || userFollows) {
 			s.afterUserMessage[at] = s.afterUserMessage[at+1]
 		}
 	}
@@ -115,11 +116,11 @@ func (s *snapshotMerge) findUserMessages(isOld []bool) {
 
 // insertUnlisted returns the listed messages together with the unlisted ones that stay. Each of these keeps its position relative
 // to its neighbours in the existing conversation.
-func (s *snapshotMerge) insertUnlisted(existing []*message) []*message {
-	before := make([][]*message, len(s.listed)+1) // the unlisted messages before each position
-	var previous *message                         // the last message so far that the snapshot has
-	var unlisted []*message                       // those that wait for their next neighbour
-	insertBefore := func(next *message) {
+func (s *snapshotMerge) insertUnlisted(existing []*chat.Message) []*chat.Message {
+	before := make([][]*chat.Message, len(s.listed)+1) // the unlisted messages before each position
+	var previous *chat.Message                         // the last message so far that the snapshot has
+	var unlisted []*chat.Message                       // those that wait for their next neighbour
+	insertBefore := func(next *chat.Message) {
 		for _, m := range unlisted {
 			at := s.positionBetween(previous, m, next)
 			before[at] = append(before[at], m)
@@ -138,7 +139,7 @@ func (s *snapshotMerge) insertUnlisted(existing []*message) []*message {
 	}
 	insertBefore(nil)
 
-	all := make([]*message, 0, len(s.listed)+len(existing))
+	all := make([]*chat.Message, 0, len(s.listed)+len(existing))
 	for at, m := range s.listed {
 		all = append(append(all, before[at]...), m)
 	}
@@ -146,7 +147,7 @@ func (s *snapshotMerge) insertUnlisted(existing []*message) []*message {
 }
 
 // positionBetween returns the position in the snapshot before which m belongs. Both neighbours can be nil.
-func (s *snapshotMerge) positionBetween(previous, m, next *message) int {
+func (s *snapshotMerge) positionBetween(previous, m, next *chat.Message) int {
 	// m stays directly before its next neighbour, if the snapshot has that one and it is not from a later run.
 	if at, found := s.positions[next]; found && s.runOf(next) <= s.runOf(m) {
 		return at
@@ -165,21 +166,21 @@ func (s *snapshotMerge) positionBetween(previous, m, next *message) int {
 }
 
 // runOf returns the number of the run that has brought a message. Later runs have higher numbers. s.ids.run is the current one.
-func (s *snapshotMerge) runOf(m *message) uint64 { return s.ids.runOf(jsonbytes.KeyOf(m.id)) }
+func (s *snapshotMerge) runOf(m *chat.Message) uint64 { return s.ids.runOf(jsonbytes.KeyOf(m.ID)) }
 
 // contentKey is the same for a message and its copy with a new id.
 type contentKey struct {
-	role role
+	role chat.Role
 	call string // the first call of the message, or the call of a result
 	text uint64 // a hash, only for a message without a call
 }
 
-func (m *message) contentKey() contentKey {
+func contentKeyOf(m *chat.Message) contentKey {
 	switch {
-	case len(m.calls) > 0:
-		return contentKey{role: m.role, call: jsonbytes.KeyOf(m.calls[0].id)}
-	case m.role == roleTool:
-		return contentKey{role: m.role, call: jsonbytes.KeyOf(m.toolCallID)}
+	case len(m.Calls) > 0:
+		return contentKey{role: m.Role, call: jsonbytes.KeyOf(m.Calls[0].ID)}
+	case m.Role == chat.RoleTool:
+		return contentKey{role: m.Role, call: jsonbytes.KeyOf(m.ToolCallID)}
 	}
-	return contentKey{role: m.role, text: xxhash.Sum64String(m.plainText())}
+	return contentKey{role: m.Role, text: xxhash.Sum64String(m.PlainText())}
 }

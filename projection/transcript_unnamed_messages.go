@@ -4,26 +4,29 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/runlog/runlog/projection/internal/chat"
 	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
 // The messages of an input or a snapshot can lack ids, as in an old chat with only "role" and "content". Such a message is
 // "unnamed". This file gives it an id, and decides by its content whether the conversation has it already.
 
-func (m *message) isUnnamed() bool { return len(m.id) <= len(`""`) && !m.isFromEnvelope() }
+func isUnnamed(m *chat.Message) bool { return len(m.ID) <= len(`""`) && !m.IsFromEnvelope() }
 
-func (m *message) isInstruction() bool { return m.role == roleSystem || m.role == roleDeveloper }
+func isInstruction(m *chat.Message) bool {
+	return m.Role == chat.RoleSystem || m.Role == chat.RoleDeveloper
+}
 
 // nameMessages gives an id to each unnamed message of a list. From an input, it removes those that are not new.
-func nameMessages(list []*message, snapshot bool, conv *conversation, ids *uniqueIDs) []*message {
-	if ids.level15 || !slices.ContainsFunc(list, (*message).isUnnamed) {
+func nameMessages(list []*chat.Message, snapshot bool, conv *conversation, ids *uniqueIDs) []*chat.Message {
+	if ids.level15 || !slices.ContainsFunc(list, isUnnamed) {
 		return list
 	}
 	instructions, hasResult := conv.instructionsAndResults()
 	repeated := repeatedMessages(list, conv, ids)
-	var named []*message
+	var named []*chat.Message
 	for i, m := range list {
-		if !m.isUnnamed() {
+		if !isUnnamed(m) {
 			named = append(named, m)
 			continue
 		}
@@ -31,17 +34,17 @@ func nameMessages(list []*message, snapshot bool, conv *conversation, ids *uniqu
 		id := nextListedID(ids)
 		isNew := i >= repeated && !hasOnlyWithdrawnParts(m, ids)
 		switch {
-		case m.toolCallID != "":
-			isNew = !hasResult[jsonbytes.KeyOf(m.toolCallID)]
-		case m.isInstruction():
-			equal := instructions[m.textPart()]
-			if equal != nil && equal.untrusted() {
-				m.inheritUntrusted(equal)
+		case m.ToolCallID != "":
+			isNew = !hasResult[jsonbytes.KeyOf(m.ToolCallID)]
+		case isInstruction(m):
+			equal := instructions[textPartOf(m)]
+			if equal != nil && equal.Untrusted() {
+				inheritUntrusted(m, equal)
 			}
 			isNew = (i >= repeated || equal == nil) && !hasOnlyWithdrawnParts(m, ids)
 		}
 		if snapshot || isNew {
-			m.id = jsonbytes.Quote(ids.addListedMessage(id, roleNone, snapshot))
+			m.ID = jsonbytes.Quote(ids.addListedMessage(id, chat.RoleNone, snapshot))
 			named = append(named, m)
 		}
 	}
@@ -50,13 +53,13 @@ func nameMessages(list []*message, snapshot bool, conv *conversation, ids *uniqu
 
 // instructionsAndResults returns the instructions by their texts, and the calls that have a result. Of equal instructions, it
 // prefers an untrusted one.
-func (c *conversation) instructionsAndResults() (instructions map[messagePart]*message, hasResult map[string]bool) {
+func (c *conversation) instructionsAndResults() (instructions map[messagePart]*chat.Message, hasResult map[string]bool) {
 	for e := c.head; e != nil; e = e.next {
 		switch m := e.msg; {
-		case m.toolCallID != "":
-			put(&hasResult, jsonbytes.KeyOf(m.toolCallID), true)
-		case m.isInstruction() && (m.untrusted() || instructions[m.textPart()] == nil):
-			put(&instructions, m.textPart(), m)
+		case m.ToolCallID != "":
+			put(&hasResult, jsonbytes.KeyOf(m.ToolCallID), true)
+		case isInstruction(m) && (m.Untrusted() || instructions[textPartOf(m)] == nil):
+			put(&instructions, textPartOf(m), m)
 		}
 	}
 	return instructions, hasResult
@@ -64,8 +67,8 @@ func (c *conversation) instructionsAndResults() (instructions map[messagePart]*m
 
 // repeatedMessages returns how many messages at the beginning of a list can repeat the conversation. The list must begin with the
 // whole conversation, because a user can say the same again. Only its first instructions count without that.
-func repeatedMessages(list []*message, conv *conversation, ids *uniqueIDs) int {
-	instructions := slices.IndexFunc(list, func(m *message) bool { return !m.isInstruction() })
+func repeatedMessages(list []*chat.Message, conv *conversation, ids *uniqueIDs) int {
+	instructions := slices.IndexFunc(list, func(m *chat.Message) bool { return !isInstruction(m) })
 	if instructions < 0 {
 		return len(list)
 	}
@@ -91,11 +94,11 @@ func repeatedMessages(list []*message, conv *conversation, ids *uniqueIDs) int {
 
 // comparedParts leaves out results, because a client can add one to any earlier call, and instructions, because they can have the
 // time of each turn.
-func comparedParts(m *message) []messagePart {
-	if m.toolCallID != "" || m.isInstruction() {
+func comparedParts(m *chat.Message) []messagePart {
+	if m.ToolCallID != "" || isInstruction(m) {
 		return nil
 	}
-	return m.parts()
+	return partsOf(m)
 }
 
 // partCursor goes through the texts and calls of a conversation.
@@ -131,9 +134,9 @@ func (c *partCursor) skip(part messagePart) bool {
 }
 
 // recordWithdrawnText lets [isWithdrawnPart] recognise the text of a message without its id.
-func recordWithdrawnText(m *message, ids *uniqueIDs) {
-	if m.role != roleUser { // a user can send the same text again
-		ids.withdraw(messageIDs, m.textPart().key())
+func recordWithdrawnText(m *chat.Message, ids *uniqueIDs) {
+	if m.Role != chat.RoleUser { // a user can send the same text again
+		ids.withdraw(messageIDs, textPartOf(m).key())
 	}
 }
 
@@ -149,10 +152,10 @@ func isWithdrawnPart(part messagePart, ids *uniqueIDs) bool {
 	return ids.isWithdrawn(messageIDs, part.key())
 }
 
-func hasOnlyWithdrawnParts(m *message, ids *uniqueIDs) bool {
-	parts := m.parts()
-	if m.role == roleReasoning {
-		parts = []messagePart{m.textPart()}
+func hasOnlyWithdrawnParts(m *chat.Message, ids *uniqueIDs) bool {
+	parts := partsOf(m)
+	if m.Role == chat.RoleReasoning {
+		parts = []messagePart{textPartOf(m)}
 	}
 	return len(parts) > 0 && !slices.ContainsFunc(parts, func(part messagePart) bool { return !isWithdrawnPart(part, ids) })
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/projection/export"
+	"github.com/runlog/runlog/projection/internal/chat"
 	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
@@ -42,9 +43,9 @@ func openCallsIn(conv *conversation, ids *uniqueIDs) (calls []Call) {
 		}
 	}
 	for e := conv.tail; e != nil && (len(calls) < len(open) || conv.hasDuplicates); e = e.prev {
-		for _, c := range slices.Backward(e.msg.calls) {
-			if open[jsonbytes.KeyOf(c.id)] {
-				calls = append(calls, callWith(c.id, c.name, c.args))
+		for _, c := range slices.Backward(e.msg.Calls) {
+			if open[jsonbytes.KeyOf(c.ID)] {
+				calls = append(calls, callWith(c.ID, c.Name, c.Args))
 			}
 		}
 	}
@@ -66,11 +67,11 @@ func (p Packing) markWaitingCalls(transcript Fold, groups []messageGroup) []mess
 	}
 	for _, g := range groups {
 		for _, m := range g.messages {
-			if m.role != roleTool {
+			if m.Role != chat.RoleTool {
 				continue
 			}
-			if call := jsonbytes.KeyOf(m.toolCallID); outcomes.outcome(call) == event.CallWaiting && jsonbytes.KeyOf(m.id) == call+export.UnansweredSuffix {
-				m.setText(waitingResult)
+			if call := jsonbytes.KeyOf(m.ToolCallID); outcomes.outcome(call) == event.CallWaiting && jsonbytes.KeyOf(m.ID) == call+export.UnansweredSuffix {
+				m.SetText(waitingResult)
 			}
 		}
 	}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/scan"
+	"github.com/runlog/runlog/projection/internal/chat"
 	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
@@ -59,18 +60,18 @@ func (n *uniqueIDs) restoreCall(uniqueID string) bool {
 func (t *transcriptFold) withdrawText(key string) {
 	// beforeEdit clears the cached hash of the message. It returns the entry, or nil if there is none.
 	e := t.conv.byID[key].beforeEdit()
-	if e == nil || e.msg.isResultOrActivity() {
+	if e == nil || e.msg.IsResultOrActivity() {
 		return // a result or an activity is not text
 	}
 	m := e.msg
 	recordWithdrawnText(m, &t.ids)
-	if len(m.calls) == 0 {
+	if len(m.Calls) == 0 {
 		t.removeMessage(e)
 		return
 	}
-	t.bytes -= m.size()
-	m.kind, m.text, m.encrypted, m.meta = contentNone, nil, "", metadata{}
-	t.bytes += m.size()
+	t.bytes -= m.Size()
+	m.Kind, m.Text, m.Encrypted, m.Meta = chat.ContentNone, nil, "", chat.Metadata{}
+	t.bytes += m.Size()
 }
 
 // withdrawCall removes a call and its results. It also removes the call's message if nothing else is in it.
@@ -82,25 +83,25 @@ func (t *transcriptFold) withdrawCall(key string) {
 		return
 	}
 	m := ref.owner.beforeEdit().msg
-	t.bytes -= ref.call.size()
+	t.bytes -= ref.call.Size()
 	t.bytes -= t.conv.removeCall(ref)
 	// Remove the message if it has neither calls nor content. But it stays while its text is still being written: as an open span
 	// (after a START event), or as an open stream of CHUNK events.
-	text := spanKey{spanText, "", jsonbytes.KeyOf(m.id)}
-	if !m.hasCalls && m.kind == contentNone && t.spans.open[text] == nil && t.chunks.withSpan(text) == nil {
+	text := spanKey{spanText, "", jsonbytes.KeyOf(m.ID)}
+	if !m.HasCalls && m.Kind == chat.ContentNone && t.spans.open[text] == nil && t.chunks.withSpan(text) == nil {
 		t.removeMessage(t.conv.entryOf(m))
 	}
 }
 
 func (t *transcriptFold) removeMessage(e *entry) {
-	t.ids.withdraw(messageIDs, jsonbytes.KeyOf(e.msg.id))
+	t.ids.withdraw(messageIDs, jsonbytes.KeyOf(e.msg.ID))
 	t.bytes -= t.conv.remove(e)
 }
 
 // wasWithdrawn reports whether a message of a run's input was withdrawn, or is the result of a withdrawn call. A client that
 // followed the plain events still has such messages, and sends them back.
-func (t *transcriptFold) wasWithdrawn(m *message) bool {
-	return t.ids.isWithdrawn(messageIDs, jsonbytes.KeyOf(m.id)) || m.role == roleTool && t.ids.isWithdrawn(callIDs, jsonbytes.KeyOf(m.toolCallID))
+func (t *transcriptFold) wasWithdrawn(m *chat.Message) bool {
+	return t.ids.isWithdrawn(messageIDs, jsonbytes.KeyOf(m.ID)) || m.Role == chat.RoleTool && t.ids.isWithdrawn(callIDs, jsonbytes.KeyOf(m.ToolCallID))
 }
 
 // withdraw removes a call from the history.

@@ -1,6 +1,10 @@
 package projection
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/runlog/runlog/projection/internal/chat"
+)
 
 // This file truncates a conversation that is too long for a model's prompt, or for the input of a new run. It keeps or omits whole
 // groups: a [messageGroup] is one message, followed by the results of its tool calls. For example:
@@ -138,7 +142,7 @@ func prependCut(w envelopeWriter, group messageGroup, newer []messageGroup, room
 // sinceUserMessage returns the newest message of the user, and the groups after it.
 func sinceUserMessage(groups []messageGroup) []messageGroup {
 	for i, g := range slices.Backward(groups) {
-		if g.messages[0].role == roleUser {
+		if g.messages[0].Role == chat.RoleUser {
 			return groups[i:]
 		}
 	}
@@ -149,7 +153,7 @@ func sinceUserMessage(groups []messageGroup) []messageGroup {
 func newestID(groups []messageGroup) string {
 	for _, g := range slices.Backward(groups) {
 		if g.messageCount > 0 {
-			return g.messages[len(g.messages)-1].id
+			return g.messages[len(g.messages)-1].ID
 		}
 	}
 	return ""

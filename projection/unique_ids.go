@@ -7,6 +7,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
+	"github.com/runlog/runlog/projection/internal/chat"
 	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
@@ -77,20 +78,20 @@ type idKey struct {
 // messageUse is the message of the current run to which its producer's id refers. Text with that id is added to it.
 type messageUse struct {
 	uniqueID string
-	role     role
+	role     chat.Role
 	count    int  // how many messages of the run have the id
 	ofCall   bool // it was created for the call with the same id, and has nothing else
 }
 
 // continuesAs reports whether a START with a role continues the message. Without a role, it continues any text.
-func (m *messageUse) continuesAs(r role) bool {
-	return m.role == r || r == roleNone && m.role <= roleUser
+func (m *messageUse) continuesAs(r chat.Role) bool {
+	return m.role == r || r == chat.RoleNone && m.role <= chat.RoleUser
 }
 
 // useKey returns the key of a message in [uniqueIDs.messages]. Reasoning has its own keys, because some servers stream it beside a
 // text with the same id.
-func (n *uniqueIDs) useKey(id string, r role) string {
-	if r == roleReasoning && !n.level15 {
+func (n *uniqueIDs) useKey(id string, r chat.Role) string {
+	if r == chat.RoleReasoning && !n.level15 {
 		return jsonbytes.AbsentID + id
 	}
 	return id
@@ -253,7 +254,7 @@ func (n *uniqueIDs) latest(space idSpace, id string) string {
 }
 
 // addMessage returns the unique id of a new message. If the id refers to a message of the run already, it goes on doing so.
-func (n *uniqueIDs) addMessage(id string, r role) string {
+func (n *uniqueIDs) addMessage(id string, r chat.Role) string {
 	m := n.messages[n.useKey(id, r)]
 	if m != nil {
 		var uniqueID string
@@ -266,14 +267,14 @@ func (n *uniqueIDs) addMessage(id string, r role) string {
 	return m.uniqueID
 }
 
-// startText finds or adds the message to which a text belongs, and returns its unique id. r is roleNone if the event has no role.
-func (n *uniqueIDs) startText(id string, r role) string {
+// startText finds or adds the message to which a text belongs, and returns its unique id. r is chat.RoleNone if the event has no role.
+func (n *uniqueIDs) startText(id string, r chat.Role) string {
 	m := n.messages[n.useKey(id, r)]
 	if m == nil {
-		return n.addMessage(id, cmp.Or(r, roleAssistant))
+		return n.addMessage(id, cmp.Or(r, chat.RoleAssistant))
 	}
 	if !m.continuesAs(r) && !n.level15 {
-		m.uniqueID, m.role = n.addMessage(id, r), cmp.Or(r, roleAssistant)
+		m.uniqueID, m.role = n.addMessage(id, r), cmp.Or(r, chat.RoleAssistant)
 	}
 	m.ofCall = false
 	return m.uniqueID
@@ -282,14 +283,14 @@ func (n *uniqueIDs) startText(id string, r role) string {
 // parent finds or adds the message that a call names as its parent.
 func (n *uniqueIDs) parent(id string) *messageUse {
 	if n.messages[id] == nil {
-		n.addMessage(id, roleAssistant)
+		n.addMessage(id, chat.RoleAssistant)
 	}
 	n.messages[id].ofCall = false
 	return n.messages[id]
 }
 
 // message returns the unique id of the message to which an id refers. If both reasoning and another message have the id, r chooses.
-func (n *uniqueIDs) message(id string, r role) string {
+func (n *uniqueIDs) message(id string, r chat.Role) string {
 	if m := n.messages[n.useKey(id, r)]; m != nil {
 		return m.uniqueID
 	}
@@ -381,7 +382,7 @@ func removeAliases(aliases map[string]*callUse, c *callUse, firstRun uint64) {
 // AG-UI's client.
 func (n *uniqueIDs) owner(parent, id, uniqueCallID string) string {
 	if parent != "" {
-		if m := n.parent(parent); m.role == roleAssistant {
+		if m := n.parent(parent); m.role == chat.RoleAssistant {
 			return m.uniqueID
 		}
 	}
@@ -398,7 +399,7 @@ func (n *uniqueIDs) owner(parent, id, uniqueCallID string) string {
 		n.recordUse(messageIDs, id, uniqueID)
 	}
 	if n.messages[id] == nil {
-		put(&n.messages, id, &messageUse{uniqueID: uniqueID, role: roleAssistant, count: count, ofCall: true})
+		put(&n.messages, id, &messageUse{uniqueID: uniqueID, role: chat.RoleAssistant, count: count, ofCall: true})
 	}
 	return uniqueID
 }
@@ -419,7 +420,7 @@ func (n *uniqueIDs) result(id, uniqueCallID string) string {
 			return uses[i]
 		}
 	}
-	uniqueID := n.addMessage(id, roleTool)
+	uniqueID := n.addMessage(id, chat.RoleTool)
 	put(&n.results, hashID(messageIDs, uniqueID), callHash)
 	return uniqueID
 }

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+
+	"github.com/runlog/runlog/projection/internal/chat"
 )
 
 // A checkpoint stores the state of a fold, so that a reader need not process all events again. This file encodes and decodes the
@@ -123,7 +125,7 @@ func (d *decoder) uniqueIDs(n *uniqueIDs) {
 	}
 	for range d.count() {
 		id := d.Text()
-		put(&n.messages, id, &messageUse{uniqueID: d.Text(), role: role(d.Byte()), count: int(d.Uvarint()), ofCall: d.Flag()})
+		put(&n.messages, id, &messageUse{uniqueID: d.Text(), role: chat.Role(d.Byte()), count: int(d.Uvarint()), ofCall: d.Flag()})
 	}
 	for range d.count() {
 		id := d.Text()

@@ -3,6 +3,7 @@ package projection
 import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/scan"
+	"github.com/runlog/runlog/projection/internal/chat"
 	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
@@ -27,9 +28,9 @@ func (n *uniqueIDs) edits(f *eventFields) []jsonbytes.Edit {
 	r := idRewriter{uniqueIDs: n, raw: f.raw}
 	switch f.typ {
 	case event.TypeTextMessageContent, event.TypeTextMessageEnd:
-		r.message(f, fMessageID, roleAssistant)
+		r.message(f, fMessageID, chat.RoleAssistant)
 	case event.TypeReasoningMessageContent, event.TypeReasoningMessageEnd:
-		r.message(f, fMessageID, roleReasoning)
+		r.message(f, fMessageID, chat.RoleReasoning)
 	case event.TypeToolCallArgs, event.TypeToolCallEnd:
 		r.call(f, fToolCallID)
 		if f.withdraws() && f.has(fToolCallID) {
@@ -37,9 +38,9 @@ func (n *uniqueIDs) edits(f *eventFields) []jsonbytes.Edit {
 			n.withdraw(callIDs, n.call(string(f.key(fToolCallID))))
 		}
 	case event.TypeTextMessageStart, event.TypeTextMessageChunk:
-		r.text(f, textRole(f.body(fRole)))
+		r.text(f, chat.TextRole(f.body(fRole)))
 	case event.TypeReasoningMessageStart, event.TypeReasoningMessageChunk:
-		r.text(f, roleReasoning)
+		r.text(f, chat.RoleReasoning)
 	case event.TypeToolCallStart, event.TypeToolCallChunk:
 		r.callStart(f)
 	case event.TypeToolCallResult:
@@ -53,11 +54,11 @@ func (n *uniqueIDs) edits(f *eventFields) []jsonbytes.Edit {
 		if string(f.key(fSubtype)) == "tool-call" {
 			r.call(f, fEntityID)
 		} else {
-			r.message(f, fEntityID, roleReasoning)
+			r.message(f, fEntityID, chat.RoleReasoning)
 		}
 	case event.TypeSubagentStarted:
 		r.call(f, fParentToolCall)
-		r.message(f, fParentMessageID, roleAssistant)
+		r.message(f, fParentMessageID, chat.RoleAssistant)
 	case event.TypeRunStarted:
 		if n.ended { // the event begins the thread's next run
 			n.beginRun(n.run + 1)
@@ -94,7 +95,7 @@ type idRewriter struct {
 }
 
 // message replaces the id in idField, which refers to an existing message. If no id has been reused yet, there is nothing to do.
-func (r *idRewriter) message(f *eventFields, idField field, role role) {
+func (r *idRewriter) message(f *eventFields, idField field, role chat.Role) {
 	if len(r.reused) > 0 && f.has(idField) {
 		r.set(f.get(idField), r.uniqueIDs.message(string(f.key(idField)), role))
 	}
@@ -108,7 +109,7 @@ func (r *idRewriter) call(f *eventFields, idField field) {
 }
 
 // text replaces the id of an event that starts or continues a text or reasoning message.
-func (r *idRewriter) text(f *eventFields, role role) {
+func (r *idRewriter) text(f *eventFields, role chat.Role) {
 	if f.has(fMessageID) {
 		r.set(f.get(fMessageID), r.startText(string(f.key(fMessageID)), role))
 	}

@@ -3,6 +3,7 @@ package projection
 import (
 	"bytes"
 
+	"github.com/runlog/runlog/projection/internal/chat"
 	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
@@ -31,7 +32,7 @@ func (d *duplicateFinder) isDuplicate(m listedMessage) bool {
 	if d.repeats {
 		return true
 	}
-	if m.role == roleUser {
+	if m.role == chat.RoleUser {
 		d.turn++
 	}
 	put(&d.last, id, keptMessage{m.raw, d.turn})

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/runlog/runlog/projection/internal/chat"
 	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
@@ -55,7 +56,7 @@ type resultPairing struct {
 func newResultPairing(ids *uniqueIDs, list []listedMessage) resultPairing {
 	p := resultPairing{ids: ids, list: list, lastReply: -1}
 	for i, m := range slices.Backward(list) {
-		if m.role == roleAssistant {
+		if m.role == chat.RoleAssistant {
 			p.lastReply = i
 			break
 		}

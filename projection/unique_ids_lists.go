@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/runlog/runlog/event/scan"
+	"github.com/runlog/runlog/projection/internal/chat"
 	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
@@ -94,7 +95,7 @@ type listedMessage struct {
 	raw      []byte
 	id       []byte // nil if it has none: see [nameMessages]
 	key      string // the id by which it is matched: see [listedMessage.matchingID]
-	role     role
+	role     chat.Role
 	resultOf []byte   // the call to which a tool message belongs
 	calls    [][]byte // ids
 	rawCalls [][]byte // the same calls as objects
@@ -107,7 +108,7 @@ type listedMessage struct {
 }
 
 // readList parses a messages array. It skips the messages that runlog itself has prepared as the history for a new run (an
-// "envelope"). These have envelopeMark in their metadata, and already have the right ids.
+// "envelope"). These have chat.EnvelopeMark in their metadata, and already have the right ids.
 func (n *uniqueIDs) readList(raw []byte) (list []listedMessage, l listIDs) {
 	l = make(listIDs)
 	it := scan.Elements(raw)
@@ -158,16 +159,16 @@ func readListed(v []byte) listedMessage {
 		case "id":
 			m.id = value
 		case "role":
-			m.role = roleNone
+			m.role = chat.RoleNone
 			if scan.IsString(value) {
-				m.role = roleOf(value[1 : len(value)-1])
+				m.role = chat.RoleOf(value[1 : len(value)-1])
 			}
 		case "toolCalls":
 			calls = value
 		case "toolCallId":
 			resultOf = value
 		case "metadata":
-			if scan.Field(value, envelopeMark) != nil {
+			if scan.Field(value, chat.EnvelopeMark) != nil {
 				return listedMessage{}
 			}
 		}
@@ -175,10 +176,10 @@ func readListed(v []byte) listedMessage {
 	if !scan.IsString(m.id) {
 		m.id = nil
 	}
-	if m.role == roleTool && scan.IsString(resultOf) {
+	if m.role == chat.RoleTool && scan.IsString(resultOf) {
 		m.resultOf = resultOf
 	}
-	if m.role == roleAssistant {
+	if m.role == chat.RoleAssistant {
 		each := scan.Elements(calls)
 		for c, ok := each.Next(); ok; c, ok = each.Next() {
 			if id := scan.Field(c, "id"); scan.IsString(id) {
@@ -300,7 +301,7 @@ func (r *idRewriter) uncountCalls(m listedMessage, l listIDs) {
 
 // useOf returns the message of the current run that has both ids, or nil.
 func (r *idRewriter) useOf(id, uniqueID string) *messageUse {
-	for _, role := range []role{roleAssistant, roleReasoning} {
+	for _, role := range []chat.Role{chat.RoleAssistant, chat.RoleReasoning} {
 		if u := r.messages[r.useKey(id, role)]; u != nil && u.uniqueID == uniqueID {
 			return u
 		}
@@ -389,8 +390,8 @@ func (r *idRewriter) removeElement(v []byte) {
 
 // addListedMessage returns the unique id of a message that appears only in a list. An activity continues from run to run, so it
 // has ids of its own.
-func (n *uniqueIDs) addListedMessage(id string, role role, snapshot bool) string {
-	if _, known := n.activities[id]; role == roleActivity && !known {
+func (n *uniqueIDs) addListedMessage(id string, role chat.Role, snapshot bool) string {
+	if _, known := n.activities[id]; role == chat.RoleActivity && !known {
 		return n.activity(id)
 	}
 	if snapshot {

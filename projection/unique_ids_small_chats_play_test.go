@@ -15,8 +15,8 @@ import (
 
 const reusedCallID = "c"
 
-// chat is the client and the host of a chat.
-type chat struct {
+// chatPlayer is the client and the host of a chat.
+type chatPlayer struct {
 	plan       chatPlan
 	transcript Fold           // the one that the client reads
 	runs       []playedRun    // those that have ended
@@ -38,7 +38,7 @@ type playedRun struct {
 // playChat returns the runs of a plan, if the client reads a kind of transcript. At the end, the client asks a question in its own
 // way. Then it sends the transcript back with another one.
 func playChat(plan chatPlan, kind Kind) []playedRun {
-	c := &chat{plan: plan, transcript: New(kind)}
+	c := &chatPlayer{plan: plan, transcript: New(kind)}
 	for i, call := range plan.Calls {
 		if call.NewTurn {
 			c.ask()
@@ -56,18 +56,18 @@ func playChat(plan chatPlan, kind Kind) []playedRun {
 	return c.runs
 }
 
-func (c *chat) ask() {
+func (c *chatPlayer) ask() {
 	c.finishRun()
 	id := "u" + strconv.Itoa(len(c.history))
 	c.clientAdds(chatMessage{id: id, role: "user", content: id})
 }
 
-func (c *chat) clientAdds(m chatMessage) {
+func (c *chatPlayer) clientAdds(m chatMessage) {
 	c.history = append(c.history, m)
 	c.unsent++
 }
 
-func (c *chat) startRun(client clientInput) {
+func (c *chatPlayer) startRun(client clientInput) {
 	input := slices.Clone(c.history[len(c.history)-c.unsent:])
 	if calls := callsIn(c.read); client == usesTranscriptIDs && input[0].role == "tool" {
 		input[0].resultOf = calls[len(calls)-1].id
@@ -88,7 +88,7 @@ func (c *chat) startRun(client clientInput) {
 }
 
 // call plays the call with a number. Unless all calls are equal, the number is also its arguments and its result.
-func (c *chat) call(number string, plan callPlan) {
+func (c *chatPlayer) call(number string, plan callPlan) {
 	text := number
 	if c.plan.Results == allEqual {
 		text = "same"
@@ -111,7 +111,7 @@ func (c *chat) call(number string, plan callPlan) {
 }
 
 // stream sends the events of a call. ownID is the id for a parent of its own.
-func (c *chat) stream(ownID, arguments string, parent callParent) {
+func (c *chatPlayer) stream(ownID, arguments string, parent callParent) {
 	owner := ownID
 	switch parent {
 	case noParent:
@@ -146,7 +146,7 @@ func (s resultStyle) messageID(number string, source resultSource) string {
 }
 
 // finishRun ends the open run, if there is one, and lets the client read the transcript.
-func (c *chat) finishRun() {
+func (c *chatPlayer) finishRun() {
 	if c.events == nil {
 		return
 	}
@@ -158,7 +158,7 @@ func (c *chat) finishRun() {
 	}
 }
 
-func (c *chat) emit(parts ...string) {
+func (c *chatPlayer) emit(parts ...string) {
 	record := event.Record{Offset: event.Offset(len(c.events)), Raw: []byte(strings.Join(parts, ""))}
 	c.events = append(c.events, record)
 	c.transcript.Apply(record)

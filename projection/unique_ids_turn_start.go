@@ -7,6 +7,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/runlog/runlog/event/scan"
+	"github.com/runlog/runlog/projection/internal/chat"
 	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
@@ -52,7 +53,7 @@ func (m listedMessage) contentHash() uint64 {
 // recordInput takes the user's message of the turn from the first input that has one.
 func (t *turnIDs) recordInput(list []listedMessage) {
 	for _, m := range slices.Backward(list) {
-		if m.role == roleUser && t.userMessage == "" {
+		if m.role == chat.RoleUser && t.userMessage == "" {
 			t.beginAt(m)
 		}
 	}
@@ -93,12 +94,12 @@ func (t *turnIDs) findUserMessage(list []listedMessage) (index int, found bool) 
 		return 0, false
 	}
 	for at, m := range list {
-		if m.role == roleUser && m.uniqueID == t.userMessage {
+		if m.role == chat.RoleUser && m.uniqueID == t.userMessage {
 			return at, true
 		}
 	}
 	for at, m := range slices.Backward(list) {
-		if m.role == roleUser && m.contentHash() == t.userContent {
+		if m.role == chat.RoleUser && m.contentHash() == t.userContent {
 			return at, true
 		}
 	}
@@ -108,7 +109,7 @@ func (t *turnIDs) findUserMessage(list []listedMessage) (index int, found bool) 
 // lastUserMessageBeforeRun finds the last user message up to the first message that the run has streamed. Without one, index is 0.
 func lastUserMessageBeforeRun(list []listedMessage) (index int, found bool) {
 	for at, m := range list {
-		if m.role == roleUser {
+		if m.role == chat.RoleUser {
 			index, found = at, true
 		}
 		if m.streamed {

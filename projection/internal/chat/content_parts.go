@@ -1,4 +1,4 @@
-package projection
+package chat
 
 import (
 	"encoding/json"
@@ -138,26 +138,33 @@ func appendAllowedFields(dst, raw []byte, allowed map[string]fieldRule) ([]byte,
 	}
 }
 
-// contentParts returns the parts of a message's content in a new list. A plain text has none.
-func (m *message) contentParts() (parts []json.RawMessage) {
-	if m.kind != contentJSON {
+// ContentParts returns the parts of a message's content in a new list. A plain text has none.
+func (m *Message) ContentParts() (parts []json.RawMessage) {
+	if m.Kind != ContentJSON {
 		return nil
 	}
-	it := scan.Elements(m.text)
+	it := scan.Elements(m.Text)
 	for v, ok := it.Next(); ok; v, ok = it.Next() {
 		parts = append(parts, v)
 	}
 	return parts
 }
 
-// withParts returns a copy with another content. The copy's cached hash is reset to 0, which means "not computed".
-func (m *message) withParts(parts []json.RawMessage) *message {
+// WithParts returns a copy with another content. The copy's cached hash is reset to 0, which means "not computed".
+func (m *Message) WithParts(parts []json.RawMessage) *Message {
 	copied := *m
-	copied.kind, copied.text, copied.hash = contentJSON, export.AppendArray(nil, parts), 0
+	copied.Kind, copied.Text, copied.Hash = ContentJSON, export.AppendArray(nil, parts), 0
 	return &copied
 }
 
-// textPart returns a content part with a text. text must be a JSON string.
-func textPart(text string) json.RawMessage { return []byte(`{"type":"text","text":` + text + `}`) }
+// TextPart returns a content part with a text. text must be a JSON string.
+func TextPart(text string) json.RawMessage { return []byte(`{"type":"text","text":` + text + `}`) }
 
-func isAttachment(part json.RawMessage) bool { return scan.Field(part, "source") != nil }
+// IsAttachment reports whether a content part is a file, and not a text.
+func IsAttachment(part json.RawMessage) bool { return scan.Field(part, "source") != nil }
+
+// IsKnownPart reports whether AG-UI defines this type of content part.
+func IsKnownPart(typ string) bool { return partFields[typ] != nil }
+
+// IsKnownSource reports whether AG-UI defines this type of source for an attachment.
+func IsKnownSource(typ string) bool { return sourceFields[typ] != nil }
