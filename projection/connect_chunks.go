@@ -3,6 +3,7 @@ package projection
 import (
 	"bytes"
 
+	"github.com/runlog/runlog/projection/internal/agui"
 	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
@@ -15,7 +16,7 @@ import (
 
 // runStreams has the chunk streams that are open in the run, so that [Joined] can open them again for its client.
 type runStreams struct {
-	chunks chunkStreams
+	chunks agui.ChunkStreams
 	args   map[string]argBlocks // by agent: the arguments of its call so far
 }
 
@@ -37,40 +38,34 @@ func (b argBlocks) with(delta []byte) argBlocks {
 
 // restoreStream reads the next event of the run. For a chunk, it returns the extra events that the client needs first, so that
 // it has the stream as the run has it.
-func (j *Joined) restoreStream(f *eventFields) (out [][]byte) {
+func (j *Joined) restoreStream(f *agui.Event) (out [][]byte) {
 	streams := &j.streams
 	// s says what the event does: which streams it closes and, for a chunk, which stream it starts or continues.
-	s := streams.chunks.apply(f)
-	for _, stream := range s.closed {
-		delete(streams.args, stream.owner)
+	s := streams.chunks.Apply(f)
+	for _, stream := range s.Closed {
+		delete(streams.args, stream.Owner)
 	}
-	if s.stream == nil {
+	if s.Stream == nil {
 		return nil
 	}
-	clientStream := j.client.chunks.withSpan(s.stream.span())
+	clientStream := j.client.chunks.WithSpan(s.Stream.Span())
 	switch {
 	// The run continues a stream that has ended for the client. Open it again, with a call's arguments so far.
-	case !s.start && clientStream == nil:
-		out = j.synthesize(s.stream.reopen(jsonbytes.WithQuotes(bytes.Join(streams.args[s.stream.owner], nil))))
+	case !s.Start && clientStream == nil:
+		out = j.synthesize(reopenChunk(s.Stream, jsonbytes.WithQuotes(bytes.Join(streams.args[s.Stream.Owner], nil))))
 	// The run starts a call again that is still open for the client. End it, or the client would append to the old arguments.
-	case s.start && clientStream != nil && clientStream.kind == streamTool:
+	case s.Start && clientStream != nil && clientStream.Kind == agui.StreamTool:
 		out = j.endStream(clientStream)
 	}
 	// Keep the arguments of a call, in case its stream must be opened again.
-	if delta := f.get(fDelta); s.stream.kind == streamTool && len(delta) > len(`""`) {
-		put(&streams.args, s.stream.owner, streams.args[s.stream.owner].with(delta[1:len(delta)-1]))
+	if delta := f.Get(agui.FieldDelta); s.Stream.Kind == agui.StreamTool && len(delta) > len(`""`) {
+		put(&streams.args, s.Stream.Owner, streams.args[s.Stream.Owner].with(delta[1:len(delta)-1]))
 	}
 	return out
 }
 
 // endStream ends a chunk stream of the client. AG-UI has no event for that, so it returns an empty STATE_DELTA of the same agent.
-func (j *Joined) endStream(stream *chunkStream) [][]byte {
-	change := jsonbytes.AppendField([]byte(`{"type":"STATE_DELTA","delta":[]`), "subagentRunId", stream.subagent)
+func (j *Joined) endStream(stream *agui.ChunkStream) [][]byte {
+	change := jsonbytes.AppendField([]byte(`{"type":"STATE_DELTA","delta":[]`), "subagentRunId", stream.Subagent)
 	return j.synthesize(append(change, '}'))
-}
-
-// span returns the key of the text or call that a stream writes.
-func (stream *chunkStream) span() spanKey {
-	kinds := [...]spanKind{streamText: spanText, streamTool: spanCall, streamReasoning: spanReasoning}
-	return spanKey{kinds[stream.kind], "", stream.key}
 }

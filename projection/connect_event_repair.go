@@ -6,6 +6,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/scan"
+	"github.com/runlog/runlog/projection/internal/agui"
 	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
@@ -22,7 +23,7 @@ import (
 // The field client mirrors what is open in the client, and its method apply records an event that is sent there. The field
 // streams has the streams that are open in the run, which can differ.
 //
-// The private methods get the current event as f, an [eventFields]. To correct the event, they build new JSON and call f.parse
+// The private methods get the current event as f, an [agui.Event]. To correct the event, they build new JSON and call f.Parse
 // with it. So the caller's f changes, too.
 type Joined struct {
 	names       Names
@@ -64,20 +65,20 @@ func (j *Joined) convert(raw []byte, ofRun bool) [][]byte {
 	case e.Header.Type == event.TypeUnknown:
 		return [][]byte{raw} // the client ignores it
 	}
-	var f eventFields
+	var f agui.Event
 	var usable bool
 	// A flaw is a field that the client would reject. Only lenient runs store such events.
 	if e.Header.Flaw == "" {
-		usable = f.parse(e.Raw)
+		usable = f.Parse(e.Raw)
 	} else {
-		usable = f.parseRepaired(e.Raw)
+		usable = parseRepaired(&f, e.Raw)
 	}
 	if !usable {
 		return nil
 	}
 	var before [][]byte
 	// The client needs a RUN_STARTED first. pairUp adds the ids to this one.
-	if !j.client.started && f.typ != event.TypeRunStarted && f.typ != event.TypeRunError {
+	if !j.client.started && f.Type != event.TypeRunStarted && f.Type != event.TypeRunError {
 		before = j.synthesize([]byte(`{"type":"RUN_STARTED"}`))
 	}
 	if ofRun {
@@ -90,22 +91,22 @@ func (j *Joined) convert(raw []byte, ofRun bool) [][]byte {
 // pairUp makes the starts and ends of messages, calls, steps and subagents fit together for the client. It returns the event, after
 // the events that must come before it. It drops an event that starts something open, or that continues or ends something that is
 // not open: see [Joined.substitute].
-func (j *Joined) pairUp(f *eventFields) [][]byte {
+func (j *Joined) pairUp(f *agui.Event) [][]byte {
 	var before [][]byte
 	client := &j.client
-	switch f.typ {
+	switch f.Type {
 	case event.TypeRunStarted:
 		if client.started {
 			return j.substitute(f)
 		}
 		client.started = true
-		f.parse(j.withRunIDs(f))
+		f.Parse(j.withRunIDs(f))
 	// The client accepts the end of a run only if nothing is open.
 	case event.TypeRunFinished:
 		for _, end := range client.endEvents() {
 			before = append(before, j.synthesize(end)...)
 		}
-		f.parse(j.withRunIDs(f))
+		f.Parse(j.withRunIDs(f))
 	case event.TypeTextMessageChunk, event.TypeToolCallChunk, event.TypeReasoningMessageChunk:
 		return j.chunk(f)
 	case event.TypeTextMessageStart, event.TypeReasoningMessageStart, event.TypeReasoningStart, event.TypeToolCallStart:
@@ -120,7 +121,7 @@ func (j *Joined) pairUp(f *eventFields) [][]byte {
 			before = j.synthesize(restartEvent(f)) // more text of a message that has ended
 		}
 	case event.TypeTextMessageEnd, event.TypeReasoningMessageEnd, event.TypeReasoningEnd, event.TypeToolCallEnd:
-		if client.spans.open[keyOfSpan(f)] == nil {
+		if client.spans.Open[keyOfSpan(f)] == nil {
 			return j.substitute(f)
 		}
 	case event.TypeToolCallArgs:
@@ -142,51 +143,51 @@ func (j *Joined) pairUp(f *eventFields) [][]byte {
 }
 
 // chunk corrects a chunk so that it matches the client's stream. It returns the chunk, and the events that must come before it.
-func (j *Joined) chunk(f *eventFields) (out [][]byte) {
+func (j *Joined) chunk(f *agui.Event) (out [][]byte) {
 	client := &j.client
-	sender := string(f.key(fSubagent))
+	sender := string(f.Key(agui.FieldSubagent))
 	// The first chunk of this sender's stream was given to another agent: see [clientState.correctChunkOwner]. A later chunk
 	// without an id would not find that stream. So it loses its subagentRunId, and gets idField, such as "messageId":"m1".
-	if idField, ok := client.reassigned[sender]; ok && !f.has(fMessageID) && !f.has(fToolCallID) {
-		raw := jsonbytes.WithoutFields(f.raw, "subagentRunId")
-		f.parse(slices.Concat(raw[:len(raw)-1], []byte(","+idField+"}")))
+	if idField, ok := client.reassigned[sender]; ok && !f.Has(agui.FieldMessageID) && !f.Has(agui.FieldToolCallID) {
+		raw := jsonbytes.WithoutFields(f.Raw, "subagentRunId")
+		f.Parse(slices.Concat(raw[:len(raw)-1], []byte(","+idField+"}")))
 	}
-	if f.has(fMessageID) || f.has(fToolCallID) {
+	if f.Has(agui.FieldMessageID) || f.Has(agui.FieldToolCallID) {
 		key := keyOfSpan(f)
-		if client.spans.open[key] != nil { // a span with a START event continues as chunks
+		if client.spans.Open[key] != nil { // a span with a START event continues as chunks
 			for _, end := range client.endEvents(key) {
 				out = append(out, j.synthesize(end)...)
 			}
 		}
 		client.correctChunkOwner(f, key, sender)
 	}
-	result := client.chunks.apply(f)
+	result := client.chunks.Apply(f)
 	// The client could not assign the chunk to a stream, so it is dropped.
-	if result.reject {
+	if result.Reject {
 		return out
 	}
 	// The client stops at a later chunk whose fields differ from those of the first one.
-	if !result.start && !result.stream.matchesFirstChunk(f) {
-		f.parse(jsonbytes.WithoutFields(f.raw, "role", "name", "toolCallName", "parentMessageId"))
+	if !result.Start && !result.Stream.MatchesFirstChunk(f) {
+		f.Parse(jsonbytes.WithoutFields(f.Raw, "role", "name", "toolCallName", "parentMessageId"))
 	}
-	return append(out, f.raw)
+	return append(out, f.Raw)
 }
 
 // correctChunkOwner corrects the subagentRunId of a chunk that has an id. A chunk that continues another agent's stream loses it. A
 // chunk that opens a stream must name the owner of its message or call.
-func (v *clientState) correctChunkOwner(f *eventFields, key spanKey, sender string) {
-	if stream := v.chunks.withSpan(key); stream != nil {
-		if f.has(fSubagent) && string(f.key(fSubagent)) != stream.owner {
-			f.parse(jsonbytes.WithoutFields(f.raw, "subagentRunId"))
+func (v *clientState) correctChunkOwner(f *agui.Event, key agui.SpanKey, sender string) {
+	if stream := v.chunks.WithSpan(key); stream != nil {
+		if f.Has(agui.FieldSubagent) && string(f.Key(agui.FieldSubagent)) != stream.Owner {
+			f.Parse(jsonbytes.WithoutFields(f.Raw, "subagentRunId"))
 		}
 		return
 	}
 	delete(v.reassigned, sender)
 	v.recordOwner(f) // this also rewrites the subagentRunId in f, if the message or call belongs to another agent
-	if sender != string(f.key(fSubagent)) {
+	if sender != string(f.Key(agui.FieldSubagent)) {
 		// Keep the id as a piece of JSON, which [Joined.chunk] adds to the sender's later chunks.
-		idField := jsonbytes.AppendField(nil, "messageId", string(f.get(fMessageID)))
-		idField = jsonbytes.AppendField(idField, "toolCallId", string(f.get(fToolCallID)))
+		idField := jsonbytes.AppendField(nil, "messageId", string(f.Get(agui.FieldMessageID)))
+		idField = jsonbytes.AppendField(idField, "toolCallId", string(f.Get(agui.FieldToolCallID)))
 		v.reassigned[sender] = string(idField)
 	}
 }
@@ -194,10 +195,10 @@ func (v *clientState) correctChunkOwner(f *eventFields, key spanKey, sender stri
 // substitute returns what a client gets instead of an event that it cannot accept. This is usually nothing. But in AG-UI, a
 // stream of chunks has no end event: it ends when another event follows. If the dropped event would have ended a stream, the
 // client gets a harmless event that does so.
-func (j *Joined) substitute(f *eventFields) (out [][]byte) {
-	for _, stream := range slices.Clone(j.client.chunks.open) {
+func (j *Joined) substitute(f *agui.Event) (out [][]byte) {
+	for _, stream := range slices.Clone(j.client.chunks.Open) {
 		// A RUN_STARTED would end all streams, a SUBAGENT_STARTED none, and any other event that of its own agent.
-		if f.typ == event.TypeRunStarted || f.typ != event.TypeSubagentStarted && stream.owner == string(f.key(fSubagent)) {
+		if f.Type == event.TypeRunStarted || f.Type != event.TypeSubagentStarted && stream.Owner == string(f.Key(agui.FieldSubagent)) {
 			out = append(out, j.endStream(stream)...)
 		}
 	}
@@ -205,17 +206,17 @@ func (j *Joined) substitute(f *eventFields) (out [][]byte) {
 }
 
 // withRunIDs returns a RUN_STARTED or RUN_FINISHED with the ids that the client needs, also in the run's input.
-func (j *Joined) withRunIDs(f *eventFields) []byte {
+func (j *Joined) withRunIDs(f *agui.Event) []byte {
 	ids := []defaultField{{"threadId", j.thread}, {"runId", j.run}}
 	var edits []jsonbytes.Edit
-	if input := f.get(fInput); f.typ == event.TypeRunStarted && scan.IsObject(input) {
-		edits = append(edits, addMissingFields(f.raw, input, append(ids, defaultField{"messages", "[]"}))...)
+	if input := f.Get(agui.FieldInput); f.Type == event.TypeRunStarted && scan.IsObject(input) {
+		edits = append(edits, addMissingFields(f.Raw, input, append(ids, defaultField{"messages", "[]"}))...)
 	}
-	edits = append(edits, addMissingFields(f.raw, f.raw, ids)...)
+	edits = append(edits, addMissingFields(f.Raw, f.Raw, ids)...)
 	if len(edits) == 0 {
-		return f.raw
+		return f.Raw
 	}
-	return jsonbytes.Splice(f.raw, edits)
+	return jsonbytes.Splice(f.Raw, edits)
 }
 
 // defaultField is a field that the client needs, with the JSON value that it gets if it is missing.
@@ -243,44 +244,44 @@ func addMissingFields(raw, object []byte, wanted []defaultField) []jsonbytes.Edi
 
 // parseRepaired parses an event at which the client would stop. It keeps only the fields that the client needs, and reports
 // whether the client can then read the event.
-func (f *eventFields) parseRepaired(raw []byte) bool {
+func parseRepaired(f *agui.Event, raw []byte) bool {
 	// Drop an event that does not say what it is about. But the run's start and end must reach the client in any case.
-	if !f.parse(raw) && f.typ != event.TypeRunStarted && f.typ != event.TypeRunFinished && f.typ != event.TypeRunError {
+	if !f.Parse(raw) && f.Type != event.TypeRunStarted && f.Type != event.TypeRunFinished && f.Type != event.TypeRunError {
 		return false
 	}
-	b := append([]byte(`{"type":"`), f.typ.String()...)
+	b := append([]byte(`{"type":"`), f.Type.String()...)
 	b = append(b, '"')
 	// Copy the fields that identify the event: its ids, its names and its role. The switch adds the content.
-	for _, m := range startFields {
-		b = jsonbytes.AppendField(b, m.name, string(f.get(m.n)))
+	for _, m := range agui.StartFields {
+		b = jsonbytes.AppendField(b, m.Name, string(f.Get(m.Field)))
 	}
-	switch f.typ {
+	switch f.Type {
 	case event.TypeRunError:
-		message := f.get(fMessage)
+		message := f.Get(agui.FieldMessage)
 		if !scan.IsString(message) {
 			message = []byte(`""`)
 		}
 		b = jsonbytes.AppendField(b, "message", string(message))
 	// Keep the interrupts if they can be made valid. Otherwise the event has no outcome.
 	case event.TypeRunFinished:
-		if withOutcome := jsonbytes.AppendField(slices.Clone(b), "outcome", interruptOutcome(f.get(fOutcome))); f.parseIfValid(append(withOutcome, '}')) {
+		if withOutcome := jsonbytes.AppendField(slices.Clone(b), "outcome", interruptOutcome(f.Get(agui.FieldOutcome))); parseIfValid(f, append(withOutcome, '}')) {
 			return true
 		}
 	case event.TypeMessagesSnapshot:
-		b = append(jsonbytes.AppendFieldName(b, "messages"), readableMessages(f.get(fMessages))...)
+		b = append(jsonbytes.AppendFieldName(b, "messages"), readableMessages(f.Get(agui.FieldMessages))...)
 	case event.TypeTextMessageContent, event.TypeTextMessageChunk, event.TypeReasoningMessageContent, event.TypeReasoningMessageChunk,
 		event.TypeToolCallArgs, event.TypeToolCallChunk:
-		b = jsonbytes.AppendField(b, "delta", string(f.get(fDelta)))
+		b = jsonbytes.AppendField(b, "delta", string(f.Get(agui.FieldDelta)))
 	case event.TypeToolCallResult:
-		b = jsonbytes.AppendField(b, "content", string(f.get(fContent)))
+		b = jsonbytes.AppendField(b, "content", string(f.Get(agui.FieldContent)))
 	}
-	return f.parseIfValid(append(b, '}'))
+	return parseIfValid(f, append(b, '}'))
 }
 
 // parseIfValid parses an event if the client can read it, and reports whether it can.
-func (f *eventFields) parseIfValid(raw []byte) bool {
+func parseIfValid(f *agui.Event, raw []byte) bool {
 	e, err := event.ParseEvent(raw)
-	return err == nil && e.Header.Flaw == "" && f.parse(e.Raw)
+	return err == nil && e.Header.Flaw == "" && f.Parse(e.Raw)
 }
 
 // interruptOutcome returns a valid outcome with the interrupts of this one, or "" if it has none. In older logs, an interrupt

@@ -4,6 +4,7 @@ import (
 	"bytes"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/projection/internal/agui"
 	"github.com/runlog/runlog/projection/internal/chat"
 	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
@@ -18,8 +19,8 @@ func IsSnapshot(raw []byte) bool {
 	if !bytes.Contains(raw, []byte("MESSAGES_SNAPSHOT")) && !bytes.Contains(raw, []byte(`\u00`)) {
 		return false
 	}
-	var f eventFields
-	return f.parse(raw) && f.typ == event.TypeMessagesSnapshot
+	var f agui.Event
+	return f.Parse(raw) && f.Type == event.TypeMessagesSnapshot
 }
 
 // Snapshot returns what to send to the client for a MESSAGES_SNAPSHOT. This is usually the event itself. But the client keeps
@@ -34,14 +35,14 @@ func (j *Joined) Snapshot(raw []byte, transcript Fold) [][]byte {
 	t.Apply(event.Record{Raw: raw})
 	// Give the event the ids that the client knows. Tell then returns the events to send for it.
 	raw = j.names.Event(raw)
-	var f eventFields
+	var f agui.Event
 	lacksIDs := t.ids.unnamed.listed > unnamedBefore // the client would not get such messages
-	if !lacksIDs && !reorders(t, clientMessages) || !f.parse(raw) {
+	if !lacksIDs && !reorders(t, clientMessages) || !f.Parse(raw) {
 		return j.Tell(raw)
 	}
 	// The client gets two snapshots: one that makes it drop its messages, and then the event with the transcript's messages in
 	// their order.
-	others := jsonbytes.WithoutFields(f.raw, "messages")
+	others := jsonbytes.WithoutFields(f.Raw, "messages")
 	// Open the object again by cutting its closing brace, and add the transcript as "messages".
 	ordered := t.AppendJSON(jsonbytes.AppendFieldName(others[:len(others)-1], "messages"))
 	clearing := t.conv.clearingSnapshot(hadActivity || t.conv.hasActivity())

@@ -3,6 +3,7 @@ package projection
 import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/scan"
+	"github.com/runlog/runlog/projection/internal/agui"
 	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
@@ -40,7 +41,7 @@ func prelude(run event.RunID, thread event.ThreadID, t *transcriptFold, state Fo
 		b := s.AppendJSON([]byte(`{"type":"STATE_SNAPSHOT","snapshot":`))
 		out = append(out, append(b, '}'))
 	}
-	keys := t.spans.keys()
+	keys := t.spans.Keys()
 	for _, k := range keys {
 		if t.wasRemoved(k) {
 			out = append(out, t.startOfRemoved(k))
@@ -55,15 +56,15 @@ func prelude(run event.RunID, thread event.ThreadID, t *transcriptFold, state Fo
 		if t.wasRemoved(k) {
 			continue
 		}
-		sp := t.spans.open[k]
-		out = append(out, []byte(sp.start))
+		sp := t.spans.Open[k]
+		out = append(out, []byte(sp.Start))
 		// Only a subagent that has finished has an end here. The client must know it, because a later subagent can name it as its parent.
-		if sp.end != "" {
-			out = append(out, []byte(sp.end))
+		if sp.End != "" {
+			out = append(out, []byte(sp.End))
 		}
-		if args := t.argumentsSoFar(k.id); k.kind == spanCall && args != "" {
-			b := jsonbytes.AppendField([]byte(`{"type":"TOOL_CALL_ARGS"`), "toolCallId", jsonbytes.Quote(k.id))
-			b = jsonbytes.AppendField(jsonbytes.AppendField(b, "subagentRunId", string(scan.Field([]byte(sp.start), "subagentRunId"))), "delta", args)
+		if args := t.argumentsSoFar(k.ID); k.Kind == agui.SpanCall && args != "" {
+			b := jsonbytes.AppendField([]byte(`{"type":"TOOL_CALL_ARGS"`), "toolCallId", jsonbytes.Quote(k.ID))
+			b = jsonbytes.AppendField(jsonbytes.AppendField(b, "subagentRunId", string(scan.Field([]byte(sp.Start), "subagentRunId"))), "delta", args)
 			out = append(out, append(b, '}'))
 		}
 	}
@@ -72,12 +73,12 @@ func prelude(run event.RunID, thread event.ThreadID, t *transcriptFold, state Fo
 
 // reopenChunkStreams returns a chunk for each open chunk stream, so that later chunks without an id find their stream.
 func (t *transcriptFold) reopenChunkStreams() (out [][]byte) {
-	for _, stream := range t.chunks.open {
+	for _, stream := range t.chunks.Open {
 		args := ""
-		if stream.kind == streamTool {
-			args = t.argumentsSoFar(stream.key)
+		if stream.Kind == agui.StreamTool {
+			args = t.argumentsSoFar(stream.Key)
 		}
-		out = append(out, stream.reopen(args))
+		out = append(out, reopenChunk(stream, args))
 	}
 	return out
 }
@@ -95,12 +96,12 @@ func (t *transcriptFold) argumentsSoFar(key string) string {
 }
 
 // wasRemoved reports whether the message or call of an open span is no longer in the transcript.
-func (t *transcriptFold) wasRemoved(k spanKey) bool {
-	switch k.kind {
-	case spanText, spanReasoning:
-		return t.conv.byID[k.id] == nil
-	case spanCall:
-		_, ok := t.conv.calls[k.id]
+func (t *transcriptFold) wasRemoved(k agui.SpanKey) bool {
+	switch k.Kind {
+	case agui.SpanText, agui.SpanReasoning:
+		return t.conv.byID[k.ID] == nil
+	case agui.SpanCall:
+		_, ok := t.conv.calls[k.ID]
 		return !ok
 	}
 	return false
@@ -108,16 +109,16 @@ func (t *transcriptFold) wasRemoved(k spanKey) bool {
 
 // startOfRemoved returns the start event of an open span whose message or call is no longer in the transcript. A call needs an
 // assistant message. That message gets an id that is not used elsewhere, so that the snapshot removes it.
-func (t *transcriptFold) startOfRemoved(k spanKey) []byte {
+func (t *transcriptFold) startOfRemoved(k agui.SpanKey) []byte {
 	b := []byte{'{'}
-	it := scan.Fields([]byte(t.spans.open[k].start))
+	it := scan.Fields([]byte(t.spans.Open[k].Start))
 	for name, value, ok := it.Next(); ok; name, value, ok = it.Next() {
 		if string(name) != "parentMessageId" {
 			b = jsonbytes.AppendField(b, string(name), string(value))
 		}
 	}
-	if k.kind == spanCall {
-		parent := k.id + "-dropped"
+	if k.Kind == agui.SpanCall {
+		parent := k.ID + "-dropped"
 		for t.conv.byID[parent] != nil {
 			parent += "-"
 		}
@@ -126,19 +127,19 @@ func (t *transcriptFold) startOfRemoved(k spanKey) []byte {
 	return append(b, '}')
 }
 
-// reopen returns a chunk that opens the stream again. It adds nothing to a text. args are the arguments of a call so far.
-func (stream *chunkStream) reopen(args string) []byte {
+// reopenChunk returns a chunk that opens the stream again. It adds nothing to a text. args are the arguments of a call so far.
+func reopenChunk(stream *agui.ChunkStream, args string) []byte {
 	var b []byte
-	switch stream.kind {
-	case streamText:
-		b = jsonbytes.AppendField([]byte(`{"type":"TEXT_MESSAGE_CHUNK"`), "messageId", stream.id)
-		b = jsonbytes.AppendField(jsonbytes.AppendField(b, "role", stream.role), "name", stream.name)
-	case streamTool:
-		b = jsonbytes.AppendField([]byte(`{"type":"TOOL_CALL_CHUNK"`), "toolCallId", stream.id)
-		b = jsonbytes.AppendField(jsonbytes.AppendField(b, "toolCallName", stream.name), "parentMessageId", stream.parent)
+	switch stream.Kind {
+	case agui.StreamText:
+		b = jsonbytes.AppendField([]byte(`{"type":"TEXT_MESSAGE_CHUNK"`), "messageId", stream.ID)
+		b = jsonbytes.AppendField(jsonbytes.AppendField(b, "role", stream.Role), "name", stream.Name)
+	case agui.StreamTool:
+		b = jsonbytes.AppendField([]byte(`{"type":"TOOL_CALL_CHUNK"`), "toolCallId", stream.ID)
+		b = jsonbytes.AppendField(jsonbytes.AppendField(b, "toolCallName", stream.Name), "parentMessageId", stream.Parent)
 		b = jsonbytes.AppendField(b, "delta", args)
-	case streamReasoning:
-		b = jsonbytes.AppendField([]byte(`{"type":"REASONING_MESSAGE_CHUNK"`), "messageId", stream.id)
+	case agui.StreamReasoning:
+		b = jsonbytes.AppendField([]byte(`{"type":"REASONING_MESSAGE_CHUNK"`), "messageId", stream.ID)
 	}
-	return append(jsonbytes.AppendField(b, "subagentRunId", stream.subagent), '}')
+	return append(jsonbytes.AppendField(b, "subagentRunId", stream.Subagent), '}')
 }

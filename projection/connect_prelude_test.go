@@ -9,6 +9,7 @@ import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/test/corpus"
 	"github.com/runlog/runlog/internal/test/tier"
+	"github.com/runlog/runlog/projection/internal/agui"
 	"github.com/runlog/runlog/projection/internal/foldtest"
 )
 
@@ -27,8 +28,8 @@ func takeAsClient(f Fold, raw []byte) {
 		f.Apply(event.Record{Raw: raw})
 		return
 	}
-	var event eventFields
-	if event.parse(raw) {
+	var event agui.Event
+	if event.Parse(raw) {
 		t.apply(&event)
 	}
 }

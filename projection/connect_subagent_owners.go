@@ -5,12 +5,13 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/scan"
+	"github.com/runlog/runlog/projection/internal/agui"
 	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
 // For AG-UI's client, each message and call has an owner: the run's own agent, or the subagent that its first event names in
 // subagentRunId. If subagent A starts the message m1, and more text for m1 names subagent B, the client stops. This file tracks the
-// owners as the client does, and corrects such events. To correct the event f, a method calls f.parse with the changed JSON.
+// owners as the client does, and corrects such events. To correct the event f, a method calls f.Parse with the changed JSON.
 
 // ownership is the part of a [clientState] that knows the owners.
 type ownership struct {
@@ -40,50 +41,50 @@ func (k ownerKind) key(id []byte) uint64 { return xxhash.Sum64(id) + uint64(k) }
 
 // recordOwner records the owner of an event's message or call. If the event names another agent than the owner, recordOwner
 // corrects the event.
-func (v *clientState) recordOwner(f *eventFields) {
-	switch f.typ {
+func (v *clientState) recordOwner(f *agui.Event) {
+	switch f.Type {
 	case event.TypeTextMessageStart, event.TypeTextMessageContent, event.TypeTextMessageEnd, event.TypeTextMessageChunk:
-		v.checkOwner(f, ownsMessage, fMessageID)
+		v.checkOwner(f, ownsMessage, agui.FieldMessageID)
 	case event.TypeReasoningStart, event.TypeReasoningEnd, event.TypeReasoningMessageStart, event.TypeReasoningMessageContent,
 		event.TypeReasoningMessageEnd, event.TypeReasoningMessageChunk:
-		v.checkOwner(f, ownsReasoning, fMessageID)
+		v.checkOwner(f, ownsReasoning, agui.FieldMessageID)
 	case event.TypeToolCallStart, event.TypeToolCallChunk:
 		v.recordCallOwner(f)
 	case event.TypeToolCallArgs, event.TypeToolCallEnd:
-		v.checkOwner(f, ownsCall, fToolCallID)
+		v.checkOwner(f, ownsCall, agui.FieldToolCallID)
 	case event.TypeToolCallResult:
-		v.owners[ownsMessage.key(f.key(fMessageID))] = v.agentHash(f.get(fSubagent))
+		v.owners[ownsMessage.key(f.Key(agui.FieldMessageID))] = v.agentHash(f.Get(agui.FieldSubagent))
 	case event.TypeActivitySnapshot:
-		id := ownsActivity.key(f.key(fMessageID))
+		id := ownsActivity.key(f.Key(agui.FieldMessageID))
 		// With replace: false, an existing activity keeps its owner.
-		if _, known := v.owners[id]; !known || string(f.get(fReplace)) != "false" {
-			v.owners[id] = v.agentHash(f.get(fSubagent))
+		if _, known := v.owners[id]; !known || string(f.Get(agui.FieldReplace)) != "false" {
+			v.owners[id] = v.agentHash(f.Get(agui.FieldSubagent))
 		}
 	case event.TypeActivityDelta:
-		v.checkOwner(f, ownsActivity, fMessageID)
+		v.checkOwner(f, ownsActivity, agui.FieldMessageID)
 	case event.TypeReasoningEncryptedValue:
 		// The field entityId names a call, or else a message, which can be a reasoning message.
 		kind := ownsCall
-		if string(f.key(fSubtype)) != "tool-call" {
+		if string(f.Key(agui.FieldSubtype)) != "tool-call" {
 			kind = ownsMessage
-			if _, known := v.owners[kind.key(f.key(fEntityID))]; !known {
+			if _, known := v.owners[kind.key(f.Key(agui.FieldEntityID))]; !known {
 				kind = ownsReasoning
 			}
 		}
-		if _, known := v.owners[kind.key(f.key(fEntityID))]; known {
-			v.checkOwner(f, kind, fEntityID)
+		if _, known := v.owners[kind.key(f.Key(agui.FieldEntityID))]; known {
+			v.checkOwner(f, kind, agui.FieldEntityID)
 		}
 	}
 }
 
 // checkOwner makes the event's agent the owner of a new id. For a known id, it corrects an event that names another agent.
-func (v *clientState) checkOwner(f *eventFields, kind ownerKind, id field) {
-	key := kind.key(f.key(id))
+func (v *clientState) checkOwner(f *agui.Event, kind ownerKind, id agui.Field) {
+	key := kind.key(f.Key(id))
 	owner, known := v.owners[key]
 	switch {
 	case !known:
-		v.owners[key] = v.agentHash(f.get(fSubagent))
-	case f.has(fSubagent) && v.agentHash(f.get(fSubagent)) != owner:
+		v.owners[key] = v.agentHash(f.Get(agui.FieldSubagent))
+	case f.Has(agui.FieldSubagent) && v.agentHash(f.Get(agui.FieldSubagent)) != owner:
 		v.setAgent(f, owner)
 	}
 }
@@ -91,34 +92,34 @@ func (v *clientState) checkOwner(f *eventFields, kind ownerKind, id field) {
 // setAgent corrects an event that names another agent than the owner of its message or call. Usually it only removes the
 // subagentRunId, because the event then still belongs to the same message. But such an event would end an open chunk stream
 // of the run's own agent. In that case, it gets the id of the owner.
-func (v *clientState) setAgent(f *eventFields, owner uint64) {
-	raw := jsonbytes.WithoutFields(f.raw, "subagentRunId")
-	if owner != ownAgent && v.chunks.ofAgent(jsonbytes.AbsentKey) != nil { // jsonbytes.AbsentKey is the run's own agent, too
+func (v *clientState) setAgent(f *agui.Event, owner uint64) {
+	raw := jsonbytes.WithoutFields(f.Raw, "subagentRunId")
+	if owner != ownAgent && v.chunks.OfAgent(jsonbytes.AbsentKey) != nil { // jsonbytes.AbsentKey is the run's own agent, too
 		raw = append(jsonbytes.AppendField(raw[:len(raw)-1], "subagentRunId", v.agents[owner]), '}')
 	}
-	f.parse(raw)
+	f.Parse(raw)
 }
 
 // recordCallOwner records the owner of a new call: the agent to which the call's message belongs.
-func (v *clientState) recordCallOwner(f *eventFields) {
-	parentOwner, parentIsKnown := v.owners[ownsMessage.key(f.key(fParentMessageID))]
-	parentIsKnown = parentIsKnown && f.has(fParentMessageID)
-	key := ownsCall.key(f.key(fToolCallID))
+func (v *clientState) recordCallOwner(f *agui.Event) {
+	parentOwner, parentIsKnown := v.owners[ownsMessage.key(f.Key(agui.FieldParentMessageID))]
+	parentIsKnown = parentIsKnown && f.Has(agui.FieldParentMessageID)
+	key := ownsCall.key(f.Key(agui.FieldToolCallID))
 	callOwner, callIsKnown := v.owners[key]
 
-	named := v.agentHash(f.get(fSubagent))
+	named := v.agentHash(f.Get(agui.FieldSubagent))
 	contradictsOwner := parentIsKnown && named != parentOwner || callIsKnown && named != callOwner
 	if named != ownAgent && contradictsOwner {
-		f.parse(jsonbytes.WithoutFields(f.raw, "subagentRunId"))
+		f.Parse(jsonbytes.WithoutFields(f.Raw, "subagentRunId"))
 	}
 	switch {
 	// A call that starts again names a message of another agent.
 	case callIsKnown && parentIsKnown && callOwner != parentOwner:
-		f.parse(jsonbytes.WithoutFields(f.raw, "parentMessageId"))
+		f.Parse(jsonbytes.WithoutFields(f.Raw, "parentMessageId"))
 	case !callIsKnown && parentIsKnown:
 		v.owners[key] = parentOwner
 	case !callIsKnown:
-		v.owners[key] = v.agentHash(f.get(fSubagent))
+		v.owners[key] = v.agentHash(f.Get(agui.FieldSubagent))
 	}
 }
 
@@ -160,11 +161,11 @@ func (v *clientState) agentHash(subagent []byte) uint64 {
 }
 
 // hasMessage reports whether the client has the message to which a text belongs.
-func (v *clientState) hasMessage(f *eventFields) bool {
+func (v *clientState) hasMessage(f *agui.Event) bool {
 	kind := ownsMessage
-	if f.typ == event.TypeReasoningMessageContent {
+	if f.Type == event.TypeReasoningMessageContent {
 		kind = ownsReasoning
 	}
-	_, ok := v.owners[kind.key(f.key(fMessageID))]
+	_, ok := v.owners[kind.key(f.Key(agui.FieldMessageID))]
 	return ok
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/projection/internal/agui"
 	"github.com/runlog/runlog/projection/internal/chat"
 	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
@@ -20,8 +21,8 @@ func Withdraws(raw []byte) bool {
 	if !bytes.Contains(raw, []byte("withdrawn")) && !bytes.Contains(raw, []byte(`\u00`)) {
 		return false
 	}
-	var f eventFields
-	return f.parse(raw) && f.withdraws()
+	var f agui.Event
+	return f.Parse(raw) && f.Withdraws()
 }
 
 // withdrawnActivity is the type of the activity that briefly replaces withdrawn reasoning: see [transcriptFold.replaceReasoning].
@@ -53,9 +54,9 @@ func (j *Joined) Withdrawal(raw []byte, transcript Fold) (out [][]byte) {
 // remove the only reasoning message, but it can remove an activity. If end withdraws such a message, replaceReasoning returns
 // an event that turns it into an activity. Otherwise it returns nil.
 func (t *transcriptFold) replaceReasoning(end []byte) []byte {
-	var f eventFields
+	var f agui.Event
 	// Only the end of a reasoning message counts, and only if the transcript no longer has that message.
-	if !f.parse(end) || f.typ != event.TypeReasoningMessageEnd || !f.has(fMessageID) || t.conv.byID[string(f.key(fMessageID))] != nil {
+	if !f.Parse(end) || f.Type != event.TypeReasoningMessageEnd || !f.Has(agui.FieldMessageID) || t.conv.byID[string(f.Key(agui.FieldMessageID))] != nil {
 		return nil
 	}
 	// If other reasoning is left, the snapshot has it, and so removes the withdrawn message by itself.
@@ -64,6 +65,6 @@ func (t *transcriptFold) replaceReasoning(end []byte) []byte {
 			return nil
 		}
 	}
-	b := jsonbytes.AppendField([]byte(`{"type":"ACTIVITY_SNAPSHOT"`), "messageId", string(f.get(fMessageID)))
+	b := jsonbytes.AppendField([]byte(`{"type":"ACTIVITY_SNAPSHOT"`), "messageId", string(f.Get(agui.FieldMessageID)))
 	return append(b, `,"activityType":`+withdrawnActivity+`,"content":{}}`...)
 }

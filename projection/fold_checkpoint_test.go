@@ -10,6 +10,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/test/corpus"
+	"github.com/runlog/runlog/projection/internal/agui"
 	"github.com/runlog/runlog/projection/internal/chat"
 	"github.com/runlog/runlog/projection/internal/foldtest"
 )
@@ -135,7 +136,7 @@ func TestUnmarshalRejectsImpossibleValues(t *testing.T) {
 	for name, f := range map[string]Fold{
 		"an id that is no string":      &toolsFold{list: []*toolCall{{id: "7"}}},
 		"a call that is not listed":    &toolsFold{started: []*toolCall{{}}},
-		"a text stream without a role": &toolsFold{chunks: chunkStreams{open: []*chunkStream{{kind: streamText}}}},
+		"a text stream without a role": &toolsFold{chunks: agui.ChunkStreams{Open: []*agui.ChunkStream{{Kind: agui.StreamText}}}},
 		"an unknown role":              &outlineFold{messages: []*messageTiming{{role: chat.RoleOther + 1}}},
 		"an activity without content":  &transcriptFold{conv: conversation{head: &entry{msg: &chat.Message{Role: chat.RoleActivity}}}},
 	} {

@@ -2,6 +2,7 @@ package projection
 
 import (
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/projection/internal/agui"
 	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
@@ -44,17 +45,17 @@ func BeginRun(f Fold, run event.RunID) {
 	// continue. f.ids gives unique ids to messages and calls: see [NumberRun].
 	switch f := f.(type) {
 	case *transcriptFold:
-		f.chunks = chunkStreams{}
-		f.spans.reset()
+		f.chunks = agui.ChunkStreams{}
+		f.spans.Reset()
 		clear(f.streaming)
 		f.ids.nextRun()
 	case *toolsFold:
-		f.chunks = chunkStreams{}
+		f.chunks = agui.ChunkStreams{}
 		f.leaveRun()
 		f.run = jsonbytes.Quote(string(run))
 		f.ids.nextRun()
 	case *outlineFold:
-		f.chunks = chunkStreams{}
+		f.chunks = agui.ChunkStreams{}
 		f.ids.nextRun()
 	}
 }

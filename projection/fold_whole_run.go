@@ -5,6 +5,7 @@ import (
 	"iter"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/projection/internal/agui"
 )
 
 // WholeRun computes three results of one run together: the transcript, the tool history and the [Tally]. The tally is what the
@@ -35,8 +36,8 @@ func NewWholeRun(number uint64, maxBytes int) *WholeRun {
 
 // Apply processes one record, like [Fold.Apply].
 func (w *WholeRun) Apply(r event.Record) {
-	var f eventFields
-	if !f.parse(r.Raw) {
+	var f agui.Event
+	if !f.Parse(r.Raw) {
 		return
 	}
 	now := moment{r.Offset, r.Time}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/scan"
+	"github.com/runlog/runlog/projection/internal/agui"
 	"github.com/runlog/runlog/projection/internal/chat"
 	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
@@ -47,8 +48,8 @@ func kindOfResult(content, metadata []byte, hasError bool) resultKind {
 	return resultSucceeded
 }
 
-func (f *eventFields) resultKind() resultKind {
-	return kindOfResult(f.get(fContent), f.get(fMetadata), false)
+func resultKindOfEvent(f *agui.Event) resultKind {
+	return kindOfResult(f.Get(agui.FieldContent), f.Get(agui.FieldMetadata), false)
 }
 
 func resultKindOfMessage(m *chat.Message) resultKind {
@@ -72,9 +73,9 @@ func textOf(object []byte, name string) string {
 
 func interruptKeyOf(id string) interruptKey { return interruptKey(xxhash.Sum64String(id)) }
 
-// decisions returns those of a RUN_STARTED.
-func (f *eventFields) decisions() (all []decision) {
-	entries := scan.Elements(scan.Field(f.get(fInput), "resume"))
+// decisionsOf returns those of a RUN_STARTED.
+func decisionsOf(f *agui.Event) (all []decision) {
+	entries := scan.Elements(scan.Field(f.Get(agui.FieldInput), "resume"))
 	for entry, ok := entries.Next(); ok && len(all) < event.MaxInterrupts; entry, ok = entries.Next() {
 		d, payload := decision{interrupt: interruptKeyOf(textOf(entry, "interruptId"))}, scan.Field(entry, "payload")
 		switch event.InterruptStatus(textOf(entry, "status")) {
@@ -90,10 +91,10 @@ func (f *eventFields) decisions() (all []decision) {
 	return all
 }
 
-// decisionsOnCalls is [eventFields.decisions] for a tool history. Hosts take a list of LangChain's rejections as a denial, also if the
+// decisionsOnCalls is [decisionsOf] for a tool history. Hosts take a list of LangChain's rejections as a denial, also if the
 // interrupt is no review. A transcript keeps its rule: see [toolsFold.endOfRun].
-func (f *eventFields) decisionsOnCalls() []decision {
-	all := f.decisions()
+func decisionsOnCalls(f *agui.Event) []decision {
+	all := decisionsOf(f)
 	for i, d := range all {
 		if d.verdict == verdictUnclear && len(d.reviewed) > 0 && !slices.ContainsFunc(d.reviewed, verdict.permits) {
 			all[i].verdict = verdictDenies
@@ -115,11 +116,11 @@ func verdictOf(payload []byte) verdict {
 	return reviewVerdict(payload)
 }
 
-// runEnd reads a terminal event. openCalls returns the calls that the run has streamed and left without a result.
-func (f *eventFields) runEnd(openCalls func() []Call) runEnd[string] {
-	outcome := f.get(fOutcome)
+// runEndOf reads a terminal event. openCalls returns the calls that the run has streamed and left without a result.
+func runEndOf(f *agui.Event, openCalls func() []Call) runEnd[string] {
+	outcome := f.Get(agui.FieldOutcome)
 	switch kind := textOf(outcome, "type"); {
-	case f.typ == event.TypeRunError, kind == "cancelled":
+	case f.Type == event.TypeRunError, kind == "cancelled":
 		return runEnd[string]{kind: endCutOff}
 	case kind == "interrupt":
 		return runEnd[string]{kind: endInterrupt, raised: raisedInterrupts(scan.Field(outcome, "interrupts"), openCalls)}
@@ -135,13 +136,13 @@ func (f *eventFields) runEnd(openCalls func() []Call) runEnd[string] {
 	return end
 }
 
-// endOfRun is [eventFields.runEnd] for the calls of a tool history. It also knows a run that no host has got. A transcript does not,
+// endOfRun is [runEndOf] for the calls of a tool history. It also knows a run that no host has got. A transcript does not,
 // because the prompt of a run must be the same for its hosts before and after an upgrade.
-func (t *toolsFold) endOfRun(f *eventFields, at event.Offset) runEnd[string] {
-	if at == 1 && f.typ == event.TypeRunError && textOf(f.raw, "code") == event.CodeHostLost && textOf(f.raw, "message") == event.UnhostedMessage {
+func (t *toolsFold) endOfRun(f *agui.Event, at event.Offset) runEnd[string] {
+	if at == 1 && f.Type == event.TypeRunError && textOf(f.Raw, "code") == event.CodeHostLost && textOf(f.Raw, "message") == event.UnhostedMessage {
 		return runEnd[string]{kind: endUnhosted}
 	}
-	return f.runEnd(t.openCalls)
+	return runEndOf(f, t.openCalls)
 }
 
 func raisedInterrupts(list []byte, openCalls func() []Call) (all []raisedInterrupt[string]) {

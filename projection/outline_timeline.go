@@ -5,6 +5,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/scan"
+	"github.com/runlog/runlog/projection/internal/agui"
 	"github.com/runlog/runlog/projection/internal/chat"
 	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
@@ -16,7 +17,7 @@ import (
 // and the time of an event. Ids are JSON strings, and byID has them decoded (jsonbytes.KeyOf).
 type outlineFold struct {
 	ids        uniqueIDs
-	chunks     chunkStreams
+	chunks     agui.ChunkStreams
 	epochs     []epochStart
 	bursts     []burst
 	resolution event.Time // the longest time that one burst may cover. It grows with the run
@@ -72,16 +73,16 @@ func (o *outlineFold) Apply(r event.Record) {
 	if len(o.bursts) > maxBursts {
 		o.halveBursts()
 	}
-	var f eventFields
-	if !f.parse(r.Raw) {
+	var f agui.Event
+	if !f.Parse(r.Raw) {
 		return
 	}
-	if f.typ == event.TypeCustom {
+	if f.Type == event.TypeCustom {
 		o.epochs[len(o.epochs)-1].recordWait(&f, now)
 	}
 	o.ids.apply(&f)
 	// A chunk that belongs to no message is ignored.
-	if chunk := o.chunks.apply(&f); !chunk.reject {
+	if chunk := o.chunks.Apply(&f); !chunk.Reject {
 		o.applyMessageEvent(&f, chunk, now)
 	}
 }
@@ -95,11 +96,11 @@ func (o *outlineFold) halveBursts() {
 }
 
 // recordWait records a CUSTOM event with the name [event.WaitingEventName].
-func (e *epochStart) recordWait(f *eventFields, now moment) {
-	if string(f.key(fName)) != event.WaitingEventName || !scan.IsObject(f.get(fValue)) {
+func (e *epochStart) recordWait(f *agui.Event, now moment) {
+	if string(f.Key(agui.FieldName)) != event.WaitingEventName || !scan.IsObject(f.Get(agui.FieldValue)) {
 		return
 	}
-	if reason := scan.Field(f.get(fValue), "for"); scan.IsString(reason) && len(reason) <= maxReasonBytes {
+	if reason := scan.Field(f.Get(agui.FieldValue), "for"); scan.IsString(reason) && len(reason) <= maxReasonBytes {
 		e.waitsFor, e.wait = string(reason), now
 	}
 }
@@ -124,32 +125,32 @@ func (o *outlineFold) joinBursts(i int) {
 }
 
 // applyMessageEvent records an event of a text or reasoning message. chunk.stream is set if the event is a *_CHUNK.
-func (o *outlineFold) applyMessageEvent(f *eventFields, chunk expansion, now moment) {
-	if chunk.stream != nil {
-		if chunk.stream.kind == streamText {
+func (o *outlineFold) applyMessageEvent(f *agui.Event, chunk agui.Expansion, now moment) {
+	if chunk.Stream != nil {
+		if chunk.Stream.Kind == agui.StreamText {
 			// The role is a JSON string, so cut off its quotes.
-			o.recordWrite(chunk.stream.id, chat.TextRole([]byte(chunk.stream.role[1:len(chunk.stream.role)-1])), chunk.start, now)
-		} else if chunk.stream.kind == streamReasoning {
-			o.recordWrite(chunk.stream.id, chat.RoleReasoning, chunk.start, now)
+			o.recordWrite(chunk.Stream.ID, chat.TextRole([]byte(chunk.Stream.Role[1:len(chunk.Stream.Role)-1])), chunk.Start, now)
+		} else if chunk.Stream.Kind == agui.StreamReasoning {
+			o.recordWrite(chunk.Stream.ID, chat.RoleReasoning, chunk.Start, now)
 		}
 		return
 	}
-	id := string(f.get(fMessageID))
-	switch f.typ {
+	id := string(f.Get(agui.FieldMessageID))
+	switch f.Type {
 	case event.TypeTextMessageStart:
 		r := chat.RoleAssistant
-		if f.has(fRole) {
-			r = chat.TextRole(f.body(fRole))
+		if f.Has(agui.FieldRole) {
+			r = chat.TextRole(f.Body(agui.FieldRole))
 		}
 		o.recordWrite(id, r, true, now)
 	case event.TypeReasoningMessageStart:
 		o.recordWrite(id, chat.RoleReasoning, true, now)
 	// A CUSTOM event can bring user messages that the run has taken from its inbox.
 	case event.TypeCustom:
-		o.recordInboxMessages(f.takenMessages(), now)
+		o.recordInboxMessages(takenMessages(f), now)
 	case event.TypeTextMessageContent, event.TypeTextMessageEnd, event.TypeReasoningMessageContent, event.TypeReasoningMessageEnd:
 		o.recordWrite(id, chat.RoleNone, false, now)
-		if w := o.byID[jsonbytes.KeyOf(id)]; w != nil && f.withdraws() {
+		if w := o.byID[jsonbytes.KeyOf(id)]; w != nil && f.Withdraws() {
 			w.withdrawn = true
 			delete(o.byID, jsonbytes.KeyOf(id)) // a later start begins another message
 		}

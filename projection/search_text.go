@@ -10,6 +10,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/scan"
+	"github.com/runlog/runlog/projection/internal/agui"
 	"github.com/runlog/runlog/projection/internal/chat"
 	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
@@ -43,25 +44,25 @@ func NewReading(number uint64) *Reading {
 
 // Apply processes one record, like [Fold.Apply].
 func (r *Reading) Apply(rec event.Record) {
-	var f eventFields
-	if f.parse(rec.Raw) {
+	var f agui.Event
+	if f.Parse(rec.Raw) {
 		r.apply(&f, rec.Offset)
 	}
 }
 
 // apply applies an event to the transcript, and records the origin of each message that the event has added.
-func (r *Reading) apply(f *eventFields, offset event.Offset) {
+func (r *Reading) apply(f *agui.Event, offset event.Offset) {
 	t := r.transcript
 	before := t.conv.len
 	t.ids.apply(f)
 	t.apply(f)
-	at := origin{offset, f.typ}
+	at := origin{offset, f.Type}
 	switch {
 	case at.hasMessageList():
 		for e := t.conv.head; e != nil; e = e.next {
 			r.recordOrigin(e.msg, at)
 		}
-	case f.typ == event.TypeCustom: // it appends the messages that the run has taken from its inbox
+	case f.Type == event.TypeCustom: // it appends the messages that the run has taken from its inbox
 		for e, n := t.conv.tail, t.conv.len; n > before; e, n = e.prev, n-1 {
 			r.recordOrigin(e.msg, at)
 		}
@@ -69,7 +70,7 @@ func (r *Reading) apply(f *eventFields, offset event.Offset) {
 		added := t.conv.tail
 		// Usually the new message is the last one. But a tool result is inserted after the message that has its call (owner),
 		// at the end of the sequence of results that follows that message.
-		if call, ok := t.conv.calls[string(f.key(fToolCallID))]; ok && f.typ == event.TypeToolCallResult && f.has(fToolCallID) {
+		if call, ok := t.conv.calls[string(f.Key(agui.FieldToolCallID))]; ok && f.Type == event.TypeToolCallResult && f.Has(agui.FieldToolCallID) {
 			added = call.owner.next.sequence.last
 		}
 		r.recordOrigin(added.msg, at)

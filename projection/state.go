@@ -2,6 +2,7 @@ package projection
 
 import (
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/projection/internal/agui"
 	"github.com/runlog/runlog/projection/internal/jsonpatch"
 )
 
@@ -15,15 +16,15 @@ func newState() *stateFold { return &stateFold{doc: jsonpatch.NewDocument([]byte
 
 // Apply processes one record. A patch that cannot be applied changes nothing.
 func (s *stateFold) Apply(r event.Record) {
-	var f eventFields
-	if !f.parse(r.Raw) {
+	var f agui.Event
+	if !f.Parse(r.Raw) {
 		return
 	}
-	switch f.typ {
+	switch f.Type {
 	case event.TypeStateSnapshot:
-		s.doc, s.set = jsonpatch.NewDocument(f.get(fSnapshot)), true
+		s.doc, s.set = jsonpatch.NewDocument(f.Get(agui.FieldSnapshot)), true
 	case event.TypeStateDelta:
-		if ops, ok := jsonpatch.Parse(f.get(fDelta)); ok && s.doc.Apply(ops) {
+		if ops, ok := jsonpatch.Parse(f.Get(agui.FieldDelta)); ok && s.doc.Apply(ops) {
 			s.set = true
 		}
 	}

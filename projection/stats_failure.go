@@ -8,6 +8,7 @@ import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/scan"
 	"github.com/runlog/runlog/projection/failedstep"
+	"github.com/runlog/runlog/projection/internal/agui"
 	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
@@ -46,8 +47,8 @@ func (t *failureTallier) addStepRecord(raw []byte) {
 }
 
 // addError reads the RUN_ERROR. toolOf returns the name of a call's tool, or "".
-func (t *failureTallier) addError(f *eventFields, toolOf func(callID string) string) {
-	runError := event.RunError{Code: jsonbytes.GoString(f.get(fCode)), Message: jsonbytes.GoString(f.get(fMessage))}
+func (t *failureTallier) addError(f *agui.Event, toolOf func(callID string) string) {
+	runError := event.RunError{Code: jsonbytes.GoString(f.Get(agui.FieldCode)), Message: jsonbytes.GoString(f.Get(agui.FieldMessage))}
 	step := t.steps.Step(runError)
 	runError = ShortError(runError)
 	t.hasError, t.failure.Code, t.failure.Message = true, runError.Code, runError.Message

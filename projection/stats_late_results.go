@@ -5,6 +5,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/scan"
+	"github.com/runlog/runlog/projection/internal/agui"
 	"github.com/runlog/runlog/projection/internal/chat"
 	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
@@ -19,20 +20,20 @@ type lateResults struct {
 }
 
 // apply processes an event whose ids are unique. own has the calls that the run has streamed before it.
-func (l *lateResults) apply(f *eventFields, own *toolsFold) {
-	switch f.typ {
+func (l *lateResults) apply(f *agui.Event, own *toolsFold) {
+	switch f.Type {
 	case event.TypeRunStarted:
-		l.inputs = withListed(l.inputs, scan.Field(f.get(fInput), "messages"), own)
+		l.inputs = withListed(l.inputs, scan.Field(f.Get(agui.FieldInput), "messages"), own)
 	case event.TypeCustom:
-		l.inputs = withListed(l.inputs, f.takenMessages(), own)
+		l.inputs = withListed(l.inputs, takenMessages(f), own)
 	case event.TypeMessagesSnapshot:
-		l.snapshots = withListed(l.snapshots, f.get(fMessages), own)
+		l.snapshots = withListed(l.snapshots, f.Get(agui.FieldMessages), own)
 	case event.TypeToolCallResult:
 		// The run has also made a call that it has withdrawn.
-		if id := string(f.key(fToolCallID)); own.byID[id] == nil && !own.ids.isWithdrawn(callIDs, id) {
-			meta := f.get(fMetadata)
+		if id := string(f.Key(agui.FieldToolCallID)); own.byID[id] == nil && !own.ids.isWithdrawn(callIDs, id) {
+			meta := f.Get(agui.FieldMetadata)
 			l.streamed = append(l.streamed, LateResult{
-				Call: callKey(id), Streamed: true, kind: f.resultKind(),
+				Call: callKey(id), Streamed: true, kind: resultKindOfEvent(f),
 				Failed: event.MarksFailure(meta), Interrupted: string(scan.Field(meta, "interrupted")) == "true",
 			})
 		}

@@ -8,6 +8,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/projection/internal/agui"
 	"github.com/runlog/runlog/projection/internal/chat"
 	"github.com/runlog/runlog/projection/internal/jsonbytes"
 	"github.com/runlog/runlog/projection/spending"
@@ -128,22 +129,22 @@ const maxTitleSearch = 32 << 20
 
 // Apply processes one record, like [Fold.Apply]. Step records must have their content, because they count tokens.
 func (t *Tallier) Apply(r event.Record) {
-	var f eventFields
-	if f.parse(r.Raw) {
+	var f agui.Event
+	if f.Parse(r.Raw) {
 		t.apply(f, r)
 	}
 }
 
 // apply processes a parsed event. It changes f, so it gets a copy.
-func (t *Tallier) apply(f eventFields, r event.Record) {
+func (t *Tallier) apply(f agui.Event, r event.Record) {
 	now := moment{r.Offset, r.Time}
 	t.addToLedger(&f, r)
-	if f.typ == event.TypeRaw {
+	if f.Type == event.TypeRaw {
 		if id, ms, ok := toolStepDuration(r.Raw); ok && !t.tools.setDuration(id, ms) {
 			t.late.setDuration(callKey(id), ms)
 		}
 	}
-	if t.concernsCalls(f.typ) {
+	if t.concernsCalls(f.Type) {
 		t.countCalls(f, now)
 	}
 	if t.reading == nil {
@@ -159,20 +160,20 @@ func (t *Tallier) apply(f eventFields, r event.Record) {
 	}
 }
 
-func (t *Tallier) addToLedger(f *eventFields, r event.Record) {
-	if f.typ == event.TypeRaw && event.IsStepRecord(r.Raw) {
+func (t *Tallier) addToLedger(f *agui.Event, r event.Record) {
+	if f.Type == event.TypeRaw && event.IsStepRecord(r.Raw) {
 		t.ledger.AddStepRecord(r)
 		t.failure.addStepRecord(r.Raw)
 		return
 	}
-	r.Raw = f.raw // without a wrapper
-	t.ledger.AddEvent(f.typ, r)
+	r.Raw = f.Raw // without a wrapper
+	t.ledger.AddEvent(f.Type, r)
 }
 
 // countCalls takes the calls and results from an event. It changes f, so it gets a copy.
-func (t *Tallier) countCalls(f eventFields, now moment) {
+func (t *Tallier) countCalls(f agui.Event, now moment) {
 	if t.dropsArguments {
-		f.drop(fDelta)
+		f.Drop(agui.FieldDelta)
 	}
 	t.tools.ids.apply(&f) // keeps the ids of calls unique, if the run uses one again
 	t.late.apply(&f, t.tools)
@@ -185,14 +186,14 @@ func (t *Tallier) countCalls(f eventFields, now moment) {
 		}
 	}
 	switch {
-	case f.typ == event.TypeRunStarted:
-		t.decisions = f.decisionsOnCalls()
-		for id := range f.leftover("calls") {
+	case f.Type == event.TypeRunStarted:
+		t.decisions = decisionsOnCalls(&f)
+		for id := range leftoverOf(&f, "calls") {
 			t.withdrawn = append(t.withdrawn, callKey(id))
 		}
-	case f.typ.Terminal():
+	case f.Type.Terminal():
 		t.endedAt = now.at
-		if f.typ == event.TypeRunError {
+		if f.Type == event.TypeRunError {
 			t.failure.addError(&f, t.toolOf)
 		}
 		end := t.tools.endOfRun(&f, now.offset)
@@ -229,7 +230,7 @@ func (t *Tallier) concernsCalls(typ event.Type) bool {
 	case event.TypeRaw:
 		return false
 	case event.TypeTextMessageContent, event.TypeReasoningMessageContent, event.TypeStateSnapshot, event.TypeStateDelta:
-		return len(t.tools.chunks.open) > 0
+		return len(t.tools.chunks.Open) > 0
 	}
 	return true
 }

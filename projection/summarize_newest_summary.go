@@ -3,6 +3,7 @@ package projection
 import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/scan"
+	"github.com/runlog/runlog/projection/internal/agui"
 	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
@@ -28,43 +29,43 @@ type newestSummary struct {
 
 // SummaryID returns the messageId of an event, and whether the event is a summary.
 func SummaryID(raw []byte) (id string, ok bool) {
-	var f eventFields
-	if !f.parse(raw) || !f.isSummary() {
+	var f agui.Event
+	if !f.Parse(raw) || !isSummaryEvent(&f) {
 		return "", false
 	}
-	return string(f.key(fMessageID)), true
+	return string(f.Key(agui.FieldMessageID)), true
 }
 
-func (f *eventFields) isSummary() bool {
+func isSummaryEvent(f *agui.Event) bool {
 	hasText := func(name string) bool {
-		value := scan.Field(f.get(fContent), name)
+		value := scan.Field(f.Get(agui.FieldContent), name)
 		return scan.IsString(value) && len(value) > len(`""`)
 	}
-	return f.typ == event.TypeActivitySnapshot && string(f.key(fActivityType)) == summaryType && hasText("text") && hasText("before")
+	return f.Type == event.TypeActivitySnapshot && string(f.Key(agui.FieldActivityType)) == summaryType && hasText("text") && hasText("before")
 }
 
 // apply updates s with the next event. The ids in the event have been made unique: see [uniqueIDs].
-func (s *newestSummary) apply(f *eventFields, conv *conversation) {
+func (s *newestSummary) apply(f *agui.Event, conv *conversation) {
 	switch {
-	case f.isSummary():
-		content := f.get(fContent)
-		s.id, s.text, s.before = string(f.get(fMessageID)), string(scan.Field(content, "text")), string(scan.Field(content, "before"))
+	case isSummaryEvent(f):
+		content := f.Get(agui.FieldContent)
+		s.id, s.text, s.before = string(f.Get(agui.FieldMessageID)), string(scan.Field(content, "text")), string(scan.Field(content, "before"))
 		s.uncovered = conv.openCalls()
 	// Record which call each interrupt is about, for the case RUN_STARTED below.
-	case f.typ == event.TypeRunFinished:
-		interrupts := scan.Elements(scan.Field(f.get(fOutcome), "interrupts"))
+	case f.Type == event.TypeRunFinished:
+		interrupts := scan.Elements(scan.Field(f.Get(agui.FieldOutcome), "interrupts"))
 		for v, ok := interrupts.Next(); ok; v, ok = interrupts.Next() {
 			if call := scan.Field(v, "toolCallId"); scan.IsString(call) {
 				put(&s.interruptCalls, jsonbytes.GoString(scan.Field(v, "id")), string(jsonbytes.KeyBytes(call)))
 			}
 		}
 	case s.id == "": // without a summary, no call is uncovered
-	case f.typ == event.TypeToolCallResult: // the result is newer than the summary
-		put(&s.uncovered, string(f.key(fToolCallID)), true)
+	case f.Type == event.TypeToolCallResult: // the result is newer than the summary
+		put(&s.uncovered, string(f.Key(agui.FieldToolCallID)), true)
 	// A decision on an interrupt is newer than the summary, too. Its call may have a result already, and so not be uncovered yet:
 	// after a tool has failed, its interrupt opens again.
-	case f.typ == event.TypeRunStarted:
-		decisions := scan.Elements(scan.Field(f.get(fInput), "resume"))
+	case f.Type == event.TypeRunStarted:
+		decisions := scan.Elements(scan.Field(f.Get(agui.FieldInput), "resume"))
 		for v, ok := decisions.Next(); ok; v, ok = decisions.Next() {
 			if call, found := s.interruptCalls[jsonbytes.GoString(scan.Field(v, "interruptId"))]; found {
 				put(&s.uncovered, call, true)

@@ -3,6 +3,7 @@ package projection
 import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/scan"
+	"github.com/runlog/runlog/projection/internal/agui"
 	"github.com/runlog/runlog/projection/internal/chat"
 	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
@@ -13,9 +14,9 @@ import (
 // "The client" is the published AG-UI client, which runs in a frontend and can execute tools there. A call that comes as *_CHUNK
 // events is a stream, and ends when its stream does. A host can withdraw a call, which removes it from the history.
 type toolsFold struct {
-	ids    uniqueIDs    // replaces an id that is used again for another call
-	chunks chunkStreams // the open streams of *_CHUNK events
-	list   []*toolCall  // in the order in which they were started
+	ids    uniqueIDs         // replaces an id that is used again for another call
+	chunks agui.ChunkStreams // the open streams of *_CHUNK events
+	list   []*toolCall       // in the order in which they were started
 	byID   map[string]*toolCall
 	// started contains the calls that the current run started, as in the client's own list.
 	started []*toolCall
@@ -75,39 +76,39 @@ func newTools() *toolsFold {
 
 // Apply processes one record.
 func (t *toolsFold) Apply(r event.Record) {
-	var f eventFields
-	if !f.parse(r.Raw) {
+	var f agui.Event
+	if !f.Parse(r.Raw) {
 		return
 	}
 	t.ids.apply(&f)
 	t.apply(&f, moment{r.Offset, r.Time})
 }
 
-// apply processes an event whose ids are unique. f.get returns a field as JSON, and f.key returns its decoded text.
-func (t *toolsFold) apply(f *eventFields, now moment) {
-	expanded := t.chunks.apply(f) // a rejected chunk has no stream and closes none, so it changes nothing
-	for _, stream := range expanded.closed {
-		if stream.kind == streamTool {
-			t.end([]byte(stream.key), now)
+// apply processes an event whose ids are unique. f.Get returns a field as JSON, and f.Key returns its decoded text.
+func (t *toolsFold) apply(f *agui.Event, now moment) {
+	expanded := t.chunks.Apply(f) // a rejected chunk has no stream and closes none, so it changes nothing
+	for _, stream := range expanded.Closed {
+		if stream.Kind == agui.StreamTool {
+			t.end([]byte(stream.Key), now)
 		}
 	}
-	if expanded.stream != nil {
+	if expanded.Stream != nil {
 		t.chunk(f, expanded, now)
 		return
 	}
-	switch f.typ {
+	switch f.Type {
 	case event.TypeRaw:
-		t.applyStepRecord(f.raw)
+		t.applyStepRecord(f.Raw)
 	case event.TypeToolCallStart:
-		t.start(string(f.get(fToolCallID)), string(f.get(fToolCallName)),
-			string(f.get(fParentMessageID)), string(f.get(fSubagent)), now, f.stamp())
+		t.start(string(f.Get(agui.FieldToolCallID)), string(f.Get(agui.FieldToolCallName)),
+			string(f.Get(agui.FieldParentMessageID)), string(f.Get(agui.FieldSubagent)), now, stampOf(f))
 	case event.TypeToolCallArgs:
-		t.appendArguments(f.key(fToolCallID), f.body(fDelta))
+		t.appendArguments(f.Key(agui.FieldToolCallID), f.Body(agui.FieldDelta))
 	case event.TypeToolCallEnd:
-		t.end(f.key(fToolCallID), now)
+		t.end(f.Key(agui.FieldToolCallID), now)
 		// The event's metadata marks the call as withdrawn.
-		if f.withdraws() {
-			t.withdraw(string(f.key(fToolCallID)))
+		if f.Withdraws() {
+			t.withdraw(string(f.Key(agui.FieldToolCallID)))
 		}
 	case event.TypeToolCallResult:
 		t.applyResult(f, now)
@@ -115,19 +116,19 @@ func (t *toolsFold) apply(f *eventFields, now moment) {
 		t.leaveRun()
 		// A retry withdraws the calls that the failed run has left unfinished.
 		t.ids.withdrawLeftoverCalls(f, t.withdraw)
-		t.applyDecisions(f.decisionsOnCalls())
+		t.applyDecisions(decisionsOnCalls(f))
 		// The results of tools that the frontend has executed come in the messages of the input.
-		t.inputResults(scan.Field(f.get(fInput), "messages"), now)
+		t.inputResults(scan.Field(f.Get(agui.FieldInput), "messages"), now)
 	// A CUSTOM event can bring messages from the run's inbox. They count like those of an input.
 	case event.TypeCustom:
-		t.inputResults(f.takenMessages(), now)
+		t.inputResults(takenMessages(f), now)
 	case event.TypeMessagesSnapshot:
 		t.snapshotArguments(f)
 		t.snapshotResults(f, now)
 	case event.TypeRunFinished:
-		t.finish(f.get(fOutcome))
+		t.finish(f.Get(agui.FieldOutcome))
 	}
-	if f.typ.Terminal() {
+	if f.Type.Terminal() {
 		end := t.endOfRun(f, now.offset)
 		t.outcomes.endRun(t.run, &end)
 	}
@@ -154,15 +155,15 @@ func (t *toolsFold) openCalls() (calls []Call) {
 }
 
 // chunk applies a *_CHUNK event. s says which stream it belongs to, whether it starts that stream, and whether it has content.
-func (t *toolsFold) chunk(f *eventFields, s expansion, now moment) {
-	if s.stream.kind != streamTool {
+func (t *toolsFold) chunk(f *agui.Event, s agui.Expansion, now moment) {
+	if s.Stream.Kind != agui.StreamTool {
 		return
 	}
-	if s.start {
-		t.start(s.stream.id, s.stream.name, s.stream.parent, s.stream.subagent, now, f.stamp())
+	if s.Start {
+		t.start(s.Stream.ID, s.Stream.Name, s.Stream.Parent, s.Stream.Subagent, now, stampOf(f))
 	}
-	if s.content {
-		t.appendArguments([]byte(s.stream.key), f.body(fDelta))
+	if s.Content {
+		t.appendArguments([]byte(s.Stream.Key), f.Body(agui.FieldDelta))
 	}
 }
 
@@ -227,8 +228,8 @@ func (t *toolsFold) end(key []byte, now moment) {
 
 // applyResult adds the result of a call. Only the first result counts, but a repeated message can correct it. If the
 // call has failed, was interrupted or was denied, a later run can also replace its result.
-func (t *toolsFold) applyResult(f *eventFields, now moment) {
-	c, message := t.byID[string(f.key(fToolCallID))], string(f.get(fMessageID))
+func (t *toolsFold) applyResult(f *agui.Event, now moment) {
+	c, message := t.byID[string(f.Key(agui.FieldToolCallID))], string(f.Get(agui.FieldMessageID))
 	t.continuesEarlierRun = t.continuesEarlierRun || c == nil
 	// Ignore the result of an unknown call. Also ignore the result "interrupted", which the cluster gives each open call when it
 	// ends a run, if a snapshot already has the call's real result.
@@ -236,20 +237,20 @@ func (t *toolsFold) applyResult(f *eventFields, now moment) {
 		return
 	}
 	corrects := message != "" && message == c.resultMessageID
-	facts, kind := t.outcomes.facts(jsonbytes.KeyOf(c.id)), f.resultKind()
+	facts, kind := t.outcomes.facts(jsonbytes.KeyOf(c.id)), resultKindOfEvent(f)
 	hasSucceededEarlier := facts.result.isSuccess() && c.resultRun != t.run
 	replaces := !facts.result.isSuccess() && c.resultRun != t.run
 	if c.resulted != nil && !c.provisional && !corrects && !replaces || hasSucceededEarlier && facts.judge(kind) == resultDenial {
 		return
 	}
-	content := f.get(fContent)
+	content := f.Get(agui.FieldContent)
 	if t.forTally {
 		t.dropArguments(c)
 		content = nil
 	}
 	t.setResult(c, message, content, kind, now)
-	c.interrupted = string(scan.Field(f.get(fMetadata), "interrupted")) == "true"
-	c.failed, c.endStamp = event.MarksFailure(f.get(fMetadata)), f.stamp()
+	c.interrupted = string(scan.Field(f.Get(agui.FieldMetadata), "interrupted")) == "true"
+	c.failed, c.endStamp = event.MarksFailure(f.Get(agui.FieldMetadata)), stampOf(f)
 	if c.interrupted && c.ended == nil {
 		c.ended = &now
 	}
@@ -314,8 +315,8 @@ type stamp struct {
 	set bool
 }
 
-func (f *eventFields) stamp() stamp {
-	at, ok := event.ParseTimestamp(f.get(fTimestamp))
+func stampOf(f *agui.Event) stamp {
+	at, ok := event.ParseTimestamp(f.Get(agui.FieldTimestamp))
 	return stamp{at, ok}
 }
 

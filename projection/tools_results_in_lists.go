@@ -6,6 +6,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/scan"
+	"github.com/runlog/runlog/projection/internal/agui"
 	"github.com/runlog/runlog/projection/internal/chat"
 	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
@@ -27,11 +28,11 @@ func (t *toolsFold) inputResults(messages []byte, now moment) {
 
 // snapshotArguments fills the empty arguments of the calls that the current run has streamed. It changes no others, so that no
 // snapshot can rewrite what a tool has got.
-func (t *toolsFold) snapshotArguments(f *eventFields) {
+func (t *toolsFold) snapshotArguments(f *agui.Event) {
 	if !slices.ContainsFunc(t.started, (*toolCall).lacksArguments) {
 		return
 	}
-	messages := scan.Elements(f.get(fMessages))
+	messages := scan.Elements(f.Get(agui.FieldMessages))
 	for m, ok := messages.Next(); ok; m, ok = messages.Next() {
 		if len(readListed(m).calls) == 0 {
 			continue
@@ -48,16 +49,16 @@ func (t *toolsFold) snapshotArguments(f *eventFields) {
 func (c *toolCall) lacksArguments() bool { return c.inRun && len(c.args) == 0 }
 
 // snapshotResults reads the results in a MESSAGES_SNAPSHOT. Some servers report results only in this way.
-func (t *toolsFold) snapshotResults(f *eventFields, now moment) {
-	t.noteOtherResults(f.get(fMessages), "user")
-	for c, m := range t.listedResults(f.get(fMessages), func(c *toolCall) bool { return c.resulted == nil || c.provisional }) {
+func (t *toolsFold) snapshotResults(f *agui.Event, now moment) {
+	t.noteOtherResults(f.Get(agui.FieldMessages), "user")
+	for c, m := range t.listedResults(f.Get(agui.FieldMessages), func(c *toolCall) bool { return c.resulted == nil || c.provisional }) {
 		content := m.AppendContent(nil)
 		if c.provisional && string(content) == c.result && reportsFailure(m) == c.failed {
 			continue // the snapshot only repeats it
 		}
 		t.setResult(c, m.ID, content, resultKindOfMessage(m), now)
 		// The call counts as ended at the snapshot's timestamp.
-		c.provisional, c.failed, c.endStamp = true, reportsFailure(m), f.stamp()
+		c.provisional, c.failed, c.endStamp = true, reportsFailure(m), stampOf(f)
 	}
 }
 

@@ -2,6 +2,7 @@ package projection
 
 import (
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/projection/internal/agui"
 	"github.com/runlog/runlog/projection/internal/chat"
 	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
@@ -11,12 +12,12 @@ import (
 //
 // Ids and names are JSON strings with their quotes, and a key is the decoded text of an id. A message caches its hash, so each
 // change is preceded by [entry.beforeEdit], which clears the hash and returns the entry. On a nil entry, beforeEdit returns nil.
-// Of a parsed event f, f.get returns a field's JSON, f.body the text between its quotes, and f.key its key.
+// Of a parsed event f, f.Get returns a field's JSON, f.Body the text between its quotes, and f.Key its key.
 type transcriptFold struct {
 	ids    uniqueIDs
-	chunks chunkStreams
+	chunks agui.ChunkStreams
 	conv   conversation // the messages
-	spans  spans        // the messages, calls and the like that have started and not ended
+	spans  agui.Spans   // the messages, calls and the like that have started and not ended
 	// streaming contains the calls whose arguments are being sent, by key. The value is true if the call was started
 	// again: then the next arguments replace the old ones.
 	streaming map[string]bool
@@ -33,14 +34,14 @@ func newTranscript() *transcriptFold {
 	t := &transcriptFold{streaming: make(map[string]bool)}
 	t.ids.reset()
 	t.conv.reset()
-	t.spans.reset()
+	t.spans.Reset()
 	return t
 }
 
 // Apply processes one record.
 func (t *transcriptFold) Apply(r event.Record) {
-	var f eventFields
-	if !f.parse(r.Raw) {
+	var f agui.Event
+	if !f.Parse(r.Raw) {
 		return
 	}
 	t.ids.apply(&f)
@@ -48,75 +49,75 @@ func (t *transcriptFold) Apply(r event.Record) {
 }
 
 // apply processes an event whose ids are unique.
-func (t *transcriptFold) apply(f *eventFields) {
-	expanded := t.chunks.apply(f) // a rejected chunk has no stream and closes none, so it changes nothing
-	for _, stream := range expanded.closed {
-		if stream.kind == streamTool {
-			t.callEnd([]byte(stream.key))
+func (t *transcriptFold) apply(f *agui.Event) {
+	expanded := t.chunks.Apply(f) // a rejected chunk has no stream and closes none, so it changes nothing
+	for _, stream := range expanded.Closed {
+		if stream.Kind == agui.StreamTool {
+			t.callEnd([]byte(stream.Key))
 		}
 	}
-	if expanded.stream != nil {
+	if expanded.Stream != nil {
 		t.chunk(f, expanded)
 		return
 	}
-	t.spans.apply(f)
+	t.spans.Apply(f)
 	t.summary.apply(f, &t.conv)
 	t.reduce(f)
 	trackInterrupts(&t.outcomes, f, func() []Call { return openCallsIn(&t.conv, &t.ids) })
 }
 
 // chunk applies the START and CONTENT events that a chunk replaces.
-func (t *transcriptFold) chunk(f *eventFields, expanded expansion) {
-	stream := expanded.stream
+func (t *transcriptFold) chunk(f *agui.Event, expanded agui.Expansion) {
+	stream := expanded.Stream
 	switch {
-	case expanded.start && stream.kind == streamText:
+	case expanded.Start && stream.Kind == agui.StreamText:
 		// The slice removes the quotes of the role.
-		t.textStart(f, stream.id, chat.TextRole([]byte(stream.role[1:len(stream.role)-1])), stream.name, stream.subagent)
-	case expanded.start && stream.kind == streamReasoning:
-		t.textStart(f, stream.id, chat.RoleReasoning, "", stream.subagent)
-	case expanded.start:
-		t.callStart(f, stream.id, stream.name, stream.parent, stream.subagent)
+		t.textStart(f, stream.ID, chat.TextRole([]byte(stream.Role[1:len(stream.Role)-1])), stream.Name, stream.Subagent)
+	case expanded.Start && stream.Kind == agui.StreamReasoning:
+		t.textStart(f, stream.ID, chat.RoleReasoning, "", stream.Subagent)
+	case expanded.Start:
+		t.callStart(f, stream.ID, stream.Name, stream.Parent, stream.Subagent)
 	}
-	if !expanded.content {
+	if !expanded.Content {
 		return
 	}
-	if stream.kind == streamTool {
-		t.callArgs(f, []byte(stream.key))
+	if stream.Kind == agui.StreamTool {
+		t.callArgs(f, []byte(stream.Key))
 	} else {
-		t.textContent(f, []byte(stream.key))
+		t.textContent(f, []byte(stream.Key))
 	}
 }
 
 // reduce applies an event that is not a chunk, as defaultApplyEvents of AG-UI's published client does.
-func (t *transcriptFold) reduce(f *eventFields) {
-	switch f.typ {
+func (t *transcriptFold) reduce(f *agui.Event) {
+	switch f.Type {
 	case event.TypeTextMessageStart:
 		r := chat.RoleAssistant
-		if f.has(fRole) {
-			r = chat.TextRole(f.body(fRole))
+		if f.Has(agui.FieldRole) {
+			r = chat.TextRole(f.Body(agui.FieldRole))
 		}
-		t.textStart(f, string(f.get(fMessageID)), r, string(f.get(fName)), string(f.get(fSubagent)))
+		t.textStart(f, string(f.Get(agui.FieldMessageID)), r, string(f.Get(agui.FieldName)), string(f.Get(agui.FieldSubagent)))
 	case event.TypeReasoningMessageStart:
-		t.textStart(f, string(f.get(fMessageID)), chat.RoleReasoning, "", string(f.get(fSubagent)))
+		t.textStart(f, string(f.Get(agui.FieldMessageID)), chat.RoleReasoning, "", string(f.Get(agui.FieldSubagent)))
 	case event.TypeTextMessageContent, event.TypeReasoningMessageContent:
-		t.textContent(f, f.key(fMessageID))
+		t.textContent(f, f.Key(agui.FieldMessageID))
 	// An END event can withdraw its message or call. A host does so with what a step has left unfinished.
 	case event.TypeTextMessageEnd, event.TypeReasoningMessageEnd:
-		if f.withdraws() {
-			t.withdrawText(string(f.key(fMessageID)))
-		} else if e := t.conv.byID[string(f.key(fMessageID))].beforeEdit(); e != nil && e.msg.Role != chat.RoleActivity {
-			t.bytes += e.msg.Meta.Merge(f.get(fMetadata))
+		if f.Withdraws() {
+			t.withdrawText(string(f.Key(agui.FieldMessageID)))
+		} else if e := t.conv.byID[string(f.Key(agui.FieldMessageID))].beforeEdit(); e != nil && e.msg.Role != chat.RoleActivity {
+			t.bytes += e.msg.Meta.Merge(f.Get(agui.FieldMetadata))
 		}
 	case event.TypeToolCallStart:
-		t.callStart(f, string(f.get(fToolCallID)), string(f.get(fToolCallName)),
-			string(f.get(fParentMessageID)), string(f.get(fSubagent)))
+		t.callStart(f, string(f.Get(agui.FieldToolCallID)), string(f.Get(agui.FieldToolCallName)),
+			string(f.Get(agui.FieldParentMessageID)), string(f.Get(agui.FieldSubagent)))
 	case event.TypeToolCallArgs:
-		t.callArgs(f, f.key(fToolCallID))
+		t.callArgs(f, f.Key(agui.FieldToolCallID))
 	case event.TypeToolCallEnd:
-		if f.withdraws() {
-			t.withdrawCall(string(f.key(fToolCallID)))
-		} else if c := t.callEnd(f.key(fToolCallID)); c != nil {
-			t.bytes += c.Meta.Merge(f.get(fMetadata))
+		if f.Withdraws() {
+			t.withdrawCall(string(f.Key(agui.FieldToolCallID)))
+		} else if c := t.callEnd(f.Key(agui.FieldToolCallID)); c != nil {
+			t.bytes += c.Meta.Merge(f.Get(agui.FieldMetadata))
 		}
 	case event.TypeToolCallResult:
 		t.callResult(f)
@@ -132,7 +133,7 @@ func (t *transcriptFold) reduce(f *eventFields) {
 		t.runStarted(f)
 	// A CUSTOM event can bring messages from the run's inbox.
 	case event.TypeCustom:
-		t.appendInput(f.takenMessages())
+		t.appendInput(takenMessages(f))
 	case event.TypeReasoningEncryptedValue:
 		t.encryptedValue(f)
 	}
@@ -144,28 +145,28 @@ func (t *transcriptFold) push(m *chat.Message) *entry {
 }
 
 // textStart starts a text or reasoning message, or continues the message with that id.
-func (t *transcriptFold) textStart(f *eventFields, id string, r chat.Role, name, subagent string) {
+func (t *transcriptFold) textStart(f *agui.Event, id string, r chat.Role, name, subagent string) {
 	e := t.conv.byID[jsonbytes.KeyOf(id)].beforeEdit()
 	if e == nil {
 		e = t.push(&chat.Message{ID: id, Role: r, Kind: chat.ContentText, Name: name, Subagent: subagent})
 	} else if e.msg.Role == chat.RoleActivity {
 		return // an activity's content is not text
 	}
-	t.bytes += e.msg.Meta.Merge(f.get(fMetadata))
+	t.bytes += e.msg.Meta.Merge(f.Get(agui.FieldMetadata))
 }
 
-func (t *transcriptFold) textContent(f *eventFields, key []byte) {
+func (t *transcriptFold) textContent(f *agui.Event, key []byte) {
 	e := t.conv.byID[string(key)].beforeEdit()
 	if e == nil || e.msg.Role == chat.RoleActivity {
 		return
 	}
-	delta := f.body(fDelta)
+	delta := f.Body(agui.FieldDelta)
 	e.msg.AppendText(delta)
-	t.bytes += len(delta) + e.msg.Meta.Merge(f.get(fMetadata))
+	t.bytes += len(delta) + e.msg.Meta.Merge(f.Get(agui.FieldMetadata))
 }
 
 // callStart adds a call to its message, or starts an existing call again.
-func (t *transcriptFold) callStart(f *eventFields, id, name, parent, subagent string) {
+func (t *transcriptFold) callStart(f *agui.Event, id, name, parent, subagent string) {
 	key := jsonbytes.KeyOf(id)
 	ref, exists := t.conv.calls[key]
 	// If the call exists and has ended, its next arguments replace the old ones. A repeated start of an open call changes nothing here.
@@ -175,14 +176,14 @@ func (t *transcriptFold) callStart(f *eventFields, id, name, parent, subagent st
 	if exists {
 		ref.owner.beforeEdit()
 		ref.call.Name = name // the arguments stay until new ones come
-		t.bytes += ref.call.Meta.Merge(f.get(fMetadata))
+		t.bytes += ref.call.Meta.Merge(f.Get(agui.FieldMetadata))
 		return
 	}
 	t.outcomes.abandon(previousCall(t.ids.reused, key))
 	owner := t.findOrAddCallOwner(id, parent, subagent)
 	c := &chat.ToolCall{ID: id, Name: name}
 	t.conv.addCall(owner, c)
-	t.bytes += c.Size() + c.Meta.Merge(f.get(fMetadata))
+	t.bytes += c.Size() + c.Meta.Merge(f.Get(agui.FieldMetadata))
 }
 
 // findOrAddCallOwner finds or creates the assistant message for a new call. That is the message that parentMessageId names, and it is
@@ -208,7 +209,7 @@ func (t *transcriptFold) findOrAddCallOwner(callID, parent, subagent string) *en
 }
 
 // callArgs appends to the arguments of a call. If the call was started again, the first delta replaces them.
-func (t *transcriptFold) callArgs(f *eventFields, key []byte) {
+func (t *transcriptFold) callArgs(f *agui.Event, key []byte) {
 	ref, ok := t.conv.calls[string(key)]
 	if !ok {
 		return
@@ -219,9 +220,9 @@ func (t *transcriptFold) callArgs(f *eventFields, key []byte) {
 		t.bytes -= len(ref.call.Args)
 		ref.call.Args = nil
 	}
-	delta := f.body(fDelta)
+	delta := f.Body(agui.FieldDelta)
 	ref.call.Args = append(ref.call.Args, delta...)
-	t.bytes += len(delta) + ref.call.Meta.Merge(f.get(fMetadata))
+	t.bytes += len(delta) + ref.call.Meta.Merge(f.Get(agui.FieldMetadata))
 }
 
 // callEnd ends the arguments of a call and returns the call, or nil if there is none.
@@ -236,36 +237,36 @@ func (t *transcriptFold) callEnd(key []byte) *chat.ToolCall {
 }
 
 // callResult adds a message, or corrects the message that has the same id and belongs to the same call.
-func (t *transcriptFold) callResult(f *eventFields) {
+func (t *transcriptFold) callResult(f *agui.Event) {
 	// The result of a withdrawn call, for example, would make the history unusable for models.
 	if t.ids.ignoresResult(f) {
 		return
 	}
 	// e is the message to correct, or nil. If another message has the id, the returned id has a suffix.
-	id, e := t.conv.resolveID(string(f.get(fMessageID)), func(m *chat.Message) bool {
-		return m.Role == chat.RoleTool && jsonbytes.KeyOf(m.ToolCallID) == string(f.key(fToolCallID))
+	id, e := t.conv.resolveID(string(f.Get(agui.FieldMessageID)), func(m *chat.Message) bool {
+		return m.Role == chat.RoleTool && jsonbytes.KeyOf(m.ToolCallID) == string(f.Key(agui.FieldToolCallID))
 	})
 	// This is a correction. It changes a copy, because another position of the array can share the message.
 	if e.beforeEdit() != nil {
 		m := *e.msg
-		m.SetContent(f.get(fContent))
-		m.Subagent = string(f.get(fSubagent))
+		m.SetContent(f.Get(agui.FieldContent))
+		m.Subagent = string(f.Get(agui.FieldSubagent))
 		m.Meta = m.Meta.Clone()
 		t.clearFailureMarks(&m)
-		m.Meta.Merge(f.get(fMetadata))
+		m.Meta.Merge(f.Get(agui.FieldMetadata))
 		t.bytes += m.Size() - e.msg.Size()
 		e.msg = &m
 		return
 	}
 	m := &chat.Message{
 		ID: id, Role: chat.RoleTool,
-		ToolCallID: string(f.get(fToolCallID)), Subagent: string(f.get(fSubagent)),
+		ToolCallID: string(f.Get(agui.FieldToolCallID)), Subagent: string(f.Get(agui.FieldSubagent)),
 	}
-	m.SetContent(f.get(fContent))
-	m.Meta.Merge(f.get(fMetadata))
-	ref, ok := t.conv.calls[string(f.key(fToolCallID))]
+	m.SetContent(f.Get(agui.FieldContent))
+	m.Meta.Merge(f.Get(agui.FieldMetadata))
+	ref, ok := t.conv.calls[string(f.Key(agui.FieldToolCallID))]
 	// The result of an unknown call goes to the end. Any other goes after its call's message, and after the results there.
-	if !ok || !f.has(fToolCallID) {
+	if !ok || !f.Has(agui.FieldToolCallID) {
 		t.push(m)
 		return
 	}
@@ -274,17 +275,17 @@ func (t *transcriptFold) callResult(f *eventFields) {
 }
 
 // encryptedValue stores a provider's signature or encrypted reasoning with its message or call.
-func (t *transcriptFold) encryptedValue(f *eventFields) {
-	value := string(f.get(fEncryptedValue))
-	if string(f.key(fSubtype)) == "tool-call" {
-		if ref, ok := t.conv.calls[string(f.key(fEntityID))]; ok {
+func (t *transcriptFold) encryptedValue(f *agui.Event) {
+	value := string(f.Get(agui.FieldEncryptedValue))
+	if string(f.Key(agui.FieldSubtype)) == "tool-call" {
+		if ref, ok := t.conv.calls[string(f.Key(agui.FieldEntityID))]; ok {
 			ref.owner.beforeEdit()
 			t.bytes += len(value) - len(ref.call.Encrypted)
 			ref.call.Encrypted = value
 		}
 		return
 	}
-	if e := t.conv.byID[string(f.key(fEntityID))].beforeEdit(); e != nil && e.msg.Role != chat.RoleActivity {
+	if e := t.conv.byID[string(f.Key(agui.FieldEntityID))].beforeEdit(); e != nil && e.msg.Role != chat.RoleActivity {
 		t.bytes += len(value) - len(e.msg.Encrypted)
 		e.msg.Encrypted = value
 	}
@@ -302,4 +303,4 @@ func MemoryOf(transcript Fold) int {
 }
 
 // Size estimates the serialised size in bytes.
-func (t *transcriptFold) Size() int { return t.bytes + t.spans.bytes + chat.Overhead }
+func (t *transcriptFold) Size() int { return t.bytes + t.spans.Bytes + chat.Overhead }

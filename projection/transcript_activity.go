@@ -1,6 +1,7 @@
 package projection
 
 import (
+	"github.com/runlog/runlog/projection/internal/agui"
 	"github.com/runlog/runlog/projection/internal/chat"
 	"github.com/runlog/runlog/projection/internal/jsonpatch"
 )
@@ -14,9 +15,9 @@ import (
 
 // activitySnapshot creates an activity message, or replaces the message that has its id, whatever its role. With
 // replace: false, an existing message keeps its content.
-func (t *transcriptFold) activitySnapshot(f *eventFields) {
-	replace := string(f.get(fReplace)) != "false"
-	e := t.conv.byID[string(f.key(fMessageID))].beforeEdit()
+func (t *transcriptFold) activitySnapshot(f *agui.Event) {
+	replace := string(f.Get(agui.FieldReplace)) != "false"
+	e := t.conv.byID[string(f.Key(agui.FieldMessageID))].beforeEdit()
 	switch {
 	case e == nil:
 		e = t.push(newActivity(f))
@@ -24,8 +25,8 @@ func (t *transcriptFold) activitySnapshot(f *eventFields) {
 		// Copy the message, because another entry that shares it must keep the old content.
 		m := *e.msg
 		m.Meta = e.msg.Meta.Clone()
-		m.Doc, m.ActivityType = jsonpatch.NewDocument(f.get(fContent)), string(f.get(fActivityType))
-		m.Subagent = string(f.get(fSubagent))
+		m.Doc, m.ActivityType = jsonpatch.NewDocument(f.Get(agui.FieldContent)), string(f.Get(agui.FieldActivityType))
+		m.Subagent = string(f.Get(agui.FieldSubagent))
 		t.bytes += m.Size() - e.msg.Size()
 		e.msg = &m
 	// The id belongs to a message with another role, which the activity replaces.
@@ -34,34 +35,34 @@ func (t *transcriptFold) activitySnapshot(f *eventFields) {
 		t.bytes += m.Size() - e.msg.Size()
 		t.conv.replace(e, m)
 		// replace can have built the list again, so the entry must be looked up once more.
-		e = t.conv.byID[string(f.key(fMessageID))].beforeEdit()
+		e = t.conv.byID[string(f.Key(agui.FieldMessageID))].beforeEdit()
 	// With replace: false, a message with another role stays as it is, also its metadata.
 	case e.msg.Role != chat.RoleActivity:
 		return
 	}
-	t.bytes += e.msg.Meta.Merge(f.get(fMetadata))
+	t.bytes += e.msg.Meta.Merge(f.Get(agui.FieldMetadata))
 }
 
-func newActivity(f *eventFields) *chat.Message {
+func newActivity(f *agui.Event) *chat.Message {
 	return &chat.Message{
-		ID: string(f.get(fMessageID)), Role: chat.RoleActivity, Kind: chat.ContentDoc,
-		Doc: jsonpatch.NewDocument(f.get(fContent)), ActivityType: string(f.get(fActivityType)),
-		Subagent: string(f.get(fSubagent)),
+		ID: string(f.Get(agui.FieldMessageID)), Role: chat.RoleActivity, Kind: chat.ContentDoc,
+		Doc: jsonpatch.NewDocument(f.Get(agui.FieldContent)), ActivityType: string(f.Get(agui.FieldActivityType)),
+		Subagent: string(f.Get(agui.FieldSubagent)),
 	}
 }
 
 // activityDelta applies a patch to an activity's content, completely or not at all. The metadata is merged even if the
 // patch cannot be applied.
-func (t *transcriptFold) activityDelta(f *eventFields) {
-	e := t.conv.byID[string(f.key(fMessageID))].beforeEdit()
+func (t *transcriptFold) activityDelta(f *agui.Event) {
+	e := t.conv.byID[string(f.Key(agui.FieldMessageID))].beforeEdit()
 	if e == nil || e.msg.Role != chat.RoleActivity {
 		return
 	}
-	p, ok := jsonpatch.Parse(f.get(fPatch))
+	p, ok := jsonpatch.Parse(f.Get(agui.FieldPatch))
 	if !ok {
 		return // malformed: the whole event is ignored, also its metadata
 	}
-	t.bytes += e.msg.Meta.Merge(f.get(fMetadata))
+	t.bytes += e.msg.Meta.Merge(f.Get(agui.FieldMetadata))
 	m := *e.msg
 	if t.shared(e) {
 		m.Doc = m.Doc.Clone()
@@ -71,7 +72,7 @@ func (t *transcriptFold) activityDelta(f *eventFields) {
 	if !m.Doc.Apply(p) {
 		return
 	}
-	m.ActivityType = string(f.get(fActivityType))
+	m.ActivityType = string(f.Get(agui.FieldActivityType))
 	t.bytes += m.Doc.Size - before
 	e.msg = &m
 }

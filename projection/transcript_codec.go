@@ -1,6 +1,7 @@
 package projection
 
 import (
+	"github.com/runlog/runlog/projection/internal/agui"
 	"github.com/runlog/runlog/projection/internal/chat"
 	"github.com/runlog/runlog/projection/internal/jsonbytes"
 	"github.com/runlog/runlog/projection/internal/jsonpatch"
@@ -183,46 +184,46 @@ func (d *decoder) metadata(m *chat.Metadata) {
 	}
 }
 
-func (e *encoder) chunkStreams(l *chunkStreams) {
-	e.Uvarint(uint64(len(l.open)))
-	for _, stream := range l.open {
-		e.Byte(byte(stream.kind))
-		for _, s := range []string{stream.subagent, stream.id, stream.role, stream.name, stream.parent} {
+func (e *encoder) chunkStreams(l *agui.ChunkStreams) {
+	e.Uvarint(uint64(len(l.Open)))
+	for _, stream := range l.Open {
+		e.Byte(byte(stream.Kind))
+		for _, s := range []string{stream.Subagent, stream.ID, stream.Role, stream.Name, stream.Parent} {
 			e.Text(s)
 		}
 	}
 }
 
-func (d *decoder) chunkStreams(l *chunkStreams) {
+func (d *decoder) chunkStreams(l *agui.ChunkStreams) {
 	for range d.count() {
-		stream := &chunkStream{kind: streamKind(d.Byte())}
-		for _, p := range []*string{&stream.subagent, &stream.id, &stream.role, &stream.name, &stream.parent} {
+		stream := &agui.ChunkStream{Kind: agui.StreamKind(d.Byte())}
+		for _, p := range []*string{&stream.Subagent, &stream.ID, &stream.Role, &stream.Name, &stream.Parent} {
 			*p = d.jsonString()
 		}
-		stream.owner, stream.key = jsonbytes.KeyOf(stream.subagent), jsonbytes.KeyOf(stream.id)
+		stream.Owner, stream.Key = jsonbytes.KeyOf(stream.Subagent), jsonbytes.KeyOf(stream.ID)
 		// A text stream has a role, and no other stream has.
-		if stream.kind < streamText || stream.kind > streamReasoning || (stream.kind == streamText) != (stream.role != "") {
+		if stream.Kind < agui.StreamText || stream.Kind > agui.StreamReasoning || (stream.Kind == agui.StreamText) != (stream.Role != "") {
 			d.Fail()
 		}
-		l.open = append(l.open, stream)
+		l.Open = append(l.Open, stream)
 	}
 }
 
-func (e *encoder) spans(s *spans) {
-	keys := s.keys()
+func (e *encoder) spans(s *agui.Spans) {
+	keys := s.Keys()
 	e.Uvarint(uint64(len(keys)))
 	for _, k := range keys {
-		e.Byte(byte(k.kind))
-		e.Text(k.owner)
-		e.Text(k.id)
-		e.Text(s.open[k].start)
-		e.Text(s.open[k].end)
+		e.Byte(byte(k.Kind))
+		e.Text(k.Owner)
+		e.Text(k.ID)
+		e.Text(s.Open[k].Start)
+		e.Text(s.Open[k].End)
 	}
 }
 
-func (d *decoder) spans(s *spans) {
+func (d *decoder) spans(s *agui.Spans) {
 	for range d.count() {
-		k := spanKey{kind: spanKind(d.Byte()), owner: d.Text(), id: d.Text()}
-		s.put(k, &span{seq: s.seq, start: d.Text(), end: d.Text()})
+		k := agui.SpanKey{Kind: agui.SpanKind(d.Byte()), Owner: d.Text(), ID: d.Text()}
+		s.Put(k, &agui.Span{Seq: s.Seq, Start: d.Text(), End: d.Text()})
 	}
 }

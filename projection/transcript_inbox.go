@@ -3,6 +3,7 @@ package projection
 import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/scan"
+	"github.com/runlog/runlog/projection/internal/agui"
 	"github.com/runlog/runlog/projection/internal/chat"
 	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
@@ -19,11 +20,11 @@ const (
 
 // takenMessages returns the messages that an event brings from a queued run, or nil; see [event.TakenEventName]. They count
 // like those of an input.
-func (f *eventFields) takenMessages() []byte {
-	if string(f.key(fName)) != event.TakenEventName || !scan.IsObject(f.get(fValue)) {
+func takenMessages(f *agui.Event) []byte {
+	if string(f.Key(agui.FieldName)) != event.TakenEventName || !scan.IsObject(f.Get(agui.FieldValue)) {
 		return nil
 	}
-	if list := scan.Field(f.get(fValue), "messages"); scan.IsArray(list) {
+	if list := scan.Field(f.Get(agui.FieldValue), "messages"); scan.IsArray(list) {
 		return list
 	}
 	return nil

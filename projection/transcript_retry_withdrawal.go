@@ -6,6 +6,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/scan"
+	"github.com/runlog/runlog/projection/internal/agui"
 	"github.com/runlog/runlog/projection/internal/chat"
 	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
@@ -14,10 +15,10 @@ import (
 // calls under [event.RetryKey], with their original ids. Models use ids again, so [uniqueIDs] gives each use its own unique id:
 // the second call "c1" of a run becomes "c1--2". A fold must find that unique id before it can remove the call or the message.
 
-// leftover returns the ids in one list of a RUN_STARTED's [event.Leftover].
-func (f *eventFields) leftover(list string) iter.Seq[string] {
+// leftoverOf returns the ids in one list of a RUN_STARTED's [event.Leftover].
+func leftoverOf(f *agui.Event, list string) iter.Seq[string] {
 	return func(yield func(string) bool) {
-		ids := scan.Elements(scan.Field(scan.Field(f.get(fMetadata), event.RetryKey), list))
+		ids := scan.Elements(scan.Field(scan.Field(f.Get(agui.FieldMetadata), event.RetryKey), list))
 		for id, ok := ids.Next(); ok; id, ok = ids.Next() {
 			if scan.IsString(id) && !yield(string(jsonbytes.KeyBytes(id))) {
 				return
@@ -27,13 +28,13 @@ func (f *eventFields) leftover(list string) iter.Seq[string] {
 }
 
 // withdrawLeftoverCalls calls remove with the unique id of each call that a RUN_STARTED withdraws.
-func (n *uniqueIDs) withdrawLeftoverCalls(f *eventFields, remove func(key string)) {
+func (n *uniqueIDs) withdrawLeftoverCalls(f *agui.Event, remove func(key string)) {
 	resolve := n.call
 	// "from" names the step from which the run is retried. The list then also has the finished calls after that step.
-	if scan.Field(scan.Field(f.get(fMetadata), event.RetryKey), "from") != nil {
+	if scan.Field(scan.Field(f.Get(agui.FieldMetadata), event.RetryKey), "from") != nil {
 		resolve = n.lastRemainingCall
 	}
-	for id := range f.leftover("calls") {
+	for id := range leftoverOf(f, "calls") {
 		if uniqueID := resolve(id); n.isUsed(callIDs, uniqueID) {
 			n.withdraw(callIDs, uniqueID)
 			remove(uniqueID)
@@ -53,9 +54,9 @@ func (n *uniqueIDs) lastRemainingCall(id string) string {
 }
 
 // withdrawLeftover removes the calls and messages that the RUN_STARTED of a retry lists.
-func (t *transcriptFold) withdrawLeftover(f *eventFields) {
+func (t *transcriptFold) withdrawLeftover(f *agui.Event) {
 	t.ids.withdrawLeftoverCalls(f, t.withdrawCall)
-	for id := range f.leftover("messages") {
+	for id := range leftoverOf(f, "messages") {
 		uniqueID := t.ids.message(id, chat.RoleAssistant)
 		if e := t.conv.byID[uniqueID]; e != nil && (e.msg.Role == chat.RoleAssistant || e.msg.Role == chat.RoleReasoning) {
 			t.withdrawText(uniqueID)

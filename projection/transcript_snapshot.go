@@ -3,6 +3,7 @@ package projection
 import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/scan"
+	"github.com/runlog/runlog/projection/internal/agui"
 	"github.com/runlog/runlog/projection/internal/chat"
 	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
@@ -15,8 +16,8 @@ import (
 
 // messagesSnapshot replaces the messages with those of a MESSAGES_SNAPSHOT. Some messages stay although the snapshot lacks them:
 // see [omissions.keeps].
-func (t *transcriptFold) messagesSnapshot(f *eventFields) {
-	snapshot, ok := chat.ParseMessages(f.get(fMessages))
+func (t *transcriptFold) messagesSnapshot(f *agui.Event) {
+	snapshot, ok := chat.ParseMessages(f.Get(agui.FieldMessages))
 	if !ok {
 		return
 	}
@@ -24,7 +25,7 @@ func (t *transcriptFold) messagesSnapshot(f *eventFields) {
 	var msgs []*chat.Message
 	// Now the snapshot decides the order. Up to level 15, existing messages kept their order, and new ones followed. The steps of
 	// older runs depend on that rule, so level15 selects it: see [KindLevel15Transcript].
-	if omitted := omissionsOf(snapshot, f.get(fMetadata)); t.ids.level15 {
+	if omitted := omissionsOf(snapshot, f.Get(agui.FieldMetadata)); t.ids.level15 {
 		msgs = t.conv.inClientOrder(snapshot, omitted)
 	} else {
 		msgs = t.conv.inSnapshotOrder(snapshot, omitted, &t.ids)
@@ -114,10 +115,10 @@ func activityAuthority(meta []byte) (owned map[string]bool, all, declared bool) 
 }
 
 // runStarted takes the messages of the run's input.
-func (t *transcriptFold) runStarted(f *eventFields) {
+func (t *transcriptFold) runStarted(f *agui.Event) {
 	clear(t.streaming) // the calls of an earlier run get no more arguments
-	if scan.IsObject(f.get(fInput)) {
-		t.appendInput(scan.Field(f.get(fInput), "messages"))
+	if scan.IsObject(f.Get(agui.FieldInput)) {
+		t.appendInput(scan.Field(f.Get(agui.FieldInput), "messages"))
 	}
 }
 

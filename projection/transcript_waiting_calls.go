@@ -5,6 +5,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/projection/export"
+	"github.com/runlog/runlog/projection/internal/agui"
 	"github.com/runlog/runlog/projection/internal/chat"
 	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
@@ -17,14 +18,14 @@ import (
 const waitingResult = "This call has no result yet. It waits for a person's decision."
 
 // trackInterrupts processes the first and the last event of a run.
-func trackInterrupts(outcomes *outcomeTracker[string], f *eventFields, openCalls func() []Call) {
+func trackInterrupts(outcomes *outcomeTracker[string], f *agui.Event, openCalls func() []Call) {
 	switch {
-	case f.typ.Terminal():
-		end := f.runEnd(openCalls)
+	case f.Type.Terminal():
+		end := runEndOf(f, openCalls)
 		end.pending = nil // no interrupt is about these
 		outcomes.endRun("", &end)
-	case f.typ == event.TypeRunStarted && len(outcomes.requests) > 0:
-		outcomes.beginRun(f.decisions())
+	case f.Type == event.TypeRunStarted && len(outcomes.requests) > 0:
+		outcomes.beginRun(decisionsOf(f))
 	}
 }
 

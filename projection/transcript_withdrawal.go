@@ -5,6 +5,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/scan"
+	"github.com/runlog/runlog/projection/internal/agui"
 	"github.com/runlog/runlog/projection/internal/chat"
 	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
@@ -18,15 +19,6 @@ import (
 // Agents can use an id twice, so all ids here are the unique ones that [uniqueIDs] has assigned. A snapshot is a
 // MESSAGES_SNAPSHOT event. The key of a message or call is made from its id by jsonbytes.KeyOf. The field bytes of each fold is its
 // estimated size, which every removal must lower.
-
-// withdraws reports whether the event withdraws its message or call; see [event.WithdrawnKey].
-func (f *eventFields) withdraws() bool {
-	switch f.typ {
-	case event.TypeTextMessageEnd, event.TypeReasoningMessageEnd, event.TypeToolCallEnd:
-		return f.has(fMetadata) && string(scan.Field(f.get(fMetadata), event.WithdrawnKey)) == "true"
-	}
-	return false
-}
 
 // withdraw records that the message or call with this unique id was withdrawn.
 func (n *uniqueIDs) withdraw(space idSpace, uniqueID string) {
@@ -42,8 +34,8 @@ func (n *uniqueIDs) isWithdrawn(space idSpace, uniqueID string) bool {
 // ignoresResult reports whether an event with unique ids is a result that the folds must ignore: that of a withdrawn call, or the
 // mark "interrupted" for a call whose real result is in a snapshot. The cluster writes such results when it ends the run. Either
 // would make the history unusable for models.
-func (n *uniqueIDs) ignoresResult(f *eventFields) bool {
-	return f.typ == event.TypeToolCallResult && n.isWithdrawn(callIDs, string(f.key(fToolCallID))) || n.interruptsCompletedCall(f)
+func (n *uniqueIDs) ignoresResult(f *agui.Event) bool {
+	return f.Type == event.TypeToolCallResult && n.isWithdrawn(callIDs, string(f.Key(agui.FieldToolCallID))) || n.interruptsCompletedCall(f)
 }
 
 // restoreCall records that the call with this unique id is in the conversation. It reports whether it was withdrawn.
@@ -87,8 +79,8 @@ func (t *transcriptFold) withdrawCall(key string) {
 	t.bytes -= t.conv.removeCall(ref)
 	// Remove the message if it has neither calls nor content. But it stays while its text is still being written: as an open span
 	// (after a START event), or as an open stream of CHUNK events.
-	text := spanKey{spanText, "", jsonbytes.KeyOf(m.ID)}
-	if !m.HasCalls && m.Kind == chat.ContentNone && t.spans.open[text] == nil && t.chunks.withSpan(text) == nil {
+	text := agui.SpanKey{Kind: agui.SpanText, ID: jsonbytes.KeyOf(m.ID)}
+	if !m.HasCalls && m.Kind == chat.ContentNone && t.spans.Open[text] == nil && t.chunks.WithSpan(text) == nil {
 		t.removeMessage(t.conv.entryOf(m))
 	}
 }
@@ -129,10 +121,10 @@ func deleteLast[T comparable](list []T, v T) []T {
 // interruptsCompletedCall reports whether an event marks a tool call as interrupted, although the newest snapshot already has
 // the call's real result (turn.completed). The cluster writes such an event when it ends a run, because its rules read no
 // snapshots. The ids in f must be unique already.
-func (n *uniqueIDs) interruptsCompletedCall(f *eventFields) bool {
-	if f.typ != event.TypeToolCallResult || len(n.turn.completed) == 0 {
+func (n *uniqueIDs) interruptsCompletedCall(f *agui.Event) bool {
+	if f.Type != event.TypeToolCallResult || len(n.turn.completed) == 0 {
 		return false
 	}
-	hasRealResult := n.turn.completed[hashID(callIDs, string(f.key(fToolCallID)))]
-	return hasRealResult && string(scan.Field(f.get(fMetadata), "interrupted")) == "true"
+	hasRealResult := n.turn.completed[hashID(callIDs, string(f.Key(agui.FieldToolCallID)))]
+	return hasRealResult && string(scan.Field(f.Get(agui.FieldMetadata), "interrupted")) == "true"
 }

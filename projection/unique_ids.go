@@ -7,6 +7,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
+	"github.com/runlog/runlog/projection/internal/agui"
 	"github.com/runlog/runlog/projection/internal/chat"
 	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
@@ -38,11 +39,11 @@ import (
 // This file has the state, and the methods that find or add ids. The other files unique_ids_*.go call them for each type of
 // event, and rewrite the event. transcript_withdrawal.go fills the map withdrawn.
 type uniqueIDs struct {
-	run      uint64            // the current run's number in its thread, from 1
-	ended    bool              // it has processed the run's terminal event, so a RUN_STARTED begins the next run
-	thinking thinkingConverter // gives ids to the old THINKING_* events, which have none
-	unnamed  unnamedCounts     // numbers the other events and messages without ids
-	turn     turnIDs           // the user message and the calls of the current turn
+	run      uint64                 // the current run's number in its thread, from 1
+	ended    bool                   // it has processed the run's terminal event, so a RUN_STARTED begins the next run
+	thinking agui.ThinkingConverter // gives ids to the old THINKING_* events, which have none
+	unnamed  unnamedCounts          // numbers the other events and messages without ids
+	turn     turnIDs                // the user message and the calls of the current turn
 	olderRules
 	// differsFromLevel17 says that an id was decided by a rule that level 17 lacks.
 	differsFromLevel17 bool
@@ -122,7 +123,7 @@ func put[K comparable, V any](m *map[K]V, key K, value V) {
 
 // beginRun starts another run. It keeps only the calls without a result.
 func (n *uniqueIDs) beginRun(run uint64) {
-	n.run, n.ended, n.thinking, n.unnamed, n.turn = run, false, thinkingConverter{}, unnamedCounts{}, turnIDs{}
+	n.run, n.ended, n.thinking, n.unnamed, n.turn = run, false, agui.ThinkingConverter{}, unnamedCounts{}, turnIDs{}
 	clear(n.messages)
 	for _, id := range n.withResult {
 		if c := n.calls[id]; c != nil && c.hasResult { // a later call can have the id

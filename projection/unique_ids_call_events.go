@@ -6,6 +6,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/scan"
+	"github.com/runlog/runlog/projection/internal/agui"
 	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
@@ -16,13 +17,13 @@ import (
 // for the call, with the call's id, and has the flag ofCall.
 
 // callStart replaces the ids of a call and of its parent message, in an event that starts or continues the call.
-func (r *idRewriter) callStart(f *eventFields) {
-	if !f.has(fToolCallID) {
+func (r *idRewriter) callStart(f *agui.Event) {
+	if !f.Has(agui.FieldToolCallID) {
 		return
 	}
-	id, parent := string(f.key(fToolCallID)), ""
-	if f.has(fParentMessageID) {
-		parent = string(f.key(fParentMessageID))
+	id, parent := string(f.Key(agui.FieldToolCallID)), ""
+	if f.Has(agui.FieldParentMessageID) {
+		parent = string(f.Key(agui.FieldParentMessageID))
 	}
 	c := r.startedCall(f, id)
 	if r.restoreCall(c.uniqueID) {
@@ -37,28 +38,28 @@ func (r *idRewriter) callStart(f *eventFields) {
 	if c.owner == "" {
 		c.owner = r.owner(parent, id, c.uniqueID)
 	}
-	r.set(f.get(fToolCallID), c.uniqueID)
+	r.set(f.Get(agui.FieldToolCallID), c.uniqueID)
 	switch {
 	// The event has a parentMessageId, which must name the owner. An empty one can stay if the owner has the call's id.
-	case parent != "" || f.has(fParentMessageID) && c.owner != c.uniqueID:
-		r.set(f.get(fParentMessageID), c.owner)
+	case parent != "" || f.Has(agui.FieldParentMessageID) && c.owner != c.uniqueID:
+		r.set(f.Get(agui.FieldParentMessageID), c.owner)
 	// The event has no parent, so AG-UI's client would take the call's id for the owner's. But another message has that id.
 	case c.owner != c.uniqueID && r.isUsed(messageIDs, c.uniqueID):
-		at := bytes.LastIndexByte(f.raw, '}') // at the end, so that it overrides a "parentMessageId":null
+		at := bytes.LastIndexByte(f.Raw, '}') // at the end, so that it overrides a "parentMessageId":null
 		r.edits = append(r.edits, jsonbytes.Edit{From: at, To: at, Text: `,"parentMessageId":` + jsonbytes.Quote(c.owner)})
 	}
 }
 
 // startedCall returns the call that an event continues, or adds a new one. An id can begin another call only when its last call has
 // a result, or is from an earlier run and for another tool.
-func (r *idRewriter) startedCall(f *eventFields, id string) *callUse {
-	c, name := r.waiting(id), jsonbytes.GoString(f.get(fToolCallName))
+func (r *idRewriter) startedCall(f *agui.Event, id string) *callUse {
+	c, name := r.waiting(id), jsonbytes.GoString(f.Get(agui.FieldToolCallName))
 	isEdited := r.turn.editedTools[name]
 	if c != nil && c.run != r.run && namesOtherTool(c.name, name) && !isEdited && !r.level17 {
 		r.displace(id)
 		c = nil
 	}
-	if c == nil && f.typ == event.TypeToolCallChunk && !f.has(fToolCallName) {
+	if c == nil && f.Type == event.TypeToolCallChunk && !f.Has(agui.FieldToolCallName) {
 		c = r.calls[id] // it continues a stream, although the call already has its result
 	}
 	// A later MESSAGES_SNAPSHOT must tell this run's calls from earlier ones with the same id. So r.turn records what the run does.
@@ -104,22 +105,22 @@ func DiffersFromLevel17(transcript Fold) bool {
 }
 
 // result replaces the ids of a TOOL_CALL_RESULT, and records that its call has a result.
-func (r *idRewriter) result(f *eventFields) {
-	if !f.has(fToolCallID) {
+func (r *idRewriter) result(f *agui.Event) {
+	if !f.Has(agui.FieldToolCallID) {
 		return
 	}
-	uniqueCallID := r.callOfResult(string(f.key(fToolCallID)))
+	uniqueCallID := r.callOfResult(string(f.Key(agui.FieldToolCallID)))
 	r.recordResult(uniqueCallID)
-	r.set(f.get(fToolCallID), uniqueCallID)
-	if f.has(fMessageID) {
+	r.set(f.Get(agui.FieldToolCallID), uniqueCallID)
+	if f.Has(agui.FieldMessageID) {
 		// The result is a message of its own. uniqueIDs.result allocates its id, unless it corrects an earlier result of the call.
-		r.set(f.get(fMessageID), r.uniqueIDs.result(string(f.key(fMessageID)), uniqueCallID))
+		r.set(f.Get(agui.FieldMessageID), r.uniqueIDs.result(string(f.Key(agui.FieldMessageID)), uniqueCallID))
 	}
 }
 
 // outcome replaces the ids of the calls for which a RUN_FINISHED waits.
-func (r *idRewriter) outcome(f *eventFields) {
-	outcome := f.get(fOutcome)
+func (r *idRewriter) outcome(f *agui.Event) {
+	outcome := f.Get(agui.FieldOutcome)
 	// r.reused has the ids with several uses.
 	if len(r.reused) == 0 || !scan.IsObject(outcome) {
 		return

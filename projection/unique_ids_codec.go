@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/runlog/runlog/projection/internal/agui"
 	"github.com/runlog/runlog/projection/internal/chat"
 )
 
@@ -26,9 +27,9 @@ func (e *encoder) uniqueIDs(n *uniqueIDs) {
 	e.Flag(n.ended)
 	e.Flag(n.differsFromLevel17)
 	e.Flag(n.hadDuplicateCall)
-	for _, t := range []*spanCounter{&n.thinking.spans, &n.thinking.messages} {
-		e.Uvarint(t.begun)
-		e.Flag(t.open)
+	for _, t := range []*agui.SpanCounter{&n.thinking.Spans, &n.thinking.Messages} {
+		e.Uvarint(t.Begun)
+		e.Flag(t.Open)
 	}
 	for _, count := range n.unnamed.all() {
 		e.Uvarint(*count)
@@ -107,8 +108,8 @@ func (e *encoder) uniqueIDs(n *uniqueIDs) {
 func (d *decoder) uniqueIDs(n *uniqueIDs) {
 	n.reset()
 	n.run, n.ended, n.differsFromLevel17, n.hadDuplicateCall = d.Uvarint(), d.Flag(), d.Flag(), d.Flag()
-	for _, t := range []*spanCounter{&n.thinking.spans, &n.thinking.messages} {
-		t.begun, t.open = d.Uvarint(), d.Flag()
+	for _, t := range []*agui.SpanCounter{&n.thinking.Spans, &n.thinking.Messages} {
+		t.Begun, t.Open = d.Uvarint(), d.Flag()
 	}
 	for _, count := range n.unnamed.all() {
 		*count = d.Uvarint()

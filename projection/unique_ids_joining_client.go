@@ -6,6 +6,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/scan"
+	"github.com/runlog/runlog/projection/internal/agui"
 	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
@@ -22,16 +23,16 @@ func NamesOf(transcript Fold) *Names { return &Names{transcript.(*transcriptFold
 
 // Event returns raw itself, or a copy with other ids. Events must come in the order of the log.
 func (n *Names) Event(raw []byte) []byte {
-	var f eventFields
-	if !f.parse(raw) {
+	var f agui.Event
+	if !f.Parse(raw) {
 		return raw
 	}
-	// raw can be a record around the event. f.raw is a slice of raw, so the difference of their capacities is where it starts.
-	start, length := cap(raw)-cap(f.raw), len(f.raw)
-	isRebuilt := n.ids.addMissingIDs(&f) // f.raw is then no longer a slice of raw
+	// raw can be a record around the event. f.Raw is a slice of raw, so the difference of their capacities is where it starts.
+	start, length := cap(raw)-cap(f.Raw), len(f.Raw)
+	isRebuilt := n.ids.addMissingIDs(&f) // f.Raw is then no longer a slice of raw
 	edits := n.ids.edits(&f)
 	if isRebuilt {
-		return slices.Concat(raw[:start], jsonbytes.Splice(f.raw, edits), raw[start+length:])
+		return slices.Concat(raw[:start], jsonbytes.Splice(f.Raw, edits), raw[start+length:])
 	}
 	if len(edits) == 0 {
 		return raw

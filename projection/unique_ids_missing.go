@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/projection/internal/agui"
 	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
@@ -30,18 +31,18 @@ func unnamedID(kind string, run, number uint64) string {
 	return fmt.Sprintf("%s%s-%d-%d", unnamedPrefix, kind, run, number)
 }
 
-// addMissingIDs puts the ids that an event lacks into it. It reports whether it has replaced f.raw.
-func (n *uniqueIDs) addMissingIDs(f *eventFields) bool {
-	if converted := n.thinking.convert(f); converted || n.level15 {
+// addMissingIDs puts the ids that an event lacks into it. It reports whether it has replaced f.Raw.
+func (n *uniqueIDs) addMissingIDs(f *agui.Event) bool {
+	if converted := n.thinking.Convert(f); converted || n.level15 {
 		return converted
 	}
-	hasAddedCall := !f.has(fToolCallID) && n.unnamed.addCallID(f, n.run)
-	return !f.has(fMessageID) && n.unnamed.addMessageID(f, n.run) || hasAddedCall
+	hasAddedCall := !f.Has(agui.FieldToolCallID) && n.unnamed.addCallID(f, n.run)
+	return !f.Has(agui.FieldMessageID) && n.unnamed.addMessageID(f, n.run) || hasAddedCall
 }
 
-func (counts *unnamedCounts) addMessageID(f *eventFields, run uint64) bool {
+func (counts *unnamedCounts) addMessageID(f *agui.Event, run uint64) bool {
 	var id string
-	switch f.typ {
+	switch f.Type {
 	case event.TypeTextMessageStart:
 		counts.texts++
 		fallthrough
@@ -60,17 +61,17 @@ func (counts *unnamedCounts) addMessageID(f *eventFields, run uint64) bool {
 	default:
 		return false
 	}
-	f.setID("messageId", id)
+	setID(f, "messageId", id)
 	return true
 }
 
-func (counts *unnamedCounts) addCallID(f *eventFields, run uint64) bool {
-	switch f.typ {
+func (counts *unnamedCounts) addCallID(f *agui.Event, run uint64) bool {
+	switch f.Type {
 	case event.TypeToolCallStart:
 		counts.calls++
 	case event.TypeToolCallArgs:
 	case event.TypeToolCallEnd:
-		if f.withdraws() && counts.callsWithResult < counts.calls {
+		if f.Withdraws() && counts.callsWithResult < counts.calls {
 			counts.callsWithResult++
 		}
 	case event.TypeToolCallResult:
@@ -82,14 +83,14 @@ func (counts *unnamedCounts) addCallID(f *eventFields, run uint64) bool {
 	default:
 		return false
 	}
-	f.setID("toolCallId", unnamedID("call", run, counts.calls))
+	setID(f, "toolCallId", unnamedID("call", run, counts.calls))
 	return true
 }
 
 // setID gives the event a field with an id. The event can have that field with the value null.
-func (f *eventFields) setID(name, id string) {
-	raw := jsonbytes.WithoutFields(f.raw, name)
-	f.parse(append(jsonbytes.AppendField(raw[:len(raw)-1], name, jsonbytes.Quote(id)), '}'))
+func setID(f *agui.Event, name, id string) {
+	raw := jsonbytes.WithoutFields(f.Raw, name)
+	f.Parse(append(jsonbytes.AppendField(raw[:len(raw)-1], name, jsonbytes.Quote(id)), '}'))
 }
 
 // nextListedID returns the id for the next message of a list that has none.

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/projection/internal/agui"
 	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
@@ -11,16 +12,16 @@ import (
 // of a RUN_FINISHED. Values that are absent, null or malformed are nil. For an event of another type, all values are
 // nil. The results alias raw.
 func Terminal(raw []byte) (err *event.RunError, outcome, usage, result json.RawMessage) {
-	var f eventFields
-	if !f.parse(raw) {
+	var f agui.Event
+	if !f.Parse(raw) {
 		return nil, nil, nil, nil
 	}
-	switch f.typ {
+	switch f.Type {
 	case event.TypeRunError:
-		err = &event.RunError{Message: jsonbytes.GoString(f.get(fMessage)), Code: jsonbytes.GoString(f.get(fCode))}
-		return err, nil, f.get(fUsage), nil
+		err = &event.RunError{Message: jsonbytes.GoString(f.Get(agui.FieldMessage)), Code: jsonbytes.GoString(f.Get(agui.FieldCode))}
+		return err, nil, f.Get(agui.FieldUsage), nil
 	case event.TypeRunFinished:
-		return nil, f.get(fOutcome), f.get(fUsage), f.get(fResult)
+		return nil, f.Get(agui.FieldOutcome), f.Get(agui.FieldUsage), f.Get(agui.FieldResult)
 	}
 	return nil, nil, nil, nil
 }

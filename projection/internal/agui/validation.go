@@ -1,4 +1,4 @@
-package projection
+package agui
 
 import (
 	"math/bits"
@@ -12,25 +12,25 @@ import (
 // published client accepts. But lenient runs and old logs can have a field of the wrong form, such as a number as messageId.
 // Such a field counts as absent. If the event then does not say what it is about, the folds ignore it.
 
-// Sets of string fields, with one bit for each [field].
+// Sets of string fields, with one bit for each [Field].
 const (
-	textStrings      = 1<<fMessageID | 1<<fSubagent
-	toolStrings      = 1<<fToolCallID | 1<<fSubagent
-	toolStartStrings = toolStrings | 1<<fToolCallName | 1<<fParentMessageID
-	deltaString      = 1 << fDelta
-	roleAndName      = 1<<fRole | 1<<fName
-	activityStrings  = textStrings | 1<<fActivityType
-	encryptedStrings = 1<<fSubtype | 1<<fEntityID | 1<<fEncryptedValue | 1<<fSubagent
-	subagentStrings  = 1<<fSubagent | 1<<fName | 1<<fDescription | 1<<fParentSubagent | 1<<fParentToolCall | 1<<fParentMessageID
+	textStrings      = 1<<FieldMessageID | 1<<FieldSubagent
+	toolStrings      = 1<<FieldToolCallID | 1<<FieldSubagent
+	toolStartStrings = toolStrings | 1<<FieldToolCallName | 1<<FieldParentMessageID
+	deltaString      = 1 << FieldDelta
+	roleAndName      = 1<<FieldRole | 1<<FieldName
+	activityStrings  = textStrings | 1<<FieldActivityType
+	encryptedStrings = 1<<FieldSubtype | 1<<FieldEntityID | 1<<FieldEncryptedValue | 1<<FieldSubagent
+	subagentStrings  = 1<<FieldSubagent | 1<<FieldName | 1<<FieldDescription | 1<<FieldParentSubagent | 1<<FieldParentToolCall | 1<<FieldParentMessageID
 
 	// requiredStrings are the fields that say what an event is about. If one is there but is no string, the event is ignored.
-	requiredStrings = 1<<fMessageID | 1<<fToolCallID | 1<<fDelta | 1<<fStepName | 1<<fSubtype | 1<<fEntityID | 1<<fEncryptedValue
+	requiredStrings = 1<<FieldMessageID | 1<<FieldToolCallID | 1<<FieldDelta | 1<<FieldStepName | 1<<FieldSubtype | 1<<FieldEntityID | 1<<FieldEncryptedValue
 )
 
 // stringFields lists, for each event type, the fields that are strings.
 var stringFields = [...]uint64{
-	event.TypeStepStarted:             1<<fStepName | 1<<fSubagent,
-	event.TypeStepFinished:            1<<fStepName | 1<<fSubagent,
+	event.TypeStepStarted:             1<<FieldStepName | 1<<FieldSubagent,
+	event.TypeStepFinished:            1<<FieldStepName | 1<<FieldSubagent,
 	event.TypeTextMessageStart:        textStrings | roleAndName,
 	event.TypeTextMessageContent:      textStrings | deltaString,
 	event.TypeTextMessageEnd:          textStrings,
@@ -39,9 +39,9 @@ var stringFields = [...]uint64{
 	event.TypeToolCallArgs:            toolStrings | deltaString,
 	event.TypeToolCallEnd:             toolStrings,
 	event.TypeToolCallChunk:           toolStartStrings | deltaString,
-	event.TypeToolCallResult:          textStrings | toolStrings | 1<<fRole,
-	event.TypeStateSnapshot:           1 << fSubagent,
-	event.TypeStateDelta:              1 << fSubagent,
+	event.TypeToolCallResult:          textStrings | toolStrings | 1<<FieldRole,
+	event.TypeStateSnapshot:           1 << FieldSubagent,
+	event.TypeStateDelta:              1 << FieldSubagent,
 	event.TypeActivitySnapshot:        activityStrings,
 	event.TypeActivityDelta:           activityStrings,
 	event.TypeReasoningStart:          textStrings,
@@ -51,58 +51,58 @@ var stringFields = [...]uint64{
 	event.TypeReasoningMessageEnd:     textStrings,
 	event.TypeReasoningMessageChunk:   textStrings | deltaString,
 	event.TypeReasoningEncryptedValue: encryptedStrings,
-	event.TypeCustom:                  1 << fSubagent,
+	event.TypeCustom:                  1 << FieldSubagent,
 	event.TypeSubagentStarted:         subagentStrings,
-	event.TypeSubagentFinished:        1 << fSubagent,
-	event.TypeSubagentError:           1 << fSubagent,
+	event.TypeSubagentFinished:        1 << FieldSubagent,
+	event.TypeSubagentError:           1 << FieldSubagent,
 
-	event.TypeThinkingStart:              1 << fSubagent,
-	event.TypeThinkingEnd:                1 << fSubagent,
-	event.TypeThinkingTextMessageStart:   1 << fSubagent,
-	event.TypeThinkingTextMessageContent: 1<<fSubagent | deltaString,
-	event.TypeThinkingTextMessageEnd:     1 << fSubagent,
+	event.TypeThinkingStart:              1 << FieldSubagent,
+	event.TypeThinkingEnd:                1 << FieldSubagent,
+	event.TypeThinkingTextMessageStart:   1 << FieldSubagent,
+	event.TypeThinkingTextMessageContent: 1<<FieldSubagent | deltaString,
+	event.TypeThinkingTextMessageEnd:     1 << FieldSubagent,
 }
 
 // wellFormed drops the fields of the wrong form, and reports whether a fold can still use the event.
-func (f *eventFields) wellFormed() bool {
-	if int(f.typ) < len(stringFields) {
+func (f *Event) wellFormed() bool {
+	if int(f.Type) < len(stringFields) {
 		// A missing field is accepted. A field that is not a string is dropped, or makes the event unusable if it is required.
-		for want := stringFields[f.typ]; want != 0; want &= want - 1 { // for each bit that is set
-			n := field(bits.TrailingZeros64(want))
-			if !f.has(n) || scan.IsString(f.get(n)) {
+		for want := stringFields[f.Type]; want != 0; want &= want - 1 { // for each bit that is set
+			n := Field(bits.TrailingZeros64(want))
+			if !f.Has(n) || scan.IsString(f.Get(n)) {
 				continue
 			}
 			if requiredStrings&(1<<n) != 0 {
 				return false
 			}
-			f.drop(n)
+			f.Drop(n)
 		}
 	}
-	if f.has(fMetadata) && !scan.IsObject(f.get(fMetadata)) {
-		f.drop(fMetadata)
+	if f.Has(FieldMetadata) && !scan.IsObject(f.Get(FieldMetadata)) {
+		f.Drop(FieldMetadata)
 	}
 	return f.wellFormedValues()
 }
 
-// drop makes a field absent.
-func (f *eventFields) drop(n field) { f.at[n].from, f.at[n].to = 0, 0 }
+// Drop makes a field absent.
+func (f *Event) Drop(n Field) { f.at[n].from, f.at[n].to = 0, 0 }
 
 // wellFormedValues checks the fields that are not simply strings.
-func (f *eventFields) wellFormedValues() bool {
-	switch f.typ {
+func (f *Event) wellFormedValues() bool {
+	switch f.Type {
 	case event.TypeTextMessageContent, event.TypeReasoningMessageContent, event.TypeThinkingTextMessageContent, event.TypeToolCallArgs:
-		return f.has(fDelta)
+		return f.Has(FieldDelta)
 	case event.TypeTextMessageStart, event.TypeTextMessageChunk:
-		if f.has(fRole) && chat.TextRole(f.body(fRole)) == chat.RoleNone {
-			f.drop(fRole) // it is streamed like an assistant's message
+		if f.Has(FieldRole) && chat.TextRole(f.Body(FieldRole)) == chat.RoleNone {
+			f.Drop(FieldRole) // it is streamed like an assistant's message
 		}
 	case event.TypeStateSnapshot:
-		return f.has(fSnapshot)
+		return f.Has(FieldSnapshot)
 	case event.TypeActivitySnapshot:
-		return scan.IsObject(f.get(fContent))
+		return scan.IsObject(f.Get(FieldContent))
 	case event.TypeReasoningEncryptedValue:
-		subtype := string(f.key(fSubtype))
-		return f.has(fEncryptedValue) && (subtype == "tool-call" || subtype == "message")
+		subtype := string(f.Key(FieldSubtype))
+		return f.Has(FieldEncryptedValue) && (subtype == "tool-call" || subtype == "message")
 	}
 	return true
 }
