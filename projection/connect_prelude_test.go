@@ -1,4 +1,4 @@
-package projection
+package projection_test
 
 import (
 	"bytes"
@@ -9,52 +9,32 @@ import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/test/corpus"
 	"github.com/runlog/runlog/internal/test/tier"
-	"github.com/runlog/runlog/projection/internal/agui"
+	"github.com/runlog/runlog/projection"
+	"github.com/runlog/runlog/projection/connect"
 	"github.com/runlog/runlog/projection/internal/foldtest"
 )
-
-// arranged returns the transcript as it is after a snapshot of it: each result directly after its call. A client that
-// joins gets a snapshot.
-func arranged(f Fold) []byte {
-	t := newTranscript()
-	t.conv.rebuild(moveResultsToCalls(f.(*transcriptFold).conv.list()))
-	return t.AppendJSON(nil)
-}
-
-// takeAsClient processes an event as the published client does, without unique ids.
-func takeAsClient(f Fold, raw []byte) {
-	t, ok := f.(*transcriptFold)
-	if !ok {
-		f.Apply(event.Record{Raw: raw})
-		return
-	}
-	var event agui.Event
-	if event.Parse(raw) {
-		t.apply(&event)
-	}
-}
 
 // A joining client gets the prelude and then the rest of the run. The result is the same as for the whole run.
 // (test/agui tests this with the published client and its verifier.)
 func checkPrelude(t foldtest.Fataler, run []event.Record, cut int) {
-	joined := [2]Fold{New(KindTranscript), New(KindState)}
-	at := [2]Fold{foldAll(KindTranscript, run[:cut]), foldAll(KindState, run[:cut])}
-	prelude := Prelude("r", "t", at[0], at[1])
-	for i, kind := range []Kind{KindTranscript, KindState} {
+	joined := [2]projection.Fold{projection.New(projection.KindTranscript), projection.New(projection.KindState)}
+	at := [2]projection.Fold{projection.FoldAll(projection.KindTranscript, run[:cut]), projection.FoldAll(projection.KindState, run[:cut])}
+	prelude := connect.Prelude("r", "t", at[0], at[1])
+	for i, kind := range []projection.Kind{projection.KindTranscript, projection.KindState} {
 		for _, raw := range prelude {
 			if _, err := event.ParseEvent(raw); err != nil {
 				t.Fatalf("%s: %v", raw, err)
 			}
-			takeAsClient(joined[i], raw)
+			projection.TakeAsClient(joined[i], raw)
 		}
-		names := NamesOf(foldAll(KindTranscript, run[:cut]))
+		names := projection.NamesOf(projection.FoldAll(projection.KindTranscript, run[:cut]))
 		for _, r := range run[cut:] {
-			takeAsClient(joined[i], names.Event(r.Raw))
+			projection.TakeAsClient(joined[i], names.Event(r.Raw))
 		}
-		whole := foldAll(kind, run)
+		whole := projection.FoldAll(kind, run)
 		got, want := joined[i].AppendJSON(nil), whole.AppendJSON(nil)
-		if kind == KindTranscript {
-			got, want = arranged(joined[i]), arranged(whole)
+		if kind == projection.KindTranscript {
+			got, want = projection.Arranged(joined[i]), projection.Arranged(whole)
 		}
 		if !bytes.Equal(got, want) {
 			t.Fatalf("%s joined at %d by %s\n got %s\nwant %s", kind, cut, bytes.Join(prelude, []byte("\n")), got, want)
@@ -69,7 +49,7 @@ func TestPreludeAnywhereInTheCorpus(t *testing.T) {
 		run := foldtest.Records(r.Events)
 		for cut := range run {
 			// In lenient runs, no client can distinguish messages without ids.
-			if cut > 0 && bytes.Contains(foldAll(KindTranscript, run).AppendJSON(nil), []byte(`{"role"`)) {
+			if cut > 0 && bytes.Contains(projection.FoldAll(projection.KindTranscript, run).AppendJSON(nil), []byte(`{"role"`)) {
 				break
 			}
 			checkPrelude(t, run, cut)
@@ -88,7 +68,7 @@ func TestPreludeAnywhere(t *testing.T) {
 
 func TestPreludeNamesTheRun(t *testing.T) {
 	t.Parallel()
-	got := Prelude(`r"1`, "t\n", New(KindTranscript), nil)
+	got := connect.Prelude(`r"1`, "t\n", projection.New(projection.KindTranscript), nil)
 	want := []string{`{"type":"RUN_STARTED","threadId":"t\u000a","runId":"r\"1"}`, `{"type":"MESSAGES_SNAPSHOT","messages":[]}`}
 	if len(got) != 2 || string(got[0]) != want[0] || string(got[1]) != want[1] {
 		t.Errorf("got %s, want %s", got, want)

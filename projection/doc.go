@@ -52,7 +52,7 @@
 // ids for one id. Here each message and each call gets its own: see unique_ids_missing.go.
 //
 // After a MESSAGES_SNAPSHOT, the transcript has the order of the snapshot, while the client keeps its own.
-// [Joined.Snapshot] brings a client to the same order.
+// [connect.Joined.Snapshot] brings a client to the same order.
 //
 // The deprecated THINKING_* events (up to AG-UI 0.0.59) are reasoning. They have no ids, and each client creates random
 // ones. Here they get numbers.
@@ -60,12 +60,12 @@
 // # Withdrawal
 //
 // An END event can withdraw its message or call; see [event.WithdrawnKey]. Here the folds differ
-// from the published client, which keeps everything. [Joined.Withdrawal] brings a client to the same messages.
+// from the published client, which keeps everything. [connect.Joined.Withdrawal] brings a client to the same messages.
 //
 // # Threads
 //
 // A thread's runs are processed one after the other, with [BeginRun] before each. The result is what the client shows.
-// [History] returns it in the form that models accept. [Connect] sends it to a client. [Envelope] packs it for a new
+// [History] returns it in the form that models accept. [connect.CatchUp] sends it to a client. [Envelope] packs it for a new
 // run, and the folds ignore an envelope that comes back.
 //
 // # Bytes

@@ -105,7 +105,7 @@ func TestFoldKeepsNoReference(t *testing.T) {
 func TestUnmarshalRejects(t *testing.T) {
 	t.Parallel()
 	for _, kind := range kinds {
-		f := foldAll(kind, ownRuns(t)[0].records)
+		f := foldAll(kind, ownRuns(t)[0].Records)
 		data, err := f.MarshalBinary()
 		if err != nil {
 			t.Fatal(err)

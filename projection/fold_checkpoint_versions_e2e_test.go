@@ -94,7 +94,7 @@ func runsToCompare(t *testing.T) (runs [][][]byte) {
 		}
 	})
 	for _, r := range ownRuns(t) {
-		add(r.records)
+		add(r.Records)
 	}
 	for _, r := range corpus.HandMade(t) {
 		add(foldtest.Records(r.Events))

@@ -106,7 +106,7 @@ func TestCorpusUpToTheFirstTerminal(t *testing.T) {
 // client's messages and state after each event. test/agui writes it ("npm run golden").
 type ownRun struct {
 	name    string
-	records []event.Record
+	Records []event.Record
 	client  [][]byte // {"messages":…,"state":…}, up to where the client gives up
 }
 
@@ -129,7 +129,7 @@ func ownRuns(t testing.TB) []ownRun {
 			switch part.Name {
 			case "events":
 				for i, l := range lines {
-					r.records = append(r.records, event.Record{Offset: event.Offset(i), Time: event.Time(1000 + i), Raw: l})
+					r.Records = append(r.Records, event.Record{Offset: event.Offset(i), Time: event.Time(1000 + i), Raw: l})
 				}
 			case "client":
 				r.client = lines
@@ -152,15 +152,15 @@ func TestEveryPrefixIsWhatTheClientHolds(t *testing.T) {
 			if string(line) != "=" {
 				want = line
 			}
-			transcript.Apply(r.records[i])
-			level15.Apply(r.records[i])
-			state.Apply(r.records[i])
+			transcript.Apply(r.Records[i])
+			level15.Apply(r.Records[i])
+			state.Apply(r.Records[i])
 			got := append([]byte(`{"messages":`), inClientOrder(t, transcript, level15)...)
 			got = state.AppendJSON(append(got, `,"state":`...))
-			foldtest.SameJSON(t, r.name+" after "+string(r.records[i].Raw), knownToClients(t, append(got, '}')), want, true)
+			foldtest.SameJSON(t, r.name+" after "+string(r.Records[i].Raw), knownToClients(t, append(got, '}')), want, true)
 		}
-		if gaveUp := string(r.client[len(r.client)-1]) == "error"; !gaveUp && len(r.client) != len(r.records) {
-			t.Errorf("%s: %d events, but the client's part has %d lines: run npm run golden", r.name, len(r.records), len(r.client))
+		if gaveUp := string(r.client[len(r.client)-1]) == "error"; !gaveUp && len(r.client) != len(r.Records) {
+			t.Errorf("%s: %d events, but the client's part has %d lines: run npm run golden", r.name, len(r.Records), len(r.client))
 		}
 	}
 }
@@ -171,12 +171,12 @@ func TestBytesSurvive(t *testing.T) {
 	for _, r := range ownRuns(t) {
 		var all []byte
 		for _, kind := range []Kind{KindTranscript, KindState, KindTools} {
-			for i := range r.records {
-				all = foldAll(kind, r.records[:i+1]).AppendJSON(all)
+			for i := range r.Records {
+				all = foldAll(kind, r.Records[:i+1]).AppendJSON(all)
 			}
 		}
 		for _, number := range []string{"12345678901234567890", "1.50", "1e2", "-0.0"} {
-			for _, rec := range r.records {
+			for _, rec := range r.Records {
 				if strings.Contains(string(rec.Raw), ":"+number) && !strings.Contains(string(all), ":"+number) {
 					t.Errorf("%s: %s is lost", r.name, number)
 				}

@@ -1,4 +1,4 @@
-package projection
+package projection_test
 
 import (
 	"bytes"
@@ -6,14 +6,16 @@ import (
 	"testing"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/projection"
+	"github.com/runlog/runlog/projection/connect"
 )
 
 // FuzzFold sends any lines to every fold. No input causes a panic. If all lines are events as the log stores them, the
 // results are valid JSON and stay the same after a checkpoint.
 func FuzzFold(f *testing.F) {
-	for _, r := range ownRuns(f) {
+	for _, r := range projection.OwnRuns(f) {
 		var lines []byte
-		for _, rec := range r.records {
+		for _, rec := range r.Records {
 			lines = append(append(lines, rec.Raw...), '\n')
 		}
 		f.Add(lines)
@@ -27,8 +29,8 @@ func FuzzFold(f *testing.F) {
 			_, err := event.ParseEvent(l)
 			stored = stored && err == nil
 		}
-		for _, kind := range kinds {
-			fold := New(kind)
+		for _, kind := range projection.Kinds {
+			fold := projection.New(kind)
 			for i, l := range lines {
 				fold.Apply(event.Record{Offset: event.Offset(i), Raw: l})
 			}
@@ -38,13 +40,13 @@ func FuzzFold(f *testing.F) {
 				t.Fatal(err)
 			}
 			if !stored {
-				_ = New(kind).UnmarshalBinary(data)
+				_ = projection.New(kind).UnmarshalBinary(data)
 				continue
 			}
 			if !json.Valid(value) {
 				t.Fatalf("%s: not JSON: %s", kind, value)
 			}
-			again := New(kind)
+			again := projection.New(kind)
 			if err := again.UnmarshalBinary(data); err != nil {
 				t.Fatal(err)
 			}
@@ -52,22 +54,22 @@ func FuzzFold(f *testing.F) {
 				t.Fatalf("%s: the checkpoint holds %s, want %s", kind, got, value)
 			}
 		}
-		transcript, state := New(KindTranscript), New(KindState)
+		transcript, state := projection.New(projection.KindTranscript), projection.New(projection.KindState)
 		for i, l := range lines {
 			transcript.Apply(event.Record{Offset: event.Offset(i), Raw: l})
 			state.Apply(event.Record{Offset: event.Offset(i), Raw: l})
-			Prelude("r", "t", transcript, state)
-			Terminal(l)
-			checkHashes(t, transcript)
+			connect.Prelude("r", "t", transcript, state)
+			projection.Terminal(l)
+			projection.CheckHashes(t, transcript)
 		}
 	})
 }
 
 // FuzzUnmarshal: a damaged checkpoint gives an error or a fold that works.
 func FuzzUnmarshal(f *testing.F) {
-	for _, r := range ownRuns(f) {
-		for _, kind := range kinds {
-			data, _ := foldAll(kind, r.records[:len(r.records)/2]).MarshalBinary()
+	for _, r := range projection.OwnRuns(f) {
+		for _, kind := range projection.Kinds {
+			data, _ := projection.FoldAll(kind, r.Records[:len(r.Records)/2]).MarshalBinary()
 			f.Add(data)
 		}
 	}
@@ -79,8 +81,8 @@ func FuzzUnmarshal(f *testing.F) {
 		{Raw: []byte(`{"type":"RUN_FINISHED"}`)},
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
-		for _, kind := range kinds {
-			fold := New(kind)
+		for _, kind := range projection.Kinds {
+			fold := projection.New(kind)
 			if fold.UnmarshalBinary(data) != nil {
 				continue
 			}
@@ -88,8 +90,8 @@ func FuzzUnmarshal(f *testing.F) {
 				fold.Apply(r)
 			}
 			fold.AppendJSON(nil)
-			if kind == KindTranscript {
-				Prelude("r", "t", fold, nil)
+			if kind == projection.KindTranscript {
+				connect.Prelude("r", "t", fold, nil)
 			}
 		}
 	})

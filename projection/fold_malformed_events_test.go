@@ -1,4 +1,4 @@
-package projection
+package projection_test
 
 import (
 	"bytes"
@@ -11,6 +11,8 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/projection"
+	"github.com/runlog/runlog/projection/connect"
 	"github.com/runlog/runlog/projection/internal/foldtest"
 	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
@@ -31,17 +33,17 @@ func TestFieldsOfTheWrongForm(t *testing.T) {
 		run := foldtest.AnyRun(t)
 		for i, r := range run {
 			if rapid.Bool().Draw(t, "wrong") {
-				run[i].Raw = replaceField(r.Raw, anyField(t, r.Raw), []byte(values.Draw(t, "value")))
+				run[i].Raw = projection.ReplaceField(r.Raw, anyField(t, r.Raw), []byte(values.Draw(t, "value")))
 			}
 		}
 		cut := rapid.IntRange(0, len(run)).Draw(t, "cut")
-		for _, kind := range kinds {
-			checkCut(t, kind, run, cut)
+		for _, kind := range projection.Kinds {
+			projection.CheckCut(t, kind, run, cut)
 		}
-		transcript := foldAll(KindTranscript, run[:cut])
-		client := Join("r", "t", transcript)
+		transcript := projection.FoldAll(projection.KindTranscript, run[:cut])
+		client := connect.Join("r", "t", transcript)
 		var sent [][]byte
-		for _, raw := range Prelude("r", "t", transcript, nil) {
+		for _, raw := range connect.Prelude("r", "t", transcript, nil) {
 			if !json.Valid(raw) {
 				t.Fatalf("the prelude has %s", raw)
 			}
@@ -71,8 +73,8 @@ func TestNullIsAbsent(t *testing.T) {
 				null[i].Raw = fmt.Appendf(nil, `%s,"\u%04x%s":null}`, r.Raw[:len(r.Raw)-1], name[0], name[1:])
 			}
 		}
-		for _, kind := range kinds {
-			if got, want := foldAll(kind, null).AppendJSON(nil), foldAll(kind, absent).AppendJSON(nil); !bytes.Equal(got, want) {
+		for _, kind := range projection.Kinds {
+			if got, want := projection.FoldAll(kind, null).AppendJSON(nil), projection.FoldAll(kind, absent).AppendJSON(nil); !bytes.Equal(got, want) {
 				t.Fatalf("%s:\n got %s\nwant %s", kind, got, want)
 			}
 		}

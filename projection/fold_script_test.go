@@ -1,4 +1,4 @@
-package projection
+package projection_test
 
 import (
 	"encoding/json"
@@ -11,6 +11,8 @@ import (
 	"github.com/tidwall/gjson"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/projection"
+	"github.com/runlog/runlog/projection/connect"
 	"github.com/runlog/runlog/projection/internal/foldtest"
 )
 
@@ -29,10 +31,10 @@ func TestScripts(t *testing.T) {
 				t.Errorf("%s\ngot %s\n in %s", line, gjson.GetBytes(all, check[2]).Raw, all)
 			}
 		}
-		compareWholeRun(t, foldtest.Records(events), 1, math.MaxInt)
+		projection.CompareWholeRun(t, foldtest.Records(events), 1, math.MaxInt)
 		for cut := range len(events) + 1 {
-			for _, kind := range kinds {
-				checkCut(t, kind, foldtest.Records(events), cut)
+			for _, kind := range projection.Kinds {
+				projection.CheckCut(t, kind, foldtest.Records(events), cut)
 			}
 		}
 	})
@@ -40,39 +42,39 @@ func TestScripts(t *testing.T) {
 
 // view returns the fold with this name as JSON, or something else that the package computes from a thread's records.
 func view(t *testing.T, name string, rs []event.Record) []byte {
-	if i := slices.IndexFunc(kinds, func(k Kind) bool { return k.String() == name }); i >= 0 {
-		return foldThread(kinds[i], rs).AppendJSON(nil)
+	if i := slices.IndexFunc(projection.Kinds, func(k projection.Kind) bool { return k.String() == name }); i >= 0 {
+		return projection.FoldThread(projection.Kinds[i], rs).AppendJSON(nil)
 	}
-	transcript, last := foldThread(KindTranscript, rs), rs[len(rs)-1].Raw
+	transcript, last := projection.FoldThread(projection.KindTranscript, rs), rs[len(rs)-1].Raw
 	var values []any
 	switch name, id, _ := strings.Cut(name, ":"); name {
 	case "named": // the last event, with unique ids
-		return NamesOf(foldThread(KindTranscript, rs[:len(rs)-1])).Event(last)
+		return projection.NamesOf(projection.FoldThread(projection.KindTranscript, rs[:len(rs)-1])).Event(last)
 	case "removals": // each run has its number as its id
-		branch := ThreadFold{Folds: []Fold{transcript}}
+		branch := projection.ThreadFold{Folds: []projection.Fold{transcript}}
 		for number := range uint64(len(rs)) {
-			branch.Runs = append(branch.Runs, ThreadRun{RunID: event.RunID(fmt.Sprint(number)), Number: number})
+			branch.Runs = append(branch.Runs, projection.ThreadRun{RunID: event.RunID(fmt.Sprint(number)), Number: number})
 		}
-		return AppendRemovals(nil, &branch)
+		return projection.AppendRemovals(nil, &branch)
 	case "prelude": // without its RUN_STARTED
-		for _, raw := range Prelude("r", "t", transcript, nil)[1:] {
+		for _, raw := range connect.Prelude("r", "t", transcript, nil)[1:] {
 			values = append(values, json.RawMessage(raw))
 		}
 	case "call": // by the id in an event, and by the id in the transcript
-		values = []any{CallOfEvent(transcript, id), CallWithID(transcript, id)}
+		values = []any{projection.CallOfEvent(transcript, id), projection.CallWithID(transcript, id)}
 	case "interrupts": // of the last event
 		for _, i := range gjson.GetBytes(last, "outcome.interrupts").Array() {
 			asked := []event.Interrupt{{InterruptID: i.Get("id").Str, Interrupt: []byte(i.Raw)}}
-			NameInterrupts(transcript, asked)
+			projection.NameInterrupts(transcript, asked)
 			values = append(values, asked[0].Interrupt)
 		}
 	case "reading":
-		reading := NewReading(1)
+		reading := projection.NewReading(1)
 		for _, r := range rs {
 			reading.Apply(r)
 		}
 		for m := range reading.Messages() {
-			source := [...]string{SourceStream: "stream", SourceTurn: "turn", SourceHistory: "history"}[m.Source]
+			source := [...]string{projection.SourceStream: "stream", projection.SourceTurn: "turn", projection.SourceHistory: "history"}[m.Source]
 			values = append(values, map[string]any{"offset": m.Offset, "source": source, "texts": foldtest.Lines(m.Texts)})
 		}
 	default:

@@ -93,8 +93,8 @@ func lines(ls [][]byte) []byte {
 func TestThreadIsWhatTheClientHolds(t *testing.T) {
 	t.Parallel()
 	for _, r := range ownRuns(t) {
-		want := foldAll(KindTranscript, r.records).AppendJSON(nil)
-		if got := foldThread(KindTranscript, r.records).AppendJSON(nil); !bytes.Equal(got, want) {
+		want := foldAll(KindTranscript, r.Records).AppendJSON(nil)
+		if got := foldThread(KindTranscript, r.Records).AppendJSON(nil); !bytes.Equal(got, want) {
 			t.Errorf("%s:\n got %s\nwant %s", r.name, got, want)
 		}
 	}

@@ -58,3 +58,9 @@ func (s *stateFold) UnmarshalBinary(data []byte) error {
 	*s = n
 	return nil
 }
+
+// IsStateSet reports whether a fold is of [KindState], and an event has set or changed its state.
+func IsStateSet(state Fold) bool {
+	s, ok := state.(*stateFold)
+	return ok && s.set
+}

@@ -5,7 +5,9 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/scan"
+	"github.com/runlog/runlog/projection/internal/agui"
 	"github.com/runlog/runlog/projection/internal/chat"
 	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
@@ -67,4 +69,43 @@ func replaceField(object []byte, name string, value []byte) []byte {
 		out = append(jsonbytes.AppendFieldName(out, string(n)), v...)
 	}
 	return append(out, '}')
+}
+
+// arranged returns the transcript as it is after a snapshot of it: each result directly after its call. A client that
+// joins gets a snapshot.
+func arranged(f Fold) []byte {
+	t := newTranscript()
+	t.conv.rebuild(moveResultsToCalls(f.(*transcriptFold).conv.list()))
+	return t.AppendJSON(nil)
+}
+
+// takeAsClient processes an event as the published client does, without unique ids.
+func takeAsClient(f Fold, raw []byte) {
+	t, ok := f.(*transcriptFold)
+	if !ok {
+		f.Apply(event.Record{Raw: raw})
+		return
+	}
+	var parsed agui.Event
+	if parsed.Parse(raw) {
+		t.apply(&parsed)
+	}
+}
+
+// displayOnly reports whether two transcripts differ only in data that a client keeps itself: reasoning and activities
+// that a snapshot does not contain, and messages without an id or with a repeated one.
+func displayOnly(a, b Fold) bool {
+	own := func(f Fold) (ids []string, odd bool) {
+		c := &f.(*transcriptFold).conv
+		for _, m := range c.list() {
+			if m.Role != chat.RoleReasoning && m.Role != chat.RoleActivity {
+				ids = append(ids, jsonbytes.KeyOf(m.ID))
+			}
+		}
+		return ids, c.byID[jsonbytes.AbsentID] != nil
+	}
+	x, odd := own(a)
+	y, odder := own(b)
+	display := len(x) != a.(*transcriptFold).conv.len || len(y) != b.(*transcriptFold).conv.len
+	return odd || odder || display && slices.Equal(x, y)
 }

@@ -16,11 +16,11 @@ func TestRecordRuns(t *testing.T) {
 	for _, r := range ownRuns(t) {
 		for _, kind := range kinds {
 			wrapped := New(kind)
-			for i, rec := range r.records {
+			for i, rec := range r.Records {
 				rec.Raw = fmt.Appendf(nil, `{"v":1,"seq":%d,"chunk":%s}`, i, rec.Raw)
 				wrapped.Apply(rec)
 			}
-			if got, want := wrapped.AppendJSON(nil), foldAll(kind, r.records).AppendJSON(nil); !bytes.Equal(got, want) {
+			if got, want := wrapped.AppendJSON(nil), foldAll(kind, r.Records).AppendJSON(nil); !bytes.Equal(got, want) {
 				t.Errorf("%s %s:\n got %s\nwant %s", r.name, kind, got, want)
 			}
 		}

@@ -44,6 +44,9 @@ func (n *Names) Event(raw []byte) []byte {
 	return jsonbytes.Splice(raw, edits)
 }
 
+// IgnoresResult reports whether an event from [Names.Event] is a result that the transcript ignores, such as that of a withdrawn call.
+func (n *Names) IgnoresResult(f *agui.Event) bool { return n.ids.ignoresResult(f) }
+
 // NameInterrupts replaces the call ids in interrupts by the ids that the transcript uses.
 func NameInterrupts(transcript Fold, interrupts []event.Interrupt) {
 	names := &transcript.(*transcriptFold).ids

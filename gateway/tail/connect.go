@@ -11,6 +11,7 @@ import (
 	"github.com/runlog/runlog/gateway/flow"
 	"github.com/runlog/runlog/internal/sse"
 	"github.com/runlog/runlog/projection"
+	"github.com/runlog/runlog/projection/connect"
 )
 
 // An AG-UI client can join a run in the middle. Say the run has the events 0 to 99. The client gets none of them. It gets a
@@ -133,9 +134,9 @@ func (t *tail) joinAt(ctx context.Context, at event.Offset) (events [][]byte, er
 	}
 	var snapshot [][]byte
 	if at > 0 { // before a run's first event there is no state to send
-		snapshot = projection.Connect(run.RunID, run.ThreadID, transcript, state, t.snapshot.known)
+		snapshot = connect.CatchUp(run.RunID, run.ThreadID, transcript, state, t.snapshot.known)
 	}
-	t.converter = projection.Join(run.RunID, run.ThreadID, transcript)
+	t.converter = connect.Join(run.RunID, run.ThreadID, transcript)
 	// The converter must see all that the client gets, so the snapshot passes through it, too. Tell returns the events to send.
 	for _, e := range snapshot {
 		events = append(events, t.converter.Tell(e)...)

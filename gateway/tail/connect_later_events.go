@@ -7,6 +7,7 @@ import (
 	"github.com/runlog/runlog/gateway/flow"
 	"github.com/runlog/runlog/internal/sse"
 	"github.com/runlog/runlog/projection"
+	"github.com/runlog/runlog/projection/connect"
 )
 
 // This file sends the events that follow a snapshot. AG-UI's client stops at the first event that breaks its rules, such as the end
@@ -22,10 +23,10 @@ func (t *tail) sendJoined(ctx context.Context, records []event.Record) error {
 		switch {
 		// The event removes a message or a call. AG-UI can express that only with a new list of all messages, so the
 		// transcript includes this event.
-		case projection.Withdraws(r.Raw):
+		case connect.Withdraws(r.Raw):
 			err = t.sendWithTranscript(ctx, buf, r, r.Offset+1, t.converter.Withdrawal)
 		// The agent has sent a MESSAGES_SNAPSHOT. Its conversion needs the transcript before this event.
-		case projection.IsSnapshot(r.Raw):
+		case connect.IsSnapshot(r.Raw):
 			err = t.sendWithTranscript(ctx, buf, r, r.Offset, t.converter.Snapshot)
 		default:
 			err = t.addJoined(buf, r, t.converter.Event(r.Raw))

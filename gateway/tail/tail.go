@@ -7,7 +7,7 @@ import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/gateway/flow"
 	"github.com/runlog/runlog/internal/sse"
-	"github.com/runlog/runlog/projection"
+	"github.com/runlog/runlog/projection/connect"
 )
 
 // tail streams a run to one reader: every event from its cursor on, once and in order.
@@ -26,9 +26,9 @@ type tail struct {
 	frame     framer // encodes an event for the response
 	sent      int    // the number of events that were sent
 
-	snapshot  snapshotOptions    // for a reader that gets a snapshot instead of the earlier events (connect.go)
-	converter *projection.Joined // makes the later events fit that snapshot; nil without one
-	buffer    *sharedBuffer      // shared with the other tails at the end of the run (tail_sharing.go), or nil
+	snapshot  snapshotOptions // for a reader that gets a snapshot instead of the earlier events (connect.go)
+	converter *connect.Joined // makes the later events fit that snapshot; nil without one
+	buffer    *sharedBuffer   // shared with the other tails at the end of the run (tail_sharing.go), or nil
 }
 
 // serve responds to the request. It returns an error only if the response has not begun.

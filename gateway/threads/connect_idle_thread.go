@@ -6,6 +6,7 @@ import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/gateway/response"
 	"github.com/runlog/runlog/projection"
+	"github.com/runlog/runlog/projection/connect"
 )
 
 // connectEventsOfIdle returns the events for an AG-UI client that connects to a thread without an open run: the messages, the
@@ -22,7 +23,7 @@ func (r history) connectEventsOfIdle(ctx context.Context, id event.ThreadID, in 
 			return nil, err
 		}
 		if len(fold.Runs) == 0 {
-			return projection.ConnectEmpty(in.run, id), nil
+			return connect.Empty(in.run, id), nil
 		}
 		last := fold.Runs[len(fold.Runs)-1]
 		if !showSameEndedRun(&view, last) {
@@ -68,12 +69,12 @@ type idleThread struct {
 func (t *idleThread) connectEvents(known []string) (events [][]byte) {
 	// The last run is over, so no event can continue a message that it has left open.
 	projection.BeginRun(t.transcript, t.lastRun)
-	snapshot := projection.Connect(t.lastRun, t.id, t.transcript, t.state, known)
+	snapshot := connect.CatchUp(t.lastRun, t.id, t.transcript, t.state, known)
 
 	// A transcript renames ids that are used again. The interrupts and the terminal event must have the same ids.
 	projection.NameInterrupts(t.transcript, t.interrupts)
-	converter := projection.Join(t.lastRun, t.id, t.transcript)
-	end := projection.ConnectEnd(t.lastRun, t.id, converter.Named(t.terminalEvent), pendingInterrupts(t.interrupts))
+	converter := connect.Join(t.lastRun, t.id, t.transcript)
+	end := connect.End(t.lastRun, t.id, converter.Named(t.terminalEvent), pendingInterrupts(t.interrupts))
 
 	for _, e := range append(snapshot, end) {
 		events = append(events, converter.Tell(e)...) // Tell repairs what an AG-UI client would reject

@@ -5,6 +5,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/projection"
+	"github.com/runlog/runlog/projection/connect"
 )
 
 // joined is what a client gets when it joins a run, and the run's transcript at the end.
@@ -52,17 +53,17 @@ func joinAt(events []json.RawMessage, at int) (sent []json.RawMessage) {
 	foldTo(state, events[:at])
 	var prelude [][]byte
 	if at > 0 {
-		prelude = projection.Connect("r", "t", transcript, state, nil)
+		prelude = connect.CatchUp("r", "t", transcript, state, nil)
 	}
-	client := projection.Join("r", "t", transcript)
+	client := connect.Join("r", "t", transcript)
 	for _, e := range prelude {
 		sent = appendAll(sent, client.Tell(e))
 	}
 	for i := at; i < len(events); i++ {
 		switch {
-		case projection.Withdraws(events[i]):
+		case connect.Withdraws(events[i]):
 			sent = appendAll(sent, client.Withdrawal(events[i], transcriptOf(events[:i+1])))
-		case projection.IsSnapshot(events[i]):
+		case connect.IsSnapshot(events[i]):
 			sent = appendAll(sent, client.Snapshot(events[i], transcriptOf(events[:i])))
 		default:
 			sent = appendAll(sent, client.Event(events[i]))

@@ -11,6 +11,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/projection"
+	"github.com/runlog/runlog/projection/connect"
 )
 
 func main() {
@@ -75,7 +76,7 @@ func fold(events []json.RawMessage, held []string, preludes bool) answer {
 	for i, raw := range events {
 		if preludes && i > 0 { // before the first event there is nothing to join
 			var p []json.RawMessage
-			for _, e := range projection.Connect("r", "t", transcript, state, held) {
+			for _, e := range connect.CatchUp("r", "t", transcript, state, held) {
 				p = append(p, e)
 			}
 			a.Preludes = append(a.Preludes, p)

@@ -1,10 +1,11 @@
-package projection
+package connect
 
 import (
 	"strings"
 	"testing"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/projection"
 	"github.com/runlog/runlog/projection/internal/foldtest"
 )
 
@@ -16,7 +17,7 @@ func TestJoinedClientsGetEventsThatPairUp(t *testing.T) {
 		if !strings.Contains(lines[0], "RUN_STARTED") {
 			lines = append([]string{"RUN_STARTED threadId=t runId=r"}, lines...)
 		}
-		client, transcript := Join("r", "t", New(KindTranscript)), New(KindTranscript)
+		client, transcript := Join("r", "t", projection.New(projection.KindTranscript)), projection.New(projection.KindTranscript)
 		var got, want [][]byte
 		for _, line := range lines {
 			raw := foldtest.Expand(strings.TrimLeft(line, "+-"))
@@ -54,10 +55,10 @@ func TestJoinedClientsGetTheStoredBytes(t *testing.T) {
 		for _, e := range events[:at] {
 			before = append(before, event.Record{Raw: []byte(e)})
 		}
-		transcript, state := foldAll(KindTranscript, before), foldAll(KindState, before)
+		transcript, state := foldAll(projection.KindTranscript, before), foldAll(projection.KindState, before)
 		var told [][]byte
 		if at > 0 {
-			told = Connect("r", "t", transcript, state, nil)
+			told = CatchUp("r", "t", transcript, state, nil)
 		}
 		client := Join("r", "t", transcript)
 		for _, e := range told {
@@ -71,4 +72,12 @@ func TestJoinedClientsGetTheStoredBytes(t *testing.T) {
 			}
 		}
 	}
+}
+
+func foldAll(kind projection.Kind, rs []event.Record) projection.Fold {
+	f := projection.New(kind)
+	for _, r := range rs {
+		f.Apply(r)
+	}
+	return f
 }

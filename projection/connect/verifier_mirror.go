@@ -1,4 +1,4 @@
-package projection
+package connect
 
 import (
 	"github.com/runlog/runlog/event"

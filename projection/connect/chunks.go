@@ -1,4 +1,4 @@
-package projection
+package connect
 
 import (
 	"bytes"
@@ -59,7 +59,10 @@ func (j *Joined) restoreStream(f *agui.Event) (out [][]byte) {
 	}
 	// Keep the arguments of a call, in case its stream must be opened again.
 	if delta := f.Get(agui.FieldDelta); s.Stream.Kind == agui.StreamTool && len(delta) > len(`""`) {
-		put(&streams.args, s.Stream.Owner, streams.args[s.Stream.Owner].with(delta[1:len(delta)-1]))
+		if streams.args == nil {
+			streams.args = make(map[string]argBlocks)
+		}
+		streams.args[s.Stream.Owner] = streams.args[s.Stream.Owner].with(delta[1 : len(delta)-1])
 	}
 	return out
 }

@@ -1,4 +1,4 @@
-package projection
+package connect
 
 import (
 	"errors"
@@ -6,6 +6,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/scan"
+	"github.com/runlog/runlog/projection"
 	"github.com/runlog/runlog/projection/internal/agui"
 	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
@@ -15,7 +16,7 @@ import (
 // The published AG-UI client stops at the first event that breaks its rules: a RUN_STARTED without ids, the end of a
 // step that did not start, RUN_FINISHED while a subagent is open. Agents send such events, and runs keep them as they
 // were sent. Joined adds what is missing and removes what the client cannot accept. It also replaces ids that are used
-// again by the ids that the snapshot has; see [Names]. The snapshot is the MESSAGES_SNAPSHOT that the client got when it joined.
+// again by the ids that the snapshot has; see [projection.Names]. The snapshot is the MESSAGES_SNAPSHOT that the client got when it joined.
 //
 // Messages, calls, steps and subagents are spans: they have a start and an end event. A stream is a message or call that comes
 // as *_CHUNK events instead. Each agent or subagent has at most one open stream.
@@ -26,7 +27,7 @@ import (
 // The private methods get the current event as f, an [agui.Event]. To correct the event, they build new JSON and call f.Parse
 // with it. So the caller's f changes, too.
 type Joined struct {
-	names       Names
+	names       projection.Names
 	run, thread string // JSON strings
 	client      clientState
 	streams     runStreams
@@ -34,8 +35,8 @@ type Joined struct {
 
 // Join returns a Joined for a client that joins a run. transcript must contain the events up to the point where the
 // client joins, and must take no more events.
-func Join(run event.RunID, thread event.ThreadID, transcript Fold) *Joined {
-	j := &Joined{names: *NamesOf(transcript), run: jsonbytes.Quote(string(run)), thread: jsonbytes.Quote(string(thread))}
+func Join(run event.RunID, thread event.ThreadID, transcript projection.Fold) *Joined {
+	j := &Joined{names: *projection.NamesOf(transcript), run: jsonbytes.Quote(string(run)), thread: jsonbytes.Quote(string(thread))}
 	j.client.reset()
 	return j
 }
@@ -130,7 +131,7 @@ func (j *Joined) pairUp(f *agui.Event) [][]byte {
 		}
 	// The transcript ignores some results, such as that of a withdrawn call. The client must not get them either.
 	case event.TypeToolCallResult:
-		if j.names.ids.ignoresResult(f) {
+		if j.names.IgnoresResult(f) {
 			return j.substitute(f)
 		}
 	case event.TypeStepStarted, event.TypeStepFinished, event.TypeSubagentStarted, event.TypeSubagentFinished, event.TypeSubagentError:

@@ -1,9 +1,10 @@
-package projection
+package connect
 
 import (
 	"bytes"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/projection"
 	"github.com/runlog/runlog/projection/internal/agui"
 	"github.com/runlog/runlog/projection/internal/chat"
 	"github.com/runlog/runlog/projection/internal/jsonbytes"
@@ -28,15 +29,15 @@ func IsSnapshot(raw []byte) bool {
 //
 // transcript must have the same runs as the one that the client joined with, and must end before this event. Snapshot applies
 // the event to it.
-func (j *Joined) Snapshot(raw []byte, transcript Fold) [][]byte {
-	t := transcript.(*transcriptFold)
-	clientMessages, unnamedBefore := t.visibleMessages(), t.ids.unnamed.listed
-	hadActivity := t.conv.hasActivity() // the snapshot can replace it by another message with its id
-	t.Apply(event.Record{Raw: raw})
+func (j *Joined) Snapshot(raw []byte, transcript projection.Fold) [][]byte {
+	t := projection.ViewOf(transcript)
+	clientMessages, unnamedBefore := t.VisibleMessages(), t.UnnamedInLists()
+	hadActivity := hasActivity(t) // the snapshot can replace it by another message with its id
+	transcript.Apply(event.Record{Raw: raw})
 	// Give the event the ids that the client knows. Tell then returns the events to send for it.
 	raw = j.names.Event(raw)
 	var f agui.Event
-	lacksIDs := t.ids.unnamed.listed > unnamedBefore // the client would not get such messages
+	lacksIDs := t.UnnamedInLists() > unnamedBefore // the client would not get such messages
 	if !lacksIDs && !reorders(t, clientMessages) || !f.Parse(raw) {
 		return j.Tell(raw)
 	}
@@ -45,22 +46,22 @@ func (j *Joined) Snapshot(raw []byte, transcript Fold) [][]byte {
 	others := jsonbytes.WithoutFields(f.Raw, "messages")
 	// Open the object again by cutting its closing brace, and add the transcript as "messages".
 	ordered := t.AppendJSON(jsonbytes.AppendFieldName(others[:len(others)-1], "messages"))
-	clearing := t.conv.clearingSnapshot(hadActivity || t.conv.hasActivity())
+	clearing := clearingSnapshot(t, hadActivity || hasActivity(t))
 	return append(j.Tell(clearing), j.Tell(append(ordered, '}'))...)
 }
 
 // reorders reports whether a client with these messages would show the transcript in another order. The order is the same only
 // if those of its messages that the transcript still has are the transcript's first ones.
-func reorders(t *transcriptFold, clientMessages []*chat.Message) bool {
-	visible := t.visibleMessages()
+func reorders(t projection.TranscriptView, clientMessages []*chat.Message) bool {
+	visible := t.VisibleMessages()
 	for _, m := range clientMessages {
-		if t.conv.byID[jsonbytes.KeyOf(m.ID)] == nil {
+		if !t.HasMessage(jsonbytes.KeyOf(m.ID)) {
 			continue // the snapshot removes it
 		}
 		if len(visible) == 0 || jsonbytes.KeyOf(visible[0].ID) != jsonbytes.KeyOf(m.ID) {
 			// The snapshot that clears a client needs the id of the transcript's first message. Without one, the client cannot be
 			// cleared, so the difference does not count.
-			return t.conv.firstID() != ""
+			return firstID(t) != ""
 		}
 		visible = visible[1:]
 	}

@@ -1,9 +1,10 @@
-package projection
+package connect
 
 import (
 	"strings"
 	"testing"
 
+	"github.com/runlog/runlog/projection"
 	"github.com/runlog/runlog/projection/internal/foldtest"
 )
 
@@ -11,7 +12,7 @@ import (
 func TestJoinedRepeatsLongArguments(t *testing.T) {
 	t.Parallel()
 	const opening = `{"type":"TOOL_CALL_CHUNK","toolCallId":"c","toolCallName":"f"`
-	client := Join("r", "t", foldAll(KindTranscript, nil))
+	client := Join("r", "t", foldAll(projection.KindTranscript, nil))
 	client.Event([]byte(opening + "}"))
 	args := ""
 	for i, size := range []int{1, argBlockBytes - 2, 1, 1, 3 * argBlockBytes, 2, argBlockBytes, 5} {

@@ -1,8 +1,9 @@
-package projection
+package connect
 
 import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/scan"
+	"github.com/runlog/runlog/projection"
 	"github.com/runlog/runlog/projection/internal/agui"
 	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
@@ -27,24 +28,24 @@ import (
 //  6. For each chunk stream, a chunk with its id, so that later chunks without an id find their stream.
 //
 // run and thread belong to the run that the client joins. It must be the last run in transcript. transcript and state
-// must come from [New] with KindTranscript and KindState. state can be nil.
-func Prelude(run event.RunID, thread event.ThreadID, transcript, state Fold) [][]byte {
-	return prelude(run, thread, transcript.(*transcriptFold), state, nil)
+// must come from [projection.New] with KindTranscript and KindState. state can be nil.
+func Prelude(run event.RunID, thread event.ThreadID, transcript, state projection.Fold) [][]byte {
+	return prelude(run, thread, projection.ViewOf(transcript), state, nil)
 }
 
 // prelude returns the events of Prelude. If clearingSnapshot is not nil, it comes before the MESSAGES_SNAPSHOT, and makes the
-// client drop the messages that it has: see [Connect].
-func prelude(run event.RunID, thread event.ThreadID, t *transcriptFold, state Fold, clearingSnapshot []byte) [][]byte {
+// client drop the messages that it has: see [CatchUp].
+func prelude(run event.RunID, thread event.ThreadID, t projection.TranscriptView, state projection.Fold, clearingSnapshot []byte) [][]byte {
 	started := jsonbytes.AppendField([]byte(`{"type":"RUN_STARTED"`), "threadId", jsonbytes.Quote(string(thread)))
 	out := [][]byte{append(jsonbytes.AppendField(started, "runId", jsonbytes.Quote(string(run))), '}')}
-	if s, ok := state.(*stateFold); ok && s.set {
-		b := s.AppendJSON([]byte(`{"type":"STATE_SNAPSHOT","snapshot":`))
+	if projection.IsStateSet(state) {
+		b := state.AppendJSON([]byte(`{"type":"STATE_SNAPSHOT","snapshot":`))
 		out = append(out, append(b, '}'))
 	}
-	keys := t.spans.Keys()
+	keys := t.Spans().Keys()
 	for _, k := range keys {
-		if t.wasRemoved(k) {
-			out = append(out, t.startOfRemoved(k))
+		if wasRemoved(t, k) {
+			out = append(out, startOfRemoved(t, k))
 		}
 	}
 	if clearingSnapshot != nil {
@@ -53,65 +54,52 @@ func prelude(run event.RunID, thread event.ThreadID, t *transcriptFold, state Fo
 	b := t.AppendJSON([]byte(`{"type":"MESSAGES_SNAPSHOT","messages":`))
 	out = append(out, append(b, '}'))
 	for _, k := range keys {
-		if t.wasRemoved(k) {
+		if wasRemoved(t, k) {
 			continue
 		}
-		sp := t.spans.Open[k]
+		sp := t.Spans().Open[k]
 		out = append(out, []byte(sp.Start))
 		// Only a subagent that has finished has an end here. The client must know it, because a later subagent can name it as its parent.
 		if sp.End != "" {
 			out = append(out, []byte(sp.End))
 		}
-		if args := t.argumentsSoFar(k.ID); k.Kind == agui.SpanCall && args != "" {
+		if args := t.ArgumentsSoFar(k.ID); k.Kind == agui.SpanCall && args != "" {
 			b := jsonbytes.AppendField([]byte(`{"type":"TOOL_CALL_ARGS"`), "toolCallId", jsonbytes.Quote(k.ID))
 			b = jsonbytes.AppendField(jsonbytes.AppendField(b, "subagentRunId", string(scan.Field([]byte(sp.Start), "subagentRunId"))), "delta", args)
 			out = append(out, append(b, '}'))
 		}
 	}
-	return append(out, t.reopenChunkStreams()...)
+	return append(out, reopenChunkStreams(t)...)
 }
 
 // reopenChunkStreams returns a chunk for each open chunk stream, so that later chunks without an id find their stream.
-func (t *transcriptFold) reopenChunkStreams() (out [][]byte) {
-	for _, stream := range t.chunks.Open {
+func reopenChunkStreams(t projection.TranscriptView) (out [][]byte) {
+	for _, stream := range t.ChunkStreams() {
 		args := ""
 		if stream.Kind == agui.StreamTool {
-			args = t.argumentsSoFar(stream.Key)
+			args = t.ArgumentsSoFar(stream.Key)
 		}
 		out = append(out, reopenChunk(stream, args))
 	}
 	return out
 }
 
-// argumentsSoFar returns the arguments that an open call has got, as a JSON string. They must be sent again, because the call's
-// start event replaces those of the snapshot in the client. It returns "" if there are none, or if the run has restarted the
-// call, so that its next arguments replace the old ones.
-func (t *transcriptFold) argumentsSoFar(key string) string {
-	ref, ok := t.conv.calls[key]
-	// t.streaming has an entry for each call whose arguments are being sent.
-	if restarted, streaming := t.streaming[key]; !ok || !streaming || restarted || len(ref.call.Args) == 0 {
-		return ""
-	}
-	return jsonbytes.WithQuotes(ref.call.Args)
-}
-
 // wasRemoved reports whether the message or call of an open span is no longer in the transcript.
-func (t *transcriptFold) wasRemoved(k agui.SpanKey) bool {
+func wasRemoved(t projection.TranscriptView, k agui.SpanKey) bool {
 	switch k.Kind {
 	case agui.SpanText, agui.SpanReasoning:
-		return t.conv.byID[k.ID] == nil
+		return !t.HasMessage(k.ID)
 	case agui.SpanCall:
-		_, ok := t.conv.calls[k.ID]
-		return !ok
+		return !t.HasCall(k.ID)
 	}
 	return false
 }
 
 // startOfRemoved returns the start event of an open span whose message or call is no longer in the transcript. A call needs an
 // assistant message. That message gets an id that is not used elsewhere, so that the snapshot removes it.
-func (t *transcriptFold) startOfRemoved(k agui.SpanKey) []byte {
+func startOfRemoved(t projection.TranscriptView, k agui.SpanKey) []byte {
 	b := []byte{'{'}
-	it := scan.Fields([]byte(t.spans.Open[k].Start))
+	it := scan.Fields([]byte(t.Spans().Open[k].Start))
 	for name, value, ok := it.Next(); ok; name, value, ok = it.Next() {
 		if string(name) != "parentMessageId" {
 			b = jsonbytes.AppendField(b, string(name), string(value))
@@ -119,7 +107,7 @@ func (t *transcriptFold) startOfRemoved(k agui.SpanKey) []byte {
 	}
 	if k.Kind == agui.SpanCall {
 		parent := k.ID + "-dropped"
-		for t.conv.byID[parent] != nil {
+		for t.HasMessage(parent) {
 			parent += "-"
 		}
 		b = jsonbytes.AppendField(b, "parentMessageId", jsonbytes.Quote(parent))
