@@ -65,7 +65,7 @@
 // # Threads
 //
 // A thread's runs are processed one after the other, with [BeginRun] before each. The result is what the client shows.
-// [History] returns it in the form that models accept. [connect.CatchUp] sends it to a client. [Envelope] packs it for a new
+// [History] returns it in the form that models accept. [connect.CatchUp] sends it to a client. [prompt.Envelope] packs it for a new
 // run, and the folds ignore an envelope that comes back.
 //
 // # Bytes

@@ -15,3 +15,8 @@ var (
 	SnapshotOf      = snapshotOf
 	TakeAsClient    = takeAsClient
 )
+
+const (
+	UnnamedPrefix  = unnamedPrefix
+	WithheldResult = withheldResult
+)

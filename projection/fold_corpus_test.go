@@ -184,3 +184,15 @@ func TestBytesSurvive(t *testing.T) {
 		}
 	}
 }
+
+func foldRaw(events ...string) Fold {
+	f := New(KindTranscript)
+	for _, raw := range events {
+		f.Apply(event.Record{Raw: []byte(raw)})
+	}
+	return f
+}
+
+func snapshotOf(messages ...string) Fold {
+	return foldRaw(`{"type":"MESSAGES_SNAPSHOT","messages":[` + strings.Join(messages, ",") + `]}`)
+}

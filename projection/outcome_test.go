@@ -1,4 +1,4 @@
-package projection
+package projection_test
 
 import (
 	"cmp"
@@ -12,8 +12,10 @@ import (
 	"github.com/tidwall/gjson"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/projection"
 	"github.com/runlog/runlog/projection/internal/foldtest"
 	"github.com/runlog/runlog/projection/internal/jsonbytes"
+	"github.com/runlog/runlog/projection/prompt"
 )
 
 // The parts of the stories below. The call c is a refund, and the interrupt i is about it.
@@ -100,7 +102,7 @@ func TestOutcomes(t *testing.T) {
 		"made anew, and denied late": {[]string{asked, nextRun, refund, cutOff, runFails, decides(no)}, "interrupted"},
 		"the request is cancelled":   {[]string{asked, decides(`"cancelled"`), finishes}, "denied"},
 		"not answered":               {[]string{asked, nextRun, cutOff, finishes}, "denied"},
-		"withheld after a denial":    {[]string{asked, decides(no), gives("c", withheldResult, `"failed":true`)}, "succeeded"},
+		"withheld after a denial":    {[]string{asked, decides(no), gives("c", projection.WithheldResult, `"failed":true`)}, "succeeded"},
 		"unclear, and run":           {[]string{asked, decides(`"resolved","payload":"no"`), paid}, "succeeded"},
 		"unclear, and not run":       {[]string{asked, decides(`"resolved","payload":"no"`), denial, finishes}, "denied"},
 		"expects an approval":        {[]string{asks("c", asInput+`,"metadata":{"runlog.expects":"approval"}`), decides(no), paid}, "denied"},
@@ -134,19 +136,20 @@ func TestOutcomes(t *testing.T) {
 			events = append(events, json.RawMessage(raw))
 		}
 		rs, want := foldtest.Records(events), strings.Fields(story.want)
-		if got := foldtest.StringsAt(gjson.ParseBytes(foldThread(KindTools, rs).AppendJSON(nil)), "#.outcome"); !slices.Equal(got, want) {
+		if got := foldtest.StringsAt(gjson.ParseBytes(projection.FoldThread(projection.KindTools, rs).AppendJSON(nil)), "#.outcome"); !slices.Equal(got, want) {
 			t.Errorf("%s: the outcomes are %v, want %v", name, got, want)
 		}
 		if got, want := countedOutcomes(rs), countOf(want); got != want {
 			t.Errorf("%s: the statistics count %+v, want %+v", name, got, want)
 		}
-		prompt := Packing{MaxChars: math.MaxInt32, Format: EnvelopeAGUI, NamesWaitingCalls: true}.ForPrompt(foldThread(KindTranscript, rs), nil)
-		if says := strings.Contains(fmt.Sprintf("%s", prompt.Messages), waitingResult); says != slices.Contains(want, "waiting") {
-			t.Errorf("%s: the prompt is %s", name, prompt.Messages)
+		const saysWaiting = "This call has no result yet. It waits for a person's decision."
+		packed := prompt.Packing{MaxChars: math.MaxInt32, Format: prompt.EnvelopeAGUI, NamesWaitingCalls: true}.ForPrompt(projection.FoldThread(projection.KindTranscript, rs), nil)
+		if says := strings.Contains(fmt.Sprintf("%s", packed.Messages), saysWaiting); says != slices.Contains(want, "waiting") {
+			t.Errorf("%s: the prompt is %s", name, packed.Messages)
 		}
 		for cut := range len(rs) + 1 {
-			for _, kind := range kinds {
-				checkCut(t, kind, rs, cut)
+			for _, kind := range projection.Kinds {
+				projection.CheckCut(t, kind, rs, cut)
 			}
 		}
 	}
@@ -154,14 +157,14 @@ func TestOutcomes(t *testing.T) {
 
 // countedOutcomes adds up the statistics of all tools of a thread.
 func countedOutcomes(rs []event.Record) (sum event.ToolStats) {
-	var talliers []*Tallier
+	var talliers []*projection.Tallier
 	for _, r := range rs {
 		if gjson.GetBytes(r.Raw, "type").Str == "RUN_STARTED" {
-			talliers = append(talliers, NewTallier())
+			talliers = append(talliers, projection.NewTallier())
 		}
 		talliers[len(talliers)-1].Apply(r)
 	}
-	stats := NewStatistics()
+	stats := projection.NewStatistics()
 	for _, tallier := range slices.Backward(talliers) {
 		stats.Add(tallier.Tally(), "t", event.StatusCompleted, false)
 	}
@@ -195,7 +198,7 @@ func FuzzReviews(f *testing.F) {
 		} {
 			events = append(events, json.RawMessage(raw))
 		}
-		outcomes := foldtest.StringsAt(gjson.ParseBytes(foldThread(KindTools, foldtest.Records(events)).AppendJSON(nil)), "#.outcome")
+		outcomes := foldtest.StringsAt(gjson.ParseBytes(projection.FoldThread(projection.KindTools, foldtest.Records(events)).AppendJSON(nil)), "#.outcome")
 		if got := countedOutcomes(foldtest.Records(events)); got != countOf(outcomes) || slices.Contains(outcomes, "succeeded") {
 			t.Errorf("the outcomes are %v, and the statistics count %+v", outcomes, got)
 		}

@@ -6,12 +6,11 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/scan"
-	"github.com/runlog/runlog/projection/internal/chat"
 	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
 // Readers get [event.ToolFailedText] for the exception of a tool. The model needs the original, so that it can react to it. This
-// file says where the originals are, and puts them into a prompt.
+// file says where the originals are, so that a prompt can show them.
 
 // hiddenErrorJSON is [event.ToolFailedText] as a JSON string.
 const hiddenErrorJSON = `"` + event.ToolFailedText + `"`
@@ -48,23 +47,4 @@ func OriginalError(stepRecord []byte) json.RawMessage {
 // HidesError reports whether a message is a result that hides the error of a tool.
 func HidesError(message json.RawMessage) bool {
 	return string(scan.Field(message, "content")) == hiddenErrorJSON && scan.Field(message, "toolCallId") != nil
-}
-
-// withToolErrors returns the messages with the originals of [Packing.ToolErrors]. It does not change those of the transcript.
-func (p Packing) withToolErrors(messages []*chat.Message) []*chat.Message {
-	if len(p.ToolErrors) == 0 {
-		return messages
-	}
-	messages = slices.Clone(messages)
-	for i, m := range messages {
-		if m.Role != chat.RoleTool || m.Kind != chat.ContentText || string(m.Text) != event.ToolFailedText {
-			continue
-		}
-		if original, ok := p.ToolErrors[jsonbytes.KeyOf(m.ToolCallID)]; ok {
-			copied := *m
-			copied.Text, copied.Hash = original[1:len(original)-1], 0
-			messages[i] = &copied
-		}
-	}
-	return messages
 }

@@ -21,7 +21,7 @@ type transcriptFold struct {
 	// streaming contains the calls whose arguments are being sent, by key. The value is true if the call was started
 	// again: then the next arguments replace the old ones.
 	streaming map[string]bool
-	summary   newestSummary // the last summary that was written to shorten the conversation
+	summary   NewestSummary // the last summary that was written to shorten the conversation
 	// removedBy has the messages of earlier runs that a snapshot has removed: the number of its run, by the message's key.
 	removedBy map[string]uint64
 	bytes     int // estimated serialised size

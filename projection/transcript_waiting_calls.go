@@ -4,18 +4,12 @@ import (
 	"slices"
 
 	"github.com/runlog/runlog/event"
-	"github.com/runlog/runlog/projection/export"
 	"github.com/runlog/runlog/projection/internal/agui"
-	"github.com/runlog/runlog/projection/internal/chat"
 	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
-// A prompt needs a result for each call. For a call that waits for a decision, the usual warning would be wrong: the model would
-// check an effect that cannot have happened. So a transcript tracks the outcomes of the calls that interrupts are about. It leaves
-// out their results, which its messages have.
-
-// waitingResult stands in for the result of a call with the outcome [event.CallWaiting].
-const waitingResult = "This call has no result yet. It waits for a person's decision."
+// A prompt says of a call that waits for a decision that it does so. So a transcript tracks the outcomes of the calls that
+// interrupts are about. It leaves out their results, which its messages have.
 
 // trackInterrupts processes the first and the last event of a run.
 func trackInterrupts(outcomes *outcomeTracker[string], f *agui.Event, openCalls func() []Call) {
@@ -58,23 +52,4 @@ func openCallsIn(conv *conversation, ids *uniqueIDs) (calls []Call) {
 func isOpenInRun(ids *uniqueIDs, id string) bool {
 	use := ids.waiting(id)
 	return use != nil && use.uniqueID == id && use.run == ids.run
-}
-
-// markWaitingCalls replaces the warning for each call of the groups that has no result because it waits for a decision.
-func (p Packing) markWaitingCalls(transcript Fold, groups []messageGroup) []messageGroup {
-	outcomes := &transcript.(*transcriptFold).outcomes
-	if !p.NamesWaitingCalls || len(outcomes.calls) == 0 {
-		return groups
-	}
-	for _, g := range groups {
-		for _, m := range g.messages {
-			if m.Role != chat.RoleTool {
-				continue
-			}
-			if call := jsonbytes.KeyOf(m.ToolCallID); outcomes.outcome(call) == event.CallWaiting && jsonbytes.KeyOf(m.ID) == call+export.UnansweredSuffix {
-				m.SetText(waitingResult)
-			}
-		}
-	}
-	return groups
 }

@@ -1,9 +1,8 @@
-package projection
+package projection_test
 
 import (
 	"encoding/json"
 	"fmt"
-	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -11,7 +10,9 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/projection"
 	"github.com/runlog/runlog/projection/internal/foldtest"
+	"github.com/runlog/runlog/projection/prompt"
 )
 
 const withdrawing = `,"metadata":{"runlog.withdrawn":true}`
@@ -70,14 +71,14 @@ func TestWithdrawal(t *testing.T) {
 			`[{"id":"c","role":"assistant","toolCalls":[` + callJSON + `]},{"id":"r","role":"tool","content":"x","toolCallId":"c"}]`, 0},
 	} {
 		run := foldtest.Records(eventLines(c.events))
-		transcript := foldAll(KindTranscript, run)
+		transcript := projection.FoldAll(projection.KindTranscript, run)
 		if got := transcript.AppendJSON(nil); string(got) != c.want {
 			t.Errorf("%s:\n got %s\nwant %s", c.name, got, c.want)
 		}
-		if got := foldAll(KindTools, run).AppendJSON(nil); strings.Count(string(got), `"toolCallId"`) != c.calls {
+		if got := projection.FoldAll(projection.KindTools, run).AppendJSON(nil); strings.Count(string(got), `"toolCallId"`) != c.calls {
 			t.Errorf("%s: the tool history is %s, want %d calls", c.name, got, c.calls)
 		}
-		if envelope, err := Envelope(transcript, DefaultEnvelopeChars, EnvelopeText); err != nil || strings.Contains(envelope.Text, "half") {
+		if envelope, err := prompt.Envelope(transcript, prompt.DefaultEnvelopeChars, prompt.EnvelopeText); err != nil || strings.Contains(envelope.Text, "half") {
 			t.Errorf("%s: the envelope is %q, %v", c.name, envelope.Text, err)
 		}
 	}
@@ -92,7 +93,7 @@ func TestOutlineMarksWithdrawals(t *testing.T) {
 		}
 	}
 	run := foldtest.Records(eventLines(textEvents("m", "half", withdrawing) + textEvents("m", "new", "")))
-	if err := json.Unmarshal(foldAll(KindOutline, run).AppendJSON(nil), &got); err != nil {
+	if err := json.Unmarshal(projection.FoldAll(projection.KindOutline, run).AppendJSON(nil), &got); err != nil {
 		t.Fatal(err)
 	}
 	if s := fmt.Sprint(got.Messages); s != "[{0 2 true} {3 5 false}]" {
@@ -156,50 +157,12 @@ func TestWithdrawnAttemptsLeaveNoTrace(t *testing.T) {
 				of := order[r.Offset]
 				return attempts[of].withdrawn && sent[of] > attempts[of].end
 			})
-			for _, kind := range []Kind{KindTranscript, KindTools} {
-				got, want := foldAll(kind, run), foldAll(kind, rest)
+			for _, kind := range []projection.Kind{projection.KindTranscript, projection.KindTools} {
+				got, want := projection.FoldAll(kind, run), projection.FoldAll(kind, rest)
 				if a, b := got.AppendJSON(nil), want.AppendJSON(nil); string(a) != string(b) || got.Size() != want.Size() {
 					t.Fatalf("%s after %d events:\n got %s (size %d)\nwant %s (size %d)", kind, len(run), a, got.Size(), b, want.Size())
 				}
 			}
 		}
 	})
-}
-
-// After any events, the indexes of a conversation are those that its messages give.
-func TestIndexesMatchTheMessages(t *testing.T) {
-	t.Parallel()
-	rapid.Check(t, func(t *rapid.T) {
-		fold := newTranscript()
-		for _, r := range foldtest.AnyRun(t) {
-			fold.Apply(r)
-			var built conversation
-			built.rebuild(fold.conv.list())
-			if got, want := describe(&fold.conv), describe(&built); !reflect.DeepEqual(got, want) {
-				t.Fatalf("after %s:\n got %v\nwant %v", r.Raw, got, want)
-			}
-		}
-	})
-}
-
-// describe returns the positions to which the links and indexes of a conversation point.
-func describe(c *conversation) map[string]int {
-	places := map[*entry]int{nil: -1}
-	for e := c.head; e != nil; e = e.next {
-		places[e] = len(places)
-	}
-	d := map[string]int{"len": c.len, "tail": places[c.tail]}
-	for e := c.head; e != nil; e = e.next {
-		d[fmt.Sprint("before ", places[e])] = places[e.prev]
-		if e.sequence != nil {
-			d[fmt.Sprint("run of ", places[e])] = places[e.sequence.last]
-		}
-	}
-	for id, e := range c.byID {
-		d["message "+id] = places[e]
-	}
-	for id, ref := range c.calls {
-		d["call "+id] = places[ref.owner]
-	}
-	return d
 }

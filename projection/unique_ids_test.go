@@ -1,4 +1,4 @@
-package projection
+package projection_test
 
 import (
 	"bytes"
@@ -11,6 +11,8 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/test/corpus"
+	"github.com/runlog/runlog/projection"
+	"github.com/runlog/runlog/projection/prompt"
 )
 
 // reusingThread draws the runs of a thread whose producers use ids again: call ids start again with every turn, or all
@@ -61,19 +63,23 @@ func TestReusedIDs(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		runs, texts, calls := reusingThread(t)
-		transcript, tools := New(KindTranscript), New(KindTools)
+		transcript, tools := projection.New(projection.KindTranscript), projection.New(projection.KindTools)
 		for i, run := range runs {
-			for _, f := range []Fold{transcript, tools} {
-				BeginRun(f, event.RunID(fmt.Sprint("r", i)))
+			for _, f := range []projection.Fold{transcript, tools} {
+				projection.BeginRun(f, event.RunID(fmt.Sprint("r", i)))
 				for at, raw := range run {
 					f.Apply(event.Record{Offset: event.Offset(at), Raw: []byte(raw)})
 				}
 			}
 		}
-		history := AppendHistory(nil, transcript)
+		history := projection.AppendHistory(nil, transcript)
 		checkPairs(t, history, texts, calls)
-		envelope := mustEnvelope(t, transcript, DefaultEnvelopeChars, EnvelopeAGUI)
-		checkPairs(t, envelopeJSON(envelope), texts, calls)
+		envelope, err := prompt.Envelope(transcript, prompt.DefaultEnvelopeChars, prompt.EnvelopeAGUI)
+		if err != nil {
+			t.Fatal(err)
+		}
+		packed, _ := json.Marshal(envelope.Messages)
+		checkPairs(t, packed, texts, calls)
 
 		var list []struct{ ToolCallID, Arguments, Result, ResultMessageID string }
 		if err := json.Unmarshal(tools.AppendJSON(nil), &list); err != nil || len(list) != len(calls) {
@@ -140,8 +146,8 @@ func TestNamesFollowAnySnapshot(t *testing.T) {
 			}
 		}
 		cut := rapid.IntRange(1, len(events)).Draw(t, "cut")
-		all, rest := NamesOf(New(KindTranscript)), NamesOf(foldAll(KindTranscript, events[:cut]))
-		again, inRecords := NamesOf(New(KindTranscript)), NamesOf(New(KindTranscript))
+		all, rest := projection.NamesOf(projection.New(projection.KindTranscript)), projection.NamesOf(projection.FoldAll(projection.KindTranscript, events[:cut]))
+		again, inRecords := projection.NamesOf(projection.New(projection.KindTranscript)), projection.NamesOf(projection.New(projection.KindTranscript))
 		for i, r := range events {
 			want := all.Event(r.Raw)
 			if i >= cut {
@@ -159,10 +165,10 @@ func TestNamesFollowAnySnapshot(t *testing.T) {
 		}
 	})
 	for _, r := range corpus.OfAgents(t) {
-		names := NamesOf(New(KindTranscript))
+		names := projection.NamesOf(projection.New(projection.KindTranscript))
 		for _, e := range r.Events {
 			got := names.Event(e)
-			if lackedID := bytes.Contains(got, []byte(unnamedPrefix)); !lackedID && &got[0] != &e[0] { // the event itself, not a copy
+			if lackedID := bytes.Contains(got, []byte(projection.UnnamedPrefix)); !lackedID && &got[0] != &e[0] { // the event itself, not a copy
 				t.Errorf("%s: %s becomes %s", r.Name, e, got)
 			}
 		}

@@ -19,6 +19,7 @@ import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/test/await"
 	"github.com/runlog/runlog/projection"
+	"github.com/runlog/runlog/projection/prompt"
 	"github.com/runlog/runlog/proptest/conversation"
 )
 
@@ -29,7 +30,7 @@ func TestOutcomesAreWhatHappened(t *testing.T) {
 		written := conversation.TroubledThreads.Draw(t, "thread").Write()
 		thread := eventsOf(written)
 		tools := foldThread(projection.KindTools, thread)
-		prompt := projection.Packing{MaxChars: math.MaxInt32, Format: projection.EnvelopeAGUI, NamesWaitingCalls: true}.
+		prompt := prompt.Packing{MaxChars: math.MaxInt32, Format: prompt.EnvelopeAGUI, NamesWaitingCalls: true}.
 			ForPrompt(foldOf(projection.KindTranscript, thread), nil)
 		err := cmp.Or(
 			deniesNoEffect(tools, written),

@@ -10,7 +10,7 @@ import (
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/cmd/runlog/internal/cli"
 	"github.com/runlog/runlog/event"
-	"github.com/runlog/runlog/projection"
+	"github.com/runlog/runlog/projection/prompt"
 )
 
 // transcriptCmd prints the messages of a run or a thread: for people, as JSON or Markdown, or in the form of a model's API.
@@ -96,7 +96,7 @@ func (c *transcriptCmd) printForProvider(w io.Writer, messages []client.Message)
 	for i, m := range messages {
 		raw[i] = m.Raw
 	}
-	r := projection.ForProvider(raw, projection.EnvelopeFormat(c.Output))
+	r := prompt.ForProvider(raw, prompt.EnvelopeFormat(c.Output))
 	return cli.PrintJSON(w, struct {
 		System   string            `json:"system,omitempty"`
 		Messages []json.RawMessage `json:"messages"`

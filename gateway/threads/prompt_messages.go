@@ -14,6 +14,7 @@ import (
 	"github.com/runlog/runlog/internal/memory"
 	"github.com/runlog/runlog/projection"
 	"github.com/runlog/runlog/projection/export"
+	"github.com/runlog/runlog/projection/prompt"
 )
 
 // This file selects the messages for a prompt, from the branch that ends before the offset q.at of the run q.head. If q.resultsAt
@@ -24,11 +25,11 @@ import (
 
 // promptRead has the messages for a prompt, before their conversion.
 type promptRead struct {
-	projection.Rehydration // the selected messages, and how many were kept and omitted
+	prompt.Rehydration // the selected messages, and how many were kept and omitted
 
-	kind    projection.Kind    // the rules by which the transcript is computed
-	packing projection.Packing // the rules by which the messages are selected
-	later   projection.Fold    // the transcript at resultsAt, from which tool calls get their results, or nil
+	kind    projection.Kind // the rules by which the transcript is computed
+	packing prompt.Packing  // the rules by which the messages are selected
+	later   projection.Fold // the transcript at resultsAt, from which tool calls get their results, or nil
 
 	// prompt_original_replies.go uses these to find the model's original replies. Hosts store them in step records, because they
 	// can have more than the transcript shows, such as signed reasoning.
@@ -51,7 +52,7 @@ func (q *promptQuery) read(ctx context.Context, runs Records) (*promptRead, erro
 	if q.at > head.Tail {
 		return nil, &event.OffsetOutOfRange{Offset: q.at, Tail: head.Tail}
 	}
-	read := &promptRead{packing: projection.Packing{MaxChars: q.maxChars, Format: projection.EnvelopeFormat(q.format)}}
+	read := &promptRead{packing: prompt.Packing{MaxChars: q.maxChars, Format: prompt.EnvelopeFormat(q.format)}}
 	// These choose rules by the cluster's level at the head's start. OlderRun: it began before event.LevelLifetimes.
 	read.packing.OlderRun = !q.roster().HadLifetimes(head.StartedAt)
 	read.packing.Weighed = q.roster().HadConversations(head.StartedAt)

@@ -8,8 +8,8 @@ import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/gateway/attachment"
 	"github.com/runlog/runlog/gateway/internal/summary"
-	"github.com/runlog/runlog/projection"
 	"github.com/runlog/runlog/projection/export"
+	"github.com/runlog/runlog/projection/prompt"
 )
 
 // promptQuery has the parameters of a request for a prompt.
@@ -43,7 +43,7 @@ func promptQueryOf(r *threadRequest, roster func() *event.Roster) *promptQuery {
 	q.mark = attachment.MarkOf(r.q)
 	q.format = export.Format(r.q.OneOf("format", "openai", "openai", "responses", "anthropic", "gemini"))
 	// The default is the upper bound, which stands for no limit.
-	q.maxChars = r.q.Count("maxChars", maxEnvelopeChars, projection.MinEnvelopeChars, maxEnvelopeChars)
+	q.maxChars = r.q.Count("maxChars", maxEnvelopeChars, prompt.MinEnvelopeChars, maxEnvelopeChars)
 	q.resultsHead = event.RunID(r.q.ID("resultsHead"))
 	q.resultsAt = (*event.Offset)(r.q.Number("resultsAt"))
 	q.known = r.q.Text("known")

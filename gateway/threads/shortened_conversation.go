@@ -12,6 +12,7 @@ import (
 	"github.com/runlog/runlog/gateway/response"
 	"github.com/runlog/runlog/projection"
 	"github.com/runlog/runlog/projection/export"
+	"github.com/runlog/runlog/projection/prompt"
 )
 
 // An envelope is a thread's conversation, shortened to a size limit, so that it can be the prompt of a new run. For example,
@@ -29,8 +30,8 @@ func (api *API) getEnvelope(c *gin.Context) error {
 		return err
 	}
 	sel := event.ThreadQuery{Head: r.head(), Limit: 1} // the response lists no runs, so the smallest page is enough
-	chars := r.q.Count("maxChars", projection.DefaultEnvelopeChars, projection.MinEnvelopeChars, maxEnvelopeChars)
-	format := projection.EnvelopeFormat(r.q.OneOf("format", "agui", "agui", "text", "openai", "responses", "anthropic", "gemini"))
+	chars := r.q.Count("maxChars", prompt.DefaultEnvelopeChars, prompt.MinEnvelopeChars, maxEnvelopeChars)
+	format := prompt.EnvelopeFormat(r.q.OneOf("format", "agui", "agui", "text", "openai", "responses", "anthropic", "gemini"))
 	at := (*event.Offset)(r.q.Number("at"))
 	if at != nil && sel.Head == "" {
 		r.q.Fail("at", "needs head")
@@ -40,7 +41,7 @@ func (api *API) getEnvelope(c *gin.Context) error {
 		return err
 	}
 	return api.respondWithThread(c, r.id, sel, func(t *threadRead) ([]byte, error) {
-		packing := projection.Packing{MaxChars: chars, Format: format, ForHost: at != nil, NamesWaitingCalls: true}
+		packing := prompt.Packing{MaxChars: chars, Format: format, ForHost: at != nil, NamesWaitingCalls: true}
 		var transcript projection.Fold
 		var err error
 		if at == nil {
@@ -53,9 +54,9 @@ func (api *API) getEnvelope(c *gin.Context) error {
 		}
 		env, err := packing.Envelope(transcript)
 		switch {
-		case errors.Is(err, projection.ErrEnvelopeChars):
+		case errors.Is(err, prompt.ErrEnvelopeChars):
 			return nil, response.Invalid("query", "maxChars", "is too small: "+err.Error())
-		case errors.Is(err, projection.ErrEnvelopeFormat):
+		case errors.Is(err, prompt.ErrEnvelopeFormat):
 			return nil, response.Invalid("query", "format", "is not valid: "+err.Error())
 		case err != nil:
 			return nil, err
@@ -72,7 +73,7 @@ func (api *API) getEnvelope(c *gin.Context) error {
 //
 // The envelope of that run must also stay the same after an upgrade of the cluster. So the transcript is computed by the rules from
 // the time when the run began. Those rules apply to the shortening, too, so it sets them in packing.
-func (api *API) transcriptForHost(ctx context.Context, head event.RunID, at event.Offset, packing *projection.Packing) (projection.Fold, error) {
+func (api *API) transcriptForHost(ctx context.Context, head event.RunID, at event.Offset, packing *prompt.Packing) (projection.Fold, error) {
 	run, err := api.Runs.RunHead(ctx, head)
 	if err != nil {
 		return nil, err
@@ -88,14 +89,14 @@ func (api *API) transcriptForHost(ctx context.Context, head event.RunID, at even
 }
 
 // appendEnvelope appends the response with the envelope env, without its closing brace.
-func appendEnvelope(dst []byte, t *threadRead, env *projection.Rehydration, format projection.EnvelopeFormat) []byte {
+func appendEnvelope(dst []byte, t *threadRead, env *prompt.Rehydration, format prompt.EnvelopeFormat) []byte {
 	dst = response.AppendString(append(dst, `{"threadId":`...), string(t.ThreadID))
 	dst = appendCursor(append(dst, `,"cursor":"`...), t.Cursor)
 	dst = append(dst, `","format":"`+string(format)+`",`...)
 	if env.System != "" {
 		dst = append(response.AppendString(append(dst, `"system":`...), env.System), ',')
 	}
-	if format == projection.EnvelopeText {
+	if format == prompt.EnvelopeText {
 		dst = response.AppendString(append(dst, `"text":`...), env.Text)
 	} else {
 		dst = export.AppendArray(append(dst, `"messages":`...), env.Messages)

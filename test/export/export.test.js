@@ -33,7 +33,7 @@ function recordings() {
  * @returns {Promise<{ runId: string, threadId: string }[]>}
  */
 function appendCases() {
-  const cases = join(root, "projection/testdata/export");
+  const cases = join(root, "projection/prompt/testdata/export");
   return Promise.all(
     readdirSync(cases).map(async (name) => {
       const ids = { runId: name, threadId: name };

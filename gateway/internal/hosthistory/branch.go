@@ -29,7 +29,7 @@ type Heads interface {
 type Rules struct {
 	// Kind is that of the transcript.
 	Kind projection.Kind
-	// NamesWaitingCalls is [projection.Packing.NamesWaitingCalls].
+	// NamesWaitingCalls is [prompt.Packing.NamesWaitingCalls].
 	NamesWaitingCalls bool
 }
 

@@ -9,14 +9,15 @@ import (
 	"github.com/runlog/runlog/gateway/response"
 	"github.com/runlog/runlog/internal/memory"
 	"github.com/runlog/runlog/projection"
+	"github.com/runlog/runlog/projection/prompt"
 )
 
 // Query has the parameters with which a request asks for the "short conversation": the one in which the newest summary replaces
 // the older messages. An agent writes such a summary when its chat gets too long for the model.
 type Query struct {
-	Wanted bool                     // the request has summarized=true
-	Limits projection.SummaryLimits // the size above which a new summary is due, and how much stays unsummarized then
-	At     string                   // the id of the summary after which the conversation ends, or ""
+	Wanted bool                 // the request has summarized=true
+	Limits prompt.SummaryLimits // the size above which a new summary is due, and how much stays unsummarized then
+	At     string               // the id of the summary after which the conversation ends, or ""
 }
 
 // QueryOf reads the parameters.
@@ -24,7 +25,7 @@ func QueryOf(q *request.Query) Query {
 	above := q.Count("aboveChars", 0, 1, math.MaxInt)
 	s := Query{
 		Wanted: q.Flag("summarized", false), At: q.Text("atSummary"),
-		Limits: projection.SummaryLimits{AboveChars: above, KeepChars: q.Count("keepChars", above/4, 0, math.MaxInt)},
+		Limits: prompt.SummaryLimits{AboveChars: above, KeepChars: q.Count("keepChars", above/4, 0, math.MaxInt)},
 	}
 	for _, name := range []string{"aboveChars", "atSummary"} {
 		if q.Has(name) && !s.Wanted {
@@ -43,17 +44,17 @@ func QueryOf(q *request.Query) Query {
 // Of returns the conversation that the request wants: the whole branch, or the short conversation. A branch is a run with its
 // chain of parents, and its first fold must be the transcript.
 //
-// [event.LevelConversations] has changed which reasoning stays and how characters count: see [projection.SummarizedBranch].
+// [event.LevelConversations] has changed which reasoning stays and how characters count: see [prompt.SummarizedBranch].
 // newerRules says that the branch's last run began at that level or later. An older run keeps its rules, because the names of
 // its steps depend on its prompt.
-func (s Query) Of(branch projection.ThreadFold, newerRules bool) projection.ShortConversation {
+func (s Query) Of(branch projection.ThreadFold, newerRules bool) prompt.ShortConversation {
 	switch {
 	case !s.Wanted:
-		return projection.ShortConversation{Transcript: branch.Folds[0]}
+		return prompt.ShortConversation{Transcript: branch.Folds[0]}
 	case newerRules:
-		return projection.SummarizedBranch(branch)
+		return prompt.SummarizedBranch(branch)
 	}
-	return projection.Summarized(branch.Folds[0])
+	return prompt.Summarized(branch.Folds[0])
 }
 
 // Log reads the events of a run.
