@@ -6,35 +6,46 @@
 // # Files
 //
 // Begin with fold.go, which has the [Fold] interface, and then read transcript.go. Its Apply shows the way of an event: it is
-// parsed (agui_event_parser.go), gets unique ids (unique_ids_events.go), has its chunks expanded (agui_chunks.go), and then changes the
-// messages. The prefix of a file names its group. These groups compute projections:
+// parsed ([agui.Event]), gets unique ids (unique_ids_events.go), has its chunks expanded ([agui.ChunkStreams]), and then changes the
+// messages. The prefix of a file names its group:
 //
 //	fold        the interface, checkpoints, and folds over a thread
 //	transcript  the messages of a run or a thread
+//	history     these messages in the order that models accept, and pages of them
 //	tools       the history of tool calls
 //	outcome     what has become of a call, for the tool history, the statistics and the prompts
 //	state       AG-UI's shared state
 //	outline     when a run was written, for the timeline of the web UI
 //	search      the plain text of a run, for the search
 //	stats       titles, counts of calls and tokens, for lists and statistics
-//
-// These groups make something of a transcript:
-//
-//	history     its messages in the order that models accept, and pages of them
-//	connect     the events for an AG-UI client that joins in the middle of a run
-//	envelope    a conversation that is shortened for a new run
-//	prompt      a conversation that is shortened for a model call
-//	truncate    which messages an envelope or a prompt keeps
-//	summarize   a summary instead of the older messages of a long chat
-//
-// These groups are the base of all others:
-//
-//	agui        the protocol: fields of events, chunks, spans, content parts, older forms
 //	unique_ids  a unique id for each message and call
-//	json        JSON strings, objects, documents and patches
 //
-// The subpackages are export (the formats of model providers, and Markdown), earlier (the steps that a run continues from
-// earlier runs), steptree (the steps of a run as a tree), runtrace (OpenTelemetry spans) and words (the queries of the search).
+// The rules of Apply call [MergePatch], [Terminal] and [ShortError].
+//
+// # Subpackages
+//
+// These make something of a transcript. The first two read it through a [TranscriptView].
+//
+//	prompt        a conversation that is shortened for a model call or a new run, and its summaries
+//	connect       the events for an AG-UI client that joins in the middle of a run
+//	export        the formats of model providers, and Markdown
+//
+// These read step records:
+//
+//	continuation  the steps that a run continues from earlier runs
+//	steptree      the steps of a run as a tree
+//	runtrace      OpenTelemetry spans
+//	failedstep    the step that has ended a run
+//	spending      the model calls of a run, for their prices
+//	privatelist   the lists that a host keeps in step records
+//
+// Package words has the queries of the search. The packages in internal are the base of the folds:
+//
+//	agui          the protocol: fields of events, chunks, spans, older forms
+//	chat          messages, with their calls, metadata and content parts
+//	jsonpatch     JSON documents and patches
+//	jsonbytes     JSON strings and objects
+//	foldtest      what the tests share
 //
 // # The transcript has what the published client shows
 //

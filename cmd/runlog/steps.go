@@ -15,7 +15,7 @@ import (
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/cmd/runlog/internal/cli"
 	"github.com/runlog/runlog/event"
-	"github.com/runlog/runlog/projection/earlier"
+	"github.com/runlog/runlog/projection/continuation"
 )
 
 // stepsCmd prints why a run has failed, and its steps.
@@ -93,7 +93,7 @@ func retryNames(ctx context.Context, cl *client.Client, run event.Run, steps []e
 	}
 	for _, s := range steps {
 		// CanCutAt is false for inner steps, and for those that a client package makes for its own bookkeeping.
-		if name := cli.OneLine(s.Name); earlier.CanCutAt(s.Name) && !slices.Contains(names, name) {
+		if name := cli.OneLine(s.Name); continuation.CanCutAt(s.Name) && !slices.Contains(names, name) {
 			names = append(names, name)
 		}
 	}

@@ -19,7 +19,7 @@ type ownership struct {
 	agents map[uint64]string // subagentRunIds by their hash
 	// Suppose that the first chunk of a stream names subagent A, but its message or call belongs to B. The chunk is corrected.
 	// Later chunks that name A can come without an id, and would not find the stream. So reassigned["A"] has the stream's id
-	// field, such as "messageId":"m1". connect_event_repair.go fills this map, and adds the field to these chunks.
+	// field, such as "messageId":"m1". event_repair.go fills this map, and adds the field to these chunks.
 	reassigned map[string]string
 }
 

@@ -20,7 +20,7 @@ type clientState struct {
 	started   bool // the client has got RUN_STARTED
 	chunks    agui.ChunkStreams
 	spans     agui.Spans // spans.open has the open spans, and also the subagents that have ended
-	ownership            // to which agent each message and call belongs (connect_subagent_owners.go)
+	ownership            // to which agent each message and call belongs (subagent_owners.go)
 }
 
 func (v *clientState) reset() {

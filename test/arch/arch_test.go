@@ -55,8 +55,19 @@ var parts = map[string][]string{
 	"event/slots":     {"event"},
 	"event/scan":      {},
 
-	"projection/export":  {"event", "event/scan"},
-	"projection/earlier": {"event", "internal/rawjson", "event/scan", "projection", "projection/failedstep"},
+	"projection": {"event", "event/encoding", "event/scan", "internal/modelcall", "internal/rawjson", "projection/export", "projection/failedstep", "projection/internal/agui", "projection/internal/chat", "projection/internal/jsonbytes", "projection/internal/jsonpatch", "projection/spending"},
+
+	"projection/internal/jsonbytes": {"event/scan"},
+	"projection/internal/jsonpatch": {"event/scan", "projection/internal/jsonbytes"},
+	"projection/internal/chat":      {"event", "event/scan", "projection/export", "projection/internal/jsonbytes", "projection/internal/jsonpatch"},
+	"projection/internal/agui":      {"event", "event/scan", "projection/internal/chat", "projection/internal/jsonbytes"},
+	"projection/internal/foldtest":  {"event", "projection/internal/jsonbytes"},
+
+	"projection/connect": {"event", "event/scan", "projection", "projection/internal/agui", "projection/internal/chat", "projection/internal/jsonbytes"},
+	"projection/prompt":  {"event", "event/scan", "projection", "projection/export", "projection/internal/chat", "projection/internal/jsonbytes"},
+
+	"projection/export":       {"event", "event/scan"},
+	"projection/continuation": {"event", "internal/rawjson", "event/scan", "projection", "projection/failedstep"},
 
 	"projection/failedstep": {"event", "event/scan"},
 
@@ -74,7 +85,7 @@ var parts = map[string][]string{
 	"fsm/internal/state":       {"event", "fsm/badgerdb", "fsm/stored", "internal/memory"},
 	"fsm/internal/rules":       {"event", "projection", "fsm/badgerdb", "fsm/stored", "fsm/internal/state"},
 	"fsm/internal/read":        {"event", "projection", "projection/spending", "fsm/badgerdb", "fsm/index", "fsm/stored", "fsm/upkeep", "fsm/internal/state", "internal/timetable", "internal/memory"},
-	"fsm/internal/project":     {"event", "projection", "projection/earlier", "projection/privatelist", "fsm/stored", "fsm/internal/read", "fsm/internal/state", "internal/memory"},
+	"fsm/internal/project":     {"event", "projection", "projection/continuation", "projection/privatelist", "fsm/stored", "fsm/internal/read", "fsm/internal/state", "internal/memory"},
 	"fsm/internal/search":      {"event", "projection", "projection/spending", "projection/words", "fsm/index", "fsm/stored", "fsm/internal/read", "fsm/internal/state", "internal/memory", "internal/modelcall", "internal/prices", "internal/timetable"},
 	"fsm/internal/machinetest": {"event", "fsm", "fsm/internal/state"},
 
@@ -111,7 +122,7 @@ var parts = map[string][]string{
 	"gateway/internal/review":      {"event", "gateway/flow", "gateway/replica"},
 	"gateway/internal/names":       {"gateway/response"},
 	"gateway/internal/hosthistory": {"event", "projection", "gateway/access", "internal/memory"},
-	"gateway/internal/summary":     {"event", "projection", "gateway/response", "gateway/request", "internal/memory"},
+	"gateway/internal/summary":     {"event", "projection", "projection/prompt", "gateway/response", "gateway/request", "internal/memory"},
 
 	"gateway/response": {"event", "raftlog", "internal/rawjson"},
 	"gateway/flow":     {"gateway/response", "internal/remotewait", "internal/memory", "internal/socket", "internal/sse", "event", "internal/rawjson"},
@@ -124,8 +135,8 @@ var parts = map[string][]string{
 	"gateway/replay":   {"event", "gateway/internal/createhint", "event/alignment", "raftlog", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica"},
 	"gateway/streams":  {"event", "gateway/internal/createhint", "gateway/internal/names", "raftlog", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica", "internal/rawjson", "internal/sse"},
 	"gateway/runs":     {"event", "gateway/internal/hosthistory", "gateway/internal/markdown", "gateway/internal/summary", "gateway/attachment", "gateway/known", "projection", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica", "gateway/leases", "internal/rawjson"},
-	"gateway/tail":     {"event", "event/scan", "gateway/attachment", "projection", "projection/privatelist", "projection/steptree", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica", "internal/memory", "internal/rawjson", "internal/sse"},
-	"gateway/threads":  {"event", "gateway/internal/hosthistory", "gateway/internal/markdown", "gateway/internal/summary", "gateway/attachment", "gateway/known", "projection", "projection/export", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica", "gateway/leases", "gateway/runs", "gateway/tail", "internal/memory", "internal/rawjson", "internal/sse"},
+	"gateway/tail":     {"event", "event/scan", "gateway/attachment", "projection", "projection/connect", "projection/privatelist", "projection/steptree", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica", "internal/memory", "internal/rawjson", "internal/sse"},
+	"gateway/threads":  {"event", "gateway/internal/hosthistory", "gateway/internal/markdown", "gateway/internal/summary", "gateway/attachment", "gateway/known", "projection", "projection/connect", "projection/prompt", "projection/export", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica", "gateway/leases", "gateway/runs", "gateway/tail", "internal/memory", "internal/rawjson", "internal/sse"},
 	"gateway/skip":     {"event", "gateway/access", "gateway/response", "gateway/flow", "gateway/request"},
 	"gateway/search":   {"event", "projection/words", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica", "internal/timetable"},
 	"gateway/admin":    {"event", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica"},
@@ -146,11 +157,11 @@ var homes = map[string][]string{
 	"go.opentelemetry.io/":                 {"server/tracing"},
 	"github.com/netresearch/go-cron":       {"internal/timetable"},
 	"github.com/alecthomas/kong":           {"cmd/runlog"},
-	"pgregory.net/rapid":                   {},
+	"pgregory.net/rapid":                   {"projection/internal/foldtest"},
 	"github.com/anishathalye/porcupine":    {},
 	"github.com/google/nftables":           {},
 	"github.com/getkin/kin-openapi/":       {},
-	"github.com/rogpeppe/go-internal/":     {},
+	"github.com/rogpeppe/go-internal/":     {"projection/internal/foldtest"},
 	"github.com/prometheus/client_golang/": {"fsm", "raftlog", "gateway", "server"},
 }
 

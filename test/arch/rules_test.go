@@ -47,6 +47,34 @@ func TestRules(t *testing.T) {
 	}
 }
 
+// pureFolders are package projection and its internal packages, without the one for tests.
+var pureFolders = []string{
+	"projection", "projection/internal/agui", "projection/internal/chat", "projection/internal/jsonbytes", "projection/internal/jsonpatch",
+}
+
+// TestFoldsArePure: the rules call projection, and every node must compute the same checkpoints.
+func TestFoldsArePure(t *testing.T) {
+	t.Parallel()
+	seen := map[string]bool{}
+	eachFile(t, func(folder, path string) error {
+		if !slices.Contains(pureFolders, folder) || strings.HasSuffix(path, "_test.go") {
+			return nil
+		}
+		seen[folder] = true
+		f, err := parser.ParseFile(token.NewFileSet(), path, nil, parser.SkipObjectResolution)
+		if err != nil {
+			return err
+		}
+		// net/url only converts texts, unlike the package above it.
+		f.Imports = slices.DeleteFunc(f.Imports, func(spec *ast.ImportSpec) bool { return spec.Path.Value == `"net/url"` })
+		checkPure(t, path, f)
+		return nil
+	})
+	if len(seen) != len(pureFolders) {
+		t.Errorf("found only %v of %v", seen, pureFolders)
+	}
+}
+
 func checkPure(t *testing.T, path string, f *ast.File) {
 	t.Helper()
 	for _, pkg := range impurePackages {

@@ -8,16 +8,16 @@ import (
 	"github.com/runlog/runlog/fsm/internal/state"
 	"github.com/runlog/runlog/fsm/stored"
 	"github.com/runlog/runlog/projection"
-	"github.com/runlog/runlog/projection/earlier"
+	"github.com/runlog/runlog/projection/continuation"
 )
 
-// Package earlier finds the steps that a retry or a resume continues from earlier runs. It does not know the state, so this file
+// Package continuation finds the steps that a retry or a resume continues from earlier runs. It does not know the state, so this file
 // converts stored runs for it, and reads their events.
 
-// earlierLog is an [earlier.Log] for one request.
+// earlierLog is an [continuation.Log] for one request.
 type earlierLog struct {
 	ctx   context.Context
-	reads map[*earlier.Run]*state.RunRead // the open read of each run
+	reads map[*continuation.Run]*state.RunRead // the open read of each run
 
 	// Only Transcript needs these.
 	reader *ProjectionReader
@@ -26,11 +26,11 @@ type earlierLog struct {
 }
 
 // newEarlierLog returns the log for all, which must be all runs of one thread in order of creation. It also returns these runs
-// as package earlier needs them, each with the run that it follows on its branch. Its transcripts have the ids that the hosts of
+// as package continuation needs them, each with the run that it follows on its branch. Its transcripts have the ids that the hosts of
 // current get.
-func newEarlierLog(ctx context.Context, rd *ProjectionReader, all []*state.RunRead, current *stored.Run) (*earlierLog, []*earlier.Run) {
-	log := &earlierLog{ctx: ctx, reader: rd, all: all, reads: make(map[*earlier.Run]*state.RunRead, len(all))}
-	runs, byID := make([]*earlier.Run, len(all)), make(map[event.RunID]*earlier.Run, len(all))
+func newEarlierLog(ctx context.Context, rd *ProjectionReader, all []*state.RunRead, current *stored.Run) (*earlierLog, []*continuation.Run) {
+	log := &earlierLog{ctx: ctx, reader: rd, all: all, reads: make(map[*continuation.Run]*state.RunRead, len(all))}
+	runs, byID := make([]*continuation.Run, len(all)), make(map[event.RunID]*continuation.Run, len(all))
 	roster := rd.state.Roster.Load()
 	for i, s := range all {
 		r := earlierRun(s.Run)
@@ -48,9 +48,9 @@ func newEarlierLog(ctx context.Context, rd *ProjectionReader, all []*state.RunRe
 }
 
 // earlierRun converts a stored run. The state Lapsed means that the run's last lease has expired, so its host counts as dead.
-func earlierRun(r *stored.Run) *earlier.Run {
+func earlierRun(r *stored.Run) *continuation.Run {
 	d := r.Dispatch.OrZero()
-	return &earlier.Run{
+	return &continuation.Run{
 		ID: r.ID, Status: r.Status, StartedAt: r.StartedAt, EndedAt: r.EndedAt, Tail: r.Tail, Resumes: r.Answers > 0,
 		First: r.First(), HostsDied: r.Lease == event.LeaseStateLapsed,
 		TimedOut: d.Stop == event.StopTimeout && r.Status == event.StatusFailed, Forced: d.Forced,
@@ -58,10 +58,10 @@ func earlierRun(r *stored.Run) *earlier.Run {
 }
 
 // head returns the stored state of a run.
-func (l *earlierLog) head(r *earlier.Run) *stored.Run { return l.reads[r].Run }
+func (l *earlierLog) head(r *continuation.Run) *stored.Run { return l.reads[r].Run }
 
-// Read implements [earlier.Log].
-func (l *earlierLog) Read(r *earlier.Run, from event.Offset, f func(event.Record) bool) error {
+// Read implements [continuation.Log].
+func (l *earlierLog) Read(r *continuation.Run, from event.Offset, f func(event.Record) bool) error {
 	if err := l.ctx.Err(); err != nil {
 		return err
 	}
@@ -73,8 +73,8 @@ func (l *earlierLog) Read(r *earlier.Run, from event.Offset, f func(event.Record
 	return s.EachWhole(l.ctx, from, f)
 }
 
-// Transcript implements [earlier.Log].
-func (l *earlierLog) Transcript(r *earlier.Run) (projection.Fold, error) {
+// Transcript implements [continuation.Log].
+func (l *earlierLog) Transcript(r *continuation.Run) (projection.Fold, error) {
 	branch, _ := branchTo(l.all, r.ID)
 	return l.reader.foldRuns(l.ctx, branch, l.kind, r.Tail)
 }

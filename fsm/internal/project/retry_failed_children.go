@@ -7,7 +7,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/fsm/internal/state"
-	"github.com/runlog/runlog/projection/earlier"
+	"github.com/runlog/runlog/projection/continuation"
 )
 
 // A step can call another agent, which then runs as a child run. The retry of a run also retries its failed children. This file
@@ -21,7 +21,7 @@ type failedCall struct {
 
 // failedCalls returns those of these steps whose children have failed. first is the original run: if it was retried several
 // times, the oldest of the failed runs.
-func (rd *RetryReader) failedCalls(log *earlierLog, first *earlier.Run, steps []string) (failed []failedCall, err error) {
+func (rd *RetryReader) failedCalls(log *earlierLog, first *continuation.Run, steps []string) (failed []failedCall, err error) {
 	calls, err := rd.awaitedCalls(log, first, steps)
 	for i := 0; i < len(calls) && err == nil; i++ {
 		err = rd.state.Lookup(func() error {

@@ -2,7 +2,7 @@ package project
 
 import (
 	"github.com/runlog/runlog/event"
-	"github.com/runlog/runlog/projection/earlier"
+	"github.com/runlog/runlog/projection/continuation"
 )
 
 // A retry can go back to a step that has finished. If a run has finished "search", "model" and "mail", a retry from "model" keeps
@@ -10,8 +10,8 @@ import (
 
 // planFromStep plans a retry that goes back to the step note.From. chain has the failed run and those that it has retried, the
 // oldest first. cleanedUp says that a deferred child has started after the failure, and may have undone what the kept steps have done.
-func (rd *RetryReader) planFromStep(log *earlierLog, chain []*earlier.Run, id event.RunID, note event.RetryNote, cleanedUp bool) (event.RetryPlan, error) {
-	plan, cut, err := earlier.PlanCut(log, chain, id, note) // cut.Steps run again
+func (rd *RetryReader) planFromStep(log *earlierLog, chain []*continuation.Run, id event.RunID, note event.RetryNote, cleanedUp bool) (event.RetryPlan, error) {
+	plan, cut, err := continuation.PlanCut(log, chain, id, note) // cut.Steps run again
 	if err != nil {
 		return plan, err
 	}
@@ -33,7 +33,7 @@ func (rd *RetryReader) planFromStep(log *earlierLog, chain []*earlier.Run, id ev
 
 // checkNoChildren refuses to run a step again that has called a child. The step's key is the same as before, so it would find that
 // old child instead of creating a new one.
-func (rd *RetryReader) checkNoChildren(log *earlierLog, first *earlier.Run, steps []string) error {
+func (rd *RetryReader) checkNoChildren(log *earlierLog, first *continuation.Run, steps []string) error {
 	calls, err := rd.callsOf(log, first, steps)
 	if err != nil {
 		return err

@@ -8,7 +8,7 @@ import (
 	"github.com/runlog/runlog/fsm/internal/read"
 	"github.com/runlog/runlog/fsm/internal/state"
 	"github.com/runlog/runlog/fsm/stored"
-	"github.com/runlog/runlog/projection/earlier"
+	"github.com/runlog/runlog/projection/continuation"
 )
 
 // Run A fails. The user sends another message, but its run B is cancelled before it does anything. The thread has moved on, so A
@@ -17,7 +17,7 @@ import (
 
 // checkPassing refuses a retry that cannot pass the later runs. chain has the failed run and those that it has retried, the oldest
 // first. log reads their events, and note has the options of the retry.
-func (rd *RetryReader) checkPassing(log *earlierLog, chain []*earlier.Run, later []event.RunID, note event.RetryNote) error {
+func (rd *RetryReader) checkPassing(log *earlierLog, chain []*continuation.Run, later []event.RunID, note event.RetryNote) error {
 	for _, id := range later {
 		idle, err := rd.isIdle(log, id)
 		if errors.Is(err, event.ErrRunDeleted) { // nobody knows what it has done
@@ -46,10 +46,10 @@ func (rd *RetryReader) isIdle(log *earlierLog, id event.RunID) (idle bool, err e
 	}
 	defer s.Close()
 	r := earlierRun(s.Run)
-	// Lend the open run to log, so that earlier.IsIdle can read its events.
+	// Lend the open run to log, so that continuation.IsIdle can read its events.
 	log.reads[r] = s
 	defer delete(log.reads, r)
-	if idle, err = earlier.IsIdle(log, r); !idle || err != nil {
+	if idle, err = continuation.IsIdle(log, r); !idle || err != nil {
 		return false, err
 	}
 	// The head of a run does not show a deferred child, which starts only after the run's end. So look for any run that it has called.
@@ -62,7 +62,7 @@ func (rd *RetryReader) isIdle(log *earlierLog, id event.RunID) (idle bool, err e
 
 // stepWithLostChild returns a step whose child the retry needs, if that child is deleted or may have been forgotten. Otherwise it
 // returns "".
-func (rd *RetryReader) stepWithLostChild(log *earlierLog, chain []*earlier.Run, note event.RetryNote) (string, error) {
+func (rd *RetryReader) stepWithLostChild(log *earlierLog, chain []*continuation.Run, note event.RetryNote) (string, error) {
 	steps, err := stepsThatMayNeedChildren(log, chain, note)
 	if err != nil {
 		return "", err
@@ -87,12 +87,12 @@ func (rd *RetryReader) stepWithLostChild(log *earlierLog, chain []*earlier.Run, 
 
 // stepsThatMayNeedChildren returns candidates, because the records do not say which steps have a child. A step that defers a child
 // returns null, and a step that waits for one is unfinished.
-func stepsThatMayNeedChildren(log *earlierLog, chain []*earlier.Run, note event.RetryNote) ([]string, error) {
-	unfinished, returnedNull, err := earlier.StepsThatNeedChildren(log, chain, note)
+func stepsThatMayNeedChildren(log *earlierLog, chain []*continuation.Run, note event.RetryNote) ([]string, error) {
+	unfinished, returnedNull, err := continuation.StepsThatNeedChildren(log, chain, note)
 	if err != nil {
 		return nil, err
 	}
-	hasCalled := func(r *earlier.Run) bool { return log.head(r).Dispatch.OrZero().NewestChild != 0 }
+	hasCalled := func(r *continuation.Run) bool { return log.head(r).Dispatch.OrZero().NewestChild != 0 }
 	// A run that resumes an interrupt can also wait for a child that an earlier run has called.
 	if chain[0].Resumes || slices.ContainsFunc(chain, hasCalled) {
 		return append(unfinished, returnedNull...), nil
@@ -102,7 +102,7 @@ func stepsThatMayNeedChildren(log *earlierLog, chain []*earlier.Run, note event.
 
 // isChildGone reports whether the child with that thread is deleted, or may have been deleted and forgotten. The caller must hold
 // the state's lock. A child run has the same id as its thread, so the function converts between the two types.
-func isChildGone(s *state.State, child event.ThreadID, chain []*earlier.Run) (bool, error) {
+func isChildGone(s *state.State, child event.ThreadID, chain []*continuation.Run) (bool, error) {
 	// Each retry defers the children of its failed run again, under a new id. Follow these copies to the newest one.
 	for _, retry := range chain[1:] {
 		copied := event.DeferredCopy(retry.ID, event.RunID(child)).Thread(event.CallerThread(child))

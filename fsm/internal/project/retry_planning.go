@@ -8,11 +8,11 @@ import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/fsm/internal/state"
 	"github.com/runlog/runlog/fsm/stored"
-	"github.com/runlog/runlog/projection/earlier"
+	"github.com/runlog/runlog/projection/continuation"
 )
 
 // A retry is a new run that continues a failed one. If A fails, and its retry B fails too, the next retry continues the "chain" A, B.
-// Package earlier decides from the chain's events which steps run again. This file plans the retry with it, and adds the checks
+// Package continuation decides from the chain's events which steps run again. This file plans the retry with it, and adds the checks
 // that need the state: the later runs of the thread, cleanups, and children.
 
 // RetryReader reads what failed runs have left for their retries. It can be called from any goroutine.
@@ -30,7 +30,7 @@ func NewRetryReader(projections *ProjectionReader) RetryReader {
 // note has its options. If there can be no retry, the error is an *[event.NotRetryable]. Apply checks the thread again.
 func (rd *RetryReader) PlanRetry(ctx context.Context, failed, id event.RunID, note event.RetryNote) (event.RetryPlan, error) {
 	draft := retryDraft{id: id, note: note}
-	err := rd.withChain(ctx, failed, func(log *earlierLog, chain []*earlier.Run) error { return rd.fillDraft(&draft, log, chain) })
+	err := rd.withChain(ctx, failed, func(log *earlierLog, chain []*continuation.Run) error { return rd.fillDraft(&draft, log, chain) })
 	plan := draft.plan
 	if err != nil {
 		return plan, err
@@ -62,7 +62,7 @@ type retryDraft struct {
 }
 
 // fillDraft plans the retry from the chain, whose oldest run comes first. log reads the heads and events of these runs.
-func (rd *RetryReader) fillDraft(d *retryDraft, log *earlierLog, chain []*earlier.Run) error {
+func (rd *RetryReader) fillDraft(d *retryDraft, log *earlierLog, chain []*continuation.Run) error {
 	failed := log.head(chain[len(chain)-1])
 	after, cleanedUp, err := rd.sinceFailure(failed, d.note)
 	if err != nil {
@@ -90,7 +90,7 @@ func (rd *RetryReader) fillDraft(d *retryDraft, log *earlierLog, chain []*earlie
 		return &event.NotRetryable{Reason: event.RetryCleanedUp}
 	}
 	var causes []string
-	if d.plan, causes, err = earlier.PlanRetry(log, chain, d.id, d.note); err != nil {
+	if d.plan, causes, err = continuation.PlanRetry(log, chain, d.id, d.note); err != nil {
 		return err
 	}
 	if !d.note.Forced { // force overrides all that the children of the causes could object
@@ -117,7 +117,7 @@ func (rd *RetryReader) sinceFailure(failed *stored.Run, note event.RetryNote) (a
 
 // checkLaterRuns refuses the retry if another turn has begun after the failed run. Only a forced retry can bypass ("pass") later
 // runs, if these have done nothing.
-func (rd *RetryReader) checkLaterRuns(log *earlierLog, chain []*earlier.Run, after state.AfterFailure, note event.RetryNote) error {
+func (rd *RetryReader) checkLaterRuns(log *earlierLog, chain []*continuation.Run, after state.AfterFailure, note event.RetryNote) error {
 	switch {
 	case len(after.Passed) > event.MaxPassedRuns:
 		return &event.NotRetryable{Reason: event.RetryMovedOn, Limit: event.MaxPassedRuns}

@@ -5,7 +5,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/fsm/internal/state"
-	"github.com/runlog/runlog/projection/earlier"
+	"github.com/runlog/runlog/projection/continuation"
 )
 
 // A step can call a child run. The step records do not name that child, but its id can be computed: the key of the step gives the
@@ -13,7 +13,7 @@ import (
 
 // callsOf returns for each step the id of its call of a child. The step need not have made that call. first is the run
 // with which the retries began.
-func (rd *RetryReader) callsOf(log *earlierLog, first *earlier.Run, steps []string) (calls []event.CallID, err error) {
+func (rd *RetryReader) callsOf(log *earlierLog, first *continuation.Run, steps []string) (calls []event.CallID, err error) {
 	if len(steps) == 0 {
 		return nil, nil
 	}
@@ -23,7 +23,7 @@ func (rd *RetryReader) callsOf(log *earlierLog, first *earlier.Run, steps []stri
 	}
 	for _, name := range steps {
 		// A step's key contains the id of the run that began the step, which is usually the run first. But if that run has
-		// resumed an interrupt, it can have continued a step of an earlier run, under the earlier run's key (earlier.Key).
+		// resumed an interrupt, it can have continued a step of an earlier run, under the earlier run's key (continuation.Key).
 		//
 		// The run's own key is tried before the earlier one. A model can reuse the id of a tool call, and a new step then has the
 		// same name as an earlier one, without continuing it.
@@ -31,7 +31,7 @@ func (rd *RetryReader) callsOf(log *earlierLog, first *earlier.Run, steps []stri
 		if made, err := rd.wasMade(call, log.head(first).Thread); err != nil {
 			return nil, err
 		} else if !made {
-			call = event.CallOf(earlier.Key(first.ID, continued.Steps, name))
+			call = event.CallOf(continuation.Key(first.ID, continued.Steps, name))
 		}
 		calls = append(calls, call)
 	}
@@ -46,7 +46,7 @@ type awaitedCall struct {
 
 // awaitedCalls returns the calls of these steps, without those that have deferred a child. A step does not wait for such a child,
 // and a retry gets a new one.
-func (rd *RetryReader) awaitedCalls(log *earlierLog, first *earlier.Run, steps []string) (awaited []awaitedCall, err error) {
+func (rd *RetryReader) awaitedCalls(log *earlierLog, first *continuation.Run, steps []string) (awaited []awaitedCall, err error) {
 	calls, err := rd.callsOf(log, first, steps)
 	for i := 0; i < len(calls) && err == nil; i++ {
 		thread := calls[i].Thread(log.head(first).Thread)

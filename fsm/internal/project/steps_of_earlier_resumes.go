@@ -9,14 +9,14 @@ import (
 	"github.com/runlog/runlog/fsm/internal/read"
 	"github.com/runlog/runlog/fsm/internal/state"
 	"github.com/runlog/runlog/fsm/stored"
-	"github.com/runlog/runlog/projection/earlier"
+	"github.com/runlog/runlog/projection/continuation"
 )
 
 // Run A ends with an interrupt for a tool call. Run B resumes it with an approval, and fails in the middle of the tool. So the
-// interrupt opens again, and run C resumes it. C must continue the steps of B instead of repeating them. Package earlier finds such
+// interrupt opens again, and run C resumes it. C must continue the steps of B instead of repeating them. Package continuation finds such
 // steps in the events of runs. This file selects those runs, so that it usually reads none.
 
-// EarlierSteps returns the steps that a run continues from earlier runs of its thread; see [earlier.Find]. They have
+// EarlierSteps returns the steps that a run continues from earlier runs of its thread; see [continuation.Find]. They have
 // the content of step records, so only writers of all those runs may get them. Usually there are none, and no event is
 // read.
 func (rd *ProjectionReader) EarlierSteps(ctx context.Context, id event.RunID) (event.EarlierSteps, error) {
@@ -52,10 +52,10 @@ func (rd *ProjectionReader) earlierStepsOnce(ctx context.Context, id event.RunID
 	}
 	log, runs := newEarlierLog(ctx, rd, all, all[at].Run)
 	from := slices.IndexFunc(all, func(s *state.RunRead) bool { return s.Run.Ordinal >= first })
-	return earlier.Find(log, runs[from:], runs[at])
+	return continuation.Find(log, runs[from:], runs[at])
 }
 
-// earlierRunsBegin returns the position of the first run that [earlier.Find] needs. needed is false if no run can have
+// earlierRunsBegin returns the position of the first run that [continuation.Find] needs. needed is false if no run can have
 // acted on an interrupt that was open when the current run started. It reads only interrupts and the heads of runs.
 func earlierRunsBegin(ctx context.Context, s *state.State, current *stored.Run) (first event.Ordinal, needed bool, err error) {
 	if current.Ordinal == 0 { // the first run of its thread
