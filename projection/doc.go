@@ -86,8 +86,7 @@
 // "\ud83d" and "\ude00" become one character for the reader of the result, and numbers keep all digits. Other values
 // (metadata, content arrays, parts of the state) are kept as the JSON that was sent.
 //
-// The code has two words for this. The body of a JSON string is what stands between its quotes, with all escapes. The key of
-// a JSON string is its decoded text, by which ids are compared.
+// Package [jsonbytes] explains the two words that the code has for this: the body of a JSON string, and its key.
 //
 // # Cost
 //

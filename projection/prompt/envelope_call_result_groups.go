@@ -19,8 +19,9 @@ import (
 // The shortened conversation is called an "envelope", or a "prompt" if it is for the next call of a model. Reasoning is "signed"
 // if the provider has added a signature to it (field encrypted, or the metadata), and needs both back unchanged.
 //
-// Messages keep their strings as JSON: ids with their quotes, and texts and arguments as a "body", without the quotes. quote and
-// jsonbytes.BodyOf encode a Go string in these two forms. jsonbytes.WithQuotes puts quotes around a body, and decoded returns the Go string.
+// Messages keep their strings as JSON: ids with their quotes, and texts and arguments as a "body", without the quotes.
+// [jsonbytes.Quote] and [jsonbytes.BodyOf] encode a Go string in these two forms. [jsonbytes.WithQuotes] puts quotes around a body, and
+// [jsonbytes.Decoded] returns the Go string.
 
 // messageGroup is one message, followed by exactly one result for each of its tool calls. Signed reasoning can precede a reply.
 //

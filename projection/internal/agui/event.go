@@ -53,7 +53,7 @@ const (
 	fieldCount
 )
 
-// Event is a parsed event: its type, and the positions of its fields in raw. If a field is absent or null, its range
+// Event is a parsed event: its type, and the positions of its fields in Raw. If a field is absent or null, its range
 // is empty. If a name appears more than once, the last one counts, as in JSON.parse.
 type Event struct {
 	Raw  []byte

@@ -52,9 +52,9 @@ type ContentKind uint8
 
 const (
 	ContentNone ContentKind = 0 // no content field
-	ContentText ContentKind = 1 // text is the body of a JSON string
-	ContentJSON ContentKind = 2 // text is a JSON value: an array of parts
-	ContentDoc  ContentKind = 3 // doc is an activity's content
+	ContentText ContentKind = 1 // Text is the body of a JSON string
+	ContentJSON ContentKind = 2 // Text is a JSON value: an array of parts
+	ContentDoc  ContentKind = 3 // Doc is an activity's content
 )
 
 // Message is one message of the transcript. Its string fields are JSON strings with quotes, as they were received, or ""
@@ -75,8 +75,8 @@ type Message struct {
 	Subagent     string // subagentRunId
 	Meta         Metadata
 	Shared       bool   // can be at several positions of the transcript, after a MESSAGES_SNAPSHOT
-	IsSummary    bool   // only in a [ShortConversation]
-	Hash         uint64 // of its JSON; 0: not computed since the last [entry.beforeEdit]
+	IsSummary    bool   // only in a conversation that package prompt has shortened
+	Hash         uint64 // of its JSON; 0: not computed since the last change
 }
 
 // ToolCall is one entry of an assistant message's toolCalls.

@@ -23,7 +23,7 @@ func ParseMessages(raw []byte) ([]*Message, bool) {
 
 // ParseMessage reads one message. Its string fields stay JSON strings, with their quotes.
 func ParseMessage(raw []byte) *Message {
-	// For a role that AG-UI does not define, the field activityType stores the role's name.
+	// For a role that AG-UI does not define, the field ActivityType stores the role's name.
 	m := &Message{Role: RoleOther, ActivityType: `"unknown"`}
 	if r := scan.Field(raw, "role"); scan.IsString(r) {
 		if known := RoleOf(r[1 : len(r)-1]); known != RoleNone {

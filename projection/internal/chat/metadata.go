@@ -17,8 +17,8 @@ type Metadata struct {
 // minIndexedFields is the number of fields from which an index is faster than a search.
 const minIndexedFields = 16
 
-// MetadataField is one field of an object. name is its name as a JSON string, for the output. key is the decoded name, for
-// comparisons. value is JSON.
+// MetadataField is one field of an object. Name is its name as a JSON string, for the output. Key is the decoded name, for
+// comparisons. Value is JSON.
 type MetadataField struct {
 	Name  string
 	Key   string
