@@ -6,35 +6,46 @@
 // # Files
 //
 // Begin with fold.go, which has the [Fold] interface, and then read transcript.go. Its Apply shows the way of an event: it is
-// parsed (agui_event_parser.go), gets unique ids (unique_ids_events.go), has its chunks expanded (agui_chunks.go), and then changes the
-// messages. The prefix of a file names its group. These groups compute projections:
+// parsed ([agui.Event]), gets unique ids (unique_ids_events.go), has its chunks expanded ([agui.ChunkStreams]), and then changes the
+// messages. The prefix of a file names its group:
 //
 //	fold        the interface, checkpoints, and folds over a thread
 //	transcript  the messages of a run or a thread
+//	history     these messages in the order that models accept, and pages of them
 //	tools       the history of tool calls
 //	outcome     what has become of a call, for the tool history, the statistics and the prompts
 //	state       AG-UI's shared state
 //	outline     when a run was written, for the timeline of the web UI
 //	search      the plain text of a run, for the search
 //	stats       titles, counts of calls and tokens, for lists and statistics
-//
-// These groups make something of a transcript:
-//
-//	history     its messages in the order that models accept, and pages of them
-//	connect     the events for an AG-UI client that joins in the middle of a run
-//	envelope    a conversation that is shortened for a new run
-//	prompt      a conversation that is shortened for a model call
-//	truncate    which messages an envelope or a prompt keeps
-//	summarize   a summary instead of the older messages of a long chat
-//
-// These groups are the base of all others:
-//
-//	agui        the protocol: fields of events, chunks, spans, content parts, older forms
 //	unique_ids  a unique id for each message and call
-//	json        JSON strings, objects, documents and patches
 //
-// The subpackages are export (the formats of model providers, and Markdown), earlier (the steps that a run continues from
-// earlier runs), steptree (the steps of a run as a tree), runtrace (OpenTelemetry spans) and words (the queries of the search).
+// The rules of Apply call [MergePatch], [Terminal] and [ShortError].
+//
+// # Subpackages
+//
+// These make something of a transcript. The first two read it through a [TranscriptView].
+//
+//	prompt        a conversation that is shortened for a model call or a new run, and its summaries
+//	connect       the events for an AG-UI client that joins in the middle of a run
+//	export        the formats of model providers, and Markdown
+//
+// These read step records:
+//
+//	continuation  the steps that a run continues from earlier runs
+//	steptree      the steps of a run as a tree
+//	runtrace      OpenTelemetry spans
+//	failedstep    the step that has ended a run
+//	spending      the model calls of a run, for their prices
+//	privatelist   the lists that a host keeps in step records
+//
+// Package words has the queries of the search. The packages in internal are the base of the folds:
+//
+//	agui          the protocol: fields of events, chunks, spans, older forms
+//	chat          messages, with their calls, metadata and content parts
+//	jsonpatch     JSON documents and patches
+//	jsonbytes     JSON strings and objects
+//	foldtest      what the tests share
 //
 // # The transcript has what the published client shows
 //
@@ -52,7 +63,7 @@
 // ids for one id. Here each message and each call gets its own: see unique_ids_missing.go.
 //
 // After a MESSAGES_SNAPSHOT, the transcript has the order of the snapshot, while the client keeps its own.
-// [Joined.Snapshot] brings a client to the same order.
+// [connect.Joined.Snapshot] brings a client to the same order.
 //
 // The deprecated THINKING_* events (up to AG-UI 0.0.59) are reasoning. They have no ids, and each client creates random
 // ones. Here they get numbers.
@@ -60,12 +71,12 @@
 // # Withdrawal
 //
 // An END event can withdraw its message or call; see [event.WithdrawnKey]. Here the folds differ
-// from the published client, which keeps everything. [Joined.Withdrawal] brings a client to the same messages.
+// from the published client, which keeps everything. [connect.Joined.Withdrawal] brings a client to the same messages.
 //
 // # Threads
 //
 // A thread's runs are processed one after the other, with [BeginRun] before each. The result is what the client shows.
-// [History] returns it in the form that models accept. [Connect] sends it to a client. [Envelope] packs it for a new
+// [History] returns it in the form that models accept. [connect.CatchUp] sends it to a client. [prompt.Envelope] packs it for a new
 // run, and the folds ignore an envelope that comes back.
 //
 // # Bytes
@@ -75,8 +86,7 @@
 // "\ud83d" and "\ude00" become one character for the reader of the result, and numbers keep all digits. Other values
 // (metadata, content arrays, parts of the state) are kept as the JSON that was sent.
 //
-// The code has two words for this. The body of a JSON string is what stands between its quotes, with all escapes. The key of
-// a JSON string is its decoded text, by which ids are compared.
+// Package [jsonbytes] explains the two words that the code has for this: the body of a JSON string, and its key.
 //
 // # Cost
 //

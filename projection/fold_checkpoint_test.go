@@ -6,10 +6,13 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/runlog/runlog/event"
 	"pgregory.net/rapid"
 
+	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/test/corpus"
+	"github.com/runlog/runlog/projection/internal/agui"
+	"github.com/runlog/runlog/projection/internal/chat"
+	"github.com/runlog/runlog/projection/internal/foldtest"
 )
 
 var kinds = []Kind{KindTranscript, KindTools, KindState, KindOutline, KindLevel15Transcript, KindLevel17Transcript, KindLevel18Transcript}
@@ -19,7 +22,7 @@ var kinds = []Kind{KindTranscript, KindTools, KindState, KindOutline, KindLevel1
 func TestCheckpointAnywhere(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
-		run := anyRun(t)
+		run := foldtest.AnyRun(t)
 		cut := rapid.IntRange(0, len(run)).Draw(t, "cut")
 		for _, kind := range kinds {
 			checkCut(t, kind, run, cut)
@@ -30,7 +33,7 @@ func TestCheckpointAnywhere(t *testing.T) {
 func TestCheckpointAnywhereInTheCorpus(t *testing.T) {
 	t.Parallel()
 	for _, r := range corpus.OfAgents(t) {
-		run := records(r.Events)
+		run := foldtest.Records(r.Events)
 		for _, kind := range kinds {
 			for _, cut := range []int{0, 1, len(run) / 3, len(run) / 2, len(run) - 1} {
 				checkCut(t, kind, run, cut)
@@ -39,11 +42,7 @@ func TestCheckpointAnywhereInTheCorpus(t *testing.T) {
 	}
 }
 
-type fataler interface {
-	Fatalf(format string, args ...any)
-}
-
-func checkCut(t fataler, kind Kind, run []event.Record, cut int) {
+func checkCut(t foldtest.Fataler, kind Kind, run []event.Record, cut int) {
 	whole := foldAll(kind, run)
 	f := foldAll(kind, run[:cut])
 	data, err := f.MarshalBinary()
@@ -85,7 +84,7 @@ func checkCut(t fataler, kind Kind, run []event.Record, cut int) {
 func TestFoldKeepsNoReference(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
-		run := anyRun(t)
+		run := foldtest.AnyRun(t)
 		for _, kind := range kinds {
 			want := foldAll(kind, run).AppendJSON(nil)
 			f := New(kind)
@@ -106,7 +105,7 @@ func TestFoldKeepsNoReference(t *testing.T) {
 func TestUnmarshalRejects(t *testing.T) {
 	t.Parallel()
 	for _, kind := range kinds {
-		f := foldAll(kind, ownRuns(t)[0].records)
+		f := foldAll(kind, ownRuns(t)[0].Records)
 		data, err := f.MarshalBinary()
 		if err != nil {
 			t.Fatal(err)
@@ -137,9 +136,9 @@ func TestUnmarshalRejectsImpossibleValues(t *testing.T) {
 	for name, f := range map[string]Fold{
 		"an id that is no string":      &toolsFold{list: []*toolCall{{id: "7"}}},
 		"a call that is not listed":    &toolsFold{started: []*toolCall{{}}},
-		"a text stream without a role": &toolsFold{chunks: chunkStreams{open: []*chunkStream{{kind: streamText}}}},
-		"an unknown role":              &outlineFold{messages: []*messageTiming{{role: roleOther + 1}}},
-		"an activity without content":  &transcriptFold{conv: conversation{head: &entry{msg: &message{role: roleActivity}}}},
+		"a text stream without a role": &toolsFold{chunks: agui.ChunkStreams{Open: []*agui.ChunkStream{{Kind: agui.StreamText}}}},
+		"an unknown role":              &outlineFold{messages: []*messageTiming{{role: chat.RoleOther + 1}}},
+		"an activity without content":  &transcriptFold{conv: conversation{head: &entry{msg: &chat.Message{Role: chat.RoleActivity}}}},
 	} {
 		data, _ := f.MarshalBinary()
 		if err := f.UnmarshalBinary(data); !errors.Is(err, ErrCorrupt) {

@@ -13,15 +13,8 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/test/corpus"
+	"github.com/runlog/runlog/projection/internal/foldtest"
 )
-
-func records(events []json.RawMessage) []event.Record {
-	rs := make([]event.Record, len(events))
-	for i, raw := range events {
-		rs[i] = event.Record{Offset: event.Offset(i), Time: event.Time(1000 + i), Raw: raw}
-	}
-	return rs
-}
 
 func foldAll(kind Kind, rs []event.Record) Fold {
 	f := New(kind)
@@ -64,7 +57,7 @@ func compareCorpus(t *testing.T, runs []corpus.Run, want int) {
 		t.Errorf("the corpus has %d runs, want %d", len(runs), want)
 	}
 	for _, r := range runs {
-		got := inClientOrder(t, foldAll(KindTranscript, records(r.Events)), foldAll(KindLevel15Transcript, withNames(NamesOf(New(KindTranscript)), records(r.Events))))
+		got := inClientOrder(t, foldAll(KindTranscript, foldtest.Records(r.Events)), foldAll(KindLevel15Transcript, withNames(NamesOf(New(KindTranscript)), foldtest.Records(r.Events))))
 		if digest(t, knownToClients(t, got)) != ends[r.Name] {
 			t.Errorf("%s: the client holds something else than %s", r.Name, got)
 		}
@@ -97,13 +90,13 @@ func TestCorpusUpToTheFirstTerminal(t *testing.T) {
 	t.Parallel()
 	for _, r := range corpus.OfAgents(t) {
 		f := New(KindTranscript)
-		for _, rec := range records(r.Events) {
+		for _, rec := range foldtest.Records(r.Events) {
 			f.Apply(rec)
 			if bytes.Contains(rec.Raw, []byte(`"RUN_FINISHED"`)) || bytes.Contains(rec.Raw, []byte(`"RUN_ERROR"`)) {
 				break
 			}
 		}
-		if got, want := f.AppendJSON(nil), foldAll(KindTranscript, records(r.Events)).AppendJSON(nil); !bytes.Equal(got, want) {
+		if got, want := f.AppendJSON(nil), foldAll(KindTranscript, foldtest.Records(r.Events)).AppendJSON(nil); !bytes.Equal(got, want) {
 			t.Errorf("%s:\n got %s\nwant %s", r.Name, got, want)
 		}
 	}
@@ -113,7 +106,7 @@ func TestCorpusUpToTheFirstTerminal(t *testing.T) {
 // client's messages and state after each event. test/agui writes it ("npm run golden").
 type ownRun struct {
 	name    string
-	records []event.Record
+	Records []event.Record
 	client  [][]byte // {"messages":…,"state":…}, up to where the client gives up
 }
 
@@ -136,7 +129,7 @@ func ownRuns(t testing.TB) []ownRun {
 			switch part.Name {
 			case "events":
 				for i, l := range lines {
-					r.records = append(r.records, event.Record{Offset: event.Offset(i), Time: event.Time(1000 + i), Raw: l})
+					r.Records = append(r.Records, event.Record{Offset: event.Offset(i), Time: event.Time(1000 + i), Raw: l})
 				}
 			case "client":
 				r.client = lines
@@ -159,15 +152,15 @@ func TestEveryPrefixIsWhatTheClientHolds(t *testing.T) {
 			if string(line) != "=" {
 				want = line
 			}
-			transcript.Apply(r.records[i])
-			level15.Apply(r.records[i])
-			state.Apply(r.records[i])
+			transcript.Apply(r.Records[i])
+			level15.Apply(r.Records[i])
+			state.Apply(r.Records[i])
 			got := append([]byte(`{"messages":`), inClientOrder(t, transcript, level15)...)
 			got = state.AppendJSON(append(got, `,"state":`...))
-			sameJSON(t, r.name+" after "+string(r.records[i].Raw), knownToClients(t, append(got, '}')), want, true)
+			foldtest.SameJSON(t, r.name+" after "+string(r.Records[i].Raw), knownToClients(t, append(got, '}')), want, true)
 		}
-		if gaveUp := string(r.client[len(r.client)-1]) == "error"; !gaveUp && len(r.client) != len(r.records) {
-			t.Errorf("%s: %d events, but the client's part has %d lines: run npm run golden", r.name, len(r.records), len(r.client))
+		if gaveUp := string(r.client[len(r.client)-1]) == "error"; !gaveUp && len(r.client) != len(r.Records) {
+			t.Errorf("%s: %d events, but the client's part has %d lines: run npm run golden", r.name, len(r.Records), len(r.client))
 		}
 	}
 }
@@ -178,16 +171,28 @@ func TestBytesSurvive(t *testing.T) {
 	for _, r := range ownRuns(t) {
 		var all []byte
 		for _, kind := range []Kind{KindTranscript, KindState, KindTools} {
-			for i := range r.records {
-				all = foldAll(kind, r.records[:i+1]).AppendJSON(all)
+			for i := range r.Records {
+				all = foldAll(kind, r.Records[:i+1]).AppendJSON(all)
 			}
 		}
 		for _, number := range []string{"12345678901234567890", "1.50", "1e2", "-0.0"} {
-			for _, rec := range r.records {
+			for _, rec := range r.Records {
 				if strings.Contains(string(rec.Raw), ":"+number) && !strings.Contains(string(all), ":"+number) {
 					t.Errorf("%s: %s is lost", r.name, number)
 				}
 			}
 		}
 	}
+}
+
+func foldRaw(events ...string) Fold {
+	f := New(KindTranscript)
+	for _, raw := range events {
+		f.Apply(event.Record{Raw: []byte(raw)})
+	}
+	return f
+}
+
+func snapshotOf(messages ...string) Fold {
+	return foldRaw(`{"type":"MESSAGES_SNAPSHOT","messages":[` + strings.Join(messages, ",") + `]}`)
 }

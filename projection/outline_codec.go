@@ -1,6 +1,10 @@
 package projection
 
-import "github.com/runlog/runlog/event"
+import (
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/projection/internal/chat"
+	"github.com/runlog/runlog/projection/internal/jsonbytes"
+)
 
 // The outline of a run says when its events were written, without their texts. The web UI draws a timeline from it. This file
 // writes and reads the checkpoint of an [outlineFold], which is its saved state. A [moment] is an event's offset and time.
@@ -55,15 +59,15 @@ func (o *outlineFold) UnmarshalBinary(data []byte) error {
 		fold.bursts = append(fold.bursts, burst{d.moment(), event.Time(d.Uvarint())})
 	}
 	for range d.count() {
-		msg := &messageTiming{id: d.jsonString(), role: role(d.Byte()), first: d.moment(), last: d.moment(), withdrawn: d.Flag()}
-		if msg.role > roleOther {
+		msg := &messageTiming{id: d.jsonString(), role: chat.Role(d.Byte()), first: d.moment(), last: d.moment(), withdrawn: d.Flag()}
+		if msg.role > chat.RoleOther {
 			d.Fail()
 		}
 		fold.messages = append(fold.messages, msg)
 		if !msg.withdrawn {
-			fold.byID[keyOf(msg.id)] = msg
+			fold.byID[jsonbytes.KeyOf(msg.id)] = msg
 		}
-		fold.bytes += 2*overhead + len(msg.id) // the estimate of the memory is not stored
+		fold.bytes += 2*chat.Overhead + len(msg.id) // the estimate of the memory is not stored
 	}
 	d.uniqueIDs(&fold.ids)
 	d.chunkStreams(&fold.chunks)

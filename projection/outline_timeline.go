@@ -5,16 +5,19 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/scan"
+	"github.com/runlog/runlog/projection/internal/agui"
+	"github.com/runlog/runlog/projection/internal/chat"
+	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
 // outlineFold computes when the events of a run were written: by which epochs, in which bursts, and for which messages.
 // It contains no text, so it stays small for runs of any length. The web UI draws a run's timeline from it.
 //
 // ids makes message ids unique, as in the transcript. chunks assigns each *_CHUNK event to its message. A [moment] is the offset
-// and the time of an event. Ids are JSON strings, and byID has them decoded (keyOf).
+// and the time of an event. Ids are JSON strings, and byID has them decoded (jsonbytes.KeyOf).
 type outlineFold struct {
 	ids        uniqueIDs
-	chunks     chunkStreams
+	chunks     agui.ChunkStreams
 	epochs     []epochStart
 	bursts     []burst
 	resolution event.Time // the longest time that one burst may cover. It grows with the run
@@ -41,7 +44,7 @@ type burst struct {
 // messageTiming is the time in which a text or reasoning message was written.
 type messageTiming struct {
 	id          string // JSON string
-	role        role
+	role        chat.Role
 	first, last moment
 	withdrawn   bool // its END event has removed it from the transcript: see [event.WithdrawnKey]
 }
@@ -70,16 +73,16 @@ func (o *outlineFold) Apply(r event.Record) {
 	if len(o.bursts) > maxBursts {
 		o.halveBursts()
 	}
-	var f eventFields
-	if !f.parse(r.Raw) {
+	var f agui.Event
+	if !f.Parse(r.Raw) {
 		return
 	}
-	if f.typ == event.TypeCustom {
+	if f.Type == event.TypeCustom {
 		o.epochs[len(o.epochs)-1].recordWait(&f, now)
 	}
 	o.ids.apply(&f)
 	// A chunk that belongs to no message is ignored.
-	if chunk := o.chunks.apply(&f); !chunk.reject {
+	if chunk := o.chunks.Apply(&f); !chunk.Reject {
 		o.applyMessageEvent(&f, chunk, now)
 	}
 }
@@ -93,11 +96,11 @@ func (o *outlineFold) halveBursts() {
 }
 
 // recordWait records a CUSTOM event with the name [event.WaitingEventName].
-func (e *epochStart) recordWait(f *eventFields, now moment) {
-	if string(f.key(fName)) != event.WaitingEventName || !scan.IsObject(f.get(fValue)) {
+func (e *epochStart) recordWait(f *agui.Event, now moment) {
+	if string(f.Key(agui.FieldName)) != event.WaitingEventName || !scan.IsObject(f.Get(agui.FieldValue)) {
 		return
 	}
-	if reason := scan.Field(f.get(fValue), "for"); scan.IsString(reason) && len(reason) <= maxReasonBytes {
+	if reason := scan.Field(f.Get(agui.FieldValue), "for"); scan.IsString(reason) && len(reason) <= maxReasonBytes {
 		e.waitsFor, e.wait = string(reason), now
 	}
 }
@@ -122,34 +125,34 @@ func (o *outlineFold) joinBursts(i int) {
 }
 
 // applyMessageEvent records an event of a text or reasoning message. chunk.stream is set if the event is a *_CHUNK.
-func (o *outlineFold) applyMessageEvent(f *eventFields, chunk expansion, now moment) {
-	if chunk.stream != nil {
-		if chunk.stream.kind == streamText {
+func (o *outlineFold) applyMessageEvent(f *agui.Event, chunk agui.Expansion, now moment) {
+	if chunk.Stream != nil {
+		if chunk.Stream.Kind == agui.StreamText {
 			// The role is a JSON string, so cut off its quotes.
-			o.recordWrite(chunk.stream.id, textRole([]byte(chunk.stream.role[1:len(chunk.stream.role)-1])), chunk.start, now)
-		} else if chunk.stream.kind == streamReasoning {
-			o.recordWrite(chunk.stream.id, roleReasoning, chunk.start, now)
+			o.recordWrite(chunk.Stream.ID, chat.TextRole([]byte(chunk.Stream.Role[1:len(chunk.Stream.Role)-1])), chunk.Start, now)
+		} else if chunk.Stream.Kind == agui.StreamReasoning {
+			o.recordWrite(chunk.Stream.ID, chat.RoleReasoning, chunk.Start, now)
 		}
 		return
 	}
-	id := string(f.get(fMessageID))
-	switch f.typ {
+	id := string(f.Get(agui.FieldMessageID))
+	switch f.Type {
 	case event.TypeTextMessageStart:
-		r := roleAssistant
-		if f.has(fRole) {
-			r = textRole(f.body(fRole))
+		r := chat.RoleAssistant
+		if f.Has(agui.FieldRole) {
+			r = chat.TextRole(f.Body(agui.FieldRole))
 		}
 		o.recordWrite(id, r, true, now)
 	case event.TypeReasoningMessageStart:
-		o.recordWrite(id, roleReasoning, true, now)
+		o.recordWrite(id, chat.RoleReasoning, true, now)
 	// A CUSTOM event can bring user messages that the run has taken from its inbox.
 	case event.TypeCustom:
-		o.recordInboxMessages(f.takenMessages(), now)
+		o.recordInboxMessages(takenMessages(f), now)
 	case event.TypeTextMessageContent, event.TypeTextMessageEnd, event.TypeReasoningMessageContent, event.TypeReasoningMessageEnd:
-		o.recordWrite(id, roleNone, false, now)
-		if w := o.byID[keyOf(id)]; w != nil && f.withdraws() {
+		o.recordWrite(id, chat.RoleNone, false, now)
+		if w := o.byID[jsonbytes.KeyOf(id)]; w != nil && f.Withdraws() {
 			w.withdrawn = true
-			delete(o.byID, keyOf(id)) // a later start begins another message
+			delete(o.byID, jsonbytes.KeyOf(id)) // a later start begins another message
 		}
 	}
 }
@@ -159,22 +162,22 @@ func (o *outlineFold) recordInboxMessages(messages []byte, now moment) {
 	list := scan.Elements(messages)
 	for m, ok := list.Next(); ok; m, ok = list.Next() {
 		if scan.IsObject(m) && scan.IsString(scan.Field(m, "id")) && string(scan.Field(m, "role")) == `"user"` {
-			o.recordWrite(string(scan.Field(m, "id")), roleUser, true, now)
+			o.recordWrite(string(scan.Field(m, "id")), chat.RoleUser, true, now)
 		}
 	}
 }
 
 // recordWrite records that an event has written to a message. Only an event with start can begin a new message.
-func (o *outlineFold) recordWrite(id string, r role, start bool, now moment) {
-	w := o.byID[keyOf(id)]
+func (o *outlineFold) recordWrite(id string, r chat.Role, start bool, now moment) {
+	w := o.byID[jsonbytes.KeyOf(id)]
 	if w == nil {
 		if !start {
 			return
 		}
 		w = &messageTiming{id: id, role: r, first: now}
-		o.byID[keyOf(id)] = w
+		o.byID[jsonbytes.KeyOf(id)] = w
 		o.messages = append(o.messages, w)
-		o.bytes += 2*overhead + len(id)
+		o.bytes += 2*chat.Overhead + len(id)
 	}
 	w.last = now
 }
@@ -187,23 +190,23 @@ func (o *outlineFold) AppendJSON(dst []byte) []byte {
 		dst = strconv.AppendUint(dst, uint64(e.epoch), 10)
 		dst = appendMoment(dst, "started", &e.first)
 		if e.waitsFor != "" {
-			dst = appendMoment(appendField(dst, "waitsFor", e.waitsFor), "wait", &e.wait)
+			dst = appendMoment(jsonbytes.AppendField(dst, "waitsFor", e.waitsFor), "wait", &e.wait)
 		}
 		dst = append(dst, '}')
 	}
 	dst = append(dst, `],"activity":[`...)
 	for i, b := range o.bursts {
 		dst = appendMoment(append(appendSeparator(dst, i), '{'), "started", &b.first)
-		dst = append(strconv.AppendInt(appendFieldName(dst, "lastAt"), int64(b.last), 10), '}')
+		dst = append(strconv.AppendInt(jsonbytes.AppendFieldName(dst, "lastAt"), int64(b.last), 10), '}')
 	}
 	dst = append(dst, `],"messages":[`...)
 	for i, w := range o.messages {
-		dst = appendField(append(appendSeparator(dst, i), '{'), "messageId", orEmpty(w.id))
-		// roleNames ends at roleActivity, so min keeps the index in range.
-		dst = appendField(dst, "role", `"`+roleNames[min(w.role, roleActivity)]+`"`)
+		dst = jsonbytes.AppendField(append(appendSeparator(dst, i), '{'), "messageId", jsonbytes.OrEmpty(w.id))
+		// chat.RoleNames ends at chat.RoleActivity, so min keeps the index in range.
+		dst = jsonbytes.AppendField(dst, "role", `"`+chat.RoleNames[min(w.role, chat.RoleActivity)]+`"`)
 		dst = appendMoment(appendMoment(dst, "started", &w.first), "last", &w.last)
 		if w.withdrawn {
-			dst = appendField(dst, "withdrawn", "true")
+			dst = jsonbytes.AppendField(dst, "withdrawn", "true")
 		}
 		dst = append(dst, '}')
 	}
@@ -220,5 +223,5 @@ func appendSeparator(dst []byte, i int) []byte {
 
 // Size estimates the serialised size in bytes.
 func (o *outlineFold) Size() int {
-	return o.bytes + overhead*(len(o.epochs)+len(o.bursts)) + overhead
+	return o.bytes + chat.Overhead*(len(o.epochs)+len(o.bursts)) + chat.Overhead
 }

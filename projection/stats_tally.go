@@ -8,6 +8,9 @@ import (
 	"unicode/utf8"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/projection/internal/agui"
+	"github.com/runlog/runlog/projection/internal/chat"
+	"github.com/runlog/runlog/projection/internal/jsonbytes"
 	"github.com/runlog/runlog/projection/spending"
 )
 
@@ -79,13 +82,13 @@ func (t *Tally) ConcernsCalls() bool {
 // Size estimates the tally's memory in bytes.
 func (t *Tally) Size() int {
 	// overhead is the approximate size of a struct without its texts. A CallKey has 8 bytes, and a LateResult 24.
-	n := 4*overhead + len(t.Title) + len(t.threadTitle) + 8*(len(t.waiting)+len(t.Started)+len(t.withdrawn)) + 24*len(t.Late)
-	n += overhead * (len(t.decisions) + len(t.end.pending) + len(t.end.raised))
+	n := 4*chat.Overhead + len(t.Title) + len(t.threadTitle) + 8*(len(t.waiting)+len(t.Started)+len(t.withdrawn)) + 24*len(t.Late)
+	n += chat.Overhead * (len(t.decisions) + len(t.end.pending) + len(t.end.raised))
 	if t.Failure != nil {
-		n += overhead + t.Failure.size()
+		n += chat.Overhead + t.Failure.size()
 	}
 	for _, c := range t.Calls {
-		n += overhead + len(c.Name)
+		n += chat.Overhead + len(c.Name)
 	}
 	return n + t.Bill.Size()
 }
@@ -126,22 +129,22 @@ const maxTitleSearch = 32 << 20
 
 // Apply processes one record, like [Fold.Apply]. Step records must have their content, because they count tokens.
 func (t *Tallier) Apply(r event.Record) {
-	var f eventFields
-	if f.parse(r.Raw) {
+	var f agui.Event
+	if f.Parse(r.Raw) {
 		t.apply(f, r)
 	}
 }
 
 // apply processes a parsed event. It changes f, so it gets a copy.
-func (t *Tallier) apply(f eventFields, r event.Record) {
+func (t *Tallier) apply(f agui.Event, r event.Record) {
 	now := moment{r.Offset, r.Time}
 	t.addToLedger(&f, r)
-	if f.typ == event.TypeRaw {
+	if f.Type == event.TypeRaw {
 		if id, ms, ok := toolStepDuration(r.Raw); ok && !t.tools.setDuration(id, ms) {
 			t.late.setDuration(callKey(id), ms)
 		}
 	}
-	if t.concernsCalls(f.typ) {
+	if t.concernsCalls(f.Type) {
 		t.countCalls(f, now)
 	}
 	if t.reading == nil {
@@ -157,20 +160,20 @@ func (t *Tallier) apply(f eventFields, r event.Record) {
 	}
 }
 
-func (t *Tallier) addToLedger(f *eventFields, r event.Record) {
-	if f.typ == event.TypeRaw && event.IsStepRecord(r.Raw) {
+func (t *Tallier) addToLedger(f *agui.Event, r event.Record) {
+	if f.Type == event.TypeRaw && event.IsStepRecord(r.Raw) {
 		t.ledger.AddStepRecord(r)
 		t.failure.addStepRecord(r.Raw)
 		return
 	}
-	r.Raw = f.raw // without a wrapper
-	t.ledger.AddEvent(f.typ, r)
+	r.Raw = f.Raw // without a wrapper
+	t.ledger.AddEvent(f.Type, r)
 }
 
 // countCalls takes the calls and results from an event. It changes f, so it gets a copy.
-func (t *Tallier) countCalls(f eventFields, now moment) {
+func (t *Tallier) countCalls(f agui.Event, now moment) {
 	if t.dropsArguments {
-		f.drop(fDelta)
+		f.Drop(agui.FieldDelta)
 	}
 	t.tools.ids.apply(&f) // keeps the ids of calls unique, if the run uses one again
 	t.late.apply(&f, t.tools)
@@ -183,14 +186,14 @@ func (t *Tallier) countCalls(f eventFields, now moment) {
 		}
 	}
 	switch {
-	case f.typ == event.TypeRunStarted:
-		t.decisions = f.decisionsOnCalls()
-		for id := range f.leftover("calls") {
+	case f.Type == event.TypeRunStarted:
+		t.decisions = decisionsOnCalls(&f)
+		for id := range leftoverOf(&f, "calls") {
 			t.withdrawn = append(t.withdrawn, callKey(id))
 		}
-	case f.typ.Terminal():
+	case f.Type.Terminal():
 		t.endedAt = now.at
-		if f.typ == event.TypeRunError {
+		if f.Type == event.TypeRunError {
 			t.failure.addError(&f, t.toolOf)
 		}
 		end := t.tools.endOfRun(&f, now.offset)
@@ -201,8 +204,8 @@ func (t *Tallier) countCalls(f eventFields, now moment) {
 // toolOf returns the tool of the run's last call with an id, or "".
 func (t *Tallier) toolOf(callID string) string {
 	for _, c := range slices.Backward(t.tools.list) {
-		if decoded(c.id) == callID {
-			return decoded(c.name)
+		if jsonbytes.Decoded(c.id) == callID {
+			return jsonbytes.Decoded(c.name)
 		}
 	}
 	return ""
@@ -227,7 +230,7 @@ func (t *Tallier) concernsCalls(typ event.Type) bool {
 	case event.TypeRaw:
 		return false
 	case event.TypeTextMessageContent, event.TypeReasoningMessageContent, event.TypeStateSnapshot, event.TypeStateDelta:
-		return len(t.tools.chunks.open) > 0
+		return len(t.tools.chunks.Open) > 0
 	}
 	return true
 }
@@ -251,14 +254,14 @@ func (t *Tallier) Tally() *Tally {
 	}
 	for i, c := range t.tools.list {
 		out.Calls[i] = c.tallied()
-		out.Calls[i].isEdited = t.tools.ids.turn.editedTools[decoded(c.name)]
+		out.Calls[i].isEdited = t.tools.ids.turn.editedTools[jsonbytes.Decoded(c.name)]
 		out.ToolCalls++
 		if t.tools.outcome(c) == event.CallFailed {
 			out.FailedToolCalls++
 		}
 		// The id that a call without one has got belongs to its run alone.
 		var key CallKey
-		if id := keyOf(c.id); !strings.HasPrefix(id, unnamedPrefix) {
+		if id := jsonbytes.KeyOf(c.id); !strings.HasPrefix(id, unnamedPrefix) {
 			key = callKey(id)
 		}
 		out.Started, out.startedTools = append(out.Started, key), append(out.startedTools, toolKeyOf(out.Calls[i].comparedName()))
@@ -273,11 +276,11 @@ func (t *Tallier) Tally() *Tally {
 }
 
 func (c *toolCall) tallied() TalliedCall {
-	out := TalliedCall{Name: event.ShortName(decoded(c.name)), Failed: c.failed, Interrupted: c.interrupted, LoggedMs: -1, RecordedMs: -1}
+	out := TalliedCall{Name: event.ShortName(jsonbytes.Decoded(c.name)), Failed: c.failed, Interrupted: c.interrupted, LoggedMs: -1, RecordedMs: -1}
 	out.result = c.resultKind
 	switch {
 	case c.resulted == nil:
-		out.Waiting = callKey(keyOf(c.id))
+		out.Waiting = callKey(jsonbytes.KeyOf(c.id))
 	case !c.interrupted: // the end of an interrupted call says nothing about the tool
 		out.LoggedMs = int64(c.resulted.at - c.started.at)
 		if ms, ok := c.recordedMs(); ok {
@@ -299,25 +302,25 @@ func (r *Reading) titles() (title, threadTitle string) {
 	var reply, other string
 	for e := r.transcript.conv.head; e != nil; e = e.next {
 		switch m := e.msg; {
-		case m.role == roleUser:
-			if text := m.title(); text != "" {
+		case m.Role == chat.RoleUser:
+			if text := titleOf(m); text != "" {
 				title = text
 				if threadTitle == "" {
 					threadTitle = text
 				}
 			}
-		case m.role == roleAssistant && reply == "":
-			reply = m.title()
-		case m.role != roleTool && other == "":
-			other = m.title()
+		case m.Role == chat.RoleAssistant && reply == "":
+			reply = titleOf(m)
+		case m.Role != chat.RoleTool && other == "":
+			other = titleOf(m)
 		}
 	}
 	return cmp.Or(title, reply, other), threadTitle
 }
 
-// title returns the beginning of the message's text, or "" if it has only white space.
-func (m *message) title() string {
-	for _, text := range m.appendContentTexts(nil) {
+// titleOf returns the beginning of the message's text, or "" if it has only white space.
+func titleOf(m *chat.Message) string {
+	for _, text := range appendContentTexts(m, nil) {
 		if len(bytes.TrimSpace(text)) == 0 {
 			continue
 		}

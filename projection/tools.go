@@ -3,6 +3,9 @@ package projection
 import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/scan"
+	"github.com/runlog/runlog/projection/internal/agui"
+	"github.com/runlog/runlog/projection/internal/chat"
+	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
 // toolsFold computes the history of a run's tool calls. If a call appears only in a message (of a snapshot or of the
@@ -11,9 +14,9 @@ import (
 // "The client" is the published AG-UI client, which runs in a frontend and can execute tools there. A call that comes as *_CHUNK
 // events is a stream, and ends when its stream does. A host can withdraw a call, which removes it from the history.
 type toolsFold struct {
-	ids    uniqueIDs    // replaces an id that is used again for another call
-	chunks chunkStreams // the open streams of *_CHUNK events
-	list   []*toolCall  // in the order in which they were started
+	ids    uniqueIDs         // replaces an id that is used again for another call
+	chunks agui.ChunkStreams // the open streams of *_CHUNK events
+	list   []*toolCall       // in the order in which they were started
 	byID   map[string]*toolCall
 	// started contains the calls that the current run started, as in the client's own list.
 	started []*toolCall
@@ -51,7 +54,7 @@ type toolCall struct {
 
 // size estimates the serialised size of the call in bytes. overhead stands for the fixed parts, such as the names of fields.
 func (c *toolCall) size() int {
-	size := 2*overhead + len(c.id) + len(c.name) + len(c.parent) + len(c.subagent) +
+	size := 2*chat.Overhead + len(c.id) + len(c.name) + len(c.parent) + len(c.subagent) +
 		len(c.args) + len(c.result) + len(c.resultMessageID) + len(c.run) + len(c.resultRun)
 	for _, use := range c.laterUses {
 		size += len(use.run)
@@ -73,39 +76,39 @@ func newTools() *toolsFold {
 
 // Apply processes one record.
 func (t *toolsFold) Apply(r event.Record) {
-	var f eventFields
-	if !f.parse(r.Raw) {
+	var f agui.Event
+	if !f.Parse(r.Raw) {
 		return
 	}
 	t.ids.apply(&f)
 	t.apply(&f, moment{r.Offset, r.Time})
 }
 
-// apply processes an event whose ids are unique. f.get returns a field as JSON, and f.key returns its decoded text.
-func (t *toolsFold) apply(f *eventFields, now moment) {
-	expanded := t.chunks.apply(f) // a rejected chunk has no stream and closes none, so it changes nothing
-	for _, stream := range expanded.closed {
-		if stream.kind == streamTool {
-			t.end([]byte(stream.key), now)
+// apply processes an event whose ids are unique. f.Get returns a field as JSON, and f.Key returns its decoded text.
+func (t *toolsFold) apply(f *agui.Event, now moment) {
+	expanded := t.chunks.Apply(f) // a rejected chunk has no stream and closes none, so it changes nothing
+	for _, stream := range expanded.Closed {
+		if stream.Kind == agui.StreamTool {
+			t.end([]byte(stream.Key), now)
 		}
 	}
-	if expanded.stream != nil {
+	if expanded.Stream != nil {
 		t.chunk(f, expanded, now)
 		return
 	}
-	switch f.typ {
+	switch f.Type {
 	case event.TypeRaw:
-		t.applyStepRecord(f.raw)
+		t.applyStepRecord(f.Raw)
 	case event.TypeToolCallStart:
-		t.start(string(f.get(fToolCallID)), string(f.get(fToolCallName)),
-			string(f.get(fParentMessageID)), string(f.get(fSubagent)), now, f.stamp())
+		t.start(string(f.Get(agui.FieldToolCallID)), string(f.Get(agui.FieldToolCallName)),
+			string(f.Get(agui.FieldParentMessageID)), string(f.Get(agui.FieldSubagent)), now, stampOf(f))
 	case event.TypeToolCallArgs:
-		t.appendArguments(f.key(fToolCallID), f.body(fDelta))
+		t.appendArguments(f.Key(agui.FieldToolCallID), f.Body(agui.FieldDelta))
 	case event.TypeToolCallEnd:
-		t.end(f.key(fToolCallID), now)
+		t.end(f.Key(agui.FieldToolCallID), now)
 		// The event's metadata marks the call as withdrawn.
-		if f.withdraws() {
-			t.withdraw(string(f.key(fToolCallID)))
+		if f.Withdraws() {
+			t.withdraw(string(f.Key(agui.FieldToolCallID)))
 		}
 	case event.TypeToolCallResult:
 		t.applyResult(f, now)
@@ -113,19 +116,19 @@ func (t *toolsFold) apply(f *eventFields, now moment) {
 		t.leaveRun()
 		// A retry withdraws the calls that the failed run has left unfinished.
 		t.ids.withdrawLeftoverCalls(f, t.withdraw)
-		t.applyDecisions(f.decisionsOnCalls())
+		t.applyDecisions(decisionsOnCalls(f))
 		// The results of tools that the frontend has executed come in the messages of the input.
-		t.inputResults(scan.Field(f.get(fInput), "messages"), now)
+		t.inputResults(scan.Field(f.Get(agui.FieldInput), "messages"), now)
 	// A CUSTOM event can bring messages from the run's inbox. They count like those of an input.
 	case event.TypeCustom:
-		t.inputResults(f.takenMessages(), now)
+		t.inputResults(takenMessages(f), now)
 	case event.TypeMessagesSnapshot:
 		t.snapshotArguments(f)
 		t.snapshotResults(f, now)
 	case event.TypeRunFinished:
-		t.finish(f.get(fOutcome))
+		t.finish(f.Get(agui.FieldOutcome))
 	}
-	if f.typ.Terminal() {
+	if f.Type.Terminal() {
 		end := t.endOfRun(f, now.offset)
 		t.outcomes.endRun(t.run, &end)
 	}
@@ -152,31 +155,31 @@ func (t *toolsFold) openCalls() (calls []Call) {
 }
 
 // chunk applies a *_CHUNK event. s says which stream it belongs to, whether it starts that stream, and whether it has content.
-func (t *toolsFold) chunk(f *eventFields, s expansion, now moment) {
-	if s.stream.kind != streamTool {
+func (t *toolsFold) chunk(f *agui.Event, s agui.Expansion, now moment) {
+	if s.Stream.Kind != agui.StreamTool {
 		return
 	}
-	if s.start {
-		t.start(s.stream.id, s.stream.name, s.stream.parent, s.stream.subagent, now, f.stamp())
+	if s.Start {
+		t.start(s.Stream.ID, s.Stream.Name, s.Stream.Parent, s.Stream.Subagent, now, stampOf(f))
 	}
-	if s.content {
-		t.appendArguments([]byte(s.stream.key), f.body(fDelta))
+	if s.Content {
+		t.appendArguments([]byte(s.Stream.Key), f.Body(agui.FieldDelta))
 	}
 }
 
 // start adds a call, or opens an existing one again. The next arguments then replace the old ones, as in the
 // transcript. now is the event's place and time in the log, and timestamp is the time that the event itself states.
 func (t *toolsFold) start(id, name, parent, subagent string, now moment, timestamp stamp) {
-	c := t.byID[keyOf(id)]
+	c := t.byID[jsonbytes.KeyOf(id)]
 	if c == nil {
 		c = &toolCall{id: id, name: name, parent: parent, subagent: subagent, run: t.run, started: now, startStamp: timestamp}
-		t.byID[keyOf(id)] = c
+		t.byID[jsonbytes.KeyOf(id)] = c
 		t.list = append(t.list, c)
 		t.bytes += c.size()
-		if previous := t.byID[previousCall(t.ids.reused, keyOf(id))]; previous != nil && previous.resulted == nil {
-			t.outcomes.abandon(keyOf(previous.id))
+		if previous := t.byID[previousCall(t.ids.reused, jsonbytes.KeyOf(id))]; previous != nil && previous.resulted == nil {
+			t.outcomes.abandon(jsonbytes.KeyOf(previous.id))
 		}
-		t.outcomes.begin(keyOf(id))
+		t.outcomes.begin(jsonbytes.KeyOf(id))
 	} else {
 		if !c.inRun {
 			t.resume(c, now)
@@ -195,7 +198,7 @@ func (t *toolsFold) start(id, name, parent, subagent string, now moment, timesta
 
 // resume records that the current run streams a call of an earlier run again.
 func (t *toolsFold) resume(c *toolCall, now moment) {
-	t.outcomes.resume(keyOf(c.id))
+	t.outcomes.resume(jsonbytes.KeyOf(c.id))
 	if use := t.useInRun(c); use != nil {
 		use.isStreamed, use.startedAt = true, now.offset
 	}
@@ -225,8 +228,8 @@ func (t *toolsFold) end(key []byte, now moment) {
 
 // applyResult adds the result of a call. Only the first result counts, but a repeated message can correct it. If the
 // call has failed, was interrupted or was denied, a later run can also replace its result.
-func (t *toolsFold) applyResult(f *eventFields, now moment) {
-	c, message := t.byID[string(f.key(fToolCallID))], string(f.get(fMessageID))
+func (t *toolsFold) applyResult(f *agui.Event, now moment) {
+	c, message := t.byID[string(f.Key(agui.FieldToolCallID))], string(f.Get(agui.FieldMessageID))
 	t.continuesEarlierRun = t.continuesEarlierRun || c == nil
 	// Ignore the result of an unknown call. Also ignore the result "interrupted", which the cluster gives each open call when it
 	// ends a run, if a snapshot already has the call's real result.
@@ -234,27 +237,27 @@ func (t *toolsFold) applyResult(f *eventFields, now moment) {
 		return
 	}
 	corrects := message != "" && message == c.resultMessageID
-	facts, kind := t.outcomes.facts(keyOf(c.id)), f.resultKind()
+	facts, kind := t.outcomes.facts(jsonbytes.KeyOf(c.id)), resultKindOfEvent(f)
 	hasSucceededEarlier := facts.result.isSuccess() && c.resultRun != t.run
 	replaces := !facts.result.isSuccess() && c.resultRun != t.run
 	if c.resulted != nil && !c.provisional && !corrects && !replaces || hasSucceededEarlier && facts.judge(kind) == resultDenial {
 		return
 	}
-	content := f.get(fContent)
+	content := f.Get(agui.FieldContent)
 	if t.forTally {
 		t.dropArguments(c)
 		content = nil
 	}
 	t.setResult(c, message, content, kind, now)
-	c.interrupted = string(scan.Field(f.get(fMetadata), "interrupted")) == "true"
-	c.failed, c.endStamp = event.MarksFailure(f.get(fMetadata)), f.stamp()
+	c.interrupted = string(scan.Field(f.Get(agui.FieldMetadata), "interrupted")) == "true"
+	c.failed, c.endStamp = event.MarksFailure(f.Get(agui.FieldMetadata)), stampOf(f)
 	if c.interrupted && c.ended == nil {
 		c.ended = &now
 	}
 }
 
 func (t *toolsFold) setResult(c *toolCall, messageID string, content []byte, kind resultKind, now moment) {
-	t.outcomes.facts(keyOf(c.id)).setResult(kind, c.resulted != nil && c.resultRun == t.run)
+	t.outcomes.facts(jsonbytes.KeyOf(c.id)).setResult(kind, c.resulted != nil && c.resultRun == t.run)
 	t.useInRun(c)
 	t.bytes += len(content) + len(messageID) + len(t.run) - len(c.result) - len(c.resultMessageID) - len(c.resultRun)
 	c.resulted, c.pending, c.provisional, c.resultRun = &now, false, false, t.run
@@ -273,7 +276,7 @@ func (t *toolsFold) leaveRun() {
 // calls that the outcome names. If it names none, they are the run's calls without a result. After an interrupt, they
 // are the calls that the interrupts name. After a cancel there are none.
 func (t *toolsFold) finish(outcome []byte) {
-	switch kind := scan.Field(outcome, "type"); string(keyBytes(kind)) {
+	switch kind := scan.Field(outcome, "type"); string(jsonbytes.KeyBytes(kind)) {
 	case "cancelled":
 	case "interrupt":
 		it := scan.Elements(scan.Field(outcome, "interrupts"))
@@ -284,7 +287,7 @@ func (t *toolsFold) finish(outcome []byte) {
 		named := scan.Elements(scan.Field(outcome, "pendingToolCallIds"))
 		v, more := named.Next()
 		// No calls are named, or the outcome is missing or has an unknown type.
-		if !more || string(keyBytes(kind)) != "success" {
+		if !more || string(jsonbytes.KeyBytes(kind)) != "success" {
 			for _, c := range t.started {
 				c.pending = c.resulted == nil
 			}
@@ -301,7 +304,7 @@ func (t *toolsFold) markPending(id []byte) {
 	if !scan.IsString(id) {
 		return
 	}
-	if c := t.byID[string(keyBytes(id))]; c != nil && c.resulted == nil {
+	if c := t.byID[string(jsonbytes.KeyBytes(id))]; c != nil && c.resulted == nil {
 		c.pending = true
 	}
 }
@@ -312,10 +315,10 @@ type stamp struct {
 	set bool
 }
 
-func (f *eventFields) stamp() stamp {
-	at, ok := event.ParseTimestamp(f.get(fTimestamp))
+func stampOf(f *agui.Event) stamp {
+	at, ok := event.ParseTimestamp(f.Get(agui.FieldTimestamp))
 	return stamp{at, ok}
 }
 
 // Size estimates the serialised size in bytes.
-func (t *toolsFold) Size() int { return t.bytes + overhead }
+func (t *toolsFold) Size() int { return t.bytes + chat.Overhead }

@@ -6,10 +6,11 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/scan"
+	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
 // Readers get [event.ToolFailedText] for the exception of a tool. The model needs the original, so that it can react to it. This
-// file says where the originals are, and puts them into a prompt.
+// file says where the originals are, so that a prompt can show them.
 
 // hiddenErrorJSON is [event.ToolFailedText] as a JSON string.
 const hiddenErrorJSON = `"` + event.ToolFailedText + `"`
@@ -25,7 +26,7 @@ type HiddenError struct {
 func HiddenErrors(tools Fold) (hidden []HiddenError) {
 	for _, c := range tools.(*toolsFold).list {
 		if c.failed && c.resulted != nil && c.result == hiddenErrorJSON {
-			hidden = append(hidden, HiddenError{keyOf(c.id), event.RunID(decoded(c.resultRun)), c.resulted.offset})
+			hidden = append(hidden, HiddenError{jsonbytes.KeyOf(c.id), event.RunID(jsonbytes.Decoded(c.resultRun)), c.resulted.offset})
 		}
 	}
 	return hidden
@@ -46,23 +47,4 @@ func OriginalError(stepRecord []byte) json.RawMessage {
 // HidesError reports whether a message is a result that hides the error of a tool.
 func HidesError(message json.RawMessage) bool {
 	return string(scan.Field(message, "content")) == hiddenErrorJSON && scan.Field(message, "toolCallId") != nil
-}
-
-// withToolErrors returns the messages with the originals of [Packing.ToolErrors]. It does not change those of the transcript.
-func (p Packing) withToolErrors(messages []*message) []*message {
-	if len(p.ToolErrors) == 0 {
-		return messages
-	}
-	messages = slices.Clone(messages)
-	for i, m := range messages {
-		if m.role != roleTool || m.kind != contentText || string(m.text) != event.ToolFailedText {
-			continue
-		}
-		if original, ok := p.ToolErrors[keyOf(m.toolCallID)]; ok {
-			copied := *m
-			copied.text, copied.hash = original[1:len(original)-1], 0
-			messages[i] = &copied
-		}
-	}
-	return messages
 }

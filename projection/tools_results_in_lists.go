@@ -6,6 +6,9 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/scan"
+	"github.com/runlog/runlog/projection/internal/agui"
+	"github.com/runlog/runlog/projection/internal/chat"
+	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
 // A call usually gets its result from a TOOL_CALL_RESULT. But the result can also be a tool message in a list of messages: in
@@ -18,25 +21,25 @@ import (
 func (t *toolsFold) inputResults(messages []byte, now moment) {
 	t.noteOtherResults(messages, "assistant")
 	for c, m := range t.listedResults(messages, func(c *toolCall) bool { return c.resulted == nil }) {
-		t.setResult(c, m.id, m.appendContent(nil), m.resultKind(), now)
-		c.failed = m.reportsFailure()
+		t.setResult(c, m.ID, m.AppendContent(nil), resultKindOfMessage(m), now)
+		c.failed = reportsFailure(m)
 	}
 }
 
 // snapshotArguments fills the empty arguments of the calls that the current run has streamed. It changes no others, so that no
 // snapshot can rewrite what a tool has got.
-func (t *toolsFold) snapshotArguments(f *eventFields) {
+func (t *toolsFold) snapshotArguments(f *agui.Event) {
 	if !slices.ContainsFunc(t.started, (*toolCall).lacksArguments) {
 		return
 	}
-	messages := scan.Elements(f.get(fMessages))
+	messages := scan.Elements(f.Get(agui.FieldMessages))
 	for m, ok := messages.Next(); ok; m, ok = messages.Next() {
 		if len(readListed(m).calls) == 0 {
 			continue
 		}
-		for _, listed := range parseMessage(m).calls {
-			if c := t.byID[keyOf(listed.id)]; c != nil && c.lacksArguments() {
-				c.args, c.restarted = listed.args, c.ended == nil // an open call can still stream its own
+		for _, listed := range chat.ParseMessage(m).Calls {
+			if c := t.byID[jsonbytes.KeyOf(listed.ID)]; c != nil && c.lacksArguments() {
+				c.args, c.restarted = listed.Args, c.ended == nil // an open call can still stream its own
 				t.bytes += len(c.args)
 			}
 		}
@@ -46,23 +49,23 @@ func (t *toolsFold) snapshotArguments(f *eventFields) {
 func (c *toolCall) lacksArguments() bool { return c.inRun && len(c.args) == 0 }
 
 // snapshotResults reads the results in a MESSAGES_SNAPSHOT. Some servers report results only in this way.
-func (t *toolsFold) snapshotResults(f *eventFields, now moment) {
-	t.noteOtherResults(f.get(fMessages), "user")
-	for c, m := range t.listedResults(f.get(fMessages), func(c *toolCall) bool { return c.resulted == nil || c.provisional }) {
-		content := m.appendContent(nil)
-		if c.provisional && string(content) == c.result && m.reportsFailure() == c.failed {
+func (t *toolsFold) snapshotResults(f *agui.Event, now moment) {
+	t.noteOtherResults(f.Get(agui.FieldMessages), "user")
+	for c, m := range t.listedResults(f.Get(agui.FieldMessages), func(c *toolCall) bool { return c.resulted == nil || c.provisional }) {
+		content := m.AppendContent(nil)
+		if c.provisional && string(content) == c.result && reportsFailure(m) == c.failed {
 			continue // the snapshot only repeats it
 		}
-		t.setResult(c, m.id, content, m.resultKind(), now)
+		t.setResult(c, m.ID, content, resultKindOfMessage(m), now)
 		// The call counts as ended at the snapshot's timestamp.
-		c.provisional, c.failed, c.endStamp = true, m.reportsFailure(), f.stamp()
+		c.provisional, c.failed, c.endStamp = true, reportsFailure(m), stampOf(f)
 	}
 }
 
 // listedResults returns the first result in a list of messages for each call that is wanted. A result from an envelope does not
 // count. An envelope is the shortened transcript that a new run gets, so it only repeats what the log has.
-func (t *toolsFold) listedResults(messages []byte, wanted func(*toolCall) bool) iter.Seq2[*toolCall, *message] {
-	return func(yield func(*toolCall, *message) bool) {
+func (t *toolsFold) listedResults(messages []byte, wanted func(*toolCall) bool) iter.Seq2[*toolCall, *chat.Message] {
+	return func(yield func(*toolCall, *chat.Message) bool) {
 		var seen map[*toolCall]bool
 		list := scan.Elements(messages)
 		// t.list has the calls of the history. Without calls, no message needs to be read.
@@ -71,11 +74,11 @@ func (t *toolsFold) listedResults(messages []byte, wanted func(*toolCall) bool) 
 			if !scan.IsString(id) {
 				continue
 			}
-			c := t.byID[string(keyBytes(id))]
+			c := t.byID[string(jsonbytes.KeyBytes(id))]
 			if c == nil || seen[c] || !wanted(c) {
 				continue
 			}
-			if m := parseMessage(v); m.role == roleTool && !m.isFromEnvelope() {
+			if m := chat.ParseMessage(v); m.Role == chat.RoleTool && !m.IsFromEnvelope() {
 				put(&seen, c, true)
 				if !yield(c, m) {
 					return
@@ -87,6 +90,6 @@ func (t *toolsFold) listedResults(messages []byte, wanted func(*toolCall) bool) 
 
 // reportsFailure reports whether a tool message says that its call has failed: by a mark in its metadata, or by a text in
 // AG-UI's error field. errorText is a JSON string with its quotes.
-func (m *message) reportsFailure() bool {
-	return m.meta.set && event.MarksFailure(m.meta.appendJSON(nil)) || len(m.errorText) > len(`""`)
+func reportsFailure(m *chat.Message) bool {
+	return m.Meta.Set && event.MarksFailure(m.Meta.AppendJSON(nil)) || len(m.ErrorText) > len(`""`)
 }

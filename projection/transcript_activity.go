@@ -1,5 +1,11 @@
 package projection
 
+import (
+	"github.com/runlog/runlog/projection/internal/agui"
+	"github.com/runlog/runlog/projection/internal/chat"
+	"github.com/runlog/runlog/projection/internal/jsonpatch"
+)
+
 // An activity is a message whose content is a JSON object, such as a plan or a progress bar. ACTIVITY_SNAPSHOT sets that
 // content, and ACTIVITY_DELTA patches it.
 //
@@ -9,75 +15,67 @@ package projection
 
 // activitySnapshot creates an activity message, or replaces the message that has its id, whatever its role. With
 // replace: false, an existing message keeps its content.
-func (t *transcriptFold) activitySnapshot(f *eventFields) {
-	replace := string(f.get(fReplace)) != "false"
-	e := t.conv.byID[string(f.key(fMessageID))].beforeEdit()
+func (t *transcriptFold) activitySnapshot(f *agui.Event) {
+	replace := string(f.Get(agui.FieldReplace)) != "false"
+	e := t.conv.byID[string(f.Key(agui.FieldMessageID))].beforeEdit()
 	switch {
 	case e == nil:
 		e = t.push(newActivity(f))
-	case e.msg.role == roleActivity && replace:
+	case e.msg.Role == chat.RoleActivity && replace:
 		// Copy the message, because another entry that shares it must keep the old content.
 		m := *e.msg
-		m.meta = e.msg.meta.clone()
-		m.doc, m.activityType = newDocument(f.get(fContent)), string(f.get(fActivityType))
-		m.subagent = string(f.get(fSubagent))
-		t.bytes += m.size() - e.msg.size()
+		m.Meta = e.msg.Meta.Clone()
+		m.Doc, m.ActivityType = jsonpatch.NewDocument(f.Get(agui.FieldContent)), string(f.Get(agui.FieldActivityType))
+		m.Subagent = string(f.Get(agui.FieldSubagent))
+		t.bytes += m.Size() - e.msg.Size()
 		e.msg = &m
 	// The id belongs to a message with another role, which the activity replaces.
-	case e.msg.role != roleActivity && replace:
+	case e.msg.Role != chat.RoleActivity && replace:
 		m := newActivity(f)
-		t.bytes += m.size() - e.msg.size()
+		t.bytes += m.Size() - e.msg.Size()
 		t.conv.replace(e, m)
 		// replace can have built the list again, so the entry must be looked up once more.
-		e = t.conv.byID[string(f.key(fMessageID))].beforeEdit()
+		e = t.conv.byID[string(f.Key(agui.FieldMessageID))].beforeEdit()
 	// With replace: false, a message with another role stays as it is, also its metadata.
-	case e.msg.role != roleActivity:
+	case e.msg.Role != chat.RoleActivity:
 		return
 	}
-	t.bytes += e.msg.meta.merge(f.get(fMetadata))
+	t.bytes += e.msg.Meta.Merge(f.Get(agui.FieldMetadata))
 }
 
-func newActivity(f *eventFields) *message {
-	return &message{
-		id: string(f.get(fMessageID)), role: roleActivity, kind: contentDoc,
-		doc: newDocument(f.get(fContent)), activityType: string(f.get(fActivityType)),
-		subagent: string(f.get(fSubagent)),
+func newActivity(f *agui.Event) *chat.Message {
+	return &chat.Message{
+		ID: string(f.Get(agui.FieldMessageID)), Role: chat.RoleActivity, Kind: chat.ContentDoc,
+		Doc: jsonpatch.NewDocument(f.Get(agui.FieldContent)), ActivityType: string(f.Get(agui.FieldActivityType)),
+		Subagent: string(f.Get(agui.FieldSubagent)),
 	}
 }
 
 // activityDelta applies a patch to an activity's content, completely or not at all. The metadata is merged even if the
 // patch cannot be applied.
-func (t *transcriptFold) activityDelta(f *eventFields) {
-	e := t.conv.byID[string(f.key(fMessageID))].beforeEdit()
-	if e == nil || e.msg.role != roleActivity {
+func (t *transcriptFold) activityDelta(f *agui.Event) {
+	e := t.conv.byID[string(f.Key(agui.FieldMessageID))].beforeEdit()
+	if e == nil || e.msg.Role != chat.RoleActivity {
 		return
 	}
-	p, ok := parsePatch(f.get(fPatch))
+	p, ok := jsonpatch.Parse(f.Get(agui.FieldPatch))
 	if !ok {
 		return // malformed: the whole event is ignored, also its metadata
 	}
-	t.bytes += e.msg.meta.merge(f.get(fMetadata))
+	t.bytes += e.msg.Meta.Merge(f.Get(agui.FieldMetadata))
 	m := *e.msg
 	if t.shared(e) {
-		m.doc = m.doc.clone()
-		m.meta = m.meta.clone()
+		m.Doc = m.Doc.Clone()
+		m.Meta = m.Meta.Clone()
 	}
-	before := m.doc.size
-	if !m.doc.apply(p) {
+	before := m.Doc.Size
+	if !m.Doc.Apply(p) {
 		return
 	}
-	m.activityType = string(f.get(fActivityType))
-	t.bytes += m.doc.size - before
+	m.ActivityType = string(f.Get(agui.FieldActivityType))
+	t.bytes += m.Doc.Size - before
 	e.msg = &m
 }
 
 // shared reports whether another entry can have the same message as e.
-func (t *transcriptFold) shared(e *entry) bool { return e.msg.shared }
-
-func (m *metadata) clone() metadata {
-	c := metadata{set: m.set}
-	for _, mf := range m.fields {
-		c.add(mf)
-	}
-	return c
-}
+func (t *transcriptFold) shared(e *entry) bool { return e.msg.Shared }

@@ -3,6 +3,9 @@ package projection
 import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/scan"
+	"github.com/runlog/runlog/projection/internal/agui"
+	"github.com/runlog/runlog/projection/internal/chat"
+	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
 // A user can send a message while a run is still open. The message becomes a run that is queued in the thread, and such runs are
@@ -17,11 +20,11 @@ const (
 
 // takenMessages returns the messages that an event brings from a queued run, or nil; see [event.TakenEventName]. They count
 // like those of an input.
-func (f *eventFields) takenMessages() []byte {
-	if string(f.key(fName)) != event.TakenEventName || !scan.IsObject(f.get(fValue)) {
+func takenMessages(f *agui.Event) []byte {
+	if string(f.Key(agui.FieldName)) != event.TakenEventName || !scan.IsObject(f.Get(agui.FieldValue)) {
 		return nil
 	}
-	if list := scan.Field(f.get(fValue), "messages"); scan.IsArray(list) {
+	if list := scan.Field(f.Get(agui.FieldValue), "messages"); scan.IsArray(list) {
 		return list
 	}
 	return nil
@@ -43,33 +46,33 @@ func Take(transcript Fold, run event.RunID, input []byte) (events [][]byte) {
 	if last != nil {
 		first = last.next
 	}
-	var added []*message
+	var added []*chat.Message
 	for e := first; e != nil; e = e.next {
 		added = append(added, e.msg)
 	}
-	return append(takenAsText(added), takenEvent(run, appendMessages(nil, added)))
+	return append(takenAsText(added), takenEvent(run, chat.AppendMessages(nil, added)))
 }
 
 func takenEvent(run event.RunID, messages []byte) []byte {
-	b := append([]byte(`{"type":"CUSTOM","name":"`+event.TakenEventName+`","value":{"runId":`), quote(string(run))...)
-	return append(append(appendFieldName(b, "messages"), messages...), "}}"...)
+	b := append([]byte(`{"type":"CUSTOM","name":"`+event.TakenEventName+`","value":{"runId":`), jsonbytes.Quote(string(run))...)
+	return append(append(jsonbytes.AppendFieldName(b, "messages"), messages...), "}}"...)
 }
 
 // takenAsText returns events that write the messages, or none if such events cannot write all of them exactly.
-func takenAsText(messages []*message) (events [][]byte) {
+func takenAsText(messages []*chat.Message) (events [][]byte) {
 	size := 0
 	for i, m := range messages {
 		// Text events can write only a user message with an id and a plain text, without further fields. m.id is a JSON string,
 		// so an empty id consists of two quotes.
-		plain := m.role == roleUser && m.kind == contentText && len(m.text) > 0 && len(m.id) > len(`""`) && m.encrypted == "" && m.subagent == ""
-		if size += m.size(); !plain || i == maxTakenTexts || size > maxTakenTextBytes {
+		plain := m.Role == chat.RoleUser && m.Kind == chat.ContentText && len(m.Text) > 0 && len(m.ID) > len(`""`) && m.Encrypted == "" && m.Subagent == ""
+		if size += m.Size(); !plain || i == maxTakenTexts || size > maxTakenTextBytes {
 			return nil
 		}
-		start := appendField([]byte(`{"type":"TEXT_MESSAGE_START"`), "messageId", m.id)
-		start = appendField(appendField(start, "role", `"user"`), "name", m.name)
-		start = appendField(start, "metadata", string(scan.Field(m.appendJSON(nil), "metadata")))
-		content := appendField(appendField([]byte(`{"type":"TEXT_MESSAGE_CONTENT"`), "messageId", m.id), "delta", withQuotes(m.text))
-		end := appendField([]byte(`{"type":"TEXT_MESSAGE_END"`), "messageId", m.id)
+		start := jsonbytes.AppendField([]byte(`{"type":"TEXT_MESSAGE_START"`), "messageId", m.ID)
+		start = jsonbytes.AppendField(jsonbytes.AppendField(start, "role", `"user"`), "name", m.Name)
+		start = jsonbytes.AppendField(start, "metadata", string(scan.Field(m.AppendJSON(nil), "metadata")))
+		content := jsonbytes.AppendField(jsonbytes.AppendField([]byte(`{"type":"TEXT_MESSAGE_CONTENT"`), "messageId", m.ID), "delta", jsonbytes.WithQuotes(m.Text))
+		end := jsonbytes.AppendField([]byte(`{"type":"TEXT_MESSAGE_END"`), "messageId", m.ID)
 		events = append(events, append(start, '}'), append(content, '}'), append(end, '}'))
 	}
 	// A flaw is a field that an AG-UI client would reject.

@@ -5,6 +5,9 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/scan"
+	"github.com/runlog/runlog/projection/internal/agui"
+	"github.com/runlog/runlog/projection/internal/chat"
+	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
 // When a step is cut off and runs again, an END event withdraws the text or call that it has left unfinished. This file removes
@@ -14,17 +17,8 @@ import (
 // follows the texts of the step's finished inner steps, which were not withdrawn.
 //
 // Agents can use an id twice, so all ids here are the unique ones that [uniqueIDs] has assigned. A snapshot is a
-// MESSAGES_SNAPSHOT event. The key of a message or call is made from its id by keyOf. The field bytes of each fold is its
+// MESSAGES_SNAPSHOT event. The key of a message or call is made from its id by jsonbytes.KeyOf. The field bytes of each fold is its
 // estimated size, which every removal must lower.
-
-// withdraws reports whether the event withdraws its message or call; see [event.WithdrawnKey].
-func (f *eventFields) withdraws() bool {
-	switch f.typ {
-	case event.TypeTextMessageEnd, event.TypeReasoningMessageEnd, event.TypeToolCallEnd:
-		return f.has(fMetadata) && string(scan.Field(f.get(fMetadata), event.WithdrawnKey)) == "true"
-	}
-	return false
-}
 
 // withdraw records that the message or call with this unique id was withdrawn.
 func (n *uniqueIDs) withdraw(space idSpace, uniqueID string) {
@@ -40,8 +34,8 @@ func (n *uniqueIDs) isWithdrawn(space idSpace, uniqueID string) bool {
 // ignoresResult reports whether an event with unique ids is a result that the folds must ignore: that of a withdrawn call, or the
 // mark "interrupted" for a call whose real result is in a snapshot. The cluster writes such results when it ends the run. Either
 // would make the history unusable for models.
-func (n *uniqueIDs) ignoresResult(f *eventFields) bool {
-	return f.typ == event.TypeToolCallResult && n.isWithdrawn(callIDs, string(f.key(fToolCallID))) || n.interruptsCompletedCall(f)
+func (n *uniqueIDs) ignoresResult(f *agui.Event) bool {
+	return f.Type == event.TypeToolCallResult && n.isWithdrawn(callIDs, string(f.Key(agui.FieldToolCallID))) || n.interruptsCompletedCall(f)
 }
 
 // restoreCall records that the call with this unique id is in the conversation. It reports whether it was withdrawn.
@@ -58,18 +52,18 @@ func (n *uniqueIDs) restoreCall(uniqueID string) bool {
 func (t *transcriptFold) withdrawText(key string) {
 	// beforeEdit clears the cached hash of the message. It returns the entry, or nil if there is none.
 	e := t.conv.byID[key].beforeEdit()
-	if e == nil || e.msg.isResultOrActivity() {
+	if e == nil || e.msg.IsResultOrActivity() {
 		return // a result or an activity is not text
 	}
 	m := e.msg
 	recordWithdrawnText(m, &t.ids)
-	if len(m.calls) == 0 {
+	if len(m.Calls) == 0 {
 		t.removeMessage(e)
 		return
 	}
-	t.bytes -= m.size()
-	m.kind, m.text, m.encrypted, m.meta = contentNone, nil, "", metadata{}
-	t.bytes += m.size()
+	t.bytes -= m.Size()
+	m.Kind, m.Text, m.Encrypted, m.Meta = chat.ContentNone, nil, "", chat.Metadata{}
+	t.bytes += m.Size()
 }
 
 // withdrawCall removes a call and its results. It also removes the call's message if nothing else is in it.
@@ -81,25 +75,25 @@ func (t *transcriptFold) withdrawCall(key string) {
 		return
 	}
 	m := ref.owner.beforeEdit().msg
-	t.bytes -= ref.call.size()
+	t.bytes -= ref.call.Size()
 	t.bytes -= t.conv.removeCall(ref)
 	// Remove the message if it has neither calls nor content. But it stays while its text is still being written: as an open span
 	// (after a START event), or as an open stream of CHUNK events.
-	text := spanKey{spanText, "", keyOf(m.id)}
-	if !m.hasCalls && m.kind == contentNone && t.spans.open[text] == nil && t.chunks.withSpan(text) == nil {
+	text := agui.SpanKey{Kind: agui.SpanText, ID: jsonbytes.KeyOf(m.ID)}
+	if !m.HasCalls && m.Kind == chat.ContentNone && t.spans.Open[text] == nil && t.chunks.WithSpan(text) == nil {
 		t.removeMessage(t.conv.entryOf(m))
 	}
 }
 
 func (t *transcriptFold) removeMessage(e *entry) {
-	t.ids.withdraw(messageIDs, keyOf(e.msg.id))
+	t.ids.withdraw(messageIDs, jsonbytes.KeyOf(e.msg.ID))
 	t.bytes -= t.conv.remove(e)
 }
 
 // wasWithdrawn reports whether a message of a run's input was withdrawn, or is the result of a withdrawn call. A client that
 // followed the plain events still has such messages, and sends them back.
-func (t *transcriptFold) wasWithdrawn(m *message) bool {
-	return t.ids.isWithdrawn(messageIDs, keyOf(m.id)) || m.role == roleTool && t.ids.isWithdrawn(callIDs, keyOf(m.toolCallID))
+func (t *transcriptFold) wasWithdrawn(m *chat.Message) bool {
+	return t.ids.isWithdrawn(messageIDs, jsonbytes.KeyOf(m.ID)) || m.Role == chat.RoleTool && t.ids.isWithdrawn(callIDs, jsonbytes.KeyOf(m.ToolCallID))
 }
 
 // withdraw removes a call from the history.
@@ -127,10 +121,10 @@ func deleteLast[T comparable](list []T, v T) []T {
 // interruptsCompletedCall reports whether an event marks a tool call as interrupted, although the newest snapshot already has
 // the call's real result (turn.completed). The cluster writes such an event when it ends a run, because its rules read no
 // snapshots. The ids in f must be unique already.
-func (n *uniqueIDs) interruptsCompletedCall(f *eventFields) bool {
-	if f.typ != event.TypeToolCallResult || len(n.turn.completed) == 0 {
+func (n *uniqueIDs) interruptsCompletedCall(f *agui.Event) bool {
+	if f.Type != event.TypeToolCallResult || len(n.turn.completed) == 0 {
 		return false
 	}
-	hasRealResult := n.turn.completed[hashID(callIDs, string(f.key(fToolCallID)))]
-	return hasRealResult && string(scan.Field(f.get(fMetadata), "interrupted")) == "true"
+	hasRealResult := n.turn.completed[hashID(callIDs, string(f.Key(agui.FieldToolCallID)))]
+	return hasRealResult && string(scan.Field(f.Get(agui.FieldMetadata), "interrupted")) == "true"
 }

@@ -4,6 +4,9 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+
+	"github.com/runlog/runlog/projection/internal/agui"
+	"github.com/runlog/runlog/projection/internal/chat"
 )
 
 // A checkpoint stores the state of a fold, so that a reader need not process all events again. This file encodes and decodes the
@@ -24,9 +27,9 @@ func (e *encoder) uniqueIDs(n *uniqueIDs) {
 	e.Flag(n.ended)
 	e.Flag(n.differsFromLevel17)
 	e.Flag(n.hadDuplicateCall)
-	for _, t := range []*spanCounter{&n.thinking.spans, &n.thinking.messages} {
-		e.Uvarint(t.begun)
-		e.Flag(t.open)
+	for _, t := range []*agui.SpanCounter{&n.thinking.Spans, &n.thinking.Messages} {
+		e.Uvarint(t.Begun)
+		e.Flag(t.Open)
 	}
 	for _, count := range n.unnamed.all() {
 		e.Uvarint(*count)
@@ -105,8 +108,8 @@ func (e *encoder) uniqueIDs(n *uniqueIDs) {
 func (d *decoder) uniqueIDs(n *uniqueIDs) {
 	n.reset()
 	n.run, n.ended, n.differsFromLevel17, n.hadDuplicateCall = d.Uvarint(), d.Flag(), d.Flag(), d.Flag()
-	for _, t := range []*spanCounter{&n.thinking.spans, &n.thinking.messages} {
-		t.begun, t.open = d.Uvarint(), d.Flag()
+	for _, t := range []*agui.SpanCounter{&n.thinking.Spans, &n.thinking.Messages} {
+		t.Begun, t.Open = d.Uvarint(), d.Flag()
 	}
 	for _, count := range n.unnamed.all() {
 		*count = d.Uvarint()
@@ -123,7 +126,7 @@ func (d *decoder) uniqueIDs(n *uniqueIDs) {
 	}
 	for range d.count() {
 		id := d.Text()
-		put(&n.messages, id, &messageUse{uniqueID: d.Text(), role: role(d.Byte()), count: int(d.Uvarint()), ofCall: d.Flag()})
+		put(&n.messages, id, &messageUse{uniqueID: d.Text(), role: chat.Role(d.Byte()), count: int(d.Uvarint()), ofCall: d.Flag()})
 	}
 	for range d.count() {
 		id := d.Text()

@@ -6,6 +6,8 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/scan"
+	"github.com/runlog/runlog/projection/internal/agui"
+	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
 // Models use the ids of messages and tool calls again, so a transcript renames repeated ids: see [uniqueIDs]. A client that joins
@@ -21,26 +23,29 @@ func NamesOf(transcript Fold) *Names { return &Names{transcript.(*transcriptFold
 
 // Event returns raw itself, or a copy with other ids. Events must come in the order of the log.
 func (n *Names) Event(raw []byte) []byte {
-	var f eventFields
-	if !f.parse(raw) {
+	var f agui.Event
+	if !f.Parse(raw) {
 		return raw
 	}
-	// raw can be a record around the event. f.raw is a slice of raw, so the difference of their capacities is where it starts.
-	start, length := cap(raw)-cap(f.raw), len(f.raw)
-	isRebuilt := n.ids.addMissingIDs(&f) // f.raw is then no longer a slice of raw
+	// raw can be a record around the event. f.Raw is a slice of raw, so the difference of their capacities is where it starts.
+	start, length := cap(raw)-cap(f.Raw), len(f.Raw)
+	isRebuilt := n.ids.addMissingIDs(&f) // f.Raw is then no longer a slice of raw
 	edits := n.ids.edits(&f)
 	if isRebuilt {
-		return slices.Concat(raw[:start], splice(f.raw, edits), raw[start+length:])
+		return slices.Concat(raw[:start], jsonbytes.Splice(f.Raw, edits), raw[start+length:])
 	}
 	if len(edits) == 0 {
 		return raw
 	}
 	for i := range edits {
-		edits[i].from += start
-		edits[i].to += start
+		edits[i].From += start
+		edits[i].To += start
 	}
-	return splice(raw, edits)
+	return jsonbytes.Splice(raw, edits)
 }
+
+// IgnoresResult reports whether an event from [Names.Event] is a result that the transcript ignores, such as that of a withdrawn call.
+func (n *Names) IgnoresResult(f *agui.Event) bool { return n.ids.ignoresResult(f) }
 
 // NameInterrupts replaces the call ids in interrupts by the ids that the transcript uses.
 func NameInterrupts(transcript Fold, interrupts []event.Interrupt) {
@@ -52,6 +57,6 @@ func NameInterrupts(transcript Fold, interrupts []event.Interrupt) {
 			continue
 		}
 		at := cap(interrupts[i].Interrupt) - cap(callID) // callID is a slice of the interrupt, so its capacity shows where it starts
-		interrupts[i].Interrupt = json.RawMessage(splice(interrupts[i].Interrupt, []edit{{at, at + len(callID), quote(uniqueID)}}))
+		interrupts[i].Interrupt = json.RawMessage(jsonbytes.Splice(interrupts[i].Interrupt, []jsonbytes.Edit{{From: at, To: at + len(callID), Text: jsonbytes.Quote(uniqueID)}}))
 	}
 }

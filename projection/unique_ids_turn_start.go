@@ -7,6 +7,8 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/runlog/runlog/event/scan"
+	"github.com/runlog/runlog/projection/internal/chat"
+	"github.com/runlog/runlog/projection/internal/jsonbytes"
 )
 
 // A turn is a user message with all that follows it. A MESSAGES_SNAPSHOT ("snapshot") has the whole conversation, and does not say where
@@ -36,14 +38,14 @@ func (t *turnIDs) callCount(id string) int { return t.streamed[id] + t.listed[id
 
 // beginAt records the user's message that begins the turn.
 func (t *turnIDs) beginAt(m listedMessage) {
-	t.userMessage, t.userContent = cmp.Or(m.uniqueID, absentID), m.contentHash()
+	t.userMessage, t.userContent = cmp.Or(m.uniqueID, jsonbytes.AbsentID), m.contentHash()
 }
 
 // contentHash returns a hash of the message's content. A JSON string is decoded first, so that its escapes make no difference.
 func (m listedMessage) contentHash() uint64 {
 	content := scan.Field(m.raw, "content")
 	if scan.IsString(content) {
-		content = keyBytes(content)
+		content = jsonbytes.KeyBytes(content)
 	}
 	return xxhash.Sum64(content)
 }
@@ -51,7 +53,7 @@ func (m listedMessage) contentHash() uint64 {
 // recordInput takes the user's message of the turn from the first input that has one.
 func (t *turnIDs) recordInput(list []listedMessage) {
 	for _, m := range slices.Backward(list) {
-		if m.role == roleUser && t.userMessage == "" {
+		if m.role == chat.RoleUser && t.userMessage == "" {
 			t.beginAt(m)
 		}
 	}
@@ -92,12 +94,12 @@ func (t *turnIDs) findUserMessage(list []listedMessage) (index int, found bool) 
 		return 0, false
 	}
 	for at, m := range list {
-		if m.role == roleUser && m.uniqueID == t.userMessage {
+		if m.role == chat.RoleUser && m.uniqueID == t.userMessage {
 			return at, true
 		}
 	}
 	for at, m := range slices.Backward(list) {
-		if m.role == roleUser && m.contentHash() == t.userContent {
+		if m.role == chat.RoleUser && m.contentHash() == t.userContent {
 			return at, true
 		}
 	}
@@ -107,7 +109,7 @@ func (t *turnIDs) findUserMessage(list []listedMessage) (index int, found bool) 
 // lastUserMessageBeforeRun finds the last user message up to the first message that the run has streamed. Without one, index is 0.
 func lastUserMessageBeforeRun(list []listedMessage) (index int, found bool) {
 	for at, m := range list {
-		if m.role == roleUser {
+		if m.role == chat.RoleUser {
 			index, found = at, true
 		}
 		if m.streamed {
@@ -127,7 +129,7 @@ func countTurnCalls(list []listedMessage, beginning int) map[string]int {
 			inTurn = 1
 		}
 		for _, c := range m.calls {
-			counts[string(keyBytes(c))] += inTurn
+			counts[string(jsonbytes.KeyBytes(c))] += inTurn
 		}
 	}
 	return counts
