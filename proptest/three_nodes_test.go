@@ -8,7 +8,6 @@ import (
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/fsm"
 	"github.com/runlog/runlog/internal/test/testcluster"
-	"github.com/runlog/runlog/server"
 )
 
 // threeNodes is a cluster as its hosts and readers reach it: over HTTP.
@@ -32,7 +31,7 @@ func onThreeNodes(t *testing.T, check func(threeNodes) error) (err error) {
 
 // checkpointsOnLastNode lets one node store checkpoints even for short runs. After a takeover, that node continues the
 // projections of an earlier read. The other two compute them from the first event.
-func checkpointsOnLastNode(node int, cfg *server.Config) {
+func checkpointsOnLastNode(node int, cfg *testcluster.Config) {
 	if node == 2 {
 		cfg.AdjustState = func(state *fsm.Config) { state.CheckpointBytes = 1 }
 	}

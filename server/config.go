@@ -2,23 +2,16 @@ package server
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"log/slog"
-	"math"
-	"net"
 	"net/netip"
 	"path/filepath"
 	"time"
 
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/event"
-	"github.com/runlog/runlog/fsm"
-	"github.com/runlog/runlog/fsm/stored"
 	"github.com/runlog/runlog/gateway"
-	"github.com/runlog/runlog/gateway/access"
 	"github.com/runlog/runlog/internal/address"
-	"github.com/runlog/runlog/internal/diskspace"
 	"github.com/runlog/runlog/internal/prices"
 	"github.com/runlog/runlog/raftlog"
 	"github.com/runlog/runlog/raftlog/datadir"
@@ -28,7 +21,7 @@ import (
 // Member is a node with its addresses, as the other nodes reach it.
 type Member = raftlog.Member
 
-// Config describes a node. ID, Dir, HTTPAddr and RaftAddr are required. All addresses have the form host:port.
+// Config has the settings of a node. ID, Dir, HTTPAddr and RaftAddr are required. All addresses have the form host:port.
 type Config struct {
 	ID  string // must stay the same as long as the data exists
 	Dir string // for the node's data
@@ -65,8 +58,6 @@ type Config struct {
 	ScrubInterval, MinLease                          time.Duration
 	Level                                            event.Level
 	HoldLevel                                        bool
-	WallClock                                        func() time.Time
-	Network                                          raftlog.Network
 	// These fields have the meanings and defaults of [gateway.Config].
 	LongPoll, StreamWindow time.Duration
 
@@ -82,46 +73,14 @@ type Config struct {
 	DiskLowBytes, DiskFullBytes uint64
 	// NoRepair makes damaged data an error, [ErrNoRepair]. By default it is replaced with data of the other nodes.
 	NoRepair bool
-	// VerifyState checks the state in Dir during a repair, and returns its last index. Some damage ends the process that
-	// reads it, so a program should do this in a child process. The default does it in this process.
-	VerifyState func(context.Context) (index uint64, err error)
 
 	Version string       // names this build for people
 	Logger  *slog.Logger // nil: there are no logs. The node waits for its handler, so that must not block
 	Traces  string       // URL of an OpenTelemetry collector, for OTLP over HTTP. Empty: there are no traces
 	// TraceRuns also sends the spans of each run that ends to Traces. TraceTexts adds messages, arguments and results to them.
 	TraceRuns, TraceTexts bool
-	// DroppedLogLines returns how many lines Logger has dropped, for the metrics. It is optional.
-	DroppedLogLines func() uint64
 	// RaftMetrics adds the metrics of the Raft library. They are global, so set it for only one node of a process.
 	RaftMetrics bool
-	// Advise gets the error of a failed attempt to join a cluster. It returns advice for the operator, or "". It is optional.
-	Advise func(error) string
-	// OnAbandon is called after a serious error, before the node closes its connections. The process should then end
-	// soon, because the node's files stay open, and Run can hang if the disk hangs. It is optional.
-	OnAbandon func()
-
-	// Skips gives a single node the routes with which tests move its time; see package gateway/skip.
-	Skips bool
-	// Listener replaces the TCP listener on HTTPAddr in tests.
-	Listener net.Listener
-	// AdjustState, AdjustLog and AdjustAPI let tests and commands change the configuration of a part before it opens.
-	AdjustState func(*fsm.Config)
-	AdjustLog   func(*raftlog.Config)
-	AdjustAPI   func(*gateway.Config)
-
-	access *access.Checker  // nil: everybody may do everything
-	disk   *diskspace.Watch // nil: there is always enough space
-	log    *slog.Logger     // Logger with the node's id
-}
-
-// complete checks the configuration and sets the defaults.
-func (c *Config) complete() error {
-	if err := c.check(); err != nil {
-		return err
-	}
-	c.setDefaults()
-	return nil
 }
 
 // check rejects missing values, and values that do not fit together.
@@ -135,8 +94,6 @@ func (c *Config) check() error {
 		return errors.New("server: Join and Bootstrap cannot be used together")
 	case c.TraceRuns && c.Traces == "", c.TraceTexts && !c.TraceRuns:
 		return errors.New("server: TraceRuns needs Traces, and TraceTexts needs TraceRuns")
-	case c.Skips && len(c.Bootstrap) != 1:
-		return errors.New("server: Skips needs a cluster of one node")
 	case loopbackOnly && !(address.Loopback(c.HTTPAddr) && address.Loopback(c.RaftAddr)):
 		return errors.New("server: other machines can reach the node: set Security.Folder, or allow it with Security.Insecure")
 	case c.DebugAddr != "" && !address.Loopback(c.DebugAddr):
@@ -145,38 +102,14 @@ func (c *Config) check() error {
 	return nil
 }
 
-// setDefaults fills in the missing values, and builds the logger and the access checker.
+// setDefaults fills in the missing values.
 func (c *Config) setDefaults() {
 	c.AdvertiseHTTP, c.AdvertiseRaft = cmp.Or(c.AdvertiseHTTP, c.HTTPAddr), cmp.Or(c.AdvertiseRaft, c.RaftAddr)
 	if c.DiskLowBytes == 0 && c.DiskFullBytes == 0 {
 		c.DiskLowBytes, c.DiskFullBytes = 1<<30, 512<<20
 	}
 	c.IndexEvery = cmp.Or(c.IndexEvery, 5*time.Second)
-	if c.VerifyState == nil {
-		c.VerifyState = func(ctx context.Context) (uint64, error) {
-			state, err := stored.VerifyState(ctx, c.stateDir())
-			return state.Index, err
-		}
-	}
-	if c.WallClock == nil {
-		c.WallClock = time.Now
-	}
-	if c.Advise == nil {
-		c.Advise = func(error) string { return "" }
-	}
-	c.Logger = slog.New(newThrottledLog(cmp.Or(c.Logger, slog.New(slog.DiscardHandler)).Handler()))
-	c.log = c.Logger.With("node", c.ID)
-	if s := c.Security; s.Folder != nil {
-		c.access = access.New(access.Config{Roots: s.Folder, NodeOf: s.nodeOf, Transition: s.Transition, NeedsTLS: !s.PlainHTTP, Logger: c.log})
-	}
-}
-
-// spareDisk returns how many bytes new files may have.
-func (c *Config) spareDisk() uint64 {
-	if c.disk == nil {
-		return math.MaxUint64
-	}
-	return c.disk.Read().Spare()
+	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
 }
 
 func (c *Config) stateDir() string { return filepath.Join(c.Dir, "state") }

@@ -41,24 +41,24 @@ func reportDisk(ctx context.Context, disk *diskspace.Watch, log *slog.Logger) {
 
 // suspend waits until the disk is not full, and has the bytes that a snapshot needs, which can be 0. In the meantime the node
 // responds to HTTP requests with the reason.
-func (c *Config) suspend(ctx context.Context, forSnapshot uint64) error {
-	disk, log := c.disk, c.log
+func (r *runner) suspend(ctx context.Context, forSnapshot uint64) error {
+	disk, log := r.disk, r.log
 	why := func() string {
-		r := disk.Read()
-		if r.Free < forSnapshot {
-			return (&raftlog.NoSpaceError{Free: r.Free, Needed: forSnapshot}).Error()
+		space := disk.Read()
+		if space.Free < forSnapshot {
+			return (&raftlog.NoSpaceError{Free: space.Free, Needed: forSnapshot}).Error()
 		}
-		return fmt.Sprintf("its disk has %d MiB free and counts as full below %d MiB", r.Free>>20, r.Full>>20)
+		return fmt.Sprintf("its disk has %d MiB free and counts as full below %d MiB", space.Free>>20, space.Full>>20)
 	}
-	log.Error("suspended until there is space on the disk: delete other files, or make the disk larger", "data", c.Dir, "why", why())
+	log.Error("suspended until there is space on the disk: delete other files, or make the disk larger", "data", r.cfg.Dir, "why", why())
 	// The node's files are closed, but no other process may take its data directory meanwhile.
-	lock, err := dirlock.Take(c.Dir, "a node")
+	lock, err := dirlock.Take(r.cfg.Dir, "a node")
 	if err != nil {
 		return err
 	}
 	// The access keys cannot be read while the state is closed. The checker continues with the last ones that it has seen.
-	c.access.Closed()
-	ports, err := c.ports(gateway.Suspended(why, c.registry(true), c.access))
+	r.access.Closed()
+	ports, err := r.openPorts(gateway.Suspended(why, r.registry(true), r.access))
 	if err != nil {
 		return errors.Join(err, lock.Release())
 	}
@@ -79,18 +79,18 @@ func (c *Config) suspend(ctx context.Context, forSnapshot uint64) error {
 }
 
 // registry returns a registry with the metrics of the process, its disk and its certificates.
-func (c *Config) registry(suspended bool) *prometheus.Registry {
+func (r *runner) registry(suspended bool) *prometheus.Registry {
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
-	if folder := c.Security.Folder; folder != nil {
+	if folder := r.cfg.Security.Folder; folder != nil {
 		registry.MustRegister(expiries{folder})
 	}
-	if dropped := c.DroppedLogLines; dropped != nil {
+	if dropped := r.hooks.DroppedLogLines; dropped != nil {
 		registry.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{
 			Name: "runlog_stderr_dropped_lines_total", Help: "Lines that the node has not logged, because its standard error was blocked.",
 		}, func() float64 { return float64(dropped()) }))
 	}
-	disk := c.disk
+	disk := r.disk
 	if disk == nil {
 		return registry
 	}

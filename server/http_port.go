@@ -19,32 +19,34 @@ type port struct {
 	listener net.Listener
 }
 
-// ports opens the ports on which a node serves h: HTTPAddr, and MetricsAddr if it is set.
-func (c *Config) ports(h http.Handler) (_ []port, err error) {
-	l := c.Listener
+// openPorts opens the ports on which a node serves h: HTTPAddr, and MetricsAddr if it is set.
+func (r *runner) openPorts(h http.Handler) (_ []port, err error) {
+	l := r.hooks.Listener
 	if l == nil {
-		if l, err = net.Listen("tcp", c.HTTPAddr); err != nil {
+		if l, err = net.Listen("tcp", r.cfg.HTTPAddr); err != nil {
 			return nil, err
 		}
 	}
-	l = c.Security.withTLS(l)
+	l = r.cfg.Security.withTLS(l)
 	serve := gateway.NewServer
-	if c.access != nil {
+	if r.access != nil {
 		serve = gateway.NewSecureServer
 	}
-	api := serve(h, c.log, c.Origins...)
+	api := serve(h, r.log, r.cfg.Origins...)
 	// A node without access control checks Host and Sec-Fetch-Site only on a loopback address. With CheckOrigins, a mark in each
 	// request's context turns these checks on for any address.
-	if c.CheckOrigins {
-		api.BaseContext = func(net.Listener) context.Context { return forwardedport.Mark(context.Background(), c.AdvertiseHTTP) }
+	if r.cfg.CheckOrigins {
+		api.BaseContext = func(net.Listener) context.Context {
+			return forwardedport.Mark(context.Background(), r.cfg.AdvertiseHTTP)
+		}
 	}
 	ports := []port{{api, gateway.Listener(l)}}
-	if c.MetricsAddr != "" {
-		metricsListener, err := net.Listen("tcp", c.MetricsAddr)
+	if r.cfg.MetricsAddr != "" {
+		metricsListener, err := net.Listen("tcp", r.cfg.MetricsAddr)
 		if err != nil {
 			return nil, errors.Join(err, l.Close())
 		}
-		ports = append(ports, port{gateway.NewServer(monitoring(h), c.log, c.Origins...), metricsListener})
+		ports = append(ports, port{gateway.NewServer(monitoring(h), r.log, r.cfg.Origins...), metricsListener})
 	}
 	return ports, nil
 }

@@ -16,8 +16,8 @@ func (onAllAddresses) Addr() net.Addr { return &net.TCPAddr{IP: net.IPv4zero, Po
 func TestCheckOrigins(t *testing.T) {
 	t.Parallel()
 	for check, want := range map[bool]int{false: http.StatusNotFound, true: http.StatusForbidden} {
-		c := Config{HTTPAddr: "127.0.0.1:0", CheckOrigins: check}
-		ports, err := c.ports(http.NotFoundHandler())
+		node := runner{cfg: &Config{HTTPAddr: "127.0.0.1:0", CheckOrigins: check}}
+		ports, err := node.openPorts(http.NotFoundHandler())
 		if err != nil {
 			t.Fatal(err)
 		}

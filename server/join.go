@@ -42,7 +42,7 @@ func (n *Node) join(ctx context.Context) {
 	for ctx.Err() == nil {
 		final, err := n.joinOnce(ctx, allServers, config)
 		if err == nil {
-			c.log.Info("joined")
+			n.log.Info("joined")
 			return
 		}
 		if final {
@@ -50,10 +50,10 @@ func (n *Node) join(ctx context.Context) {
 			return
 		}
 		attrs := []any{"error", err}
-		if next := c.Advise(err); next != "" {
+		if next := n.hooks.Advise(err); next != "" {
 			attrs = append(attrs, "next", next)
 		}
-		warnings.Do(func() { c.log.Warn("cannot join yet", attrs...) })
+		warnings.Do(func() { n.log.Warn("cannot join yet", attrs...) })
 		sleep.For(ctx, joinEvery)
 	}
 }

@@ -27,7 +27,8 @@ import (
 
 // Node is an open node: the state machine, the replicated log and the HTTP servers.
 type Node struct {
-	cfg      *Config
+	*runner
+
 	raft     *raftlog.Node // owns state
 	state    *fsm.Machine
 	archive  *archive.Archive
@@ -51,41 +52,42 @@ const fullDrain = time.Second
 
 // Open opens a node that serves requests until [Node.Close]. It is for tests that need the parts of a node. Unlike
 // [Run], it does not watch the disk and the certificates, join a cluster or deliver webhooks.
-func Open(ctx context.Context, cfg Config) (*Node, error) {
-	if err := cfg.complete(); err != nil {
+func Open(ctx context.Context, cfg Config, hooks Hooks) (*Node, error) {
+	r, err := newRunner(cfg, hooks)
+	if err != nil {
 		return nil, err
 	}
 	// openRepaired calls open, and calls it again if that has found damage which other nodes can repair.
-	return openRepaired(ctx, &cfg)
+	return r.openRepaired(ctx)
 }
 
 // open opens all parts of the node. If one fails, it closes the others.
-func open(ctx context.Context, c *Config) (_ *Node, err error) {
-	n := &Node{cfg: c, fatal: make(chan error, 1)}
+func (r *runner) open(ctx context.Context) (_ *Node, err error) {
+	n := &Node{runner: r, fatal: make(chan error, 1)}
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, n.Close())
 		}
 	}()
-	if err := c.Security.CheckDir(c.Dir); err != nil {
+	if err := r.cfg.Security.CheckDir(r.cfg.Dir); err != nil {
 		return nil, err
 	}
-	if n.lock, err = dirlock.Take(c.Dir, "a node"); err != nil {
+	if n.lock, err = dirlock.Take(r.cfg.Dir, "a node"); err != nil {
 		return nil, err
 	}
-	if err := damage.CheckContradiction(c.Dir); err != nil {
+	if err := damage.CheckContradiction(r.cfg.Dir); err != nil {
 		return nil, err
 	}
 	// If an earlier start has recorded damage, replace the damaged data before anything reads it.
-	if err := c.repair(ctx); err != nil {
+	if err := r.repair(ctx); err != nil {
 		return nil, err
 	}
-	if c.Traces != "" && !tracing.Disabled() {
-		if n.tracer, err = tracing.Start(ctx, c.Traces, c.ID, c.Version, c.log); err != nil {
+	if r.cfg.Traces != "" && !tracing.Disabled() {
+		if n.tracer, err = tracing.Start(ctx, r.cfg.Traces, r.cfg.ID, r.cfg.Version, r.log); err != nil {
 			return nil, err
 		}
 	}
-	registry := c.registry(false) // for metrics. false: the node is not suspended
+	registry := r.registry(false) // for metrics. false: the node is not suspended
 	if err := n.openLog(registry); err != nil {
 		return nil, err
 	}
@@ -94,7 +96,7 @@ func open(ctx context.Context, c *Config) (_ *Node, err error) {
 		return nil, err
 	}
 	// Record in the directory whether the node requires credentials, so that a later start without them is rejected (CheckDir).
-	if err := c.Security.markDir(c.Dir); err != nil {
+	if err := r.cfg.Security.markDir(r.cfg.Dir); err != nil {
 		return nil, err
 	}
 	if err := n.listen(handler); err != nil {
@@ -111,13 +113,13 @@ func (n *Node) openLog(registry *prometheus.Registry) (err error) {
 			return err
 		}
 	}
-	n.archive = archive.New(c.Archive, c.log)
+	n.archive = archive.New(c.Archive, n.log)
 	state := fsm.Config{
 		Dir: c.stateDir(), Packs: n.archive.Packs(), Indexes: n.archive.Indexes(), IndexEvery: c.IndexEvery, IndexBytes: c.IndexBytes,
-		SpareDisk: c.spareDisk, Prices: c.Prices, Logger: c.log, Registerer: registry, Fatal: n.failState,
+		SpareDisk: n.spareDisk, Prices: c.Prices, Logger: n.log, Registerer: registry, Fatal: n.failState,
 	}
-	if c.AdjustState != nil {
-		c.AdjustState(&state)
+	if n.hooks.AdjustState != nil {
+		n.hooks.AdjustState(&state)
 	}
 	n.state, err = openState(c.Dir, state)
 	if err != nil {
@@ -129,7 +131,7 @@ func (n *Node) openLog(registry *prometheus.Registry) (err error) {
 		RaftAddr:         c.RaftAddr,
 		RaftAdvertised:   c.AdvertiseRaft,
 		HTTPAddr:         c.AdvertiseHTTP,
-		Network:          c.Network,
+		Network:          n.hooks.Network,
 		Version:          c.Version,
 		Security:         c.Security.Between(),
 		Bootstrap:        c.Bootstrap,
@@ -141,23 +143,23 @@ func (n *Node) openLog(registry *prometheus.Registry) (err error) {
 		ElectionTimeout:  c.ElectionTimeout,
 		CommitTimeout:    c.CommitTimeout,
 		MinLease:         c.MinLease,
-		WallClock:        c.WallClock,
-		Skips:            c.Skips,
+		WallClock:        n.hooks.WallClock,
+		Skips:            n.hooks.Skips,
 		ScrubInterval:    c.ScrubInterval,
-		Logger:           c.Logger,
+		Logger:           n.throttled,
 		Registerer:       registry,
 		Fatal:            n.fail,
 		Answer:           n.archive.Answer, // handles the requests that the archives of other nodes send
 		OnStopped:        n.archive.FinishBackup,
 	}
-	if c.disk != nil {
-		cfg.Disk = c.disk.Read
+	if n.disk != nil {
+		cfg.Disk = n.disk.Read
 	}
 	if n.tracer != nil {
 		cfg.OnTraced = n.tracer.Learn
 	}
-	if c.AdjustLog != nil {
-		c.AdjustLog(&cfg)
+	if n.hooks.AdjustLog != nil {
+		n.hooks.AdjustLog(&cfg)
 	}
 	if n.raft, err = raftlog.Open(cfg); err != nil {
 		return errors.Join(err, n.state.Close())
@@ -174,9 +176,9 @@ func (n *Node) openAPI(registry *prometheus.Registry) (_ http.Handler, err error
 	api.AllowedNames = c.AllowedNames
 	api.WebhookTargets = gateway.WebhookTargets{Allow: c.WebhookAllow}
 	api.LongPoll, api.StreamWindow, api.MinLease = c.LongPoll, c.StreamWindow, c.MinLease
-	api.Logger, api.Registry, api.Access = c.log, registry, c.access
+	api.Logger, api.Registry, api.Access = n.log, registry, n.access
 	// Skips turns on the test clock, with which tests move the node's time.
-	if c.Skips {
+	if n.hooks.Skips {
 		api.Skips = testClock{raftlog.NewSkipper(n.raft), n.state}
 	}
 	if err := n.exportRuns(registry); err != nil {
@@ -185,9 +187,9 @@ func (n *Node) openAPI(registry *prometheus.Registry) (_ http.Handler, err error
 	if n.tracer != nil {
 		n.tracer.Wrap(&api)
 	}
-	if c.AdjustAPI != nil {
-		c.AdjustAPI(&api)
-		c.access = api.Access // the hook can have replaced the checker of credentials, which the ports use, too
+	if n.hooks.AdjustAPI != nil {
+		n.hooks.AdjustAPI(&api)
+		n.access = api.Access // the hook can have replaced the checker of credentials, which the ports use, too
 	}
 	if n.gateway, err = gateway.New(api); err != nil {
 		return nil, err
@@ -196,7 +198,7 @@ func (n *Node) openAPI(registry *prometheus.Registry) (_ http.Handler, err error
 	// another node.
 	stale := func() bool { return n.raft.Status().Stale }
 	n.serving.Go(func() { n.gateway.DismissReadersWhile(stale) })
-	n.webhooks = streams.NewWebhooks(api.Subscriptions, n.raft, api.WebhookTargets, c.log)
+	n.webhooks = streams.NewWebhooks(api.Subscriptions, n.raft, api.WebhookTargets, n.log)
 	if n.tracer == nil {
 		return n.gateway, nil
 	}
@@ -222,7 +224,7 @@ func (n *Node) exportRuns(registry *prometheus.Registry) error {
 // listen opens the ports and serves them.
 func (n *Node) listen(h http.Handler) (err error) {
 	c := n.cfg
-	if n.ports, err = c.ports(h); err != nil {
+	if n.ports, err = n.openPorts(h); err != nil {
 		return err
 	}
 	if c.DebugAddr != "" {
@@ -230,15 +232,15 @@ func (n *Node) listen(h http.Handler) (err error) {
 		if err != nil {
 			return err
 		}
-		n.ports = append(n.ports, port{debugServer(c.log, c.Origins), l})
+		n.ports = append(n.ports, port{debugServer(n.log, c.Origins), l})
 	}
 	n.broken = make(chan error, len(n.ports))
 	for _, p := range n.ports {
 		// Guard limits the number of connections, so that clients cannot use up the file descriptors.
-		guarded := openfiles.Guard(p.listener, p.Server, openfiles.Own(), c.log)
+		guarded := openfiles.Guard(p.listener, p.Server, openfiles.Own(), n.log)
 		n.serving.Go(func() { n.broken <- p.Serve(guarded) })
 	}
-	c.log.Info("serving", "http", n.ports[0].listener.Addr().String())
+	n.log.Info("serving", "http", n.ports[0].listener.Addr().String())
 	return nil
 }
 
@@ -286,7 +288,7 @@ func (n *Node) close(drain time.Duration) error {
 	defer cancel()
 	for _, p := range n.ports {
 		if err := p.Shutdown(ctx); err != nil {
-			n.cfg.log.Warn("closing although requests are still in progress", "error", err)
+			n.log.Warn("closing although requests are still in progress", "error", err)
 			errs = append(errs, p.Close())
 		}
 		if err := p.listener.Close(); err != nil && !errors.Is(err, net.ErrClosed) {
@@ -296,7 +298,7 @@ func (n *Node) close(drain time.Duration) error {
 	n.serving.Wait()
 	if n.tracer != nil {
 		if err := n.tracer.Close(); err != nil {
-			n.cfg.log.Warn("the last traces are lost", "error", err)
+			n.log.Warn("the last traces are lost", "error", err)
 		}
 	}
 	if n.archive != nil {

@@ -30,52 +30,52 @@ const maxOpens = 3
 
 // openRepaired opens the node. It first repairs damage that an earlier process has found. If opening finds more
 // damage, it repairs that too and tries again. The data comes from the other nodes.
-func openRepaired(ctx context.Context, c *Config) (n *Node, err error) {
+func (r *runner) openRepaired(ctx context.Context) (n *Node, err error) {
 	for range maxOpens {
-		n, err = open(ctx, c)
+		n, err = r.open(ctx)
 		if err == nil || ctx.Err() != nil {
 			return n, err
 		}
 		// If the error is damage that can be repaired, Condemn records it in the directory, and the next open repairs it.
-		part, markErr := damage.Condemn(c.Dir, err)
+		part, markErr := damage.Condemn(r.cfg.Dir, err)
 		if part == damage.None || markErr != nil {
 			return nil, errors.Join(err, markErr)
 		}
-		c.log.Error("damage found at start", "part", part, "error", err)
+		r.log.Error("damage found at start", "part", part, "error", err)
 	}
 	return nil, err
 }
 
 // repair replaces damaged data, if the directory has a record of damage. Meanwhile the node's ports serve only the reason and the
 // metrics. The caller must have the lock of the directory.
-func (c *Config) repair(ctx context.Context) error {
-	damaged, err := damage.Noted(c.Dir)
+func (r *runner) repair(ctx context.Context) error {
+	damaged, err := damage.Noted(r.cfg.Dir)
 	if err != nil || damaged == nil {
 		return err
 	}
-	if c.NoRepair {
+	if r.cfg.NoRepair {
 		return fmt.Errorf("the %s of this node is damaged (%s), and %w", damaged.Part, damaged.Reason, ErrNoRepair)
 	}
-	space := &repairSpace{disk: c.disk, log: c.log}
+	space := &repairSpace{disk: r.disk, log: r.log}
 	why := func() string {
 		return fmt.Sprintf("the %s is damaged and is being replaced: %s%s", damaged.Part, damaged.Reason, space.shortage())
 	}
-	registry := c.registry(false) // false: the node is not suspended for lack of disk space
+	registry := r.registry(false) // false: the node is not suspended for lack of disk space
 	registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "runlog_repairing", Help: "1 while the node replaces damaged data and takes no part in the cluster.",
 	}, func() float64 { return 1 }))
-	ports, err := c.ports(gateway.Repairing(why, registry, c.access))
+	ports, err := r.openPorts(gateway.Repairing(why, registry, r.access))
 	if err != nil {
 		return err
 	}
 	return serveWhile(ctx, ports, func(ctx context.Context) error {
 		// The lenders are the other nodes, from which the repair fetches a snapshot.
-		sources := raftlog.NewLenders(c.Dir, c.Level, c.Security.Between())
+		sources := raftlog.NewLenders(r.cfg.Dir, r.cfg.Level, r.cfg.Security.Between())
 		defer sources.Close()
 		return repair.Run(ctx, repair.Config{
-			Dir: c.Dir, NodeID: c.ID, LogStore: c.LogStore, Bootstrap: RaftMembers(c.Bootstrap), Lenders: sources, Logger: c.Logger,
-			DropState:   func() error { return os.RemoveAll(c.stateDir()) },
-			VerifyState: c.VerifyState,
+			Dir: r.cfg.Dir, NodeID: r.cfg.ID, LogStore: r.cfg.LogStore, Bootstrap: RaftMembers(r.cfg.Bootstrap), Lenders: sources, Logger: r.throttled,
+			DropState:   func() error { return os.RemoveAll(r.cfg.stateDir()) },
+			VerifyState: r.hooks.VerifyState,
 			AwaitSpace:  space.await,
 		})
 	})
@@ -112,7 +112,7 @@ func (s *repairSpace) shortage() string {
 // in the directory, which the state machine cannot do itself.
 func (n *Node) failState(err error) {
 	if part, markErr := damage.Condemn(n.cfg.Dir, err); part != damage.None {
-		n.cfg.log.Error("damage found: the next start repairs it from the other nodes", "part", part, "error", errors.Join(err, markErr))
+		n.log.Error("damage found: the next start repairs it from the other nodes", "part", part, "error", errors.Join(err, markErr))
 	}
 	n.fail(err)
 }

@@ -21,39 +21,42 @@ func (e *StartError) Error() string { return e.Err.Error() }
 func (e *StartError) Unwrap() error { return e.Err }
 
 // Run runs a node until ctx is done or the node cannot continue. It returns nil after an orderly stop. After a serious
-// error, the node's files stay open and the process must end: see [Config.OnAbandon].
+// error, the node's files stay open and the process must end.
 //
 // While the disk is full, the node is closed and writes nothing. Its database maps files into memory: if the disk had no
 // space for such a page, the process would crash.
-func Run(ctx context.Context, cfg Config) (err error) {
-	c := &cfg
-	if err := c.complete(); err != nil {
+func Run(ctx context.Context, cfg Config) error { return RunWithHooks(ctx, cfg, Hooks{}) }
+
+// RunWithHooks is [Run] for the command runlog and for tests.
+func RunWithHooks(ctx context.Context, cfg Config, hooks Hooks) error {
+	r, err := newRunner(cfg, hooks)
+	if err != nil {
 		return err
 	}
-	if err := os.MkdirAll(c.Dir, 0o755); err != nil {
+	if err := os.MkdirAll(r.cfg.Dir, 0o755); err != nil {
 		return err
 	}
-	if c.disk, err = diskspace.New(c.Dir, diskspace.Marks{Low: c.DiskLowBytes, Full: c.DiskFullBytes}); err != nil {
+	if r.disk, err = diskspace.New(r.cfg.Dir, diskspace.Marks{Low: r.cfg.DiskLowBytes, Full: r.cfg.DiskFullBytes}); err != nil {
 		return err
 	}
 	ctx, stop := context.WithCancel(ctx)
 	var watch sync.WaitGroup
 	defer watch.Wait()
 	defer stop()
-	watch.Go(func() { c.disk.Run(ctx) })
-	watch.Go(func() { reportDisk(ctx, c.disk, c.log) })
-	if folder := c.Security.Folder; folder != nil {
+	watch.Go(func() { r.disk.Run(ctx) })
+	watch.Go(func() { reportDisk(ctx, r.disk, r.log) })
+	if folder := r.cfg.Security.Folder; folder != nil {
 		watch.Go(func() { folder.Watch(ctx) })
 	}
 	// Each pass opens the node and runs it. Only a lack of space leads to another pass.
 	var forSnapshot uint64 // the free space that the last pass has lacked to restore a snapshot
 	for {
-		if r := c.disk.Read(); r.Level == diskspace.Full || r.Free < forSnapshot {
-			if err := c.suspend(ctx, forSnapshot); err != nil || ctx.Err() != nil {
+		if space := r.disk.Read(); space.Level == diskspace.Full || space.Free < forSnapshot {
+			if err := r.suspend(ctx, forSnapshot); err != nil || ctx.Err() != nil {
 				return err
 			}
 		}
-		n, err := openRepaired(ctx, c)
+		n, err := r.openRepaired(ctx)
 		if short, ok := errors.AsType[*raftlog.NoSpaceError](err); ok {
 			forSnapshot = short.Needed
 			continue
@@ -65,7 +68,7 @@ func Run(ctx context.Context, cfg Config) (err error) {
 		if err = n.run(ctx); !errors.Is(err, errDiskFull) {
 			return err
 		}
-		c.log.Info("closed", "why", err)
+		r.log.Info("closed", "why", err)
 		if ctx.Err() != nil {
 			return nil // the process was told to stop in the meantime
 		}
@@ -84,21 +87,21 @@ func (n *Node) run(ctx context.Context) error {
 	if len(c.Join) > 0 {
 		work.Go(func() { n.join(ctx) })
 	} else if len(c.Bootstrap) == 0 && n.raft.Status().LastIndex == 0 {
-		c.log.Info("this node belongs to no cluster and waits to be added: it has no members to bootstrap, no cluster to join and no log")
+		n.log.Info("this node belongs to no cluster and waits to be added: it has no members to bootstrap, no cluster to join and no log")
 	}
 	known := datadir.ReadCluster(c.Dir).Members
 	if len(known) == 0 {
 		known = RaftMembers(c.Bootstrap)
 	}
 	if len(c.Join) == 0 {
-		reportOtherAddress(c.ID, c.AdvertiseRaft, known, c.log)
+		reportOtherAddress(c.ID, c.AdvertiseRaft, known, n.log)
 	}
 	work.Go(func() {
-		reportNoLeader(ctx, c.ID, known, func() bool { return n.raft.Status().LeaderID != "" }, c.log)
+		reportNoLeader(ctx, c.ID, known, func() bool { return n.raft.Status().LeaderID != "" }, n.log)
 	})
 	full := make(chan struct{})
 	work.Go(func() {
-		if _, err := c.disk.Await(ctx, func(l diskspace.Level) bool { return l == diskspace.Full }); err == nil {
+		if _, err := n.disk.Await(ctx, func(l diskspace.Level) bool { return l == diskspace.Full }); err == nil {
 			close(full)
 		}
 	})
@@ -115,7 +118,7 @@ func (n *Node) run(ctx context.Context) error {
 		return n.abandon(err)
 	}
 	stop()
-	c.log.Info("stopping", "diskFull", errors.Is(why, errDiskFull))
+	n.log.Info("stopping", "diskFull", errors.Is(why, errDiskFull))
 	stopped := make(chan error, 1)
 	go func() { stopped <- n.close(drain) }()
 	select {
@@ -129,8 +132,8 @@ func (n *Node) run(ctx context.Context) error {
 // abandon closes the connections of a failed node, and returns err. Ending the process is not enough: while a system call hangs on
 // a failed disk, the kernel keeps the process and its open sockets, and the other nodes would wait for them.
 func (n *Node) abandon(err error) error {
-	if n.cfg.OnAbandon != nil {
-		n.cfg.OnAbandon()
+	if n.hooks.OnAbandon != nil {
+		n.hooks.OnAbandon()
 	}
 	n.Disconnect()
 	n.raft.Abandon()

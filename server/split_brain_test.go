@@ -11,7 +11,6 @@ import (
 
 	"github.com/runlog/runlog/internal/test/await"
 	"github.com/runlog/runlog/internal/test/testcluster"
-	"github.com/runlog/runlog/server"
 )
 
 // TestNothingEndsInASplitBrain: a single node that takes no writes says why, serves reads, and keeps its runs and leases.
@@ -19,7 +18,7 @@ func TestNothingEndsInASplitBrain(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		wholeList := false
-		c := testcluster.Start(t, func(i int, cfg *server.Config) {
+		c := testcluster.Start(t, func(i int, cfg *testcluster.Config) {
 			if !wholeList {
 				cfg.Bootstrap = cfg.Bootstrap[i : i+1]
 			}

@@ -31,7 +31,7 @@ func startNode(t *testing.T) (url string, cl *client.Client) {
 		*addr, err = freeport.Addr()
 		check(t, err)
 	}
-	n, err := server.Open(t.Context(), server.Config{ID: me.ID, Dir: t.TempDir(), HTTPAddr: me.HTTP, RaftAddr: me.Raft, Bootstrap: []server.Member{me}})
+	n, err := server.Open(t.Context(), server.Config{ID: me.ID, Dir: t.TempDir(), HTTPAddr: me.HTTP, RaftAddr: me.Raft, Bootstrap: []server.Member{me}}, server.Hooks{})
 	check(t, err)
 	t.Cleanup(func() { check(t, n.Close()) })
 	cl, err = client.New(client.Config{Servers: []string{"http://" + me.HTTP}, RetryFor: time.Minute})

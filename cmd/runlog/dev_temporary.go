@@ -53,7 +53,7 @@ func (c *devCmd) runTemporary(ctx context.Context, t *cli.Terminal, priceTable *
 		return err
 	}
 	defer l.Close()
-	// server.Run blocks, so another goroutine prints the address when the node is ready.
+	// Running the node blocks, so another goroutine prints the address when the node is ready.
 	watching.Go(func() {
 		url := "http://" + l.Addr().String()
 		if !awaitTemporary(ctx, url) {
@@ -63,18 +63,18 @@ func (c *devCmd) runTemporary(ctx context.Context, t *cli.Terminal, priceTable *
 			stop() // nobody learns the address
 		}
 	})
-	cfg := c.temporaryConfig(dir, l, t)
+	cfg := c.temporaryConfig(dir, l.Addr().String(), t)
 	cfg.Prices = priceTable
-	return server.Run(ctx, cfg)
+	// Skips lets tests move the clock forward.
+	return server.RunWithHooks(ctx, cfg, server.Hooks{Listener: l, Skips: true})
 }
 
-// temporaryConfig returns the settings of a node for tests: short timeouts, little need for free disk space, webhooks to this
-// machine, and a clock that tests can move forward (Skips).
-func (c *devCmd) temporaryConfig(dir string, l net.Listener, t *cli.Terminal) server.Config {
-	addr := l.Addr().String()
+// temporaryConfig returns the settings of a node for tests: short timeouts, little need for free disk space, and webhooks to this
+// machine.
+func (c *devCmd) temporaryConfig(dir, addr string, t *cli.Terminal) server.Config {
 	return server.Config{
-		ID: "test", Dir: dir, HTTPAddr: addr, Listener: l, RaftAddr: anyPort, Bootstrap: []server.Member{{ID: "test", Raft: anyPort, HTTP: addr}},
-		Skips: true, MinLease: 50 * time.Millisecond, IndexEvery: time.Second,
+		ID: "test", Dir: dir, HTTPAddr: addr, RaftAddr: anyPort, Bootstrap: []server.Member{{ID: "test", Raft: anyPort, HTTP: addr}},
+		MinLease: 50 * time.Millisecond, IndexEvery: time.Second,
 		HeartbeatTimeout: 20 * time.Millisecond, ElectionTimeout: time.Second, // the first election begins after one or two heartbeats
 		DiskLowBytes: 64 << 20, DiskFullBytes: 32 << 20,
 		Origins: c.Origins, WebhookAllow: []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8"), netip.MustParsePrefix("::1/128")},

@@ -56,8 +56,8 @@ func metricsOfNewNode(t *testing.T) *prometheus.Registry {
 		}
 	}
 	registry := make(chan *prometheus.Registry, 1)
-	cfg := server.Config{
-		ID: me.ID, Dir: t.TempDir(), HTTPAddr: me.HTTP, RaftAddr: me.Raft, Bootstrap: []server.Member{me},
+	cfg := server.Config{ID: me.ID, Dir: t.TempDir(), HTTPAddr: me.HTTP, RaftAddr: me.Raft, Bootstrap: []server.Member{me}}
+	hooks := server.Hooks{
 		DroppedLogLines: func() uint64 { return 0 },
 		AdjustAPI:       func(api *gateway.Config) { registry <- api.Registry },
 	}
@@ -65,7 +65,7 @@ func metricsOfNewNode(t *testing.T) *prometheus.Registry {
 	ended := make(chan error, 1)
 	go func() {
 		defer stop()
-		ended <- server.Run(ctx, cfg)
+		ended <- server.RunWithHooks(ctx, cfg, hooks)
 	}()
 	t.Cleanup(func() {
 		if err := <-ended; err != nil {

@@ -113,7 +113,7 @@ func (c *serveCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	defer c.tuneRuntime(ctx)()
 	// Log lines go through a queue, so that a blocked standard error does not stop the node.
 	queue := queueLog(t, c.logger)
-	cfg.Logger, cfg.DroppedLogLines = c.logger(queue), queue.Dropped
+	cfg.Logger = c.logger(queue)
 	log := cfg.Logger.With("node", c.ID)
 	cfg.Security.Folder, err = c.folder(log)
 	if err == nil && len(c.Join) > 0 {
@@ -136,7 +136,7 @@ func (c *serveCmd) Run(ctx context.Context, t *cli.Terminal) error {
 		log.Error("start failed", "error", err)
 		return errReportedUsage
 	}
-	if err = server.Run(ctx, cfg); err == nil {
+	if err = server.RunWithHooks(ctx, cfg, c.hooks(queue.Dropped)); err == nil {
 		return nil
 	}
 	what := "node stopped"
@@ -227,8 +227,17 @@ func (c *serveCmd) config(ctx context.Context) (cfg server.Config, err error) {
 		ScrubInterval: c.ScrubInterval, MinLease: c.MinLease, LongPoll: c.LongPoll, StreamWindow: c.StreamWindow,
 		DiskLowBytes: c.DiskLow << 20, DiskFullBytes: c.DiskFull << 20, NoRepair: !c.Repair, IndexBytes: int64(c.IndexSize << 20),
 		Archive: archive.Config{PackEvery: c.ArchivePackEvery, RoundEvery: c.ArchiveRoundEvery},
-		Version: web.Version(), Traces: c.Traces, TraceRuns: c.TraceRuns, TraceTexts: c.TraceTexts, RaftMetrics: true, Advise: cli.TrustAdvice,
-		WallClock: func() time.Time { return time.Now().Add(c.ClockOffset) },
+		Version: web.Version(), Traces: c.Traces, TraceRuns: c.TraceRuns, TraceTexts: c.TraceTexts, RaftMetrics: true,
+	}
+	return cfg, nil
+}
+
+// hooks returns what the command adds to a node. droppedLogLines counts the lines that did not fit into the queue of the log.
+func (c *serveCmd) hooks(droppedLogLines func() uint64) server.Hooks {
+	return server.Hooks{
+		DroppedLogLines: droppedLogLines,
+		Advise:          cli.TrustAdvice,
+		WallClock:       func() time.Time { return time.Now().Add(c.ClockOffset) },
 		// A node that has failed may hang while it closes. The process then ends anyway.
 		OnAbandon: func() { time.AfterFunc(exitWithin, func() { os.Exit(exitFailed) }) },
 		// The state is checked by `runlog verify` in another process, because a damaged database can crash the process that reads it.
@@ -238,7 +247,6 @@ func (c *serveCmd) config(ctx context.Context) (cfg server.Config, err error) {
 			return state.Index, err
 		},
 	}
-	return cfg, nil
 }
 
 // checkCombination returns an error for flags that contradict each other.

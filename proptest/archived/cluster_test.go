@@ -15,7 +15,6 @@ import (
 	"github.com/runlog/runlog/internal/test/faultybucket"
 	"github.com/runlog/runlog/internal/test/testcluster"
 	"github.com/runlog/runlog/raftlog"
-	"github.com/runlog/runlog/server"
 	"github.com/runlog/runlog/server/archive"
 )
 
@@ -32,7 +31,7 @@ func start(t *testing.T, settings func(node int) archive.Config, options ...test
 	if settings != nil {
 		c.bucket = faultybucket.New()
 	}
-	c.Cluster = testcluster.Start(t, func(i int, cfg *server.Config) {
+	c.Cluster = testcluster.Start(t, func(i int, cfg *testcluster.Config) {
 		if settings != nil {
 			cfg.Archive = settings(i)
 			cfg.Archive.Store = c.bucket
@@ -59,7 +58,7 @@ func onMillisecond() time.Time {
 func noCache(int) archive.Config { return archive.Config{CacheBytes: 1} }
 
 // withoutIndexer is for tests that count requests to the bucket. The indexer would add its own, whenever its round begins.
-func withoutIndexer(_ int, cfg *server.Config) { cfg.IndexEvery = 1000 * time.Hour }
+func withoutIndexer(_ int, cfg *testcluster.Config) { cfg.IndexEvery = 1000 * time.Hour }
 
 const archivePath = "/v1/cluster/archive"
 

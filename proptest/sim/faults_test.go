@@ -13,7 +13,6 @@ import (
 	"github.com/runlog/runlog/internal/test/testcluster"
 	"github.com/runlog/runlog/raftlog"
 	"github.com/runlog/runlog/raftlog/logstore"
-	"github.com/runlog/runlog/server"
 )
 
 // nodeFault is something that happens to node i. cause returns when it is over.
@@ -65,7 +64,7 @@ func (s *simulation) startCluster() {
 	if s.nodes > 1 {
 		start = testcluster.Start
 	}
-	s.cluster = start(s.t, func(i int, cfg *server.Config) {
+	s.cluster = start(s.t, func(i int, cfg *testcluster.Config) {
 		cfg.WallClock = func() time.Time { return time.Now().Add(time.Duration(s.skews[i].Load())) }
 		cfg.IndexEvery, cfg.LogStore = time.Hour, logstore.Bolt // nobody searches, and a WAL begins with a large file
 		if !s.nodeFaults && !s.clocks && !s.drills {            // the node never restarts

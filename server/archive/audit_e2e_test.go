@@ -10,7 +10,7 @@ import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/test/await"
 	"github.com/runlog/runlog/internal/test/faultybucket"
-	"github.com/runlog/runlog/server"
+	"github.com/runlog/runlog/internal/test/testcluster"
 )
 
 func TestLossIsRepaired(t *testing.T) {
@@ -67,7 +67,7 @@ func TestGapIsReportedUntilItIsRepaired(t *testing.T) {
 // The documentation has these numbers, and their price.
 func TestRequestsOfAMinute(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		c := start(t, faultybucket.New(), never, func(_ int, cfg *server.Config) { cfg.Archive.PackEvery = never })
+		c := start(t, faultybucket.New(), never, func(_ int, cfg *testcluster.Config) { cfg.Archive.PackEvery = never })
 		c.work(1)
 		c.on(event.KeepLocalForever)
 		c.work(5)

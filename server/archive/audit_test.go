@@ -18,8 +18,8 @@ import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/test/await"
 	"github.com/runlog/runlog/internal/test/faultybucket"
+	"github.com/runlog/runlog/internal/test/testcluster"
 	"github.com/runlog/runlog/internal/test/tier"
-	"github.com/runlog/runlog/server"
 	"github.com/runlog/runlog/server/archive/backup"
 	"github.com/runlog/runlog/server/archive/bucket"
 )
@@ -174,7 +174,7 @@ func TestPackInTheMountPointIsNotCommitted(t *testing.T) {
 
 func TestIdleClusterFindsALoss(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		c := start(t, faultybucket.New(), never, func(_ int, cfg *server.Config) { cfg.Archive.ShipEvery = 50 * time.Millisecond })
+		c := start(t, faultybucket.New(), never, func(_ int, cfg *testcluster.Config) { cfg.Archive.ShipEvery = 50 * time.Millisecond })
 		const idleAudit = 45 * time.Second
 		c.on(0)
 		await.Pass(2 * time.Second)

@@ -13,6 +13,7 @@ import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/test/await"
 	"github.com/runlog/runlog/internal/test/faultybucket"
+	"github.com/runlog/runlog/internal/test/testcluster"
 	"github.com/runlog/runlog/server"
 	"github.com/runlog/runlog/server/archive"
 	"github.com/runlog/runlog/server/archive/bucket"
@@ -102,7 +103,7 @@ func TestMismatch(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, func(t *testing.T) {
 				odd := -1
-				c := start(t, faultybucket.New(), never, func(i int, cfg *server.Config) {
+				c := start(t, faultybucket.New(), never, func(i int, cfg *testcluster.Config) {
 					if i == odd {
 						cfg.Archive.Store = test.store(cfg.Archive.Store)
 					}
@@ -140,7 +141,7 @@ func TestMismatch(t *testing.T) {
 func TestFollowerRestartsWithWrongArchive(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		odd, other := -1, faultybucket.New()
-		c := start(t, faultybucket.New(), never, func(i int, cfg *server.Config) {
+		c := start(t, faultybucket.New(), never, func(i int, cfg *testcluster.Config) {
 			if i == odd {
 				cfg.Archive.Store = other
 			}
@@ -165,7 +166,7 @@ func TestFollowerRestartsWithWrongArchive(t *testing.T) {
 // A backup from a node has the setting, and can be restored without an archive.
 func TestNodeJoinsClusterThatIsOnWithoutBucket(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		c := start(t, faultybucket.New(), never, func(_ int, cfg *server.Config) { cfg.Archive.Store = nil })
+		c := start(t, faultybucket.New(), never, func(_ int, cfg *testcluster.Config) { cfg.Archive.Store = nil })
 		_, err := c.Node(0).Propose(t.Context(), event.SetArchive{Enabled: new(true)})
 		must(t, err)
 		c.awaitProblem(event.CodeArchiveMismatch)
@@ -202,12 +203,12 @@ func TestBucketIsDownForTheOperator(t *testing.T) {
 
 func TestNodeNeedsItsArchive(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		var configs [3]server.Config
-		c := start(t, faultybucket.New(), never, func(i int, cfg *server.Config) { configs[i] = *cfg })
+		var configs [3]testcluster.Config
+		c := start(t, faultybucket.New(), never, func(i int, cfg *testcluster.Config) { configs[i] = *cfg })
 		without := func(i int) (*server.Node, error) {
 			cfg := configs[i]
 			cfg.Archive, cfg.Listener, cfg.Network = archive.Config{}, noListener{}, c.Fabric.Join(cfg.Network.Raft().LocalAddr())
-			return server.Open(t.Context(), cfg)
+			return server.Open(t.Context(), cfg.Config, cfg.Hooks)
 		}
 		i := c.Follower()
 		c.Stop(i)

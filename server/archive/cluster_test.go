@@ -20,7 +20,6 @@ import (
 	"github.com/runlog/runlog/internal/test/await"
 	"github.com/runlog/runlog/internal/test/faultybucket"
 	"github.com/runlog/runlog/internal/test/testcluster"
-	"github.com/runlog/runlog/server"
 	"github.com/runlog/runlog/server/archive"
 	"github.com/runlog/runlog/server/archive/backup"
 	"github.com/runlog/runlog/server/archive/bucket"
@@ -51,7 +50,7 @@ func bubble(t *testing.T, f func(*testing.T)) {
 
 // start starts a cluster whose archive is off. adjust can be nil.
 func start(t *testing.T, b *faultybucket.Bucket, roundEvery time.Duration, adjust testcluster.Option) *cluster {
-	nodes := testcluster.Start(t, func(_ int, cfg *server.Config) {
+	nodes := testcluster.Start(t, func(_ int, cfg *testcluster.Config) {
 		cfg.Archive = archive.Config{Store: b, PackEvery: packEvery, RoundEvery: roundEvery}
 	}, adjust)
 	return &cluster{T: t, Cluster: nodes, bucket: b, transcripts: make(map[string]string)}

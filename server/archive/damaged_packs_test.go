@@ -13,7 +13,7 @@ import (
 	"github.com/runlog/runlog/fsm"
 	"github.com/runlog/runlog/internal/test/await"
 	"github.com/runlog/runlog/internal/test/faultybucket"
-	"github.com/runlog/runlog/server"
+	"github.com/runlog/runlog/internal/test/testcluster"
 )
 
 func TestErasureInADamagedPack(t *testing.T) {
@@ -80,7 +80,7 @@ func TestErasureInADamagedPack(t *testing.T) {
 func TestWrongArchiveIsNoDamage(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		odd := -1
-		c := start(t, faultybucket.New(), never, func(i int, cfg *server.Config) {
+		c := start(t, faultybucket.New(), never, func(i int, cfg *testcluster.Config) {
 			if i == odd {
 				cfg.Archive.Store = faultybucket.New()
 			}

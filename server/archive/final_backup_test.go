@@ -11,7 +11,7 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 	"github.com/runlog/runlog/internal/test/await"
 	"github.com/runlog/runlog/internal/test/faultybucket"
-	"github.com/runlog/runlog/server"
+	"github.com/runlog/runlog/internal/test/testcluster"
 	"github.com/runlog/runlog/server/archive/backup"
 )
 
@@ -50,7 +50,7 @@ func TestCleanStopCompletesTheBackup(t *testing.T) {
 	}
 }
 
-func shipRarely(_ int, cfg *server.Config) { cfg.Archive.ShipEvery = time.Hour }
+func shipRarely(_ int, cfg *testcluster.Config) { cfg.Archive.ShipEvery = time.Hour }
 
 func TestHangingBucketDoesNotPreventAStop(t *testing.T) {
 	bubble(t, func(t *testing.T) {

@@ -15,7 +15,7 @@ import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/test/await"
 	"github.com/runlog/runlog/internal/test/faultybucket"
-	"github.com/runlog/runlog/server"
+	"github.com/runlog/runlog/internal/test/testcluster"
 )
 
 // checkGone checks that none of these objects exists.
@@ -152,7 +152,7 @@ func TestLeaderDiesAtSomeSteps(t *testing.T) { testLeaderDies(t, 5) }
 // later, until it survives.
 func testLeaderDies(t *testing.T, distance int) {
 	bubble(t, func(t *testing.T) {
-		c := start(t, faultybucket.New(), 3*time.Second, func(_ int, cfg *server.Config) {
+		c := start(t, faultybucket.New(), 3*time.Second, func(_ int, cfg *testcluster.Config) {
 			cfg.Archive.PackEvery, cfg.Archive.ShipEvery = time.Second/2, time.Second/4
 		})
 		c.on(0)

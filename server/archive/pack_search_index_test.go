@@ -11,7 +11,7 @@ import (
 	"github.com/runlog/runlog/fsm/index"
 	"github.com/runlog/runlog/internal/test/await"
 	"github.com/runlog/runlog/internal/test/faultybucket"
-	"github.com/runlog/runlog/server"
+	"github.com/runlog/runlog/internal/test/testcluster"
 )
 
 // checkSearch checks that each node finds one run by its text, and counts all.
@@ -39,7 +39,7 @@ func (c *cluster) indexedText() (text []byte) {
 
 func TestTheIndexOfAPack(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		c := start(t, faultybucket.New(), 10*time.Second, func(_ int, cfg *server.Config) { cfg.IndexEvery, cfg.IndexBytes = time.Second, 1 })
+		c := start(t, faultybucket.New(), 10*time.Second, func(_ int, cfg *testcluster.Config) { cfg.IndexEvery, cfg.IndexBytes = time.Second, 1 })
 		indexed := func() bool { return bytes.Contains(c.indexedText(), []byte("kept")) }
 		c.end("kept", "secret")
 		c.on(0)

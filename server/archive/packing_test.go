@@ -11,7 +11,7 @@ import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/test/await"
 	"github.com/runlog/runlog/internal/test/faultybucket"
-	"github.com/runlog/runlog/server"
+	"github.com/runlog/runlog/internal/test/testcluster"
 )
 
 func TestEndedRunsMove(t *testing.T) {
@@ -105,7 +105,7 @@ var runError = func() event.Event {
 func TestPackHasOneDay(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		// A bubble begins at midnight.
-		c := start(t, faultybucket.New(), never, func(_ int, cfg *server.Config) {
+		c := start(t, faultybucket.New(), never, func(_ int, cfg *testcluster.Config) {
 			cfg.WallClock = func() time.Time { return time.Now().Add(-10 * time.Second) }
 		})
 		c.end("before")

@@ -16,6 +16,7 @@ import (
 	"github.com/runlog/runlog/fsm"
 	"github.com/runlog/runlog/internal/test/await"
 	"github.com/runlog/runlog/internal/test/faultybucket"
+	"github.com/runlog/runlog/internal/test/testcluster"
 	"github.com/runlog/runlog/raftlog/offline"
 	"github.com/runlog/runlog/server"
 	"github.com/runlog/runlog/server/archive/backup"
@@ -77,7 +78,7 @@ func TestRestoredClusterCopiesPacks(t *testing.T) {
 
 		old.bucket.ResetCounts()
 		old.bucket.SetFault(failing(faultybucket.Put, "packs/"))
-		restore := func(_ int, cfg *server.Config) {
+		restore := func(_ int, cfg *testcluster.Config) {
 			info, _, err := fsm.RestoreBackup(t.Context(), file, fsm.Config{Dir: filepath.Join(cfg.Dir, "state"), Fatal: func(error) {}})
 			must(t, err)
 			must(t, offline.Seed(offline.SeedConfig{

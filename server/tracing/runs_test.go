@@ -26,7 +26,6 @@ import (
 	"github.com/runlog/runlog/internal/test/await"
 	"github.com/runlog/runlog/internal/test/testcluster"
 	"github.com/runlog/runlog/internal/traceparent"
-	"github.com/runlog/runlog/server"
 )
 
 const (
@@ -69,7 +68,7 @@ func newStage(t *testing.T, start func(testing.TB, ...testcluster.Option) *testc
 	s := &stage{t: t}
 	collector := httptest.NewServer(s)
 	t.Cleanup(collector.Close)
-	s.Cluster = start(t, func(_ int, cfg *server.Config) { cfg.Traces, cfg.TraceRuns = collector.URL, true })
+	s.Cluster = start(t, func(_ int, cfg *testcluster.Config) { cfg.Traces, cfg.TraceRuns = collector.URL, true })
 	cfg := client.Config{
 		HTTPClient: s.HTTP, RetryFor: time.Minute,
 		Inject:  func(ctx context.Context, h http.Header) { h.Set("traceparent", currentSpan(ctx)) },

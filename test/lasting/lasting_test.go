@@ -18,7 +18,6 @@ import (
 	"github.com/runlog/runlog/internal/test/fabric"
 	"github.com/runlog/runlog/internal/test/testcluster"
 	"github.com/runlog/runlog/raftlog"
-	"github.com/runlog/runlog/server"
 )
 
 // ward is a cluster in which one node can get sick.
@@ -63,7 +62,7 @@ func (s countedState) Export(ctx context.Context, w io.Writer) (uint64, error) {
 
 func inWard(t *testing.T, test func(*testing.T, *ward)) {
 	w := new(ward)
-	observe := func(i int, node *server.Config) {
+	observe := func(i int, node *testcluster.Config) {
 		testcluster.Log(func(cfg *raftlog.Config) {
 			cfg.SnapshotBytes, cfg.TrailingBytes = 100<<10, 1
 			cfg.State = countedState{cfg.State, &w.exports}

@@ -82,7 +82,7 @@ func addr(i int) raft.ServerAddress { return raft.ServerAddress(id(i)) }
 func (c *Cluster) Open(i int) {
 	c.t.Helper()
 	port := pipes.Listen(id(i) + ".http")
-	cfg := server.Config{
+	cfg := Config{
 		ID: id(i), Dir: c.Dir(i), HTTPAddr: id(i) + ".http", RaftAddr: id(i),
 		Security: server.Security{Insecure: true}, Network: c.Fabric.Join(addr(i)), Listener: port,
 		AdjustLog: func(cfg *raftlog.Config) {
@@ -98,7 +98,7 @@ func (c *Cluster) Open(i int) {
 			option(i, &cfg)
 		}
 	}
-	n, err := server.Open(context.Background(), cfg)
+	n, err := server.Open(context.Background(), cfg.Config, cfg.Hooks)
 	if err != nil {
 		c.t.Fatalf("open %s: %v", id(i), err)
 	}

@@ -21,7 +21,6 @@ import (
 	"github.com/runlog/runlog/internal/test/frames"
 	"github.com/runlog/runlog/internal/test/testcluster"
 	"github.com/runlog/runlog/raftlog"
-	"github.com/runlog/runlog/server"
 	"github.com/runlog/runlog/server/archive"
 )
 
@@ -37,7 +36,7 @@ func inCluster(t *testing.T, eraseAfter time.Duration, test func(*cluster)) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := &cluster{T: t, bucket: faultybucket.New()}
-		c.Cluster = testcluster.Start(t, func(i int, cfg *server.Config) {
+		c.Cluster = testcluster.Start(t, func(i int, cfg *testcluster.Config) {
 			cfg.Archive = archive.Config{Store: c.bucket}
 			cfg.LogStore = []string{"wal", "bolt", "wal"}[i]
 		}, testcluster.Log(func(log *raftlog.Config) { log.EraseAfter = eraseAfter }))
