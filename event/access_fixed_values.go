@@ -7,7 +7,6 @@ import (
 	"slices"
 	"unicode/utf8"
 
-	"github.com/runlog/runlog/event/encoding"
 	"github.com/runlog/runlog/event/scan"
 )
 
@@ -29,29 +28,10 @@ type FixedRuns struct {
 // MaxFixedMetadataBytes limits [FixedRuns.Metadata].
 const MaxFixedMetadataBytes = 4 << 10
 
-// maxFixedRunsBytes is the size of the largest encoded [FixedRuns]: metadata, agent, the limit's key, and the rest.
-const maxFixedRunsBytes = MaxFixedMetadataBytes + 2*MaxIDBytes + 40
-
 // String returns the values as JSON.
 func (f *FixedRuns) String() string {
 	text, _ := json.Marshal(f) // fails only for metadata that check rejects
 	return string(text)
-}
-
-// AnyFixesRuns reports whether one of the grants has Runs.
-func AnyFixesRuns(grants []Grant) bool {
-	return slices.ContainsFunc(grants, func(g Grant) bool { return g.Runs != nil })
-}
-
-// LevelOfGrants returns the first [Level] (version of the rules) that has all fields of the grants. It selects the stored form.
-func LevelOfGrants(grants []Grant) Level {
-	switch {
-	case slices.ContainsFunc(grants, func(g Grant) bool { return g.Runs != nil && g.Runs.Priority != "" }):
-		return LevelJobs
-	case AnyFixesRuns(grants):
-		return LevelEndings
-	}
-	return LevelAccess
 }
 
 func (f *FixedRuns) check() error {
@@ -104,38 +84,4 @@ func checkUnsetRuns(raw []byte) error {
 		}
 	}
 	return nil
-}
-
-func (f *FixedRuns) encode(dst []byte) []byte {
-	w := encoding.Writer{B: dst}
-	if w.Flag(f.Agent != nil); f.Agent != nil {
-		w.Text(string(*f.Agent))
-	}
-	w.Text(f.OnBusy)
-	if w.Flag(f.Limit != nil); f.Limit != nil {
-		w.Text(f.Limit.Key)
-		w.Uvarint(uint64(f.Limit.Max))
-	}
-	if w.Bytes(f.Metadata); f.Priority != "" {
-		w.Text(string(f.Priority))
-	}
-	return w.B
-}
-
-func (w *wireDecoder) fixedRuns(withPriority bool) *FixedRuns {
-	var f FixedRuns
-	if w.Flag() {
-		f.Agent = new(AgentName(w.Text()))
-	}
-	f.OnBusy = w.Text()
-	if w.Flag() {
-		f.Limit = &Limit{Key: w.Text(), Max: int(w.Uvarint())}
-	}
-	if metadata := w.Text(); metadata != "" { // Text copies: an access key outlives the log entry that is decoded here
-		f.Metadata = []byte(metadata)
-	}
-	if withPriority {
-		f.Priority = w.priority()
-	}
-	return &f
 }

@@ -3,15 +3,12 @@ package event
 import (
 	"bytes"
 	"cmp"
-	"encoding/binary"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"slices"
 	"strings"
-
-	"github.com/runlog/runlog/event/encoding"
 )
 
 // Verb is what a grant allows.
@@ -29,11 +26,11 @@ const (
 	MayOperate Verb = "operate"
 )
 
-// verbs are all verbs. Their positions are stored and must stay stable.
-var verbs = []Verb{MayRead, MayWrite, MayCreate, MayDelete, MayKeys, MayObserve, MayBackup, MayOperate}
+// Verbs lists all verbs. Their positions are stored and must stay stable.
+var Verbs = []Verb{MayRead, MayWrite, MayCreate, MayDelete, MayKeys, MayObserve, MayBackup, MayOperate}
 
 // Whole reports whether the verb applies to the whole cluster.
-func (v Verb) Whole() bool { return slices.Index(verbs, v) >= slices.Index(verbs, MayKeys) }
+func (v Verb) Whole() bool { return slices.Index(Verbs, v) >= slices.Index(Verbs, MayKeys) }
 
 // Grant is one permission: verbs, and the object that they apply to. Its JSON is part of the API. Grants belong to an access key,
 // or to a ticket, which is a short-lived credential with a part of a key's permissions.
@@ -152,8 +149,8 @@ func (g *Grant) checkVerbs() error {
 	}
 	for i, v := range g.May {
 		switch {
-		case !slices.Contains(verbs, v):
-			return fmt.Errorf("may has an unknown verb; the verbs are %s", joinVerbs(verbs))
+		case !slices.Contains(Verbs, v):
+			return fmt.Errorf("may has an unknown verb; the verbs are %s", joinVerbs(Verbs))
 		case slices.Contains(g.May[:i], v):
 			return errors.New("may has a verb twice")
 		case v.Whole() && objects > 0:
@@ -193,95 +190,3 @@ func checkPrefix(p string) error {
 
 // Tenant returns the part of an id up to and including its first ":". An id without ":" has no tenant.
 func Tenant[T ~string](id T) string { return string(id[:strings.IndexByte(string(id), ':')+1]) }
-
-// The objects of a stored grant. The numbers must stay stable.
-const (
-	objectNone byte = iota
-	objectPrefix
-	objectThread
-	objectRun
-	objectStream
-
-	objectWithRuns     byte = 0x80 // a bit: the grant ends with its [FixedRuns]
-	objectWithPriority byte = 0x40 // a bit: its [FixedRuns] end with a priority
-)
-
-// AppendGrants appends the encoding of grants that [CheckGrants] accepts. It is also stored, so it must stay stable:
-// the number of grants, and for each the verbs as bits, the kind of object, the object, the epoch or 0, and its runs
-// if it has some.
-func AppendGrants(dst []byte, grants []Grant) []byte {
-	dst = binary.AppendUvarint(dst, uint64(len(grants)))
-	for i := range grants {
-		g := &grants[i]
-		var may, object byte
-		var text string
-		for _, v := range g.May {
-			may |= 1 << slices.Index(verbs, v)
-		}
-		switch {
-		case g.Prefix != nil:
-			object, text = objectPrefix, *g.Prefix
-		case g.Thread != "":
-			object, text = objectThread, string(g.Thread)
-		case g.Run != "":
-			object, text = objectRun, string(g.Run)
-		case g.Stream != "":
-			object, text = objectStream, string(g.Stream)
-		}
-		if g.Runs != nil {
-			object |= objectWithRuns
-		}
-		if g.Runs != nil && g.Runs.Priority != "" {
-			object |= objectWithPriority
-		}
-		dst = encoding.AppendBytes(append(dst, may, object), text)
-		epoch := uint64(0)
-		if g.Epoch != nil {
-			epoch = uint64(*g.Epoch)
-		}
-		if dst = binary.AppendUvarint(dst, epoch); g.Runs != nil {
-			dst = g.Runs.encode(dst)
-		}
-	}
-	return dst
-}
-
-// DecodeGrants decodes what [AppendGrants] wrote.
-func DecodeGrants(b []byte) ([]Grant, error) {
-	w := wireDecoder{encoding.Read(b)}
-	grants := w.grants()
-	return grants, w.done("grants")
-}
-
-func (w *wireDecoder) grants() []Grant {
-	grants := make([]Grant, w.Count(4)) // an encoded grant has at least 4 bytes
-	for i := range grants {
-		g, may := &grants[i], w.Byte()
-		for n, v := range verbs {
-			if may&(1<<n) != 0 {
-				g.May = append(g.May, v)
-			}
-		}
-		object, text := w.Byte(), w.Text()
-		switch object &^ (objectWithRuns | objectWithPriority) {
-		case objectNone:
-		case objectPrefix:
-			g.Prefix = &text
-		case objectThread:
-			g.Thread = ThreadID(text)
-		case objectRun:
-			g.Run = RunID(text)
-		case objectStream:
-			g.Stream = StreamName(text)
-		default:
-			w.Fail()
-		}
-		if epoch := Epoch(w.Uvarint()); epoch > 0 {
-			g.Epoch = &epoch
-		}
-		if object&objectWithRuns != 0 {
-			g.Runs = w.fixedRuns(object&objectWithPriority != 0)
-		}
-	}
-	return grants
-}

@@ -102,9 +102,8 @@ type KeyHalf struct {
 
 // Limits of keys. MaxKeys counts the keys of one creator.
 const (
-	MaxKeys       = 10_000
-	MaxKeyHalves  = 8
-	MaxKeyName    = 256
-	MaxGrants     = 16
-	maxGrantBytes = MaxStreamNameBytes + maxFixedRunsBytes + 32 // of an encoded [Grant]; 32 is for its small fields
+	MaxKeys      = 10_000
+	MaxKeyHalves = 8
+	MaxKeyName   = 256
+	MaxGrants    = 16
 )

@@ -72,7 +72,7 @@ type Producer struct {
 	ID    ProducerID
 	Epoch uint64
 	Seq   uint64
-	// Key replaces the other fields for an append that has only an Idempotency-Key, from [LevelSafeDefaults] on. The log numbers
+	// Key replaces the other fields for an append that has only an Idempotency-Key, from [command.LevelSafeDefaults] on. The log numbers
 	// such appends itself, as those of the producer without an id.
 	Key IdempotencyKey
 }
@@ -89,7 +89,7 @@ type Batch struct {
 	Expect *Offset
 	// Producer makes it safe to repeat the request. It is nil if the request named no producer.
 	Producer *Producer
-	// BodyHash detects another request with the same sequence number: [HashBody].
+	// BodyHash detects another request with the same sequence number: [command.HashBody].
 	BodyHash uint64
 	Events   []Event
 	// Sender is set only in a secure cluster, and only if the batch can create its run.

@@ -22,7 +22,7 @@ type Rules struct {
 	// Used reports whether the run has used an id before. It is called only for strict runs.
 	Used func(IDHash) bool
 	// Reuse lets a strict run start an id again if it is not open, because many producers do this. Without Reuse, an id
-	// can be started only once. This was the rule before [LevelAgentStreams].
+	// can be started only once. This was the rule before [command.LevelAgentStreams].
 	Reuse bool
 }
 

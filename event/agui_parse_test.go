@@ -6,8 +6,6 @@ import (
 	"reflect"
 	"strings"
 	"testing"
-
-	"pgregory.net/rapid"
 )
 
 func TestParseBody(t *testing.T) {
@@ -134,22 +132,5 @@ func FuzzParseBody(f *testing.F) {
 		if strings.Trim(string(rest), " \t\r\n]") != "" {
 			t.Fatalf("left over: %q", rest)
 		}
-	})
-}
-
-func genID(label string) *rapid.Generator[string] {
-	return rapid.Map(rapid.SampledFrom([]string{"", "a", "b", "ü-🙂", strings.Repeat("x", 200)}), func(s string) string { return s + label })
-}
-
-func genEvent() *rapid.Generator[Event] {
-	return rapid.Custom(func(t *rapid.T) Event {
-		h := Header{
-			Type: Type(rapid.IntRange(0, 36).Draw(t, "type")), ID: rapid.SampledFrom([]string{"", "m1", "c1"}).Draw(t, "id"),
-			MessageID: rapid.SampledFrom([]string{"", "m"}).Draw(t, "messageId"), SubagentRunID: rapid.SampledFrom([]string{"", "s"}).Draw(t, "lane"),
-			RunID: RunID(genID("r").Draw(t, "run")), ThreadID: ThreadID(genID("t").Draw(t, "thread")),
-			Outcome: Outcome(rapid.IntRange(0, 2).Draw(t, "outcome")), Named: rapid.Bool().Draw(t, "named"),
-			Flaw: rapid.SampledFrom([]string{"", "delta is missing"}).Draw(t, "flaw"),
-		}
-		return Event{Raw: rapid.SliceOfN(rapid.Byte(), 0, 50).Draw(t, "raw"), Header: h}
 	})
 }

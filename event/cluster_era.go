@@ -10,17 +10,9 @@ import "math"
 type Era struct {
 	Number uint64 // grows with each restore, and differs between restores of one backup
 	Index  uint64 // of its first entry in the Raft log
-	// Began is the time of that entry. It is 0 for a restore below [LevelLifetimes]. Two restores of one backup know nothing of each
+	// Began is the time of that entry. It is 0 for a restore below [command.LevelLifetimes]. Two restores of one backup know nothing of each
 	// other, but the later one must give out higher epochs. So LostCount and CycleOf derive them from this time.
 	Began Time
-}
-
-// Era returns the present era.
-func (r *Roster) Era() Era {
-	if len(r.Eras) == 0 {
-		return Era{}
-	}
-	return r.Eras[len(r.Eras)-1]
 }
 
 // LostCount returns a number above all lock epochs and wake generations (the counters of the notices to a subscription) that were
@@ -50,16 +42,6 @@ func (e Era) CycleOf(startedAt Time) uint64 {
 
 // Restored reports whether a run with this epoch has skipped epochs because of a restore.
 func (e Epoch) Restored() bool { return e/EpochsPerCycle >= firstRestoredCycle }
-
-// EraAt returns the number of the era that an entry of the Raft log belongs to.
-func (r *Roster) EraAt(index uint64) (number uint64) {
-	for _, era := range r.Eras {
-		if era.Index <= index {
-			number = era.Number
-		}
-	}
-	return number
-}
 
 // positionBits is how many bits of a cursor's [Ordinal] count the runs. The era is above them, and has no field of its own,
 // because programs store cursors, and clients compare them.

@@ -22,6 +22,15 @@ type HolderID string
 // ProducerID identifies an idempotent producer of a stream. It has the same form as a [RunID].
 type ProducerID string
 
+// SID is the internal id of a run. Unlike a [RunID], it has a fixed size.
+type SID [16]byte
+
+// LockName is the name of a lock. It has the same form as a [RunID].
+type LockName string
+
+// IdempotencyKey is a hash of an Idempotency-Key and of the operation that it was used for. Zero means no key.
+type IdempotencyKey [16]byte
+
 // Offset is the position of an event in a stream, from 0 and without gaps. It stays below 2^53, so that JSON readers
 // keep it exact. The tail of a stream is the offset that its next event will get.
 type Offset uint64
@@ -37,6 +46,17 @@ func (o Offset) String() string { return strconv.FormatUint(uint64(o), 10) }
 // Gray & Cheriton, "Leases" (SOSP 1989), and Kleppmann, "How to do distributed locking", explain why every write
 // carries it.
 type Epoch uint64
+
+// EpochsPerCycle is the distance between the first epochs of two cycles. A cluster that forgets ids begins new cycles, so that a
+// new run with an old id has none of the old run's epochs. The first lease of a run has the epoch 1 in cycle 0, and
+// 1,000,000,001 in cycle 1. Only a restore moves a run to another cycle: see [Era.CycleOf].
+const EpochsPerCycle Epoch = 1_000_000_000
+
+// Leases returns how many leases a run with this epoch has had.
+func (e Epoch) Leases() int { return int(e % EpochsPerCycle) }
+
+// InCycle returns the epoch of the same lease in another cycle.
+func (e Epoch) InCycle(cycle uint64) Epoch { return Epoch(cycle)*EpochsPerCycle + e%EpochsPerCycle }
 
 // Time is a time in milliseconds since the Unix epoch. The leader sets it, and it never goes back along the log.
 type Time int64

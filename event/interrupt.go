@@ -72,7 +72,7 @@ type EarlierDecision struct {
 const NeedsKey = "runlog.needs"
 
 // ExpectsKey is a field of an interrupt's metadata. With the value "approval", or any other except null, a resolved decision needs
-// a payload whose field approved is a boolean. Interrupts from before [LevelLifetimes] lack it.
+// a payload whose field approved is a boolean. Interrupts from before [command.LevelLifetimes] lack it.
 const ExpectsKey = "runlog.expects"
 
 // IndependentKey is a field of the metadata of RUN_STARTED. With the value true, the run begins an independent job.

@@ -1,12 +1,9 @@
 package event
 
 import (
-	"encoding/binary"
 	"fmt"
 
 	"github.com/tidwall/gjson"
-
-	"github.com/runlog/runlog/event/encoding"
 )
 
 // MaxInterrupts limits the interrupts that one event can raise or resume.
@@ -20,7 +17,7 @@ type Dialogue struct {
 	// Decisions lists the decisions in RUN_STARTED's input.resume.
 	Decisions []DecisionRef
 	// Review is the version of the thread at which the proposing node has checked the decisions. Apply refuses them if that
-	// version is outdated. It is set from [LevelConversations] on.
+	// version is outdated. It is set from [command.LevelConversations] on.
 	Review Review
 }
 
@@ -85,29 +82,4 @@ func (h *Header) interruptID(i int, v gjson.Result) (string, bool) {
 		return v.Str, true
 	}
 	return "", false
-}
-
-// appendDialogue writes: count and ids of the raised interrupts; count and, per decision, id and cancelled (uint8).
-func appendDialogue(dst []byte, d *Dialogue) []byte {
-	dst = binary.AppendUvarint(dst, uint64(len(d.Raised)))
-	for _, id := range d.Raised {
-		dst = encoding.AppendBytes(dst, id)
-	}
-	dst = binary.AppendUvarint(dst, uint64(len(d.Decisions)))
-	for _, a := range d.Decisions {
-		dst = encoding.AppendFlag(encoding.AppendBytes(dst, a.InterruptID), a.Cancelled)
-	}
-	return dst
-}
-
-// dialogue reads what [appendDialogue] writes. The argument of Count is the smallest size of an element, in bytes.
-func (w *wireDecoder) dialogue() *Dialogue {
-	var d Dialogue
-	for range w.Count(1) {
-		d.Raised = append(d.Raised, w.Text())
-	}
-	for range w.Count(2) {
-		d.Decisions = append(d.Decisions, DecisionRef{w.Text(), w.Byte() != 0})
-	}
-	return &d
 }

@@ -1,8 +1,5 @@
 package event
 
-// MaxAgents is the number of agents that can have settings.
-const MaxAgents = 1000
-
 // AgentSettings is what an operator has set for all runs of an agent. The zero value sets nothing. Its JSON is part of the API.
 type AgentSettings struct {
 	// Paused says that no host gets the agent's runs. Runs that have a host go on. The pause also stops the takeover window of
@@ -12,24 +9,6 @@ type AgentSettings struct {
 	Concurrency int `json:"concurrency,omitempty"`
 	// KeepWaiting lets the runs wait for a host without a time limit. It is [Job.KeepWaiting] for each run that claims can get.
 	KeepWaiting bool `json:"keepWaiting,omitempty"`
-}
-
-// Agents has the replicated settings of all agents. A value is never changed, so it can be kept and read anywhere.
-type Agents struct {
-	// Paused pauses every agent. The cluster then also sends no webhook and fires no schedule.
-	Paused bool
-	// Named has the agents with settings. The runs without a name are the agent "".
-	Named map[AgentName]AgentSettings
-}
-
-// Of returns the settings that are in force for an agent. a can be nil.
-func (a *Agents) Of(name AgentName) AgentSettings {
-	if a == nil {
-		return AgentSettings{}
-	}
-	s := a.Named[name]
-	s.Paused = s.Paused || a.Paused
-	return s
 }
 
 // AgentStatus is an agent with its own settings, its hosts and its open runs. Its JSON is part of the API.
@@ -46,7 +25,7 @@ type AgentStatus struct {
 
 // AgentList has each agent with open runs, a live host or settings. Its JSON is part of the API.
 type AgentList struct {
-	// Paused is [Agents.Paused].
+	// Paused is [command.Agents.Paused].
 	Paused bool          `json:"paused"`
 	Agents []AgentStatus `json:"agents"`
 }
@@ -71,21 +50,3 @@ func (s AgentSettings) Patched(p AgentPatch) AgentSettings {
 	}
 	return s
 }
-
-// SetAgent changes the settings of one agent. Apply refuses it (TooLarge) if [MaxAgents] others have settings.
-type SetAgent struct {
-	Agent AgentName
-	AgentPatch
-}
-
-// PauseAgents sets [Agents.Paused]. The pauses of single agents stay as they are.
-type PauseAgents struct{ Paused bool }
-
-// MaxAnnouncedAtResume limits the runs that the change feed reports as ready when a pause ends. Many more can have become ready.
-const MaxAnnouncedAtResume = 100
-
-// Kind returns the command's number.
-func (SetAgent) Kind() Kind { return KindSetAgent }
-
-// Kind returns the command's number.
-func (PauseAgents) Kind() Kind { return KindPauseAgents }

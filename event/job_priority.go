@@ -6,7 +6,7 @@ import (
 )
 
 // Job is what a run passes on to its children, its retries and the runs that resume it, so that the queue treats them alike.
-// Runs from before [LevelJobs] lack it. Its JSON is part of the API.
+// Runs from before [command.LevelJobs] lack it. Its JSON is part of the API.
 type Job struct {
 	// KeepWaiting lets the run wait for a host without a time limit (it has no takeover window), so it never ends as lost.
 	KeepWaiting bool     `json:"keepWaiting,omitempty"`

@@ -16,10 +16,10 @@ const RetryKey = "runlog.retry"
 // RetryNote says how a retry continues the failed run. Its JSON is stored.
 type RetryNote struct {
 	Leftover // transcripts and other projections leave these messages and calls out
-	// ByCause is set from [LevelEndings] on, and turns on two rules that older retries lack. The step whose failure has made the
+	// ByCause is set from [command.LevelEndings] on, and turns on two rules that older retries lack. The step whose failure has made the
 	// agent throw always runs again. And sleeps and timeouts that were still open start again.
 	ByCause bool `json:"byCause,omitempty"`
-	// ByCancel is set from [LevelCancelCauses] on, and turns on two more rules. If step A has failed and the program has therefore
+	// ByCancel is set from [command.LevelCancelCauses] on, and turns on two more rules. If step A has failed and the program has therefore
 	// cancelled step B, then B runs again together with A. And a step that is recorded as the loser of a race keeps its failure
 	// or its cancel.
 	ByCancel bool `json:"byCancel,omitempty"`
@@ -32,7 +32,7 @@ type RetryNote struct {
 	// From is the option "from": a top-level step that runs again with all later ones, even if they have finished. The host gets
 	// the records that it would have got if it had taken over when that step first began.
 	From string `json:"from,omitempty"`
-	// MayPass lets a forced retry bypass later runs of the thread, which would otherwise prevent it. Notes from before [LevelIdleRuns] lack it.
+	// MayPass lets a forced retry bypass later runs of the thread, which would otherwise prevent it. Notes from before [command.LevelIdleRuns] lack it.
 	// It is only an input for the plan, so it is not stored.
 	MayPass bool `json:"-"`
 	// Passed has the bypassed runs, the oldest first. Each has ended without a step, a child, a tool call or a reply.

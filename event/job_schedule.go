@@ -1,15 +1,11 @@
 package event
 
 import (
-	"bytes"
 	"encoding/json"
 	"time"
-
-	"github.com/runlog/runlog/internal/rawjson"
 )
 
-// A schedule creates a run at each time of a cron expression. This file has its settings, its view in the API, and the
-// commands that set, delete and fire it.
+// A schedule creates a run at each time of a cron expression. This file has its settings, and its view in the API.
 
 // ScheduleID identifies a schedule. It has the form of a [RunID], with at most [MaxScheduleIDBytes].
 type ScheduleID string
@@ -57,29 +53,6 @@ func (p *SchedulePlan) Size() int { return 1024 + len(p.Cron) + len(p.Input) + l
 // SameTimes reports whether two plans have the same expression and zone.
 func (p *SchedulePlan) SameTimes(q *SchedulePlan) bool { return p.Cron == q.Cron && p.Zone == q.Zone }
 
-// Equal reports whether two plans are the same, byte for byte.
-func (p *SchedulePlan) Equal(q *SchedulePlan) bool {
-	return bytes.Equal(appendOptionalMs(p.Append(nil), p.RetainMs), appendOptionalMs(q.Append(nil), q.RetainMs))
-}
-
-// Run returns the command that creates the run of a schedule for a time. It fails if the input cannot be part of an event.
-func (p *SchedulePlan) Run(id ScheduleID, at Time) (CreateRun, error) {
-	run := id.RunAt(at)
-	name, err := rawjson.Marshal(run)
-	if err != nil {
-		return CreateRun{}, err
-	}
-	raw := append(append(append([]byte(`{"type":"RUN_STARTED","threadId":`), name...), `,"runId":`...), name...)
-	if len(p.Input) > 0 {
-		raw = append(append(raw, `,"input":`...), p.Input...)
-	}
-	started, err := ParseEvent(append(raw, '}'))
-	return CreateRun{
-		Run: run, Thread: ThreadID(run), Grammar: GrammarStrict, Started: &started, Metadata: p.Metadata, RetainMs: p.RetainMs,
-		Agent: p.Agent, Limit: p.Limit, TimeoutMs: p.TimeoutMs, Job: Job{KeepWaiting: true, Priority: p.Priority, ScheduledAt: at},
-	}, err
-}
-
 // Schedule is a schedule as the API shows it.
 type Schedule struct {
 	ID ScheduleID `json:"scheduleId"`
@@ -101,51 +74,6 @@ type SchedulePage struct {
 	Schedules  []Schedule `json:"schedules"`
 	NextCursor string     `json:"nextCursor,omitempty"`
 }
-
-// ScheduleOwner is the access key that has set a schedule. It is zero in a cluster without access control.
-type ScheduleOwner struct {
-	Key KeyID
-	// Revocable says that Key is no root key. The schedule then ends with it.
-	Revocable bool
-}
-
-// PutSchedule creates or replaces a schedule. The next time stays if the expression and the zone do. Apply refuses it if the
-// owner was revoked (KeyNotFound), or if the tenant has no room (TooLarge).
-type PutSchedule struct {
-	ID    ScheduleID
-	Plan  SchedulePlan
-	Owner ScheduleOwner
-	// Paused is nil if a pause stays as it is.
-	Paused *bool
-}
-
-// DeleteSchedule removes a schedule, if it exists. Its runs stay.
-type DeleteSchedule struct{ ID ScheduleID }
-
-// FireSchedule is the leader's verdict that a time of a schedule has come. It has all that follows from the expression and the
-// zone, so Apply reads neither. Apply refuses it (StaleVerdict) if the schedule has changed or must not fire.
-type FireSchedule struct {
-	ID ScheduleID
-	// Version is the index of the last log entry that has changed the schedule.
-	Version uint64
-	Next    Time // when the schedule fires the next time
-	// Run is nil if the command only sets Next.
-	Run *CreateRun
-}
-
-// Kind returns the command's number.
-func (c *PutSchedule) Kind() Kind {
-	if c.Plan.RetainMs != nil {
-		return KindPutRetainedSchedule
-	}
-	return KindPutSchedule
-}
-
-// Kind returns the command's number.
-func (DeleteSchedule) Kind() Kind { return KindDeleteSchedule }
-
-// Kind returns the command's number.
-func (*FireSchedule) Kind() Kind { return KindFireSchedule }
 
 // CodeScheduleNotFound is the code of [ScheduleNotFound].
 const CodeScheduleNotFound = "schedule_not_found"

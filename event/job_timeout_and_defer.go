@@ -6,7 +6,7 @@ import (
 	"slices"
 )
 
-// This file has the state for the end of a run: timeouts, which stop it, and deferred children, which start after it has ended.
+// This file has the terms for the end of a run: timeouts, which stop it, and deferred children, which start after it has ended.
 //
 // A step of one run, the caller, can start another run, its child. That is a call. If the child ends with an interrupt, a further
 // run resumes it, and the same call goes on. The runs "above" a run are its caller, the caller's caller, and so on.
@@ -30,56 +30,6 @@ const (
 // CodeResultNotStored is the code in the record of a step whose function has returned, but whose result or events could not be
 // stored. The function has had its effect, so no retry runs it again.
 const CodeResultNotStored = "result_not_stored"
-
-// Ending has a run's timeouts, the reason why it was stopped, and the state of a deferred child. It is a part of [Dispatch],
-// which runs from before [LevelEndings] lack.
-type Ending struct {
-	// Timeout is the run's own. It begins when the first host gets the run.
-	Timeout Timeout
-	// CallTimeout limits the call whose child this run is. It begins with the call, and passes to the runs that resume the
-	// child's interrupts.
-	CallTimeout Timeout
-	Stop        Stop
-	// Work is set if the run resumes an interrupt or is a retry. It is the run with which this chain of resumes and retries
-	// began. The runs of a chain share their children.
-	Work RunID
-	// Asks says that the run is a child, and has pending interrupts. The first of them expires at ExpiresAt, or never if that is 0.
-	Asks      bool
-	ExpiresAt Time
-	// DeferOn is set for a deferred child, and for the runs that continue it. The child starts if its caller ends with one of
-	// these statuses. CallerStatus is the status with which the caller has ended, and empty before that.
-	DeferOn      StatusSet
-	CallerStatus Status
-	// Cleanups is the number of deferred children that became ready because the run had failed, was lost or was cancelled.
-	Cleanups int
-	// Forced says that the run is a retry with [CreateRun.Force].
-	Forced bool
-}
-
-// Timeout is the time that something may take. The zero value is no limit.
-type Timeout struct {
-	Ms int64
-	At Time // 0: the time has not begun
-}
-
-// Begun returns the timeout whose time begins now.
-func (t Timeout) Begun(now Time) Timeout {
-	if t.Ms > 0 {
-		t.At = now + Time(t.Ms)
-	}
-	return t
-}
-
-// FirstTimeout returns the one of the two timeouts that ends first, as far as that is known.
-func (e *Ending) FirstTimeout() Timeout {
-	own, call := e.Timeout, e.CallTimeout
-	// The run's own timeout is first if the call has none, or if it has begun and ends earlier. A call's timeout has always
-	// begun.
-	if call.Ms == 0 || own.At != 0 && own.At < call.At {
-		return own
-	}
-	return call
-}
 
 // Stop says why the cluster has stopped a run, or has closed the interrupts of a child. The numbers are stored.
 type Stop uint8
@@ -110,13 +60,6 @@ func (s Stop) String() string {
 	}
 	return stopNames[s]
 }
-
-// TimeOut is the leader's verdict that a run or its call has timed out, or that an interrupt of a child has expired. Apply
-// refuses it (StaleVerdict) if the log's time is earlier.
-type TimeOut struct{ Run RunID }
-
-// Kind returns the command's number.
-func (TimeOut) Kind() Kind { return KindTimeOut }
 
 // StatusSet is a set of the statuses with which a run can end. Its bits are stored. Its JSON is an array of their names.
 type StatusSet uint8

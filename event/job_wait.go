@@ -12,74 +12,14 @@ import (
 	"github.com/runlog/runlog/event/scan"
 )
 
-// A run can wait for three things: a time (sleep), a message (inbox), or its children (calls). It can give up its host or
-// its concurrency slot meanwhile. This file has the commands for that, the ids and results of calls, and the inbox's records.
+// A run can wait for a time (sleep), a message (inbox), or its children (calls). This file has the event for that, the ids and
+// results of calls, and the inbox's records.
 //
 // A call creates a child run, in a thread of its own. A deferred child starts only after its caller has ended. A message for an
 // open run arrives as a queued run in the same thread. These queued runs are the open run's inbox. When it "takes" one, it adds
 // that run's messages to its own conversation.
 
-// Await says what ends the wait of a run. The first of these things is enough. The zero value waits for nothing.
-type Await struct {
-	Until   Time // 0: no time
-	Message bool // its inbox is not empty
-	Calls   bool // a run that it has called has ended
-	Caller  bool // it is a deferred child, and its caller has ended
-	// Retry is set if the run already had its turn in the thread, and then the failed run before it was retried. The retry
-	// goes first, so this run waits for its end.
-	Retry bool
-}
-
-// Wait returns the wait as readers see it.
-func (a Await) Wait() Wait {
-	switch {
-	case a.Caller:
-		return Wait{For: WaitCaller}
-	case a.Retry:
-		return Wait{For: WaitThread}
-	case a.Calls:
-		return Wait{WaitCalls, a.Until}
-	case a.Message:
-		return Wait{WaitMessage, a.Until}
-	}
-	return Wait{WaitTime, a.Until}
-}
-
-// ReleaseToWait gives up a lease, and lets the run wait. If one of the things has happened already, the run is ready at once.
-type ReleaseToWait struct {
-	Run     RunID
-	Epoch   Epoch
-	Until   Time
-	Message bool
-	Calls   []CallID
-}
-
-// SetSlot gives up the concurrency slot that a run with a host has in its [Limit]. If Yield is false, it takes the
-// slot back. If the run must wait for a slot, Result.Run has a Wait.
-type SetSlot struct {
-	Run   RunID
-	Epoch Epoch
-	Yield bool
-}
-
-// Kind returns the command's number.
-func (*ReleaseToWait) Kind() Kind { return KindReleaseToWait }
-
-// Kind returns the command's number.
-func (SetSlot) Kind() Kind { return KindSetSlot }
-
-// SlotState is the state of a run's concurrency slot: how a run with a host counts in its [Limit]. The numbers are stored.
-type SlotState uint8
-
-// The states of a slot.
-const (
-	SlotTaken   SlotState = 0
-	SlotYielded SlotState = 1 // the run only waits for its children, and does not count
-	SlotWanted  SlotState = 2 // the run gets the next free slot
-	SlotLeft    SlotState = 3 // its lease has expired while it had no slot, so its next host must wait for one
-)
-
-// WaitingEventName is the name of the CUSTOM event that [ReleaseToWait] appends. Its value is a [Wait].
+// WaitingEventName is the name of the CUSTOM event that [command.ReleaseToWait] appends. Its value is a [Wait].
 const WaitingEventName = "runlog.waiting"
 
 // WaitingEvent returns that event. Apply uses it, so its bytes must stay stable.
@@ -149,7 +89,7 @@ type Call struct {
 // CauseOfFailure returns the field "cause" of a step record with the failure of an agent, or nil for any other event. If the
 // failure has no such object, the result is the failure itself, without its stack.
 func CauseOfFailure(raw []byte) json.RawMessage {
-	failure := recordField(raw, "failure")
+	failure := StepRecordField(raw, "failure")
 	if !scan.IsObject(failure) {
 		return nil
 	}
@@ -167,7 +107,7 @@ func CauseOfFailure(raw []byte) json.RawMessage {
 }
 
 // Returned returns the value in a step record with the result of an agent, or nil for any other event.
-func Returned(raw []byte) json.RawMessage { return recordField(raw, "returned") }
+func Returned(raw []byte) json.RawMessage { return StepRecordField(raw, "returned") }
 
 // UnsetKey is a field of a run's metadata. If a child's input is a typed object, its JSON does not show which fields the program
 // has set, and which only have their default. So the client library of the caller's host describes the unset fields here. A
@@ -176,14 +116,14 @@ const UnsetKey = "runlog.unset"
 
 // UnsetOfResult returns the same description as [UnsetKey] has, but for the result of an agent. raw is the agent's last step
 // record. For any other event, it returns nil.
-func UnsetOfResult(raw []byte) json.RawMessage { return recordField(raw, "unset") }
+func UnsetOfResult(raw []byte) json.RawMessage { return StepRecordField(raw, "unset") }
 
 // TypesKey is a field of the metadata of a RUN_FINISHED. JSON drops the getters of a JavaScript object. So the host lists those of
 // the result here, and a reader can fail when it reads one. The cluster does not read the list.
 const TypesKey = "runlog.types"
 
 // TypesOfResult returns the same list as [TypesKey] has, for the value of [Returned]. For any other event, it returns nil.
-func TypesOfResult(raw []byte) json.RawMessage { return recordField(raw, "types") }
+func TypesOfResult(raw []byte) json.RawMessage { return StepRecordField(raw, "types") }
 
 // TakenEventName is the name of the CUSTOM event that brings the messages of a queued run into the run that takes them. Its
 // value is {"runId", "messages"}.
@@ -211,7 +151,7 @@ func Takes(e *Event) (n Ordinal, ok bool) {
 	if _, bare, wrapped := Unwrap(raw); wrapped {
 		raw = bare
 	}
-	number, err := strconv.ParseUint(string(recordField(raw, "takes")), 10, 64)
+	number, err := strconv.ParseUint(string(StepRecordField(raw, "takes")), 10, 64)
 	return Ordinal(number), err == nil
 }
 
@@ -230,10 +170,3 @@ type InboxRun struct {
 	RunID   RunID
 	Ordinal Ordinal
 }
-
-// StartRun is the leader's verdict that the time has come for which a run waits. Apply refuses it (StaleVerdict) if the
-// log's time is earlier.
-type StartRun struct{ Run RunID }
-
-// Kind returns the command's number.
-func (StartRun) Kind() Kind { return KindStartRun }

@@ -102,7 +102,7 @@ type Run struct {
 	RetainMs *int64 `json:"retainMs,omitempty"`
 	// EarlierHolders are the holders before the present one, oldest first. Only the last eight are known.
 	EarlierHolders []EpochHolder `json:"earlierHolders,omitempty"`
-	// Agent, StartAt and Limit say which hosts may get the run, and when: see [CreateRun].
+	// Agent, StartAt and Limit say which hosts may get the run, and when: see [command.CreateRun].
 	Agent   AgentName `json:"agent,omitempty"`
 	StartAt Time      `json:"startAt,omitempty"`
 	Limit   *Limit    `json:"limit,omitempty"`
@@ -144,3 +144,9 @@ type Run struct {
 	// Summary is set only in a list that was requested with summaries.
 	Summary *Summary `json:"summary,omitempty"`
 }
+
+// MaxMetadataBytes is the maximum size of the metadata of a run or a thread.
+const MaxMetadataBytes = 64 << 10
+
+// DefaultCancelWithinMs is how long a holder has to follow a cancel, if the request does not say it.
+const DefaultCancelWithinMs = 10_000

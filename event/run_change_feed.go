@@ -17,7 +17,7 @@ const (
 )
 
 // The edits: changes of what is stored, which say nothing about the work on a run. They have no status, and begin with
-// [LevelChanges].
+// [command.LevelChanges].
 const (
 	ChangeDeleted       ChangeKind = "deleted"
 	ChangePurged        ChangeKind = "purged"        // by retention

@@ -72,8 +72,8 @@ func HasStepRecord(events []Event) bool {
 	})
 }
 
-// recordField returns a field of a step record's content. It returns nil for other events.
-func recordField(raw []byte, name string) []byte {
+// StepRecordField returns a field of a step record's content. It returns nil for other events.
+func StepRecordField(raw []byte, name string) []byte {
 	if content := lastField(raw, "event"); scan.IsObject(content) && IsStepRecord(raw) {
 		return lastField(content, name)
 	}

@@ -25,3 +25,23 @@ func (e *ThreadPurged) Error() string {
 
 // Is matches any [ThreadPurged].
 func (e *ThreadPurged) Is(t error) bool { return sameCode(e, t) }
+
+// CodeThreadNotFound is the code of [ThreadNotFound].
+const CodeThreadNotFound = "thread_not_found"
+
+// ErrThreadNotFound is a [ThreadNotFound] for errors.Is.
+var ErrThreadNotFound error = &ThreadNotFound{}
+
+// ThreadNotFound: the thread has no runs, so it cannot have metadata.
+type ThreadNotFound struct{}
+
+// Code is thread_not_found.
+func (*ThreadNotFound) Code() string { return CodeThreadNotFound }
+
+// Error says what to do.
+func (*ThreadNotFound) Error() string {
+	return "the thread has no runs; create its first run before you set metadata"
+}
+
+// Is matches any [ThreadNotFound].
+func (e *ThreadNotFound) Is(t error) bool { return sameCode(e, t) }

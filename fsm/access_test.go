@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 )
 
 func keys(m *machine) string {
@@ -20,34 +21,34 @@ func TestRevokingRemovesWhatTheKeyCreated(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	m := open(t, dir)
-	create := func(id, creator event.KeyID) event.Command {
-		return &event.CreateKey{ID: id, Creator: creator, Public: event.PublicKey{id[0]}, Grants: []event.Grant{{May: []event.Verb{event.MayObserve}}}}
+	create := func(id, creator event.KeyID) command.Command {
+		return &command.CreateKey{ID: id, Creator: creator, Public: event.PublicKey{id[0]}, Grants: []event.Grant{{May: []event.Verb{event.MayObserve}}}}
 	}
-	subscribe := func(id event.SubscriptionID, owner event.KeyID) event.Command {
-		return &event.OwnedSubscribe{Owner: owner, Subscribe: event.Subscribe{ID: id, Config: event.SubscriptionConfig{Type: event.SubscriptionWebhook, Pattern: "*", LeaseMs: 1000}}}
+	subscribe := func(id command.SubscriptionID, owner event.KeyID) command.Command {
+		return &command.OwnedSubscribe{Owner: owner, Subscribe: command.Subscribe{ID: id, Config: command.SubscriptionConfig{Type: command.SubscriptionWebhook, Pattern: "*", LeaseMs: 1000}}}
 	}
-	for _, c := range []event.Command{
+	for _, c := range []command.Command{
 		create("a", ""), create("b", "a"), create("c", ""), subscribe("of-a", "a"), subscribe("of-b", "b"), subscribe("of-c", "c"),
-		&event.Subscribe{ID: "free", Config: event.SubscriptionConfig{Type: event.SubscriptionWebhook, Pattern: "*", LeaseMs: 1000}},
+		&command.Subscribe{ID: "free", Config: command.SubscriptionConfig{Type: command.SubscriptionWebhook, Pattern: "*", LeaseMs: 1000}},
 	} {
 		if r := m.do(t, c)[0]; r.Refusal != nil {
 			t.Fatalf("%T: %v", c, r.Refusal)
 		}
 	}
-	m.do(t, event.RevokeKey{ID: "a"})
+	m.do(t, command.RevokeKey{ID: "a"})
 	check := func(when, want string) {
 		t.Helper()
 		if got := keys(m); got != want {
 			t.Errorf("%s: keys %q, want %q", when, got, want)
 		}
-		for id, kept := range map[event.SubscriptionID]bool{"of-a": false, "of-b": false, "of-c": want != "", "free": true} {
+		for id, kept := range map[command.SubscriptionID]bool{"of-a": false, "of-b": false, "of-c": want != "", "free": true} {
 			if _, err := m.Subscription(t.Context(), id); (err == nil) != kept {
 				t.Errorf("%s: subscription %s: %v", when, id, err)
 			}
 		}
 	}
 	check("revoked", "c")
-	for _, late := range []event.Command{create("d", "a"), subscribe("late", "a"), event.RotateKey{ID: "a"}} {
+	for _, late := range []command.Command{create("d", "a"), subscribe("late", "a"), command.RotateKey{ID: "a"}} {
 		if r := m.do(t, late)[0]; r.Refusal == nil || r.Refusal.Code() != event.CodeKeyNotFound {
 			t.Errorf("%T after the revocation: %v", late, r.Refusal)
 		}
@@ -56,7 +57,7 @@ func TestRevokingRemovesWhatTheKeyCreated(t *testing.T) {
 	m = open(t, dir)
 	defer m.close(t)
 	check("after a restart", "c")
-	m.do(t, event.ForgetKeys{})
+	m.do(t, command.ForgetKeys{})
 	check("forgotten", "")
 }
 
@@ -66,11 +67,11 @@ func TestKeysChanged(t *testing.T) {
 	dir := t.TempDir()
 	m := open(t, dir)
 	for _, c := range []struct {
-		event.Command
+		command.Command
 		changes bool
 	}{
-		{&event.CreateKey{ID: "k", Public: event.PublicKey{1}}, true}, {event.CreateRun{Run: "r", Thread: "r"}, false},
-		{event.RotateKey{ID: "k", Public: event.PublicKey{2}}, true}, {event.RevokeKey{ID: "k"}, true}, {event.RevokeKey{ID: "k"}, false},
+		{&command.CreateKey{ID: "k", Public: event.PublicKey{1}}, true}, {command.CreateRun{Run: "r", Thread: "r"}, false},
+		{command.RotateKey{ID: "k", Public: event.PublicKey{2}}, true}, {command.RevokeKey{ID: "k"}, true}, {command.RevokeKey{ID: "k"}, false},
 	} {
 		before := m.KeysChanged()
 		m.do(t, c.Command)
@@ -90,15 +91,15 @@ func TestRotatedKeyHasItsOldHalfForAWhile(t *testing.T) {
 	t.Parallel()
 	m := open(t, t.TempDir())
 	defer m.close(t)
-	m.do(t, &event.CreateKey{ID: "k", Public: event.PublicKey{1}})
+	m.do(t, &command.CreateKey{ID: "k", Public: event.PublicKey{1}})
 	far := event.Time(1 << 50)
-	m.do(t, event.RotateKey{ID: "k", Public: event.PublicKey{2}, OldUntil: far})
-	m.do(t, event.RotateKey{ID: "k", Public: event.PublicKey{3}, OldUntil: 1}) // over already
+	m.do(t, command.RotateKey{ID: "k", Public: event.PublicKey{2}, OldUntil: far})
+	m.do(t, command.RotateKey{ID: "k", Public: event.PublicKey{3}, OldUntil: 1}) // over already
 	k := m.AccessKey("k")
 	if len(k.Halves) != 2 || k.Halves[0].Public[0] != 3 || k.Halves[0].Until != 0 || k.Halves[1].Public[0] != 1 || k.Halves[1].Until != far {
 		t.Errorf("%+v", k.Halves)
 	}
-	m.do(t, event.RotateKey{ID: "k", Public: event.PublicKey{4}})
+	m.do(t, command.RotateKey{ID: "k", Public: event.PublicKey{4}})
 	if k := m.AccessKey("k"); len(k.Halves) != 1 || k.Halves[0].Public[0] != 4 {
 		t.Errorf("%+v", k.Halves)
 	}

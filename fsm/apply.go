@@ -18,7 +18,7 @@ import (
 
 var _ raft.BatchingFSM = (*Machine)(nil)
 
-// ApplyBatch applies entries in order. Raft's FSM goroutine calls it. The result of a command entry is a []event.Result
+// ApplyBatch applies entries in order. Raft's FSM goroutine calls it. The result of a command entry is a []command.Result
 // with one element for each command. It is nil if the entry was already applied before a restart, because nobody waits
 // for it then. If an entry cannot be decoded, or stored state cannot be read, ApplyBatch panics with index and term. If
 // a node skipped the entry, its state would differ from that of the other nodes.

@@ -10,6 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/internal/state"
 	"github.com/runlog/runlog/internal/test/tier"
 	"github.com/runlog/runlog/internal/test/workload"
@@ -28,7 +29,7 @@ func TestRefusedCommandChangesNothing(t *testing.T) {
 			commands := slices.Clone(c.entry.Commands)
 			for i, r := range c.results {
 				if r.Refusal != nil && !endsWhatIsOver(m, commands[i], r.Refusal) {
-					commands[i] = event.ExpireLock{Name: "none"} // the others keep their positions
+					commands[i] = command.ExpireLock{Name: "none"} // the others keep their positions
 				}
 			}
 			for i, r := range m.doAt(c.entry.Time, commands...) {
@@ -43,14 +44,14 @@ func TestRefusedCommandChangesNothing(t *testing.T) {
 
 // endsWhatIsOver has the two exceptions. The cluster ends a run that has timed out when its host tries to end it, and it deletes
 // an expired stream when somebody wants its name. m has the state before the command's entry.
-func endsWhatIsOver(m *machine, c event.Command, refusal error) bool {
+func endsWhatIsOver(m *machine, c command.Command, refusal error) bool {
 	var id event.RunID
 	switch c := c.(type) {
-	case *event.CreateStream:
+	case *command.CreateStream:
 		return c.Fork != nil || errors.Is(refusal, event.ErrStreamGone)
-	case *event.Append:
+	case *command.Append:
 		id = c.Run
-	case *event.AppendRunStream:
+	case *command.AppendRunStream:
 		id = c.Run
 	}
 	r, err := m.RunHead(context.Background(), id)
@@ -61,7 +62,7 @@ func endsWhatIsOver(m *machine, c event.Command, refusal error) bool {
 func TestLessorHearsOfEachChange(t *testing.T) {
 	tier.Large(t)
 	t.Parallel()
-	learn := func(known map[event.RunID]event.LeaseView, views []event.LeaseView) {
+	learn := func(known map[event.RunID]command.LeaseView, views []command.LeaseView) {
 		for _, v := range views {
 			v.Renewed, v.Offer.Since = false, 0 // a patch changes the time of a run, which concerns no lessor
 			if delete(known, v.Run); v.Judged() || v.Agents != nil && (v.Agents.Paused || len(v.Agents.Named) > 0) {
@@ -70,10 +71,10 @@ func TestLessorHearsOfEachChange(t *testing.T) {
 		}
 	}
 	checkLogs(t, func(t *rapid.T, l *leader) {
-		heard := map[event.RunID]event.LeaseView{}
-		l.OnLease(func(_ uint64, views []event.LeaseView) { learn(heard, views) })
+		heard := map[event.RunID]command.LeaseView{}
+		l.OnLease(func(_ uint64, views []command.LeaseView) { learn(heard, views) })
 		for range l.draw(t, 300) {
-			read := map[event.RunID]event.LeaseView{}
+			read := map[event.RunID]command.LeaseView{}
 			views, _ := l.Leases()
 			learn(read, views)
 			for _, id := range append([]event.RunID{"", workload.Lock}, l.workload.Runs()...) {
@@ -131,8 +132,8 @@ func TestNoRunWaitsForWhatHasHappened(t *testing.T) {
 		ctx, awaited := context.Background(), map[event.RunID][]event.CallID{}
 		deferred := map[event.ThreadID]bool{} // no host waits for such a child, so its end wakes nobody
 		for c := range l.draw(t, 400) {
-			for i, command := range c.entry.Commands {
-				if w, ok := command.(*event.ReleaseToWait); ok && c.results[i].Refusal == nil {
+			for i, cmd := range c.entry.Commands {
+				if w, ok := cmd.(*command.ReleaseToWait); ok && c.results[i].Refusal == nil {
 					awaited[w.Run] = append(awaited[w.Run], w.Calls...)
 				}
 			}
@@ -177,9 +178,9 @@ func TestOpenCallCanEnd(t *testing.T) {
 			return i.Status == event.InterruptPending || i.Status == event.InterruptExpired
 		}
 		for c := range l.draw(t, 400) {
-			for i, command := range c.entry.Commands {
-				child, _ := command.(event.CreateRun)
-				if awaited := child.Caller != "" && child.DeferOn == 0; awaited && c.results[i].Created && l.Roster().Level >= event.LevelLifetimes {
+			for i, cmd := range c.entry.Commands {
+				child, _ := cmd.(command.CreateRun)
+				if awaited := child.Caller != "" && child.DeferOn == 0; awaited && c.results[i].Created && l.Roster().Level >= command.LevelLifetimes {
 					calls = append(calls, child.Thread)
 				}
 			}

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/stored"
 )
 
@@ -19,22 +20,22 @@ func TestAppendOrder(t *testing.T) {
 	m := open(t, t.TempDir())
 	defer m.close(t)
 	producer := func(epoch, seq uint64) *event.Producer { return &event.Producer{ID: "p", Epoch: epoch, Seq: seq} }
-	m.do(t, event.CreateRun{Run: "leased", Thread: "t", Holder: "h", LeaseMs: 1500, Started: ptr(ev(t, started))})
+	m.do(t, command.CreateRun{Run: "leased", Thread: "t", Holder: "h", LeaseMs: 1500, Started: ptr(ev(t, started))})
 	m.do(t, batch(t, "ended", started, `{"type":"RUN_ERROR","message":"m"}`))
 	first := batch(t, "open", started)
 	first.Producer, first.BodyHash = producer(1, 0), 7
 	if r := m.do(t, first)[0]; r.Refusal != nil || r.Appended.Tail != 1 {
 		t.Fatalf("%+v", r)
 	}
-	m.do(t, batch(t, "gone", started, `{"type":"RUN_FINISHED"}`), event.DeleteRun{Run: "gone"})
+	m.do(t, batch(t, "gone", started, `{"type":"RUN_FINISHED"}`), command.DeleteRun{Run: "gone"})
 
-	type mod func(*event.Append)
-	expect := func(o event.Offset) mod { return func(a *event.Append) { a.Expect = &o } }
-	epoch := func(e event.Epoch) mod { return func(a *event.Append) { a.Epoch = &e } }
+	type mod func(*command.Append)
+	expect := func(o event.Offset) mod { return func(a *command.Append) { a.Expect = &o } }
+	epoch := func(e event.Epoch) mod { return func(a *command.Append) { a.Epoch = &e } }
 	prod := func(e, s, body uint64) mod {
-		return func(a *event.Append) { a.Producer, a.BodyHash = producer(e, s), body }
+		return func(a *command.Append) { a.Producer, a.BodyHash = producer(e, s), body }
 	}
-	bad := func(a *event.Append) { a.Events[0] = ev(t, started) } // RUN_STARTED again
+	bad := func(a *command.Append) { a.Events[0] = ev(t, started) } // RUN_STARTED again
 	cases := []struct {
 		name string
 		run  event.RunID
@@ -81,10 +82,10 @@ func TestDuplicates(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	m := open(t, dir)
-	send := func(seq uint64, events ...string) event.Result {
+	send := func(seq uint64, events ...string) command.Result {
 		a := batch(t, "r", events...)
 		a.Producer = &event.Producer{ID: "p", Seq: seq}
-		a.BodyHash = event.HashBody(a.Events)
+		a.BodyHash = command.HashBody(a.Events)
 		return m.do(t, a)[0]
 	}
 	send(0, started, custom(0))
@@ -124,12 +125,12 @@ func TestProducersAreNeverForgottenEarly(t *testing.T) {
 	m := open(t, t.TempDir())
 	defer m.close(t)
 	now := event.Time(1000)
-	send := func(id string, seq uint64, events ...string) event.Result {
+	send := func(id string, seq uint64, events ...string) command.Result {
 		a := batch(t, "r", events...)
 		a.Producer = &event.Producer{ID: event.ProducerID(id), Seq: seq}
 		l := entryAt(m.Applied() + 1)
-		l.Data = event.AppendEntry(nil, event.Entry{Time: now, Commands: []event.Command{a}})
-		return m.Apply(l).([]event.Result)[0]
+		l.Data = command.AppendEntry(nil, command.Entry{Time: now, Commands: []command.Command{a}})
+		return m.Apply(l).([]command.Result)[0]
 	}
 	send("p0", 0, started)
 	for i := 1; i < stored.MaxProducers; i++ {
@@ -162,18 +163,18 @@ func TestCreateRun(t *testing.T) {
 	t.Parallel()
 	m := open(t, t.TempDir())
 	defer m.close(t)
-	create := func(mods ...func(*event.CreateRun)) event.Result {
-		c := event.CreateRun{Run: "r", Thread: "t", Grammar: event.GrammarStrict}
+	create := func(mods ...func(*command.CreateRun)) command.Result {
+		c := command.CreateRun{Run: "r", Thread: "t", Grammar: event.GrammarStrict}
 		for _, mod := range mods {
 			mod(&c)
 		}
 		return m.do(t, c)[0]
 	}
-	holder := func(h event.HolderID) func(*event.CreateRun) {
-		return func(c *event.CreateRun) { c.Holder, c.LeaseMs = h, 2000 }
+	holder := func(h event.HolderID) func(*command.CreateRun) {
+		return func(c *command.CreateRun) { c.Holder, c.LeaseMs = h, 2000 }
 	}
-	key := func(k string) func(*event.CreateRun) {
-		return func(c *event.CreateRun) { c.Key = event.HashKey("create", k) }
+	key := func(k string) func(*command.CreateRun) {
+		return func(c *command.CreateRun) { c.Key = command.HashKey("create", k) }
 	}
 	if r := create(holder("h"), key("k1")); !r.Created || r.Run.Epoch != 1 || r.Run.Lease.Holder != "h" || r.Run.Lease.State != event.LeaseStateHeld || *r.Run.TakeoverMs != 0 {
 		t.Fatalf("first: %+v", r.Run)
@@ -205,17 +206,17 @@ func TestCreateRun(t *testing.T) {
 	if r := create(holder("other")); !errors.Is(r.Refusal, event.ErrLeaseHeld) {
 		t.Fatalf("another holder: %+v", r)
 	}
-	r := create(func(c *event.CreateRun) { c.Thread = "t2" })
+	r := create(func(c *command.CreateRun) { c.Thread = "t2" })
 	var exists *event.RunExists
 	if !errors.As(r.Refusal, &exists) || exists.Run.ThreadID != "t" {
 		t.Fatalf("another thread: %+v", r)
 	}
-	busy := m.do(t, event.CreateRun{Run: "r2", Thread: "t", RejectBusy: true})[0]
+	busy := m.do(t, command.CreateRun{Run: "r2", Thread: "t", RejectBusy: true})[0]
 	var tb *event.ThreadBusy
 	if !errors.As(busy.Refusal, &tb) || tb.ActiveRunID != "r" {
 		t.Fatalf("busy: %+v", busy)
 	}
-	if r := m.do(t, event.CreateRun{Run: "r2", Thread: "t"})[0]; !r.Created || r.Run.Lease != nil || r.Run.TakeoverMs != nil {
+	if r := m.do(t, command.CreateRun{Run: "r2", Thread: "t"})[0]; !r.Created || r.Run.Lease != nil || r.Run.TakeoverMs != nil {
 		t.Fatalf("allowed: %+v", r.Run)
 	}
 }
@@ -225,12 +226,12 @@ func TestDeleteRun(t *testing.T) {
 	dir := t.TempDir()
 	m := open(t, dir)
 	m.do(t, batch(t, "r", started, custom(1)))
-	if r := m.do(t, event.DeleteRun{Run: "r"})[0]; !errors.Is(r.Refusal, event.ErrRunActive) {
+	if r := m.do(t, command.DeleteRun{Run: "r"})[0]; !errors.Is(r.Refusal, event.ErrRunActive) {
 		t.Fatalf("open: %+v", r)
 	}
 	m.do(t, batch(t, "r", `{"type":"RUN_FINISHED"}`))
 	m.flushNow(t)
-	if r := m.do(t, event.DeleteRun{Run: "r"})[0]; r.Refusal != nil {
+	if r := m.do(t, command.DeleteRun{Run: "r"})[0]; r.Refusal != nil {
 		t.Fatalf("ended: %+v", r)
 	}
 	gone := func(where string) {
@@ -241,7 +242,7 @@ func TestDeleteRun(t *testing.T) {
 		if r := m.do(t, batch(t, "r", started))[0]; !errors.Is(r.Refusal, event.ErrRunDeleted) {
 			t.Fatalf("%s: append: %+v", where, r)
 		}
-		if r := m.do(t, event.CreateRun{Run: "r", Thread: "r"})[0]; !errors.Is(r.Refusal, event.ErrRunDeleted) {
+		if r := m.do(t, command.CreateRun{Run: "r", Thread: "r"})[0]; !errors.Is(r.Refusal, event.ErrRunDeleted) {
 			t.Fatalf("%s: create: %+v", where, r)
 		}
 		if runs, _, err := m.Runs(t.Context(), event.RunQuery{}); err != nil || len(runs) != 0 {
@@ -273,7 +274,7 @@ func TestEndedAndDeletedInOneCut(t *testing.T) {
 	m := open(t, dir)
 	m.do(t, batch(t, "r", started))
 	m.flushNow(t)
-	m.do(t, batch(t, "r", `{"type":"RUN_FINISHED"}`), event.DeleteRun{Run: "r"})
+	m.do(t, batch(t, "r", `{"type":"RUN_FINISHED"}`), command.DeleteRun{Run: "r"})
 	m.flushNow(t)
 	want := m.sums(t)
 	m.close(t)
@@ -309,7 +310,7 @@ func TestRunsListing(t *testing.T) {
 	const n = 25
 	for i := range n {
 		thread := event.ThreadID(fmt.Sprint("t", i%2))
-		m.do(t, event.CreateRun{Run: event.RunID(fmt.Sprintf("r%02d", i)), Thread: thread, Started: ptr(ev(t, started))})
+		m.do(t, command.CreateRun{Run: event.RunID(fmt.Sprintf("r%02d", i)), Thread: thread, Started: ptr(ev(t, started))})
 		if i%3 == 0 {
 			m.do(t, batch(t, event.RunID(fmt.Sprintf("r%02d", i)), `{"type":"RUN_FINISHED"}`))
 		}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/stored"
 )
 
@@ -18,13 +19,13 @@ func TestExportAfterTheLastForkOfARestoredRun(t *testing.T) {
 	defer m.close(t)
 	defer next.close(t)
 	m.addTurn(t, "r", "erased")
-	m.do(t, &event.CreateStream{Name: "fork", Fork: &event.Fork{Source: "r", OfRun: true}}, event.DeleteRun{Run: "r"})
+	m.do(t, &command.CreateStream{Name: "fork", Fork: &command.Fork{Source: "r", OfRun: true}}, command.DeleteRun{Run: "r"})
 	m.flushNow(t)
 	next.restoreFrom(t, m)
 	if next.copyKeys(t) == 0 {
 		t.Fatal("the fork has lost its source")
 	}
-	next.do(t, event.DeleteStream{Name: "fork"})
+	next.do(t, command.DeleteStream{Name: "fork"})
 	next.flushNow(t)
 	m.restoreFrom(t, next)
 	if n := m.copyKeys(t); n != 0 {
@@ -69,13 +70,13 @@ func TestPackOfRunsOnDisk(t *testing.T) {
 	}
 	runs := m.waiting(t)
 	first, all := m.upload(t, runs[:3]), m.upload(t, append(runs[4:], runs[:4]...))
-	m.do(t, first, event.DeleteRun{Run: "r0"}, event.DeleteRun{Run: "r3"})
+	m.do(t, first, command.DeleteRun{Run: "r0"}, command.DeleteRun{Run: "r3"})
 	m.flushNow(t)
 	restored := openWith(t, "", packs)
 	defer restored.close(t)
 	restored.restoreFrom(t, m)
 	for _, m := range []*machine{m, restored} {
-		m.do(t, event.DeleteRun{Run: "r1"}, event.DeleteRun{Run: "r4"}, all)
+		m.do(t, command.DeleteRun{Run: "r1"}, command.DeleteRun{Run: "r4"}, all)
 		if got := m.runsOf(t, all.Pack); len(got) != 2 || got[0].ID != "r5" || got[1].ID != "r2" || m.Archive().Packs != 1 {
 			t.Errorf("the pack has %+v; %+v", got, m.Archive())
 		}

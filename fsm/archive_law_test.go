@@ -11,6 +11,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/internal/test/tier"
 )
 
@@ -25,7 +26,7 @@ type archiveLaw struct {
 	leader   *machine
 	follower *machine
 	plain    *machine
-	uploaded *event.ArchiveRuns // not committed yet
+	uploaded *command.ArchiveRuns // not committed yet
 }
 
 // TestArchiveChangesNoResult: whatever is archived, dropped, rewritten or restored, all commands and all reads have the
@@ -42,9 +43,9 @@ func checkArchiveLaw(t *rapid.T) {
 	packs := newPacksInMemory()
 	l := archiveLaw{packs: packs, leader: openWith(t, "", packs), follower: openWith(t, "", packs), plain: open(t, "")}
 	defer func() { l.leader.close(t); l.follower.close(t); l.plain.close(t) }()
-	l.do(t, event.LeaderStart{Term: 1, ClusterID: "c"}, event.RaiseLevel{Level: event.LevelCurrent})
+	l.do(t, command.LeaderStart{Term: 1, ClusterID: "c"}, command.RaiseLevel{Level: event.LevelCurrent})
 	l.do(t, rapid.SliceOfN(rapid.Custom(genArchivedCommand), 0, 4).Draw(t, "before the archive")...)
-	l.doArchive(t, event.SetArchive{Enabled: ptr(true), KeepLocalMs: ptr(int64(0))})
+	l.doArchive(t, command.SetArchive{Enabled: ptr(true), KeepLocalMs: ptr(int64(0))})
 	for range rapid.IntRange(4, 16).Draw(t, "steps") {
 		l.do(t, rapid.SliceOfN(rapid.Custom(genArchivedCommand), 1, 3).Draw(t, "commands")...)
 		l.step(t)
@@ -56,7 +57,7 @@ func checkArchiveLaw(t *rapid.T) {
 	l.compareBackup(t)
 }
 
-func genArchivedCommand(t *rapid.T) event.Command {
+func genArchivedCommand(t *rapid.T) command.Command {
 	run := rapid.SampledFrom(lawRuns).Draw(t, "run")
 	fork := rapid.SampledFrom(lawForks).Draw(t, "fork")
 	a := batch(t, run, rapid.SampledFrom([]string{`{"type":"RUN_STARTED","threadId":"t"}`, resumingStart("resolved", "i")}).Draw(t, "start"),
@@ -65,36 +66,36 @@ func genArchivedCommand(t *rapid.T) event.Command {
 	end := rapid.SampledFrom([]string{finished, failed, interruptedEnd("i")}).Draw(t, "end")
 	switch rapid.IntRange(0, 14).Draw(t, "kind") {
 	case 0:
-		return rapid.SampledFrom([]event.Command{
-			genStreamCommand(t), event.CreateRun{Run: run, Thread: "t", Holder: "h", LeaseMs: 1000}, event.CancelRun{Run: run},
-			event.AcquireLease{Run: run, Holder: "g", LeaseMs: 1000}, event.ExpireRun{Run: run, Epoch: 1, MaxBytes: 1 << 20},
+		return rapid.SampledFrom([]command.Command{
+			genStreamCommand(t), command.CreateRun{Run: run, Thread: "t", Holder: "h", LeaseMs: 1000}, command.CancelRun{Run: run},
+			command.AcquireLease{Run: run, Holder: "g", LeaseMs: 1000}, command.ExpireRun{Run: run, Epoch: 1, MaxBytes: 1 << 20},
 		}).Draw(t, "other command")
 	case 1:
 		return a
 	case 2:
 		return batch(t, run, end)
 	case 3:
-		return event.DeleteRun{Run: run}
+		return command.DeleteRun{Run: run}
 	case 4:
-		return event.PatchRun{Run: run, Patch: []byte(`{"a":1}`), Retain: &event.RetainPatch{Ms: ptr(int64(0))}}
+		return command.PatchRun{Run: run, Patch: []byte(`{"a":1}`), Retain: &command.RetainPatch{Ms: ptr(int64(0))}}
 	case 5:
-		return event.PurgeRun{Run: run}
+		return command.PurgeRun{Run: run}
 	case 6, 7:
-		return &event.CreateStream{Name: fork, Fork: &event.Fork{Source: event.StreamName(run), OfRun: true}, Messages: [][]byte{[]byte("1")}}
+		return &command.CreateStream{Name: fork, Fork: &command.Fork{Source: event.StreamName(run), OfRun: true}, Messages: [][]byte{[]byte("1")}}
 	case 8, 9:
-		return rapid.SampledFrom([]event.Command{event.DeleteStream{Name: fork}, &event.CreateStream{Name: "f2", Fork: &event.Fork{Source: "f1"}}}).Draw(t, "stream")
+		return rapid.SampledFrom([]command.Command{command.DeleteStream{Name: fork}, &command.CreateStream{Name: "f2", Fork: &command.Fork{Source: "f1"}}}).Draw(t, "stream")
 	}
 	a.Events = append(a.Events, ev(t, end))
 	return a
 }
 
 // do applies commands on all machines. Apply must not use the bucket.
-func (l *archiveLaw) do(t *rapid.T, commands ...event.Command) {
+func (l *archiveLaw) do(t *rapid.T, commands ...command.Command) {
 	l.packs.reset(nil)
 	want := l.plain.do(t, commands...)
 	for _, m := range []*machine{l.leader, l.follower} {
 		for i, r := range m.do(t, commands...) {
-			if got, want := event.AppendResult(nil, r), event.AppendResult(nil, want[i]); !bytes.Equal(got, want) {
+			if got, want := command.AppendResult(nil, r), command.AppendResult(nil, want[i]); !bytes.Equal(got, want) {
 				t.Fatalf("%T: got %q, want %q", commands[i], got, want)
 			}
 		}
@@ -104,7 +105,7 @@ func (l *archiveLaw) do(t *rapid.T, commands ...event.Command) {
 	}
 }
 
-func (l *archiveLaw) doArchive(t *rapid.T, c event.Command) {
+func (l *archiveLaw) doArchive(t *rapid.T, c command.Command) {
 	l.plain.do(t)
 	l.leader.do(t, c)
 	l.follower.do(t, c)
@@ -131,7 +132,7 @@ func (l *archiveLaw) step(t *rapid.T) {
 			l.uploaded = l.leader.upload(t, runs[min(len(runs), rapid.IntRange(0, 1).Draw(t, "left out")):])
 		}
 	case "forget":
-		c := new(event.ForgetPacks)
+		c := new(command.ForgetPacks)
 		for _, p := range l.leader.allPacks(t) {
 			if c.Packs = append(c.Packs, p.ID); p.RetiredAt > 0 {
 				delete(l.packs.objects, p.ID)
@@ -144,7 +145,7 @@ func (l *archiveLaw) step(t *rapid.T) {
 		l.follower.restoreFrom(t, l.leader)
 	case "new leader":
 		l.leader, l.follower = l.follower, l.leader
-		l.do(t, rapid.SampledFrom([]event.Command{event.LeaderStart{Term: l.leader.LeaderTerm() + 1}, event.Refound{ClusterID: fmt.Sprint("c", l.leader.Applied())}}).Draw(t, "start"))
+		l.do(t, rapid.SampledFrom([]command.Command{command.LeaderStart{Term: l.leader.LeaderTerm() + 1}, command.Refound{ClusterID: fmt.Sprint("c", l.leader.Applied())}}).Draw(t, "start"))
 	case "compare":
 		l.compare(t, node)
 	}

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/index"
 	"github.com/runlog/runlog/fsm/stored"
 	"github.com/runlog/runlog/internal/test/await"
@@ -28,18 +29,18 @@ import (
 // packsInMemory is a PackSource with a cache.
 type packsInMemory struct {
 	mu       sync.Mutex
-	objects  map[event.PackID][]byte
-	catalogs map[event.PackID][]byte
+	objects  map[command.PackID][]byte
+	catalogs map[command.PackID][]byte
 	cache    map[Block][]byte
 	requests int
 	before   func(context.Context) error // is called at the start of each request, if it is set
 }
 
 func newPacksInMemory() *packsInMemory {
-	return &packsInMemory{objects: map[event.PackID][]byte{}, catalogs: map[event.PackID][]byte{}, cache: map[Block][]byte{}}
+	return &packsInMemory{objects: map[command.PackID][]byte{}, catalogs: map[command.PackID][]byte{}, cache: map[Block][]byte{}}
 }
 
-func (p *packsInMemory) get(ctx context.Context, id event.PackID) ([]byte, error) {
+func (p *packsInMemory) get(ctx context.Context, id command.PackID) ([]byte, error) {
 	p.mu.Lock()
 	p.requests++
 	before := p.before
@@ -76,7 +77,7 @@ func (p *packsInMemory) ReadBlock(ctx context.Context, b Block) ([]byte, error) 
 	return data, nil
 }
 
-func (p *packsInMemory) OpenPack(ctx context.Context, id event.PackID) (io.ReadCloser, error) {
+func (p *packsInMemory) OpenPack(ctx context.Context, id command.PackID) (io.ReadCloser, error) {
 	data, err := p.get(ctx, id)
 	return io.NopCloser(bytes.NewReader(data)), err
 }
@@ -101,12 +102,12 @@ func archiving(t *testing.T) (*machine, *packsInMemory) {
 	packs := newPacksInMemory()
 	m := openWith(t, "", packs)
 	t.Cleanup(func() { m.close(t) })
-	m.do(t, event.LeaderStart{Term: 1, ClusterID: "c"}, event.SetArchive{Enabled: ptr(true), KeepLocalMs: ptr(int64(0))})
+	m.do(t, command.LeaderStart{Term: 1, ClusterID: "c"}, command.SetArchive{Enabled: ptr(true), KeepLocalMs: ptr(int64(0))})
 	return m, packs
 }
 
 // upload writes a pack as a leader does, and returns its command.
-func (m *machine) upload(t tb, runs []ArchiveRun) *event.ArchiveRuns {
+func (m *machine) upload(t tb, runs []ArchiveRun) *command.ArchiveRuns {
 	t.Helper()
 	var content bytes.Buffer
 	w, catalog := m.NewPackWriter(&content), index.NewBuilder(func() error { return nil })
@@ -120,7 +121,7 @@ func (m *machine) upload(t tb, runs []ArchiveRun) *event.ArchiveRuns {
 	packs := m.state.Packs.(*packsInMemory)
 	packs.mu.Lock()
 	defer packs.mu.Unlock()
-	c, err := w.Finish(event.PackID{Cluster: m.ClusterID(), Term: m.LeaderTerm(), Number: m.Applied()<<16 + uint64(len(packs.objects))})
+	c, err := w.Finish(command.PackID{Cluster: m.ClusterID(), Term: m.LeaderTerm(), Number: m.Applied()<<16 + uint64(len(packs.objects))})
 	if err == nil {
 		packs.catalogs[c.Pack], err = catalog.Finish()
 	}
@@ -133,14 +134,14 @@ func (m *machine) upload(t tb, runs []ArchiveRun) *event.ArchiveRuns {
 
 func (m *machine) waiting(t tb) []ArchiveRun {
 	t.Helper()
-	runs, err := m.WaitingRuns(context.Background(), event.MaxPackRuns)
+	runs, err := m.WaitingRuns(context.Background(), command.MaxPackRuns)
 	if err != nil {
 		t.Fatal(err)
 	}
 	return runs
 }
 
-func (m *machine) runsOf(t tb, id event.PackID) []ArchiveRun {
+func (m *machine) runsOf(t tb, id command.PackID) []ArchiveRun {
 	t.Helper()
 	runs, err := m.PackRuns(context.Background(), id)
 	if err != nil {
@@ -165,7 +166,7 @@ func (m *machine) dropCopies(t tb) {
 }
 
 // archiveAll moves all waiting runs into a new pack and drops the copies.
-func (m *machine) archiveAll(t tb) event.PackID {
+func (m *machine) archiveAll(t tb) command.PackID {
 	t.Helper()
 	c := m.upload(t, m.waiting(t))
 	if r := m.do(t, c)[0]; r.Refusal != nil {
@@ -232,7 +233,7 @@ func TestPacksOfOtherLeadersAreRefused(t *testing.T) {
 	c := m.upload(t, m.waiting(t))
 	foreign := *c
 	foreign.Pack.Cluster = "another"
-	for _, r := range m.do(t, &foreign, event.LeaderStart{Term: 2}, c) {
+	for _, r := range m.do(t, &foreign, command.LeaderStart{Term: 2}, c) {
 		if r.Refusal != nil && !errors.Is(r.Refusal, event.ErrStaleVerdict) {
 			t.Error(r.Refusal)
 		}
@@ -250,7 +251,7 @@ func TestCopiesAreDroppedAfterTheirTimeAndACheck(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	m, packs := archiving(t)
-	m.do(t, event.SetArchive{KeepLocalMs: ptr(int64(5000))})
+	m.do(t, command.SetArchive{KeepLocalMs: ptr(int64(5000))})
 	m.do(t, batch(t, "r", `{"type":"RUN_STARTED","threadId":"t"}`))
 	for i := range 3 { // more used ids than one step removes
 		var raws []string
@@ -289,11 +290,11 @@ func TestCopiesAreDroppedAfterTheirTimeAndACheck(t *testing.T) {
 			t.Errorf("the next drop after %v: %v, %v", now, next, err)
 		}
 	}
-	m.do(t, event.SetArchive{Enabled: ptr(false)})
+	m.do(t, command.SetArchive{Enabled: ptr(false)})
 	keeps("off", due, 0, nil)
-	m.do(t, event.SetArchive{Enabled: ptr(true), KeepLocalMs: ptr(event.KeepLocalForever)})
+	m.do(t, command.SetArchive{Enabled: ptr(true), KeepLocalMs: ptr(event.KeepLocalForever)})
 	keeps("for ever", time.Now(), 0, nil)
-	m.do(t, event.SetArchive{KeepLocalMs: ptr(int64(5000))})
+	m.do(t, command.SetArchive{KeepLocalMs: ptr(int64(5000))})
 	packs.reset(func(context.Context) error { return errors.New("down") })
 	keeps("bucket down", due, 0, event.ErrArchiveUnavailable)
 	packs.reset(nil)
@@ -323,7 +324,7 @@ func TestErrorsOfTheBucket(t *testing.T) {
 	m, packs := archiving(t)
 	m.addTurn(t, "a", "one")
 	m.addTurn(t, "b", "two")
-	m.do(t, &event.CreateStream{Name: "fork", Fork: &event.Fork{Source: "a", OfRun: true}})
+	m.do(t, &command.CreateStream{Name: "fork", Fork: &command.Fork{Source: "a", OfRun: true}})
 	id := m.archiveAll(t)
 	ctx := t.Context()
 	fails := func(when string, want error) {
@@ -363,7 +364,7 @@ func TestErrorsOfTheBucket(t *testing.T) {
 	packs.reset(nil)
 	delete(packs.objects, id)
 	fails("missing", event.ErrArchiveDamaged)
-	if r := m.do(t, event.DeleteThread{Thread: "t"})[0]; r.Refusal != nil || m.Archive().Runs != 0 {
+	if r := m.do(t, command.DeleteThread{Thread: "t"})[0]; r.Refusal != nil || m.Archive().Runs != 0 {
 		t.Errorf("deleting the runs of a missing pack: %v", r.Refusal)
 	}
 }
@@ -469,13 +470,13 @@ func TestChangesWhileAReadWaits(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	// The thread has the archived runs a and b, then the run c, which is only in Badger. The fork of a has own messages.
-	setUp := func(t *testing.T) (*machine, *packsInMemory, event.PackID) {
+	setUp := func(t *testing.T) (*machine, *packsInMemory, command.PackID) {
 		m, packs := archiving(t)
 		m.addTurn(t, "a", "one")
 		m.addTurn(t, "b", "two")
 		id := m.archiveAll(t)
 		m.addTurn(t, "c", "three"+strings.Repeat(".", 8<<10))
-		m.do(t, &event.CreateStream{Name: "fork", Fork: &event.Fork{Source: "a", OfRun: true}, Messages: [][]byte{bytes.Repeat([]byte("1"), 8<<10)}})
+		m.do(t, &command.CreateStream{Name: "fork", Fork: &command.Fork{Source: "a", OfRun: true}, Messages: [][]byte{bytes.Repeat([]byte("1"), 8<<10)}})
 		m.flushNow(t)
 		return m, packs, id
 	}
@@ -494,7 +495,7 @@ func TestChangesWhileAReadWaits(t *testing.T) {
 		} {
 			err := whileReadWaits(packs, read, func() {
 				view := m.state.Latest
-				m.do(t, event.LeaderStart{Term: 1})
+				m.do(t, command.LeaderStart{Term: 1})
 				m.flushNow(t)
 				if _, err := view.Txn.Get(stored.MetaKey); err == nil {
 					t.Errorf("read %d keeps its view", i)
@@ -518,7 +519,7 @@ func TestChangesWhileAReadWaits(t *testing.T) {
 	run("the run and its pack are deleted", func(t *testing.T) {
 		m, packs, id := setUp(t)
 		err := whileReadWaits(packs, func() error { return asErr(m.Run(t.Context(), "b")) }, func() {
-			m.do(t, event.DeleteRun{Run: "b"})
+			m.do(t, command.DeleteRun{Run: "b"})
 			delete(packs.objects, id)
 		})
 		if !errors.Is(err, event.ErrRunDeleted) {
@@ -532,7 +533,7 @@ func TestChangesWhileAReadWaits(t *testing.T) {
 			out, err = m.FoldThread(t.Context(), "t", "", projection.KindTranscript)
 			return err
 		}, func() {
-			m.do(t, event.DeleteRun{Run: "c"})
+			m.do(t, command.DeleteRun{Run: "c"})
 			m.doMaintenance(t)
 		})
 		if err != nil || len(out.Runs) != 2 {
@@ -550,7 +551,7 @@ func TestChangesWhileAReadWaits(t *testing.T) {
 	run("the fork is deleted", func(t *testing.T) {
 		m, packs, _ := setUp(t)
 		err := whileReadWaits(packs, func() error { return asErr(m.Messages(t.Context(), "fork", 0, 100, 1<<20)) }, func() {
-			m.do(t, event.DeleteStream{Name: "fork"})
+			m.do(t, command.DeleteStream{Name: "fork"})
 			m.doMaintenance(t)
 		})
 		if !errors.Is(err, event.ErrStreamNotFound) {
@@ -644,9 +645,9 @@ func TestLifeOfAPack(t *testing.T) {
 	for _, run := range []event.RunID{"kept", "forked", "raced"} {
 		m.addTurn(t, run, "text of "+string(run))
 	}
-	m.do(t, &event.CreateStream{Name: "fork", Fork: &event.Fork{Source: "forked", OfRun: true}})
+	m.do(t, &command.CreateStream{Name: "fork", Fork: &command.Fork{Source: "forked", OfRun: true}})
 	c := m.upload(t, m.waiting(t))
-	m.do(t, event.DeleteRun{Run: "raced"})
+	m.do(t, command.DeleteRun{Run: "raced"})
 	deletedAt, deletedIn := m.LogTime(), m.Applied()
 	m.do(t, c)
 	m.dropCopies(t)
@@ -661,7 +662,7 @@ func TestLifeOfAPack(t *testing.T) {
 		if old, _ := m.Pack(id); old.RetiredAt != m.Applied() || len(c.Runs) != runs {
 			t.Fatalf("%s: %d runs are packed again, the old pack is %+v", why, len(c.Runs), old)
 		}
-		m.do(t, &event.ForgetPacks{Packs: []event.PackID{id, id, c.Pack}}, event.PatchRun{Run: "kept", Retain: &event.RetainPatch{Ms: ptr(int64(1e9))}})
+		m.do(t, &command.ForgetPacks{Packs: []command.PackID{id, id, c.Pack}}, command.PatchRun{Run: "kept", Retain: &command.RetainPatch{Ms: ptr(int64(1e9))}})
 		delete(packs.objects, id)
 		if id = c.Pack; len(m.allPacks(t)) != 1 || m.allPacks(t)[0].StaleSince != 0 {
 			t.Fatalf("%s: %+v", why, m.allPacks(t))
@@ -671,27 +672,27 @@ func TestLifeOfAPack(t *testing.T) {
 		}
 	}
 	rewrite("a run was deleted during the upload", 2)
-	if m.do(t, &event.ForgetPacks{ErasedThrough: deletedIn}); fmt.Sprint(m.Archive().OldestErasure()) != fmt.Sprint(deletedAt, true) {
+	if m.do(t, &command.ForgetPacks{ErasedThrough: deletedIn}); fmt.Sprint(m.Archive().OldestErasure()) != fmt.Sprint(deletedAt, true) {
 		t.Error("the erasure is forgotten, although the pack came after that index")
 	}
 	if a := m.Archive(); a.Erasable(deletedIn, 0) != 0 || a.Erasable(m.Applied(), deletedAt+1) != 0 {
 		t.Error("the erasure counts as done, although a base or a stale pack has the run")
 	}
-	if m.do(t, &event.ForgetPacks{ErasedThrough: m.Archive().Erasable(m.Applied(), m.LogTime())}); fmt.Sprint(m.Archive().OldestErasure()) != "0 false" {
+	if m.do(t, &command.ForgetPacks{ErasedThrough: m.Archive().Erasable(m.Applied(), m.LogTime())}); fmt.Sprint(m.Archive().OldestErasure()) != "0 false" {
 		t.Error("the erasure is not forgotten")
 	}
-	m.do(t, event.PatchRun{Run: "kept", Patch: []byte(`{"a":1}`)})
+	m.do(t, command.PatchRun{Run: "kept", Patch: []byte(`{"a":1}`)})
 	rewrite("a run was patched", 2)
-	m.do(t, event.DeleteRun{Run: "forked"})
+	m.do(t, command.DeleteRun{Run: "forked"})
 	rewrite("a forked run was deleted", 2)
 	page, err := m.Messages(t.Context(), "fork", 0, 10, 1000)
 	if runs := m.runsOf(t, id); err != nil || len(page.Messages) != 3 || runs[0].Deleted || !runs[1].Deleted {
 		t.Fatalf("the fork has %d messages, %v; the pack has %+v", len(page.Messages), err, runs)
 	}
-	m.do(t, event.DeleteStream{Name: "fork"})
+	m.do(t, command.DeleteStream{Name: "fork"})
 	rewrite("the fork was deleted", 1)
 
-	m.do(t, event.ClaimArchive{Token: "token"}, event.Refound{ClusterID: "restored"})
+	m.do(t, command.ClaimArchive{Token: "token"}, command.Refound{ClusterID: "restored"})
 	if a := m.Archive(); a.InheritedPacks != 1 || a.Knows("token") || !a.Enabled || len(m.raws(t, "kept", 0)) != 3 {
 		t.Fatalf("a restored cluster: %+v", a)
 	}
@@ -705,13 +706,13 @@ func TestLifeOfAPack(t *testing.T) {
 func TestOwnerTokenIsKept(t *testing.T) {
 	t.Parallel()
 	m, _ := archiving(t)
-	m.do(t, event.SetArchive{TakeOver: true}, event.SetArchive{Enabled: ptr(true)})
+	m.do(t, command.SetArchive{TakeOver: true}, command.SetArchive{Enabled: ptr(true)})
 	if !m.Archive().TakeOver {
 		t.Error("a later setting ends the take-over")
 	}
-	m.do(t, event.ClaimArchive{Token: "found", Found: "foreign"})
+	m.do(t, command.ClaimArchive{Token: "found", Found: "foreign"})
 	for i := range 100 {
-		m.do(t, event.ClaimArchive{Token: fmt.Sprint(i), Found: "found"})
+		m.do(t, command.ClaimArchive{Token: fmt.Sprint(i), Found: "found"})
 	}
 	if a := m.Archive(); a.TakeOver || !a.Knows("found") || !a.Knows("99") || a.Knows("0") || a.Knows("foreign") {
 		t.Errorf("%+v", a)

@@ -7,6 +7,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 )
 
 // BenchmarkApply applies entries with many appends of one event of 256 bytes, to several runs.
@@ -20,7 +21,7 @@ func BenchmarkApply(b *testing.B) {
 			defer m.Close()
 			delta := `{"type":"TEXT_MESSAGE_CONTENT","messageId":"m","delta":"` + fmt.Sprintf("%0190d", 7) + `"}`
 			index := uint64(0)
-			feed := func(commands ...event.Command) {
+			feed := func(commands ...command.Command) {
 				index++
 				m.ApplyBatch([]*raft.Log{entryAt(index, commands...)})
 			}
@@ -28,7 +29,7 @@ func BenchmarkApply(b *testing.B) {
 			for i := range runs {
 				feed(batch(b, name(i), started, `{"type":"TEXT_MESSAGE_START","messageId":"m"}`))
 			}
-			group := make([]event.Command, 64)
+			group := make([]command.Command, 64)
 			b.SetBytes(int64(len(delta)))
 			b.ReportAllocs()
 			n := 0

@@ -9,12 +9,13 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 )
 
 // doAt applies commands as the next entry, at that log time.
-func (m *machine) doAt(now event.Time, commands ...event.Command) []event.Result {
-	entry := event.AppendEntry(nil, event.Entry{Time: now, Commands: commands})
-	return m.Apply(&raft.Log{Index: m.Applied() + 1, Term: 1, Type: raft.LogCommand, Data: entry}).([]event.Result)
+func (m *machine) doAt(now event.Time, commands ...command.Command) []command.Result {
+	entry := command.AppendEntry(nil, command.Entry{Time: now, Commands: commands})
+	return m.Apply(&raft.Log{Index: m.Applied() + 1, Term: 1, Type: raft.LogCommand, Data: entry}).([]command.Result)
 }
 
 func asksUntil(id string, expires event.Time) string {
@@ -29,7 +30,7 @@ func TestStartTimesAreConverted(t *testing.T) {
 	t.Parallel()
 	m := open(t, "")
 	defer m.close(t)
-	m.doAt(noon+anHour, event.RaiseLevel{Level: event.LevelEndings}, event.SetClock{AheadMs: anHour})
+	m.doAt(noon+anHour, command.RaiseLevel{Level: command.LevelEndings}, command.SetClock{AheadMs: anHour})
 	for name, c := range map[string]struct{ startAt, sentAt, waits event.Time }{
 		"an unknown clock":       {noon + 7000, 0, 7000},
 		"a slow request":         {noon + 7000, noon - 500, 7000},
@@ -37,7 +38,7 @@ func TestStartTimesAreConverted(t *testing.T) {
 		"a clock that is ahead":  {noon + anHour + 7000, noon + anHour, anHour + 7000},
 	} {
 		id := event.RunID(fmt.Sprint("r", m.Applied()))
-		run := m.doAt(0, event.CreateRun{Run: id, Thread: "t", Started: ptr(ev(t, started)), StartAt: c.startAt, SentAt: c.sentAt})[0].Run
+		run := m.doAt(0, command.CreateRun{Run: id, Thread: "t", Started: ptr(ev(t, started)), StartAt: c.startAt, SentAt: c.sentAt})[0].Run
 		if want := (event.Wait{For: event.WaitTime, Until: run.StartedAt + c.waits}); *run.Wait != want {
 			t.Errorf("%s: waits for %+v, want %+v", name, run.Wait, want)
 		}
@@ -48,10 +49,10 @@ func TestStartTimesAreConverted(t *testing.T) {
 func TestInterruptsExpireByTheTimeOfDay(t *testing.T) {
 	t.Parallel()
 	everywhere(t, func(m *machine) {
-		m.doAt(noon, event.RaiseLevel{Level: event.LevelEndings},
+		m.doAt(noon, command.RaiseLevel{Level: command.LevelEndings},
 			batch(t, "long", inThread("long"), asksUntil("long", noon+600_000)), batch(t, "short", inThread("short"), asksUntil("short", noon+1000)))
-		m.doAt(noon+anHour, event.LeaderStart{Term: 2})
-		m.doAt(noon+anHour+1000, event.SetClock{AheadMs: anHour})
+		m.doAt(noon+anHour, command.LeaderStart{Term: 2})
+		m.doAt(noon+anHour+1000, command.SetClock{AheadMs: anHour})
 		if refusal := m.doAt(0, batch(t, "late", resumingStart("resolved", "short")))[0].Refusal; !errors.Is(refusal, event.ErrInterruptNotPending) {
 			t.Errorf("a late answer gets %v", refusal)
 		}

@@ -13,6 +13,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/badgerdb"
 	"github.com/runlog/runlog/fsm/stored"
 	"github.com/runlog/runlog/internal/test/frames"
@@ -101,7 +102,7 @@ func TestUnfinishedSegmentIsNeverStale(t *testing.T) {
 	other.do(t, batch(t, "later", started))
 	m.restoreFrom(t, other)
 	m.requireRun(t, "r", want)
-	m.do(t, event.DeleteRun{Run: "r"})
+	m.do(t, command.DeleteRun{Run: "r"})
 	if _, err := m.Records(context.Background(), "r", 7, 7, 1<<20); !errors.Is(err, event.ErrRunDeleted) {
 		t.Errorf("after the deletion: %v", err)
 	}

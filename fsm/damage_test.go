@@ -15,6 +15,7 @@ import (
 	"github.com/dgraph-io/badger/v4"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/stored"
 	"github.com/runlog/runlog/internal/test/await"
 	"github.com/runlog/runlog/internal/test/tier"
@@ -51,11 +52,11 @@ func TestDamageIsNotAResult(t *testing.T) {
 				t.Parallel()
 				dir := t.TempDir()
 				m := open(t, dir)
-				create := event.CreateRun{Run: "r", Thread: "t", Started: ptr(ev(t, started)), Metadata: []byte(`{"a":1}`)}
+				create := command.CreateRun{Run: "r", Thread: "t", Started: ptr(ev(t, started)), Metadata: []byte(`{"a":1}`)}
 				a := batch(t, "r", `{"type":"TEXT_MESSAGE_START","messageId":"m"}`, custom(1))
 				a.Producer = &event.Producer{ID: "p"}
 				m.do(t, batch(t, "asks", `{"type":"RUN_STARTED","threadId":"t"}`, interruptedEnd("i")))
-				m.do(t, create, a, &event.CreateStream{Name: "s", ContentType: "text/plain", Messages: [][]byte{[]byte("one")}})
+				m.do(t, create, a, &command.CreateStream{Name: "s", ContentType: "text/plain", Messages: [][]byte{[]byte("one")}})
 				m.flushNow(t)
 				keys, err := m.state.Store.AppendKeys(nil, []byte{kind}, 100)
 				if err != nil || len(keys) == 0 {

@@ -12,6 +12,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/internal/test/tier"
 	"github.com/runlog/runlog/raftlog/lease"
 )
@@ -23,11 +24,11 @@ type dispatchWorld struct {
 	lessor           *lease.Lessor
 	created          int
 	calls            map[event.RunID][]event.CallID
-	waits            map[event.RunID]*event.ReleaseToWait // the last one of each run
-	yielded          map[event.RunID]event.Epoch          // the epoch in which a run is without its slot
+	waits            map[event.RunID]*command.ReleaseToWait // the last one of each run
+	yielded          map[event.RunID]event.Epoch            // the epoch in which a run is without its slot
 }
 
-func (w *dispatchWorld) do(t *rapid.T, c event.Command) event.Result {
+func (w *dispatchWorld) do(t *rapid.T, c command.Command) command.Result {
 	r := w.steady.do(t, c)[0]
 	w.restored.do(t, c)
 	_, want := w.steady.StateHash()
@@ -56,7 +57,7 @@ func (w *dispatchWorld) some(t *rapid.T) event.Run {
 
 func (w *dispatchWorld) create(t *rapid.T) {
 	w.created++
-	c := event.CreateRun{
+	c := command.CreateRun{
 		Run: event.RunID(fmt.Sprint("r", w.created)), Thread: rapid.SampledFrom([]event.ThreadID{"a:1", "a:2", "a:x/1", "b:1", "c"}).Draw(t, "thread"),
 		Started: ptr(ev(t, started)), Agent: rapid.SampledFrom([]event.AgentName{"", "", "n"}).Draw(t, "agent"),
 		Limit: rapid.SampledFrom([]event.Limit{{}, {Key: "k", Max: 1}, {Key: "k", Max: 2}, {Key: "l", Max: 1}}).Draw(t, "limit"),
@@ -74,17 +75,17 @@ func (w *dispatchWorld) create(t *rapid.T) {
 }
 
 func (w *dispatchWorld) configure(t *rapid.T) {
-	w.do(t, event.SetAgent{Agent: rapid.SampledFrom([]event.AgentName{"", "n"}).Draw(t, "agent"), AgentPatch: event.AgentPatch{
+	w.do(t, command.SetAgent{Agent: rapid.SampledFrom([]event.AgentName{"", "n"}).Draw(t, "agent"), AgentPatch: event.AgentPatch{
 		Paused: ptr(rapid.IntRange(0, 5).Draw(t, "paused") == 5), Concurrency: ptr(rapid.IntRange(0, 3).Draw(t, "concurrency")),
 	}})
 }
 
 // claim checks that the lessor picks one of the runs that show "host", and that Apply agrees.
 func (w *dispatchWorld) claim(t *rapid.T) {
-	c := event.Claim{
+	c := command.Claim{
 		Holder: event.HolderID(fmt.Sprint("h", w.steady.Applied())), Agent: rapid.SampledFrom([]event.AgentName{"", "n"}).Draw(t, "agent"),
 		Reach: []event.Reach{rapid.SampledFrom([]event.Reach{{}, {Threads: "a"}, {Threads: "a:"}, {Threads: "a:x/"}, {Threads: "c", OneThread: true}}).Draw(t, "reach")},
-		Max:   1, LeaseMs: 1000, Key: event.HashKey("claim", fmt.Sprint(w.steady.Applied())),
+		Max:   1, LeaseMs: 1000, Key: command.HashKey("claim", fmt.Sprint(w.steady.Applied())),
 	}
 	ready := slices.DeleteFunc(w.open(t, w.steady), func(r event.Run) bool {
 		return r.Wait == nil || r.Wait.For != event.WaitHost || r.Agent != c.Agent || r.CancelRequested || !c.Covers(r.ThreadID, r.RunID)
@@ -97,7 +98,7 @@ func (w *dispatchWorld) claim(t *rapid.T) {
 	if len(picks) == 0 && due || len(picks) > 0 && !slices.ContainsFunc(ready, func(r event.Run) bool { return r.RunID == picks[0].Run }) {
 		t.Fatalf("picked %v of %+v", picks, ready)
 	}
-	cmd := &event.ClaimRuns{Holder: c.Holder, Agent: c.Agent, LeaseMs: c.LeaseMs, TakeoverMs: 1000, MaxTakeovers: 1000, Key: c.Key, Picks: picks}
+	cmd := &command.ClaimRuns{Holder: c.Holder, Agent: c.Agent, LeaseMs: c.LeaseMs, TakeoverMs: 1000, MaxTakeovers: 1000, Key: c.Key, Picks: picks}
 	got := w.do(t, cmd).Claimed()
 	if again := w.do(t, cmd).Claimed(); len(got) != len(picks) || !slices.Equal(got, again) {
 		t.Fatalf("picked %v, got %v, and then %v", picks, got, again)
@@ -109,10 +110,10 @@ func (w *dispatchWorld) disturb(t *rapid.T) {
 	r := w.some(t)
 	end := batch(t, r.RunID, rapid.SampledFrom([]string{finished, interruptedEnd("q")}).Draw(t, "end"))
 	end.Epoch = &r.Epoch
-	w.do(t, rapid.SampledFrom([]event.Command{
-		end, end, event.CancelRun{Run: r.RunID}, event.StartRun{Run: r.RunID}, event.ReleaseLease{Run: r.RunID, Epoch: r.Epoch},
-		event.ExpireLease{Run: r.RunID, Epoch: r.Epoch, Tail: r.Tail}, event.ReviveLease{Run: r.RunID, Epoch: r.Epoch},
-		event.AcquireLease{Run: r.RunID, Holder: "by hand", LeaseMs: 1000, Agent: r.Agent, Steal: true},
+	w.do(t, rapid.SampledFrom([]command.Command{
+		end, end, command.CancelRun{Run: r.RunID}, command.StartRun{Run: r.RunID}, command.ReleaseLease{Run: r.RunID, Epoch: r.Epoch},
+		command.ExpireLease{Run: r.RunID, Epoch: r.Epoch, Tail: r.Tail}, command.ReviveLease{Run: r.RunID, Epoch: r.Epoch},
+		command.AcquireLease{Run: r.RunID, Holder: "by hand", LeaseMs: 1000, Agent: r.Agent, Steal: true},
 	}).Draw(t, "command"))
 }
 
@@ -126,14 +127,14 @@ func (w *dispatchWorld) wait(t *rapid.T) {
 	case "call":
 		w.created++
 		call := event.CallOf(fmt.Sprint(w.created))
-		c := event.CreateRun{Run: event.RunID(call.Thread(r.ThreadID)), Thread: call.Thread(r.ThreadID), Started: ptr(ev(t, started)), Caller: r.RunID, CallerEpoch: r.Epoch}
+		c := command.CreateRun{Run: event.RunID(call.Thread(r.ThreadID)), Thread: call.Thread(r.ThreadID), Started: ptr(ev(t, started)), Caller: r.RunID, CallerEpoch: r.Epoch}
 		if c.Agent = rapid.SampledFrom([]event.AgentName{r.Agent, "", "n"}).Draw(t, "called agent"); r.Limit != nil {
 			c.Limit = *r.Limit
 		}
 		w.do(t, c)
 		w.calls[r.RunID] = append(w.calls[r.RunID], call)
 	case "release":
-		c := &event.ReleaseToWait{Run: r.RunID, Epoch: r.Epoch, Message: rapid.Bool().Draw(t, "message"), Calls: w.calls[r.RunID]}
+		c := &command.ReleaseToWait{Run: r.RunID, Epoch: r.Epoch, Message: rapid.Bool().Draw(t, "message"), Calls: w.calls[r.RunID]}
 		if rapid.Bool().Draw(t, "sleeps") {
 			c.Until = w.steady.LogTime() + 5
 		}
@@ -148,7 +149,7 @@ func (w *dispatchWorld) wait(t *rapid.T) {
 			}
 		}
 	case "place":
-		c := event.SetSlot{Run: r.RunID, Epoch: r.Epoch, Yield: rapid.Bool().Draw(t, "yield")}
+		c := command.SetSlot{Run: r.RunID, Epoch: r.Epoch, Yield: rapid.Bool().Draw(t, "yield")}
 		switch got := w.do(t, c); {
 		case c.Yield:
 			w.yielded[r.RunID] = r.Epoch
@@ -215,11 +216,11 @@ func TestReadyRunsAreTheSameEverywhere(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		w := &dispatchWorld{steady: open(t, ""), restored: open(t, ""), lessor: lease.New()}
-		w.calls, w.waits, w.yielded = map[event.RunID][]event.CallID{}, map[event.RunID]*event.ReleaseToWait{}, map[event.RunID]event.Epoch{}
+		w.calls, w.waits, w.yielded = map[event.RunID][]event.CallID{}, map[event.RunID]*command.ReleaseToWait{}, map[event.RunID]event.Epoch{}
 		defer w.steady.close(t)
 		defer w.restored.close(t)
-		w.steady.OnLease(func(_ uint64, views []event.LeaseView) { w.lessor.Changed(views) })
-		w.do(t, event.RaiseLevel{Level: event.LevelCurrent})
+		w.steady.OnLease(func(_ uint64, views []command.LeaseView) { w.lessor.Changed(views) })
+		w.do(t, command.RaiseLevel{Level: event.LevelCurrent})
 		actions := []func(*rapid.T){w.create, w.create, w.claim, w.claim, w.disturb, w.disturb, w.wait, w.wait, w.wait, w.configure}
 		t.Repeat(map[string]func(*rapid.T){
 			"commands": func(t *rapid.T) {
@@ -242,21 +243,21 @@ func TestReadyRunsAreTheSameEverywhere(t *testing.T) {
 // The caller has given its slot to another run. In whatever way it loses its host, the next one must wait for a slot.
 func TestYieldedSlotDoesNotComeBackWithANewHost(t *testing.T) {
 	t.Parallel()
-	lapse, rejoin := event.ExpireLease{Run: "caller", Epoch: 1, Tail: 1}, event.SetSlot{Run: "caller", Epoch: 1}
-	for name, commands := range map[string][]event.Command{
+	lapse, rejoin := command.ExpireLease{Run: "caller", Epoch: 1, Tail: 1}, command.SetSlot{Run: "caller", Epoch: 1}
+	for name, commands := range map[string][]command.Command{
 		"its host lives":               {},
 		"its host dies":                {lapse},
 		"it wants its place, and dies": {rejoin, lapse},
-		"its host comes back":          {lapse, event.ReviveLease{Run: "caller", Epoch: 1}},
+		"its host comes back":          {lapse, command.ReviveLease{Run: "caller", Epoch: 1}},
 		"it comes back for its place":  {lapse, rejoin},
 	} {
-		m, steal := open(t, ""), event.AcquireLease{Run: "caller", Holder: "next", LeaseMs: 1000, Steal: true}
-		m.do(t, event.RaiseLevel{Level: event.LevelEndings})
+		m, steal := open(t, ""), command.AcquireLease{Run: "caller", Holder: "next", LeaseMs: 1000, Steal: true}
+		m.do(t, command.RaiseLevel{Level: command.LevelEndings})
 		for _, id := range []event.RunID{"caller", "other"} {
-			m.do(t, event.CreateRun{Run: id, Thread: "t", Started: ptr(ev(t, started)), Limit: event.Limit{Key: "k", Max: 1}},
-				event.AcquireLease{Run: id, Holder: "h", LeaseMs: 1000}, event.SetSlot{Run: id, Epoch: 1, Yield: id == "caller"})
+			m.do(t, command.CreateRun{Run: id, Thread: "t", Started: ptr(ev(t, started)), Limit: event.Limit{Key: "k", Max: 1}},
+				command.AcquireLease{Run: id, Holder: "h", LeaseMs: 1000}, command.SetSlot{Run: id, Epoch: 1, Yield: id == "caller"})
 		}
-		results := m.do(t, append(commands, steal, event.ReleaseLease{Run: "other", Epoch: 1}, steal)...)[len(commands):]
+		results := m.do(t, append(commands, steal, command.ReleaseLease{Run: "other", Epoch: 1}, steal)...)[len(commands):]
 		if !errors.Is(results[0].Refusal, event.ErrNotReady) || results[2].Refusal != nil {
 			t.Errorf("%s: the next host gets %v while the limit is full, and then %v", name, results[0].Refusal, results[2].Refusal)
 		}
@@ -268,13 +269,13 @@ func TestYieldedSlotDoesNotComeBackWithANewHost(t *testing.T) {
 func TestLessorLearnsBeforeReaders(t *testing.T) {
 	t.Parallel()
 	m, told := open(t, ""), 0
-	m.OnLease(func(uint64, []event.LeaseView) {
+	m.OnLease(func(uint64, []command.LeaseView) {
 		if told++; m.state.Mu.TryRLock() {
 			m.state.Mu.RUnlock()
 			t.Error("a reader can see a change that the lessor does not know yet")
 		}
 	})
-	m.do(t, event.RaiseLevel{Level: event.LevelClaims}, event.CreateRun{Run: "r", Thread: "t", Started: ptr(ev(t, started))})
+	m.do(t, command.RaiseLevel{Level: command.LevelClaims}, command.CreateRun{Run: "r", Thread: "t", Started: ptr(ev(t, started))})
 	if told != 1 {
 		t.Errorf("the lessor was told %d times", told)
 	}
@@ -286,19 +287,19 @@ func TestRunsFromBeforeClaims(t *testing.T) {
 	everywhere(t, func(m *machine) {
 		own := batch(t, "own", started)
 		own.Epoch = ptr(event.Epoch(1))
-		m.do(t, event.RaiseLevel{Level: event.LevelArchive})
+		m.do(t, command.RaiseLevel{Level: command.LevelArchive})
 		m.do(t,
-			event.CreateRun{Run: "asked", Thread: "t", Started: ptr(ev(t, started))},
-			event.CreateRun{Run: "taken", Thread: "t", Started: ptr(ev(t, started))},
-			event.CreateRun{Run: "held", Thread: "t", Started: ptr(ev(t, started)), Holder: "h", LeaseMs: 1000},
-			event.CreateRun{Run: "own", Thread: "t"},
+			command.CreateRun{Run: "asked", Thread: "t", Started: ptr(ev(t, started))},
+			command.CreateRun{Run: "taken", Thread: "t", Started: ptr(ev(t, started))},
+			command.CreateRun{Run: "held", Thread: "t", Started: ptr(ev(t, started)), Holder: "h", LeaseMs: 1000},
+			command.CreateRun{Run: "own", Thread: "t"},
 			batch(t, "unleased", started, custom(1)),
-			event.AcquireLease{Run: "taken", Holder: "h", LeaseMs: 1000}, event.AcquireLease{Run: "own", Holder: "h", LeaseMs: 1000}, own)
+			command.AcquireLease{Run: "taken", Holder: "h", LeaseMs: 1000}, command.AcquireLease{Run: "own", Holder: "h", LeaseMs: 1000}, own)
 		m.flushNow(t)
 		for _, id := range []event.RunID{"taken", "held", "own"} {
-			m.do(t, event.ExpireLease{Run: id, Epoch: 1, Tail: 1})
+			m.do(t, command.ExpireLease{Run: id, Epoch: 1, Tail: 1})
 		}
-		m.do(t, event.RaiseLevel{Level: event.LevelClaims})
+		m.do(t, command.RaiseLevel{Level: command.LevelClaims})
 	}, func(m *machine, where string) {
 		views, _ := m.Leases()
 		offered := map[event.RunID]bool{}
@@ -317,14 +318,14 @@ func TestChildrenAreListedAndKept(t *testing.T) {
 	t.Parallel()
 	child := event.CallOf("k").Thread("t")
 	everywhere(t, func(m *machine) {
-		m.do(t, event.RaiseLevel{Level: event.LevelClaims})
+		m.do(t, command.RaiseLevel{Level: command.LevelClaims})
 		m.do(t,
-			event.CreateRun{Run: "caller", Thread: "t", Started: ptr(ev(t, started)), Holder: "h", LeaseMs: 1000},
-			event.CreateRun{Run: "t/other", Thread: "t/other", Started: ptr(ev(t, started))},
-			event.CreateRun{Run: event.RunID(child), Thread: child, Started: ptr(ev(t, started)), Caller: "caller", CallerEpoch: 1, RetainMs: ptr(int64(0))},
+			command.CreateRun{Run: "caller", Thread: "t", Started: ptr(ev(t, started)), Holder: "h", LeaseMs: 1000},
+			command.CreateRun{Run: "t/other", Thread: "t/other", Started: ptr(ev(t, started))},
+			command.CreateRun{Run: event.RunID(child), Thread: child, Started: ptr(ev(t, started)), Caller: "caller", CallerEpoch: 1, RetainMs: ptr(int64(0))},
 			batch(t, event.RunID(child), interruptedEnd("q")),
-			event.CreateRun{Run: "answer", Thread: child, Started: ptr(ev(t, `{"type":"RUN_STARTED","input":{"resume":[{"interruptId":"q","status":"resolved"}]}}`))})
-		if r := m.do(t, event.PurgeRun{Run: event.RunID(child)})[0]; r.Refusal == nil {
+			command.CreateRun{Run: "answer", Thread: child, Started: ptr(ev(t, `{"type":"RUN_STARTED","input":{"resume":[{"interruptId":"q","status":"resolved"}]}}`))})
+		if r := m.do(t, command.PurgeRun{Run: event.RunID(child)})[0]; r.Refusal == nil {
 			t.Error("a child was purged while its caller is open")
 		}
 	}, func(m *machine, where string) {

@@ -5,10 +5,11 @@ import (
 	"testing"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/stored"
 )
 
-// TestEarlierHolders: a run stores its last holders, also after a restart. Below event.LevelAccess it must not,
+// TestEarlierHolders: a run stores its last holders, also after a restart. Below command.LevelAccess it must not,
 // because older members could not read it.
 func TestEarlierHolders(t *testing.T) {
 	t.Parallel()
@@ -17,7 +18,7 @@ func TestEarlierHolders(t *testing.T) {
 	leased(t, m, 60_000)
 	take := func(holder event.HolderID) {
 		t.Helper()
-		if r := m.do(t, event.AcquireLease{Run: "r", Holder: holder, LeaseMs: 1500, Steal: true})[0]; r.Refusal != nil {
+		if r := m.do(t, command.AcquireLease{Run: "r", Holder: holder, LeaseMs: 1500, Steal: true})[0]; r.Refusal != nil {
 			t.Fatal(r.Refusal)
 		}
 	}
@@ -25,7 +26,7 @@ func TestEarlierHolders(t *testing.T) {
 	if got := runState(t, m).EarlierHolders; got != nil {
 		t.Fatalf("at an old level: %v", got)
 	}
-	m.do(t, event.RaiseLevel{Level: event.LevelAccess})
+	m.do(t, command.RaiseLevel{Level: command.LevelAccess})
 	take("a")
 	take("b")
 	want := "[{2 old} {3 a}]"

@@ -9,6 +9,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/internal/test/tier"
 )
 
@@ -16,25 +17,25 @@ func TestEditsAreChanges(t *testing.T) {
 	t.Parallel()
 	m := openCurrent(t)
 	defer m.close(t)
-	m.do(t, event.CreateRun{Run: "a", Thread: "t", Metadata: []byte(`{ "n": { "k": [1, 2] } }`), Started: ptr(ev(t, started))}, batch(t, "a", finished))
+	m.do(t, command.CreateRun{Run: "a", Thread: "t", Metadata: []byte(`{ "n": { "k": [1, 2] } }`), Started: ptr(ev(t, started))}, batch(t, "a", finished))
 	for _, id := range []event.RunID{"b", "c", "d"} {
 		m.do(t, batch(t, id, inThread(id), finished))
 	}
 	for _, step := range []struct {
-		command event.Command
+		command command.Command
 		want    []string
 	}{
-		{event.PatchRun{Run: "a", Patch: []byte(`{"n":{"k":[1,2]},"gone":null}`)}, nil},
-		{event.PatchRun{Run: "b", Patch: []byte(`{}`), Retain: &event.RetainPatch{}}, nil},
-		{event.PatchRun{Run: "a", Patch: []byte(`{"n":1}`)}, []string{"updated a  e0  t2"}},
-		{event.PatchRun{Run: "a", Retain: &event.RetainPatch{Ms: ptr(int64(0))}}, []string{"updated a  e0  t2"}},
-		{event.PatchRun{Run: "a", Retain: &event.RetainPatch{Ms: ptr(int64(0))}}, nil},
-		{event.PurgeRun{Run: "a"}, []string{"purged a  e0  t2"}},
-		{event.DeleteRun{Run: "d"}, []string{"deleted d  e0  t2"}},
-		{event.PatchThread{Thread: "t", Patch: []byte(`{"title":null}`)}, nil},
-		{event.PatchThread{Thread: "t", Patch: []byte(`{"title":"x"}`)}, []string{"threadUpdated c  e0  t2"}},
-		{event.PatchThread{Thread: "t", Patch: []byte(`{"title":"x"}`)}, nil},
-		{event.DeleteThread{Thread: "t"}, []string{"deleted b  e0  t2", "deleted c  e0  t2"}},
+		{command.PatchRun{Run: "a", Patch: []byte(`{"n":{"k":[1,2]},"gone":null}`)}, nil},
+		{command.PatchRun{Run: "b", Patch: []byte(`{}`), Retain: &command.RetainPatch{}}, nil},
+		{command.PatchRun{Run: "a", Patch: []byte(`{"n":1}`)}, []string{"updated a  e0  t2"}},
+		{command.PatchRun{Run: "a", Retain: &command.RetainPatch{Ms: ptr(int64(0))}}, []string{"updated a  e0  t2"}},
+		{command.PatchRun{Run: "a", Retain: &command.RetainPatch{Ms: ptr(int64(0))}}, nil},
+		{command.PurgeRun{Run: "a"}, []string{"purged a  e0  t2"}},
+		{command.DeleteRun{Run: "d"}, []string{"deleted d  e0  t2"}},
+		{command.PatchThread{Thread: "t", Patch: []byte(`{"title":null}`)}, nil},
+		{command.PatchThread{Thread: "t", Patch: []byte(`{"title":"x"}`)}, []string{"threadUpdated c  e0  t2"}},
+		{command.PatchThread{Thread: "t", Patch: []byte(`{"title":"x"}`)}, nil},
+		{command.DeleteThread{Thread: "t"}, []string{"deleted b  e0  t2", "deleted c  e0  t2"}},
 	} {
 		had := len(m.changes(t))
 		r := m.do(t, step.command)[0]
@@ -58,7 +59,7 @@ func TestChangesNameWhatHasChanged(t *testing.T) {
 					row = fmt.Sprintf("%s %s %s", r.Status, r.Metadata, asJSON(r.RetainMs))
 				}
 				named := slices.ContainsFunc(page.Changes, func(c event.Change) bool { return c.RunID == id })
-				if row != rows[id] && !named && next >= page.First && level >= event.LevelChanges {
+				if row != rows[id] && !named && next >= page.First && level >= command.LevelChanges {
 					t.Fatalf("%s has changed from %q to %q without a change", id, rows[id], row)
 				}
 				rows[id] = row

@@ -8,6 +8,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/internal/rules"
 )
 
@@ -27,18 +28,18 @@ func newEntryDecoder() entryDecoder {
 	return entryDecoder{zstd: z}
 }
 
-// decode returns the entry with an [event.Append] instead of each [event.CompressedAppend]. The entry's Frames keep the
+// decode returns the entry with an [command.Append] instead of each [command.CompressedAppend]. The entry's Frames keep the
 // compressed form of the events, too, so that the state can store it without compressing them again. The decompressed events are
 // valid until the next call.
 func (d *entryDecoder) decode(l *raft.Log) (rules.Entry, error) {
-	decoded, err := event.DecodeEntry(l.Data)
+	decoded, err := command.DecodeEntry(l.Data)
 	if err != nil {
 		return rules.Entry{}, err
 	}
 	e := rules.Entry{Index: l.Index, Term: l.Term, Entry: decoded}
 	d.events = d.events[:0]
-	for at, command := range e.Commands {
-		c, ok := command.(*event.CompressedAppend)
+	for at, cmd := range e.Commands {
+		c, ok := cmd.(*command.CompressedAppend)
 		if !ok {
 			continue
 		}
@@ -63,7 +64,7 @@ func (d *entryDecoder) decompress(frame []byte, size int) ([]byte, error) {
 	room := size + spareBytes
 	// If the buffer is too small, a larger one replaces it. Nothing is copied: the entry's earlier events stay in the old one.
 	if cap(d.events)-len(d.events) < room {
-		d.events = make([]byte, 0, max(room, min(2*cap(d.events), 2*event.MaxEntryBytes)))
+		d.events = make([]byte, 0, max(room, min(2*cap(d.events), 2*command.MaxEntryBytes)))
 	}
 	from := len(d.events)
 	d.events = d.events[:from+size]

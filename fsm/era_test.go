@@ -9,14 +9,15 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/internal/read"
 	"github.com/runlog/runlog/internal/test/tier"
 )
 
 // beginRestoredAt applies the entries with which a restored cluster begins.
 func (m *machine) beginRestoredAt(t tb, now event.Time) {
-	m.do(t, event.RaiseLevel{Level: event.LevelChanges}, event.Refound{ClusterID: "restored"})
-	m.doAt(now, event.LeaderStart{Term: 2})
+	m.do(t, command.RaiseLevel{Level: command.LevelChanges}, command.Refound{ClusterID: "restored"})
+	m.doAt(now, command.LeaderStart{Term: 2})
 }
 
 // nextYear is after the times that entries have by default.
@@ -31,7 +32,7 @@ func TestRestoreUsesNoOffsetAgain(t *testing.T) {
 			m.flushNow(t)
 			m.do(t, batch(t, "in memory", started))
 			m.beginRestoredAt(t, now)
-			m.do(t, batch(t, "new", started), event.LeaderStart{Term: 3})
+			m.do(t, batch(t, "new", started), command.LeaderStart{Term: 3})
 		}, func(m *machine, where string) {
 			first := must(m.Changes(t.Context(), 0, 0)).First
 			page := must(m.Changes(t.Context(), first, 10))
@@ -60,11 +61,11 @@ func TestCursorSkipsNoRunAfterRestore(t *testing.T) {
 		}
 		// write ends the open run and adds others. It returns all cursors that a reader can then have.
 		write := func(name string, leavesOpen bool, machines ...*machine) (cursors []event.ThreadCursor) {
-			commands := []event.Command{batch(t, "open", append(slices.Repeat([]string{custom(1)}, rapid.IntRange(0, 2).Draw(t, "events")), finished)...)}
+			commands := []command.Command{batch(t, "open", append(slices.Repeat([]string{custom(1)}, rapid.IntRange(0, 2).Draw(t, "events")), finished)...)}
 			for n, deleted := range rapid.SliceOfN(rapid.Bool(), 0, 4).Draw(t, "deleted") {
 				id := event.RunID(fmt.Sprint(name, n))
 				if commands = append(commands, batch(t, id, inThread(id), finished)); deleted {
-					commands = append(commands, event.DeleteRun{Run: id})
+					commands = append(commands, command.DeleteRun{Run: id})
 				}
 			}
 			if leavesOpen {
@@ -107,8 +108,8 @@ func TestStepRecordsAfterAPurgeAndARestore(t *testing.T) {
 	t.Parallel()
 	m := openCurrent(t)
 	defer m.close(t)
-	m.do(t, batch(t, "old", inThread("old"), finished), event.PatchRun{Run: "old", Retain: &event.RetainPatch{Ms: new(int64)}})
-	if r := m.do(t, event.PurgeRun{Run: "old"})[0]; r.Refusal != nil {
+	m.do(t, batch(t, "old", inThread("old"), finished), command.PatchRun{Run: "old", Retain: &command.RetainPatch{Ms: new(int64)}})
+	if r := m.do(t, command.PurgeRun{Run: "old"})[0]; r.Refusal != nil {
 		t.Fatal(r.Refusal)
 	}
 	m.beginRestoredAt(t, nextYear)
@@ -123,15 +124,15 @@ func TestRestoreGivesNoNumberTwice(t *testing.T) {
 	tier.Large(t)
 	t.Parallel()
 	const day = 24 * 60 * 60 * 1000
-	setUp := []event.Command{
-		event.CreateRun{Run: "held", Thread: "a", Holder: "h", LeaseMs: 1000},
-		event.CreateRun{Run: "waiting", Thread: "b", Started: ptr(ev(t, started))},
-		&event.Subscribe{ID: "s", Config: event.SubscriptionConfig{Type: event.SubscriptionPullWake, Pattern: "*", WakeStream: "w/w", LeaseMs: 1000}},
-		&event.CreateStream{Name: "work", ContentType: "text/plain", Messages: [][]byte{[]byte("x")}},
+	setUp := []command.Command{
+		command.CreateRun{Run: "held", Thread: "a", Holder: "h", LeaseMs: 1000},
+		command.CreateRun{Run: "waiting", Thread: "b", Started: ptr(ev(t, started))},
+		&command.Subscribe{ID: "s", Config: command.SubscriptionConfig{Type: command.SubscriptionPullWake, Pattern: "*", WakeStream: "w/w", LeaseMs: 1000}},
+		&command.CreateStream{Name: "work", ContentType: "text/plain", Messages: [][]byte{[]byte("x")}},
 	}
 	rapid.Check(t, func(t *rapid.T) {
-		level, now := rapid.SampledFrom([]event.Level{event.LevelRetention, event.LevelCurrent}).Draw(t, "level"), nextYear
-		backups := [][]event.Entry{{{Time: now, Commands: []event.Command{event.RaiseLevel{Level: level}}}, {Time: now, Commands: setUp}}}
+		level, now := rapid.SampledFrom([]event.Level{command.LevelRetention, event.LevelCurrent}).Draw(t, "level"), nextYear
+		backups := [][]command.Entry{{{Time: now, Commands: []command.Command{command.RaiseLevel{Level: level}}}, {Time: now, Commands: setUp}}}
 		highest := map[event.RunID]uint64{}
 		rises := func(what event.RunID, n uint64) {
 			if n <= highest[what] || n >= 1<<53 {
@@ -145,29 +146,29 @@ func TestRestoreGivesNoNumberTwice(t *testing.T) {
 			for _, e := range log {
 				m.doAt(e.Time, e.Commands...)
 			}
-			do := func(commands ...event.Command) event.Result {
-				log = append(slices.Clip(log), event.Entry{Time: now, Commands: commands})
+			do := func(commands ...command.Command) command.Result {
+				log = append(slices.Clip(log), command.Entry{Time: now, Commands: commands})
 				backups = append(backups, log)
 				return m.doAt(now, commands...)[0]
 			}
 			if now += event.Time(rapid.Int64Range(300_000, 3000*day).Draw(t, "later")); cluster > 0 {
-				do(event.RaiseLevel{Level: event.LevelLifetimes}, event.Refound{ClusterID: "restored"}, event.LeaderStart{Term: 2})
+				do(command.RaiseLevel{Level: command.LevelLifetimes}, command.Refound{ClusterID: "restored"}, command.LeaderStart{Term: 2})
 			}
 			for range 2 {
 				for _, id := range []event.RunID{"held", "waiting"} {
 					was := must(m.RunHead(context.Background(), id)).Epoch
-					got := do(event.AcquireLease{Run: id, Holder: "h", LeaseMs: 1000}).Run.Epoch
+					got := do(command.AcquireLease{Run: id, Holder: "h", LeaseMs: 1000}).Run.Epoch
 					if rises(id, uint64(got)); got.Leases() != was.Leases()+1 {
 						t.Fatalf("%s: %d after %d is more than one takeover", id, got, was)
 					}
 				}
-				rises("the lock", uint64(do(event.AcquireLock{Name: "l", Holder: "h", LeaseMs: 1000}).LockEpoch))
-				if s := do(event.ClaimWake{ID: "s", Worker: "w"}).Subscription; s != nil { // otherwise the backup has a claim
+				rises("the lock", uint64(do(command.AcquireLock{Name: "l", Holder: "h", LeaseMs: 1000}).LockEpoch))
+				if s := do(command.ClaimWake{ID: "s", Worker: "w"}).Subscription; s != nil { // otherwise the backup has a claim
 					rises("the wake", s.Generation)
-					do(&event.AckWake{ID: "s", Generation: s.Generation, WakeID: s.WakeID, Done: true})
+					do(&command.AckWake{ID: "s", Generation: s.Generation, WakeID: s.WakeID, Done: true})
 				}
 			}
-			if r := do(event.CreateRun{Run: event.RunID(fmt.Sprint("new", cluster)), Thread: "c", Holder: "h", LeaseMs: 1000}).Run; r.Epoch != 1 {
+			if r := do(command.CreateRun{Run: event.RunID(fmt.Sprint("new", cluster)), Thread: "c", Holder: "h", LeaseMs: 1000}).Run; r.Epoch != 1 {
 				t.Fatalf("a new run begins at %d", r.Epoch)
 			}
 		}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/stored"
 	"github.com/runlog/runlog/internal/test/tier"
 	"github.com/runlog/runlog/projection"
@@ -21,7 +22,7 @@ func numberedRun(i int) event.RunID { return event.RunID(fmt.Sprint("r", i)) }
 // appendToRuns appends an event to each of the first n numbered runs.
 func (m *machine) appendToRuns(t *testing.T, n int, raw string) {
 	t.Helper()
-	commands := make([]event.Command, n)
+	commands := make([]command.Command, n)
 	for i := range commands {
 		commands[i] = batch(t, numberedRun(i), raw)
 	}
@@ -144,7 +145,7 @@ func TestUpkeepAfterARest(t *testing.T) {
 		if n := segments(10 * time.Second); n != 1 {
 			t.Fatalf("%d segments before the deletion", n)
 		}
-		m.do(t, event.DeleteRun{Run: "r"})
+		m.do(t, command.DeleteRun{Run: "r"})
 		if n := segments(2 * time.Second); n != 0 {
 			t.Errorf("%d segments after the deletion", n)
 		}

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/stored"
 	"github.com/runlog/runlog/internal/test/tier"
 )
@@ -20,12 +21,12 @@ const forgetHours = 25
 // newForgetter returns a machine that the test leads, at a level that can forget.
 func newForgetter(t *testing.T, dir string) *scheduler {
 	s := newScheduler(t, dir)
-	s.must(event.RaiseLevel{Level: event.LevelChanges})
+	s.must(command.RaiseLevel{Level: command.LevelChanges})
 	return s
 }
 
-func forgetting(maxAgeMs *int64) event.SetRetention {
-	return event.SetRetention{Retention: event.Retention{MaxAgeMs: maxAgeMs, ForgetAfterMs: new(int64(forgetHours * 3_600_000))}}
+func forgetting(maxAgeMs *int64) command.SetRetention {
+	return command.SetRetention{Retention: event.Retention{MaxAgeMs: maxAgeMs, ForgetAfterMs: new(int64(forgetHours * 3_600_000))}}
 }
 
 // pass lets hours pass, and then purges, forgets and sweeps as a leader does.
@@ -34,7 +35,7 @@ func (s *scheduler) pass(hours event.Time) {
 	s.now += hours * 3_600_000
 	for idle := 0; idle < 3; idle++ {
 		s.now += 60_000
-		s.must(event.SetClock{})
+		s.must(command.SetClock{})
 		s.doMaintenance(s.t)
 		s.indexAll(s.t)
 		due, unreadable := s.Overdue(100)
@@ -77,18 +78,18 @@ func TestTenPeriodsLeaveNoMoreKeysThanTwo(t *testing.T) {
 			id := event.RunID(fmt.Sprint(period, "-", n))
 			chat, child := event.ThreadID("chat"+id), event.CallOf("k").Thread(event.ThreadID(id))
 			end := batch(t, id, finished)
-			created := s.try(event.CreateRun{Run: id, Thread: event.ThreadID(id), Started: new(ev(t, started)), Holder: "h", LeaseMs: 1000})[0]
+			created := s.try(command.CreateRun{Run: id, Thread: event.ThreadID(id), Started: new(ev(t, started)), Holder: "h", LeaseMs: 1000})[0]
 			end.Epoch = &created.Run.Epoch
 			s.must(
-				event.CreateRun{Run: event.RunID(child), Thread: child, Started: new(ev(t, started)), Caller: id, CallerEpoch: *end.Epoch},
+				command.CreateRun{Run: event.RunID(child), Thread: child, Started: new(ev(t, started)), Caller: id, CallerEpoch: *end.Epoch},
 				batch(t, event.RunID(child), finished), end,
 				batch(t, "turn"+id, inThread("turn"+id), interruptedEnd(string(id))), // this thread never ends
-				event.CreateRun{Run: "erased" + id, Thread: chat, Started: new(ev(t, started)), Metadata: []byte(`{"user":"ana"}`)},
+				command.CreateRun{Run: "erased" + id, Thread: chat, Started: new(ev(t, started)), Metadata: []byte(`{"user":"ana"}`)},
 				batch(t, "erased"+id, said("m", "hello"), interruptedEnd("q")))
 			if n%10 == 0 {
 				s.flushNow(t)
 			}
-			s.must(event.DeleteThread{Thread: chat})
+			s.must(command.DeleteThread{Thread: chat})
 		}
 		if s.pass(forgetHours + 1); period == 2 {
 			afterTwo = s.keysByKind()
@@ -115,12 +116,12 @@ func TestTenPeriodsLeaveNoMoreKeysThanTwo(t *testing.T) {
 func TestWhenAnIDIsForgotten(t *testing.T) {
 	s := newForgetter(t, "")
 	s.endedRuns(t, 3)
-	s.must(event.DeleteRun{Run: "r0"})
+	s.must(command.DeleteRun{Run: "r0"})
 	s.pass(1000)
 	s.must(forgetting(nil)) // earlier deletions count from here
 	s.pass(forgetHours - 1)
-	s.must(event.DeleteRun{Run: "r1"}, forgetting(nil))
-	for _, r := range s.try(event.ForgetRun{Run: "r0"}, event.ForgetRun{Run: "r2"}, event.ForgetRun{Run: "x"}, event.ForgetPositions{Thread: stored.FingerprintOf("t")}, event.ForgetPositions{}) {
+	s.must(command.DeleteRun{Run: "r1"}, forgetting(nil))
+	for _, r := range s.try(command.ForgetRun{Run: "r0"}, command.ForgetRun{Run: "r2"}, command.ForgetRun{Run: "x"}, command.ForgetPositions{Thread: stored.FingerprintOf("t")}, command.ForgetPositions{}) {
 		if !errors.Is(r.Refusal, event.ErrStaleVerdict) {
 			t.Fatalf("a wrong verdict gets %v", r.Refusal)
 		}
@@ -136,7 +137,7 @@ func TestWhenAnIDIsForgotten(t *testing.T) {
 	if err := s.Restore(io.NopCloser(&export)); err != nil {
 		t.Fatal(err)
 	}
-	s.must(event.Refound{ClusterID: "restored"})
+	s.must(command.Refound{ClusterID: "restored"})
 	s.pass(1000)
 	s.wantRun("r1", event.ErrRunDeleted)
 	s.must(forgetting(nil))
@@ -147,21 +148,21 @@ func TestWhenAnIDIsForgotten(t *testing.T) {
 func TestOldHostIsFencedFromANewRun(t *testing.T) {
 	s := newForgetter(t, "")
 	var old []event.Epoch
-	write := func(epoch event.Epoch) event.Command {
+	write := func(epoch event.Epoch) command.Command {
 		a := batch(t, "r", finished)
 		a.Epoch = &epoch
 		return a
 	}
 	for range 3 {
-		create := event.CreateRun{Run: "r", Thread: "t", Started: new(ev(t, started)), Holder: "h", LeaseMs: 1000, Key: event.IdempotencyKey{1}}
+		create := command.CreateRun{Run: "r", Thread: "t", Started: new(ev(t, started)), Holder: "h", LeaseMs: 1000, Key: event.IdempotencyKey{1}}
 		s.must(create) // the loop repeats it
-		for n, acquire := range []event.Command{create, event.AcquireLease{Run: "r", Holder: "h", LeaseMs: 1000}} {
+		for n, acquire := range []command.Command{create, command.AcquireLease{Run: "r", Holder: "h", LeaseMs: 1000}} {
 			got := s.try(acquire)[0]
 			if got.Refusal != nil || got.Run.Epoch.Leases() != n+1 {
 				t.Fatalf("lease %d: %+v", n+1, got)
 			}
 			for _, epoch := range old {
-				for _, r := range s.try(write(epoch), event.ReviveLease{Run: "r", Epoch: epoch}, event.ReleaseLease{Run: "r", Epoch: epoch}) {
+				for _, r := range s.try(write(epoch), command.ReviveLease{Run: "r", Epoch: epoch}, command.ReleaseLease{Run: "r", Epoch: epoch}) {
 					if !errors.Is(r.Refusal, event.ErrFenced) {
 						t.Fatalf("epoch %d at %d: %v", epoch, got.Run.Epoch, r.Refusal)
 					}
@@ -169,9 +170,9 @@ func TestOldHostIsFencedFromANewRun(t *testing.T) {
 			}
 			old = append(old, got.Run.Epoch)
 		}
-		s.must(write(old[len(old)-1]), event.DeleteRun{Run: "r"}, forgetting(nil))
+		s.must(write(old[len(old)-1]), command.DeleteRun{Run: "r"}, forgetting(nil))
 		s.pass(forgetHours)
-		s.must(event.SetRetention{}) // the fence must outlast the setting
+		s.must(command.SetRetention{}) // the fence must outlast the setting
 	}
 }
 
@@ -180,27 +181,27 @@ func TestNeededIDsStay(t *testing.T) {
 	child := event.RunID(event.CallOf("k").Thread("t"))
 	ended := batch(t, "r", started, finished)
 	for name, c := range map[string]struct {
-		before []event.Command
+		before []command.Command
 		id     event.RunID
-		frees  []event.Command
+		frees  []command.Command
 	}{
 		"its caller is open":        {commandsOf(t, "calls"), child, commandsOf(t, "caller ends")},
 		"its caller can be retried": {commandsOf(t, "calls", "caller fails"), child, commandsOf(t, "chats")},
 		"its caller asks":           {commandsOf(t, "calls", "caller asks"), child, commandsOf(t, "approves", "completes")},
-		"it has a retry":            {commandsOf(t, "fails", "retry asks"), "first", []event.Command{event.DeleteRun{Run: "asker"}}},
+		"it has a retry":            {commandsOf(t, "fails", "retry asks"), "first", []command.Command{command.DeleteRun{Run: "asker"}}},
 		"a thread has its id": {
-			[]event.Command{ended, batch(t, "next", `{"type":"RUN_STARTED","threadId":"r"}`, finished)}, "r", []event.Command{event.DeleteRun{Run: "next"}},
+			[]command.Command{ended, batch(t, "next", `{"type":"RUN_STARTED","threadId":"r"}`, finished)}, "r", []command.Command{command.DeleteRun{Run: "next"}},
 		},
 		"a child's id begins with it": {
-			append(commandsOf(t, "calls", "caller ends"), batch(t, "t", started, finished), event.DeleteRun{Run: "caller"}), "t", []event.Command{event.DeleteRun{Run: child}},
+			append(commandsOf(t, "calls", "caller ends"), batch(t, "t", started, finished), command.DeleteRun{Run: "caller"}), "t", []command.Command{command.DeleteRun{Run: child}},
 		},
 		"a fork reads it": {
-			[]event.Command{ended, &event.CreateStream{Name: "f", Fork: &event.Fork{Source: "r", OfRun: true}}}, "r", []event.Command{event.DeleteStream{Name: "f"}},
+			[]command.Command{ended, &command.CreateStream{Name: "f", Fork: &command.Fork{Source: "r", OfRun: true}}}, "r", []command.Command{command.DeleteStream{Name: "f"}},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newForgetter(t, "")
-			s.must(append(c.before, forgetting(nil), event.DeleteRun{Run: c.id})...)
+			s.must(append(c.before, forgetting(nil), command.DeleteRun{Run: c.id})...)
 			s.pass(forgetHours)
 			s.wantRun(c.id, event.ErrRunDeleted)
 			s.must(c.frees...)
@@ -216,7 +217,7 @@ func TestRunsOutliveForgottenIDs(t *testing.T) {
 	for _, reused := range []bool{false, true} {
 		t.Run(fmt.Sprint("reused=", reused), func(t *testing.T) {
 			s := newForgetter(t, "")
-			s.must(append(commandsOf(t, "asks", "approves, calls", "caller ends"), forgetting(nil), event.DeleteRun{Run: "caller"})...)
+			s.must(append(commandsOf(t, "asks", "approves, calls", "caller ends"), forgetting(nil), command.DeleteRun{Run: "caller"})...)
 			interrupts := func() string {
 				return string(must(json.Marshal(must(s.Thread(t.Context(), "t", event.ThreadQuery{})).Interrupts)))
 			}
@@ -249,7 +250,7 @@ func TestNewThreadHasNothingOfAForgottenOne(t *testing.T) {
 			t.Errorf("the %s thread has %s", text, got)
 		}
 		release()
-		s.must(event.DeleteThread{Thread: "t"})
+		s.must(command.DeleteThread{Thread: "t"})
 		s.pass(forgetHours)
 	}
 }

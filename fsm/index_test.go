@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/index"
 	"github.com/runlog/runlog/fsm/internal/search"
 	"github.com/runlog/runlog/fsm/stored"
@@ -18,7 +19,7 @@ import (
 )
 
 // ReadIndex makes packsInMemory an IndexSource.
-func (p *packsInMemory) ReadIndex(ctx context.Context, id event.PackID) (*index.Catalog, error) {
+func (p *packsInMemory) ReadIndex(ctx context.Context, id command.PackID) (*index.Catalog, error) {
 	if _, err := p.get(ctx, id); err != nil && !errors.Is(err, event.ErrArchiveDamaged) {
 		return nil, err
 	}
@@ -45,7 +46,7 @@ func indexing(t *testing.T) (*machine, *packsInMemory) {
 	packs := newPacksInMemory()
 	m := openIndexed(t, t.TempDir(), packs)
 	t.Cleanup(func() { m.close(t) })
-	m.do(t, event.LeaderStart{Term: 1, ClusterID: "c"}, event.SetArchive{Enabled: ptr(true), KeepLocalMs: ptr(int64(0))})
+	m.do(t, command.LeaderStart{Term: 1, ClusterID: "c"}, command.SetArchive{Enabled: ptr(true), KeepLocalMs: ptr(int64(0))})
 	return m, packs
 }
 
@@ -84,10 +85,10 @@ func (m *machine) indexHas(t tb, text string) bool {
 
 // addNumbered adds the runs r<from> to r<to-1> in one entry. Each has the word w<number>x.
 func (m *machine) addNumbered(t tb, from, to int) {
-	var cmds []event.Command
+	var cmds []command.Command
 	for i := from; i < to; i++ {
 		id := event.RunID(fmt.Sprint("r", i))
-		cmds = append(cmds, event.CreateRun{Run: id, Thread: event.ThreadID(fmt.Sprint("t", i/10)), Grammar: event.GrammarLenient},
+		cmds = append(cmds, command.CreateRun{Run: id, Thread: event.ThreadID(fmt.Sprint("t", i/10)), Grammar: event.GrammarLenient},
 			batch(t, id, textChunk("m", fmt.Sprintf("w%dx", i)), `{"type":"RUN_FINISHED"}`))
 	}
 	m.do(t, cmds...)
@@ -99,7 +100,7 @@ func TestIndexOfManyRuns(t *testing.T) {
 	t.Parallel()
 	m, _ := indexing(t)
 	const runs = index.MaxRows + 200
-	m.do(t, event.CreateRun{Run: "late", Thread: "late", Grammar: event.GrammarLenient})
+	m.do(t, command.CreateRun{Run: "late", Thread: "late", Grammar: event.GrammarLenient})
 	for from := 0; from < runs-160; from += 261 {
 		m.addNumbered(t, from, from+261)
 	}
@@ -137,7 +138,7 @@ func TestErasureReachesTheIndex(t *testing.T) {
 	m, _ := indexing(t)
 	m.addNumbered(t, 0, 20)
 	m.indexNow(t)
-	m.do(t, event.DeleteRun{Run: "r0"})
+	m.do(t, command.DeleteRun{Run: "r0"})
 	if got, _ := m.hits(t, "w0x", allRuns); got != "" || !m.indexHas(t, "w0x") {
 		t.Fatalf("before the erasure: %q", got)
 	}

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 )
 
 func TestDecisionThatWasReadVanishesWithItsRun(t *testing.T) {
@@ -21,7 +22,7 @@ func TestDecisionThatWasReadVanishesWithItsRun(t *testing.T) {
 	m.do(t, batch(t, "asks", inThread("asks"), interruptedEnd("i")), batch(t, "answers", resumingStart("resolved", "i"), finished))
 	expect(`{"for":"i"}`)
 	expect(`{"for":"i"}`)
-	m.do(t, event.DeleteRun{Run: "answers"})
+	m.do(t, command.DeleteRun{Run: "answers"})
 	expect("")
 }
 
@@ -50,6 +51,6 @@ func TestPendingInterruptsOfAllThreadsFollowFlushes(t *testing.T) {
 	expect("b")
 	m.restoreFrom(t, m)
 	expect("b")
-	m.do(t, event.DeleteRun{Run: "second"})
+	m.do(t, command.DeleteRun{Run: "second"})
 	expect()
 }

@@ -9,6 +9,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/stored"
 	"github.com/runlog/runlog/internal/test/tier"
 )
@@ -67,16 +68,16 @@ func TestFiltersAgreeWithAScan(t *testing.T) {
 		var ids []event.RunID
 		for i := range rapid.IntRange(1, 25).Draw(t, "runs") {
 			ids = append(ids, event.RunID(fmt.Sprint(pick("a", "b"), i)))
-			m.do(t, event.CreateRun{Run: ids[i], Thread: thread(), Metadata: metadata(), Agent: event.AgentName(pick("", "n")), Started: ptr(ev(t, started))})
+			m.do(t, command.CreateRun{Run: ids[i], Thread: thread(), Metadata: metadata(), Agent: event.AgentName(pick("", "n")), Started: ptr(ev(t, started))})
 			switch id := rapid.SampledFrom(ids).Draw(t, "run"); pick("patch", "thread", "thread", "end", "delete", "flush", "lose") {
 			case "patch":
-				m.do(t, event.PatchRun{Run: id, Patch: metadata()})
+				m.do(t, command.PatchRun{Run: id, Patch: metadata()})
 			case "thread":
-				m.do(t, event.PatchThread{Thread: thread(), Patch: metadata()})
+				m.do(t, command.PatchThread{Thread: thread(), Patch: metadata()})
 			case "end":
-				m.do(t, event.CancelRun{Run: id})
+				m.do(t, command.CancelRun{Run: id})
 			case "delete":
-				m.do(t, event.CancelRun{Run: id}, event.DeleteRun{Run: id})
+				m.do(t, command.CancelRun{Run: id}, command.DeleteRun{Run: id})
 			case "flush":
 				m.flushNow(t)
 			case "lose":
@@ -119,7 +120,7 @@ func TestFiltersAgreeWithAScan(t *testing.T) {
 			}
 		}
 		for _, id := range ids {
-			m.do(t, event.CancelRun{Run: id}, event.DeleteRun{Run: id})
+			m.do(t, command.CancelRun{Run: id}, command.DeleteRun{Run: id})
 		}
 		m.flushNow(t)
 		err := m.state.ViewStored(func(v *stored.View) error {

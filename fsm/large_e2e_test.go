@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/stored"
 	"github.com/runlog/runlog/internal/test/tier"
 )
@@ -23,7 +24,7 @@ func TestDeleteLargeThread(t *testing.T) {
 	t.Parallel()
 	m := open(t, t.TempDir())
 	m.converse(t, 15_000)
-	if r := m.do(t, event.DeleteThread{Thread: "t"})[0]; r.Refusal != nil {
+	if r := m.do(t, command.DeleteThread{Thread: "t"})[0]; r.Refusal != nil {
 		t.Fatal(r.Refusal)
 	}
 	m.flushNow(t)
@@ -50,7 +51,7 @@ func TestLargeFlushInterrupted(t *testing.T) {
 	for step, whole := 1, false; !whole; step++ {
 		m := open(t, t.TempDir())
 		m.converse(t, 20)
-		m.do(t, event.DeleteThread{Thread: "t"})
+		m.do(t, command.DeleteThread{Thread: "t"})
 		whole = m.killedFlush(step)
 		if whole && step < 5 {
 			t.Fatalf("%d steps: the flush was not large", step)
@@ -129,16 +130,16 @@ func TestDeleteThreadOfManyRuns(t *testing.T) {
 	t.Parallel()
 	const runs = 100_000
 	everywhere(t, func(m *machine) {
-		m.do(t, event.RaiseLevel{Level: event.LevelCurrent})
+		m.do(t, command.RaiseLevel{Level: event.LevelCurrent})
 		events := batch(t, "", `{"type":"RUN_STARTED","threadId":"t"}`, finished).Events
 		for first := 0; first < runs; first += 500 {
-			group := make([]event.Command, 500)
+			group := make([]command.Command, 500)
 			for i := range group {
-				group[i] = &event.Append{Batch: event.Batch{Run: event.RunID(fmt.Sprint("r", first+i)), Events: events}}
+				group[i] = &command.Append{Batch: event.Batch{Run: event.RunID(fmt.Sprint("r", first+i)), Events: events}}
 			}
 			m.do(t, group...)
 		}
-		m.do(t, event.DeleteThread{Thread: "t"})
+		m.do(t, command.DeleteThread{Thread: "t"})
 	}, func(m *machine, where string) {
 		page := must(m.Changes(t.Context(), 2*runs, runs+1))
 		if len(page.Changes) != runs {

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/stored"
 	"github.com/runlog/runlog/internal/test/tier"
 )
@@ -16,7 +17,7 @@ import (
 // converse writes a thread of n runs, and one run in another thread.
 func (m *machine) converse(t tb, n int) {
 	t.Helper()
-	var commands []event.Command
+	var commands []command.Command
 	for n := range n {
 		id := event.RunID(fmt.Sprintf("run-%d", n))
 		if commands = append(commands, batch(t, id, inThread(id), interruptedEnd(string(id)))); len(commands) == 1000 {
@@ -35,7 +36,7 @@ func TestVerifyAmidLargeFlush(t *testing.T) {
 	t.Parallel()
 	m := open(t, t.TempDir())
 	m.converse(t, 20)
-	m.do(t, event.DeleteThread{Thread: "t"})
+	m.do(t, command.DeleteThread{Thread: "t"})
 	index, hash := m.StateHash()
 	m.killedFlush(3)
 	m.crash(t)

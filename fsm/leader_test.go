@@ -10,6 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/internal/test/frames"
 	"github.com/runlog/runlog/internal/test/workload"
 )
@@ -26,8 +27,8 @@ type leader struct {
 // committed is an entry with the results that the leader got.
 type committed struct {
 	*raft.Log
-	entry   event.Entry
-	results []event.Result
+	entry   command.Entry
+	results []command.Result
 }
 
 // newLeader must be called in a synctest bubble. Otherwise reads depend on the clock, and so does the log.
@@ -71,11 +72,11 @@ func (l *leader) draw(t *rapid.T, n int) iter.Seq[committed] {
 // lead commits one entry for each seed, and equally many at each level. The seed 0 gives no entry, so rapid can shrink a log.
 func (l *leader) lead(levels []event.Level, seeds []uint64) iter.Seq[committed] {
 	return func(yield func(committed) bool) {
-		more := yield(l.commit(event.Entry{Time: noon, Commands: []event.Command{event.LeaderStart{Term: 1, ClusterID: "c"}}}))
+		more := yield(l.commit(command.Entry{Time: noon, Commands: []command.Command{command.LeaderStart{Term: 1, ClusterID: "c"}}}))
 		for i := 0; i < len(seeds) && more; i++ {
 			switch level := levels[i*len(levels)/len(seeds)]; {
-			case level > max(l.Roster().Level, event.LevelRuns):
-				more = yield(l.commit(event.Entry{Time: l.LogTime(), Commands: []event.Command{event.RaiseLevel{Level: level}}}))
+			case level > max(l.Roster().Level, command.LevelRuns):
+				more = yield(l.commit(command.Entry{Time: l.LogTime(), Commands: []command.Command{command.RaiseLevel{Level: level}}}))
 			case seeds[i] != 0:
 				more = yield(l.commit(l.workload.Next(seeds[i] + uint64(i)<<32))) // rapid often draws the same small seed
 			}
@@ -84,18 +85,18 @@ func (l *leader) lead(levels []event.Level, seeds []uint64) iter.Seq[committed] 
 }
 
 // commit applies an entry. Some entries also have small events compressed, so that each rule meets such events.
-func (l *leader) commit(e event.Entry) committed {
+func (l *leader) commit(e command.Entry) committed {
 	logged := e
-	if l.Roster().Level >= event.KindCompressedAppend.Level() {
+	if l.Roster().Level >= command.KindCompressedAppend.Level() {
 		logged.Commands = frames.Compress([]int{0, 50, largeBytes, largeBytes}[l.Applied()%4], e.Commands...)
 	}
-	log := &raft.Log{Index: l.Applied() + 1, Term: 1, Type: raft.LogCommand, Data: event.AppendEntry(nil, logged)}
+	log := &raft.Log{Index: l.Applied() + 1, Term: 1, Type: raft.LogCommand, Data: command.AppendEntry(nil, logged)}
 	l.log = append(l.log, log)
-	return committed{log, e, l.Apply(log).([]event.Result)}
+	return committed{log, e, l.Apply(log).([]command.Result)}
 }
 
 // Upload is part of [workload.State].
-func (l *leader) Upload(older *event.PackID) *event.ArchiveRuns {
+func (l *leader) Upload(older *command.PackID) *command.ArchiveRuns {
 	runs := l.waiting(l.t)
 	if older != nil && must(l.Pack(*older)) != nil {
 		runs = l.runsOf(l.t, *older)
@@ -110,8 +111,8 @@ func (l *leader) Upload(older *event.PackID) *event.ArchiveRuns {
 // String shows each command in a line, with its refusal.
 func (c committed) String() string {
 	var lines []string
-	for i, command := range c.entry.Commands {
-		line := fmt.Sprintf("entry %d, at %d ms: %s %s", c.Index, c.entry.Time-noon, command.Kind(), workload.Describe(command))
+	for i, cmd := range c.entry.Commands {
+		line := fmt.Sprintf("entry %d, at %d ms: %s %s", c.Index, c.entry.Time-noon, cmd.Kind(), workload.Describe(cmd))
 		if refusal := c.results[i].Refusal; refusal != nil {
 			line += " → " + refusal.Code()
 		}

@@ -8,12 +8,13 @@ import (
 	"testing"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 )
 
 // leased creates a run with holder h and epoch 1, with an open text and an open call.
 func leased(t *testing.T, m *machine, takeoverMs int64) {
 	t.Helper()
-	m.do(t, event.CreateRun{Run: "r", Thread: "t", Holder: "h", LeaseMs: 1500, TakeoverMs: &takeoverMs, Started: ptr(ev(t, started)), Grammar: event.GrammarStrict})
+	m.do(t, command.CreateRun{Run: "r", Thread: "t", Holder: "h", LeaseMs: 1500, TakeoverMs: &takeoverMs, Started: ptr(ev(t, started)), Grammar: event.GrammarStrict})
 	a := batch(t, "r", `{"type":"TEXT_MESSAGE_START","messageId":"m"}`, `{"type":"TOOL_CALL_START","toolCallId":"c","toolCallName":"n"}`,
 		`{"type":"TOOL_CALL_START","toolCallId":"d","toolCallName":"n"}`, `{"type":"TOOL_CALL_END","toolCallId":"d"}`, `{"type":"TOOL_CALL_RESULT","toolCallId":"d","messageId":"x","content":"y"}`)
 	a.Epoch = ptr(event.Epoch(1))
@@ -22,7 +23,7 @@ func leased(t *testing.T, m *machine, takeoverMs int64) {
 	}
 }
 
-func appendAt(t *testing.T, m *machine, epoch event.Epoch, raws ...string) event.Result {
+func appendAt(t *testing.T, m *machine, epoch event.Epoch, raws ...string) command.Result {
 	t.Helper()
 	a := batch(t, "r", raws...)
 	a.Epoch = &epoch
@@ -45,8 +46,8 @@ func TestExpireRun(t *testing.T) {
 	m := open(t, t.TempDir())
 	defer m.close(t)
 	leased(t, m, 0)
-	expire := event.ExpireRun{Run: "r", Epoch: 1, Tail: 6, MaxBytes: 4096}
-	for _, stale := range []event.ExpireRun{
+	expire := command.ExpireRun{Run: "r", Epoch: 1, Tail: 6, MaxBytes: 4096}
+	for _, stale := range []command.ExpireRun{
 		{Run: "r", Epoch: 0, Tail: 6, MaxBytes: 4096}, {Run: "r", Epoch: 2, Tail: 6, MaxBytes: 4096}, {Run: "r", Epoch: 1, Tail: 5, MaxBytes: 4096},
 		{Run: "r", Epoch: 1, Tail: 6, MaxBytes: 10}, {Run: "nobody", MaxBytes: 4096},
 	} {
@@ -72,7 +73,7 @@ func TestExpireRun(t *testing.T) {
 	if r := appendAt(t, m, 1, `{"type":"RUN_FINISHED"}`); !errors.Is(r.Refusal, event.ErrRunEnded) {
 		t.Fatalf("the host's own end: %+v", r)
 	}
-	if r := m.do(t, event.AcquireLease{Run: "r", Holder: "g"})[0]; !errors.Is(r.Refusal, event.ErrRunEnded) {
+	if r := m.do(t, command.AcquireLease{Run: "r", Holder: "g"})[0]; !errors.Is(r.Refusal, event.ErrRunEnded) {
 		t.Fatalf("acquired after the end: %+v", r)
 	}
 }
@@ -82,8 +83,8 @@ func TestExpireRunWithoutEvents(t *testing.T) {
 	t.Parallel()
 	m := open(t, t.TempDir())
 	defer m.close(t)
-	m.do(t, event.CreateRun{Run: "r", Thread: "t", Holder: "h", Grammar: event.GrammarStrict})
-	m.do(t, event.ExpireRun{Run: "r", Epoch: 1, MaxBytes: 4096})
+	m.do(t, command.CreateRun{Run: "r", Thread: "t", Holder: "h", Grammar: event.GrammarStrict})
+	m.do(t, command.ExpireRun{Run: "r", Epoch: 1, MaxBytes: 4096})
 	if got := m.raws(t, "r", 0); len(got) != 2 || !strings.Contains(got[0], "RUN_STARTED") || !strings.Contains(got[1], "host_lost") {
 		t.Fatalf("%q", got)
 	}
@@ -95,31 +96,31 @@ func TestFencing(t *testing.T) {
 	m := open(t, t.TempDir())
 	defer m.close(t)
 	leased(t, m, 60_000)
-	if r := m.do(t, event.AcquireLease{Run: "r", Holder: "g", LeaseMs: 1500})[0]; !errors.Is(r.Refusal, event.ErrLeaseHeld) {
+	if r := m.do(t, command.AcquireLease{Run: "r", Holder: "g", LeaseMs: 1500})[0]; !errors.Is(r.Refusal, event.ErrLeaseHeld) {
 		t.Fatalf("taken while held: %+v", r)
 	}
-	if r := m.do(t, event.ExpireLease{Run: "r", Epoch: 1, Tail: 6})[0]; r.Refusal != nil || runState(t, m).Lease.State != event.LeaseStateLapsed {
+	if r := m.do(t, command.ExpireLease{Run: "r", Epoch: 1, Tail: 6})[0]; r.Refusal != nil || runState(t, m).Lease.State != event.LeaseStateLapsed {
 		t.Fatalf("%+v", r)
 	}
 	if r := appendAt(t, m, 1, custom(1)); r.Refusal != nil || runState(t, m).Lease.State != event.LeaseStateHeld {
 		t.Fatalf("the lapsed holder goes on: %+v", r)
 	}
-	m.do(t, event.ExpireLease{Run: "r", Epoch: 1, Tail: 7})
-	if r := m.do(t, event.ReviveLease{Run: "r", Epoch: 1})[0]; r.Refusal != nil || runState(t, m).Lease.State != event.LeaseStateHeld {
+	m.do(t, command.ExpireLease{Run: "r", Epoch: 1, Tail: 7})
+	if r := m.do(t, command.ReviveLease{Run: "r", Epoch: 1})[0]; r.Refusal != nil || runState(t, m).Lease.State != event.LeaseStateHeld {
 		t.Fatalf("a late renewal: %+v", r)
 	}
-	m.do(t, event.ExpireLease{Run: "r", Epoch: 1, Tail: 7})
-	taken := m.do(t, event.AcquireLease{Run: "r", Holder: "g", LeaseMs: 1500})[0]
+	m.do(t, command.ExpireLease{Run: "r", Epoch: 1, Tail: 7})
+	taken := m.do(t, command.AcquireLease{Run: "r", Holder: "g", LeaseMs: 1500})[0]
 	if taken.Refusal != nil || taken.Run.Epoch != 2 || taken.Run.Tail != 7 {
 		t.Fatalf("%+v", taken)
 	}
 	old := event.Epoch(1)
 	retry := batch(t, "r", custom(1))
 	retry.Epoch, retry.Producer = &old, &event.Producer{ID: "p"}
-	for what, c := range map[string]event.Command{
-		"event": retry, "metadata": event.PatchRun{Run: "r", Epoch: &old, Patch: []byte(`{}`)},
-		"revive": event.ReviveLease{Run: "r", Epoch: 1}, "release": event.ReleaseLease{Run: "r", Epoch: 1},
-		"delayed steal": event.AcquireLease{Run: "r", Holder: "h", IfEpoch: &old, Steal: true},
+	for what, c := range map[string]command.Command{
+		"event": retry, "metadata": command.PatchRun{Run: "r", Epoch: &old, Patch: []byte(`{}`)},
+		"revive": command.ReviveLease{Run: "r", Epoch: 1}, "release": command.ReleaseLease{Run: "r", Epoch: 1},
+		"delayed steal": command.AcquireLease{Run: "r", Holder: "h", IfEpoch: &old, Steal: true},
 	} {
 		if r := m.do(t, c)[0]; !errors.Is(r.Refusal, event.ErrFenced) {
 			t.Errorf("%s by the old epoch: %+v", what, r)
@@ -129,7 +130,7 @@ func TestFencing(t *testing.T) {
 		t.Errorf("an end by the old epoch: %+v", r)
 	}
 	now := event.Epoch(2)
-	stolen := event.AcquireLease{Run: "r", Holder: "h", IfEpoch: &now, Steal: true, Key: event.HashKey("lease", "s")}
+	stolen := command.AcquireLease{Run: "r", Holder: "h", IfEpoch: &now, Steal: true, Key: command.HashKey("lease", "s")}
 	for range 2 { // a steal repeated with its key gets the same epoch
 		if r := m.do(t, stolen)[0]; r.Refusal != nil || r.Run.Epoch != 3 {
 			t.Fatalf("%+v", r)
@@ -141,21 +142,21 @@ func TestRelease(t *testing.T) {
 	t.Parallel()
 	m := open(t, t.TempDir())
 	defer m.close(t)
-	var views []event.LeaseView
-	m.OnLease(func(_ uint64, v []event.LeaseView) { views = append(views, v...) })
+	var views []command.LeaseView
+	m.OnLease(func(_ uint64, v []command.LeaseView) { views = append(views, v...) })
 	leased(t, m, 0)
 	for range 2 {
-		if r := m.do(t, event.ReleaseLease{Run: "r", Epoch: 1})[0]; r.Refusal != nil {
+		if r := m.do(t, command.ReleaseLease{Run: "r", Epoch: 1})[0]; r.Refusal != nil {
 			t.Fatal(r.Refusal)
 		}
 	}
-	if v := views[len(views)-1]; v.State != event.LeaseStateReleased || *v.TakeoverMs != event.DefaultReleaseWindowMs {
+	if v := views[len(views)-1]; v.State != event.LeaseStateReleased || *v.TakeoverMs != command.DefaultReleaseWindowMs {
 		t.Fatalf("%+v", v)
 	}
 	if runs, err := m.HolderRuns("h"); err != nil || len(runs) != 0 {
 		t.Fatalf("%+v, %v", runs, err)
 	}
-	if r := m.do(t, event.AcquireLease{Run: "r", Holder: "g"})[0]; r.Refusal != nil || *views[len(views)-1].TakeoverMs != 0 {
+	if r := m.do(t, command.AcquireLease{Run: "r", Holder: "g"})[0]; r.Refusal != nil || *views[len(views)-1].TakeoverMs != 0 {
 		t.Fatalf("%+v, %+v", r, views[len(views)-1])
 	}
 }
@@ -165,23 +166,23 @@ func TestCancel(t *testing.T) {
 	m := open(t, t.TempDir())
 	defer m.close(t)
 	leased(t, m, 0)
-	if r := m.do(t, event.EnforceCancel{Run: "r", Epoch: 1, Tail: 6, MaxBytes: 4096})[0]; !errors.Is(r.Refusal, event.ErrStaleVerdict) {
+	if r := m.do(t, command.EnforceCancel{Run: "r", Epoch: 1, Tail: 6, MaxBytes: 4096})[0]; !errors.Is(r.Refusal, event.ErrStaleVerdict) {
 		t.Fatalf("enforced without a cancel: %+v", r)
 	}
-	m.do(t, event.CancelRun{Run: "r", WithinMs: 100})
+	m.do(t, command.CancelRun{Run: "r", WithinMs: 100})
 	if r := appendAt(t, m, 1, custom(1)); !r.Appended.CancelRequested {
 		t.Fatalf("the holder is not told: %+v", r)
 	}
-	if r := m.do(t, event.EnforceCancel{Run: "r", Epoch: 2, Tail: 7, MaxBytes: 4096})[0]; !errors.Is(r.Refusal, event.ErrStaleVerdict) {
+	if r := m.do(t, command.EnforceCancel{Run: "r", Epoch: 2, Tail: 7, MaxBytes: 4096})[0]; !errors.Is(r.Refusal, event.ErrStaleVerdict) {
 		t.Fatalf("enforced at another epoch: %+v", r)
 	}
-	if r := m.do(t, event.EnforceCancel{Run: "r", Epoch: 1, Tail: 2, MaxBytes: 4096})[0]; r.Refusal != nil { // the tail moved on
+	if r := m.do(t, command.EnforceCancel{Run: "r", Epoch: 1, Tail: 2, MaxBytes: 4096})[0]; r.Refusal != nil { // the tail moved on
 		t.Fatal(r.Refusal)
 	}
 	if run := runState(t, m); run.Status != event.StatusCancelled || string(run.Outcome) != `{"type":"cancelled"}` {
 		t.Fatalf("%+v", run)
 	}
-	if r := m.do(t, event.CancelRun{Run: "r"})[0]; !errors.Is(r.Refusal, event.ErrRunEnded) {
+	if r := m.do(t, command.CancelRun{Run: "r"})[0]; !errors.Is(r.Refusal, event.ErrRunEnded) {
 		t.Fatalf("%+v", r)
 	}
 }
@@ -190,10 +191,10 @@ func TestLocks(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	m := open(t, dir)
-	take := func(name event.LockName, h event.HolderID, key string) event.Result {
-		c := event.AcquireLock{Name: name, Holder: h, LeaseMs: 1500}
+	take := func(name event.LockName, h event.HolderID, key string) command.Result {
+		c := command.AcquireLock{Name: name, Holder: h, LeaseMs: 1500}
 		if key != "" {
-			c.Key = event.HashKey("lock", key)
+			c.Key = command.HashKey("lock", key)
 		}
 		return m.do(t, c)[0]
 	}
@@ -216,16 +217,16 @@ func TestLocks(t *testing.T) {
 	if v, ok := m.Lock("l"); !ok || v.Epoch != 1 || v.Holder != "h" {
 		t.Fatalf("after a restart: %+v, %v", v, ok)
 	}
-	if r := m.do(t, event.ReleaseLock{Name: "l", Epoch: 2})[0]; !errors.Is(r.Refusal, event.ErrFenced) {
+	if r := m.do(t, command.ReleaseLock{Name: "l", Epoch: 2})[0]; !errors.Is(r.Refusal, event.ErrFenced) {
 		t.Fatalf("%+v", r)
 	}
-	if r := m.do(t, event.ReleaseLock{Name: "l", Epoch: 1})[0]; r.Refusal != nil {
+	if r := m.do(t, command.ReleaseLock{Name: "l", Epoch: 1})[0]; r.Refusal != nil {
 		t.Fatalf("%+v", r)
 	}
 	if r := take("l", "g", ""); r.LockEpoch != 3 {
 		t.Fatalf("an epoch was given twice: %+v", r)
 	}
-	if r := m.do(t, event.ExpireLock{Name: "l", Epoch: 1})[0]; !errors.Is(r.Refusal, event.ErrStaleVerdict) {
+	if r := m.do(t, command.ExpireLock{Name: "l", Epoch: 1})[0]; !errors.Is(r.Refusal, event.ErrStaleVerdict) {
 		t.Fatalf("%+v", r)
 	}
 	if views, bad := m.Leases(); len(views) != 2 || len(bad) != 0 {
@@ -238,11 +239,11 @@ func TestLocks(t *testing.T) {
 func TestRepeatedCreationChangesNothing(t *testing.T) {
 	t.Parallel()
 	window, key := int64(60_000), event.IdempotencyKey{1}
-	again := event.CreateRun{Run: "r", Thread: "t", Holder: "h", LeaseMs: 1500, TakeoverMs: &window, Key: key}
+	again := command.CreateRun{Run: "r", Thread: "t", Holder: "h", LeaseMs: 1500, TakeoverMs: &window, Key: key}
 	var hashes []uint64
 	for _, flushed := range []bool{false, true} {
 		m := open(t, t.TempDir())
-		m.do(t, event.CreateRun{Run: "r", Thread: "t"})
+		m.do(t, command.CreateRun{Run: "r", Thread: "t"})
 		m.do(t, again)
 		if flushed {
 			if err := m.Flush(t.Context()); err != nil {

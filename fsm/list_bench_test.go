@@ -7,6 +7,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 )
 
 // BenchmarkList reads a page of each kind of list. There are 100,000 runs in 10,000 threads: ended runs with every
@@ -21,10 +22,10 @@ func BenchmarkList(b *testing.B) {
 	ends := []string{finished, failed, interruptedEnd("i"), `{"type":"RUN_FINISHED","outcome":{"type":"cancelled"}}`}
 	index := uint64(0)
 	for i := 0; i < runs; {
-		var group []event.Command
+		var group []command.Command
 		for range 500 {
 			id := event.RunID(fmt.Sprintf("run-%02d-%06d", i%97, i))
-			c := event.CreateRun{Run: id, Thread: event.ThreadID(fmt.Sprint("thread-", i%10_000)), Started: ptr(ev(b, started))}
+			c := command.CreateRun{Run: id, Thread: event.ThreadID(fmt.Sprint("thread-", i%10_000)), Started: ptr(ev(b, started))}
 			if i%3 == 0 {
 				c.Parent = event.RunID(fmt.Sprintf("parent-%d", i%500))
 			}
@@ -105,14 +106,14 @@ func BenchmarkListTenant(b *testing.B) {
 	const own, runs = 1000, 101_000
 	index := uint64(0)
 	for i := 0; i < runs; {
-		var group []event.Command
+		var group []command.Command
 		for range 500 {
 			tenant, open := "acme", i%20 == 0
 			if i >= own {
 				tenant, open = fmt.Sprint("tenant-", i%97), i%5 == 0
 			}
 			id := event.RunID(fmt.Sprintf("%s:run-%d", tenant, i))
-			c := event.CreateRun{Run: id, Thread: event.ThreadID(fmt.Sprintf("%s:thread-%d", tenant, i)), Started: ptr(ev(b, started))}
+			c := command.CreateRun{Run: id, Thread: event.ThreadID(fmt.Sprintf("%s:thread-%d", tenant, i)), Started: ptr(ev(b, started))}
 			if open {
 				c.Holder, c.LeaseMs = "holder", 30_000
 			}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/internal/state"
 	"github.com/runlog/runlog/fsm/stored"
 )
@@ -22,9 +23,9 @@ import (
 type LocalCopies struct {
 	machine *Machine
 
-	dropping    sync.Mutex                 // held while copies are dropped
-	damaged     map[event.PackID]time.Time // packs whose check has failed, and when
-	resumeAfter Pack                       // the next call of DropLocalCopies begins after this pack
+	dropping    sync.Mutex                   // held while copies are dropped
+	damaged     map[command.PackID]time.Time // packs whose check has failed, and when
+	resumeAfter Pack                         // the next call of DropLocalCopies begins after this pack
 }
 
 const (
@@ -40,10 +41,10 @@ const (
 //
 // A pack that cannot be read now does not hold up the others. The error is then that of the first such pack. After several
 // of them, the call ends, and the next call begins behind them.
-func (c *LocalCopies) DropLocalCopies(ctx context.Context, now time.Time) (damaged []event.PackID, err error) {
+func (c *LocalCopies) DropLocalCopies(ctx context.Context, now time.Time) (damaged []command.PackID, err error) {
 	c.dropping.Lock()
 	defer c.dropping.Unlock()
-	maps.DeleteFunc(c.damaged, func(_ event.PackID, at time.Time) bool { return now.Sub(at) >= recheckAfter })
+	maps.DeleteFunc(c.damaged, func(_ command.PackID, at time.Time) bool { return now.Sub(at) >= recheckAfter })
 	var readErrors []error
 	last := c.resumeAfter
 	c.resumeAfter = Pack{}
@@ -145,7 +146,7 @@ func (c *LocalCopies) dropPack(ctx context.Context, due *Pack, now time.Time) er
 }
 
 // check reads a pack from the archive and compares it with the state.
-func (c *LocalCopies) check(ctx context.Context, id event.PackID, now time.Time) error {
+func (c *LocalCopies) check(ctx context.Context, id command.PackID, now time.Time) error {
 	if _, failed := c.damaged[id]; failed {
 		return event.ErrArchiveDamaged
 	}
@@ -167,7 +168,7 @@ func (c *LocalCopies) check(ctx context.Context, id event.PackID, now time.Time)
 }
 
 // dropSome lets the flusher drop the copies of the first few runs, and returns the runs that are left.
-func (c *LocalCopies) dropSome(ctx context.Context, st *stored.Store, pack event.PackID, runs []stored.StreamID) ([]stored.StreamID, error) {
+func (c *LocalCopies) dropSome(ctx context.Context, st *stored.Store, pack command.PackID, runs []stored.StreamID) ([]stored.StreamID, error) {
 	var done int
 	err := c.machine.state.Tasks.Await(ctx, st, func() (err error) {
 		done, err = c.machine.flusher.maintenance.DropCopies(pack, runs)

@@ -9,16 +9,17 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 )
 
 // coldPacks is a source that has some packs, but does not give them.
 type coldPacks struct {
 	PackSource
-	cold   map[event.PackID]bool
+	cold   map[command.PackID]bool
 	opened int
 }
 
-func (p *coldPacks) OpenPack(ctx context.Context, id event.PackID) (io.ReadCloser, error) {
+func (p *coldPacks) OpenPack(ctx context.Context, id command.PackID) (io.ReadCloser, error) {
 	if p.opened++; p.cold[id] {
 		return nil, errors.New("the object is in cold storage")
 	}
@@ -29,8 +30,8 @@ func TestUnreadablePacksHoldUpNoOthers(t *testing.T) {
 	t.Parallel()
 	for _, cold := range []int{1, maxUnreadablePacks, maxUnreadablePacks + 1} {
 		m, packs := archiving(t)
-		source := &coldPacks{PackSource: packs, cold: map[event.PackID]bool{}}
-		var last event.PackID
+		source := &coldPacks{PackSource: packs, cold: map[command.PackID]bool{}}
+		var last command.PackID
 		for i := range cold + 2 { // the cold packs, a missing one and a good one
 			m.addTurn(t, event.RunID(fmt.Sprint("r", i)), "text")
 			c := m.upload(t, m.waiting(t))

@@ -12,7 +12,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/stored"
 	"github.com/runlog/runlog/internal/test/await"
 )
@@ -44,7 +44,7 @@ func openIncompressible(t *testing.T) (*machine, *bytes.Buffer) {
 	t.Cleanup(func() { m.close(t) })
 	noise := make([]byte, 64<<10)
 	rand.Read(noise)
-	m.do(t, &event.CreateStream{Name: "s", Messages: [][]byte{noise}})
+	m.do(t, &command.CreateStream{Name: "s", Messages: [][]byte{noise}})
 	var export bytes.Buffer
 	must(m.Export(t.Context(), &export))
 	return m, &export

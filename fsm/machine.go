@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/internal/project"
 	"github.com/runlog/runlog/fsm/internal/read"
 	"github.com/runlog/runlog/fsm/internal/search"
@@ -44,7 +45,7 @@ type Machine struct {
 	hashes              *hashHistory  // recent state hashes, which nodes compare; under the state's lock
 	index               *search.Index
 	indexer             *search.Indexer
-	onLease, afterLease func(term uint64, changed []event.LeaseView) // set before the first entry, or nil
+	onLease, afterLease func(term uint64, changed []command.LeaseView) // set before the first entry, or nil
 
 	applied waitIndex // the index of the last entry that was applied
 	flushes waitIndex // the index of the last entry that is in Badger
@@ -94,7 +95,7 @@ func newMachine(cfg Config) *Machine {
 	m.indexer = search.NewIndexer(&m.Finder)
 	m.Deadlines = read.NewDeadlines(s, &m.flusher.ended)
 	m.ArchiveReader = read.NewArchiveReader(s, m.Flush)
-	m.LocalCopies = LocalCopies{machine: m, damaged: make(map[event.PackID]time.Time)}
+	m.LocalCopies = LocalCopies{machine: m, damaged: make(map[command.PackID]time.Time)}
 	return m
 }
 
@@ -201,10 +202,10 @@ func (m *Machine) ClusterID() string { return m.state.Meta().ClusterID }
 func (m *Machine) LeaderTerm() uint64 { return m.state.Meta().LeaderTerm }
 
 // Roster returns the cluster's replicated data about its members.
-func (m *Machine) Roster() *event.Roster { return m.state.Roster.Load() }
+func (m *Machine) Roster() *command.Roster { return m.state.Roster.Load() }
 
 // Agents returns the settings of all agents. The result is never nil.
-func (m *Machine) Agents() *event.Agents { return m.state.Agents.Load() }
+func (m *Machine) Agents() *command.Agents { return m.state.Agents.Load() }
 
 // Retention returns the cluster's retention.
 func (m *Machine) Retention() event.Retention { return m.state.Meta().Retention.Retention }
@@ -213,15 +214,15 @@ func (m *Machine) Retention() event.Retention { return m.state.Meta().Retention.
 // of a lease or a lock, and of the tail or end of a run that the lessor watches. term is the term of the leader that made
 // the entry. The function is called on Raft's FSM goroutine, before readers can see the entry. It must neither block nor
 // read the state. It must be set before the first entry.
-func (m *Machine) OnLease(f func(term uint64, changed []event.LeaseView)) { m.onLease = f }
+func (m *Machine) OnLease(f func(term uint64, changed []command.LeaseView)) { m.onLease = f }
 
 // AfterLease sets a function that gets the same changes as that of [Machine.OnLease], when readers can see them. If it
 // blocks, only Apply waits.
-func (m *Machine) AfterLease(f func(term uint64, changed []event.LeaseView)) { m.afterLease = f }
+func (m *Machine) AfterLease(f func(term uint64, changed []command.LeaseView)) { m.afterLease = f }
 
 // Clock estimates the log's clock at this moment. It is never ahead of the leader's. It reads no wall clock, so a wrong one
 // on this node changes nothing.
-func (m *Machine) Clock() event.Clock { return m.state.Clock() }
+func (m *Machine) Clock() command.Clock { return m.state.Clock() }
 
 // UpdateIndex adds ended runs to the search index. It is only for a machine whose Config.IndexEvery is 0, which does not do so
 // by itself. Only one call can run at a time.

@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/internal/test/tier"
 )
 
@@ -44,7 +45,7 @@ func open(t tb, dir string) *machine {
 func openCurrent(t tb) *machine {
 	t.Helper()
 	m := open(t, "")
-	m.do(t, event.RaiseLevel{Level: event.LevelCurrent})
+	m.do(t, command.RaiseLevel{Level: event.LevelCurrent})
 	return m
 }
 
@@ -78,15 +79,15 @@ func (m *machine) flushNow(t tb) {
 	m.settle()
 }
 
-func entryAt(index uint64, commands ...event.Command) *raft.Log {
+func entryAt(index uint64, commands ...command.Command) *raft.Log {
 	return &raft.Log{Index: index, Term: 1, Type: raft.LogCommand,
-		Data: event.AppendEntry(nil, event.Entry{Time: event.Time(1000 + index), Commands: commands})}
+		Data: command.AppendEntry(nil, command.Entry{Time: event.Time(1000 + index), Commands: commands})}
 }
 
 // do applies commands as the next entry.
-func (m *machine) do(t tb, commands ...event.Command) []event.Result {
+func (m *machine) do(t tb, commands ...command.Command) []command.Result {
 	t.Helper()
-	return m.Apply(entryAt(m.Applied()+1, commands...)).([]event.Result)
+	return m.Apply(entryAt(m.Applied()+1, commands...)).([]command.Result)
 }
 
 func ev(t tb, raw string) event.Event {
@@ -98,9 +99,9 @@ func ev(t tb, raw string) event.Event {
 	return e
 }
 
-func batch(t tb, run event.RunID, raws ...string) *event.Append {
+func batch(t tb, run event.RunID, raws ...string) *command.Append {
 	t.Helper()
-	a := &event.Append{Batch: event.Batch{Run: run}}
+	a := &command.Append{Batch: event.Batch{Run: run}}
 	for _, r := range raws {
 		a.Events = append(a.Events, ev(t, r))
 	}

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/badgerdb"
 	"github.com/runlog/runlog/fsm/stored"
 	"github.com/runlog/runlog/internal/test/await"
@@ -31,7 +32,7 @@ func TestWrittenOnce(t *testing.T) {
 	t.Parallel()
 	m := open(t, t.TempDir())
 	defer m.close(t)
-	m.do(t, event.CreateRun{Run: "one"}, event.CreateRun{Run: "two"})
+	m.do(t, command.CreateRun{Run: "one"}, command.CreateRun{Run: "two"})
 	m.flushNow(t)
 	m.do(t, batch(t, "one", started, custom(1), finished), batch(t, "two", started))
 	m.flushNow(t)
@@ -195,7 +196,7 @@ func TestMergeIsInterrupted(t *testing.T) {
 			m.requireRun(t, "r", want)
 		},
 		"deletion": func(t *testing.T, m *machine, _ []string) {
-			m.do(t, event.DeleteRun{Run: "r"})
+			m.do(t, command.DeleteRun{Run: "r"})
 			m.flushNow(t)
 			m.mergeOnce(t)
 			requireGone(t, m)
@@ -293,7 +294,7 @@ func TestErasureAfterMerge(t *testing.T) {
 			r := must(m.state.ReadRun(run))
 			secrets = append(secrets, must(badgerdb.Get(r.Txn, append(stored.LogKey(stored.KeyMerged, r.Run.SID), make([]byte, 8)...))))
 			r.Close()
-			m.do(t, event.DeleteRun{Run: run})
+			m.do(t, command.DeleteRun{Run: run})
 		}
 		onDisk := func(files [][]byte) (n int) {
 			for _, secret := range secrets {

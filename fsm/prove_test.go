@@ -13,6 +13,7 @@ import (
 	dto "github.com/prometheus/client_model/go"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/internal/test/await"
 	"github.com/runlog/runlog/internal/test/tier"
 )
@@ -44,18 +45,18 @@ func TestSoundStateIsProvedBesideEverything(t *testing.T) {
 		run, name := event.RunID(fmt.Sprint("r", i)), event.StreamName(fmt.Sprint("s", i))
 		a := batch(t, run, custom(i), `{"type":"TEXT_MESSAGE_START","messageId":"m"}`, `{"type":"TEXT_MESSAGE_END","messageId":"m"}`)
 		a.Producer = &event.Producer{ID: "p"}
-		all.do(t, event.CreateRun{Run: run, Thread: event.ThreadID(fmt.Sprint("t", i%7)), Started: ptr(ev(t, started))}, a,
-			&event.CreateStream{Name: name, ContentType: "text/plain", Messages: message("one")})
-		all.do(t, batch(t, run, interruptedEnd(fmt.Sprint("i", i))), &event.CreateStream{Name: name + "-fork", Fork: &event.Fork{Source: name}},
-			&event.CreateStream{Name: name + "-run", Fork: &event.Fork{Source: event.StreamName(run), OfRun: true}})
+		all.do(t, command.CreateRun{Run: run, Thread: event.ThreadID(fmt.Sprint("t", i%7)), Started: ptr(ev(t, started))}, a,
+			&command.CreateStream{Name: name, ContentType: "text/plain", Messages: message("one")})
+		all.do(t, batch(t, run, interruptedEnd(fmt.Sprint("i", i))), &command.CreateStream{Name: name + "-fork", Fork: &command.Fork{Source: name}},
+			&command.CreateStream{Name: name + "-run", Fork: &command.Fork{Source: event.StreamName(run), OfRun: true}})
 		if i == 300 {
 			await.Until(t, "a scrub has ended meanwhile", func() bool { return proofs.Load() > 0 || t.Failed() })
 		}
 		if i%3 > 0 {
-			all.do(t, event.DeleteRun{Run: run}, event.DeleteStream{Name: name})
+			all.do(t, command.DeleteRun{Run: run}, command.DeleteStream{Name: name})
 		}
 		if i%3 == 1 {
-			all.do(t, event.DeleteStream{Name: name + "-fork"}, event.DeleteStream{Name: name + "-run"})
+			all.do(t, command.DeleteStream{Name: name + "-fork"}, command.DeleteStream{Name: name + "-run"})
 		}
 	}
 	stop()

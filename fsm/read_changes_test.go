@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/stored"
 )
 
@@ -31,7 +32,7 @@ func TestChanges(t *testing.T) {
 	everywhere(t, func(m *machine) {
 		watch := m.WatchChanges()
 		defer watch.Close()
-		step := func(want []string, commands ...event.Command) {
+		step := func(want []string, commands ...command.Command) {
 			t.Helper()
 			m.do(t, commands...)
 			w = append(w, want...)
@@ -47,21 +48,21 @@ func TestChanges(t *testing.T) {
 			}
 		}
 		e := event.Epoch(1)
-		leased := func(raws ...string) *event.Append {
+		leased := func(raws ...string) *command.Append {
 			a := batch(t, "r", raws...)
 			a.Epoch = &e
 			return a
 		}
-		step([]string{"created r running e0  t0", "acquired r running e1 h t0"}, event.CreateRun{Run: "r", Thread: "t", Holder: "h", LeaseMs: 1500})
+		step([]string{"created r running e0  t0", "acquired r running e1 h t0"}, command.CreateRun{Run: "r", Thread: "t", Holder: "h", LeaseMs: 1500})
 		step(nil, leased(started, custom(1)))
-		step([]string{"lapsed r running e1 h t2"}, event.ExpireLease{Run: "r", Epoch: 1, Tail: 2})
-		step(nil, leased(custom(2)), event.ReviveLease{Run: "r", Epoch: 1, LeaseMs: 2000})
-		step([]string{"released r running e1 h t3"}, event.ReleaseLease{Run: "r", Epoch: 1})
-		step(nil, event.ReleaseLease{Run: "r", Epoch: 1})
-		step([]string{"cancelRequested r running e1 h t3"}, event.CancelRun{Run: "r"}, event.CancelRun{Run: "r"})
-		step([]string{"ended r cancelled e1 h t4"}, event.EnforceCancel{Run: "r", Epoch: 1, Tail: 3, MaxBytes: 1 << 20})
+		step([]string{"lapsed r running e1 h t2"}, command.ExpireLease{Run: "r", Epoch: 1, Tail: 2})
+		step(nil, leased(custom(2)), command.ReviveLease{Run: "r", Epoch: 1, LeaseMs: 2000})
+		step([]string{"released r running e1 h t3"}, command.ReleaseLease{Run: "r", Epoch: 1})
+		step(nil, command.ReleaseLease{Run: "r", Epoch: 1})
+		step([]string{"cancelRequested r running e1 h t3"}, command.CancelRun{Run: "r"}, command.CancelRun{Run: "r"})
+		step([]string{"ended r cancelled e1 h t4"}, command.EnforceCancel{Run: "r", Epoch: 1, Tail: 3, MaxBytes: 1 << 20})
 		step([]string{"created q running e0  t0", "waiting q waiting e0  t2"}, batch(t, "q", started, interruptedEnd("i")))
-		step(nil, event.PatchRun{Run: "r", Patch: []byte(`{"a":1}`)})
+		step(nil, command.PatchRun{Run: "r", Patch: []byte(`{"a":1}`)})
 	}, func(m *machine, where string) {
 		if got := m.changes(t); fmt.Sprint(got) != fmt.Sprint(w) {
 			t.Fatalf("%s: %q, want %q", where, got, w)
@@ -80,7 +81,7 @@ func TestChangesAreForgotten(t *testing.T) {
 		at := event.Time(h)*stored.ChangesHour + 5
 		id := event.RunID(fmt.Sprint("r", h))
 		m.Apply(&raft.Log{Index: m.Applied() + 1, Term: 1, Type: raft.LogCommand,
-			Data: event.AppendEntry(nil, event.Entry{Time: at, Commands: []event.Command{batch(t, id, started)}})})
+			Data: command.AppendEntry(nil, command.Entry{Time: at, Commands: []command.Command{batch(t, id, started)}})})
 		m.flushNow(t)
 	}
 	check := func(m *machine) {

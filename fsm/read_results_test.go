@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/internal/test/workload"
 	"github.com/runlog/runlog/projection"
 )
@@ -72,7 +73,7 @@ func (m *machine) readResults() map[string]string {
 	about("threads")(m.Threads(ctx, "", 0, ""))
 	about("changes")(m.Changes(ctx, m.state.Meta().Changes.First, 1000))
 	leases, unreadable := m.Leases()
-	about("leases")(slices.DeleteFunc(leases, func(v event.LeaseView) bool { return v.Agents != nil }), len(unreadable))
+	about("leases")(slices.DeleteFunc(leases, func(v command.LeaseView) bool { return v.Agents != nil }), len(unreadable))
 	about("runs of a holder")(m.HolderRuns("h"))
 	about("agents")(m.RunsByAgent())
 	about("timeouts")(m.HasOverdueTimeout())

@@ -9,6 +9,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/internal/test/tier"
 )
 
@@ -24,7 +25,7 @@ func TestListings(t *testing.T) {
 		for i := range rapid.IntRange(1, 30).Draw(t, "runs") {
 			id := event.RunID(fmt.Sprintf("%s-%d", pick("a", "ab", "b"), i))
 			ids = append(ids, id)
-			m.do(t, event.CreateRun{Run: id, Thread: event.ThreadID(pick("t", "tu", "u", "ab", string(id))), Parent: event.RunID(pick("", "p", "q")),
+			m.do(t, command.CreateRun{Run: id, Thread: event.ThreadID(pick("t", "tu", "u", "ab", string(id))), Parent: event.RunID(pick("", "p", "q")),
 				Holder: event.HolderID(pick("", "h", "g")), LeaseMs: 1500, Started: ptr(ev(t, started))})
 			switch r, _ := m.Run(ctxOf(t), id); pick("", "end", "fail", "lapse", "release", "flush", "index", "delete") {
 			case "end":
@@ -32,11 +33,11 @@ func TestListings(t *testing.T) {
 				a.Epoch = epochOf(&r)
 				m.do(t, a)
 			case "fail":
-				m.do(t, event.CancelRun{Run: id}, event.EnforceCancel{Run: id, Epoch: r.Epoch, Tail: r.Tail, MaxBytes: 1 << 20})
+				m.do(t, command.CancelRun{Run: id}, command.EnforceCancel{Run: id, Epoch: r.Epoch, Tail: r.Tail, MaxBytes: 1 << 20})
 			case "lapse":
-				m.do(t, event.ExpireLease{Run: id, Epoch: r.Epoch, Tail: r.Tail})
+				m.do(t, command.ExpireLease{Run: id, Epoch: r.Epoch, Tail: r.Tail})
 			case "release":
-				m.do(t, event.ReleaseLease{Run: id, Epoch: r.Epoch})
+				m.do(t, command.ReleaseLease{Run: id, Epoch: r.Epoch})
 			case "flush":
 				m.flushNow(t)
 			case "index":
@@ -50,7 +51,7 @@ func TestListings(t *testing.T) {
 					t.Fatal(err)
 				}
 			case "delete":
-				m.do(t, event.DeleteRun{Run: rapid.SampledFrom(ids).Draw(t, "doomed")})
+				m.do(t, command.DeleteRun{Run: rapid.SampledFrom(ids).Draw(t, "doomed")})
 			}
 		}
 		q := event.RunQuery{

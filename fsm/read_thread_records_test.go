@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 )
 
 // TestThreadRecordsBehindPurgedRuns: if the first runs of a thread were purged, a new reader continues directly at the
@@ -23,9 +24,9 @@ func TestThreadRecordsBehindPurgedRuns(t *testing.T) {
 	m.do(t, keepRuns(2))
 	m.flushNow(t)
 	for n := range gone {
-		var c event.Command = event.PurgeRun{Run: event.RunID(fmt.Sprint("r", n)), Newer: gone}
+		var c command.Command = command.PurgeRun{Run: event.RunID(fmt.Sprint("r", n)), Newer: gone}
 		if n%3 == 0 {
-			c = event.DeleteRun{Run: event.RunID(fmt.Sprint("r", n))}
+			c = command.DeleteRun{Run: event.RunID(fmt.Sprint("r", n))}
 		}
 		if r := m.do(t, c)[0]; r.Refusal != nil {
 			t.Fatal(r.Refusal)

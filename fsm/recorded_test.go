@@ -14,7 +14,7 @@ import (
 	"github.com/hashicorp/raft"
 	"github.com/klauspost/compress/zstd"
 
-	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 )
 
 // recordedEntry is a line of a recording: an entry, and what a release has made of it. A new log begins at the index 1.
@@ -61,10 +61,10 @@ func replayRecording(t *testing.T, recording io.Reader) (entries int) {
 			m = open(t, "")
 		}
 		log := &raft.Log{Index: was.Index, Term: 1, Type: raft.LogCommand, Data: must(hex.DecodeString(was.Entry))}
-		results := m.Apply(log).([]event.Result)
+		results := m.Apply(log).([]command.Result)
 		if _, hash := m.StateHash(); fmt.Sprintf("%016x", hash) != was.Hash || !extendsJSON(asJSON(results), string(was.Results)) {
 			t.Fatalf("line %d differs, at level %d\n%v\nrecorded: %s %s\nnow:      %016x %s", entries+1, m.Roster().Level,
-				committed{log, must(event.DecodeEntry(log.Data)), results}, was.Hash, was.Results, hash, asJSON(results))
+				committed{log, must(command.DecodeEntry(log.Data)), results}, was.Hash, was.Results, hash, asJSON(results))
 		}
 	}
 }

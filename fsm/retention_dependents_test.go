@@ -6,10 +6,11 @@ import (
 	"testing"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 )
 
 // chatTurn returns a whole run of the thread t, whose step record names a run as needed.
-func chatTurn(t *testing.T, run, needs event.RunID) event.Command {
+func chatTurn(t *testing.T, run, needs event.RunID) command.Command {
 	record := fmt.Sprintf(`{"type":"RAW","source":"runlog.record","event":{"step":"s#1","value":1,"needsRun":%q}}`, needs)
 	return batch(t, run, inThread(run), record, finished)
 }
@@ -18,7 +19,7 @@ func chatTurn(t *testing.T, run, needs event.RunID) event.Command {
 func longChat(t *testing.T, level event.Level) *machine {
 	m := open(t, "")
 	t.Cleanup(func() { m.close(t) })
-	m.doAt(noon, event.RaiseLevel{Level: level}, event.SetRetention{Retention: event.Retention{MaxAgeMs: ptr(int64(10 * anHour))}})
+	m.doAt(noon, command.RaiseLevel{Level: level}, command.SetRetention{Retention: event.Retention{MaxAgeMs: ptr(int64(10 * anHour))}})
 	for i, turn := range [][2]event.RunID{{"a", ""}, {"b", "a"}, {"c", "a"}, {"d", ""}, {"e", "d"}} {
 		m.doAt(noon+event.Time(i)*anHour, chatTurn(t, turn[0], turn[1]))
 	}
@@ -38,7 +39,7 @@ func (m *machine) wantAfterPurge(t *testing.T, hours event.Time, want ...string)
 
 func TestRetentionKeepsTheRunsThatALaterOneNeeds(t *testing.T) {
 	t.Parallel()
-	m := longChat(t, event.LevelSafeDefaults)
+	m := longChat(t, command.LevelSafeDefaults)
 	m.wantAfterPurge(t, 11, "a", "b", "c", "d", "e")
 	page, _, err := m.ThreadStepRecords(t.Context(), "t", event.ThreadCursor{}, 100, 1<<20)
 	if err != nil || !slices.Equal(page.Overdue, []event.RunID{"a", "b"}) {
@@ -50,16 +51,16 @@ func TestRetentionKeepsTheRunsThatALaterOneNeeds(t *testing.T) {
 
 func TestARunThatHasJustBegunKeepsWhatItWillNeed(t *testing.T) {
 	t.Parallel()
-	m := longChat(t, event.LevelSafeDefaults)
+	m := longChat(t, command.LevelSafeDefaults)
 	m.do(t, batch(t, "f", inThread("f")))
 	m.wantAfterPurge(t, 20, "d", "e")
 }
 
 func TestADeletionDoesNotWaitForDependents(t *testing.T) {
 	t.Parallel()
-	m := longChat(t, event.LevelSafeDefaults)
-	m.do(t, chatTurn(t, "f", "d"), event.PatchRun{Run: "e", Retain: &event.RetainPatch{Ms: ptr(event.RetainForever)}})
-	for _, r := range m.do(t, event.DeleteRun{Run: "a"}, event.DeleteRun{Run: "f"}) {
+	m := longChat(t, command.LevelSafeDefaults)
+	m.do(t, chatTurn(t, "f", "d"), command.PatchRun{Run: "e", Retain: &command.RetainPatch{Ms: ptr(event.RetainForever)}})
+	for _, r := range m.do(t, command.DeleteRun{Run: "a"}, command.DeleteRun{Run: "f"}) {
 		if r.Refusal != nil {
 			t.Error(r.Refusal)
 		}
@@ -69,7 +70,7 @@ func TestADeletionDoesNotWaitForDependents(t *testing.T) {
 
 func TestNeedsCountOnlyForEarlierRunsOfTheThread(t *testing.T) {
 	t.Parallel()
-	m := longChat(t, event.LevelSafeDefaults)
+	m := longChat(t, command.LevelSafeDefaults)
 	m.do(t, batch(t, "foreign", `{"type":"RUN_STARTED","threadId":"other"}`, finished))
 	m.doAt(noon+9*anHour, chatTurn(t, "f", "foreign"), chatTurn(t, "g", "g"), chatTurn(t, "h", "unknown"))
 	m.wantAfterPurge(t, 15, "f", "g", "h")
@@ -77,5 +78,5 @@ func TestNeedsCountOnlyForEarlierRunsOfTheThread(t *testing.T) {
 
 func TestNeedsDoNotCountBelowTheirLevel(t *testing.T) {
 	t.Parallel()
-	longChat(t, event.LevelSafeDefaults-1).wantAfterPurge(t, 11, "c", "d", "e")
+	longChat(t, command.LevelSafeDefaults-1).wantAfterPurge(t, 11, "c", "d", "e")
 }

@@ -12,6 +12,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/internal/test/tier"
 )
 
@@ -92,20 +93,20 @@ type retentionLaw struct {
 	now           event.Time
 	model         keeper
 	made          int
-	stale         []event.Command // verdicts of before
+	stale         []command.Command // verdicts of before
 }
 
 const anHour = 3_600_000
 
 // apply applies an entry on both nodes.
-func (l *retentionLaw) apply(commands ...event.Command) []event.Result {
+func (l *retentionLaw) apply(commands ...command.Command) []command.Result {
 	l.index++
-	e := &raft.Log{Index: l.index, Term: 1, Type: raft.LogCommand, Data: event.AppendEntry(nil, event.Entry{Time: l.now, Commands: commands})}
+	e := &raft.Log{Index: l.index, Term: 1, Type: raft.LogCommand, Data: command.AppendEntry(nil, command.Entry{Time: l.now, Commands: commands})}
 	l.other.Apply(e)
-	return l.leader.Apply(e).([]event.Result)
+	return l.leader.Apply(e).([]command.Result)
 }
 
-func (l *retentionLaw) must(t *rapid.T, commands ...event.Command) {
+func (l *retentionLaw) must(t *rapid.T, commands ...command.Command) {
 	l.now += event.Time(rapid.IntRange(1, 3).Draw(t, "hours")) * anHour
 	for _, r := range l.apply(commands...) {
 		if r.Refusal != nil {
@@ -125,7 +126,7 @@ func (l *retentionLaw) create(t *rapid.T) {
 	if r.resumes = rapid.SampledFrom(append(l.model.those((*keptRun).pending), nil)).Draw(t, "answers"); r.resumes != nil {
 		begin, r.resumes.resumedBy = resumingStart("resolved", string(r.resumes.id)), r
 	}
-	l.must(t, event.CreateRun{Run: r.id, Thread: "t", RetainMs: r.retain}, batch(t, r.id, begin))
+	l.must(t, command.CreateRun{Run: r.id, Thread: "t", RetainMs: r.retain}, batch(t, r.id, begin))
 	if r.resumes != nil {
 		r.retain = cmp.Or(r.retain, r.resumes.retain)
 	}
@@ -151,7 +152,7 @@ func (l *retentionLaw) patch(t *rapid.T) {
 	}
 	r := rapid.SampledFrom(l.model.runs).Draw(t, "whose")
 	r.retain = drawTerm(t)
-	l.must(t, event.PatchRun{Run: r.id, Retain: &event.RetainPatch{Ms: r.retain}})
+	l.must(t, command.PatchRun{Run: r.id, Retain: &command.RetainPatch{Ms: r.retain}})
 }
 
 // purge does what a leader does until it finds no run. One purge can change whether another run is needed, so the model decides
@@ -185,7 +186,7 @@ func (l *retentionLaw) purgeSome(t *rapid.T, limit int) int {
 	}
 	due := l.model.due(l.now)
 	for _, c := range verdicts {
-		id := c.(event.PurgeRun).Run
+		id := c.(command.PurgeRun).Run
 		stillDue := slices.Contains(l.model.due(l.now), id)
 		if refusal := l.apply(c)[0].Refusal; !slices.Contains(due, id) || stillDue != (refusal == nil) {
 			t.Fatalf("%+v gets %v; %v were due, and now %v are", c, refusal, due, l.model.due(l.now))
@@ -233,7 +234,7 @@ func TestRetentionLaw(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		l := &retentionLaw{leader: open(t, ""), other: open(t, ""), now: 1_700_000_000_000}
 		defer func() { l.leader.close(t); l.other.close(t) }()
-		l.apply(event.RaiseLevel{Level: event.LevelCurrent})
+		l.apply(command.RaiseLevel{Level: event.LevelCurrent})
 		t.Repeat(map[string]func(*rapid.T){
 			"create": l.create, "create too": l.create, "end": l.end, "end too": l.end, "patch": l.patch, "purge": l.purge,
 			"policy": func(t *rapid.T) {
@@ -241,7 +242,7 @@ func TestRetentionLaw(t *testing.T) {
 					MaxAgeMs: rapid.SampledFrom([]*int64{nil, nil, ptr(int64(30 * anHour)), ptr(int64(100 * anHour))}).Draw(t, "age"),
 					MaxRuns:  rapid.SampledFrom([]*int64{nil, ptr(int64(1)), ptr(int64(3)), ptr(int64(8))}).Draw(t, "runs"),
 				}
-				l.must(t, event.SetRetention{Retention: l.model.by})
+				l.must(t, command.SetRetention{Retention: l.model.by})
 			},
 			"flush": func(t *rapid.T) { l.other.flushNow(t) },
 			"restore": func(t *rapid.T) { // the other becomes the leader, out of an export

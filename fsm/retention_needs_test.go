@@ -6,26 +6,27 @@ import (
 	"testing"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/internal/test/tier"
 )
 
 // commandsOf builds the commands of a thread, by the name of each step.
-func commandsOf(t *testing.T, steps ...string) (commands []event.Command) {
+func commandsOf(t *testing.T, steps ...string) (commands []command.Command) {
 	child, approves := event.CallOf("k").Thread("t"), resumingStart("resolved", "q")
-	held := func(run event.RunID, raws ...string) event.Command {
+	held := func(run event.RunID, raws ...string) command.Command {
 		a := batch(t, run, raws...)
 		a.Epoch = ptr(event.Epoch(1))
 		return a
 	}
-	calls := func(run event.RunID, first string) []event.Command {
-		return []event.Command{
-			event.CreateRun{Run: run, Thread: "t", Started: ptr(ev(t, first)), Holder: "h", LeaseMs: 1000},
-			event.CreateRun{Run: event.RunID(child), Thread: child, Started: ptr(ev(t, started)), Caller: run, CallerEpoch: 1},
+	calls := func(run event.RunID, first string) []command.Command {
+		return []command.Command{
+			command.CreateRun{Run: run, Thread: "t", Started: ptr(ev(t, first)), Holder: "h", LeaseMs: 1000},
+			command.CreateRun{Run: event.RunID(child), Thread: child, Started: ptr(ev(t, started)), Caller: run, CallerEpoch: 1},
 			batch(t, event.RunID(child), finished),
 		}
 	}
 	for _, step := range steps {
-		commands = append(commands, map[string][]event.Command{
+		commands = append(commands, map[string][]command.Command{
 			"asks":            {batch(t, "asker", inThread("asker"), interruptedEnd("q"))},
 			"asks briefly":    {batch(t, "asker", inThread("asker"), asksUntil("q", noon+1000))},
 			"asks again":      {batch(t, "again", inThread("again"), interruptedEnd("q"))},
@@ -36,7 +37,7 @@ func commandsOf(t *testing.T, steps ...string) (commands []event.Command) {
 			"pays unasked":    {batch(t, "paid", inThread("paid"), `{"type":"TOOL_CALL_RESULT","messageId":"m","toolCallId":"c","content":"paid"}`, finished)},
 			"begins":          {batch(t, "open", inThread("open"))},
 			"fails":           {batch(t, "first", inThread("first"), failed)},
-			"retry asks":      {event.CreateRun{Run: "asker", Thread: "t", Parent: "first", Retry: true, Started: ptr(ev(t, started))}, batch(t, "asker", interruptedEnd("q"))},
+			"retry asks":      {command.CreateRun{Run: "asker", Thread: "t", Parent: "first", Retry: true, Started: ptr(ev(t, started))}, batch(t, "asker", interruptedEnd("q"))},
 			"calls":           calls("caller", started),
 			"approves, calls": calls("caller", approves),
 			"caller ends":     {held("caller", finished)},
@@ -50,7 +51,7 @@ func commandsOf(t *testing.T, steps ...string) (commands []event.Command) {
 }
 
 func (m *machine) play(t *testing.T, steps ...string) {
-	m.doAt(noon, event.RaiseLevel{Level: event.LevelChanges})
+	m.doAt(noon, command.RaiseLevel{Level: command.LevelChanges})
 	for _, c := range commandsOf(t, steps...) {
 		if r := m.do(t, c)[0]; r.Refusal != nil {
 			t.Fatalf("%v: %T: %v", steps, c, r.Refusal)
@@ -78,11 +79,11 @@ func (m *machine) left(t *testing.T) (ids []string) {
 func TestRetentionKeepsWhatIsNeeded(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
-	tooOld := event.SetRetention{Retention: event.Retention{MaxAgeMs: ptr(int64(60_000))}}
-	forever := event.PatchRun{Run: "caller", Retain: &event.RetainPatch{Ms: ptr(event.RetainForever)}}
+	tooOld := command.SetRetention{Retention: event.Retention{MaxAgeMs: ptr(int64(60_000))}}
+	forever := command.PatchRun{Run: "caller", Retain: &command.RetainPatch{Ms: ptr(event.RetainForever)}}
 	for _, c := range []struct {
 		steps, kept []string
-		then        event.Command
+		then        command.Command
 	}{
 		{steps: []string{"asks", "pays, fails", "chats"}, kept: []string{"asker", "paid"}},
 		{steps: []string{"asks", "pays, fails", "approves"}, kept: []string{"asker", "paid"}},
@@ -142,7 +143,7 @@ func TestDeletingEvidenceCancelsItsInterrupt(t *testing.T) {
 	} {
 		m := open(t, "")
 		m.play(t, c.steps...)
-		results := m.do(t, event.DeleteRun{Run: c.deleted}, batch(t, "last", resumingStart("resolved", "q")))
+		results := m.do(t, command.DeleteRun{Run: c.deleted}, batch(t, "last", resumingStart("resolved", "q")))
 		if !errors.Is(results[0].Refusal, c.refusal) || !errors.Is(results[1].Refusal, c.answer) {
 			t.Errorf("%q: deleting %s gets %v, and an answer %v", c.steps, c.deleted, results[0].Refusal, results[1].Refusal)
 		}

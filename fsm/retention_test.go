@@ -12,6 +12,7 @@ import (
 	"github.com/dgraph-io/badger/v4"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/badgerdb"
 	"github.com/runlog/runlog/fsm/stored"
 	"github.com/runlog/runlog/internal/test/await"
@@ -33,7 +34,7 @@ func (m *machine) due(t tb) (ids []event.RunID, unreadable []error) {
 	m.indexAll(t)
 	due, unreadable := m.Overdue(100)
 	for _, c := range due {
-		ids = append(ids, c.(event.PurgeRun).Run)
+		ids = append(ids, c.(command.PurgeRun).Run)
 	}
 	return ids, unreadable
 }
@@ -43,14 +44,14 @@ func (m *machine) purgeDue(t tb) {
 	t.Helper()
 	ids, _ := m.due(t)
 	for _, id := range ids {
-		if r := m.do(t, event.PurgeRun{Run: id, Newer: 1 << 40})[0]; r.Refusal != nil {
+		if r := m.do(t, command.PurgeRun{Run: id, Newer: 1 << 40})[0]; r.Refusal != nil {
 			t.Fatalf("%s: %v", id, r.Refusal)
 		}
 	}
 }
 
-func keepRuns(n int64) event.SetRetention {
-	return event.SetRetention{Retention: event.Retention{MaxRuns: &n}}
+func keepRuns(n int64) command.SetRetention {
+	return command.SetRetention{Retention: event.Retention{MaxRuns: &n}}
 }
 
 // TestRetentionIsAsked: nothing is purged without a setting. If retention is not used, the stored formats are the same
@@ -90,8 +91,8 @@ func TestRetentionSurvives(t *testing.T) {
 	dir := t.TempDir()
 	m := open(t, dir)
 	m.endedRuns(t, 6)
-	m.do(t, keepRuns(3), event.PatchRun{Run: "r1", Retain: &event.RetainPatch{Ms: ptr(event.RetainForever)}},
-		event.PatchRun{Run: "r5", Retain: &event.RetainPatch{Ms: ptr(int64(0))}})
+	m.do(t, keepRuns(3), command.PatchRun{Run: "r1", Retain: &command.RetainPatch{Ms: ptr(event.RetainForever)}},
+		command.PatchRun{Run: "r5", Retain: &command.RetainPatch{Ms: ptr(int64(0))}})
 	check := func(m *machine, where string) {
 		t.Helper()
 		if ids, unreadable := m.due(t); fmt.Sprint(ids) != "[r5 r0]" || len(unreadable) > 0 {
@@ -136,13 +137,13 @@ func TestRestoredClusterPurgesNothing(t *testing.T) {
 	dir := t.TempDir()
 	m := open(t, dir)
 	m.endedRuns(t, 4)
-	m.do(t, keepRuns(2), event.PatchRun{Run: "r3", Retain: &event.RetainPatch{Ms: ptr(int64(0))}})
-	m.do(t, event.Refound{ClusterID: "new"})
+	m.do(t, keepRuns(2), command.PatchRun{Run: "r3", Retain: &command.RetainPatch{Ms: ptr(int64(0))}})
+	m.do(t, command.Refound{ClusterID: "new"})
 	for range 2 {
 		if ids, _ := m.due(t); len(ids) > 0 || !m.Retention().Suspended {
 			t.Fatalf("%v are due; %+v", ids, m.Retention())
 		}
-		if r := m.do(t, event.PurgeRun{Run: "r3"})[0]; !errors.Is(r.Refusal, event.ErrStaleVerdict) {
+		if r := m.do(t, command.PurgeRun{Run: "r3"})[0]; !errors.Is(r.Refusal, event.ErrStaleVerdict) {
 			t.Fatalf("%+v", r)
 		}
 		m.close(t)
@@ -161,7 +162,7 @@ func TestPurgedRunSaysSo(t *testing.T) {
 	dir := t.TempDir()
 	m := open(t, dir)
 	m.endedRuns(t, 3)
-	m.do(t, event.DeleteRun{Run: "r0"}, keepRuns(1))
+	m.do(t, command.DeleteRun{Run: "r0"}, keepRuns(1))
 	m.purgeDue(t)
 	for _, where := range []string{"at once", "reopened"} {
 		for id, purged := range map[event.RunID]bool{"r0": false, "r1": true} {
@@ -188,7 +189,7 @@ func TestThreadReadersHearOfGaps(t *testing.T) {
 	dir := t.TempDir()
 	m := open(t, dir)
 	m.endedRuns(t, 5) // of 3 events each
-	m.do(t, event.PatchRun{Run: "r0", Retain: &event.RetainPatch{Ms: ptr(event.RetainForever)}}, keepRuns(1))
+	m.do(t, command.PatchRun{Run: "r0", Retain: &command.RetainPatch{Ms: ptr(event.RetainForever)}}, keepRuns(1))
 	m.purgeDue(t) // r1, r2, r3
 	at := func(ordinal, offset int) event.ThreadCursor {
 		return event.ThreadCursor{Ordinal: event.Ordinal(ordinal), Offset: event.Offset(offset)}
@@ -265,7 +266,7 @@ func TestShortTermOvertakesLongOne(t *testing.T) {
 		ms   int64
 		want string
 	}{{"long", 3_600_000, "[]"}, {"short", 0, "[short]"}, {"next", 0, "[next]"}} {
-		m.do(t, event.CreateRun{Run: c.id, Thread: "t", RetainMs: &c.ms}, batch(t, c.id, inThread(c.id), finished))
+		m.do(t, command.CreateRun{Run: c.id, Thread: "t", RetainMs: &c.ms}, batch(t, c.id, inThread(c.id), finished))
 		if ids, unreadable := m.due(t); fmt.Sprint(ids) != c.want || len(unreadable) > 0 {
 			t.Fatalf("after %s, %v are due, %v", c.id, ids, unreadable)
 		}

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 )
 
 // turnWithIDsAgain returns a turn of an agent whose provider restarts its call ids, and whose text continues in the
@@ -32,7 +33,7 @@ func TestIDsAgainFromTheirLevelOn(t *testing.T) {
 	if refusal := again(2); !errors.Is(refusal, event.ErrInvalidEvent) {
 		t.Fatalf("at level 1: %v", refusal)
 	}
-	m.do(t, event.RaiseLevel{Level: event.LevelAgentStreams})
+	m.do(t, command.RaiseLevel{Level: command.LevelAgentStreams})
 	for n := 2; n < 5; n++ {
 		if refusal := again(n); refusal != nil {
 			t.Fatalf("turn %d: %v", n, refusal)
@@ -70,7 +71,7 @@ func TestInterruptIDsAgain(t *testing.T) {
 			t.Fatalf("%v, %+v", err, v.Interrupts)
 		}
 	}
-	accepted := func(res []event.Result) {
+	accepted := func(res []command.Result) {
 		t.Helper()
 		if res[0].Refusal != nil {
 			t.Fatal(res[0].Refusal)

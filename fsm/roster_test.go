@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/stored"
 	"github.com/runlog/runlog/internal/test/await"
 )
@@ -27,12 +28,12 @@ func TestRoster(t *testing.T) {
 		return m
 	}
 	m := open(filepath.Join(dir, "a"))
-	one := event.ClusterMember{ID: "n1", DirID: "d1", HTTP: "h1", Voter: true}
-	for i, c := range []event.Command{
-		event.LeaderStart{Term: 1, ClusterID: "c"}, event.RaiseLevel{Level: 2}, event.RaiseLevel{Level: 1},
-		event.SetMember{ClusterMember: event.ClusterMember{ID: "n2"}}, event.SetMember{ClusterMember: one}, event.DropMember{ID: "n2"}, event.DropMember{ID: "n3"},
+	one := command.ClusterMember{ID: "n1", DirID: "d1", HTTP: "h1", Voter: true}
+	for i, c := range []command.Command{
+		command.LeaderStart{Term: 1, ClusterID: "c"}, command.RaiseLevel{Level: 2}, command.RaiseLevel{Level: 1},
+		command.SetMember{ClusterMember: command.ClusterMember{ID: "n2"}}, command.SetMember{ClusterMember: one}, command.DropMember{ID: "n2"}, command.DropMember{ID: "n3"},
 	} {
-		m.Apply(&raft.Log{Index: uint64(i + 1), Term: 1, Data: event.AppendEntry(nil, event.Entry{Commands: []event.Command{c}})})
+		m.Apply(&raft.Log{Index: uint64(i + 1), Term: 1, Data: command.AppendEntry(nil, command.Entry{Commands: []command.Command{c}})})
 	}
 	check := func(m *Machine, what string) {
 		if r := m.Roster(); r.Level != 2 || len(r.Members) != 1 || r.Members[0] != one || m.ClusterID() != "c" {
@@ -53,7 +54,7 @@ func TestRoster(t *testing.T) {
 	}
 	m = open(filepath.Join(dir, "a"))
 	check(m, "reopened")
-	m.Apply(&raft.Log{Index: 8, Term: 2, Data: event.AppendEntry(nil, event.Entry{Commands: []event.Command{event.Refound{ClusterID: "new"}}})})
+	m.Apply(&raft.Log{Index: 8, Term: 2, Data: command.AppendEntry(nil, command.Entry{Commands: []command.Command{command.Refound{ClusterID: "new"}}})})
 	if r := m.Roster(); r.Level != 2 || len(r.Members) != 0 || m.ClusterID() != "new" {
 		t.Errorf("founded again: %+v of %s", r, m.ClusterID())
 	}
@@ -88,5 +89,5 @@ func TestUnknownLevelStopsTheNode(t *testing.T) {
 		}
 		m.state.Mu.Unlock() // a node ends with the lock
 	}()
-	m.do(t, event.RaiseLevel{Level: event.LevelCurrent + 1})
+	m.do(t, command.RaiseLevel{Level: event.LevelCurrent + 1})
 }

@@ -9,19 +9,20 @@ import (
 	"testing"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 )
 
 func record(seq int, chunk string) string {
 	return fmt.Sprintf(`{ "v": 1, "seq":%d,  "chunk":%s }`, seq, chunk)
 }
 
-func post(t *testing.T, raws ...string) *event.AppendRunStream {
+func post(t *testing.T, raws ...string) *command.AppendRunStream {
 	t.Helper()
 	messages := make([][]byte, len(raws))
 	for i := range raws {
 		messages[i] = []byte(raws[i])
 	}
-	c := &event.AppendRunStream{Run: "r"}
+	c := &command.AppendRunStream{Run: "r"}
 	var err error
 	if c.Messages.Events, c.Messages.Seqs, err = event.ParseMessages(messages); err != nil {
 		t.Fatal(err)
@@ -41,7 +42,7 @@ func (m *machine) messages(t *testing.T, id event.RunID) (all []string) {
 	return all
 }
 
-func accepted(t *testing.T, r event.Result) event.Result {
+func accepted(t *testing.T, r command.Result) command.Result {
 	t.Helper()
 	if r.Refusal != nil {
 		t.Fatal(r.Refusal)
@@ -49,7 +50,7 @@ func accepted(t *testing.T, r event.Result) event.Result {
 	return r
 }
 
-func refused(t *testing.T, r event.Result, want error) {
+func refused(t *testing.T, r command.Result, want error) {
 	t.Helper()
 	if !errors.Is(r.Refusal, want) {
 		t.Fatalf("%v, want %v", r.Refusal, want)
@@ -63,7 +64,7 @@ func TestRecordsKeepTheirBytesAndReadAsEvents(t *testing.T) {
 	dir := t.TempDir()
 	m := open(t, dir)
 	window := int64(0)
-	accepted(t, m.do(t, &event.OpenRunStream{Run: "r", Holder: "h", LeaseMs: 1500, TakeoverMs: &window})[0])
+	accepted(t, m.do(t, &command.OpenRunStream{Run: "r", Holder: "h", LeaseMs: 1500, TakeoverMs: &window})[0])
 	start, text := `{"type":"RUN_STARTED", "n":12345678901234567890}`, `{"type":"TEXT_MESSAGE_START","messageId":"m"}`
 	c := post(t, record(1, start), record(5, text))
 	c.Holder = "h"
@@ -74,7 +75,7 @@ func TestRecordsKeepTheirBytesAndReadAsEvents(t *testing.T) {
 	m.flushNow(t)
 	m.close(t)
 	m = open(t, dir)
-	accepted(t, m.do(t, event.ExpireRun{Run: "r", Epoch: 1, Tail: 3, MaxBytes: 4096})[0])
+	accepted(t, m.do(t, command.ExpireRun{Run: "r", Epoch: 1, Tail: 3, MaxBytes: 4096})[0])
 
 	events := m.raws(t, "r", 0)
 	if fmt.Sprint(events[:3]) != fmt.Sprint([]string{start, text, native}) {
@@ -124,12 +125,12 @@ func TestFirstEventFixesTheFraming(t *testing.T) {
 	t.Parallel()
 	m := open(t, "")
 	defer m.close(t)
-	m.do(t, &event.OpenRunStream{Run: "r"})
+	m.do(t, &command.OpenRunStream{Run: "r"})
 	accepted(t, m.do(t, post(t, started))[0])
 	refused(t, m.do(t, post(t, record(2, custom(1))))[0], event.ErrInvalidEvent)
 
-	m.do(t, &event.OpenRunStream{Run: "framed"})
-	send := func(raws ...string) event.Result {
+	m.do(t, &command.OpenRunStream{Run: "framed"})
+	send := func(raws ...string) command.Result {
 		c := post(t, raws...)
 		c.Run = "framed"
 		return m.do(t, c)[0]
@@ -150,14 +151,14 @@ func TestRunStreamWriters(t *testing.T) {
 	t.Parallel()
 	m := open(t, "")
 	defer m.close(t)
-	open := func(h event.HolderID) event.Result {
-		return m.do(t, &event.OpenRunStream{Run: "r", Holder: h, LeaseMs: 1500, TakeoverMs: ptr(int64(60000))})[0]
+	open := func(h event.HolderID) command.Result {
+		return m.do(t, &command.OpenRunStream{Run: "r", Holder: h, LeaseMs: 1500, TakeoverMs: ptr(int64(60000))})[0]
 	}
 	if r := accepted(t, open("a")); !r.Created || r.Run.Epoch != 1 {
 		t.Fatalf("%+v", r.Run)
 	}
 	refused(t, open("b"), event.ErrLeaseHeld)
-	write := func(epoch *event.Epoch, h event.HolderID, closing bool, raws ...string) event.Result {
+	write := func(epoch *event.Epoch, h event.HolderID, closing bool, raws ...string) command.Result {
 		c := post(t, raws...)
 		c.Epoch, c.Holder, c.Close = epoch, h, closing
 		return m.do(t, c)[0]
@@ -166,17 +167,17 @@ func TestRunStreamWriters(t *testing.T) {
 	refused(t, write(nil, "b", false, started), event.ErrLeaseHeld)
 	refused(t, write(nil, "", true), event.ErrLeaseHeld)
 	accepted(t, write(nil, "a", false, started))
-	m.do(t, event.ExpireLease{Run: "r", Epoch: 1, Tail: 1})
+	m.do(t, command.ExpireLease{Run: "r", Epoch: 1, Tail: 1})
 	accepted(t, write(nil, "a", false, custom(1))) // renews
 	if r := runState(t, m); r.Lease.State != event.LeaseStateHeld {
 		t.Fatalf("%+v", r.Lease)
 	}
-	m.do(t, event.ExpireLease{Run: "r", Epoch: 1, Tail: 2})
+	m.do(t, command.ExpireLease{Run: "r", Epoch: 1, Tail: 2})
 	if r := accepted(t, open("b")); r.Created || r.Run.Epoch != 2 {
 		t.Fatalf("%+v", r.Run)
 	}
 	before := runState(t, m)
-	for _, r := range []event.Result{
+	for _, r := range []command.Result{
 		write(ptr(event.Epoch(1)), "a", false, custom(2)), write(ptr(event.Epoch(1)), "b", true), write(nil, "a", true), write(nil, "a", false, custom(2)),
 	} {
 		if r.Refusal == nil {
@@ -206,8 +207,8 @@ func TestRunStreamProducersAndSequences(t *testing.T) {
 	m := open(t, "")
 	defer m.close(t)
 	refused(t, m.do(t, post(t, started))[0], event.ErrRunNotFound)
-	m.do(t, &event.OpenRunStream{Run: "r"})
-	send := func(epoch, seq uint64, streamSeq string, raws ...string) event.Result {
+	m.do(t, &command.OpenRunStream{Run: "r"})
+	send := func(epoch, seq uint64, streamSeq string, raws ...string) command.Result {
 		c := post(t, raws...)
 		c.Producer, c.Seq = &event.Producer{ID: "p", Epoch: epoch, Seq: seq}, streamSeq
 		return m.do(t, c)[0]
@@ -231,14 +232,14 @@ func TestClosersOfAnEmptyRun(t *testing.T) {
 	dir := t.TempDir()
 	m := open(t, dir)
 	window := int64(0)
-	opening := func(id event.RunID, records bool) *event.OpenRunStream {
-		return &event.OpenRunStream{Run: id, Holder: "h", LeaseMs: 1500, TakeoverMs: &window, Records: records}
+	opening := func(id event.RunID, records bool) *command.OpenRunStream {
+		return &command.OpenRunStream{Run: id, Holder: "h", LeaseMs: 1500, TakeoverMs: &window, Records: records}
 	}
 	for _, id := range []event.RunID{"records", "bare-first", "r"} {
 		accepted(t, m.do(t, opening(id, true))[0])
 	}
 	accepted(t, m.do(t, opening("events", false))[0])
-	accepted(t, m.do(t, event.CreateRun{Run: "native", Thread: "t", Holder: "h", LeaseMs: 1500, TakeoverMs: &window})[0])
+	accepted(t, m.do(t, command.CreateRun{Run: "native", Thread: "t", Holder: "h", LeaseMs: 1500, TakeoverMs: &window})[0])
 	accepted(t, m.do(t, opening("native", true))[0]) // the same holder again
 	c := post(t, started)
 	c.Run, c.Holder = "bare-first", "h"
@@ -256,7 +257,7 @@ func TestClosersOfAnEmptyRun(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		accepted(t, m.do(t, event.ExpireRun{Run: want.id, Epoch: r.Epoch, Tail: r.Tail, MaxBytes: 4096})[0])
+		accepted(t, m.do(t, command.ExpireRun{Run: want.id, Epoch: r.Epoch, Tail: r.Tail, MaxBytes: 4096})[0])
 		events, stored := m.raws(t, want.id, 0), m.messages(t, want.id)
 		if len(events) == 0 || !strings.Contains(events[len(events)-1], `"code":"host_lost"`) {
 			t.Fatalf("%s: %q", want.id, events)

@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/internal/rules"
 )
 
@@ -33,15 +34,15 @@ func newScheduler(t *testing.T, dir string) *scheduler {
 	t.Parallel()
 	s := &scheduler{machine: open(t, dir), t: t, now: hourAt(0.5)}
 	t.Cleanup(func() { s.close(t) })
-	s.must(event.RaiseLevel{Level: event.LevelJobs})
+	s.must(command.RaiseLevel{Level: command.LevelJobs})
 	return s
 }
 
-func (s *scheduler) try(commands ...event.Command) []event.Result {
-	return s.Apply(&raft.Log{Index: s.Applied() + 1, Term: 1, Data: event.AppendEntry(nil, event.Entry{Time: s.now, Commands: commands})}).([]event.Result)
+func (s *scheduler) try(commands ...command.Command) []command.Result {
+	return s.Apply(&raft.Log{Index: s.Applied() + 1, Term: 1, Data: command.AppendEntry(nil, command.Entry{Time: s.now, Commands: commands})}).([]command.Result)
 }
 
-func (s *scheduler) must(commands ...event.Command) {
+func (s *scheduler) must(commands ...command.Command) {
 	s.t.Helper()
 	for i, r := range s.try(commands...) {
 		if r.Refusal != nil {
@@ -51,10 +52,10 @@ func (s *scheduler) must(commands ...event.Command) {
 }
 
 // verdicts moves the log's time to an hour, and returns what a leader would propose.
-func (s *scheduler) verdicts(hour float64) []event.Command {
+func (s *scheduler) verdicts(hour float64) []command.Command {
 	s.t.Helper()
 	s.now = hourAt(hour)
-	s.must(event.SetClock{AheadMs: s.Clock().AheadMs})
+	s.must(command.SetClock{AheadMs: s.Clock().AheadMs})
 	due, unusable := s.DueSchedules(100)
 	if unusable != nil {
 		s.t.Fatal(unusable)
@@ -85,7 +86,7 @@ func (s *scheduler) finish(hour float64) {
 
 func TestScheduleSkipsAndJoinsTimes(t *testing.T) {
 	s := newScheduler(t, "")
-	put := &event.PutSchedule{ID: "s", Plan: hourly}
+	put := &command.PutSchedule{ID: "s", Plan: hourly}
 	s.must(put)
 	s.at(0.6)
 	if due := s.verdicts(0.7); len(due) > 0 {
@@ -104,11 +105,11 @@ func TestScheduleSkipsAndJoinsTimes(t *testing.T) {
 	s.at(5.5, 1, 5) // an outage
 	s.finish(5)
 
-	s.must(&event.PutSchedule{ID: "s", Plan: hourly, Paused: new(true)}, put)
+	s.must(&command.PutSchedule{ID: "s", Plan: hourly, Paused: new(true)}, put)
 	s.at(7.5, 1, 5)
-	s.must(&event.PutSchedule{ID: "s", Plan: hourly, Paused: new(false)}, event.PauseAgents{Paused: true})
+	s.must(&command.PutSchedule{ID: "s", Plan: hourly, Paused: new(false)}, command.PauseAgents{Paused: true})
 	s.at(8.5, 1, 5)
-	s.must(event.PauseAgents{})
+	s.must(command.PauseAgents{})
 	s.at(8.6, 1, 5, 8)
 	got, err := s.Schedule("s")
 	if err != nil || got.LastRunID != "s/20270101T080000Z" || !slices.Equal(got.Next, []event.Time{hourAt(9), hourAt(10), hourAt(11)}) {
@@ -116,7 +117,7 @@ func TestScheduleSkipsAndJoinsTimes(t *testing.T) {
 	}
 
 	s.finish(8)
-	s.must(&event.PutSchedule{ID: "s", Plan: event.SchedulePlan{Cron: "30 8,12 * * *", Zone: "UTC"}})
+	s.must(&command.PutSchedule{ID: "s", Plan: event.SchedulePlan{Cron: "30 8,12 * * *", Zone: "UTC"}})
 	s.at(9.5, 1, 5, 8)
 	s.at(12.6, 1, 5, 8, 12.5)
 }
@@ -126,8 +127,8 @@ func TestScheduleFollowsNewTimeZones(t *testing.T) {
 	for name, storedHour := range map[string]float64{"too early": 5, "too late": 7} {
 		t.Run(name, func(t *testing.T) {
 			s := newScheduler(t, "")
-			s.must(&event.PutSchedule{ID: "s", Plan: event.SchedulePlan{Cron: "0 7 * * *", Zone: "Europe/Berlin"}})
-			old := s.verdicts(0.6)[0].(*event.FireSchedule)
+			s.must(&command.PutSchedule{ID: "s", Plan: event.SchedulePlan{Cron: "0 7 * * *", Zone: "Europe/Berlin"}})
+			old := s.verdicts(0.6)[0].(*command.FireSchedule)
 			old.Next = hourAt(storedHour)
 			s.must(old)
 			if got, err := s.Schedule("s"); err != nil || !slices.Equal(got.Next, []event.Time{hourAt(6), hourAt(30), hourAt(54)}) {
@@ -145,25 +146,27 @@ func TestScheduleFollowsNewTimeZones(t *testing.T) {
 func TestNewTimeZonesEndNoPause(t *testing.T) {
 	s := newScheduler(t, "")
 	plan := event.SchedulePlan{Cron: "0 7 * * *", Zone: "Europe/Berlin"}
-	s.must(&event.PutSchedule{ID: "s", Plan: plan})
-	old := s.verdicts(0.6)[0].(*event.FireSchedule)
+	s.must(&command.PutSchedule{ID: "s", Plan: plan})
+	old := s.verdicts(0.6)[0].(*command.FireSchedule)
 	old.Next = hourAt(7)
-	s.must(old, &event.PutSchedule{ID: "s", Plan: plan, Paused: new(true)})
+	s.must(old, &command.PutSchedule{ID: "s", Plan: plan, Paused: new(true)})
 	s.at(6.1)
-	s.must(&event.PutSchedule{ID: "s", Plan: plan, Paused: new(false)})
+	s.must(&command.PutSchedule{ID: "s", Plan: plan, Paused: new(false)})
 	s.at(6.2, 6)
 }
 
 func TestLateFiringChangesNothing(t *testing.T) {
 	s := newScheduler(t, "")
-	for i, between := range []func(fire event.Command) event.Command{
-		func(event.Command) event.Command { return event.DeleteSchedule{ID: "s"} },
-		func(event.Command) event.Command { return &event.PutSchedule{ID: "s", Plan: hourly, Paused: new(true)} },
-		func(event.Command) event.Command { return event.PauseAgents{Paused: true} },
-		func(event.Command) event.Command { return event.SetClock{AheadMs: 1_200_000} },
-		func(fire event.Command) event.Command { return fire },
+	for i, between := range []func(fire command.Command) command.Command{
+		func(command.Command) command.Command { return command.DeleteSchedule{ID: "s"} },
+		func(command.Command) command.Command {
+			return &command.PutSchedule{ID: "s", Plan: hourly, Paused: new(true)}
+		},
+		func(command.Command) command.Command { return command.PauseAgents{Paused: true} },
+		func(command.Command) command.Command { return command.SetClock{AheadMs: 1_200_000} },
+		func(fire command.Command) command.Command { return fire },
 	} {
-		s.must(event.DeleteSchedule{ID: "s"}, event.PauseAgents{}, event.SetClock{}, &event.PutSchedule{ID: "s", Plan: hourly})
+		s.must(command.DeleteSchedule{ID: "s"}, command.PauseAgents{}, command.SetClock{}, &command.PutSchedule{ID: "s", Plan: hourly})
 		fire := s.verdicts(float64(i) + 1.1)[0]
 		if r := s.try(between(fire), fire); r[0].Refusal != nil || !errors.Is(r[1].Refusal, event.ErrStaleVerdict) {
 			t.Errorf("after %T: %+v", between(fire), r)
@@ -174,20 +177,20 @@ func TestLateFiringChangesNothing(t *testing.T) {
 
 func TestScheduleSurvivesWrongClocks(t *testing.T) {
 	s := newScheduler(t, "")
-	s.must(&event.PutSchedule{ID: "s", Plan: hourly})
+	s.must(&command.PutSchedule{ID: "s", Plan: hourly})
 	s.at(1.1, 1)
 	s.finish(1)
 	s.at(1000.5, 1, 1000)
 	s.finish(1000)
-	s.must(event.SetClock{AheadMs: 1000 * 3_600_000})
+	s.must(command.SetClock{AheadMs: 1000 * 3_600_000})
 	s.at(1001.1, 1, 1000) // 1:00 comes again
 	s.at(1002.1, 1, 2, 1000)
 }
 
 func TestScheduleEndsWithItsKey(t *testing.T) {
 	s := newScheduler(t, "")
-	owned := func(id event.ScheduleID, key event.KeyID) *event.PutSchedule {
-		return &event.PutSchedule{ID: id, Plan: hourly, Owner: event.ScheduleOwner{Key: key, Revocable: key != "root"}}
+	owned := func(id event.ScheduleID, key event.KeyID) *command.PutSchedule {
+		return &command.PutSchedule{ID: id, Plan: hourly, Owner: command.ScheduleOwner{Key: key, Revocable: key != "root"}}
 	}
 	left := func(want string) {
 		t.Helper()
@@ -199,7 +202,7 @@ func TestScheduleEndsWithItsKey(t *testing.T) {
 			t.Errorf("schedules %q, want %q", got, want)
 		}
 	}
-	s.must(&event.CreateKey{ID: "maker", ExpiresAt: new(hourAt(1.5))}, &event.CreateKey{ID: "made", Creator: "maker"}, &event.CreateKey{ID: "new"},
+	s.must(&command.CreateKey{ID: "maker", ExpiresAt: new(hourAt(1.5))}, &command.CreateKey{ID: "made", Creator: "maker"}, &command.CreateKey{ID: "new"},
 		owned("a", "made"), owned("b", "root"), owned("s", "made"))
 	s.at(1.1, 1)
 	s.finish(1)
@@ -208,7 +211,7 @@ func TestScheduleEndsWithItsKey(t *testing.T) {
 		t.Errorf("%+v", got)
 	}
 	deletions := s.Deletions()
-	s.must(owned("s", "new"), event.RevokeKey{ID: "maker"})
+	s.must(owned("s", "new"), command.RevokeKey{ID: "maker"})
 	if left("bs"); s.Deletions() == deletions {
 		t.Error("the input of a removed schedule would stay in the files")
 	}
@@ -216,7 +219,7 @@ func TestScheduleEndsWithItsKey(t *testing.T) {
 		t.Errorf("%+v", r)
 	}
 	s.at(3.1, 1, 3)
-	s.must(event.ForgetKeys{})
+	s.must(command.ForgetKeys{})
 	left("b")
 }
 
@@ -226,9 +229,9 @@ func TestSchedulesAreStored(t *testing.T) {
 	full := event.SchedulePlan{
 		Cron: "@every 2h", Zone: "Asia/Tokyo", Agent: "a", Limit: event.Limit{Key: "k", Max: 2}, Priority: event.PriorityLow, TimeoutMs: 5, Metadata: []byte(`{"a":1}`),
 	}
-	s.must(&event.PutSchedule{ID: "s", Plan: hourly}, &event.PutSchedule{ID: "s2", Plan: full, Paused: new(true)}, &event.PutSchedule{ID: "s1", Plan: hourly})
+	s.must(&command.PutSchedule{ID: "s", Plan: hourly}, &command.PutSchedule{ID: "s2", Plan: full, Paused: new(true)}, &command.PutSchedule{ID: "s1", Plan: hourly})
 	s.flushNow(t)
-	s.must(event.DeleteSchedule{ID: "s1"})
+	s.must(command.DeleteSchedule{ID: "s1"})
 	s.at(1.1, 1)
 	s.finish(1)
 	shown := func() string { return fmt.Sprint(s.Schedules("", "", 10, func(string) bool { return true })) }
@@ -252,7 +255,7 @@ func TestSchedulesAreStored(t *testing.T) {
 
 func TestUnknownZoneHoldsUpNoOtherSchedule(t *testing.T) {
 	s := newScheduler(t, "")
-	s.must(&event.PutSchedule{ID: "a", Plan: event.SchedulePlan{Cron: "@daily", Zone: "Mars/Olympus"}}, &event.PutSchedule{ID: "s", Plan: hourly})
+	s.must(&command.PutSchedule{ID: "a", Plan: event.SchedulePlan{Cron: "@daily", Zone: "Mars/Olympus"}}, &command.PutSchedule{ID: "s", Plan: hourly})
 	if due, unusable := s.DueSchedules(1); len(due) != 0 || len(unusable) != 1 {
 		t.Fatal(due, unusable)
 	}
@@ -272,8 +275,8 @@ func TestSchedulesOfATenantAreLimited(t *testing.T) {
 		plan event.SchedulePlan
 		fits bool
 	}{{"a:1", hourly, true}, {"a:2", hourly, true}, {"a:3", large, false}, {"a:2", hourly, true}} {
-		put := event.Entry{Commands: []event.Command{&event.PutSchedule{ID: c.id, Plan: c.plan}}} // too large to be encoded
-		var r event.Result
+		put := command.Entry{Commands: []command.Command{&command.PutSchedule{ID: c.id, Plan: c.plan}}} // too large to be encoded
+		var r command.Result
 		s.state.Change(func() {
 			r = rules.Apply(s.state, rules.Entry{Index: s.state.Active.Meta.Index + 1, Term: 1, Entry: put}, false).Results[0]
 		})
@@ -290,7 +293,7 @@ func TestSchedulePassesOnItsRetention(t *testing.T) {
 	dir := t.TempDir()
 	s, plan := newForgetter(t, dir), hourly
 	plan.RetainMs = new(int64(1000))
-	s.must(&event.PutSchedule{ID: "s", Plan: hourly}, &event.PutSchedule{ID: "s", Plan: plan})
+	s.must(&command.PutSchedule{ID: "s", Plan: hourly}, &command.PutSchedule{ID: "s", Plan: plan})
 	s.close(t)
 	s.machine = open(t, dir)
 	s.at(1.1, 1)
@@ -308,18 +311,18 @@ func TestScheduleCountsSkippedTimes(t *testing.T) {
 			t.Fatalf("%d times are skipped, and %d schedules are reported", got, s.state.Schedules.Skipping())
 		}
 	}
-	s.must(&event.PutSchedule{ID: "s", Plan: hourly})
+	s.must(&command.PutSchedule{ID: "s", Plan: hourly})
 	s.at(1.1, 1)
 	s.at(2.1, 1)
 	want(0, 0) // older nodes do not count
-	s.must(event.RaiseLevel{Level: event.LevelChanges})
+	s.must(command.RaiseLevel{Level: command.LevelChanges})
 	s.at(3.1, 1)
 	s.at(4.1, 1)
 	want(2, 0)
 	s.at(5.1, 1)
-	s.must(&event.PutSchedule{ID: "s", Plan: hourly, Paused: new(true)})
+	s.must(&command.PutSchedule{ID: "s", Plan: hourly, Paused: new(true)})
 	want(3, 0)
-	s.must(&event.PutSchedule{ID: "s", Plan: hourly, Paused: new(false)})
+	s.must(&command.PutSchedule{ID: "s", Plan: hourly, Paused: new(false)})
 	s.close(t)
 	s.machine = open(t, dir)
 	want(3, 1)
@@ -333,14 +336,14 @@ func TestReplacedInputOfAScheduleIsErased(t *testing.T) {
 	put := func(cron, input, metadata string, erases bool) {
 		t.Helper()
 		before := s.state.Deletions.Load()
-		s.must(&event.PutSchedule{ID: "s", Plan: event.SchedulePlan{Cron: cron, Input: []byte(input), Metadata: []byte(metadata)}})
+		s.must(&command.PutSchedule{ID: "s", Plan: event.SchedulePlan{Cron: cron, Input: []byte(input), Metadata: []byte(metadata)}})
 		if got := s.state.Deletions.Load() > before; got != erases {
 			t.Errorf("an erasure is due: %v", got)
 		}
 	}
 	put("@daily", `{"a":1}`, ``, false)
 	put("@daily", `{"a":2}`, ``, false) // older nodes would not note it in the archive's state
-	s.must(event.RaiseLevel{Level: event.LevelChanges})
+	s.must(command.RaiseLevel{Level: command.LevelChanges})
 	put("@hourly", `{"a":2}`, `{"b":1}`, false)
 	put("@hourly", `{"a":3}`, `{"b":1}`, true)
 	put("@hourly", `{"a":3}`, ``, true)

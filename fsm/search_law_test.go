@@ -20,6 +20,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/internal/test/tier"
 	"github.com/runlog/runlog/projection"
 )
@@ -39,8 +40,8 @@ func TestFindingAgreesWithTranscripts(t *testing.T) {
 		c := &conversations{t: t, packs: newPacksInMemory(), unwritten: map[event.RunID][]string{}}
 		c.m = openIndexed(t, dir, c.packs)
 		defer func() { c.m.close(t) }()
-		c.m.do(t, event.LeaderStart{Term: 1, ClusterID: "c"}, event.RaiseLevel{Level: event.LevelCurrent})
-		c.m.do(t, event.SetArchive{Enabled: ptr(true), KeepLocalMs: ptr(int64(0))})
+		c.m.do(t, command.LeaderStart{Term: 1, ClusterID: "c"}, command.RaiseLevel{Level: event.LevelCurrent})
+		c.m.do(t, command.SetArchive{Enabled: ptr(true), KeepLocalMs: ptr(int64(0))})
 		scanTime := rapid.SampledFrom([]time.Duration{-1, time.Hour}).Draw(t, "scan time")
 		for range rapid.IntRange(2, 4).Draw(t, "rounds") {
 			for range rapid.IntRange(2, 8).Draw(t, "changes") {
@@ -145,7 +146,7 @@ func (c *conversations) begin() {
 		input = append(input, fmt.Sprintf(`{"id":%q,"role":"user","content":%s}`, c.id(), jsonString(c.text())))
 	}
 	start := ev(c.t, `{"type":"RUN_STARTED","input":{"messages":[`+strings.Join(input, ",")+`]}}`)
-	c.apply(event.CreateRun{Run: id, Thread: thread, Started: &start})
+	c.apply(command.CreateRun{Run: id, Thread: thread, Started: &start})
 	var events []string
 	for range rapid.IntRange(0, 3).Draw(c.t, "parts") {
 		events = append(events, c.part()...)
@@ -156,7 +157,7 @@ func (c *conversations) begin() {
 	c.write(id)
 }
 
-func (c *conversations) apply(cmd event.Command) {
+func (c *conversations) apply(cmd command.Command) {
 	if res := c.m.do(c.t, cmd)[0]; res.Refusal != nil {
 		c.t.Fatalf("%+v: %v", cmd, res.Refusal)
 	}
@@ -184,7 +185,7 @@ func (c *conversations) change() {
 			c.write(id)
 			return
 		}
-		c.apply(event.DeleteRun{Run: id})
+		c.apply(command.DeleteRun{Run: id})
 		c.runs = slices.DeleteFunc(c.runs, func(r event.RunID) bool { return r == id })
 	}
 }

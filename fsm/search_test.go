@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 )
 
 var allRuns = event.Readable{Prefixes: []string{""}}
@@ -22,7 +23,7 @@ func (m *machine) addRun(t tb, run event.RunID, thread event.ThreadID, input str
 	t.Helper()
 	start := ev(t, `{"type":"RUN_STARTED","input":{"messages":[`+input+`]}}`)
 	end := `{"type":"RUN_FINISHED","usage":[{"inputTokens":10,"outputTokens":1}]}`
-	create := event.CreateRun{Run: run, Thread: thread, Started: &start, Grammar: event.GrammarLenient}
+	create := command.CreateRun{Run: run, Thread: thread, Started: &start, Grammar: event.GrammarLenient}
 	for _, res := range m.do(t, create, batch(t, run, append(events, end)...)) {
 		if res.Refusal != nil {
 			t.Fatal(res.Refusal)
@@ -171,7 +172,7 @@ func TestFindingWhileRunsChange(t *testing.T) {
 	for i := range 90 {
 		m.addRun(t, event.RunID(fmt.Sprint("r", i)), "t", listedMessage("q", "user", "word"))
 		if i%3 == 2 {
-			m.do(t, event.DeleteRun{Run: event.RunID(fmt.Sprint("r", i-2))})
+			m.do(t, command.DeleteRun{Run: event.RunID(fmt.Sprint("r", i-2))})
 			m.flushNow(t)
 		}
 	}
@@ -205,9 +206,9 @@ func (m *machine) pages(t tb, q event.SearchQuery, may event.Readable, between f
 // openRunAt writes an open run with two hits for "word". It starts at the given time.
 func (m *machine) openRunAt(t tb, at event.Time, run event.RunID) {
 	t.Helper()
-	create := event.CreateRun{Run: run, Thread: event.ThreadID(event.Tenant(run) + "t"), Grammar: event.GrammarLenient}
-	entry := event.Entry{Time: at, Commands: []event.Command{create, batch(t, run, textChunk("1", "word"), textChunk("2", "word"))}}
-	m.Apply(&raft.Log{Index: m.Applied() + 1, Term: 1, Type: raft.LogCommand, Data: event.AppendEntry(nil, entry)})
+	create := command.CreateRun{Run: run, Thread: event.ThreadID(event.Tenant(run) + "t"), Grammar: event.GrammarLenient}
+	entry := command.Entry{Time: at, Commands: []command.Command{create, batch(t, run, textChunk("1", "word"), textChunk("2", "word"))}}
+	m.Apply(&raft.Log{Index: m.Applied() + 1, Term: 1, Type: raft.LogCommand, Data: command.AppendEntry(nil, entry)})
 }
 
 // A tenant gets the same pages and cursors, whatever other tenants have written.
@@ -238,14 +239,14 @@ func TestSearchCursorsShowNothingOfOthers(t *testing.T) {
 
 func TestSearchCursorOfAChangedRun(t *testing.T) {
 	t.Parallel()
-	end, remove := batch(t, "a:2", finished), event.DeleteRun{Run: "a:2"}
+	end, remove := batch(t, "a:2", finished), command.DeleteRun{Run: "a:2"}
 	for name, c := range map[string]struct {
 		older   event.Time // when a:1 started; a:2 started at 20
-		changes []event.Command
+		changes []command.Command
 	}{
-		"ended":                   {20, []event.Command{end}},
-		"deleted":                 {10, []event.Command{end, remove}},
-		"deleted, with a sibling": {20, []event.Command{end, remove}},
+		"ended":                   {20, []command.Command{end}},
+		"deleted":                 {10, []command.Command{end, remove}},
+		"deleted, with a sibling": {20, []command.Command{end, remove}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			m := open(t, "")
@@ -273,7 +274,7 @@ func TestLateFailuresWithFilters(t *testing.T) {
 	const call = `{"type":"TOOL_CALL_CHUNK","toolCallId":"c","toolCallName":"pay","delta":"{}"}`
 	for i, failed := range []bool{false, true, true} {
 		run := event.RunID(fmt.Sprint("asks", i))
-		m.do(t, event.CreateRun{Run: run, Thread: "t", Grammar: event.GrammarLenient}, batch(t, run, call, interruptedEnd(string(run))))
+		m.do(t, command.CreateRun{Run: run, Thread: "t", Grammar: event.GrammarLenient}, batch(t, run, call, interruptedEnd(string(run))))
 		m.addRun(t, event.RunID(fmt.Sprint("answers", i)), "t", "",
 			fmt.Sprintf(`{"type":"TOOL_CALL_RESULT","messageId":"r","toolCallId":"c","content":"","metadata":{"failed":%v}}`, failed))
 	}

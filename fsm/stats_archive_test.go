@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 )
 
 // A page cannot end within a millisecond, however many requests its runs need.
@@ -55,10 +56,10 @@ func TestStatisticsReadArchivedResultsOfOneMillisecond(t *testing.T) {
 	t.Parallel()
 	m, packs := indexing(t)
 	const threads = 300
-	var commands []event.Command
+	var commands []command.Command
 	add := func(run string, thread int, events ...string) {
 		id := event.RunID(fmt.Sprint(run, thread))
-		commands = append(commands, event.CreateRun{Run: id, Thread: event.ThreadID(fmt.Sprint("t", thread)), Grammar: event.GrammarLenient},
+		commands = append(commands, command.CreateRun{Run: id, Thread: event.ThreadID(fmt.Sprint("t", thread)), Grammar: event.GrammarLenient},
 			batch(t, id, append(events, `{"type":"RUN_FINISHED"}`)...))
 	}
 	for i := range threads {

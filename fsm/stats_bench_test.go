@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/internal/test/pricelist"
 )
 
@@ -19,7 +20,7 @@ func BenchmarkStats(b *testing.B) {
 	}
 	m := &machine{opened, cfg}
 	defer m.close(b)
-	m.do(b, event.RaiseLevel{Level: event.LevelCurrent})
+	m.do(b, command.RaiseLevel{Level: event.LevelCurrent})
 	const chats, since, periodMs = 200_000 / 5, 1_780_000_000_000, 30 * 24 * hourMs
 	for n := range chats {
 		for _, result := range m.doAt(event.Time(since+n*(periodMs/chats)), chatOfFiveRuns(b, n)...) {
@@ -78,14 +79,14 @@ func BenchmarkStats(b *testing.B) {
 	}
 }
 
-func chatOfFiveRuns(b *testing.B, n int) (commands []event.Command) {
+func chatOfFiveRuns(b *testing.B, n int) (commands []command.Command) {
 	thread := event.ThreadID(fmt.Sprint("tenant-", n%50, ":chat-", n))
-	create := func(run event.CreateRun, start string) {
+	create := func(run command.CreateRun, start string) {
 		run.Started = new(ev(b, start))
 		commands = append(commands, run)
 	}
-	turn := func(name, metadata string) event.CreateRun {
-		return event.CreateRun{Run: event.RunID(thread) + event.RunID(name), Thread: thread, Metadata: []byte(`{"app":"shop"` + metadata + `}`)}
+	turn := func(name, metadata string) command.CreateRun {
+		return command.CreateRun{Run: event.RunID(thread) + event.RunID(name), Thread: thread, Metadata: []byte(`{"app":"shop"` + metadata + `}`)}
 	}
 	finish := func(run event.RunID, epoch *event.Epoch, end string) {
 		events := batch(b, run, fmt.Sprintf(`{"type":"TOOL_CALL_CHUNK","toolCallId":%q,"toolCallName":"pay","delta":"{}"}`, run),
@@ -104,7 +105,7 @@ func chatOfFiveRuns(b *testing.B, n int) (commands []event.Command) {
 	finish(child.Run, nil, finished)
 	finish(caller.Run, new(event.Epoch(1)), finished)
 	for _, next := range []struct {
-		run        event.CreateRun
+		run        command.CreateRun
 		start, end string
 	}{
 		{turn("-asks", customer), started, interruptedEnd("q")},

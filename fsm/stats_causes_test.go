@@ -7,10 +7,11 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 )
 
-func failedRun(t *testing.T, id event.RunID, events ...string) []event.Command {
-	return []event.Command{event.CreateRun{Run: id, Thread: event.ThreadID(id), Grammar: event.GrammarLenient}, batch(t, id, events...)}
+func failedRun(t *testing.T, id event.RunID, events ...string) []command.Command {
+	return []command.Command{command.CreateRun{Run: id, Thread: event.ThreadID(id), Grammar: event.GrammarLenient}, batch(t, id, events...)}
 }
 
 func TestListsHaveErrorsWithoutTheArchive(t *testing.T) {
@@ -18,9 +19,9 @@ func TestListsHaveErrorsWithoutTheArchive(t *testing.T) {
 	m, packs := indexing(t)
 	long := strings.Repeat("x", 600)
 	runError := `{"type":"RUN_ERROR","code":"quota","message":"` + long + `"}`
-	m.do(t, event.RaiseLevel{Level: event.LevelFloor})
+	m.do(t, command.RaiseLevel{Level: event.LevelFloor})
 	m.do(t, failedRun(t, "old", runError)...)
-	m.do(t, event.RaiseLevel{Level: event.LevelCurrent})
+	m.do(t, command.RaiseLevel{Level: event.LevelCurrent})
 	m.do(t, failedRun(t, "new", runError)...)
 	want := &event.RunError{Code: "quota", Message: long[:500] + "…"}
 	check := func(when string, ofOld *event.RunError) {
@@ -62,7 +63,7 @@ func TestManyMessagesEndAPage(t *testing.T) {
 	const since, batches, perBatch = 1_780_000_000_000, 5, 2000
 	long := strings.Repeat("x", 490)
 	for b := range batches {
-		var commands []event.Command
+		var commands []command.Command
 		for n := range perBatch {
 			text := fmt.Sprint(b, "-", n, long)
 			if n < 3 {

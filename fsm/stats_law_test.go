@@ -15,6 +15,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/internal/test/pricelist"
 	"github.com/runlog/runlog/internal/test/tier"
 	"github.com/runlog/runlog/internal/timetable"
@@ -36,8 +37,8 @@ func TestSubtotalsAreWhatHappened(t *testing.T) {
 		w := &workshop{conversations: conversations{t: t, packs: newPacksInMemory()}, now: change.at - 30*hourMs}
 		w.m = openIndexed(t, dir, w.packs)
 		defer func() { w.m.close(t) }()
-		w.m.do(t, event.LeaderStart{Term: 1, ClusterID: "c"}, event.RaiseLevel{Level: event.LevelCurrent})
-		w.m.do(t, event.SetArchive{Enabled: ptr(true), KeepLocalMs: ptr(int64(0))})
+		w.m.do(t, command.LeaderStart{Term: 1, ClusterID: "c"}, command.RaiseLevel{Level: event.LevelCurrent})
+		w.m.do(t, command.SetArchive{Enabled: ptr(true), KeepLocalMs: ptr(int64(0))})
 		since := w.now
 		for range rapid.IntRange(3, 12).Draw(t, "changes") {
 			w.change()
@@ -105,7 +106,7 @@ type doneRun struct {
 
 const byCustomer = event.Grouping("metadata.customer")
 
-func (w *workshop) apply(cmd event.Command) event.Result {
+func (w *workshop) apply(cmd command.Command) command.Result {
 	w.now += event.Time(pickOne(w.t, 0, 1, 1, 7, hourMs/3, 2*hourMs, 9*hourMs))
 	result := w.m.doAt(w.now, cmd)[0]
 	if result.Refusal != nil {
@@ -119,17 +120,17 @@ func (w *workshop) change() {
 	what := pickOne(w.t, "begin", "begin", "continue", "continue", "continue", "patch", "delete", "flush")
 	if what == "begin" || len(existing) == 0 {
 		thread := event.ThreadID(pickOne(w.t, "a:", "b:", "") + w.id())
-		w.execute(event.CreateRun{Run: event.RunID(thread), Thread: thread, Agent: pickOne[event.AgentName](w.t, "", "shop")}, &doneRun{}, "")
+		w.execute(command.CreateRun{Run: event.RunID(thread), Thread: thread, Agent: pickOne[event.AgentName](w.t, "", "shop")}, &doneRun{}, "")
 		return
 	}
 	switch r := pickOne(w.t, existing...); what {
 	case "continue":
 		w.continueRun(r)
 	case "patch":
-		w.apply(event.PatchRun{Run: r.id, Patch: []byte(`{"customer":"patched"}`)})
+		w.apply(command.PatchRun{Run: r.id, Patch: []byte(`{"customer":"patched"}`)})
 		r.values[byCustomer] = "patched"
 	case "delete":
-		r.isDeleted = w.m.doAt(w.now, event.DeleteRun{Run: r.id})[0].Refusal == nil
+		r.isDeleted = w.m.doAt(w.now, command.DeleteRun{Run: r.id})[0].Refusal == nil
 	default:
 		w.m.flushNow(w.t)
 	}
@@ -137,7 +138,7 @@ func (w *workshop) change() {
 
 // continueRun resumes a run that waits, or retries one that has failed.
 func (w *workshop) continueRun(r *doneRun) {
-	create := event.CreateRun{Run: event.RunID(event.Tenant(r.thread) + w.id()), Thread: r.thread}
+	create := command.CreateRun{Run: event.RunID(event.Tenant(r.thread) + w.id()), Thread: r.thread}
 	next := &doneRun{first: cmp.Or(r.first, r), caller: r.caller, continues: r}
 	switch {
 	case r.isContinued:
@@ -157,7 +158,7 @@ func (w *workshop) hasChildren(r *doneRun) bool {
 }
 
 // execute creates a run, lets it call children, and ends it or leaves it open.
-func (w *workshop) execute(create event.CreateRun, r *doneRun, decision string) {
+func (w *workshop) execute(create command.CreateRun, r *doneRun, decision string) {
 	if r.values == nil {
 		r.values = map[event.Grouping]string{}
 		if customer := pickOne(w.t, "-", "acme", "-", "acme", "-", "globex", ""); customer != "-" {
@@ -177,11 +178,11 @@ func (w *workshop) execute(create event.CreateRun, r *doneRun, decision string) 
 	if w.done = append(w.done, r); created.Agent != "" {
 		r.values[event.ByAgent] = string(created.Agent)
 	}
-	epoch := w.apply(event.AcquireLease{Run: r.id, Holder: "host", LeaseMs: 30_000, Agent: created.Agent, KnowsRetries: true}).Run.Epoch
+	epoch := w.apply(command.AcquireLease{Run: r.id, Holder: "host", LeaseMs: 30_000, Agent: created.Agent, KnowsRetries: true}).Run.Epoch
 	for range pickOne(w.t, 0, 1, 0, 0, 2) {
 		if thread := event.CallOf(w.id()).Thread(r.thread); strings.Count(string(thread), "/") < 3 {
 			agent := pickOne[event.AgentName](w.t, "", "research")
-			w.execute(event.CreateRun{Run: event.RunID(thread), Thread: thread, Caller: r.id, CallerEpoch: epoch, Agent: agent}, &doneRun{caller: r}, "")
+			w.execute(command.CreateRun{Run: event.RunID(thread), Thread: thread, Caller: r.id, CallerEpoch: epoch, Agent: agent}, &doneRun{caller: r}, "")
 		}
 	}
 	events := batch(w.t, r.id, w.eventsOf(r)...)
@@ -475,10 +476,10 @@ func TestGroupsBeyondTheLimitAreSummedUp(t *testing.T) {
 	m := open(t, "")
 	defer m.close(t)
 	for tenants := range slices.Chunk(make([]struct{}, event.MaxGroups+3), 1000) {
-		var creations []event.Command
+		var creations []command.Command
 		for i := range tenants {
 			id := fmt.Sprint(m.Applied(), "-", i, ":r")
-			creations = append(creations, event.CreateRun{Run: event.RunID(id), Thread: event.ThreadID(id)})
+			creations = append(creations, command.CreateRun{Run: event.RunID(id), Thread: event.ThreadID(id)})
 		}
 		m.do(t, creations...)
 	}

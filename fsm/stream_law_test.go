@@ -13,25 +13,26 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/stored"
 	"github.com/runlog/runlog/internal/test/tier"
 )
 
 var streamNames = []event.StreamName{"s1", "s2", "s3", "s4"}
 
-func genStreamCommand(t *rapid.T) event.Command {
+func genStreamCommand(t *rapid.T) command.Command {
 	name := rapid.SampledFrom(streamNames).Draw(t, "stream")
 	switch rapid.IntRange(0, 9).Draw(t, "stream kind") {
 	case 0, 1, 2:
 		return genCreateStream(t, name)
 	case 3:
-		return event.DeleteStream{Name: name}
+		return command.DeleteStream{Name: name}
 	case 4:
-		return event.TouchStream{Name: name, Generation: event.Generation(stored.NewStreamID(rapid.Uint64Range(2, 9).Draw(t, "index"), 0).String())}
+		return command.TouchStream{Name: name, Generation: command.Generation(stored.NewStreamID(rapid.Uint64Range(2, 9).Draw(t, "index"), 0).String())}
 	case 5:
-		return event.ExpireStream{Name: name, Generation: event.Generation(stored.NewStreamID(rapid.Uint64Range(2, 9).Draw(t, "index"), 0).String())}
+		return command.ExpireStream{Name: name, Generation: command.Generation(stored.NewStreamID(rapid.Uint64Range(2, 9).Draw(t, "index"), 0).String())}
 	}
-	c := &event.AppendStream{Name: name, ContentType: rapid.SampledFrom([]string{"text/plain", "text/plain", "image/png"}).Draw(t, "type")}
+	c := &command.AppendStream{Name: name, ContentType: rapid.SampledFrom([]string{"text/plain", "text/plain", "image/png"}).Draw(t, "type")}
 	for range rapid.IntRange(0, 3).Draw(t, "messages") {
 		c.Messages = append(c.Messages, []byte(rapid.StringN(0, 9, -1).Draw(t, "message")))
 	}
@@ -44,14 +45,14 @@ func genStreamCommand(t *rapid.T) event.Command {
 	return c
 }
 
-func genCreateStream(t *rapid.T, name event.StreamName) event.Command {
-	c := &event.CreateStream{Name: name, ContentType: rapid.SampledFrom([]string{"", "text/plain", "text/plain"}).Draw(t, "type")}
+func genCreateStream(t *rapid.T, name event.StreamName) command.Command {
+	c := &command.CreateStream{Name: name, ContentType: rapid.SampledFrom([]string{"", "text/plain", "text/plain"}).Draw(t, "type")}
 	if rapid.IntRange(0, 2).Draw(t, "ttl?") == 0 {
 		c.TTLSeconds = ptr(int64(rapid.IntRange(0, 4).Draw(t, "ttl")))
 	}
 	c.Closed = rapid.IntRange(0, 9).Draw(t, "closed") == 0
 	if rapid.Bool().Draw(t, "fork?") {
-		c.Fork = &event.Fork{Source: rapid.SampledFrom(streamNames).Draw(t, "source")}
+		c.Fork = &command.Fork{Source: rapid.SampledFrom(streamNames).Draw(t, "source")}
 		if rapid.IntRange(0, 3).Draw(t, "of a run?") == 0 {
 			c.Fork.Source, c.Fork.OfRun, c.ContentType = "r1", true, ""
 		}
@@ -64,7 +65,7 @@ func genCreateStream(t *rapid.T, name event.StreamName) event.Command {
 		c.Messages = append(c.Messages, []byte(rapid.StringN(0, 9, -1).Draw(t, "message")))
 	}
 	if rapid.IntRange(0, 3).Draw(t, "key?") == 0 {
-		c.Key = event.HashKey("stream", rapid.SampledFrom([]string{"k1", "k2"}).Draw(t, "key"))
+		c.Key = command.HashKey("stream", rapid.SampledFrom([]string{"k1", "k2"}).Draw(t, "key"))
 	}
 	return c
 }
@@ -125,7 +126,7 @@ func (m *model) end(name event.StreamName) {
 	}
 }
 
-func (m *model) create(c *event.CreateStream) (created bool, err error) {
+func (m *model) create(c *command.CreateStream) (created bool, err error) {
 	if m.over(m.streams[c.Name]) {
 		m.end(c.Name)
 	}
@@ -171,7 +172,7 @@ func (m *model) create(c *event.CreateStream) (created bool, err error) {
 	return true, nil
 }
 
-func (m *model) append(c *event.AppendStream) (duplicate bool, err error) {
+func (m *model) append(c *command.AppendStream) (duplicate bool, err error) {
 	s, err := m.live(c.Name)
 	if err != nil {
 		return false, err
@@ -230,15 +231,15 @@ func TestStreamsKeepToTheProtocol(t *testing.T) {
 		defer m.close(t)
 		mod := &model{streams: map[event.StreamName]*modelStream{}}
 		mod.now = 1000
-		m.Apply(lawEntry(1, mod.now, event.LeaderStart{Term: 1}))
-		m.Apply(lawEntry(2, mod.now, event.RaiseLevel{Level: event.LevelCurrent}))
+		m.Apply(lawEntry(1, mod.now, command.LeaderStart{Term: 1}))
+		m.Apply(lawEntry(2, mod.now, command.RaiseLevel{Level: event.LevelCurrent}))
 		for i := range rapid.IntRange(1, 40).Draw(t, "commands") {
 			c := genStreamCommand(t)
-			if create, ok := c.(*event.CreateStream); ok && create.Fork != nil && create.Fork.OfRun {
+			if create, ok := c.(*command.CreateStream); ok && create.Fork != nil && create.Fork.OfRun {
 				continue
 			}
 			mod.now += event.Time(rapid.SampledFrom([]int{0, 1, 700, 2500}).Draw(t, "later"))
-			r := m.Apply(lawEntry(uint64(i)+3, mod.now, c)).([]event.Result)[0]
+			r := m.Apply(lawEntry(uint64(i)+3, mod.now, c)).([]command.Result)[0]
 			if msg := mod.agrees(c, r); msg != "" {
 				t.Fatalf("%T %+v: %s; answered %+v", c, c, msg, r)
 			}
@@ -262,15 +263,15 @@ func TestStreamsKeepToTheProtocol(t *testing.T) {
 	})
 }
 
-func lawEntry(index uint64, now event.Time, c event.Command) *raft.Log {
-	return &raft.Log{Index: index, Term: 1, Type: raft.LogCommand, Data: event.AppendEntry(nil, event.Entry{Time: now, Commands: []event.Command{c}})}
+func lawEntry(index uint64, now event.Time, c command.Command) *raft.Log {
+	return &raft.Log{Index: index, Term: 1, Type: raft.LogCommand, Data: command.AppendEntry(nil, command.Entry{Time: now, Commands: []command.Command{c}})}
 }
 
 // agrees applies a command to the model and returns how the machine's result differs.
-func (m *model) agrees(c event.Command, r event.Result) string {
+func (m *model) agrees(c command.Command, r command.Result) string {
 	var want error
 	switch c := c.(type) {
-	case *event.CreateStream:
+	case *command.CreateStream:
 		if errors.Is(r.Refusal, event.ErrStreamExists) {
 			if s := m.streams[c.Name]; s == nil || s.gone || m.over(s) {
 				return "there is no such stream"
@@ -284,21 +285,21 @@ func (m *model) agrees(c event.Command, r event.Result) string {
 		if created, want = m.create(c); want == nil && created != r.Created {
 			return fmt.Sprintf("created must be %v", created)
 		}
-	case *event.AppendStream:
+	case *command.AppendStream:
 		var duplicate bool
 		if duplicate, want = m.append(c); want == nil && r.Stream != nil && duplicate != r.Stream.Duplicate {
 			return fmt.Sprintf("duplicate must be %v", duplicate)
 		}
-	case event.DeleteStream:
+	case command.DeleteStream:
 		if _, want = m.live(c.Name); want == nil {
 			m.end(c.Name)
 		}
-	case event.TouchStream:
+	case command.TouchStream:
 		var s *modelStream
 		if s, want = m.live(c.Name); want == nil && r.Stream != nil && r.Stream.Stream.Generation == c.Generation && s.ttl != nil {
 			s.touched = m.now
 		}
-	case event.ExpireStream:
+	case command.ExpireStream:
 		if r.Refusal != nil {
 			return ""
 		}
@@ -319,7 +320,7 @@ func (m *machine) holds(t *rapid.T, mod *model) {
 	for _, name := range streamNames {
 		want, wantErr := mod.live(name)
 		var s *stored.Stream
-		var v event.Stream
+		var v command.Stream
 		err := m.state.Lookup(func() (err error) {
 			if s, err = m.state.FindStream(name); err != nil {
 				return err
@@ -378,12 +379,12 @@ func TestDeletedRunThatForksRead(t *testing.T) {
 	var want sums
 	for _, flushes := range []bool{false, true} {
 		m := open(t, "")
-		for _, c := range []event.Command{
-			event.LeaderStart{Term: 1},
+		for _, c := range []command.Command{
+			command.LeaderStart{Term: 1},
 			batch(t, "r", started, `{"type":"TEXT_MESSAGE_START","messageId":"m"}`, `{"type":"RUN_ERROR","message":"m"}`),
-			event.PatchRun{Run: "r", Patch: []byte(`{"a":1}`)},
-			&event.CreateStream{Name: "s", Fork: &event.Fork{Source: "r", OfRun: true}},
-			event.DeleteRun{Run: "r"},
+			command.PatchRun{Run: "r", Patch: []byte(`{"a":1}`)},
+			&command.CreateStream{Name: "s", Fork: &command.Fork{Source: "r", OfRun: true}},
+			command.DeleteRun{Run: "r"},
 		} {
 			if r := m.do(t, c)[0]; r.Refusal != nil {
 				t.Fatal(r.Refusal)

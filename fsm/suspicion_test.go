@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/internal/test/tier"
 )
 
@@ -36,13 +37,13 @@ func TestProgressClearsSuspicion(t *testing.T) {
 		"many steps":                         {results(32), 1000, 24, survives},
 		"an agent without any step":          {[]string{custom(1)}, 1000, 19, survives},
 	} {
-		for level, want := range map[event.Level]int{event.LevelRetries: c.before, event.LevelEndings: c.hosts, event.LevelIdleRuns: c.hosts} {
+		for level, want := range map[event.Level]int{command.LevelRetries: c.before, command.LevelEndings: c.hosts, command.LevelIdleRuns: c.hosts} {
 			m := open(t, "")
-			m.do(t, event.RaiseLevel{Level: level}, event.CreateRun{Run: "r", Thread: "t", Started: ptr(ev(t, started))})
+			m.do(t, command.RaiseLevel{Level: level}, command.CreateRun{Run: "r", Thread: "t", Started: ptr(ev(t, started))})
 			hosts := 0
 			for ; hosts < survives; hosts++ {
-				pick := event.Pick{Run: "r", Epoch: event.Epoch(hosts), Company: 1}
-				got := m.do(t, &event.ClaimRuns{Holder: "h", LeaseMs: 1000, MaxTakeovers: 2, Key: event.IdempotencyKey{byte(hosts + 1)}, Picks: []event.Pick{pick}})[0].Claimed()
+				pick := command.Pick{Run: "r", Epoch: event.Epoch(hosts), Company: 1}
+				got := m.do(t, &command.ClaimRuns{Holder: "h", LeaseMs: 1000, MaxTakeovers: 2, Key: event.IdempotencyKey{byte(hosts + 1)}, Picks: []command.Pick{pick}})[0].Claimed()
 				if len(got) == 0 {
 					break
 				}
@@ -51,13 +52,13 @@ func TestProgressClearsSuspicion(t *testing.T) {
 					a.Epoch = &got[0].Epoch
 					m.doAt(noon+event.Time(hosts+1)*c.apart, a)
 				}
-				m.do(t, event.ExpireLease{Run: "r", Epoch: got[0].Epoch, Tail: got[0].Tail + event.Offset(len(c.events))})
+				m.do(t, command.ExpireLease{Run: "r", Epoch: got[0].Epoch, Tail: got[0].Tail + event.Offset(len(c.events))})
 			}
 			run, err := m.Run(t.Context(), "r")
 			if stopped := run.Error != nil && run.Error.Code == event.CodeTooManyTakeovers; err != nil || hosts != want || stopped != (want < survives) {
 				t.Errorf("%s at level %d: %s after %d hosts, want %d; %v", name, level, run.Status, hosts, want, err)
 			}
-			if run.Error != nil && strings.Contains(run.Error.Message, "blocked event loop") != (level == event.LevelIdleRuns) {
+			if run.Error != nil && strings.Contains(run.Error.Message, "blocked event loop") != (level == command.LevelIdleRuns) {
 				t.Errorf("%s at level %d: the error says %q", name, level, run.Error.Message)
 			}
 			m.close(t)
@@ -68,14 +69,14 @@ func TestProgressClearsSuspicion(t *testing.T) {
 func TestSuspicionIsStored(t *testing.T) {
 	t.Parallel()
 	everywhere(t, func(m *machine) {
-		m.doAt(noon, event.RaiseLevel{Level: event.LevelEndings})
-		m.do(t, event.CreateRun{Run: "r", Thread: "t", Started: ptr(ev(t, started))}, event.AcquireLease{Run: "r", Holder: "h", LeaseMs: 1000},
-			event.ExpireLease{Run: "r", Epoch: 1, Tail: 1}, &event.ClaimRuns{Holder: "g", LeaseMs: 1000, Picks: []event.Pick{{Run: "r", Epoch: 1}}})
+		m.doAt(noon, command.RaiseLevel{Level: command.LevelEndings})
+		m.do(t, command.CreateRun{Run: "r", Thread: "t", Started: ptr(ev(t, started))}, command.AcquireLease{Run: "r", Holder: "h", LeaseMs: 1000},
+			command.ExpireLease{Run: "r", Epoch: 1, Tail: 1}, &command.ClaimRuns{Holder: "g", LeaseMs: 1000, Picks: []command.Pick{{Run: "r", Epoch: 1}}})
 		cutOff := batch(t, "r", `{"type":"RAW","source":"runlog.record","event":{"step":"a","interrupted":true}}`)
 		cutOff.Epoch = ptr(event.Epoch(2))
 		m.do(t, cutOff)
 	}, func(m *machine, where string) {
-		want := event.Suspicion{Deaths: 1, LateDeaths: 1, Owed: 3, Streak: event.Streak{Deaths: 1, Last: noon}}
+		want := command.Suspicion{Deaths: 1, LateDeaths: 1, Owed: 3, Streak: command.Streak{Deaths: 1, Last: noon}}
 		if views, _ := m.Leases(); views[0].Offer.Dispatch.Suspicion != want {
 			t.Errorf("%s: %+v", where, views[0].Offer.Dispatch.Suspicion)
 		}

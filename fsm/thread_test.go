@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 )
 
 const (
@@ -117,10 +118,10 @@ func TestThreadOrder(t *testing.T) {
 	everywhere(t, func(m *machine) {
 		m.do(t, batch(t, "a", inThread("a"), finished), batch(t, "b", inThread("b"), finished), batch(t, "c", inThread("c"), finished))
 		m.flushNow(t)
-		m.do(t, event.DeleteRun{Run: "b"})
+		m.do(t, command.DeleteRun{Run: "b"})
 		m.flushNow(t)
 		m.do(t, batch(t, "d", inThread("d"), finished))
-		m.do(t, event.DeleteRun{Run: "d"})
+		m.do(t, command.DeleteRun{Run: "d"})
 	}, func(m *machine, where string) {
 		got, end := m.threadRaws(t, "t", event.ThreadCursor{}, 2)
 		v := m.thread(t, "t")
@@ -146,7 +147,7 @@ func TestInterrupts(t *testing.T) {
 			t.Fatalf("%s: %q, want %q", where, got, want)
 		}
 	}
-	refused := func(m *machine, c event.Command, want event.InterruptNotPending) {
+	refused := func(m *machine, c command.Command, want event.InterruptNotPending) {
 		t.Helper()
 		var got *event.InterruptNotPending
 		if r := m.do(t, c)[0]; !errors.As(asError(r.Refusal), &got) || *got != want {
@@ -162,7 +163,7 @@ func TestInterrupts(t *testing.T) {
 			t.Fatalf("%+v", r)
 		}
 		m.flushNow(t)
-		refused(m, event.CreateRun{Run: "d", Thread: "t", Started: ptr(ev(t, resumingStart("resolved", "j", "i")))},
+		refused(m, command.CreateRun{Run: "d", Thread: "t", Started: ptr(ev(t, resumingStart("resolved", "j", "i")))},
 			event.InterruptNotPending{InterruptID: "i", Status: event.InterruptResolved, ByRunID: "b"})
 	}, func(m *machine, where string) {
 		status(m, where, `i resolved a b {"for":"i"}`, `j pending a  `)
@@ -173,7 +174,7 @@ func TestInterrupts(t *testing.T) {
 	everywhere(t, func(m *machine) {
 		m.do(t, batch(t, "a", inThread("a"), interruptedEnd("i", "j")))
 		m.do(t, batch(t, "b", resumingStart("resolved", "i", "j")), batch(t, "b", failed))
-		create := event.CreateRun{Run: "c", Thread: "t", Started: ptr(ev(t, resumingStart("cancelled", "i"))), Key: event.IdempotencyKey{1}}
+		create := command.CreateRun{Run: "c", Thread: "t", Started: ptr(ev(t, resumingStart("cancelled", "i"))), Key: event.IdempotencyKey{1}}
 		if r := m.do(t, create)[0]; !r.Created {
 			t.Fatalf("%+v", r)
 		}
@@ -187,14 +188,14 @@ func TestInterrupts(t *testing.T) {
 	everywhere(t, func(m *machine) {
 		m.do(t, batch(t, "a", inThread("a"), interruptedEnd("i")), batch(t, "b", resumingStart("resolved", "i"), finished))
 		m.flushNow(t)
-		m.do(t, event.DeleteRun{Run: "b"})
+		m.do(t, command.DeleteRun{Run: "b"})
 	}, func(m *machine, where string) {
 		status(m, where, `i resolved a b `)
 	})
 	everywhere(t, func(m *machine) {
 		m.do(t, batch(t, "a", inThread("a"), interruptedEnd("i")))
 		m.flushNow(t)
-		m.do(t, event.DeleteRun{Run: "a"})
+		m.do(t, command.DeleteRun{Run: "a"})
 		refused(m, batch(t, "b", resumingStart("resolved", "i")), event.InterruptNotPending{InterruptID: "i"})
 	}, func(m *machine, where string) {
 		status(m, where)
@@ -214,12 +215,12 @@ func TestDeleteThread(t *testing.T) {
 	t.Parallel()
 	everywhere(t, func(m *machine) {
 		m.do(t, batch(t, "a", inThread("a"), interruptedEnd("i")), batch(t, "b", inThread("b")))
-		if r := m.do(t, event.DeleteThread{Thread: "t"})[0]; !errors.Is(asError(r.Refusal), event.ErrRunActive) {
+		if r := m.do(t, command.DeleteThread{Thread: "t"})[0]; !errors.Is(asError(r.Refusal), event.ErrRunActive) {
 			t.Fatalf("%+v", r)
 		}
 		m.do(t, batch(t, "b", finished))
 		m.flushNow(t)
-		if r := m.do(t, event.DeleteThread{Thread: "t"}, event.DeleteThread{Thread: "nobody"}); r[0].Refusal != nil || r[1].Refusal != nil {
+		if r := m.do(t, command.DeleteThread{Thread: "t"}, command.DeleteThread{Thread: "nobody"}); r[0].Refusal != nil || r[1].Refusal != nil {
 			t.Fatalf("%+v", r)
 		}
 		if r := m.do(t, batch(t, "a", inThread("a")))[0]; !errors.Is(asError(r.Refusal), event.ErrRunDeleted) {
@@ -240,7 +241,7 @@ func TestThreadsByActivity(t *testing.T) {
 	everywhere(t, func(m *machine) {
 		for i := range 20 {
 			run := event.RunID(fmt.Sprintf("r%02d", i))
-			m.do(t, event.CreateRun{Run: run, Thread: event.ThreadID("t" + run), Started: ptr(ev(t, started))})
+			m.do(t, command.CreateRun{Run: run, Thread: event.ThreadID("t" + run), Started: ptr(ev(t, started))})
 			if i%3 > 0 {
 				m.do(t, batch(t, run, finished))
 			}
@@ -296,7 +297,7 @@ func TestDeletedDecisionAfterASnapshot(t *testing.T) {
 	t.Parallel()
 	m := open(t, "")
 	defer m.close(t)
-	m.do(t, batch(t, "asks", inThread("asks"), interruptedEnd("i")), batch(t, "answers", resumingStart("resolved", "i"), finished), event.DeleteRun{Run: "answers"})
+	m.do(t, batch(t, "asks", inThread("asks"), interruptedEnd("i")), batch(t, "answers", resumingStart("resolved", "i"), finished), command.DeleteRun{Run: "answers"})
 	m.restoreFrom(t, m)
 	v, err := m.Thread(t.Context(), "t", event.ThreadQuery{})
 	if err != nil || len(v.Interrupts) != 1 || v.Interrupts[0].ByRunID != "answers" || v.Interrupts[0].Response != nil {

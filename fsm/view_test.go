@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/internal/state"
 	"github.com/runlog/runlog/fsm/stored"
 	"github.com/runlog/runlog/internal/test/await"
@@ -42,14 +43,14 @@ func (d *hangingDisk) Handle(_ context.Context, r slog.Record) error {
 func coldState(t *testing.T, log *slog.Logger) *machine {
 	t.Helper()
 	m := open(t, t.TempDir())
-	for _, c := range []event.Command{
-		event.LeaderStart{Term: 1, ClusterID: "c"},
+	for _, c := range []command.Command{
+		command.LeaderStart{Term: 1, ClusterID: "c"},
 		batch(t, "ended", inThread("ended"), interruptedEnd("i")),
-		event.CreateRun{Run: "held", Thread: "t", Parent: "ended", Holder: "h", LeaseMs: 5000},
-		event.CreateRun{Run: "free", Thread: "u"},
-		&event.CreateStream{Name: "s", Messages: [][]byte{[]byte("1"), []byte("2"), []byte("3")}, TTLSeconds: ptr(int64(3600))},
-		&event.CreateStream{Name: "f", Fork: &event.Fork{Source: "s"}},
-		&event.CreateStream{Name: "g", Fork: &event.Fork{Source: "ended", OfRun: true}},
+		command.CreateRun{Run: "held", Thread: "t", Parent: "ended", Holder: "h", LeaseMs: 5000},
+		command.CreateRun{Run: "free", Thread: "u"},
+		&command.CreateStream{Name: "s", Messages: [][]byte{[]byte("1"), []byte("2"), []byte("3")}, TTLSeconds: ptr(int64(3600))},
+		&command.CreateStream{Name: "f", Fork: &command.Fork{Source: "s"}},
+		&command.CreateStream{Name: "g", Fork: &command.Fork{Source: "ended", OfRun: true}},
 	} {
 		if r := m.do(t, c)[0]; r.Refusal != nil {
 			t.Fatalf("%T: %v", c, r.Refusal)
@@ -156,7 +157,7 @@ func TestDeletedWhileRead(t *testing.T) {
 	defer run.Close()
 	reads["run"] = func(f func(event.Record) bool) error { return run.Each(t.Context(), 0, f) }
 
-	m.do(t, event.DeleteStream{Name: "g"}, event.DeleteStream{Name: "f"}, event.DeleteStream{Name: "s"}, event.DeleteRun{Run: "ended"})
+	m.do(t, command.DeleteStream{Name: "g"}, command.DeleteStream{Name: "f"}, command.DeleteStream{Name: "s"}, command.DeleteRun{Run: "ended"})
 	m.flushNow(t)
 	c := newMaintenance(&m.flusher)
 	for did := true; did; {
@@ -200,9 +201,9 @@ func TestReadDuringDeletion(t *testing.T) {
 	go func() {
 		defer close(over)
 		for i := range uint64(60) {
-			var c event.Command = event.DeleteStream{Name: "s"}
+			var c command.Command = command.DeleteStream{Name: "s"}
 			if i%2 == 0 {
-				c = &event.CreateStream{Name: "s", Messages: messages}
+				c = &command.CreateStream{Name: "s", Messages: messages}
 			}
 			m.Apply(entryAt(i+1, c))
 			if err := m.Flush(t.Context()); err != nil {

@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/internal/test/tier"
 )
 
@@ -16,13 +17,13 @@ func TestWorkloadHasEveryKind(t *testing.T) {
 	tier.Large(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		missing := event.Kinds()
+		missing := command.Kinds()
 		for seed := uint64(0); seed < 400 && len(missing) > 0; seed++ {
 			l := newLeader(t, seed)
 			level := []event.Level{event.LevelCurrent, event.LevelFloor}[seed%2] // only the floor still has the older kinds of CreateRun
 			for c := range l.lead([]event.Level{level}, slices.Repeat([]uint64{1}, 300)) {
-				for i, command := range must(event.DecodeEntry(c.Data)).Commands {
-					missing = slices.DeleteFunc(missing, func(k event.Kind) bool { return k == command.Kind() && c.results[i].Refusal == nil })
+				for i, cmd := range must(command.DecodeEntry(c.Data)).Commands {
+					missing = slices.DeleteFunc(missing, func(k command.Kind) bool { return k == cmd.Kind() && c.results[i].Refusal == nil })
 				}
 			}
 			l.close(t)

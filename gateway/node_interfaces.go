@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/gateway/admin"
 	"github.com/runlog/runlog/gateway/agents"
 	"github.com/runlog/runlog/gateway/appends"
@@ -31,7 +32,7 @@ type Log interface {
 	// errors raftlog.ErrUnavailable, ErrOverloaded and ErrNoSpace mean that nothing was written. After
 	// raftlog.ErrOutcomeUnknown the command may be written or not. After a nil error nothing keeps a reference
 	// to cmd. After any other error, its byte slices may still be read at any later time.
-	Propose(ctx context.Context, cmd event.Command) (event.Result, error)
+	Propose(ctx context.Context, cmd command.Command) (command.Result, error)
 	// ReadIndex returns once this node's state includes everything committed when it was called.
 	ReadIndex(ctx context.Context) error
 	// WaitApplied returns once this node's state includes the log up to index.

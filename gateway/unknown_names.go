@@ -6,7 +6,7 @@ import (
 
 	"github.com/gin-gonic/gin"
 
-	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/gateway/internal/names"
 	"github.com/runlog/runlog/gateway/request"
 	"github.com/runlog/runlog/gateway/streams"
@@ -39,5 +39,5 @@ func withNameCheck(r *route, allowed []string, handler request.Handler) request.
 // ask, and then sends it. Nodes upgrade before the packages, so that must pass.
 func sendsAllOptions(r *http.Request) bool {
 	level := packageLevel(r)
-	return level != 0 && level < event.LevelSafeDefaults
+	return level != 0 && level < command.LevelSafeDefaults
 }

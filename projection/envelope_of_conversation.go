@@ -85,7 +85,7 @@ func Envelope(transcript Fold, maxChars int, format EnvelopeFormat) (Rehydration
 type Packing struct {
 	MaxChars int
 	Format   EnvelopeFormat
-	// OlderRun is set for a run that began before the cluster had [event.LevelLifetimes]. The names of its steps depend on its
+	// OlderRun is set for a run that began before the cluster had [command.LevelLifetimes]. The names of its steps depend on its
 	// prompt, so a new host must get the same prompt as the first one. It therefore keeps the rules of that time: a shortened
 	// conversation can lack the newest message of the user, roles need not alternate, and Responses and Gemini get fewer files.
 	OlderRun bool
@@ -93,12 +93,12 @@ type Packing struct {
 	// a model would repeat a call that it does not see. The result then has only a system note, which the client packages report
 	// as an error.
 	ForHost bool
-	// Weighed chooses the newer rules for the size of a prompt, for a run that began at [event.LevelConversations] or later. A
+	// Weighed chooses the newer rules for the size of a prompt, for a run that began at [command.LevelConversations] or later. A
 	// binary file then counts with an estimate instead of its characters, all files together have a budget of bytes, and the
 	// newest message of the user keeps its files. Envelopes ignore it.
 	Weighed bool
 	// NamesWaitingCalls says of a call that waits for a decision that it does so. Otherwise it gets the warning of any call without
-	// a result, as a run from before [event.LevelOutcomes] needs it.
+	// a result, as a run from before [command.LevelOutcomes] needs it.
 	NamesWaitingCalls bool
 	// ToolErrors has the errors that a prompt shows instead of [event.ToolFailedText], as JSON strings, by the id of their call.
 	ToolErrors map[string]json.RawMessage

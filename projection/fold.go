@@ -38,14 +38,14 @@ const (
 	KindTools      Kind = 2
 	KindState      Kind = 3
 	KindOutline    Kind = 4
-	// KindLevel15Transcript is the transcript by the rules before [event.LevelSnapshotOrder]: it merges a MESSAGES_SNAPSHOT in the
+	// KindLevel15Transcript is the transcript by the rules before [command.LevelSnapshotOrder]: it merges a MESSAGES_SNAPSHOT in the
 	// order of the published client, and takes all missing ids for one. The steps of older runs depend on it. It can be used wherever
 	// KindTranscript can.
 	KindLevel15Transcript Kind = 5
-	// KindLevel17Transcript is the same for the rules before [event.LevelOutcomes]: a call that takes the id of an open call
+	// KindLevel17Transcript is the same for the rules before [command.LevelOutcomes]: a call that takes the id of an open call
 	// continues that call, even if it is for another tool. The message of an unseen call does not reserve its id.
 	KindLevel17Transcript Kind = 6
-	// KindLevel18Transcript is the same for the rules before [event.LevelSafeDefaults]. They expect that a list of messages has
+	// KindLevel18Transcript is the same for the rules before [command.LevelSafeDefaults]. They expect that a list of messages has
 	// either the producer's ids or those of a transcript, and not both. They also drop a call that equals an earlier one.
 	KindLevel18Transcript Kind = 7
 )

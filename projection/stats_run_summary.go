@@ -81,10 +81,10 @@ type LateResult struct {
 //	tools         from version 4 on: uint64 for each waiting call, and then for each started one
 const (
 	summaryVersion        = 1
-	summaryVersionCached  = 2 // only clusters of event.LevelRetries have it
+	summaryVersionCached  = 2 // only clusters of command.LevelRetries have it
 	summaryVersionStarted = 3 // only the search index of earlier versions has it
 	summaryVersionTools   = 4 // only the search index has it
-	summaryVersionGaps    = 5 // the pointers of archived runs have it from event.LevelSafeDefaults on
+	summaryVersionGaps    = 5 // the pointers of archived runs have it from command.LevelSafeDefaults on
 )
 
 // maxLinkedCalls limits each list of calls in an encoded summary. The calls nearest to the other run are kept. A summary without

@@ -42,13 +42,13 @@ type ShortConversation struct {
 
 // Summarized returns the short conversation of a transcript. Without a summary, it has all messages.
 //
-// It applies the older rules. A run from before [event.LevelConversations] must keep them, because its steps depend on them.
+// It applies the older rules. A run from before [command.LevelConversations] must keep them, because its steps depend on them.
 // They leave out all reasoning from before the summary, and measure a message by its characters in the format [EnvelopeOpenAI].
 func Summarized(transcript Fold) ShortConversation {
 	return withSummary(ShortConversation{Transcript: transcript})
 }
 
-// SummarizedBranch is [Summarized] with the newer rules, for a run from [event.LevelConversations] on. They keep reasoning from
+// SummarizedBranch is [Summarized] with the newer rules, for a run from [command.LevelConversations] on. They keep reasoning from
 // before the summary unless Anthropic can have signed it, and measure a binary file by an estimate ([Packing.Weighed]).
 // The first fold of the branch must be the transcript.
 func SummarizedBranch(branch ThreadFold) ShortConversation {

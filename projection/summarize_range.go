@@ -45,7 +45,7 @@ func (s ShortConversation) NextSummary(limits SummaryLimits) []byte {
 const keptFileBytes = maxFileBytes / 2
 
 // cover returns how many parts the next summary covers, and their messages for the model that writes it. covered is 0 if no summary
-// is due. It is for a run that began at [event.LevelConversations] or later: files count too, and long texts are shortened.
+// is due. It is for a run that began at [command.LevelConversations] or later: files count too, and long texts are shortened.
 func (s ShortConversation) cover(parts [][]*message, limits SummaryLimits) (covered int, input []*message) {
 	// Some tool results have their files encoded in a string. Decode them, in parts itself, so that they are measured as files.
 	for _, part := range parts {

@@ -97,7 +97,7 @@ func previousCall(reused map[idKey][]string, newest string) string {
 	return ""
 }
 
-// DiffersFromLevel17 reports whether a transcript has used one of the rules that [event.LevelOutcomes] has added.
+// DiffersFromLevel17 reports whether a transcript has used one of the rules that [command.LevelOutcomes] has added.
 func DiffersFromLevel17(transcript Fold) bool {
 	return transcript.(*transcriptFold).ids.differsFromLevel17
 }

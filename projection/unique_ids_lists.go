@@ -201,7 +201,7 @@ func (r *idRewriter) list(raw []byte, snapshot bool) {
 		// Messages that are not in the snapshot are gone. So forget the known results: listResult records the listed ones again.
 		clear(r.results)
 		clear(r.turn.completed)
-		if !r.level15 { // the rules before [event.LevelSnapshotOrder] take the whole list as one turn
+		if !r.level15 { // the rules before [command.LevelSnapshotOrder] take the whole list as one turn
 			// separateTurns also adjusts l, so that only calls of the current turn are matched to streamed calls.
 			beginning = r.separateTurns(list, l)
 		}

@@ -1,6 +1,9 @@
 package projection
 
-import "github.com/runlog/runlog/event"
+import (
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
+)
 
 // The name of a model step is a hash of its prompt. So the hosts of a run must get the same transcript after an upgrade, and each
 // correction of the rules leaves a kind of transcript that has the rules before it.
@@ -20,7 +23,7 @@ func olderRulesOf(kind Kind) (rules olderRules) {
 }
 
 // KindOfIDs returns the kind of transcript that has the ids for the hosts of a run. began is when the run's first attempt began.
-func KindOfIDs(roster *event.Roster, began event.Time) Kind {
+func KindOfIDs(roster *command.Roster, began event.Time) Kind {
 	switch {
 	case !roster.HadOutcomes(began):
 		return KindLevel17Transcript

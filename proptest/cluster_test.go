@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/internal/test/testcluster"
 )
 
@@ -121,8 +122,8 @@ func propose(c *testcluster.Cluster, run event.RunID, seq uint64, raw string, rn
 	if err != nil {
 		panic(err)
 	}
-	a := &event.Append{Batch: event.Batch{Run: run, Events: []event.Event{e}, Producer: &event.Producer{ID: "p", Seq: seq}}}
-	a.BodyHash = event.HashBody(a.Events)
+	a := &command.Append{Batch: event.Batch{Run: run, Events: []event.Event{e}, Producer: &event.Producer{ID: "p", Seq: seq}}}
+	a.BodyHash = command.HashBody(a.Events)
 	res, err := n.Propose(context.Background(), a)
 	if err != nil {
 		time.Sleep(10 * time.Millisecond)

@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm"
 	"github.com/runlog/runlog/internal/test/testcluster"
 	"github.com/runlog/runlog/internal/test/tier"
@@ -22,7 +23,7 @@ import (
 // mutant applies one entry incorrectly, as a bug or defective memory would.
 type mutant struct {
 	*fsm.Machine
-	alter func(*event.Entry)
+	alter func(*command.Entry)
 	armed atomic.Bool
 }
 
@@ -30,13 +31,13 @@ type mutant struct {
 func (m *mutant) ApplyBatch(logs []*raft.Log) []any {
 	for i, l := range logs {
 		if l.Type == raft.LogCommand && bytes.Contains(l.Data, []byte("marked")) && m.armed.Swap(false) {
-			e, err := event.DecodeEntry(bytes.Clone(l.Data))
+			e, err := command.DecodeEntry(bytes.Clone(l.Data))
 			if err != nil {
 				panic(err)
 			}
 			m.alter(&e)
 			wrong := *l
-			wrong.Data = event.AppendEntry(nil, e)
+			wrong.Data = command.AppendEntry(nil, e)
 			logs[i] = &wrong
 		}
 	}
@@ -48,20 +49,20 @@ func (m *mutant) ApplyBatch(logs []*raft.Log) []any {
 func TestDivergenceIsCaught(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
-	for name, alter := range map[string]func(*event.Entry){
-		"a byte of an event": func(e *event.Entry) {
+	for name, alter := range map[string]func(*command.Entry){
+		"a byte of an event": func(e *command.Entry) {
 			for _, c := range e.Commands {
-				if a, ok := c.(*event.Append); ok {
+				if a, ok := c.(*command.Append); ok {
 					raw := a.Events[0].Raw
 					copy(raw[bytes.Index(raw, []byte("marked")):], "Marked")
 				}
 			}
 		},
-		"an event's time": func(e *event.Entry) { e.Time++ },
-		"a command is lost": func(e *event.Entry) {
+		"an event's time": func(e *command.Entry) { e.Time++ },
+		"a command is lost": func(e *command.Entry) {
 			for i, c := range e.Commands {
-				if _, ok := c.(*event.Append); ok {
-					e.Commands[i] = event.ReleaseLock{Name: "none"}
+				if _, ok := c.(*command.Append); ok {
+					e.Commands[i] = command.ReleaseLock{Name: "none"}
 				}
 			}
 		},
@@ -74,7 +75,7 @@ func TestDivergenceIsCaught(t *testing.T) {
 	}
 }
 
-func diverge(t *testing.T, leads bool, alter func(*event.Entry)) {
+func diverge(t *testing.T, leads bool, alter func(*command.Entry)) {
 	states := map[string]*mutant{}
 	failed := make(chan string, 3)
 	c := testcluster.Start(t, testcluster.Log(func(cfg *raftlog.Config) {
@@ -127,11 +128,11 @@ func appendTo(t *testing.T, n *testcluster.Node, raw string) {
 	}
 }
 
-func oneEvent(t *testing.T, raw string) *event.Append {
+func oneEvent(t *testing.T, raw string) *command.Append {
 	t.Helper()
 	e, err := event.ParseEvent([]byte(raw))
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &event.Append{Batch: event.Batch{Run: "r", Events: []event.Event{e}}}
+	return &command.Append{Batch: event.Batch{Run: "r", Events: []event.Event{e}}}
 }

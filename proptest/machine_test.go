@@ -9,6 +9,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm"
 )
 
@@ -39,8 +40,8 @@ func drawRun(t *rapid.T) event.RunID {
 	return event.RunID(rapid.SampledFrom([]string{"r1", "r2", "r3"}).Draw(t, "run"))
 }
 
-func drawAppend(t *rapid.T, m *model) *event.Append {
-	a := &event.Append{Batch: event.Batch{Run: drawRun(t)}}
+func drawAppend(t *rapid.T, m *model) *command.Append {
+	a := &command.Append{Batch: event.Batch{Run: drawRun(t)}}
 	r := m.runs[a.Run]
 	if (r == nil || len(r.events) == 0) && rapid.IntRange(0, 4).Draw(t, "no start?") > 0 {
 		a.Events = append(a.Events, parse(t, `{"type":"RUN_STARTED"}`))
@@ -74,8 +75,8 @@ func drawAppend(t *rapid.T, m *model) *event.Append {
 	return a
 }
 
-func drawCreate(t *rapid.T) event.CreateRun {
-	c := event.CreateRun{Run: drawRun(t), Thread: event.ThreadID(rapid.SampledFrom([]string{"r1", "t"}).Draw(t, "thread")), LeaseMs: 1500}
+func drawCreate(t *rapid.T) command.CreateRun {
+	c := command.CreateRun{Run: drawRun(t), Thread: event.ThreadID(rapid.SampledFrom([]string{"r1", "t"}).Draw(t, "thread")), LeaseMs: 1500}
 	c.Grammar = rapid.SampledFrom([]event.Grammar{event.GrammarStrict, event.GrammarLenient}).Draw(t, "grammar")
 	c.Holder = event.HolderID(rapid.SampledFrom([]string{"", "h", "g"}).Draw(t, "holder"))
 	c.RejectBusy = rapid.Bool().Draw(t, "reject busy")
@@ -86,8 +87,8 @@ func drawCreate(t *rapid.T) event.CreateRun {
 	return c
 }
 
-func drawAcquire(t *rapid.T, m *model) event.AcquireLease {
-	c := event.AcquireLease{Run: drawRun(t), LeaseMs: 1500, Holder: event.HolderID(rapid.SampledFrom([]string{"h", "g"}).Draw(t, "holder"))}
+func drawAcquire(t *rapid.T, m *model) command.AcquireLease {
+	c := command.AcquireLease{Run: drawRun(t), LeaseMs: 1500, Holder: event.HolderID(rapid.SampledFrom([]string{"h", "g"}).Draw(t, "holder"))}
 	if r := m.runs[c.Run]; r != nil && rapid.IntRange(0, 2).Draw(t, "ifEpoch?") == 0 {
 		e := r.epoch + event.Epoch(rapid.SampledFrom([]int{0, 0, 1}).Draw(t, "epoch off by"))
 		c.IfEpoch, c.Steal = &e, rapid.Bool().Draw(t, "steal")
@@ -96,7 +97,7 @@ func drawAcquire(t *rapid.T, m *model) event.AcquireLease {
 }
 
 // answer returns a result in the form that the model uses.
-func answer(c event.Command, r event.Result) string {
+func answer(c command.Command, r command.Result) string {
 	if r.Refusal != nil {
 		if inv, ok := r.Refusal.(*event.InvalidEvent); ok {
 			return fmt.Sprint(inv.Code(), " ", inv.Index)
@@ -104,14 +105,14 @@ func answer(c event.Command, r event.Result) string {
 		return r.Refusal.Code()
 	}
 	switch c.(type) {
-	case *event.Append:
+	case *command.Append:
 		return fmt.Sprint("ok ", r.Appended.FirstOffset, r.Appended.Tail, r.Appended.Duplicate)
-	case event.CreateRun:
+	case command.CreateRun:
 		if r.Created {
 			return fmt.Sprint("ok created ", r.Run.Epoch)
 		}
 		return fmt.Sprint("ok ", r.Run.Epoch)
-	case event.AcquireLease:
+	case command.AcquireLease:
 		return fmt.Sprint("ok ", r.Run.Epoch)
 	}
 	return "ok"
@@ -124,11 +125,11 @@ type machineLaw struct {
 	index uint64
 }
 
-func (l *machineLaw) apply(t *rapid.T, c event.Command, want string) {
+func (l *machineLaw) apply(t *rapid.T, c command.Command, want string) {
 	l.index++
 	l.model.now++
 	results := l.m.Apply(&raft.Log{Index: l.index, Term: 1, Type: raft.LogCommand,
-		Data: event.AppendEntry(nil, event.Entry{Time: l.model.now, Commands: []event.Command{c}})}).([]event.Result)
+		Data: command.AppendEntry(nil, command.Entry{Time: l.model.now, Commands: []command.Command{c}})}).([]command.Result)
 	if got := answer(c, results[0]); got != want {
 		t.Fatalf("%T: got %q (%v), want %q", c, got, results[0].Refusal, want)
 	}
@@ -202,7 +203,7 @@ func TestMachineAgreesWithModel(t *testing.T) {
 		m := memory(t)
 		defer m.Close()
 		l := &machineLaw{m: m, model: newModel()}
-		l.apply(t, event.RaiseLevel{Level: event.LevelCurrent}, "ok")
+		l.apply(t, command.RaiseLevel{Level: event.LevelCurrent}, "ok")
 		t.Repeat(map[string]func(*rapid.T){
 			"append": func(t *rapid.T) {
 				a := drawAppend(t, l.model)
@@ -219,7 +220,7 @@ func TestMachineAgreesWithModel(t *testing.T) {
 			},
 			"delete": func(t *rapid.T) {
 				id := drawRun(t)
-				l.apply(t, event.DeleteRun{Run: id}, l.model.delete(id))
+				l.apply(t, command.DeleteRun{Run: id}, l.model.delete(id))
 			},
 			"acquire": func(t *rapid.T) {
 				c := drawAcquire(t, l.model)
@@ -234,9 +235,9 @@ func TestMachineAgreesWithModel(t *testing.T) {
 					tail = event.Offset(len(r.events) + rapid.SampledFrom([]int{0, 0, 0, 1}).Draw(t, "tail off by"))
 				}
 				if rapid.IntRange(0, 2).Draw(t, "expire?") == 0 {
-					l.apply(t, event.ExpireRun{Run: id, Epoch: epoch, Tail: tail, MaxBytes: 1 << 20}, l.model.judge(id, epoch, tail, true))
+					l.apply(t, command.ExpireRun{Run: id, Epoch: epoch, Tail: tail, MaxBytes: 1 << 20}, l.model.judge(id, epoch, tail, true))
 				} else {
-					l.apply(t, event.ExpireLease{Run: id, Epoch: epoch, Tail: tail}, l.model.judge(id, epoch, tail, false))
+					l.apply(t, command.ExpireLease{Run: id, Epoch: epoch, Tail: tail}, l.model.judge(id, epoch, tail, false))
 				}
 			},
 			"flush": func(t *rapid.T) {

@@ -6,6 +6,7 @@ import (
 	"github.com/tidwall/gjson"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 )
 
 // model is a simple version of the state machine that ignores speed. Every run is its list of events, and
@@ -200,7 +201,7 @@ func legal(events []string, strict bool) bool {
 }
 
 // create returns the required result of a CreateRun.
-func (m *model) create(c *event.CreateRun) string {
+func (m *model) create(c *command.CreateRun) string {
 	if m.deleted[c.Run] {
 		return event.CodeRunDeleted
 	}
@@ -245,7 +246,7 @@ func (r *modelRun) take(h event.HolderID) string {
 }
 
 // acquire returns the required result of an AcquireLease.
-func (m *model) acquire(c *event.AcquireLease) string {
+func (m *model) acquire(c *command.AcquireLease) string {
 	r := m.runs[c.Run]
 	switch {
 	case m.deleted[c.Run]:

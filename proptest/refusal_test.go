@@ -12,6 +12,7 @@ import (
 
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/gateway"
 	"github.com/runlog/runlog/raftlog"
 )
@@ -22,8 +23,8 @@ type refusing struct {
 	err     error
 }
 
-func (r *refusing) Propose(context.Context, event.Command) (event.Result, error) {
-	return event.Result{Refusal: r.refusal}, r.err
+func (r *refusing) Propose(context.Context, command.Command) (command.Result, error) {
+	return command.Result{Refusal: r.refusal}, r.err
 }
 func (r *refusing) AwaitFloor(context.Context) error          { return nil }
 func (r *refusing) ReadIndex(context.Context) error           { return nil }
@@ -31,7 +32,7 @@ func (r *refusing) WaitApplied(context.Context, uint64) error { return nil }
 
 type noReader struct{ gateway.Reader }
 
-func (noReader) Roster() *event.Roster { return &event.Roster{Level: event.LevelCurrent} }
+func (noReader) Roster() *command.Roster { return &command.Roster{Level: event.LevelCurrent} }
 
 type noCluster struct{ gateway.Cluster }
 

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/internal/test/await"
 	"github.com/runlog/runlog/internal/test/testcluster"
 	"github.com/runlog/runlog/internal/test/tier"
@@ -19,8 +20,8 @@ func TestPurgeThroughLeaderChanges(t *testing.T) {
 	testcluster.Run(t, func(t *testing.T, c *testcluster.Cluster) {
 		const runs, kept = 900, 7
 		for i := 0; i < runs; i += 100 {
-			proposeAll(t, c, func(k int) event.Command {
-				a := &event.Append{Batch: event.Batch{Run: event.RunID(fmt.Sprint("r", i+k))}}
+			proposeAll(t, c, func(k int) command.Command {
+				a := &command.Append{Batch: event.Batch{Run: event.RunID(fmt.Sprint("r", i+k))}}
 				for _, raw := range []string{`{"type":"RUN_STARTED"}`, `{"type":"RUN_FINISHED"}`} {
 					e, err := event.ParseEvent([]byte(raw))
 					if err != nil {
@@ -32,8 +33,8 @@ func TestPurgeThroughLeaderChanges(t *testing.T) {
 			}, 100)
 		}
 		most := int64(kept)
-		proposeAll(t, c, func(int) event.Command { return event.CreateRun{Run: "open", Thread: "open"} }, 1)
-		proposeAll(t, c, func(int) event.Command { return event.SetRetention{Retention: event.Retention{MaxRuns: &most}} }, 1)
+		proposeAll(t, c, func(int) command.Command { return command.CreateRun{Run: "open", Thread: "open"} }, 1)
+		proposeAll(t, c, func(int) command.Command { return command.SetRetention{Retention: event.Retention{MaxRuns: &most}} }, 1)
 		left := func(i int) int {
 			page, _, err := c.Node(i).State.Runs(t.Context(), event.RunQuery{Limit: 1000})
 			if err != nil {
@@ -63,12 +64,12 @@ func TestPurgeThroughLeaderChanges(t *testing.T) {
 }
 
 // proposeAll proposes n commands at the same time and waits until all are accepted.
-func proposeAll(t *testing.T, c *testcluster.Cluster, command func(int) event.Command, n int) {
+func proposeAll(t *testing.T, c *testcluster.Cluster, commandOf func(int) command.Command, n int) {
 	t.Helper()
 	done := make(chan error, n)
 	for k := range n {
 		go func() {
-			r, err := c.Node(k%3).Propose(context.Background(), command(k))
+			r, err := c.Node(k%3).Propose(context.Background(), commandOf(k))
 			if err == nil && r.Refusal != nil {
 				err = r.Refusal
 			}

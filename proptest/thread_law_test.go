@@ -13,6 +13,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm"
 	"github.com/runlog/runlog/internal/test/tier"
 )
@@ -129,15 +130,15 @@ type threadLaw struct {
 	log   []*raft.Log
 }
 
-func (l *threadLaw) apply(t *rapid.T, commands ...event.Command) []event.Result {
+func (l *threadLaw) apply(t *rapid.T, commands ...command.Command) []command.Result {
 	l.model.now++
 	entry := &raft.Log{Index: uint64(len(l.log) + 1), Term: 1, Type: raft.LogCommand,
-		Data: event.AppendEntry(nil, event.Entry{Time: l.model.now, Commands: commands})}
+		Data: command.AppendEntry(nil, command.Entry{Time: l.model.now, Commands: commands})}
 	l.log = append(l.log, entry)
-	return l.m.Apply(entry).([]event.Result)
+	return l.m.Apply(entry).([]command.Result)
 }
 
-func (l *threadLaw) begin(t *rapid.T) event.Command {
+func (l *threadLaw) begin(t *rapid.T) command.Command {
 	id := event.RunID(fmt.Sprint("r", len(l.log), "-", rapid.Uint16().Draw(t, "id")))
 	list := ""
 	answers := rapid.SliceOfNDistinct(rapid.SampledFrom([]string{"i", "j", "k"}), 0, 2, func(s string) string { return s }).Draw(t, "answers")
@@ -148,16 +149,16 @@ func (l *threadLaw) begin(t *rapid.T) event.Command {
 		list += fmt.Sprintf(`{"interruptId":%q,"status":"resolved","payload":%q}`, a, id)
 	}
 	raw := fmt.Sprintf(`{"type":"RUN_STARTED","threadId":"t","input":{"resume":[%s]}}`, list)
-	return &event.Append{Batch: event.Batch{Run: id, Events: []event.Event{parse(t, raw)}}}
+	return &command.Append{Batch: event.Batch{Run: id, Events: []event.Event{parse(t, raw)}}}
 }
 
 func (l *threadLaw) beginTwo(t *rapid.T) {
 	a, b := l.begin(t), l.begin(t)
-	if a.(*event.Append).Run == b.(*event.Append).Run {
+	if a.(*command.Append).Run == b.(*command.Append).Run {
 		return
 	}
 	for n, r := range l.apply(t, a, b) { // the second command sees the result of the first
-		b := []event.Command{a, b}[n].(*event.Append)
+		b := []command.Command{a, b}[n].(*command.Append)
 		var answers []string
 		for _, d := range []*event.Dialogue{b.Events[0].Header.Dialogue} {
 			for i := 0; d != nil && i < len(d.Decisions); i++ {
@@ -194,7 +195,7 @@ func (l *threadLaw) end(t *rapid.T) {
 	case "i", "j":
 		raw = fmt.Sprintf(`{"type":"RUN_FINISHED","outcome":{"type":"interrupt","interrupts":[{"id":%q,"reason":"r"}]}}`, how)
 	}
-	if res := l.apply(t, &event.Append{Batch: event.Batch{Run: r.id, Events: []event.Event{parse(t, raw)}}}); res[0].Refusal != nil {
+	if res := l.apply(t, &command.Append{Batch: event.Batch{Run: r.id, Events: []event.Event{parse(t, raw)}}}); res[0].Refusal != nil {
 		t.Fatal(res[0].Refusal)
 	}
 	l.model.end(r, how)
@@ -309,13 +310,13 @@ func TestThreadLaw(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		l := &threadLaw{m: memory(t), model: &threadModel{asked: map[string]*modelInterrupt{}}}
 		defer l.m.Close()
-		l.apply(t, event.RaiseLevel{Level: event.LevelCurrent})
+		l.apply(t, command.RaiseLevel{Level: event.LevelCurrent})
 		t.Repeat(map[string]func(*rapid.T){
 			"begin two": l.beginTwo,
 			"end":       l.end,
 			"delete": func(t *rapid.T) {
 				r := l.pick(t, true)
-				if refusal := l.apply(t, event.DeleteRun{Run: r.id})[0].Refusal; (refusal == nil) != l.model.delete(r) {
+				if refusal := l.apply(t, command.DeleteRun{Run: r.id})[0].Refusal; (refusal == nil) != l.model.delete(r) {
 					t.Fatalf("deleting %s gets %v", r.id, refusal)
 				}
 			},

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/raftlog/lease"
 )
 
@@ -24,14 +25,14 @@ import (
 
 // Picked is the leader's response to a claim.
 type Picked struct {
-	Picks []event.Pick
+	Picks []command.Pick
 	// Expired lists the picks that would take over an expired lease, whose old host can still be at work. A leader of an earlier
 	// version leaves it empty.
-	Expired []event.Pick
+	Expired []command.Pick
 	// Index is a log entry at which all of these runs were ready.
 	Index uint64
 	// Acquired is set, instead of Picks, if the leader has acquired new runs for the claim. Index is then their entry.
-	Acquired *event.ClaimResult
+	Acquired *command.ClaimResult
 	// Waited is how long the claim had waited at the leader before it got those runs.
 	Waited time.Duration
 	// Unknown is set between nodes if the leader cannot say whether it has acquired runs.
@@ -51,12 +52,12 @@ type Claims struct {
 func (n *Node) Claims() Claims { return Claims{n.lessorClient, n.assigner} }
 
 // Pick asks the leader which ready runs a claim gets. It waits for the first one up to wait, also across elections, and
-// writes nothing. The leader keeps the runs for a short time: propose an [event.ClaimRuns], or call [Claims.Withdraw].
+// writes nothing. The leader keeps the runs for a short time: propose an [command.ClaimRuns], or call [Claims.Withdraw].
 //
 // A response without picks is confirmed by a majority, so the leader has seen every run that was acknowledged before the
 // call. Such a response comes early if the claim was retried or withdrawn. The error is ErrUnavailable if there was no leader
 // for Config.HoldFor.
-func (cs Claims) Pick(ctx context.Context, c event.Claim, wait time.Duration) (Picked, error) {
+func (cs Claims) Pick(ctx context.Context, c command.Claim, wait time.Duration) (Picked, error) {
 	// Checked is a log entry at which the host's credential was valid. With 0, the leader acquires no runs for the claim.
 	c.Checked = 0
 	return cs.request(ctx, c, wait)
@@ -64,7 +65,7 @@ func (cs Claims) Pick(ctx context.Context, c event.Claim, wait time.Duration) (P
 
 // Take is [Claims.Pick], but the leader can also acquire runs that are created while the claim waits. It first asks the [Permit]
 // in ctx whether the caller may still write. After ErrOutcomeUnknown, a retry of the claim gets the runs if there are any.
-func (cs Claims) Take(ctx context.Context, c event.Claim, wait time.Duration) (Picked, error) {
+func (cs Claims) Take(ctx context.Context, c command.Claim, wait time.Duration) (Picked, error) {
 	// Only a claim that waits and has room for runs can get new runs.
 	if wait <= 0 || c.Max == 0 {
 		return cs.Pick(ctx, c, wait)
@@ -80,7 +81,7 @@ func (cs Claims) Take(ctx context.Context, c event.Claim, wait time.Duration) (P
 
 // request retries a claim until a leader responds. Two times limit this: waitEnd is when the claim stops waiting for runs, and
 // giveUp is when the claim has been without a leader for too long.
-func (cs Claims) request(ctx context.Context, c event.Claim, wait time.Duration) (Picked, error) {
+func (cs Claims) request(ctx context.Context, c command.Claim, wait time.Duration) (Picked, error) {
 	l, waitEnd, maybeAcquired := cs.lessorClient, time.Now().Add(wait), false
 	for giveUp := time.Now().Add(l.leaderWait); ; {
 		changed, began := l.leadership.changed.C(), time.Now()
@@ -115,7 +116,7 @@ func (cs Claims) request(ctx context.Context, c event.Claim, wait time.Duration)
 }
 
 // requestOnce is one attempt, at this node if it leads, and otherwise at the leader. It ends when the leader changes.
-func (cs Claims) requestOnce(ctx context.Context, changed <-chan struct{}, c event.Claim, wait time.Duration) (picked Picked, err error) {
+func (cs Claims) requestOnce(ctx context.Context, changed <-chan struct{}, c command.Claim, wait time.Duration) (picked Picked, err error) {
 	l := cs.lessorClient
 	if lt := l.leadership.leaderTerm.Load(); lt != nil {
 		return cs.assigner.pick(ctx, lt, c, wait, nil)
@@ -179,7 +180,7 @@ func (cs Claims) gotNothing(ctx context.Context, key event.IdempotencyKey) bool 
 }
 
 // Unserved reports whether one of these runs is ready, and no host for it is alive. It is false unless this node is the leader.
-func (cs Claims) Unserved(runs event.ReadyRuns) (unserved bool) {
+func (cs Claims) Unserved(runs command.ReadyRuns) (unserved bool) {
 	if lt := cs.lessorClient.leadership.leaderTerm.Load(); lt != nil {
 		cs.lessorClient.lessor.withClaims(lt, func(claims *lease.Claims) { unserved = claims.Unserved(runs) })
 	}
@@ -188,7 +189,7 @@ func (cs Claims) Unserved(runs event.ReadyRuns) (unserved bool) {
 
 // Unclaimed reports in ok whether one of these runs is ready, which means that its hosts have no room for it. newestHost grows
 // when a further host begins to take such runs: see [lease.Claims.Unclaimed]. ok is false unless this node is the leader.
-func (cs Claims) Unclaimed(runs event.ReadyRuns) (newestHost uint64, ok bool) {
+func (cs Claims) Unclaimed(runs command.ReadyRuns) (newestHost uint64, ok bool) {
 	if lt := cs.lessorClient.leadership.leaderTerm.Load(); lt != nil {
 		cs.lessorClient.lessor.withClaims(lt, func(claims *lease.Claims) { newestHost, ok = claims.Unclaimed(runs) })
 	}
@@ -197,7 +198,7 @@ func (cs Claims) Unclaimed(runs event.ReadyRuns) (newestHost uint64, ok bool) {
 
 // PickArgs is a claim, and how long it waits.
 type PickArgs struct {
-	Claim event.Claim
+	Claim command.Claim
 	Wait  time.Duration
 	// Checked replaces that of the claim. The leader reads only this one.
 	Checked uint64
@@ -205,7 +206,7 @@ type PickArgs struct {
 	Heard arrival
 }
 
-func (l *lessorClient) pickArgs(c event.Claim, wait time.Duration) *PickArgs {
+func (l *lessorClient) pickArgs(c command.Claim, wait time.Duration) *PickArgs {
 	args := &PickArgs{Claim: c, Wait: wait}
 	args.Claim.Checked = 0
 	// After its wait, a claim asks only for picks. The leader never rejects such a call as overtaken, so the retries end.

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/raftlog/lease"
 )
 
@@ -22,7 +23,7 @@ type assigner struct {
 		// the cluster's level.
 		Applied() uint64
 		KeysChanged() uint64
-		Roster() *event.Roster
+		Roster() *command.Roster
 	}
 
 	// The lessor's lock guards these.
@@ -34,7 +35,7 @@ type assigner struct {
 var errOvertaken = errors.New("another call of the claim may have arrived since this one was sent")
 
 // pick responds to a claim during one leader term. With heard, it returns errOvertaken for a call that may be out of order.
-func (a *assigner) pick(ctx context.Context, lt *leaderTerm, c event.Claim, wait time.Duration, heard *arrival) (picked Picked, err error) {
+func (a *assigner) pick(ctx context.Context, lt *leaderTerm, c command.Claim, wait time.Duration, heard *arrival) (picked Picked, err error) {
 	l, began := a.lessor, time.Now()
 	changed := l.leadership.changed.C()
 	w, err := a.enter(ctx, lt, c, heard)
@@ -73,7 +74,7 @@ func (a *assigner) pick(ctx context.Context, lt *leaderTerm, c event.Claim, wait
 }
 
 // enter begins a claim. A retry first waits for the assignment of the earlier attempt, because it must get the same runs.
-func (a *assigner) enter(ctx context.Context, lt *leaderTerm, c event.Claim, heard *arrival) (w *lease.Waiter, err error) {
+func (a *assigner) enter(ctx context.Context, lt *leaderTerm, c command.Claim, heard *arrival) (w *lease.Waiter, err error) {
 	for w == nil {
 		var earlier *assignment
 		var overtaken bool

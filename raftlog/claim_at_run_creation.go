@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/raftlog/lease"
 )
 
@@ -20,10 +21,10 @@ import (
 // the lock of the lessor, which manages the leader's leases and claims.
 type assignment struct {
 	waiter  *lease.Waiter
-	command event.ClaimNewRuns
+	command command.ClaimNewRuns
 	at      time.Time     // before its entry was proposed
 	done    chan struct{} // closed when the fields below are set
-	result  event.Result
+	result  command.Result
 	err     error // ErrOutcomeUnknown, or nil
 }
 
@@ -32,13 +33,13 @@ const assignmentBytes = 160
 
 // creation is a command of an entry that creates a run.
 type creation struct {
-	event.CreateRun
+	command.CreateRun
 	position int // of the command in the entry
 }
 
 // assignable reports whether a claim can get the new run at once. The run must have its first event (Started), and neither a
 // host, nor a start time, nor a concurrency limit. A retry of a run is never assignable, because it inherits these properties.
-func assignable(c *event.CreateRun) bool {
+func assignable(c *command.CreateRun) bool {
 	return c.Started != nil && c.Holder == "" && c.StartAt == 0 && c.Limit == (event.Limit{}) && !c.Retry
 }
 
@@ -50,12 +51,12 @@ func (g *group) creations() (all []creation) {
 		return nil
 	}
 	position := 0
-	for _, command := range g.commands {
-		if command == nil {
+	for _, encoded := range g.commands {
+		if encoded == nil {
 			// The command was withdrawn or rejected, so it has no position in the entry.
 			continue
 		}
-		if c, ok := event.Creation(command); ok && assignable(&c) {
+		if c, ok := command.Creation(encoded); ok && assignable(&c) {
 			all = append(all, creation{c, position})
 		}
 		position++
@@ -84,7 +85,7 @@ func (a *assigner) reserve(lt *leaderTerm, g *group) (assignments []*assignment)
 				assignments = append(assignments, a.begin(w))
 			}
 			assigned := &a.undelivered[w].command
-			assigned.Runs = append(assigned.Runs, event.NewRun{Run: c.Run, Position: c.position})
+			assigned.Runs = append(assigned.Runs, command.NewRun{Run: c.Run, Position: c.position})
 		}
 	})
 	return assignments
@@ -95,7 +96,7 @@ func (a *assigner) begin(w *lease.Waiter) *assignment {
 	c := w.Claim()
 	assigned := &assignment{
 		waiter: w, at: time.Now(), done: make(chan struct{}),
-		command: event.ClaimNewRuns{Holder: c.Holder, Agent: c.Agent, LeaseMs: c.LeaseMs, TakeoverMs: c.TakeoverMs, Key: c.Key},
+		command: command.ClaimNewRuns{Holder: c.Holder, Agent: c.Agent, LeaseMs: c.LeaseMs, TakeoverMs: c.TakeoverMs, Key: c.Key},
 	}
 	a.inFlight[c.Key], a.undelivered[w] = assigned, assigned
 	return assigned
@@ -103,7 +104,7 @@ func (a *assigner) begin(w *lease.Waiter) *assignment {
 
 // finish gives the outcome of an entry to its assignments. Their results are the last ones of the entry. A claim that has
 // certainly got no run goes on waiting.
-func (a *assigner) finish(lt *leaderTerm, assignments []*assignment, results []event.Result, err error) {
+func (a *assigner) finish(lt *leaderTerm, assignments []*assignment, results []command.Result, err error) {
 	if len(assignments) == 0 {
 		return
 	}

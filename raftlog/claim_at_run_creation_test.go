@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/internal/test/tier"
 )
 
@@ -19,7 +20,7 @@ type claimResult struct {
 
 // runs returns the runs that the leader has acquired.
 func (a claimResult) runs() (ids []event.RunID) {
-	for _, r := range (event.Result{Claim: a.Acquired}).Claimed() {
+	for _, r := range (command.Result{Claim: a.Acquired}).Claimed() {
 		ids = append(ids, r.RunID)
 	}
 	return ids
@@ -29,7 +30,7 @@ func (a claimResult) runs() (ids []event.RunID) {
 func withAssignments(t *testing.T, f func(t *testing.T, l *leasing)) {
 	t.Parallel()
 	withLeases(t, func(t *testing.T, l *leasing) {
-		l.must(event.RaiseLevel{Level: event.LevelCurrent})
+		l.must(command.RaiseLevel{Level: event.LevelCurrent})
 		for _, n := range l.nodes {
 			if err := n.ReadIndex(t.Context()); err != nil {
 				t.Fatal(err)
@@ -41,9 +42,9 @@ func withAssignments(t *testing.T, f func(t *testing.T, l *leasing)) {
 
 // claim begins a claim for threads with a prefix, and returns when it waits. The holder's name is also its key.
 func (l *leasing) claim(ctx context.Context, via int, holder, prefix string, most int) <-chan claimResult {
-	c := event.Claim{
+	c := command.Claim{
 		Holder: event.HolderID(holder), Reach: []event.Reach{{Threads: prefix}}, Max: most, LeaseMs: 60_000, TakeoverMs: 7000,
-		Key: event.HashKey("claim", holder),
+		Key: command.HashKey("claim", holder),
 	}
 	pending, claims := make(chan claimResult, 1), l.nodes[via].Claims()
 	go func() {
@@ -54,15 +55,15 @@ func (l *leasing) claim(ctx context.Context, via int, holder, prefix string, mos
 	return pending
 }
 
-func (l *leasing) asking(id event.RunID, thread event.ThreadID) event.CreateRun {
-	return event.CreateRun{Run: id, Thread: thread, Started: new(parsed(l.t, `{"type":"RUN_STARTED"}`)), Grammar: event.GrammarStrict}
+func (l *leasing) asking(id event.RunID, thread event.ThreadID) command.CreateRun {
+	return command.CreateRun{Run: id, Thread: thread, Started: new(parsed(l.t, `{"type":"RUN_STARTED"}`)), Grammar: event.GrammarStrict}
 }
 
 // together writes commands in one entry, and does not wait for it.
-func (l *leasing) together(commands ...event.CreateRun) {
+func (l *leasing) together(commands ...command.CreateRun) {
 	var encoded [][]byte
 	for _, c := range commands {
-		encoded = append(encoded, event.AppendCommand(nil, c))
+		encoded = append(encoded, command.Encode(nil, c))
 	}
 	if _, err := l.lead().committer.queue.add(nil, false, encoded...); err != nil {
 		l.t.Fatal(err)
@@ -117,7 +118,7 @@ func TestAssignmentWithoutARunKeepsTheClaimWaiting(t *testing.T) {
 		queued := l.asking("queued", "busy")
 		queued.Enqueue = true
 		l.together(l.asking("older", "b1"), l.asking("twice", "foreign"), l.asking("twice", "b2"), queued)
-		l.must(event.CancelRun{Run: "queued"})
+		l.must(command.CancelRun{Run: "queued"})
 		l.must(l.asking("next", "b3"))
 		l.gets(first, "next")
 		l.gets(second)
@@ -168,7 +169,7 @@ func TestClaimThatHasEndedGetsNoAssignment(t *testing.T) {
 func TestClaimGetsOnlyPicksAfterAChangeOfKeys(t *testing.T) {
 	withAssignments(t, func(t *testing.T, l *leasing) {
 		pending := l.claim(t.Context(), l.follower(), "h", "", 5)
-		l.must(&event.CreateKey{ID: "k", Public: event.PublicKey{1}})
+		l.must(&command.CreateKey{ID: "k", Public: event.PublicKey{1}})
 		l.must(l.asking("a", "t"))
 		if got := l.gets(pending); len(got.Picks) != 1 {
 			t.Errorf("the claim gets %+v", got)

@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/internal/test/await"
 	"github.com/runlog/runlog/internal/test/tier"
 	"github.com/runlog/runlog/raftlog/peer"
@@ -104,15 +105,15 @@ const hostLeaseMs = 3_600_000
 // sends each to any node. It ends each run at once, so that a late call no longer finds the runs of its key.
 func (l *leasing) hostUntil(ctx context.Context, holder event.HolderID, claims []Claims, d *dice) {
 	for responses := 0; ctx.Err() == nil; {
-		c := event.Claim{
-			Holder: holder, Reach: []event.Reach{{}}, Max: 2, LeaseMs: hostLeaseMs, Key: event.HashKey(string(holder), fmt.Sprint(responses)),
+		c := command.Claim{
+			Holder: holder, Reach: []event.Reach{{}}, Max: 2, LeaseMs: hostLeaseMs, Key: command.HashKey(string(holder), fmt.Sprint(responses)),
 		}
 		request, abandon := context.WithTimeout(ctx, d.upTo(10*time.Second))
 		picked, err := claims[d.below(len(claims))].Take(request, c, 5*time.Second)
 		abandon()
-		result := event.Result{Claim: picked.Acquired}
+		result := command.Result{Claim: picked.Acquired}
 		if err == nil && len(picked.Picks) > 0 {
-			result, err = l.nodes[0].Propose(ctx, &event.ClaimRuns{Holder: holder, LeaseMs: c.LeaseMs, Key: c.Key, Picks: picked.Picks})
+			result, err = l.nodes[0].Propose(ctx, &command.ClaimRuns{Holder: holder, LeaseMs: c.LeaseMs, Key: c.Key, Picks: picked.Picks})
 		}
 		if err != nil {
 			continue
@@ -120,7 +121,7 @@ func (l *leasing) hostUntil(ctx context.Context, holder event.HolderID, claims [
 		responses++
 		for _, run := range result.Claimed() {
 			end := event.Batch{Run: run.RunID, Epoch: &run.Epoch, Expect: &run.Tail, Events: []event.Event{parsed(l.t, `{"type":"RUN_FINISHED"}`)}}
-			if r, err := l.nodes[0].Propose(l.t.Context(), &event.Append{Batch: end}); err != nil || r.Refusal != nil {
+			if r, err := l.nodes[0].Propose(l.t.Context(), &command.Append{Batch: end}); err != nil || r.Refusal != nil {
 				l.t.Errorf("end %s: %v, %v", run.RunID, r.Refusal, err)
 			}
 		}
@@ -167,7 +168,7 @@ func TestRunOfALivingHostReachesIt(t *testing.T) {
 func TestCallOfAnEarlierVersionGetsOnlyPicks(t *testing.T) {
 	withAssignments(t, func(t *testing.T, l *leasing) {
 		leader := &connection{&service{l.lead().Node}, t.Context()}
-		c := event.Claim{Holder: "h", Reach: []event.Reach{{}}, Max: 1, LeaseMs: hostLeaseMs, Key: event.HashKey("claim", "h"), Checked: l.lead().state.Applied()}
+		c := command.Claim{Holder: "h", Reach: []event.Reach{{}}, Max: 1, LeaseMs: hostLeaseMs, Key: command.HashKey("claim", "h"), Checked: l.lead().state.Applied()}
 		pending := make(chan claimResult, 1)
 		go func() {
 			var got claimResult

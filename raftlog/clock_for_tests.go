@@ -6,14 +6,15 @@ import (
 	"sync"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 )
 
 // Skipper is the test clock: it moves the log's time forward; see [Config.Skips]. The log's time is the timestamp that the
 // leader writes into each entry. Leases and takeover windows do not move, because the leader measures them with another clock.
 type Skipper struct {
 	leadership *leadership
-	propose    func(context.Context, event.Command) (event.Result, error)
-	state      interface{ Clock() event.Clock }
+	propose    func(context.Context, command.Command) (command.Result, error)
+	state      interface{ Clock() command.Clock }
 
 	mu    sync.Mutex
 	skips []skip
@@ -47,7 +48,7 @@ func (s *Skipper) Skip(ctx context.Context, ms int64) error {
 	defer s.leadership.changed.Notify() // the loops of the leader set their timers again
 	// The state learns the time only from an entry. SetClock with the present value changes nothing, but its entry has the new
 	// time.
-	_, err := s.propose(context.WithoutCancel(ctx), event.SetClock{AheadMs: s.state.Clock().AheadMs})
+	_, err := s.propose(context.WithoutCancel(ctx), command.SetClock{AheadMs: s.state.Clock().AheadMs})
 	return err
 }
 

@@ -8,6 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/internal/sleep"
 )
 
@@ -19,7 +20,7 @@ const (
 	correctionMs = 1000
 )
 
-// clockSync keeps the log's time in step with the wall clocks of the members; see [event.Clock]. It uses the median of their
+// clockSync keeps the log's time in step with the wall clocks of the members; see [command.Clock]. It uses the median of their
 // clocks. If a leader used only its own clock, and that was far ahead, all sleeps and timeouts would be over at once.
 //
 // The log's time is the timestamp that the leader writes into each entry, and it never goes back. So if the clocks were once
@@ -32,13 +33,13 @@ type clockSync struct {
 	statusPoller *statusPoller
 	state        interface {
 		Applied() uint64
-		Clock() event.Clock
+		Clock() command.Clock
 	}
 }
 
 // termStart returns the log's time at the start of a term, and the commands that its first entry needs for that. It asks the
 // other members only if this node's clock differs from the log's, so a usual change of leader does not wait for them.
-func (s *clockSync) termStart(ctx context.Context) (event.Time, []event.Command) {
+func (s *clockSync) termStart(ctx context.Context) (event.Time, []command.Command) {
 	var replies []memberReply
 	if distance(s.state.Clock().TimeOfDay(), s.wallTime()) > sameClockMs {
 		replies = s.askMajority(ctx)
@@ -51,7 +52,7 @@ func (s *clockSync) termStart(ctx context.Context) (event.Time, []event.Command)
 	// If the agreed time is later than the log's, the log's time jumps forward. If it is earlier, the offset records that.
 	now := max(was.Now, agreed)
 	if ahead := aheadMs(now, agreed); ahead != was.AheadMs {
-		return now, []event.Command{event.SetClock{AheadMs: ahead}}
+		return now, []command.Command{command.SetClock{AheadMs: ahead}}
 	}
 	return now, nil
 }
@@ -71,20 +72,20 @@ func (s *clockSync) askMajority(ctx context.Context) (replies []memberReply) {
 
 // correction returns the command that a leader must propose after these replies of all members, if there is one. now is the
 // log's time.
-func (s *clockSync) correction(now event.Time, replies []memberReply) (_ event.SetClock, needed bool) {
+func (s *clockSync) correction(now event.Time, replies []memberReply) (_ command.SetClock, needed bool) {
 	stored, readings := s.state.Clock().AheadMs, readClocks(replies)
 	// The test clock follows no wall clock, and a median needs a majority of the clocks.
 	if s.skips || len(readings) <= len(replies)/2 {
-		return event.SetClock{}, false
+		return command.SetClock{}, false
 	}
 	// Compute the offset from the present readings, and store it if it differs too much from the stored one.
 	if ahead := aheadMs(now, median(readings, now-event.Time(stored))); max(ahead-stored, stored-ahead) > correctionMs {
-		return event.SetClock{AheadMs: ahead}, true
+		return command.SetClock{AheadMs: ahead}, true
 	}
 	// The offset is right. But each member estimates the log's time by counting from the moment at which it applied the last
 	// entry, and after a restart that estimate is behind. If a member has all entries and is still behind, a new entry corrects
 	// it, even if the entry changes nothing.
-	return event.SetClock{AheadMs: stored}, slices.ContainsFunc(replies, func(r memberReply) bool {
+	return command.SetClock{AheadMs: stored}, slices.ContainsFunc(replies, func(r memberReply) bool {
 		return r.hasClocks() && r.status.Applied == s.state.Applied() && now-r.advanceToNow(r.status.LogTime) > correctionMs
 	})
 }
@@ -122,7 +123,7 @@ func median(readings []event.Time, expected event.Time) event.Time {
 	return low
 }
 
-// aheadMs returns how far the log's time is ahead of the time of day ([event.Clock.AheadMs]). Up to sameClockMs counts as 0.
+// aheadMs returns how far the log's time is ahead of the time of day ([command.Clock.AheadMs]). Up to sameClockMs counts as 0.
 func aheadMs(logTime, timeOfDay event.Time) int64 {
 	if ahead := int64(logTime - timeOfDay); ahead > sameClockMs {
 		return ahead

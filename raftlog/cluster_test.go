@@ -15,6 +15,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/internal/test/await"
 	"github.com/runlog/runlog/internal/test/fabric"
 	"github.com/runlog/runlog/internal/test/tier"
@@ -167,8 +168,8 @@ func (c *cluster) settle() {
 	}
 }
 
-func appendOf(run event.RunID, raws ...string) *event.Append {
-	a := &event.Append{Batch: event.Batch{Run: run}}
+func appendOf(run event.RunID, raws ...string) *command.Append {
+	a := &command.Append{Batch: event.Batch{Run: run}}
 	for _, r := range raws {
 		a.Events = append(a.Events, event.Event{Raw: []byte(r)})
 	}

@@ -8,7 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/internal/sleep"
 	"github.com/runlog/runlog/raftlog/logstore"
 	"github.com/runlog/runlog/raftlog/snapshot"
@@ -27,7 +27,7 @@ type logEraser struct {
 		Applied() uint64
 		WaitApplied(ctx context.Context, index uint64) error
 	}
-	propose   func(context.Context, event.Command) (event.Result, error)
+	propose   func(context.Context, command.Command) (command.Result, error)
 	files     *logstore.Log
 	log       *trimming.Log
 	snapshots *snapshot.Store
@@ -37,7 +37,7 @@ type logEraser struct {
 }
 
 // emptyCommand is a no-op: it deletes the run with the empty id, which cannot exist. Nodes of all versions can apply it.
-var emptyCommand = event.DeleteRun{}
+var emptyCommand = command.DeleteRun{}
 
 // erase returns nil when no file has an entry that was stored before the call. It needs a leader.
 func (e *logEraser) erase(ctx context.Context) error {

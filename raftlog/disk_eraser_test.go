@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/internal/test/tier"
 )
 
@@ -86,7 +87,7 @@ func TestErasureWaitsForASlowFollower(t *testing.T) {
 				gate := make(chan struct{})
 				release := sync.OnceFunc(func() { close(gate) })
 				defer release()
-				c.nodes[slow].fake.beforeApply.Store(new(func(event.Entry) { <-gate }))
+				c.nodes[slow].fake.beforeApply.Store(new(func(command.Entry) { <-gate }))
 				index := c.writeEntries(5)
 				c.nodes[leader].fake.deletions.Add(1)
 				state := func() event.ErasureState { return c.nodes[leader].eraser.progress(index, true).State }

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/internal/diskspace"
 	"github.com/runlog/runlog/internal/test/tier"
 )
@@ -58,7 +58,7 @@ func TestLowDisksRefuseAppends(t *testing.T) {
 	t.Parallel()
 	d := newDisks()
 	inBubble(t, d.adjust, func(t *testing.T, c *cluster) {
-		propose := func(i int, cmd event.Command) error {
+		propose := func(i int, cmd command.Command) error {
 			_, err := c.nodes[i].Propose(t.Context(), cmd)
 			return err
 		}
@@ -73,7 +73,7 @@ func TestLowDisksRefuseAppends(t *testing.T) {
 			if err := propose(i, appendOf("r", `{"a":2}`)); !errors.Is(err, ErrNoSpace) {
 				t.Errorf("n%d, two disks are low: %v", i+1, err)
 			}
-			if err := propose(i, event.DeleteRun{Run: "other"}); err != nil {
+			if err := propose(i, command.DeleteRun{Run: "other"}); err != nil {
 				t.Errorf("n%d, a deletion: %v", i+1, err)
 			}
 		}

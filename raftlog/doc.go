@@ -4,7 +4,7 @@
 // It sends commands to the leader, makes them durable on a majority of the nodes, and returns the results of the state
 // machine. Commands that wait at the same time become one log entry (group commit). A caller gets one of three outcomes:
 //
-//   - The command was applied or refused: a [event.Result].
+//   - The command was applied or refused: a [command.Result].
 //   - Certainly nothing was written: [ErrUnavailable], [ErrOverloaded], [ErrNoSpace], [ErrUpgrading], [ErrClosed].
 //   - Unknown: [ErrOutcomeUnknown].
 //

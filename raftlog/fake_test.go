@@ -14,6 +14,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/internal/test/frames"
 )
 
@@ -30,7 +31,7 @@ type fakeImage struct {
 	ClusterID                 string
 	Runs                      map[event.RunID]*fakeRun
 	Keys                      map[event.IdempotencyKey]event.RunID
-	Roster                    event.Roster
+	Roster                    command.Roster
 }
 
 type fakeRun struct {
@@ -41,7 +42,7 @@ type fakeRun struct {
 
 type fakeProducer struct {
 	Seq  uint64
-	Last event.Appended
+	Last command.Appended
 }
 
 // fakeState is a simple State: runs are slices, and only Persist and Restore flush them.
@@ -53,7 +54,7 @@ type fakeState struct {
 	timeAt  time.Time // when img.Time was set
 	changed signal
 	// beforeApply is called with each entry, before it is applied.
-	beforeApply atomic.Pointer[func(event.Entry)]
+	beforeApply atomic.Pointer[func(command.Entry)]
 	restores    int
 	deletions   atomic.Uint64 // tests change it
 }
@@ -107,12 +108,12 @@ func (s *fakeState) ApplyBatch(logs []*raft.Log) []any {
 			s.mu.Unlock()
 			continue
 		}
-		e, err := event.DecodeEntry(l.Data)
+		e, err := command.DecodeEntry(l.Data)
 		if err != nil {
 			panic(err)
 		}
 		for k, c := range e.Commands {
-			if c, ok := c.(*event.CompressedAppend); ok {
+			if c, ok := c.(*command.CompressedAppend); ok {
 				if e.Commands[k], err = c.Decompress(frames.Content); err != nil {
 					panic(err)
 				}
@@ -124,7 +125,7 @@ func (s *fakeState) ApplyBatch(logs []*raft.Log) []any {
 		s.mu.Lock()
 		if l.Index > s.img.Applied {
 			s.img.Time, s.timeAt = max(s.img.Time, e.Time), time.Now()
-			results := make([]event.Result, len(e.Commands))
+			results := make([]command.Result, len(e.Commands))
 			for k, c := range e.Commands {
 				results[k] = s.applyOne(c)
 				results[k].Index = l.Index
@@ -138,42 +139,42 @@ func (s *fakeState) ApplyBatch(logs []*raft.Log) []any {
 	return entryResults
 }
 
-func (s *fakeState) applyOne(c event.Command) event.Result {
+func (s *fakeState) applyOne(c command.Command) command.Result {
 	switch c := c.(type) {
-	case event.LeaderStart:
+	case command.LeaderStart:
 		s.img.LeaderTerm = c.Term
 		if s.img.ClusterID == "" {
 			s.img.ClusterID = c.ClusterID
 		}
-	case event.SetClock:
+	case command.SetClock:
 		s.img.AheadMs = c.AheadMs
-	case event.RaiseLevel:
+	case command.RaiseLevel:
 		s.img.Roster.Level = max(s.img.Roster.Level, c.Level)
-	case event.SetMember:
+	case command.SetMember:
 		s.img.Roster.Members = append(withoutMember(s.img.Roster.Members, c.ID), c.ClusterMember)
-	case event.DropMember:
+	case command.DropMember:
 		s.img.Roster.Members = withoutMember(s.img.Roster.Members, c.ID)
-	case *event.Append:
+	case *command.Append:
 		return s.applyAppend(c)
-	case event.CreateRun:
+	case command.CreateRun:
 		if r := s.img.Runs[c.Run]; r != nil {
 			same := c.Key != (event.IdempotencyKey{}) && s.img.Keys[c.Key] == c.Run
-			return event.Result{Created: same}
+			return command.Result{Created: same}
 		}
 		s.img.Runs[c.Run] = &fakeRun{Producers: map[event.ProducerID]fakeProducer{}}
 		s.img.Keys[c.Key] = c.Run
-		return event.Result{Created: true}
-	case event.DeleteRun:
+		return command.Result{Created: true}
+	case command.DeleteRun:
 		if s.img.Runs[c.Run] == nil || s.img.Runs[c.Run].Deleted {
-			return event.Result{Refusal: &event.RunDeleted{}}
+			return command.Result{Refusal: &event.RunDeleted{}}
 		}
 		s.img.Runs[c.Run].Deleted = true
 	}
-	return event.Result{}
+	return command.Result{}
 }
 
 // applyAppend creates the run if it does not exist. This keeps the tests short.
-func (s *fakeState) applyAppend(c *event.Append) event.Result {
+func (s *fakeState) applyAppend(c *command.Append) command.Result {
 	r := s.img.Runs[c.Run]
 	if r == nil {
 		r = &fakeRun{Producers: map[event.ProducerID]fakeProducer{}}
@@ -185,21 +186,21 @@ func (s *fakeState) applyAppend(c *event.Append) event.Result {
 	if c.Producer != nil {
 		if p, ok := r.Producers[c.Producer.ID]; ok && c.Producer.Seq <= p.Seq {
 			p.Last.Duplicate = true
-			return event.Result{Appended: p.Last}
+			return command.Result{Appended: p.Last}
 		}
 	}
 	tail := event.Offset(len(r.Records))
 	if c.Expect != nil && *c.Expect != tail {
-		return event.Result{Refusal: &event.OffsetConflict{Expected: *c.Expect, Tail: tail}}
+		return command.Result{Refusal: &event.OffsetConflict{Expected: *c.Expect, Tail: tail}}
 	}
-	a := event.Appended{FirstOffset: tail, Tail: tail + event.Offset(len(c.Events))}
+	a := command.Appended{FirstOffset: tail, Tail: tail + event.Offset(len(c.Events))}
 	for i, e := range c.Events {
 		r.Records = append(r.Records, event.Record{Offset: tail + event.Offset(i), Time: s.img.Time, Raw: e.Raw})
 	}
 	if c.Producer != nil {
 		r.Producers[c.Producer.ID] = fakeProducer{c.Producer.Seq, a}
 	}
-	return event.Result{Appended: a}
+	return command.Result{Appended: a}
 }
 
 type fakeSnapshot struct{ s *fakeState }
@@ -282,10 +283,10 @@ func (s *fakeState) LogTime() event.Time {
 	return s.img.Time
 }
 
-func (s *fakeState) Clock() event.Clock {
+func (s *fakeState) Clock() command.Clock {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return event.Clock{Now: s.img.Time + event.Time(time.Since(s.timeAt).Milliseconds()), AheadMs: s.img.AheadMs}
+	return command.Clock{Now: s.img.Time + event.Time(time.Since(s.timeAt).Milliseconds()), AheadMs: s.img.AheadMs}
 }
 
 func (s *fakeState) ClusterID() string {
@@ -342,15 +343,15 @@ func (s *fakeState) raws(id event.RunID) []string {
 	return out
 }
 
-func (s *fakeState) Roster() *event.Roster {
+func (s *fakeState) Roster() *command.Roster {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	r := s.img.Roster
 	return &r
 }
 
-func withoutMember(members []event.ClusterMember, id string) []event.ClusterMember {
-	return slices.DeleteFunc(slices.Clone(members), func(m event.ClusterMember) bool { return m.ID == id })
+func withoutMember(members []command.ClusterMember, id string) []command.ClusterMember {
+	return slices.DeleteFunc(slices.Clone(members), func(m command.ClusterMember) bool { return m.ID == id })
 }
 
 func (s *fakeState) Close() error { return nil }

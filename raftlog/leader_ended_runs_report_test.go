@@ -8,6 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/internal/test/tier"
 )
 
@@ -22,11 +23,11 @@ func TestCancelWithoutALiveLeaseIsPrompt(t *testing.T) {
 		},
 		"released": func(l *leasing) {
 			l.create("r", 60_000, 60_000)
-			l.must(event.ReleaseLease{Run: "r", Epoch: 1})
+			l.must(command.ReleaseLease{Run: "r", Epoch: 1})
 		},
 		"never leased": func(l *leasing) {
 			started := parsed(l.t, `{"type":"RUN_STARTED"}`)
-			l.must(event.CreateRun{Run: "r", Thread: "r", Started: &started, Grammar: event.GrammarStrict})
+			l.must(command.CreateRun{Run: "r", Thread: "r", Started: &started, Grammar: event.GrammarStrict})
 			time.Sleep(time.Minute) // the lessor has nothing to do
 		},
 	} {
@@ -37,7 +38,7 @@ func TestCancelWithoutALiveLeaseIsPrompt(t *testing.T) {
 				}
 				prepare(l)
 				n := l.lead()
-				l.must(event.CancelRun{Run: "r", WithinMs: 600_000})
+				l.must(command.CancelRun{Run: "r", WithinMs: 600_000})
 				began, watch := time.Now(), l.machines[n.id].Watch("r")
 				defer watch.Close()
 				for {
@@ -61,14 +62,14 @@ func TestEndThroughALeaderChangeIsCountedOnce(t *testing.T) {
 	t.Parallel()
 	withLeases(t, func(t *testing.T, l *leasing) {
 		l.create("r", 600_000, 0)
-		l.must(event.CancelRun{Run: "r", WithinMs: 600_000})
+		l.must(command.CancelRun{Run: "r", WithinMs: 600_000})
 		old := l.lead()
 		for id, f := range l.faults {
 			if id != old.id {
 				f.hanging.Store(true)
 			}
 		}
-		end := event.AppendEntry(nil, event.Entry{Time: 1, Commands: []event.Command{event.EnforceCancel{Run: "r", Epoch: 1, MaxBytes: 1 << 10}}})
+		end := command.AppendEntry(nil, command.Entry{Time: 1, Commands: []command.Command{command.EnforceCancel{Run: "r", Epoch: 1, MaxBytes: 1 << 10}}})
 		future := old.raft.Apply(end, time.Second)
 		time.Sleep(100 * time.Millisecond) // the followers have it, but their disks hang
 		l.fabric.Isolate(raft.ServerAddress(old.id))

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 )
 
 // The limits of the search for expired items: plain streams after their TTL or fixed end, runs after their retention
@@ -24,9 +25,9 @@ type expiry struct {
 	leadership *leadership
 	splitBrain *splitBrain
 	state      interface {
-		Overdue(limit int) (due []event.Command, unreadable []error)
-		OverdueWakes() []event.ExpireWake
-		DueSchedules(limit int) (due []event.Command, unusable []error)
+		Overdue(limit int) (due []command.Command, unreadable []error)
+		OverdueWakes() []command.ExpireWake
+		DueSchedules(limit int) (due []command.Command, unusable []error)
 	}
 	queue   *queue
 	noSpace *atomic.Bool    // commands that make the log grow are rejected
@@ -68,7 +69,7 @@ func (e *expiry) run(ctx context.Context) {
 	}
 }
 
-func (e *expiry) overdue() []event.Command {
+func (e *expiry) overdue() []command.Command {
 	due, unreadable := e.state.Overdue(maxExpiries)
 	for _, err := range unreadable {
 		e.metrics.unreadable.Inc()
@@ -81,7 +82,7 @@ func (e *expiry) overdue() []event.Command {
 }
 
 // dueSchedules returns nothing while there is no space for new runs. Schedules treat that time like an outage.
-func (e *expiry) dueSchedules() []event.Command {
+func (e *expiry) dueSchedules() []command.Command {
 	if e.noSpace.Load() {
 		return nil
 	}
@@ -94,14 +95,14 @@ func (e *expiry) dueSchedules() []event.Command {
 
 // expire proposes the commands, waits for the results, and returns how many runs were purged. The commands go directly into
 // the queue, so the limit on pending proposals does not reject them.
-func (e *expiry) expire(due []event.Command) (purged int) {
+func (e *expiry) expire(due []command.Command) (purged int) {
 	// A node in a split brain with another cluster writes nothing.
 	if len(due) == 0 || e.splitBrain.err() != nil {
 		return 0
 	}
 	commands := make([][]byte, len(due))
 	for i, c := range due {
-		commands[i] = event.AppendCommand(nil, c)
+		commands[i] = command.Encode(nil, c)
 	}
 	// The argument true treats the commands as if another node had sent them, so they are never forwarded. If this node loses
 	// its leadership, the new leader finds the items itself.
@@ -122,7 +123,7 @@ func (e *expiry) expire(due []event.Command) (purged int) {
 		case o.result.Refusal != nil && !errors.Is(o.result.Refusal, event.ErrStaleVerdict):
 			// A stale verdict is normal: the item has changed since the search. Any other refusal is unexpected.
 			e.logger.Error("the end of an expired item was rejected", "what", due[i], "error", o.result.Refusal)
-		case o.result.Refusal == nil && due[i].Kind() == event.KindPurgeRun:
+		case o.result.Refusal == nil && due[i].Kind() == command.KindPurgeRun:
 			purged++
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/raftlog/datadir"
 )
 
@@ -31,7 +32,7 @@ type leadership struct {
 		ClusterID() string
 		LeaderTerm() uint64
 		LogTime() event.Time
-		Roster() *event.Roster
+		Roster() *command.Roster
 	}
 	level     func() event.Level // of a cluster that this node creates
 	clockSync *clockSync
@@ -196,21 +197,21 @@ func (l *leadership) reconcile(ctx context.Context) bool {
 // Only this entry lets the log's time jump forward, to the time of day. Apply never lets it go back. The time of the returned
 // leader term counts from the entry's time, however long the commit takes.
 func (l *leadership) startTerm(ctx context.Context, term uint64) (*leaderTerm, error) {
-	c := event.LeaderStart{Term: term, ClusterID: l.state.ClusterID()}
+	c := command.LeaderStart{Term: term, ClusterID: l.state.ClusterID()}
 	level := event.LevelFloor // all peers support it, also those that are down: see level.go
 	if c.ClusterID == "" {
 		// This is the first leader of a new cluster. It chooses the cluster's id, and its level: the version of the rules.
 		c.ClusterID, level = datadir.NewID(), l.level()
 	}
-	commands := []event.Command{c}
+	commands := []command.Command{c}
 	if level > l.state.Roster().Level {
-		commands = append(commands, event.RaiseLevel{Level: level})
+		commands = append(commands, command.RaiseLevel{Level: level})
 	}
 	// clockCommands record how far the log's time is ahead of the time of day, if that has changed. The function asleep tells the
 	// leader term's clock how long this machine was suspended.
 	now, clockCommands := l.clockSync.termStart(ctx)
 	lt := beginLeaderTerm(term, now, asleep)
-	return lt, l.commit(ctx, event.AppendEntry(nil, event.Entry{Time: now, Commands: append(commands, clockCommands...)}))
+	return lt, l.commit(ctx, command.AppendEntry(nil, command.Entry{Time: now, Commands: append(commands, clockCommands...)}))
 }
 
 // commit gives an entry directly to Raft, without the queue of group commit, and waits until it is applied.

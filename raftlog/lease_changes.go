@@ -6,9 +6,10 @@ import (
 	"sync/atomic"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 )
 
-type leaseView = event.LeaseView
+type leaseView = command.LeaseView
 
 // leaseChanges carries changes of leases from the state machine to the lessor, the leader's loop for leases. The state machine
 // must not wait for the lessor. So it adds a view of each changed run or lock here, and the lessor fetches them at its next tick.
@@ -24,8 +25,8 @@ type leaseChanges struct {
 	wake chan struct{} // has a token if the lessor must not wait until its next tick
 
 	// The lessor sets these.
-	idle   atomic.Bool                  // it has nothing to do and does not tick, so every change must wake it
-	agents atomic.Pointer[event.Agents] // the settings of the agents
+	idle   atomic.Bool                    // it has nothing to do and does not tick, so every change must wake it
+	agents atomic.Pointer[command.Agents] // the settings of the agents
 }
 
 // lockOrRun identifies a lease. A lock and a run can have the same name.
@@ -62,7 +63,7 @@ func (c *leaseChanges) isUrgent(v leaseView) bool {
 	case v.Ended: // under a concurrency limit of the run or of its agent, the free slot lets another run start
 		return dispatch.Limited() || c.agents.Load().Of(dispatch.OrZero().Agent).Concurrency > 0
 	case v.State == event.LeaseStateHeld: // a run frees its slot while it waits for its children
-		return dispatch != nil && dispatch.Slot == event.SlotYielded
+		return dispatch != nil && dispatch.Slot == command.SlotYielded
 	}
 	// The run has no live lease. So a cancel can end it at once, or a host can get it.
 	isClaimable := v.Offer.Order != 0

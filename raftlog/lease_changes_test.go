@@ -6,33 +6,34 @@ import (
 	"testing"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 )
 
 func TestChangesKeepTheLastViewAndTheRenewal(t *testing.T) {
 	t.Parallel()
 	var c leaseChanges
-	v := event.LeaseView{Run: "r", Epoch: 1, Tail: 1, Renewed: true}
-	if c.add([]event.LeaseView{v}) || c.drain() != nil {
+	v := command.LeaseView{Run: "r", Epoch: 1, Tail: 1, Renewed: true}
+	if c.add([]command.LeaseView{v}) || c.drain() != nil {
 		t.Error("gathered while nobody leads")
 	}
 	c.start()
 	asked, next := v, v
 	asked.Renewed, asked.CancelRequested = false, true
 	next.Epoch, next.Renewed = 2, false
-	lock := event.LeaseView{Run: "r", Lock: true, Epoch: 9}
-	c.add([]event.LeaseView{v, lock})
-	c.add([]event.LeaseView{asked})
+	lock := command.LeaseView{Run: "r", Lock: true, Epoch: 9}
+	c.add([]command.LeaseView{v, lock})
+	c.add([]command.LeaseView{asked})
 	want := asked
 	want.Renewed = true
-	if got := c.drain(); !reflect.DeepEqual(got, []event.LeaseView{want, lock}) {
+	if got := c.drain(); !reflect.DeepEqual(got, []command.LeaseView{want, lock}) {
 		t.Errorf("%+v", got)
 	}
-	c.add([]event.LeaseView{v})
-	c.add([]event.LeaseView{next})
-	if got := c.drain(); !reflect.DeepEqual(got, []event.LeaseView{next}) || c.drain() != nil {
+	c.add([]command.LeaseView{v})
+	c.add([]command.LeaseView{next})
+	if got := c.drain(); !reflect.DeepEqual(got, []command.LeaseView{next}) || c.drain() != nil {
 		t.Errorf("another epoch: %+v", got)
 	}
-	c.add([]event.LeaseView{v})
+	c.add([]command.LeaseView{v})
 	c.stop()
 	if c.drain() != nil {
 		t.Error("kept after the tenure")
@@ -43,9 +44,9 @@ func TestChangesKeepTheLastViewAndTheRenewal(t *testing.T) {
 func BenchmarkChanges(b *testing.B) {
 	var c leaseChanges
 	c.start()
-	views := make([]event.LeaseView, 1000)
+	views := make([]command.LeaseView, 1000)
 	for i := range views {
-		views[i] = event.LeaseView{Run: event.RunID(fmt.Sprintf("run-%d", i)), Epoch: 1, Renewed: true}
+		views[i] = command.LeaseView{Run: event.RunID(fmt.Sprintf("run-%d", i)), Epoch: 1, Renewed: true}
 	}
 	i := 0
 	b.ReportAllocs()

@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/raftlog/lease"
 )
 
@@ -29,7 +30,7 @@ type lessor struct {
 	changes     *leaseChanges
 	state       interface {
 		Applied() uint64
-		Leases() (views []event.LeaseView, unreadable []error)
+		Leases() (views []command.LeaseView, unreadable []error)
 		RunHead(ctx context.Context, id event.RunID) (event.Run, error)
 		ClosingBytes(ctx context.Context, run event.RunID, status event.Status) (uint64, error)
 	}
@@ -165,7 +166,7 @@ func (l *lessor) renewRejected(commands ...[]byte) {
 	defer l.mu.Unlock()
 	l.updateCore()
 	for _, c := range commands {
-		if run, epoch, ok := event.AppendTarget(c); ok {
+		if run, epoch, ok := command.AppendTarget(c); ok {
 			l.core.Heard(run, epoch)
 		}
 	}

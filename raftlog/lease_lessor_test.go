@@ -16,6 +16,7 @@ import (
 	dto "github.com/prometheus/client_model/go"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm"
 	"github.com/runlog/runlog/fsm/stored"
 	"github.com/runlog/runlog/internal/test/await"
@@ -78,7 +79,7 @@ func withLeases(t *testing.T, f func(t *testing.T, l *leasing)) {
 
 func (l *leasing) lead() *testNode { return l.nodes[l.leader()] }
 
-func (l *leasing) propose(c event.Command) event.Result {
+func (l *leasing) propose(c command.Command) command.Result {
 	l.t.Helper()
 	r, err := l.lead().Propose(l.t.Context(), c)
 	if err != nil {
@@ -87,7 +88,7 @@ func (l *leasing) propose(c event.Command) event.Result {
 	return r
 }
 
-func (l *leasing) must(c event.Command) event.Result {
+func (l *leasing) must(c command.Command) command.Result {
 	l.t.Helper()
 	r := l.propose(c)
 	if r.Refusal != nil {
@@ -109,15 +110,15 @@ func parsed(t testing.TB, raw string) event.Event {
 func (l *leasing) create(id event.RunID, leaseMs, takeoverMs int64) {
 	l.t.Helper()
 	started := parsed(l.t, `{"type":"RUN_STARTED"}`)
-	l.must(event.CreateRun{
+	l.must(command.CreateRun{
 		Run: id, Thread: event.ThreadID(id), Started: &started, Holder: "h", LeaseMs: leaseMs,
 		TakeoverMs: &takeoverMs, Grammar: event.GrammarStrict,
 	})
 }
 
-func (l *leasing) append(id event.RunID, epoch event.Epoch) event.Result {
+func (l *leasing) append(id event.RunID, epoch event.Epoch) command.Result {
 	l.t.Helper()
-	a := &event.Append{Batch: event.Batch{Run: id, Epoch: &epoch, Events: []event.Event{parsed(l.t, `{"type":"CUSTOM","name":"n","value":1}`)}}}
+	a := &command.Append{Batch: event.Batch{Run: id, Epoch: &epoch, Events: []event.Event{parsed(l.t, `{"type":"CUSTOM","name":"n","value":1}`)}}}
 	return l.propose(a)
 }
 
@@ -376,7 +377,7 @@ func TestDeposedLeaderConfirmsNothing(t *testing.T) {
 		}
 		l.leader()
 		l.until("r", 10*time.Second, inState(event.LeaseStateLapsed))
-		if r := l.must(event.AcquireLease{Run: "r", Holder: "g", LeaseMs: 60_000}); r.Run.Epoch != 2 {
+		if r := l.must(command.AcquireLease{Run: "r", Holder: "g", LeaseMs: 60_000}); r.Run.Epoch != 2 {
 			t.Fatalf("%+v", r.Run)
 		}
 		l.fabric.Heal(raft.ServerAddress(old.id))
@@ -394,11 +395,11 @@ func TestTakeoverAndStealFence(t *testing.T) {
 	t.Parallel()
 	withLeases(t, func(t *testing.T, l *leasing) {
 		l.create("r", 1500, 5000)
-		if r := l.propose(event.AcquireLease{Run: "r", Holder: "g", LeaseMs: 1500}); !errors.Is(r.Refusal, event.ErrLeaseHeld) {
+		if r := l.propose(command.AcquireLease{Run: "r", Holder: "g", LeaseMs: 1500}); !errors.Is(r.Refusal, event.ErrLeaseHeld) {
 			t.Fatalf("a live lease: %+v", r)
 		}
 		one := event.Epoch(1)
-		steal := event.AcquireLease{Run: "r", Holder: "g", LeaseMs: 1500, IfEpoch: &one, Steal: true}
+		steal := command.AcquireLease{Run: "r", Holder: "g", LeaseMs: 1500, IfEpoch: &one, Steal: true}
 		if r := l.must(steal); r.Run.Epoch != 2 {
 			t.Fatalf("%+v", r.Run)
 		}
@@ -413,7 +414,7 @@ func TestTakeoverAndStealFence(t *testing.T) {
 			t.Fatalf("revived: %+v", r.Lease)
 		}
 		l.until("r", 3*time.Second, inState(event.LeaseStateLapsed))
-		l.must(event.AcquireLease{Run: "r", Holder: "h", LeaseMs: 1500})
+		l.must(command.AcquireLease{Run: "r", Holder: "h", LeaseMs: 1500})
 		for _, old := range []event.Epoch{1, 2} {
 			if r := l.append("r", old); !errors.Is(r.Refusal, event.ErrFenced) {
 				t.Errorf("epoch %d writes: %+v", old, r)
@@ -474,7 +475,7 @@ func TestRefusedRenewals(t *testing.T) {
 		l.create("ended", 1000, 0)
 		l.until("ended", 5*time.Second, ended)
 		l.create("released", 1000, 0)
-		l.must(event.ReleaseLease{Run: "released", Epoch: 1})
+		l.must(command.ReleaseLease{Run: "released", Epoch: 1})
 		l.create("r", 60_000, 0)
 		for _, n := range l.nodes {
 			got, err := n.Renew(t.Context(), []Renewal{
@@ -505,7 +506,7 @@ func TestCancelIsSeenAndEnforced(t *testing.T) {
 		l.create("r", 1500, 0)
 		stop := l.host("r", 1500)
 		defer stop()
-		l.must(event.CancelRun{Run: "r", WithinMs: 3000})
+		l.must(command.CancelRun{Run: "r", WithinMs: 3000})
 		began := time.Now()
 		if got, err := l.renewOne(l.nodes[1], Renewal{Run: "r", Epoch: 1}); err != nil || !got.CancelRequested {
 			t.Fatalf("%+v, %v", got, err)
@@ -530,7 +531,7 @@ func TestCancelWithoutALiveLeaseEndsAtOnce(t *testing.T) {
 	withLeases(t, func(t *testing.T, l *leasing) {
 		l.create("r", 1000, 60_000)
 		l.until("r", 3*time.Second, inState(event.LeaseStateLapsed))
-		l.must(event.CancelRun{Run: "r", WithinMs: 600_000})
+		l.must(command.CancelRun{Run: "r", WithinMs: 600_000})
 		if took := l.until("r", 5*time.Second, ended); took > 500*time.Millisecond {
 			t.Errorf("took %v", took)
 		}
@@ -560,7 +561,7 @@ func TestUnreadableRunBlocksNoOther(t *testing.T) {
 func TestLocksExpire(t *testing.T) {
 	t.Parallel()
 	withLeases(t, func(t *testing.T, l *leasing) {
-		first := l.must(event.AcquireLock{Name: "k", Holder: "h", LeaseMs: 1000})
+		first := l.must(command.AcquireLock{Name: "k", Holder: "h", LeaseMs: 1000})
 		for range 10 {
 			time.Sleep(500 * time.Millisecond)
 			got, err := l.renewOne(l.nodes[l.follower()], Renewal{Run: "k", Lock: true, Epoch: first.LockEpoch})
@@ -568,14 +569,14 @@ func TestLocksExpire(t *testing.T) {
 				t.Fatalf("%+v, %v", got, err)
 			}
 		}
-		if r := l.propose(event.AcquireLock{Name: "k", Holder: "g", LeaseMs: 1000}); !errors.Is(r.Refusal, event.ErrLeaseHeld) {
+		if r := l.propose(command.AcquireLock{Name: "k", Holder: "g", LeaseMs: 1000}); !errors.Is(r.Refusal, event.ErrLeaseHeld) {
 			t.Fatalf("%+v", r)
 		}
 		if left, ok := l.lead().LockRemaining("k"); !ok || left <= 0 || left > time.Second {
 			t.Errorf("%v remains (%v)", left, ok)
 		}
 		time.Sleep(1200 * time.Millisecond)
-		second := l.must(event.AcquireLock{Name: "k", Holder: "g", LeaseMs: 1000})
+		second := l.must(command.AcquireLock{Name: "k", Holder: "g", LeaseMs: 1000})
 		if second.LockEpoch <= first.LockEpoch {
 			t.Errorf("epochs %d, %d", first.LockEpoch, second.LockEpoch)
 		}

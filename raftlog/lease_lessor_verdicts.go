@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 )
 
 // A verdict is a command that the leader proposes when a time is over, such as the expiry of a lease or the start of a waiting
@@ -27,7 +28,7 @@ const (
 
 // propose proposes the verdicts that find returns, and does not wait for their results. They go directly into the queue, past
 // the limit on pending proposals, because runs must end even if the node is overloaded.
-func (l *lessor) propose(lt *leaderTerm, find func(limit int) []event.Command) {
+func (l *lessor) propose(lt *leaderTerm, find func(limit int) []command.Command) {
 	l.mu.Lock()
 	due := find(maxVerdicts - int(l.pending.Load()))
 	l.mu.Unlock()
@@ -45,7 +46,7 @@ func (l *lessor) propose(lt *leaderTerm, find func(limit int) []event.Command) {
 			continue
 		}
 		sent = append(sent, verdict)
-		commands = append(commands, event.AppendCommand(nil, ready))
+		commands = append(commands, command.Encode(nil, ready))
 	}
 	// The argument true (fromPeer) keeps the commands from being forwarded if this node is no longer the leader. The next leader
 	// finds its own verdicts.
@@ -66,7 +67,7 @@ func (l *lessor) propose(lt *leaderTerm, find func(limit int) []event.Command) {
 // startRuns proposes the start of the runs whose time has come, and sets the alarm for the next one. Starts may use only half
 // of maxVerdicts, so that leases still expire while very many runs start.
 func (l *lessor) startRuns(lt *leaderTerm, alarm *time.Timer) {
-	l.propose(lt, func(limit int) []event.Command { return l.core.Starts(lt.now(), limit-maxVerdicts/2) })
+	l.propose(lt, func(limit int) []command.Command { return l.core.Starts(lt.now(), limit-maxVerdicts/2) })
 	l.mu.Lock()
 	next, ok := l.core.NextStart()
 	l.wakeIfNeeded() // an idle lessor has no ticks, and only a tick would repeat a start that fails
@@ -81,19 +82,19 @@ func (l *lessor) startRuns(lt *leaderTerm, alarm *time.Timer) {
 // withMaxBytes sets MaxBytes in a verdict that ends a run: a limit for the events with which Apply closes the run's open messages
 // and calls. Computing it also checks that the run can be read. If it cannot, Apply would fail at the verdict, and that would
 // stop every node. Other verdicts stay as they are.
-func (l *lessor) withMaxBytes(verdict event.Command) (event.Command, error) {
+func (l *lessor) withMaxBytes(verdict command.Command) (command.Command, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
 	switch c := verdict.(type) {
-	case event.ExpireRun:
+	case command.ExpireRun:
 		n, err := l.state.ClosingBytes(ctx, c.Run, event.StatusLost)
 		c.MaxBytes = n + closingSlack
 		return c, err
-	case event.EnforceCancel:
+	case command.EnforceCancel:
 		n, err := l.state.ClosingBytes(ctx, c.Run, event.StatusCancelled)
 		c.MaxBytes = n + closingSlack
 		return c, err
-	case event.FailGivenBack:
+	case command.FailGivenBack:
 		n, err := l.state.ClosingBytes(ctx, c.Run, event.StatusFailed)
 		c.MaxBytes = n + closingSlack
 		return c, err
@@ -103,7 +104,7 @@ func (l *lessor) withMaxBytes(verdict event.Command) (event.Command, error) {
 
 // awaitVerdict handles the result of a verdict. A stale verdict is dropped, because the core already knows the change that
 // made it stale.
-func (l *lessor) awaitVerdict(lt *leaderTerm, verdict event.Command, qc queuedCommand) {
+func (l *lessor) awaitVerdict(lt *leaderTerm, verdict command.Command, qc queuedCommand) {
 	select {
 	case <-qc.group.done:
 	case <-l.abort:
@@ -121,7 +122,7 @@ func (l *lessor) awaitVerdict(lt *leaderTerm, verdict event.Command, qc queuedCo
 
 // finishVerdicts tells the core that verdicts have a result, and wakes the renewals that wait for one. If a verdict has changed
 // nothing, it is due again after the time in again.
-func (l *lessor) finishVerdicts(lt *leaderTerm, again time.Duration, verdicts ...event.Command) {
+func (l *lessor) finishVerdicts(lt *leaderTerm, again time.Duration, verdicts ...command.Command) {
 	l.mu.Lock()
 	if l.servedTerm == lt { // otherwise the verdicts are from a leader term that the core no longer knows
 		l.updateCore() // tells the core what was applied since the last update
@@ -134,19 +135,19 @@ func (l *lessor) finishVerdicts(lt *leaderTerm, again time.Duration, verdicts ..
 }
 
 // verdictRun returns the run or lock of a verdict, for the log.
-func verdictRun(verdict event.Command) event.RunID {
+func verdictRun(verdict command.Command) event.RunID {
 	switch c := verdict.(type) {
-	case event.ExpireLease:
+	case command.ExpireLease:
 		return c.Run
-	case event.ExpireRun:
+	case command.ExpireRun:
 		return c.Run
-	case event.EnforceCancel:
+	case command.EnforceCancel:
 		return c.Run
-	case event.FailGivenBack:
+	case command.FailGivenBack:
 		return c.Run
-	case event.StartRun:
+	case command.StartRun:
 		return c.Run
-	case event.ExpireLock:
+	case command.ExpireLock:
 		return event.RunID(c.Name)
 	}
 	return ""

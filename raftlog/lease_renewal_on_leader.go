@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/raftlog/lease"
 )
 
@@ -177,7 +178,7 @@ func (l *lessor) write(ctx context.Context, renewals []Renewal, results []RenewR
 	commands := make([][]byte, len(positions))
 	for k, i := range positions {
 		r := &renewals[i]
-		commands[k] = event.AppendCommand(nil, event.ReviveLease{Run: r.Run, Epoch: r.Epoch, LeaseMs: r.LeaseMs})
+		commands[k] = command.Encode(nil, command.ReviveLease{Run: r.Run, Epoch: r.Epoch, LeaseMs: r.LeaseMs})
 	}
 	// The argument true is fromPeer. Like the commands of another node, these are then never forwarded to a new leader.
 	queued, err := l.queue.add(make([]queuedCommand, 0, len(positions)), true, commands...)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 )
 
 // The level is the version of the rules that all members support. This file has the levels with which a node can work.
@@ -70,4 +71,4 @@ func levelCheck(level event.Level) Check {
 
 // exceeds reports whether a command needs a higher level than the one that all members support. A node of an older version
 // would stop at its entry.
-func exceeds(command []byte, level event.Level) bool { return event.LevelOf(command) > level }
+func exceeds(encoded []byte, level event.Level) bool { return command.LevelOf(encoded) > level }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/internal/test/await"
 )
 
@@ -58,7 +59,7 @@ func TestStoredLevels(t *testing.T) {
 		want   string
 	}{
 		{0, true, ""}, // a new cluster
-		{event.LevelRetention, false, ""},
+		{command.LevelRetention, false, ""},
 		{event.LevelFloor - 1, true, "start all nodes without --hold-level"},
 		{event.LevelFloor, true, ""},
 		{event.LevelCurrent + 1, false, "run a newer build"},

@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/raftlog/datadir"
 )
 
@@ -28,12 +29,12 @@ type autopilot struct {
 	members *membership
 	raft    *raft.Raft
 	state   interface {
-		Roster() *event.Roster
+		Roster() *command.Roster
 	}
 	leadership   *leadership
 	statusPoller *statusPoller
 	clockSync    *clockSync
-	propose      func(context.Context, event.Command) (event.Result, error)
+	propose      func(context.Context, command.Command) (command.Result, error)
 	level        event.Level   // the newest one that this node supports
 	leaderWait   time.Duration // how long a round can take
 	memberList   *memberListFile
@@ -96,7 +97,7 @@ func (a *autopilot) reconcile(ctx context.Context, caughtUp map[string]int) erro
 	// Remove the nodes from the roster that Raft's configuration no longer has.
 	for _, record := range a.state.Roster().Members {
 		if _, member := serverOf(conf, record.ID); !member {
-			if _, err := a.propose(ctx, event.DropMember{ID: record.ID}); err != nil {
+			if _, err := a.propose(ctx, command.DropMember{ID: record.ID}); err != nil {
 				return err
 			}
 		}
@@ -119,7 +120,7 @@ func (a *autopilot) raiseLevel(ctx context.Context, replies []memberReply) error
 	}
 	// a.propose would reject this command, because it needs the very level that it sets. So it goes directly to Raft.
 	a.logger.Info("all members support a newer level", "level", level)
-	return a.applyNow(ctx, event.RaiseLevel{Level: level})
+	return a.applyNow(ctx, command.RaiseLevel{Level: level})
 }
 
 // correctClock adjusts the log's clock if the members' clocks disagree with it, for example because they were changed during
@@ -144,7 +145,7 @@ func (a *autopilot) updateRoster(ctx context.Context, s raft.Server, status *Sta
 	}
 	record, known := a.state.Roster().Member(string(s.ID))
 	if !known {
-		record = event.ClusterMember{ID: string(s.ID), DirID: status.DirID, Voter: s.Suffrage == raft.Voter}
+		record = command.ClusterMember{ID: string(s.ID), DirID: status.DirID, Voter: s.Suffrage == raft.Voter}
 	}
 	if status.HTTP != "" {
 		record.HTTP = status.HTTP
@@ -182,12 +183,12 @@ func (a *autopilot) promote(ctx context.Context, conf raft.Configuration, index 
 const promoteLag = 100
 
 // applyNow proposes a command as its own entry, without the queue.
-func (a *autopilot) applyNow(ctx context.Context, c event.Command) error {
+func (a *autopilot) applyNow(ctx context.Context, c command.Command) error {
 	lt := a.leadership.leaderTerm.Load()
 	if lt == nil {
 		return errNotLeader
 	}
-	entry := event.AppendEntry(nil, event.Entry{Time: lt.now(), Commands: []event.Command{c}})
+	entry := command.AppendEntry(nil, command.Entry{Time: lt.now(), Commands: []command.Command{c}})
 	return a.leadership.commit(ctx, entry)
 }
 

@@ -10,7 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/internal/diskspace"
 	"github.com/runlog/runlog/internal/test/tier"
 )
@@ -191,7 +191,7 @@ func TestSnapshotReplacesALongerLog(t *testing.T) {
 			old := c.nodes[c.leader()]
 			c.fabric.Isolate(old.server().Address)
 			for range 200 {
-				old.raft.Apply(event.AppendEntry(nil, event.Entry{Commands: []event.Command{appendOf("r", `"never committed"`)}}), 0)
+				old.raft.Apply(command.AppendEntry(nil, command.Entry{Commands: []command.Command{appendOf("r", `"never committed"`)}}), 0)
 			}
 			next := c.leader()
 			c.proposeBig(t, next, 0, 110)

@@ -10,7 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/raftlog/datadir"
 	"github.com/runlog/runlog/raftlog/peer"
 )
@@ -95,7 +95,7 @@ type membership struct {
 	tcp     bool               // addresses of nodes are host:port
 	raft    *raft.Raft
 	state   interface {
-		Roster() *event.Roster
+		Roster() *command.Roster
 	}
 	configIndex    *configIndex
 	leadership     *leadership
@@ -104,7 +104,7 @@ type membership struct {
 	statusPoller   *statusPoller
 	requests       *peer.Client
 	forget         func(raft.ServerAddress) // closes the RPC connections to a node
-	propose        func(context.Context, event.Command) (event.Result, error)
+	propose        func(context.Context, command.Command) (command.Result, error)
 	leaderWait     time.Duration // how long a change can take
 	logger         *slog.Logger
 
@@ -257,8 +257,8 @@ func (m *membership) add(ctx context.Context, spec NodeSpec) error {
 }
 
 // checkNewNode asks the new node who it is, and returns its entry for the roster.
-func (m *membership) checkNewNode(ctx context.Context, conf raft.Configuration, spec NodeSpec) (event.ClusterMember, error) {
-	none := event.ClusterMember{}
+func (m *membership) checkNewNode(ctx context.Context, conf raft.Configuration, spec NodeSpec) (command.ClusterMember, error) {
+	none := command.ClusterMember{}
 	if spec.ID == "" {
 		return none, rejectChange("the node has no id")
 	}
@@ -283,7 +283,7 @@ func (m *membership) checkNewNode(ctx context.Context, conf raft.Configuration, 
 	} else if string(have.Address) != spec.Raft {
 		err = m.checkMove(ctx, have.Address, &remote)
 	}
-	return event.ClusterMember{ID: spec.ID, DirID: remote.DirID, HTTP: spec.HTTP, Voter: spec.Voter}, err
+	return command.ClusterMember{ID: spec.ID, DirID: remote.DirID, HTTP: spec.HTTP, Voter: spec.Voter}, err
 }
 
 // identifyNode exchanges identities with the node of spec. It uses a new connection, so that a name is looked up again.
@@ -309,11 +309,11 @@ func (m *membership) identifyNode(ctx context.Context, spec NodeSpec) (remote Gr
 }
 
 // storeMember stores record in the roster.
-func (m *membership) storeMember(ctx context.Context, record event.ClusterMember) error {
+func (m *membership) storeMember(ctx context.Context, record command.ClusterMember) error {
 	if have, ok := m.state.Roster().Member(record.ID); ok && have == record {
 		return nil
 	}
-	_, err := m.propose(ctx, event.SetMember{ClusterMember: record})
+	_, err := m.propose(ctx, command.SetMember{ClusterMember: record})
 	return err
 }
 
@@ -346,7 +346,7 @@ func (m *membership) remove(ctx context.Context, id string) error {
 	}
 	m.logger.Info("member removed", "member", id)
 	m.forget(server.Address)
-	_, err = m.propose(ctx, event.DropMember{ID: id})
+	_, err = m.propose(ctx, command.DropMember{ID: id})
 	return err
 }
 

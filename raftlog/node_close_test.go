@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/internal/test/await"
 	"github.com/runlog/runlog/internal/test/fabric"
 	"github.com/runlog/runlog/internal/test/tier"
@@ -23,7 +24,7 @@ func TestCloseBeforeTheTermHasStarted(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	f, dir, disk := fabric.New(), t.TempDir(), &fakeDisk{}
-	open := func(beforeApply func(event.Entry)) *Node {
+	open := func(beforeApply func(command.Entry)) *Node {
 		fake := openFake(disk)
 		fake.beforeApply.Store(&beforeApply)
 		n, err := Open(Config{
@@ -35,7 +36,7 @@ func TestCloseBeforeTheTermHasStarted(t *testing.T) {
 		}
 		return n
 	}
-	n := open(func(event.Entry) {})
+	n := open(func(command.Entry) {})
 	// Raft replays them in many batches. Between two batches, it notices that it must shut down.
 	for i := range 200 {
 		if _, err := n.Propose(context.Background(), appendOf(event.RunID(fmt.Sprint("r", i)), `{"type":"RUN_STARTED"}`)); err != nil {
@@ -52,7 +53,7 @@ func TestCloseBeforeTheTermHasStarted(t *testing.T) {
 		t.Fatal(err)
 	}
 	replay := make(chan struct{})
-	n = open(func(event.Entry) { <-replay })
+	n = open(func(command.Entry) { <-replay })
 	// The first entry of the leader is Raft's own. The second one starts the term.
 	await.Until(t, "the start of the term is committed", func() bool { return n.raft.CommitIndex() >= last+2 })
 	closed := make(chan error, 1)

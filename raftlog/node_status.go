@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/internal/diskspace"
 	"github.com/runlog/runlog/raftlog/datadir"
 	"github.com/runlog/runlog/raftlog/peer"
@@ -166,7 +167,7 @@ func (n *Node) Cluster(ctx context.Context) (ClusterStatus, error) {
 func (n *Node) assemble(servers []raft.Server, replies []memberReply) ClusterStatus {
 	_, leader := n.raft.LeaderWithID()
 	roster := n.state.Roster()
-	c := ClusterStatus{ClusterID: n.peerIdentity.clusterID(), Leader: string(leader), Level: max(roster.Level, event.LevelRuns)}
+	c := ClusterStatus{ClusterID: n.peerIdentity.clusterID(), Leader: string(leader), Level: max(roster.Level, command.LevelRuns)}
 	compared := n.hashCheck.latest.Load()
 	if compared != nil {
 		c.ComparedIndex = compared.index

@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/raftlog/datadir"
 	"github.com/runlog/runlog/raftlog/peer"
 	"github.com/runlog/runlog/raftlog/transport"
@@ -60,7 +61,7 @@ type peerIdentity struct {
 	state         interface {
 		Applied() uint64
 		ClusterID() string
-		Roster() *event.Roster
+		Roster() *command.Roster
 	}
 	restoredCluster restoredCluster
 	// members returns the cluster's configuration after the node is open.
@@ -238,7 +239,7 @@ func (g *peerIdentity) identify(ctx context.Context, addr raft.ServerAddress) (G
 }
 
 // restoredCluster is the new cluster of a node that starts from a restored state. That state still has the cluster id and the
-// members of the backup's cluster, until the first log entry, an [event.Refound], is committed. So the node reads the new id
+// members of the backup's cluster, until the first log entry, an [command.Refound], is committed. So the node reads the new id
 // from its log. Otherwise the nodes of the new cluster would reject each other, for two reasons. A new node with the id of an old
 // member would seem to have the wrong data directory. And a node that has applied the entry would have another cluster id than
 // the rest.
@@ -247,7 +248,7 @@ type restoredCluster struct {
 	clusterID string
 }
 
-// readRestoredCluster finds the entry with the event.Refound. A restore writes it directly after the state, and a recovery
+// readRestoredCluster finds the entry with the command.Refound. A restore writes it directly after the state, and a recovery
 // at the end of the log.
 func readRestoredCluster(log raft.LogStore, applied uint64) (restoredCluster, error) {
 	last, err := log.LastIndex()
@@ -267,12 +268,12 @@ func restoredClusterAt(log raft.LogStore, index uint64) (restoredCluster, error)
 	} else if err != nil {
 		return restoredCluster{}, err
 	}
-	e, err := event.DecodeEntry(l.Data)
+	e, err := command.DecodeEntry(l.Data)
 	if err != nil {
 		return restoredCluster{}, nil // the state machine handles it
 	}
 	for _, c := range e.Commands {
-		if c, ok := c.(event.Refound); ok {
+		if c, ok := c.(command.Refound); ok {
 			return restoredCluster{l.Index, c.ClusterID}, nil
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/internal/test/await"
 	"github.com/runlog/runlog/internal/test/tier"
 	"github.com/runlog/runlog/raftlog/logstore"
@@ -122,7 +123,7 @@ func TestWhoIsAdmitted(t *testing.T) {
 	t.Parallel()
 	state := openFake(&fakeDisk{})
 	state.img.ClusterID, state.img.Applied = "1", 100
-	state.img.Roster.Members = []event.ClusterMember{{ID: "b", DirID: "disk"}}
+	state.img.Roster.Members = []command.ClusterMember{{ID: "b", DirID: "disk"}}
 	g := &peerIdentity{nodeID: "a", state: state}
 	for _, c := range []struct {
 		greeting Greeting
@@ -185,8 +186,8 @@ func mustDefaults(t *testing.T, c Config) Config {
 func TestForwardedOutcomesSurviveEncoding(t *testing.T) {
 	t.Parallel()
 	for _, o := range []outcome{
-		{result: event.Result{Index: 7, Appended: event.Appended{FirstOffset: 3, Tail: 4}}},
-		{result: event.Result{Index: 8, Refusal: &event.Fenced{Epoch: 1, CurrentEpoch: 2}}},
+		{result: command.Result{Index: 7, Appended: command.Appended{FirstOffset: 3, Tail: 4}}},
+		{result: command.Result{Index: 8, Refusal: &event.Fenced{Epoch: 1, CurrentEpoch: 2}}},
 		{err: errNotAppended}, {err: ErrOutcomeUnknown}, {err: ErrOverloaded},
 	} {
 		got := decodeOutcome(encodeOutcome(o))

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 )
 
 // This file is the caller's side of a write. It admits a command unless too many are pending, puts the command into the queue
@@ -26,16 +27,16 @@ import (
 //
 // The caller must not change what cmd points to before Propose returns. Commands that are proposed one after the other
 // are applied in that order. Concurrent commands have no fixed order.
-func (n *Node) Propose(ctx context.Context, cmd event.Command) (event.Result, error) {
+func (n *Node) Propose(ctx context.Context, cmd command.Command) (command.Result, error) {
 	return n.committer.propose(ctx, cmd)
 }
 
 // propose implements [Node.Propose].
-func (c *committer) propose(ctx context.Context, cmd event.Command) (event.Result, error) {
+func (c *committer) propose(ctx context.Context, cmd command.Command) (command.Result, error) {
 	encoded, size, err := c.admit(cmd)
 	if err != nil {
 		c.metrics.outcome("overloaded")
-		return event.Result{}, err
+		return command.Result{}, err
 	}
 	defer c.admission.leave(1, size)
 	c.metrics.pending.Inc()
@@ -55,15 +56,15 @@ func (c *committer) propose(ctx context.Context, cmd event.Command) (event.Resul
 // there is no room. Otherwise the caller must later call admission.leave with that size.
 //
 // A rejected append still shows that its host is alive. So renewRejected renews the host's lease.
-func (c *committer) admit(cmd event.Command) (encoded []byte, size int, err error) {
-	if a, ok := cmd.(*event.Append); ok {
+func (c *committer) admit(cmd command.Command) (encoded []byte, size int, err error) {
+	if a, ok := cmd.(*command.Append); ok {
 		if size, err = c.admitAppends(a); err != nil {
 			return nil, 0, err
 		}
 		return c.encoder.encode(a), size, nil
 	}
-	encoded = event.AppendCommand(make([]byte, 0, 512), event.AtLevel(cmd, c.state.Roster().Level))
-	size = event.Size(encoded)
+	encoded = command.Encode(make([]byte, 0, 512), command.AtLevel(cmd, c.state.Roster().Level))
+	size = command.Size(encoded)
 	if err = c.admission.enter(1, size); err != nil {
 		c.lessor.renewRejected(encoded)
 	}
@@ -71,13 +72,13 @@ func (c *committer) admit(cmd event.Command) (encoded []byte, size int, err erro
 }
 
 // admitAppends admits appends before they are encoded, so that an overloaded node compresses nothing in vain.
-func (c *committer) admitAppends(appends ...*event.Append) (size int, err error) {
+func (c *committer) admitAppends(appends ...*command.Append) (size int, err error) {
 	for _, a := range appends {
 		size += appendSize(a)
 	}
 	if err = c.admission.enter(len(appends), size); err != nil {
 		for _, a := range appends { // the lessor needs no events
-			c.lessor.renewRejected(event.AppendCommand(nil, &event.Append{Batch: event.Batch{Run: a.Run, Epoch: a.Epoch}}))
+			c.lessor.renewRejected(command.Encode(nil, &command.Append{Batch: event.Batch{Run: a.Run, Epoch: a.Epoch}}))
 		}
 	}
 	return size, err
@@ -99,7 +100,7 @@ func (c *committer) stopDeadline(t *time.Timer) {
 	c.deadlines.Put(t)
 }
 
-func outcomeName(r event.Result, err error) string {
+func outcomeName(r command.Result, err error) string {
 	switch {
 	case err == nil && r.Refusal != nil:
 		return "refused"
@@ -154,7 +155,7 @@ func checkPermit(ctx context.Context) error {
 // proposal is one command that may be retried across several changes of leader.
 type proposal struct {
 	committer *committer
-	cmd       event.Command
+	cmd       command.Command
 	encoded   []byte
 	deadline  *time.Timer
 	// unknownOutcome says why an earlier attempt may have been written, or may still be written. nil: none was.
@@ -163,35 +164,35 @@ type proposal struct {
 }
 
 // run sends the command until it has a final outcome, or until the deadline.
-func (p *proposal) run(ctx context.Context) (event.Result, error) {
+func (p *proposal) run(ctx context.Context) (command.Result, error) {
 	for {
 		changed := p.committer.leadership.changed.C()
 		if !p.committer.leadership.hasLeader() {
 			if err := p.wait(ctx, changed); err != nil {
-				return event.Result{}, err
+				return command.Result{}, err
 			}
 			continue
 		}
 		if err := p.mayResend(ctx); err != nil {
-			return event.Result{}, err
+			return command.Result{}, err
 		}
 		// false says that the command comes from this node, so it may be forwarded to the leader.
 		queued, err := p.committer.queue.add(make([]queuedCommand, 0, 1), false, p.encoded)
 		if err != nil {
-			return event.Result{}, p.giveUp(err)
+			return command.Result{}, p.giveUp(err)
 		}
 		select {
 		case <-queued[0].group.done:
 		case <-ctx.Done():
-			return event.Result{}, p.leave(queued[0], context.Cause(ctx))
+			return command.Result{}, p.leave(queued[0], context.Cause(ctx))
 		case <-p.deadline.C:
-			return event.Result{}, p.leave(queued[0], nil)
+			return command.Result{}, p.leave(queued[0], nil)
 		}
 		if r, final, err := p.evaluate(ctx, queued[0].outcome()); final {
 			return r, err
 		}
 		if err := p.wait(ctx, changed); err != nil {
-			return event.Result{}, err
+			return command.Result{}, err
 		}
 	}
 }
@@ -210,7 +211,7 @@ func (p *proposal) mayResend(ctx context.Context) error {
 }
 
 // evaluate decides what the outcome of one attempt means for the proposal. If final is false, the command must be sent again.
-func (p *proposal) evaluate(ctx context.Context, o outcome) (r event.Result, final bool, err error) {
+func (p *proposal) evaluate(ctx context.Context, o outcome) (r command.Result, final bool, err error) {
 	switch {
 	case o.err == nil && p.unknownOutcome != nil:
 		// The retry has a result, but an earlier attempt may have been written, and may be the cause of a refusal.
@@ -221,16 +222,16 @@ func (p *proposal) evaluate(ctx context.Context, o outcome) (r event.Result, fin
 	case rejectedForNow(o.err) && p.unknownOutcome == nil:
 		// Nothing was written, so the caller gets the rejection. After an unknown outcome, that would be a false promise, and the
 		// proposal tries again.
-		return event.Result{}, true, o.err
+		return command.Result{}, true, o.err
 	case errors.Is(o.err, ErrOutcomeUnknown):
 		// Only a command that cannot take effect twice is sent again.
 		p.unknownOutcome = o.err
-		if !event.Repeatable(p.cmd) {
-			return event.Result{}, true, o.err
+		if !command.Repeatable(p.cmd) {
+			return command.Result{}, true, o.err
 		}
 	}
 	// This attempt was certainly not appended, or it is safe to repeat.
-	return event.Result{}, false, nil
+	return command.Result{}, false, nil
 }
 
 // rejectedForNow reports whether the leader rejected a command only temporarily.

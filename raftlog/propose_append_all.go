@@ -7,12 +7,13 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 )
 
 // Answer is the result of one append of [Node.AppendAll].
 type Answer struct {
 	At     int // the position of the append
-	Result event.Result
+	Result command.Result
 	Err    error // one of the errors of [Node.Propose]
 }
 
@@ -20,19 +21,19 @@ type Answer struct {
 // applied in their order. Appends to different runs do not wait for each other.
 //
 // deliver is called until each append has its result, also from several goroutines at a time. Then AppendAll returns, and
-// keeps no reference to appends. Several appends must fit into one entry ([event.MaxEntryCommands], [event.MaxEntryBytes],
-// [event.MaxEntryCost]). A single one can be larger.
-func (n *Node) AppendAll(ctx context.Context, appends []*event.Append, deliver func([]Answer)) {
+// keeps no reference to appends. Several appends must fit into one entry ([command.MaxEntryCommands], [command.MaxEntryBytes],
+// [command.MaxEntryCost]). A single one can be larger.
+func (n *Node) AppendAll(ctx context.Context, appends []*command.Append, deliver func([]Answer)) {
 	n.committer.appendAll(ctx, appends, deliver)
 }
 
 // appendAll implements [Node.AppendAll]. All appends are sent together. Those that must be sent again are then retried one by
 // one, as if each had been proposed alone.
-func (c *committer) appendAll(ctx context.Context, appends []*event.Append, deliver func([]Answer)) {
+func (c *committer) appendAll(ctx context.Context, appends []*command.Append, deliver func([]Answer)) {
 	if _, err := c.admitAppends(appends...); err != nil {
 		results := make([]Answer, len(appends))
 		for i := range results {
-			results[i] = c.countResult(i, event.Result{}, err)
+			results[i] = c.countResult(i, command.Result{}, err)
 		}
 		deliver(results)
 		return
@@ -81,7 +82,7 @@ func (c *committer) appendAll(ctx context.Context, appends []*event.Append, deli
 }
 
 // countResult counts the result of the append at position i in the metrics, logs an unknown outcome, and returns the Answer.
-func (c *committer) countResult(i int, r event.Result, err error) Answer {
+func (c *committer) countResult(i int, r command.Result, err error) Answer {
 	c.metrics.outcome(outcomeName(r, err))
 	if errors.Is(err, ErrOutcomeUnknown) && !errors.Is(err, context.Canceled) { // a client that left gets no response
 		c.unknownOutcomeLog.record(err)
@@ -127,7 +128,7 @@ func (c *committer) sendAll(ctx context.Context, encoded [][]byte) []outcome {
 }
 
 // byRun sorts the positions of appends by run. It keeps their order.
-func byRun(appends []*event.Append, positions []int) map[event.RunID][]int {
+func byRun(appends []*command.Append, positions []int) map[event.RunID][]int {
 	runs := make(map[event.RunID][]int)
 	for _, i := range positions {
 		runs[appends[i].Run] = append(runs[appends[i].Run], i)
@@ -136,7 +137,7 @@ func byRun(appends []*event.Append, positions []int) map[event.RunID][]int {
 }
 
 // resume continues a proposal after its first attempt, which had the outcome o.
-func (c *committer) resume(ctx context.Context, cmd event.Command, encoded []byte, o outcome, until time.Time) (event.Result, error) {
+func (c *committer) resume(ctx context.Context, cmd command.Command, encoded []byte, o outcome, until time.Time) (command.Result, error) {
 	p := proposal{committer: c, cmd: cmd, encoded: encoded, deadline: time.NewTimer(time.Until(until))}
 	defer p.deadline.Stop()
 	// The channel signals the next change of the leader, which ends the pause before the second attempt.
@@ -145,7 +146,7 @@ func (c *committer) resume(ctx context.Context, cmd event.Command, encoded []byt
 		return r, err
 	}
 	if err := p.wait(ctx, changed); err != nil {
-		return event.Result{}, err
+		return command.Result{}, err
 	}
 	return p.run(ctx)
 }

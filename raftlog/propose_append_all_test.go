@@ -11,10 +11,11 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 )
 
 // appendAll returns the results in the order of the appends.
-func appendAll(t *testing.T, n *Node, appends ...*event.Append) []Answer {
+func appendAll(t *testing.T, n *Node, appends ...*command.Append) []Answer {
 	t.Helper()
 	var mu sync.Mutex
 	results, seen := make([]Answer, len(appends)), 0
@@ -33,7 +34,7 @@ func appendAll(t *testing.T, n *Node, appends ...*event.Append) []Answer {
 }
 
 // numbered returns appends to a few runs in turn.
-func numbered(n int, change func(*event.Append, int) *event.Append) (appends []*event.Append) {
+func numbered(n int, change func(*command.Append, int) *command.Append) (appends []*command.Append) {
 	for i := range n {
 		a := appendOf(event.RunID(fmt.Sprint("r", i%3)), fmt.Sprintf(`{"n":%d}`, i))
 		appends = append(appends, change(a, i))
@@ -61,8 +62,8 @@ func checkNumbered(t *testing.T, c *cluster, n int) {
 func TestAppendAll(t *testing.T) {
 	t.Parallel()
 	inBubble(t, nil, func(t *testing.T, c *cluster) {
-		all := numbered(300, func(a *event.Append, _ int) *event.Append { return a })
-		for i, part := range [][]*event.Append{all[:150], all[150:]} {
+		all := numbered(300, func(a *command.Append, _ int) *command.Append { return a })
+		for i, part := range [][]*command.Append{all[:150], all[150:]} {
 			node := c.nodes[[]int{c.leader(), c.follower()}[i]]
 			for k, a := range appendAll(t, node.Node, part...) {
 				if want := event.Offset((150*i+k)/3 + 1); a.Err != nil || a.Result.Appended.Tail != want {
@@ -80,7 +81,7 @@ func TestAppendAllIsHeldThroughAnElection(t *testing.T) {
 	inBubble(t, nil, func(t *testing.T, c *cluster) {
 		f := c.follower()
 		c.kill(c.leader())
-		for i, a := range appendAll(t, c.nodes[f].Node, numbered(30, func(a *event.Append, _ int) *event.Append { return a })...) {
+		for i, a := range appendAll(t, c.nodes[f].Node, numbered(30, func(a *command.Append, _ int) *command.Append { return a })...) {
 			if a.Err != nil || a.Result.Appended.Tail != event.Offset(i/3+1) {
 				t.Fatalf("append %d: %+v", i, a)
 			}
@@ -95,9 +96,9 @@ func TestAppendAllDeliversResultsWithoutAdmission(t *testing.T) {
 	inBubble(t, func(_ string, c *Config) { c.MaxPending = 3 }, func(t *testing.T, c *cluster) {
 		node := c.nodes[c.leader()]
 		called := 0
-		node.AppendAll(t.Context(), numbered(3, func(a *event.Append, _ int) *event.Append { return a }), func(results []Answer) {
+		node.AppendAll(t.Context(), numbered(3, func(a *command.Append, _ int) *command.Append { return a }), func(results []Answer) {
 			called += len(results)
-			for _, a := range appendAll(t, node.Node, numbered(3, func(a *event.Append, _ int) *event.Append { return a })...) {
+			for _, a := range appendAll(t, node.Node, numbered(3, func(a *command.Append, _ int) *command.Append { return a })...) {
 				if a.Err != nil {
 					t.Errorf("append during an answer: %v", a.Err)
 				}
@@ -126,7 +127,7 @@ func TestAppendAllWithoutResponse(t *testing.T) {
 					release()
 					c.fabric.Heal(raft.ServerAddress(c.nodes[old].id))
 				})
-				results := appendAll(t, node, numbered(30, func(a *event.Append, i int) *event.Append {
+				results := appendAll(t, node, numbered(30, func(a *command.Append, i int) *command.Append {
 					if produced {
 						return producing(a, "p", uint64(i/3))
 					}
@@ -148,24 +149,24 @@ func TestAppendAllWithoutResponse(t *testing.T) {
 func TestQueueKeepsCommandsTogether(t *testing.T) {
 	t.Parallel()
 	q := newQueue()
-	command := event.AppendCommand(nil, appendOf("r", `{"type":"RAW"}`))
+	encoded := command.Encode(nil, appendOf("r", `{"type":"RAW"}`))
 	for _, n := range []int{1000, 3000, 200, 1, 900} {
 		commands := make([][]byte, n)
 		for i := range commands {
-			commands[i] = command
+			commands[i] = encoded
 		}
 		queued, err := q.add(nil, false, commands...)
 		if err != nil {
 			t.Fatal(err)
 		}
 		for _, queuedCommand := range queued {
-			if queuedCommand.group != queued[0].group && n <= event.MaxEntryCost/event.Cost(command) {
+			if queuedCommand.group != queued[0].group && n <= command.MaxEntryCost/command.Cost(encoded) {
 				t.Fatalf("%d commands were divided", n)
 			}
 		}
 	}
 	for g := q.take(); g != nil; g = q.take() {
-		if len(g.commands) == 0 || g.cost > event.MaxEntryCost {
+		if len(g.commands) == 0 || g.cost > command.MaxEntryCost {
 			t.Errorf("a group of %d commands costs %d", len(g.commands), g.cost)
 		}
 	}

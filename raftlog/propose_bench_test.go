@@ -15,6 +15,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/internal/freeport"
 	"github.com/runlog/runlog/internal/test/await"
 	"github.com/runlog/runlog/raftlog/logstore"
@@ -32,18 +33,18 @@ func (s *noState) ApplyBatch(logs []*raft.Log) []any {
 	entryResults := make([]any, len(logs))
 	for i, l := range logs {
 		if l.Type == raft.LogCommand {
-			if err := event.CheckEntry(l.Data); err != nil {
+			if err := command.CheckEntry(l.Data); err != nil {
 				panic(err)
 			}
 			count, _ := binary.Uvarint(l.Data[13:])
-			results := make([]event.Result, count)
+			results := make([]command.Result, count)
 			for k := range results {
 				results[k].Index = l.Index
 			}
 			entryResults[i] = results
 			if count <= 2 { // a LeaderStart is alone or with the first level
-				if e, err := event.DecodeEntry(l.Data); err == nil {
-					if c, ok := e.Commands[0].(event.LeaderStart); ok {
+				if e, err := command.DecodeEntry(l.Data); err == nil {
+					if c, ok := e.Commands[0].(command.LeaderStart); ok {
 						s.term.Store(c.Term)
 					}
 				}

@@ -9,7 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/internal/test/tier"
 )
 
@@ -58,13 +58,13 @@ func TestBusyWritersShareAnEntry(t *testing.T) {
 func waitingGroups(t *testing.T, groups int, write func(add func() (*group, error))) (waited int) {
 	synctest.Test(t, func(*testing.T) {
 		c := &committer{queue: newQueue()}
-		command := event.AppendCommand(nil, appendOf("r", `1`))
+		encoded := command.Encode(nil, appendOf("r", `1`))
 		var writing sync.WaitGroup
 		defer writing.Wait()
 		defer c.queue.close()
 		writing.Go(func() {
 			write(func() (*group, error) {
-				queued, err := c.queue.add(nil, false, command)
+				queued, err := c.queue.add(nil, false, encoded)
 				if err != nil {
 					return nil, err
 				}
@@ -120,7 +120,7 @@ func TestIndependentWritersRarelyWait(t *testing.T) {
 func TestFullGroupDoesNotWait(t *testing.T) {
 	q := newQueue()
 	back := q.reaches(100)
-	large := event.AppendCommand(nil, appendOf("r", string(make([]byte, event.MaxEntryBytes/2))))
+	large := command.Encode(nil, appendOf("r", string(make([]byte, command.MaxEntryBytes/2))))
 	if _, err := q.add(nil, false, large, large); err != nil {
 		t.Fatal(err)
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 )
 
 // Events of these sizes are compressed with zstd before they go into the log. Smaller ones compress much better later, when
@@ -37,10 +38,10 @@ func newEncoder() encoder {
 var frameBuffers = sync.Pool{New: func() any { return new([]byte) }}
 
 // encode encodes an append. It compresses large events.
-func (e encoder) encode(a *event.Append) []byte {
+func (e encoder) encode(a *command.Append) []byte {
 	size := appendSize(a)
 	if !compresses(a) {
-		return event.AppendCommand(make([]byte, 0, size), a)
+		return command.Encode(make([]byte, 0, size), a)
 	}
 	buf := frameBuffers.Get().(*[]byte)
 	defer frameBuffers.Put(buf)
@@ -58,11 +59,11 @@ func (e encoder) encode(a *event.Append) []byte {
 		size += len(frame) - len(ev.Raw)
 		return frame
 	})
-	return event.AppendCommand(make([]byte, 0, size), c)
+	return command.Encode(make([]byte, 0, size), c)
 }
 
 // encodeAll is encode for several appends. Those that are not compressed share one piece of memory.
-func (e encoder) encodeAll(appends []*event.Append) [][]byte {
+func (e encoder) encodeAll(appends []*command.Append) [][]byte {
 	encoded, size := make([][]byte, len(appends)), 0
 	for i, a := range appends {
 		if compresses(a) {
@@ -74,14 +75,14 @@ func (e encoder) encodeAll(appends []*event.Append) [][]byte {
 	all := make([]byte, 0, size)
 	for i, a := range appends {
 		if from := len(all); encoded[i] == nil {
-			all = event.AppendCommand(all, a)
+			all = command.Encode(all, a)
 			encoded[i] = slices.Clip(all[from:])
 		}
 	}
 	return encoded
 }
 
-func compresses(a *event.Append) bool {
+func compresses(a *command.Append) bool {
 	return slices.ContainsFunc(a.Events, compressible)
 }
 
@@ -93,8 +94,8 @@ func compressible(e event.Event) bool {
 	return len(e.Raw) >= minCompressedBytes && len(e.Raw) <= maxCompressedBytes
 }
 
-// appendSize estimates the [event.Size] of an append before it is encoded. For common appends, the estimate is not too small.
-func appendSize(a *event.Append) int {
+// appendSize estimates the [command.Size] of an append before it is encoded. For common appends, the estimate is not too small.
+func appendSize(a *command.Append) int {
 	// The numbers are allowances for the fixed fields and the length prefixes.
 	size := 32 + len(a.Run)
 	if a.Producer != nil {

@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 )
 
 // spaces returns JSON of that size, which compresses to almost nothing.
@@ -21,17 +22,17 @@ func TestWhichAppendsAreCompressed(t *testing.T) {
 	for _, c := range []struct {
 		size   int
 		sender *event.Sender
-		want   event.Kind
+		want   command.Kind
 	}{
-		{minCompressedBytes - 1, nil, event.KindAppend},
-		{minCompressedBytes, nil, event.KindCompressedAppend},
-		{minCompressedBytes, &event.Sender{}, event.KindCompressedAppend},
-		{maxCompressedBytes, nil, event.KindCompressedAppend},
-		{maxCompressedBytes + 1, nil, event.KindAppend},
+		{minCompressedBytes - 1, nil, command.KindAppend},
+		{minCompressedBytes, nil, command.KindCompressedAppend},
+		{minCompressedBytes, &event.Sender{}, command.KindCompressedAppend},
+		{maxCompressedBytes, nil, command.KindCompressedAppend},
+		{maxCompressedBytes + 1, nil, command.KindAppend},
 	} {
 		a := appendOf("r", spaces(c.size))
 		a.Sender = c.sender
-		if got := event.Kind(e.encode(a)[0]); got != c.want {
+		if got := command.Kind(e.encode(a)[0]); got != c.want {
 			t.Errorf("%+v: %v", c, got)
 		}
 	}
@@ -77,9 +78,9 @@ func TestLargeEventsAreCompressedInTheLog(t *testing.T) {
 func TestLimitsCountDecompressedBytes(t *testing.T) {
 	t.Parallel()
 	inBubble(t, nil, func(t *testing.T, c *cluster) {
-		a, leader := appendOf("r", spaces(event.MaxEntryBytes*2/3)), c.nodes[c.leader()].committer
-		command := leader.encoder.encode(a)
-		if queued, _ := newQueue().add(nil, false, command, command); queued[0].group == queued[1].group {
+		a, leader := appendOf("r", spaces(command.MaxEntryBytes*2/3)), c.nodes[c.leader()].committer
+		encoded := leader.encoder.encode(a)
+		if queued, _ := newQueue().add(nil, false, encoded, encoded); queued[0].group == queued[1].group {
 			t.Error("one entry has both appends")
 		}
 		leader.admission.bytes.Add(leader.admission.maxBytes - 100_000)

@@ -10,17 +10,18 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/raftlog/peer"
 )
 
 // A follower forwards its groups of commands to the leader. This file has both ends of that call, and the encoding of the
 // outcomes.
 
-// ForwardArgs contains a group of commands for the leader, encoded by event.AppendCommand.
+// ForwardArgs contains a group of commands for the leader, encoded by command.Encode.
 type ForwardArgs struct{ Commands [][]byte }
 
 // ForwardReply contains an outcome for each command: one of the codes below and, for outcomeDone, the result as
-// event.AppendResult encodes it. If there are no outcomes, the node is not the leader.
+// command.AppendResult encodes it. If there are no outcomes, the node is not the leader.
 type ForwardReply struct{ Answers [][]byte }
 
 // The outcome codes of a forwarded command. Nodes of different versions exchange them, so they must stay stable. The reason follows
@@ -141,8 +142,8 @@ func (c *committer) awaitCall(leader raft.ServerAddress, result chan error) erro
 // leads, the commands do not wait here for the next leader: the node that has sent them retries them.
 func (c *committer) accept(commands [][]byte) ([][]byte, error) {
 	bytes := 0
-	for _, command := range commands {
-		bytes += event.Size(command)
+	for _, encoded := range commands {
+		bytes += command.Size(encoded)
 	}
 	outcomes := make([][]byte, len(commands))
 	if err := c.admission.enter(len(commands), bytes); err != nil {
@@ -176,7 +177,7 @@ func decodeOutcome(b []byte) outcome {
 	}
 	switch b[0] {
 	case outcomeDone:
-		r, err := event.DecodeResult(b[1:])
+		r, err := command.DecodeResult(b[1:])
 		if err != nil {
 			return outcome{err: fmt.Errorf("%w: %w", ErrOutcomeUnknown, err)}
 		}
@@ -196,7 +197,7 @@ func decodeOutcome(b []byte) outcome {
 func encodeOutcome(o outcome) []byte {
 	switch {
 	case o.err == nil:
-		return event.AppendResult([]byte{outcomeDone}, o.result)
+		return command.AppendResult([]byte{outcomeDone}, o.result)
 	case errors.Is(o.err, ErrOutcomeUnknown):
 		return append([]byte{outcomeUnknown}, o.err.Error()...)
 	case errors.Is(o.err, ErrOverloaded):

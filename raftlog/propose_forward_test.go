@@ -5,19 +5,20 @@ import (
 	"testing"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 )
 
 // TestForwardKeepsTheLevel: during an upgrade, a leader of the older version accepts every command. If it applied a
 // kind that it does not know, it would stop, and so would every other node of that version.
 func TestForwardKeepsTheLevel(t *testing.T) {
 	t.Parallel()
-	known := event.AppendCommand(nil, event.SetMember{})
-	newer := event.AppendCommand(nil, event.SetRetention{})
-	undelivered := []byte{byte(event.KindPatchRetainedRun) + 1}
+	known := command.Encode(nil, command.SetMember{})
+	newer := command.Encode(nil, command.SetRetention{})
+	undelivered := []byte{byte(command.KindPatchRetainedRun) + 1}
 	for _, c := range []struct {
 		level event.Level
 		want  []int // positions of the commands that are sent
-	}{{event.LevelMembers, []int{0}}, {event.LevelCurrent, []int{0, 1}}} {
+	}{{command.LevelMembers, []int{0}}, {event.LevelCurrent, []int{0, 1}}} {
 		g := &group{commands: [][]byte{known, newer, undelivered}, fromPeer: make([]bool, 3), outcomes: make([]outcome, 3)}
 		_, at := g.commandsToForward(c.level)
 		if len(at) != len(c.want) || at[len(at)-1] != c.want[len(c.want)-1] {

@@ -1,6 +1,9 @@
 package raftlog
 
-import "github.com/runlog/runlog/event"
+import (
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
+)
 
 // Just before the leader writes a group of commands, it removes those that must not go into the log now. The others are written.
 
@@ -9,17 +12,17 @@ import "github.com/runlog/runlog/event"
 func (c *committer) removeInadmissible(g *group) (count int, rejected map[int]error) {
 	level := c.level()
 	noSpace, splitBrainErr := c.noSpace.Load(), c.splitBrain.err()
-	for i, command := range g.commands {
+	for i, encoded := range g.commands {
 		var err error
 		switch {
-		case command == nil: // its caller has withdrawn it
+		case encoded == nil: // its caller has withdrawn it
 			continue
 		case splitBrainErr != nil: // this node is a cluster of its own, but a node of its bootstrap list belongs to another one
 			err = splitBrainErr
-		case exceeds(command, level):
+		case exceeds(encoded, level):
 			err = ErrUpgrading
-		case noSpace && event.Grows(command):
-			c.lessor.renewRejected(command) // the host of a rejected append is alive, so it keeps its lease
+		case noSpace && command.Grows(encoded):
+			c.lessor.renewRejected(encoded) // the host of a rejected append is alive, so it keeps its lease
 			err = ErrNoSpace
 		default:
 			count++

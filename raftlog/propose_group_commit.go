@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/raftlog/peer"
 	"github.com/runlog/runlog/raftlog/transport"
 )
@@ -33,7 +34,7 @@ type committer struct {
 	assigner   *assigner    // gives new runs to waiting hosts, in the entry that creates these runs
 	proposals  *peer.Client // sends groups to the leader
 	state      interface {
-		Roster() *event.Roster
+		Roster() *command.Roster
 		WaitApplied(ctx context.Context, index uint64) error
 		WholeRecords(ctx context.Context, run event.RunID, from event.Offset, maxRecords, maxBytes int) (event.Page, error)
 	}

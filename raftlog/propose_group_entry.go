@@ -8,6 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 )
 
 // On the leader, a group of commands becomes one entry of the Raft log. This file writes that entry, and gives each command its
@@ -17,7 +18,7 @@ import (
 // commit proposes the group as one log entry, and another goroutine waits for the result. It calls done at the end.
 //
 // The leader term lt may have ended since it was loaded. Then Raft rejects the entry, unless this node was elected again in
-// between. In that case the entry, with a time from lt, can come before the [event.LeaderStart] that sets the new term's clock.
+// between. In that case the entry, with a time from lt, can come before the [command.LeaderStart] that sets the new term's clock.
 // This does no harm, because Apply never lets time go back.
 func (c *committer) commit(lt *leaderTerm, g *group, done func()) {
 	// A command that stays out of the entry is nil in g.commands: it is rejected here, or its caller has withdrawn it.
@@ -61,24 +62,24 @@ func (c *committer) commit(lt *leaderTerm, g *group, done func()) {
 func (g *group) entry(count int, assignments []*assignment, now event.Time) []byte {
 	const maxHeaderBytes = 32
 	size := maxHeaderBytes + len(assignments)*assignmentBytes
-	for _, command := range g.commands {
-		size += len(command)
+	for _, encoded := range g.commands {
+		size += len(encoded)
 	}
 	// This memory is not reused, because Raft, the recent entries and the state machine keep parts of it.
-	entry := event.AppendEntryHeader(make([]byte, 0, size), count+len(assignments))
-	for _, command := range g.commands {
-		entry = append(entry, command...)
+	entry := command.AppendEntryHeader(make([]byte, 0, size), count+len(assignments))
+	for _, encoded := range g.commands {
+		entry = append(entry, encoded...)
 	}
 	for _, assigned := range assignments {
-		entry = event.AppendCommand(entry, &assigned.command)
+		entry = command.Encode(entry, &assigned.command)
 	}
-	event.SealEntry(entry, now)
+	command.SealEntry(entry, now)
 	return entry
 }
 
 // results returns the results of the state machine to an entry with count commands.
-func (c *committer) results(future raft.ApplyFuture, count int) ([]event.Result, error) {
-	results, ok := future.Response().([]event.Result)
+func (c *committer) results(future raft.ApplyFuture, count int) ([]command.Result, error) {
+	results, ok := future.Response().([]command.Result)
 	if !ok || len(results) != count {
 		c.fatal(fmt.Errorf("entry %d: the state machine returned %T for %d commands", future.Index(), future.Response(), count))
 		return nil, ErrOutcomeUnknown
@@ -87,15 +88,15 @@ func (c *committer) results(future raft.ApplyFuture, count int) ([]event.Result,
 }
 
 // deliver gives the results of its entry to the commands of the group.
-func (g *group) deliver(results []event.Result, err error, rejected map[int]error) {
+func (g *group) deliver(results []command.Result, err error, rejected map[int]error) {
 	if err != nil {
 		g.fail(err)
 		return
 	}
 	g.outcomes = make([]outcome, len(g.commands))
 	g.failUnwritten(rejected)
-	for i, command := range g.commands {
-		if command == nil {
+	for i, encoded := range g.commands {
+		if encoded == nil {
 			continue
 		}
 		g.outcomes[i].result = results[0]

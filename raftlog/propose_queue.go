@@ -4,7 +4,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 )
 
 // This file has the queue in which proposals wait for the next group commit, and the admission that limits them. The
@@ -13,19 +13,19 @@ import (
 // outcome is the result of one command of a group. If err is nil, result is what the state machine has returned.
 // Otherwise err is errNotAppended, ErrOverloaded, ErrNoSpace, ErrUpgrading, a RivalError or ErrOutcomeUnknown, possibly wrapped.
 type outcome struct {
-	result event.Result
+	result command.Result
 	err    error
 }
 
 // group contains commands that are sent together, to the log or to the leader.
 type group struct {
-	commands [][]byte // encoded by event.AppendCommand; nil: taken back by its caller (see withdraw), or rejected
+	commands [][]byte // encoded by command.Encode; nil: taken back by its caller (see withdraw), or rejected
 	// fromPeer[i] says that commands[i] must not be forwarded. Usually another node has sent it, because it thinks that this node
 	// is the leader, and two nodes could otherwise send it back and forth. The leader also sets it for its own decisions, such as
 	// the expiry of a lease, which a new leader makes for itself.
 	fromPeer []bool
-	bytes    int  // sum of event.Size: the size of the commands, with their events decompressed
-	cost     int  // sum of event.Cost: the most bytes that applying the commands can write to the state
+	bytes    int  // sum of command.Size: the size of the commands, with their events decompressed
+	cost     int  // sum of command.Cost: the most bytes that applying the commands can write to the state
 	taken    bool // no longer in the queue
 	// done is closed when outcomes has one outcome for each command. outcomes must not be read before.
 	done     chan struct{}
@@ -125,8 +125,8 @@ func (q *queue) enough() bool { return q.added >= q.awaited || len(q.groups) > 1
 func (q *queue) makeRoom(commands [][]byte) {
 	bytes, cost := 0, 0
 	for _, c := range commands {
-		bytes += event.Size(c)
-		cost += event.Cost(c)
+		bytes += command.Size(c)
+		cost += command.Cost(c)
 	}
 	if n := len(q.groups); n > 0 && !q.groups[n-1].fits(len(commands), bytes, cost) {
 		q.begin()
@@ -135,8 +135,8 @@ func (q *queue) makeRoom(commands [][]byte) {
 
 // fits reports whether a group has room for more commands. An empty group has room for any single command.
 func (g *group) fits(commands, bytes, cost int) bool {
-	return len(g.commands) == 0 || len(g.commands)+commands <= event.MaxEntryCommands &&
-		g.bytes+bytes <= event.MaxEntryBytes && g.cost+cost <= event.MaxEntryCost
+	return len(g.commands) == 0 || len(g.commands)+commands <= command.MaxEntryCommands &&
+		g.bytes+bytes <= command.MaxEntryBytes && g.cost+cost <= command.MaxEntryCost
 }
 
 // begin adds a new group, which is then the open one.
@@ -151,7 +151,7 @@ func (q *queue) addOne(c []byte, fromPeer bool) queuedCommand {
 	if n := len(q.groups); n > 0 {
 		g = q.groups[n-1]
 	}
-	size, cost := event.Size(c), event.Cost(c)
+	size, cost := command.Size(c), command.Cost(c)
 	if g == nil || !g.fits(1, size, cost) {
 		g = q.begin()
 	}
@@ -218,7 +218,7 @@ type admission struct {
 // largeBytes is the size from which a proposal is large: it contains an attachment. A node copies each large proposal several
 // times, and others must still be able to write. So all large proposals together get only five eighths of maxBytes. With the
 // defaults, that is room for two of the largest events at a time.
-const largeBytes = 2 * event.MaxEntryBytes
+const largeBytes = 2 * command.MaxEntryBytes
 
 // enter admits a number of commands with that many bytes, or returns ErrOverloaded at once. It does not wait, because
 // then an unlimited number of callers could wait here.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 )
 
 // If a proposer cannot tell whether its command was written, it sends the command again, provided that a second copy does no
@@ -23,11 +24,11 @@ import (
 // The file also logs unknown outcomes, at a limited rate.
 
 // resolveRetry decides what the result of a retry means for the whole request.
-func (p *proposal) resolveRetry(ctx context.Context, r event.Result) (event.Result, error) {
+func (p *proposal) resolveRetry(ctx context.Context, r command.Result) (command.Result, error) {
 	switch c := p.cmd.(type) {
-	case *event.Append:
+	case *command.Append:
 		return p.resolveAppendRetry(ctx, &c.Batch, r)
-	case event.CreateRun:
+	case command.CreateRun:
 		if c.Append != nil {
 			return p.resolveAppendRetry(ctx, c.Append, r)
 		}
@@ -37,45 +38,45 @@ func (p *proposal) resolveRetry(ctx context.Context, r event.Result) (event.Resu
 		}
 		// The run exists, and the first attempt may have created it. Or the retry was rejected because of
 		// something that the first attempt created.
-		return event.Result{}, p.giveUp(r.Refusal)
-	case event.DeleteRun:
+		return command.Result{}, p.giveUp(r.Refusal)
+	case command.DeleteRun:
 		// The run is deleted, as requested. Here and below, a Result with only an index is a plain success.
 		if errors.Is(r.Refusal, event.ErrRunDeleted) {
-			return event.Result{Index: r.Index}, nil
+			return command.Result{Index: r.Index}, nil
 		}
-	case event.AcquireLease, event.AcquireLock:
+	case command.AcquireLease, command.AcquireLock:
 		// The first attempt may have acquired the lease, and another host may have acquired it since.
 		if errors.Is(r.Refusal, event.ErrFenced) || errors.Is(r.Refusal, event.ErrLeaseHeld) {
-			return event.Result{}, p.giveUp(r.Refusal)
+			return command.Result{}, p.giveUp(r.Refusal)
 		}
-	case event.ReleaseLease, event.GiveBack, event.ReleaseLock:
+	case command.ReleaseLease, command.GiveBack, command.ReleaseLock:
 		// Another host has the lease, or nobody. In both cases it is no longer held at this epoch, as requested.
 		if errors.Is(r.Refusal, event.ErrFenced) {
-			return event.Result{Index: r.Index}, nil
+			return command.Result{Index: r.Index}, nil
 		}
-	case event.DeleteStream:
+	case command.DeleteStream:
 		if errors.Is(r.Refusal, event.ErrStreamNotFound) || errors.Is(r.Refusal, event.ErrStreamGone) {
-			return event.Result{Index: r.Index}, nil
+			return command.Result{Index: r.Index}, nil
 		}
-	case *event.CreateStream, *event.AppendStream:
+	case *command.CreateStream, *command.AppendStream:
 		// The first attempt may have had an effect, and the stream may have been deleted since.
 		if errors.Is(r.Refusal, event.ErrStreamNotFound) || errors.Is(r.Refusal, event.ErrStreamGone) || errors.Is(r.Refusal, event.ErrStreamExists) {
-			return event.Result{}, p.giveUp(r.Refusal)
+			return command.Result{}, p.giveUp(r.Refusal)
 		}
-	case *event.OpenRunStream, *event.AppendRunStream, *event.Conditional:
+	case *command.OpenRunStream, *command.AppendRunStream, *command.Conditional:
 		if r.Refusal != nil { // perhaps because of the first attempt
-			return event.Result{}, p.giveUp(r.Refusal)
+			return command.Result{}, p.giveUp(r.Refusal)
 		}
-	case event.CancelRun, event.CancelWithInterrupts:
+	case command.CancelRun, command.CancelWithInterrupts:
 		if errors.Is(r.Refusal, event.ErrRunEnded) {
-			return event.Result{}, p.giveUp(r.Refusal) // perhaps because of this same cancel
+			return command.Result{}, p.giveUp(r.Refusal) // perhaps because of this same cancel
 		}
 	}
 	return r, nil
 }
 
 // resolveAppendRetry is resolveRetry for an append.
-func (p *proposal) resolveAppendRetry(ctx context.Context, b *event.Batch, r event.Result) (event.Result, error) {
+func (p *proposal) resolveAppendRetry(ctx context.Context, b *event.Batch, r command.Result) (command.Result, error) {
 	switch {
 	case r.Refusal == nil:
 		// The retry was written, or was recognised as a duplicate.
@@ -90,7 +91,7 @@ func (p *proposal) resolveAppendRetry(ctx context.Context, b *event.Batch, r eve
 		// The append names the offset at which it must land. So the events at that offset show whether the first attempt did.
 		return p.resolveFromLog(ctx, b, r)
 	}
-	return event.Result{}, p.giveUp(r.Refusal)
+	return command.Result{}, p.giveUp(r.Refusal)
 }
 
 // precedesDuplicateCheck reports whether the state machine checks this reason before it checks for duplicates.
@@ -105,15 +106,15 @@ func precedesDuplicateCheck(r event.Refusal) bool {
 
 // resolveFromLog checks whether the events of the batch are in the log at their expected offset. If they are, an earlier
 // attempt wrote them, and the result is that of a successful append. Otherwise the rejection is right.
-func (p *proposal) resolveFromLog(ctx context.Context, b *event.Batch, r event.Result) (event.Result, error) {
+func (p *proposal) resolveFromLog(ctx context.Context, b *event.Batch, r command.Result) (command.Result, error) {
 	ours, err := p.isInLog(ctx, b, r.Index)
 	switch {
 	case err != nil:
-		return event.Result{}, p.giveUp(err)
+		return command.Result{}, p.giveUp(err)
 	case !ours:
 		return r, nil
 	}
-	return event.Result{Index: r.Index, Appended: event.Appended{
+	return command.Result{Index: r.Index, Appended: command.Appended{
 		FirstOffset: *b.Expect, Tail: *b.Expect + event.Offset(len(b.Events)), Duplicate: true,
 	}}, nil
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/internal/test/tier"
 )
 
@@ -28,12 +29,12 @@ func inBubble(t *testing.T, adjust func(string, *Config), f func(t *testing.T, c
 	})
 }
 
-func expecting(a *event.Append, at event.Offset) *event.Append {
+func expecting(a *command.Append, at event.Offset) *command.Append {
 	a.Expect = &at
 	return a
 }
 
-func producing(a *event.Append, id event.ProducerID, seq uint64) *event.Append {
+func producing(a *command.Append, id event.ProducerID, seq uint64) *command.Append {
 	a.Producer = &event.Producer{ID: id, Seq: seq}
 	return a
 }
@@ -60,9 +61,9 @@ func stopResponses(c *cluster, mark string) (release func()) {
 	l := c.leader()
 	gate := make(chan struct{})
 	var once sync.Once
-	before := func(e event.Entry) {
+	before := func(e command.Entry) {
 		for _, cmd := range e.Commands {
-			if a, ok := cmd.(*event.Append); ok && string(a.Events[0].Raw) == mark {
+			if a, ok := cmd.(*command.Append); ok && string(a.Events[0].Raw) == mark {
 				once.Do(func() { c.fabric.Isolate(raft.ServerAddress(c.nodes[l].id)) })
 				<-gate
 			}
@@ -78,13 +79,13 @@ func TestLeaderLostBetweenCommitAndResponse(t *testing.T) {
 	const mark = `{"mark":1}`
 	for _, via := range []string{"follower", "leader"} {
 		for name, c := range map[string]struct {
-			cmd  event.Command
-			want event.Appended
+			cmd  command.Command
+			want command.Appended
 			err  error
 		}{
-			"nothing to repeat by": {appendOf("r", mark), event.Appended{}, ErrOutcomeUnknown},
-			"producer":             {producing(appendOf("r", mark), "p", 0), event.Appended{Tail: 1, Duplicate: true}, nil},
-			"expected offset":      {expecting(appendOf("r", mark), 0), event.Appended{Tail: 1, Duplicate: true}, nil},
+			"nothing to repeat by": {appendOf("r", mark), command.Appended{}, ErrOutcomeUnknown},
+			"producer":             {producing(appendOf("r", mark), "p", 0), command.Appended{Tail: 1, Duplicate: true}, nil},
+			"expected offset":      {expecting(appendOf("r", mark), 0), command.Appended{Tail: 1, Duplicate: true}, nil},
 		} {
 			t.Run(name+" via "+via, func(t *testing.T) {
 				inBubble(t, nil, func(t *testing.T, cl *cluster) {
@@ -103,7 +104,7 @@ func TestLeaderLostBetweenCommitAndResponse(t *testing.T) {
 					r, err := node.Propose(t.Context(), c.cmd)
 					if via == "leader" && err == nil && c.err != nil {
 						// Its entry was committed, and the old leader has applied it.
-						c.err, c.want = nil, event.Appended{Tail: 1}
+						c.err, c.want = nil, command.Appended{Tail: 1}
 					}
 					if via == "leader" {
 						r.Appended.Duplicate, c.want.Duplicate = false, false
@@ -134,14 +135,14 @@ func TestRefusalOfARepeatIsOursOnlyIfTheEventsAre(t *testing.T) {
 			}
 		}
 		c.settle() // node 0 can be a follower that has not applied them yet
-		settle := func(a *event.Append) (event.Result, error) {
+		settle := func(a *command.Append) (command.Result, error) {
 			h := proposal{committer: n.committer, cmd: a, unknownOutcome: ErrOutcomeUnknown}
-			return h.resolveRetry(t.Context(), event.Result{Index: n.state.Applied(), Refusal: &event.OffsetConflict{Expected: *a.Expect, Tail: 2}})
+			return h.resolveRetry(t.Context(), command.Result{Index: n.state.Applied(), Refusal: &event.OffsetConflict{Expected: *a.Expect, Tail: 2}})
 		}
 		if r, err := settle(expecting(appendOf("r", `{"a":1}`, `{"b":2}`), 0)); err != nil || r.Refusal != nil || r.Appended.Tail != 2 {
 			t.Errorf("ours: %+v, %v", r, err)
 		}
-		for name, a := range map[string]*event.Append{
+		for name, a := range map[string]*command.Append{
 			"other event":   expecting(appendOf("r", `{"a":1}`, `{"b":3}`), 0),
 			"reaches past":  expecting(appendOf("r", `{"b":2}`, `{"c":3}`), 1),
 			"past the tail": expecting(appendOf("r", `{"c":3}`), 5),
@@ -155,23 +156,23 @@ func TestRefusalOfARepeatIsOursOnlyIfTheEventsAre(t *testing.T) {
 
 func TestSettle(t *testing.T) {
 	t.Parallel()
-	key := event.HashKey("create", "k")
+	key := command.HashKey("create", "k")
 	plain, produced := appendOf("r", `{}`), producing(appendOf("r", `{}`), "p", 1)
 	for name, c := range map[string]struct {
-		cmd         event.Command
-		retryResult event.Result
+		cmd         command.Command
+		retryResult command.Result
 		unknown     bool
 	}{
-		"created":                     {event.CreateRun{Run: "r"}, event.Result{Created: true}, false},
-		"exists, perhaps ours":        {event.CreateRun{Run: "r"}, event.Result{}, true},
-		"exists by key":               {event.CreateRun{Run: "r", Key: key}, event.Result{}, false},
-		"busy, perhaps with ours":     {event.CreateRun{Run: "r", Key: key}, event.Result{Refusal: &event.ThreadBusy{}}, true},
-		"deleted":                     {event.DeleteRun{Run: "r"}, event.Result{Refusal: &event.RunDeleted{}}, false},
-		"not found":                   {plain, event.Result{Refusal: &event.RunNotFound{}}, false},
-		"fenced since":                {produced, event.Result{Refusal: &event.Fenced{}}, true},
-		"run deleted since":           {produced, event.Result{Refusal: &event.RunDeleted{}}, true},
-		"ended, and not a duplicate":  {produced, event.Result{Refusal: &event.RunEnded{}}, false},
-		"a later sequence is missing": {produced, event.Result{Refusal: &event.ProducerGap{}}, false},
+		"created":                     {command.CreateRun{Run: "r"}, command.Result{Created: true}, false},
+		"exists, perhaps ours":        {command.CreateRun{Run: "r"}, command.Result{}, true},
+		"exists by key":               {command.CreateRun{Run: "r", Key: key}, command.Result{}, false},
+		"busy, perhaps with ours":     {command.CreateRun{Run: "r", Key: key}, command.Result{Refusal: &event.ThreadBusy{}}, true},
+		"deleted":                     {command.DeleteRun{Run: "r"}, command.Result{Refusal: &event.RunDeleted{}}, false},
+		"not found":                   {plain, command.Result{Refusal: &event.RunNotFound{}}, false},
+		"fenced since":                {produced, command.Result{Refusal: &event.Fenced{}}, true},
+		"run deleted since":           {produced, command.Result{Refusal: &event.RunDeleted{}}, true},
+		"ended, and not a duplicate":  {produced, command.Result{Refusal: &event.RunEnded{}}, false},
+		"a later sequence is missing": {produced, command.Result{Refusal: &event.ProducerGap{}}, false},
 	} {
 		h := proposal{cmd: c.cmd, unknownOutcome: ErrOutcomeUnknown}
 		_, err := h.resolveRetry(context.Background(), c.retryResult)
@@ -268,7 +269,7 @@ func TestOverload(t *testing.T) {
 	inBubble(t, func(_ string, c *Config) { c.MaxPending = 8 }, func(t *testing.T, c *cluster) {
 		l := c.leader()
 		gate := make(chan struct{})
-		blocked := func(event.Entry) { <-gate }
+		blocked := func(command.Entry) { <-gate }
 		c.nodes[l].fake.beforeApply.Store(&blocked)
 		var full, done atomic.Int32
 		var wg sync.WaitGroup
@@ -302,7 +303,7 @@ func TestCancelledBeforeItIsSent(t *testing.T) {
 	inBubble(t, nil, func(t *testing.T, c *cluster) {
 		n := c.nodes[c.leader()]
 		gate := make(chan struct{})
-		blocked := func(event.Entry) { <-gate }
+		blocked := func(command.Entry) { <-gate }
 		n.fake.beforeApply.Store(&blocked)
 		ctx, cancel := context.WithCancel(t.Context())
 		var wg sync.WaitGroup

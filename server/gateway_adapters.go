@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm"
 	"github.com/runlog/runlog/gateway"
 	"github.com/runlog/runlog/gateway/access"
@@ -93,12 +94,12 @@ type leases struct {
 }
 
 // HolderRuns returns the open runs that holder has leased.
-func (l leases) HolderRuns(holder event.HolderID) ([]event.LeaseView, error) {
+func (l leases) HolderRuns(holder event.HolderID) ([]command.LeaseView, error) {
 	return l.state.HolderRuns(holder)
 }
 
 // Lock returns who holds a lock.
-func (l leases) Lock(name event.LockName) (event.LeaseView, bool) { return l.state.Lock(name) }
+func (l leases) Lock(name event.LockName) (command.LeaseView, bool) { return l.state.Lock(name) }
 
 // WatchLock subscribes to a lock.
 func (l leases) WatchLock(name event.LockName) gateway.Watch { return l.state.WatchLock(name) }
@@ -130,26 +131,26 @@ type subscriptions struct {
 func (s subscriptions) WatchSubscriptions() gateway.Watch { return s.Machine.WatchSubscriptions() }
 
 // WokenWebhooks returns the webhooks to deliver. A subscription gets none after its key has expired.
-func (s subscriptions) WokenWebhooks() []event.Subscription {
+func (s subscriptions) WokenWebhooks() []command.Subscription {
 	return s.withoutExpiredKeys(s.Machine.WokenWebhooks())
 }
 
 // ReadyWebhooks returns the subscriptions to ready runs whose keys have not expired.
-func (s subscriptions) ReadyWebhooks() []event.Subscription {
+func (s subscriptions) ReadyWebhooks() []command.Subscription {
 	return s.withoutExpiredKeys(s.Machine.ReadyWebhooks())
 }
 
-func (s subscriptions) withoutExpiredKeys(all []event.Subscription) []event.Subscription {
+func (s subscriptions) withoutExpiredKeys(all []command.Subscription) []command.Subscription {
 	now := time.Now()
-	return slices.DeleteFunc(all, func(w event.Subscription) bool { return access.Expired(s.AccessReader, w.Owner, now) })
+	return slices.DeleteFunc(all, func(w command.Subscription) bool { return access.Expired(s.AccessReader, w.Owner, now) })
 }
 
 // Unserved reports whether a run that matches the filter is ready, while no host that could claim it is alive.
-func (s subscriptions) Unserved(runs event.ReadyRuns) bool { return s.node.Claims().Unserved(runs) }
+func (s subscriptions) Unserved(runs command.ReadyRuns) bool { return s.node.Claims().Unserved(runs) }
 
 // Unclaimed reports in ok whether a run that matches the filter is ready. A host with room would have claimed it at once,
 // so all its hosts are full or gone. newestHost is a number that grows when a further host begins to take such runs.
-func (s subscriptions) Unclaimed(runs event.ReadyRuns) (newestHost uint64, ok bool) {
+func (s subscriptions) Unclaimed(runs command.ReadyRuns) (newestHost uint64, ok bool) {
 	return s.node.Claims().Unclaimed(runs)
 }
 

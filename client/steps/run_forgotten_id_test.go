@@ -7,6 +7,7 @@ import (
 
 	"github.com/runlog/runlog/client/steps"
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 )
 
 // The first epoch of a run with a forgotten id is high, but it is no takeover.
@@ -18,8 +19,8 @@ func TestRunWithAForgottenID(t *testing.T) {
 			if err != nil || h.Epoch() != cycle*event.EpochsPerCycle+1 {
 				s.Fatalf("epoch %d: %v", h.Epoch(), err)
 			}
-			for _, c := range []event.Command{
-				event.SetRetention{Retention: event.Retention{ForgetAfterMs: new(int64)}}, event.DeleteRun{Run: s.run}, event.ForgetRun{Run: s.run},
+			for _, c := range []command.Command{
+				command.SetRetention{Retention: event.Retention{ForgetAfterMs: new(int64)}}, command.DeleteRun{Run: s.run}, command.ForgetRun{Run: s.run},
 			} {
 				if _, err := s.cluster.Node(s.cluster.Leader()).Propose(s.Context(), c); err != nil && !errors.Is(err, event.ErrStaleVerdict) {
 					s.Fatal(err)

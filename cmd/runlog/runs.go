@@ -12,6 +12,7 @@ import (
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/cmd/runlog/internal/cli"
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 )
 
 // runsCmd lists runs.
@@ -46,7 +47,7 @@ func (c *runsCmd) Run(ctx context.Context, t *cli.Terminal) error {
 		return err
 	}
 	if c.Cause != "" || c.Tool != "" {
-		c.NeedsLevel = event.LevelSafeDefaults
+		c.NeedsLevel = command.LevelSafeDefaults
 	}
 	cl, err := c.Connect(ctx, t)
 	if err != nil {

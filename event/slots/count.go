@@ -4,6 +4,7 @@ import (
 	"iter"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 )
 
 // This file counts the concurrency slots in use. A run can need two kinds: a slot of its agent, and a slot in its own
@@ -31,7 +32,7 @@ type Run struct {
 
 // RunOf describes a run with that thread, dispatch and lease. The dispatch is what the cluster stores to decide which host gets
 // the run, and can be nil.
-func RunOf(thread event.ThreadID, d *event.Dispatch, lease event.LeaseState) Run {
+func RunOf(thread event.ThreadID, d *command.Dispatch, lease event.LeaseState) Run {
 	if d == nil {
 		return Run{Thread: thread}
 	}
@@ -42,7 +43,7 @@ func RunOf(thread event.ThreadID, d *event.Dispatch, lease event.LeaseState) Run
 		// HasSlotWith says whether the run has a slot in its limit. A lapsed lease is one that has expired.
 		r.KeepsLimit = lease == event.LeaseStateLapsed && d.HasSlotWith(lease)
 		r.NeedsLimit = !d.HasSlotWith(lease)
-		r.Stalled = d.SlotWith(lease) == event.SlotWanted
+		r.Stalled = d.SlotWith(lease) == command.SlotWanted
 	}
 	return r
 }

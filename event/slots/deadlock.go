@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 )
 
 // There are two deadlocks in which a ready run may exceed the concurrency of its agent: one between agents ([Gate.Deadlock]), and
@@ -55,9 +56,9 @@ func (c *Count) onlyWaits(name event.AgentName, others []event.AgentName) bool {
 
 // Unblocks reports whether the ready run r must get a host to break a deadlock with a limit. For example, a caller has the only
 // slot of r's agent, and waits for a child. The child needs a slot in a limit. But r, whose host has died, keeps that slot until
-// it gets a new host. Clusters below [event.LevelLifetimes] lack this exception.
+// it gets a new host. Clusters below [command.LevelLifetimes] lack this exception.
 func (g *Gate) Unblocks(r Run) bool {
-	if g.count.Level < event.LevelLifetimes {
+	if g.count.Level < command.LevelLifetimes {
 		return false
 	}
 	blocksOthers := r.KeepsLimit && g.count.waits.blocked(r.Limit.In(r.Thread))

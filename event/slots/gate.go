@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 )
 
 // An agent's concurrency is the number of its slots, and a run needs a slot to get a host. A caller keeps its slot while it waits
@@ -16,7 +17,7 @@ import (
 // changes, and only one goroutine can use it.
 type Gate struct {
 	count    *Count
-	settings *event.Agents
+	settings *command.Agents
 
 	deadlock      []event.AgentName        // cached by [Gate.Deadlock]
 	knowsDeadlock bool                     // deadlock is valid, even if it is empty
@@ -24,7 +25,7 @@ type Gate struct {
 }
 
 // Gate returns the decisions under those settings, which can be nil.
-func (c *Count) Gate(settings *event.Agents) *Gate { return &Gate{count: c, settings: settings} }
+func (c *Count) Gate(settings *command.Agents) *Gate { return &Gate{count: c, settings: settings} }
 
 // Admits reports whether a ready run may get a host. It needs a free slot, with three exceptions. Two are explained below.
 // The third, [Gate.Unblocks], is for a run that blocks others while all users of its agent's slots can be waiting.

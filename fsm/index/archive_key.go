@@ -1,6 +1,6 @@
 package index
 
-import "github.com/runlog/runlog/event"
+import "github.com/runlog/runlog/event/command"
 
 // Folder has the catalogs of a cluster's packs in the archive.
 const Folder = "index/"
@@ -9,4 +9,4 @@ const Folder = "index/"
 const VersionFolder = Folder + Version + "/"
 
 // Key returns the key of a pack's catalog in the folder of the cluster that wrote the pack.
-func Key(id event.PackID) string { return VersionFolder + id.Name() }
+func Key(id command.PackID) string { return VersionFolder + id.Name() }

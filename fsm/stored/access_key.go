@@ -6,6 +6,7 @@ import (
 	"github.com/dgraph-io/badger/v4"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/event/encoding"
 	"github.com/runlog/runlog/fsm/badgerdb"
 )
@@ -21,8 +22,8 @@ import (
 const (
 	accessKeyVersion = 1
 
-	accessKeyVersionFixing = 2 // of a key whose grants fix values of runs, from event.LevelEndings on
-	accessKeyVersionJobs   = 3 // of a key whose grants fix a priority, from event.LevelJobs on
+	accessKeyVersionFixing = 2 // of a key whose grants fix values of runs, from command.LevelEndings on
+	accessKeyVersionJobs   = 3 // of a key whose grants fix a priority, from command.LevelJobs on
 )
 
 // AccessKeyKey is the database key of an access key. The value of a revoked one is overwritten with [Forgotten].
@@ -52,16 +53,16 @@ func AccessKeyKey(id event.KeyID) []byte { return append([]byte{keyAccessKey}, i
 func EncodeAccessKey(k *event.Key) []byte {
 	var e Encoder
 	// A key is stored in the oldest version that can hold its grants.
-	switch event.LevelOfGrants(k.Grants) {
-	case event.LevelJobs:
+	switch command.LevelOfGrants(k.Grants) {
+	case command.LevelJobs:
 		e.Byte(accessKeyVersionJobs)
-	case event.LevelEndings:
+	case command.LevelEndings:
 		e.Byte(accessKeyVersionFixing)
 	default:
 		e.Byte(accessKeyVersion)
 	}
 	e.Text(k.Name)
-	e.Bytes(event.AppendGrants(nil, k.Grants))
+	e.Bytes(command.AppendGrants(nil, k.Grants))
 	e.Text(string(k.Creator))
 	e.Varint(int64(k.CreatedAt))
 	e.optionalVarint((*int64)(k.ExpiresAt))
@@ -80,7 +81,7 @@ func decodeAccessKey(id event.KeyID, b []byte) (*event.Key, error) {
 	}
 	k := &event.Key{ID: id, Name: d.Text()}
 	var err error
-	if k.Grants, err = event.DecodeGrants(d.Bytes()); err != nil {
+	if k.Grants, err = command.DecodeGrants(d.Bytes()); err != nil {
 		return nil, fmt.Errorf("%w: %v", ErrDamaged, err)
 	}
 	k.Creator, k.CreatedAt, k.ExpiresAt = event.KeyID(d.Text()), event.Time(d.Varint()), (*event.Time)(d.optionalVarint())

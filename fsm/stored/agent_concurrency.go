@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/event/slots"
 )
 
@@ -41,7 +42,7 @@ func (o *OpenRuns) count(e *OpenRun, state slots.State) {
 func (o *OpenRuns) SetLevel(level event.Level) { o.slots.Level = level }
 
 // Admits reports whether the concurrency of its agent allows a host for an open run.
-func (o *OpenRuns) Admits(r *Run, agents *event.Agents) bool {
+func (o *OpenRuns) Admits(r *Run, agents *command.Agents) bool {
 	return o.BySID[r.SID].admitted(o.slots.Gate(agents))
 }
 
@@ -51,7 +52,7 @@ func (e *OpenRun) admitted(gate *slots.Gate) bool {
 
 // ShowConcurrency corrects v, the view of a run that readers get. If v says that the run waits for a host, but its agent has no
 // slot for it, v then says that it waits for a limit. v can be nil.
-func (o *OpenRuns) ShowConcurrency(v *event.Run, agents *event.Agents) {
+func (o *OpenRuns) ShowConcurrency(v *event.Run, agents *command.Agents) {
 	if !MayLackAPlace(v, agents) {
 		return
 	}
@@ -70,12 +71,12 @@ func (o *OpenRuns) ShowConcurrency(v *event.Run, agents *event.Agents) {
 }
 
 // MayLackAPlace reports whether a run may be waiting for a slot, so that [OpenRuns.ShowConcurrency] can change its view.
-func MayLackAPlace(v *event.Run, agents *event.Agents) bool {
+func MayLackAPlace(v *event.Run, agents *command.Agents) bool {
 	return v != nil && v.Wait != nil && v.Wait.For == event.WaitHost && agents.Of(v.Agent).Concurrency > 0
 }
 
 // Waits returns a function that says what an open run waits for, or "" if it does not. The function is valid until a run changes.
-func (o *OpenRuns) Waits(agents *event.Agents) func(*OpenRun) event.WaitReason {
+func (o *OpenRuns) Waits(agents *command.Agents) func(*OpenRun) event.WaitReason {
 	gate := o.slots.Gate(agents)
 	return func(e *OpenRun) event.WaitReason {
 		if !e.waits {
@@ -89,7 +90,7 @@ func (o *OpenRuns) Waits(agents *event.Agents) func(*OpenRun) event.WaitReason {
 }
 
 // ByAgent returns the numbers of running and waiting runs of each agent that has open runs.
-func (o *OpenRuns) ByAgent(agents *event.Agents) map[event.AgentName]*event.AgentStatus {
+func (o *OpenRuns) ByAgent(agents *command.Agents) map[event.AgentName]*event.AgentStatus {
 	all, waitOf := make(map[event.AgentName]*event.AgentStatus), o.Waits(agents)
 	for _, e := range o.Order {
 		if e.Gone {

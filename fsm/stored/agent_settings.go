@@ -7,6 +7,7 @@ import (
 	"github.com/dgraph-io/badger/v4"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/event/encoding"
 	"github.com/runlog/runlog/fsm/badgerdb"
 )
@@ -18,7 +19,7 @@ const agentsVersion = 1
 var agentsKey = []byte{keyAgents}
 
 // SetAgents records the settings of all agents, which take about size bytes.
-func (o *Overlay) SetAgents(a *event.Agents, size int) {
+func (o *Overlay) SetAgents(a *command.Agents, size int) {
 	o.Grow(size)
 	o.agents = a
 }
@@ -27,7 +28,7 @@ func (o *Overlay) SetAgents(a *event.Agents, size int) {
 //
 // Layout: version u8, 1; all are paused flag; count uvarint; per agent, sorted: name str; paused flag; concurrency uvarint;
 // keepWaiting flag.
-func EncodeAgents(a *event.Agents) []byte {
+func EncodeAgents(a *command.Agents) []byte {
 	var e Encoder
 	e.Byte(agentsVersion)
 	e.Flag(a.Paused)
@@ -42,12 +43,12 @@ func EncodeAgents(a *event.Agents) []byte {
 	return e.B
 }
 
-func decodeAgents(b []byte) (*event.Agents, error) {
+func decodeAgents(b []byte) (*command.Agents, error) {
 	d := Decoder{encoding.Read(b)}
 	if v := d.Byte(); v != agentsVersion {
 		return nil, unknownVersion("the settings of agents", v, agentsVersion)
 	}
-	a := &event.Agents{Paused: d.Flag(), Named: make(map[event.AgentName]event.AgentSettings)}
+	a := &command.Agents{Paused: d.Flag(), Named: make(map[event.AgentName]event.AgentSettings)}
 	// Count takes the least size of an element: one byte for each of its four fields.
 	for range d.Count(4) {
 		name := event.AgentName(d.Text())

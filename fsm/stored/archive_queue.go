@@ -6,7 +6,7 @@ import (
 
 	"github.com/dgraph-io/badger/v4"
 
-	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/event/encoding"
 	"github.com/runlog/runlog/fsm/badgerdb"
 )
@@ -100,7 +100,7 @@ func EachWaiting(txn *badger.Txn, limit int, f func(*Run)) error {
 		err := badgerdb.ScanFrom(txn, []byte{keyWaiting}, from, func(key, _ []byte) (bool, error) {
 			// The run's stream id follows the key's kind (1 byte) and the time (8 bytes).
 			sids, from = append(sids, StreamID(key[9:])), append(key, 0)
-			return len(sids) < event.MaxPackRuns, nil
+			return len(sids) < command.MaxPackRuns, nil
 		})
 		if err != nil || len(sids) == 0 {
 			return err

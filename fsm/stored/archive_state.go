@@ -22,7 +22,7 @@ type Archive struct {
 	KeepLocalMs int64
 	// TakeOver says that the leader may replace an owner token that the cluster does not know.
 	TakeOver bool
-	// SetAt is the log index of the last [event.SetArchive].
+	// SetAt is the log index of the last [command.SetArchive].
 	SetAt uint64
 	// Used says that the archive was enabled at some time. Before that, deletions and patches do not change this state.
 	Used bool
@@ -95,7 +95,7 @@ func (a *Archive) NoteErasure(now event.Time, index uint64) {
 	a.erasures = append(a.erasures, erasure{now, now, index})
 }
 
-// Erasable returns the log index up to which the recorded deletions have left the archive, for [event.ForgetPacks.ErasedThrough].
+// Erasable returns the log index up to which the recorded deletions have left the archive, for [command.ForgetPacks.ErasedThrough].
 // It is 0 if none has. The caller passes two facts. The continuous backup has no content that was deleted up to the log index
 // through. And staleSince is the oldest [Pack.StaleSince] of the packs that are still in the archive, or 0: a pack can still have
 // what was deleted from that time on.

@@ -58,7 +58,7 @@ type BackupInfo struct {
 	Keys []*event.Key `json:"-"`
 	// ArchivedRuns is the number of runs whose events are not in the backup, but in the archive. Only a restore sets it.
 	ArchivedRuns uint64 `json:"-"`
-	// OpenRuns is the number of runs that have not ended, and Paused is [event.Agents.Paused]. Only a restore sets them.
+	// OpenRuns is the number of runs that have not ended, and Paused is [command.Agents.Paused]. Only a restore sets them.
 	OpenRuns uint64 `json:"-"`
 	Paused   bool   `json:"-"`
 }

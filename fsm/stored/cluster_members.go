@@ -2,28 +2,29 @@ package stored
 
 import (
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/event/encoding"
 )
 
-// This file has the stored form of the [event.Roster]: the members of the cluster, its level and its eras. The level is the version
+// This file has the stored form of the [command.Roster]: the members of the cluster, its level and its eras. The level is the version
 // of the rules that all nodes use, and an era is the time between two restores. The roster also has the times of five upgrades,
 // whose rules apply only to later runs. Each version of the stored form has all fields of the versions before it.
 
 // SetRoster records the cluster's roster, which takes about size bytes.
-func (o *Overlay) SetRoster(r *event.Roster, size int) {
+func (o *Overlay) SetRoster(r *command.Roster, size int) {
 	o.Grow(size)
 	o.roster = r
 }
 
 const (
 	rosterVersion              = 1
-	rosterVersionEras          = 2 // written after a restore, from event.LevelChanges on
-	rosterVersionTimes         = 3 // the eras have times, from event.LevelLifetimes on
-	rosterVersionUpgraded      = 4 // written after an upgrade to event.LevelLifetimes
-	rosterVersionConversations = 5 // written after an upgrade to event.LevelConversations
-	rosterVersionSnapshotOrder = 6 // written after an upgrade to event.LevelSnapshotOrder
-	rosterVersionOutcomes      = 7 // written after an upgrade to event.LevelOutcomes
-	rosterVersionSafeDefaults  = 8 // written after an upgrade to event.LevelSafeDefaults
+	rosterVersionEras          = 2 // written after a restore, from command.LevelChanges on
+	rosterVersionTimes         = 3 // the eras have times, from command.LevelLifetimes on
+	rosterVersionUpgraded      = 4 // written after an upgrade to command.LevelLifetimes
+	rosterVersionConversations = 5 // written after an upgrade to command.LevelConversations
+	rosterVersionSnapshotOrder = 6 // written after an upgrade to command.LevelSnapshotOrder
+	rosterVersionOutcomes      = 7 // written after an upgrade to command.LevelOutcomes
+	rosterVersionSafeDefaults  = 8 // written after an upgrade to command.LevelSafeDefaults
 )
 
 var rosterKey = []byte{keyRoster}
@@ -37,15 +38,15 @@ var rosterKey = []byte{keyRoster}
 //   - from version 2, Refounded: flag. The cluster was just restored, so the next leader begins an era
 //   - from version 2, the eras: count uvarint, then for each its number and its first index, uvarint each, and from version 3
 //     its time, varint
-//   - from version 4, the time of the upgrade to level 13 ([event.LevelLifetimes]): varint
-//   - from version 5, the time of the upgrade to level 14 ([event.LevelConversations]): varint
-//   - from version 6, the time of the upgrade to level 16 ([event.LevelSnapshotOrder]): varint
-//   - from version 7, the time of the upgrade to level 18 ([event.LevelOutcomes]): varint
-//   - in version 8, the time of the upgrade to level 19 ([event.LevelSafeDefaults]): varint
+//   - from version 4, the time of the upgrade to level 13 ([command.LevelLifetimes]): varint
+//   - from version 5, the time of the upgrade to level 14 ([command.LevelConversations]): varint
+//   - from version 6, the time of the upgrade to level 16 ([command.LevelSnapshotOrder]): varint
+//   - from version 7, the time of the upgrade to level 18 ([command.LevelOutcomes]): varint
+//   - in version 8, the time of the upgrade to level 19 ([command.LevelSafeDefaults]): varint
 //   - level: uvarint, 0 means 1
 //   - members: count uvarint, then for each its id, the id of its data directory and its HTTP address, str each, and a flag
 //     that says whether it is to vote
-func EncodeRoster(r *event.Roster) []byte {
+func EncodeRoster(r *command.Roster) []byte {
 	var e Encoder
 	version := versionOfRoster(r)
 	e.Byte(version)
@@ -87,7 +88,7 @@ func EncodeRoster(r *event.Roster) []byte {
 }
 
 // versionOfRoster returns the oldest version that can hold a roster.
-func versionOfRoster(r *event.Roster) byte {
+func versionOfRoster(r *command.Roster) byte {
 	switch {
 	case r.SafeDefaultsAt != 0:
 		return rosterVersionSafeDefaults
@@ -107,9 +108,9 @@ func versionOfRoster(r *event.Roster) byte {
 	return rosterVersion
 }
 
-func decodeRoster(b []byte) (*event.Roster, error) {
+func decodeRoster(b []byte) (*command.Roster, error) {
 	d := Decoder{encoding.Read(b)}
-	r := new(event.Roster)
+	r := new(command.Roster)
 	switch v := d.Byte(); v {
 	case rosterVersion:
 	case rosterVersionEras, rosterVersionTimes, rosterVersionUpgraded, rosterVersionConversations, rosterVersionSnapshotOrder,
@@ -142,7 +143,7 @@ func decodeRoster(b []byte) (*event.Roster, error) {
 	}
 	r.Level = event.Level(d.Uvarint())
 	for n := d.Uvarint(); n > 0 && d.Err() == nil; n-- {
-		r.Members = append(r.Members, event.ClusterMember{ID: d.Text(), DirID: d.Text(), HTTP: d.Text(), Voter: d.Flag()})
+		r.Members = append(r.Members, command.ClusterMember{ID: d.Text(), DirID: d.Text(), HTTP: d.Text(), Voter: d.Flag()})
 	}
 	return r, d.done("roster")
 }

@@ -11,6 +11,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/badgerdb"
 )
 
@@ -51,7 +52,7 @@ func recode(p *packer, key, value []byte) ([]byte, error) {
 		if len(key) == 1 || bytes.Equal(value, Forgotten) {
 			return value, nil
 		}
-		return encoded(decodeSubscription(event.SubscriptionID(key[1:]), value))((*Subscription).Encode)
+		return encoded(decodeSubscription(command.SubscriptionID(key[1:]), value))((*Subscription).Encode)
 	case keyAccessKey:
 		if bytes.Equal(value, Forgotten) {
 			return value, nil
@@ -80,7 +81,7 @@ func recode(p *packer, key, value []byte) ([]byte, error) {
 		if len(value) == 0 {
 			return value, nil
 		}
-		return encoded(DecodePack(event.PackID{}, value))((*Pack).Encode)
+		return encoded(DecodePack(command.PackID{}, value))((*Pack).Encode)
 	case KeyPointer:
 		if len(value) == 0 {
 			return value, nil

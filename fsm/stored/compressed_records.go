@@ -8,7 +8,7 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// A large event arrives in the Raft log already compressed, as one zstd frame: see [event.CompressedAppend]. This file lets the
+// A large event arrives in the Raft log already compressed, as one zstd frame: see [command.CompressedAppend]. This file lets the
 // flush store that frame, so that no node compresses the event again. "Framed" here always means such a zstd frame.
 //
 // A [Chunk] has the records that a run got since the last flush. Ordinary records are in its buffer Buf, and Starts has the position

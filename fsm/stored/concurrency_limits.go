@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 )
 
 // A run can have a concurrency limit: a key, and the most runs with that key that may have a host. Each of those uses a slot.
@@ -19,15 +20,17 @@ type limits map[event.LimitKey]*limitGroup
 
 // limitGroup has the runs with one key. Runs that still wait for something else are not in it.
 type limitGroup struct {
-	hosted  [event.SlotWanted + 1]int // the runs whose lease is held or has expired, by the state of their slot
-	waiting map[int][]*OpenRun        // the others by their Max, in order of creation
+	hosted  [command.SlotWanted + 1]int // the runs whose lease is held or has expired, by the state of their slot
+	waiting map[int][]*OpenRun          // the others by their Max, in order of creation
 	// filling lets LastFitting avoid a search through all values of Max. filling[n] has each Max whose waiting runs are enough to
 	// fill the free slots while n slots are used. For example, with two waiting runs of Max 5, filling[3] and filling[4] contain 5.
 	filling map[int][]int
 }
 
 // usedSlots returns how many slots no waiting run can get.
-func (g *limitGroup) usedSlots() int { return g.hosted[event.SlotTaken] + g.hosted[event.SlotWanted] }
+func (g *limitGroup) usedSlots() int {
+	return g.hosted[command.SlotTaken] + g.hosted[command.SlotWanted]
+}
 
 func bySID(a, b *OpenRun) int { return cmp.Compare(a.SID.Order(), b.SID.Order()) }
 
@@ -66,7 +69,7 @@ func (l limits) remove(e *OpenRun) {
 	} else {
 		g.removeWaiting(e, limit.Max)
 	}
-	if g.usedSlots() == 0 && g.hosted[event.SlotYielded] == 0 && len(g.waiting) == 0 {
+	if g.usedSlots() == 0 && g.hosted[command.SlotYielded] == 0 && len(g.waiting) == 0 {
 		delete(l, limit.In(e.thread.ID))
 	}
 }
@@ -98,13 +101,13 @@ func (o *OpenRuns) Reached(thread event.ThreadID, limit event.Limit) bool {
 }
 
 // PlaceAfterYield decides whether a run that has given up its slot gets it back now, or must wait for it.
-func (o *OpenRuns) PlaceAfterYield(r *Run) event.SlotState {
+func (o *OpenRuns) PlaceAfterYield(r *Run) command.SlotState {
 	limit := r.Dispatch.Limit
 	// The run has a slot already, or one is free. Unlike in usedSlots, the runs that want theirs back do not count here.
-	if r.Dispatch.SlotWith(r.Lease) == event.SlotTaken || o.limits[limit.In(r.Thread)].hosted[event.SlotTaken] < limit.Max {
-		return event.SlotTaken
+	if r.Dispatch.SlotWith(r.Lease) == command.SlotTaken || o.limits[limit.In(r.Thread)].hosted[command.SlotTaken] < limit.Max {
+		return command.SlotTaken
 	}
-	return event.SlotWanted
+	return command.SlotWanted
 }
 
 // ShowLimit corrects the view of a run that seems ready, if its limit is reached. v can be nil.

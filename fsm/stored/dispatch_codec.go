@@ -4,13 +4,14 @@ import (
 	"encoding/binary"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 )
 
-// This file has the stored form of an [event.Dispatch], the scheduler's part of a run's head, and the methods that read it.
+// This file has the stored form of an [command.Dispatch], the scheduler's part of a run's head, and the methods that read it.
 
 // encodeDispatch writes a part of the head. It leaves out GivenBack, Ending and Job.
 //
-// Layout, with the fields of [event.Dispatch] that explain each item:
+// Layout, with the fields of [command.Dispatch] that explain each item:
 //
 //   - Agent: str
 //   - Limit: key str, max uvarint
@@ -26,10 +27,10 @@ import (
 //   - NewestAsker, only if it is queued: the stream id of the newest run that had a pending interrupt when this run was created
 //   - Hosted, whether its first event was written under a later lease: flag
 //   - TakenOver, by a claim after a host's death: u8 (0 no, 1 yes, 2 yes with counts). The counts are more fields of
-//     [event.Suspicion]: LateDeaths, Owed and Streak.Deaths, uvarint each, and Streak.Last, the time of the last takeover, varint
+//     [command.Suspicion]: LateDeaths, Owed and Streak.Deaths, uvarint each, and Streak.Last, the time of the last takeover, varint
 //   - HasSteps, whether it has step records: flag
-//   - Deaths, Strikes and AtOnce, the evidence that it crashes its hosts ([event.Suspicion]): uvarint each
-func encodeDispatch(e *Encoder, d *event.Dispatch) {
+//   - Deaths, Strikes and AtOnce, the evidence that it crashes its hosts ([command.Suspicion]): uvarint each
+func encodeDispatch(e *Encoder, d *command.Dispatch) {
 	e.Text(string(d.Agent))
 	e.Text(d.Limit.Key)
 	e.Uvarint(uint64(d.Limit.Max))
@@ -42,7 +43,7 @@ func encodeDispatch(e *Encoder, d *event.Dispatch) {
 	e.Text(string(d.Caller))
 	e.Uvarint(d.NewestChild)
 	e.Byte(byte(d.Turn))
-	if d.Turn == event.TurnQueued {
+	if d.Turn == command.TurnQueued {
 		e.Raw(d.NewestAsker[:])
 	}
 	e.Flag(d.Hosted)
@@ -53,20 +54,20 @@ func encodeDispatch(e *Encoder, d *event.Dispatch) {
 	e.Uvarint(uint64(d.AtOnce))
 }
 
-func decodeDispatch(d *Decoder) *event.Dispatch {
-	v := &event.Dispatch{
+func decodeDispatch(d *Decoder) *command.Dispatch {
+	v := &command.Dispatch{
 		Agent: event.AgentName(d.Text()), Limit: event.Limit{Key: d.Text(), Max: int(d.Uvarint())},
 		StartAt: event.Time(d.Varint()), Await: decodeAwait(d),
-		Slot: event.SlotState(d.Byte()), TakenBy: event.RunID(d.Text()), Caller: event.RunID(d.Text()), NewestChild: d.Uvarint(),
-		Turn: event.Turn(d.Byte()),
+		Slot: command.SlotState(d.Byte()), TakenBy: event.RunID(d.Text()), Caller: event.RunID(d.Text()), NewestChild: d.Uvarint(),
+		Turn: command.Turn(d.Byte()),
 	}
-	if v.Slot > event.SlotLeft {
+	if v.Slot > command.SlotLeft {
 		d.Fail()
 	}
 	switch v.Turn {
-	case event.TurnQueued:
+	case command.TurnQueued:
 		copy(v.NewestAsker[:], d.Take(16))
-	case event.TurnCome, event.TurnSkipped, event.TurnPassed:
+	case command.TurnCome, command.TurnSkipped, command.TurnPassed:
 	default:
 		d.Fail()
 	}
@@ -79,11 +80,11 @@ func decodeDispatch(d *Decoder) *event.Dispatch {
 // What a run awaits from another run of its thread: a message, or the end of a retry. The numbers are stored.
 const (
 	awaitsMessage = 1
-	awaitsRetry   = 2 // only clusters of event.LevelEndings have it
+	awaitsRetry   = 2 // only clusters of command.LevelEndings have it
 )
 
 // awaitedCode returns the stored number for what a run awaits from another run of its thread, or 0 for nothing.
-func awaitedCode(a event.Await) byte {
+func awaitedCode(a command.Await) byte {
 	switch {
 	case a.Retry:
 		return awaitsRetry
@@ -93,23 +94,23 @@ func awaitedCode(a event.Await) byte {
 	return 0
 }
 
-func decodeAwait(d *Decoder) event.Await {
+func decodeAwait(d *Decoder) command.Await {
 	until, awaited := event.Time(d.Varint()), d.Byte()
 	if awaited > awaitsRetry {
 		d.Fail()
 	}
-	return event.Await{Until: until, Message: awaited == awaitsMessage, Retry: awaited == awaitsRetry, Calls: d.Flag()}
+	return command.Await{Until: until, Message: awaited == awaitsMessage, Retry: awaited == awaitsRetry, Calls: d.Flag()}
 }
 
 // SetDispatch replaces the run's dispatch. The zero value is stored as nil.
-func (h *Head) SetDispatch(d event.Dispatch) {
-	if h.Dispatch = nil; d != (event.Dispatch{}) {
+func (h *Head) SetDispatch(d command.Dispatch) {
+	if h.Dispatch = nil; d != (command.Dispatch{}) {
 		h.Dispatch = &d
 	}
 }
 
 // ChangeDispatch replaces the run's dispatch by a copy that change has changed.
-func (h *Head) ChangeDispatch(change func(*event.Dispatch)) {
+func (h *Head) ChangeDispatch(change func(*command.Dispatch)) {
 	d := h.Dispatch.OrZero()
 	change(&d)
 	h.SetDispatch(d)
@@ -143,7 +144,7 @@ func (h *Head) showDispatch(v *event.Run) {
 		v.Wait = new(h.Dispatch.Wait())
 	}
 	if d := h.Dispatch; d != nil {
-		v.Agent, v.StartAt, v.Skipped = d.Agent, d.StartAt, d.Turn == event.TurnSkipped
+		v.Agent, v.StartAt, v.Skipped = d.Agent, d.StartAt, d.Turn == command.TurnSkipped
 		v.TakenBy, v.CallerRunID, v.Job = d.TakenBy, d.Caller, d.Job
 		if d.Limited() {
 			v.Limit = new(d.Limit)
@@ -151,7 +152,7 @@ func (h *Head) showDispatch(v *event.Run) {
 	}
 }
 
-// ClaimOrder returns the run's [event.Offer.Order], by which claims get runs. Usually that is the order of creation. But a run
+// ClaimOrder returns the run's [command.Offer.Order], by which claims get runs. Usually that is the order of creation. But a run
 // that has called children comes directly after the newest of them. If it came before them, it would get a host after the end
 // of each child, while the others still wait. Each time, that host would have to read all its steps again.
 func (h *Head) ClaimOrder() uint64 {
@@ -165,5 +166,5 @@ func (h *Head) ClaimOrder() uint64 {
 // Order returns a number above 0 that sorts as the stream id does.
 func (s StreamID) Order() uint64 {
 	// A stream id is the index of a log entry, and the position of a command in it.
-	return binary.BigEndian.Uint64(s[:8])*event.MaxEntryCommands + binary.BigEndian.Uint64(s[8:])
+	return binary.BigEndian.Uint64(s[:8])*command.MaxEntryCommands + binary.BigEndian.Uint64(s[8:])
 }

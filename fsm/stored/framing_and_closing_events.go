@@ -2,6 +2,7 @@ package stored
 
 import (
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 )
 
 // This file has the framing of a run's events, and chooses the closing events with which the cluster ends a run when no host does.
@@ -40,12 +41,12 @@ func (r *Run) Closers(wanted event.Status, level event.Level) ([]event.Event, ev
 		return event.DivergedClosers(&p, r.ID, r.Thread, d.GivenBack.Message), event.StatusFailed
 	}
 	// No host has ever got the run: it never had a lease, and has only its RUN_STARTED.
-	if wanted == event.StatusLost && r.Epoch == 0 && r.Tail == 1 && level >= event.LevelJobs {
+	if wanted == event.StatusLost && r.Epoch == 0 && r.Tail == 1 && level >= command.LevelJobs {
 		return event.UnhostedClosers(&p, r.ID, r.Thread), wanted
 	}
 	closers := event.Closers(&p, r.ID, r.Thread, wanted)
 	// The only remaining reason for a failure is that too many hosts have died with the run. Newer levels have a better message.
-	if wanted == event.StatusFailed && level >= event.LevelIdleRuns {
+	if wanted == event.StatusFailed && level >= command.LevelIdleRuns {
 		closers[len(closers)-1].Raw = []byte(tooManyTakeovers)
 	}
 	return closers, wanted

@@ -7,6 +7,7 @@ import (
 	"github.com/dgraph-io/badger/v4"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/event/encoding"
 	"github.com/runlog/runlog/fsm/badgerdb"
 )
@@ -24,8 +25,8 @@ type Resident struct {
 	Expiries    Expiries            // the plain streams that expire
 	Subs        Subscriptions
 	Schedules   Schedules
-	Roster      *event.Roster // the cluster's members and its level
-	Agents      *event.Agents // the settings of agents, such as pauses
+	Roster      *command.Roster // the cluster's members and its level
+	Agents      *command.Agents // the settings of agents, such as pauses
 	Archive     *Archive
 	AccessKeys  map[event.KeyID]*event.Key
 }
@@ -46,7 +47,7 @@ func (s *Store) LoadResident() (Resident, error) {
 // loadWithoutNames is LoadResident without the [NameIndex], which can need a temporary file. So it writes no file.
 func (s *Store) loadWithoutNames() (Resident, error) {
 	res := Resident{OpenRuns: newOpenRuns(), Locks: make(map[event.LockName]*Lock),
-		StreamNames: newNameSet(), Sources: make(map[StreamID]uint64), Roster: new(event.Roster), Agents: new(event.Agents), Archive: NewArchive(), AccessKeys: make(map[event.KeyID]*event.Key)}
+		StreamNames: newNameSet(), Sources: make(map[StreamID]uint64), Roster: new(command.Roster), Agents: new(command.Agents), Archive: NewArchive(), AccessKeys: make(map[event.KeyID]*event.Key)}
 	err := s.View(func(txn *badger.Txn) error {
 		// This also checks that no recent flush is missing.
 		if err := s.loadFlushes(txn); err != nil {
@@ -201,7 +202,7 @@ func (res *Resident) loadSubscriptions(txn *badger.Txn) error {
 		switch {
 		// The key without an id has the cluster's signing keys.
 		case len(key) == 1:
-			k := &event.SigningKeys{}
+			k := &command.SigningKeys{}
 			d := Decoder{encoding.Read(value)}
 			copy(k.Seed[:], d.Take(32))
 			copy(k.Token[:], d.Take(32))
@@ -211,7 +212,7 @@ func (res *Resident) loadSubscriptions(txn *badger.Txn) error {
 		case string(value) == string(Forgotten):
 			return nil
 		}
-		s, err := decodeSubscription(event.SubscriptionID(key[1:]), value)
+		s, err := decodeSubscription(command.SubscriptionID(key[1:]), value)
 		if err == nil {
 			res.Subs.List = append(res.Subs.List, s)
 			bySid[s.SID] = s

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/badgerdb"
 )
 
@@ -48,7 +49,7 @@ func (p *integrityChecker) pointer(sid StreamID, value []byte) error {
 const pointerBytes = 128
 
 // pack checks that a pack lists the runs that it counts.
-func (p *integrityChecker) pack(id event.PackID, value []byte) error {
+func (p *integrityChecker) pack(id command.PackID, value []byte) error {
 	pack, err := DecodePack(id, value)
 	if pack == nil {
 		return err

@@ -21,7 +21,7 @@ type Interrupt struct {
 	AskedAt event.Offset // of its RUN_FINISHED
 	Index   uint64       // in that event's list of interrupts
 	Terms   event.Terms  // until when, by whom and how it can be resumed
-	Call    string       // the id of the tool call to decide on, if any. Stored from event.LevelConversations on
+	Call    string       // the id of the tool call to decide on, if any. Stored from command.LevelConversations on
 
 	// The run that has brought the decision, the "answer". These fields apply only to an interrupt that is not pending.
 	Answerer event.RunID

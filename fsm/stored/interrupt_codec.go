@@ -9,10 +9,10 @@ import (
 // not open again. ApprovedBy, Pinned and FormerAsker keep its approval and its run when a later run raises one with the same id.
 const (
 	interruptVersion         = 1
-	interruptVersionTerms    = 2 // event.LevelRetries: Terms
-	interruptVersionStays    = 3 // event.LevelEndings: Stays. It has no byte for that: the version itself means true
-	interruptVersionApproval = 4 // event.LevelLifetimes: Terms.ExpectsApproval, in the same way
-	interruptVersionCall     = 5 // event.LevelConversations: Call, ApprovedBy, Pinned and FormerAsker
+	interruptVersionTerms    = 2 // command.LevelRetries: Terms
+	interruptVersionStays    = 3 // command.LevelEndings: Stays. It has no byte for that: the version itself means true
+	interruptVersionApproval = 4 // command.LevelLifetimes: Terms.ExpectsApproval, in the same way
+	interruptVersionCall     = 5 // command.LevelConversations: Call, ApprovedBy, Pinned and FormerAsker
 )
 
 var interruptStatuses = []event.InterruptStatus{event.InterruptPending, event.InterruptResolved, event.InterruptCancelled}

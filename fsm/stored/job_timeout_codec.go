@@ -4,15 +4,16 @@ import (
 	"cmp"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 )
 
-// An [event.Ending] is the part of a run's head that has its timeouts, and its state as a child. A child is a run that another
+// An [command.Ending] is the part of a run's head that has its timeouts, and its state as a child. A child is a run that another
 // run, its caller, has created. A deferred child starts only when its caller has ended, for example to clean up. The Ending is
-// embedded in the run's [event.Dispatch]. This file has its stored form, and the methods that read it.
+// embedded in the run's [command.Dispatch]. This file has its stored form, and the methods that read it.
 
 // hasEnding reports whether d has values that only a head of [headVersionEnding] or later can store.
-func hasEnding(d *event.Dispatch) bool {
-	return d != nil && (d.Ending != event.Ending{} || d.Await.Caller)
+func hasEnding(d *command.Dispatch) bool {
+	return d != nil && (d.Ending != command.Ending{} || d.Await.Caller)
 }
 
 // encodeEnding writes the Ending of d, and d.Await.Caller.
@@ -27,8 +28,8 @@ func hasEnding(d *event.Dispatch) bool {
 //   - Await.Caller, it waits for the end of its caller: flag; CallerStatus: u8
 //   - Cleanups, the deferred children that its failure or cancel has started: uvarint
 //   - Forced, it is a forced retry: flag
-func encodeEnding(e *Encoder, d *event.Dispatch) {
-	for _, t := range [...]event.Timeout{d.Timeout, d.CallTimeout} {
+func encodeEnding(e *Encoder, d *command.Dispatch) {
+	for _, t := range [...]command.Timeout{d.Timeout, d.CallTimeout} {
 		e.Varint(t.Ms)
 		e.Varint(int64(t.At))
 	}
@@ -44,8 +45,8 @@ func encodeEnding(e *Encoder, d *event.Dispatch) {
 	e.Flag(d.Forced)
 }
 
-func decodeEnding(d *Decoder, v *event.Dispatch) {
-	for _, t := range [...]*event.Timeout{&v.Timeout, &v.CallTimeout} {
+func decodeEnding(d *Decoder, v *command.Dispatch) {
+	for _, t := range [...]*command.Timeout{&v.Timeout, &v.CallTimeout} {
 		t.Ms, t.At = d.Varint(), event.Time(d.Varint())
 	}
 	if v.Stop = event.Stop(d.Byte()); v.Stop > event.StopExpiry {

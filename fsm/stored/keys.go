@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 )
 
 // The first byte of every key in Badger says its kind. Persisted: the values must stay stable.
@@ -125,7 +126,7 @@ func StreamNameKey(name event.StreamName) []byte {
 }
 
 // SubscriptionKey is the key of a subscription.
-func SubscriptionKey(id event.SubscriptionID) []byte {
+func SubscriptionKey(id command.SubscriptionID) []byte {
 	return append([]byte{KeySubscription}, id...)
 }
 

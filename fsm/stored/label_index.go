@@ -18,7 +18,7 @@ import (
 //
 // Each node builds its own index, and exports do not contain it. A flush, which writes recent changes to Badger, also updates the
 // index. [Store.IndexLabels] adds the runs and threads that are older than the index. It begins only when the cluster has
-// [event.LevelRetries]. Until then, the node could go back to a version whose flushes do not update the index.
+// [command.LevelRetries]. Until then, the node could go back to a version whose flushes do not update the index.
 
 // labelsMark is the key of the progress of [Store.IndexLabels]: whether the index is complete, and the key at which to continue.
 var labelsMark = []byte{keyRunLabel}

@@ -20,7 +20,7 @@ type Meta struct {
 	Index, Term uint64     // of the last entry applied
 	Now         event.Time // the log's time, which never goes back
 	StateHash   uint64
-	LeaderTerm  uint64 // of the last [event.LeaderStart], the first command of a new leader
+	LeaderTerm  uint64 // of the last [command.LeaderStart], the first command of a new leader
 	ClusterID   string
 	Names       uint64 // how many run ids are in use, also by deleted runs
 	NameSum     Fingerprint
@@ -34,7 +34,7 @@ type Meta struct {
 	ThreadSum Fingerprint
 	Changes   ChangeLog // the head of the change feed
 	Retention retention
-	AheadMs   int64 // how far Now, the log's time, is ahead of the time of day: see [event.Clock]
+	AheadMs   int64 // how far Now, the log's time, is ahead of the time of day: see [command.Clock]
 
 	// Forgetting is the state of the removal of deleted runs' ids: see forget_due_times.go.
 	Forgetting forgetting
@@ -44,9 +44,9 @@ const (
 	// MetaVersion is the oldest version of the stored form. The later ones add fields.
 	MetaVersion = 3
 
-	metaVersionRetention  = 4 // written once there is any retention, from event.LevelRetention on
-	metaVersionAhead      = 5 // written while the log's time is ahead, from event.LevelEndings on
-	metaVersionForgetting = 6 // written once ForgetAfterMs was set, from event.LevelChanges on
+	metaVersionRetention  = 4 // written once there is any retention, from command.LevelRetention on
+	metaVersionAhead      = 5 // written while the log's time is ahead, from command.LevelEndings on
+	metaVersionForgetting = 6 // written once ForgetAfterMs was set, from command.LevelChanges on
 )
 
 // MetaKey is the key of [Meta].

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/internal/machinetest"
 	"github.com/runlog/runlog/fsm/stored"
 )
@@ -63,7 +64,7 @@ func BenchmarkAge(b *testing.B) {
 
 // addRuns creates and ends runs in one entry. Their ids are not in the order of their creation.
 func addRuns(b *testing.B, m *machinetest.Machine, count uint64) {
-	var group []event.Command
+	var group []command.Command
 	first := m.State.Meta().Names
 	for n := range count {
 		id := event.RunID(fmt.Sprintf("run-%016x", (first+n)*0x9e3779b97f4a7c15))

@@ -2,6 +2,7 @@ package stored
 
 import (
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/event/encoding"
 )
 
@@ -44,8 +45,8 @@ func decodeLock(b []byte) (*Lock, error) {
 
 // LockView returns what the lessor, the loop on the leader that expires leases, must know of a lock. The lessor treats it like the
 // lease of a run, so the name is in Run, and a free lock counts as ended. Renewed makes the lease time begin with this view.
-func LockView(name event.LockName, l *Lock) event.LeaseView {
-	v := event.LeaseView{Run: event.RunID(name), Lock: true, Ended: l.free(), Epoch: l.Epoch, Holder: l.Holder, LeaseMs: l.LeaseMs, Renewed: true}
+func LockView(name event.LockName, l *Lock) command.LeaseView {
+	v := command.LeaseView{Run: event.RunID(name), Lock: true, Ended: l.free(), Epoch: l.Epoch, Holder: l.Holder, LeaseMs: l.LeaseMs, Renewed: true}
 	if !l.free() {
 		v.State = event.LeaseStateHeld
 	}

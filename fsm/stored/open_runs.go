@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/event/slots"
 )
 
@@ -65,23 +66,23 @@ type OpenRun struct {
 	bytes     uint64      // of its records
 	fitsInbox bool        // while it is queued, an open run of its thread can take its messages
 	thread    *OpenThread
-	dispatch  *event.Dispatch
+	dispatch  *command.Dispatch
 }
 
 // Queued reports whether the run waits for its thread.
-func (e *OpenRun) Queued() bool { return e.dispatch != nil && e.dispatch.Turn == event.TurnQueued }
+func (e *OpenRun) Queued() bool { return e.dispatch != nil && e.dispatch.Turn == command.TurnQueued }
 
 // WaitsOutsideQueue reports whether the run waits for its start time, and was not enqueued. A head below
-// [event.LevelSafeDefaults] does not say how its run was created, and counts as not enqueued.
+// [command.LevelSafeDefaults] does not say how its run was created, and counts as not enqueued.
 func (e *OpenRun) WaitsOutsideQueue() bool {
 	d := e.dispatch
-	return d != nil && !d.HoldsQueue && d.StartAt != 0 && d.Await == event.Await{Until: d.StartAt} && e.holder == ""
+	return d != nil && !d.HoldsQueue && d.StartAt != 0 && d.Await == command.Await{Until: d.StartAt} && e.holder == ""
 }
 
 // Await returns what the run waits for, apart from its thread and its limit.
-func (e *OpenRun) Await() event.Await {
+func (e *OpenRun) Await() command.Await {
 	if e.dispatch == nil {
-		return event.Await{}
+		return command.Await{}
 	}
 	return e.dispatch.Await
 }
@@ -275,7 +276,7 @@ func (o *OpenRuns) Called(caller event.RunID) []*OpenRun {
 func (o *OpenRuns) CountCalled(caller event.RunID) int { return len(o.called[caller]) }
 
 // Matching returns the open runs, in order of creation, that may match the query. agents can be nil if the query names no wait.
-func (o *OpenRuns) Matching(q *event.RunQuery, agents *event.Agents) (runs []*OpenRun) {
+func (o *OpenRuns) Matching(q *event.RunQuery, agents *command.Agents) (runs []*OpenRun) {
 	// waitOf tells what a run waits for, such as a host or a slot.
 	waitOf := o.Waits(agents)
 	for _, e := range o.Order {
@@ -292,7 +293,7 @@ func (o *OpenRuns) Matching(q *event.RunQuery, agents *event.Agents) (runs []*Op
 
 // Resumed returns the runs that a change of the agents' settings makes ready: their agent was paused under the settings was,
 // and they wait only for a host under the settings now. It returns at most limit runs, the oldest first.
-func (o *OpenRuns) Resumed(was, now *event.Agents, limit int) (runs []*OpenRun) {
+func (o *OpenRuns) Resumed(was, now *command.Agents, limit int) (runs []*OpenRun) {
 	for _, e := range o.Order {
 		if len(runs) == limit {
 			break
@@ -311,7 +312,7 @@ func (o *OpenRuns) Resumed(was, now *event.Agents, limit int) (runs []*OpenRun) 
 //  2. Its agent is paused.
 //  3. Its own concurrency limit is reached, and it has not kept a slot there (HasSlotWith).
 //  4. It waits for a host.
-func (o *OpenRuns) waitOf(e *OpenRun, agents *event.Agents) event.WaitReason {
+func (o *OpenRuns) waitOf(e *OpenRun, agents *command.Agents) event.WaitReason {
 	d := e.dispatch
 	if !d.Deferred() && agents.Of(d.OrZero().Agent).Paused {
 		return event.WaitPause

@@ -2,6 +2,7 @@ package stored
 
 import (
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 )
 
 // Overlay holds the changes that Apply has made since the previous cut. A cut freezes the active overlay, so that a flush can
@@ -42,8 +43,8 @@ type Overlay struct {
 
 	// The cluster.
 	locks   map[event.LockName]*Lock
-	roster  *event.Roster   // nil: unchanged
-	agents  *event.Agents   // nil: unchanged
+	roster  *command.Roster // nil: unchanged
+	agents  *command.Agents // nil: unchanged
 	Archive *Archive        // nil: unchanged
 	waiting map[string]bool // keys of the index of ended runs that wait for the archive; false: removed
 

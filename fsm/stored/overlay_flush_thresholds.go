@@ -25,7 +25,7 @@ const (
 // WantsCut reports whether the overlay should be written soon.
 func (o *Overlay) WantsCut() bool { return o.reaches(cutBytes, cutKeys, cutLogs) }
 
-// Full reports whether the overlay must take no more Raft entries. The last one can exceed the limit by event.MaxEntryCost.
+// Full reports whether the overlay must take no more Raft entries. The last one can exceed the limit by command.MaxEntryCost.
 func (o *Overlay) Full() bool { return o.reaches(2*cutBytes, 2*cutKeys, 2*cutLogs) }
 
 // reaches reports whether the overlay has reached one of these limits. Continued logs raise the first two. o.Chunks has one

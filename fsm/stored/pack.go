@@ -7,6 +7,7 @@ import (
 	"github.com/dgraph-io/badger/v4"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/event/encoding"
 	"github.com/runlog/runlog/fsm/badgerdb"
 )
@@ -14,7 +15,7 @@ import (
 // Pack is what the state knows about a pack: an object in the archive with many ended runs. Each of these runs has a [Pointer] to it.
 // A node can still have "copies" of the runs, which are their records on its own disk.
 type Pack struct {
-	ID      event.PackID
+	ID      command.PackID
 	Size    uint64
 	SHA256  [32]byte
 	LastEnd event.Time // the latest end of its runs
@@ -29,17 +30,17 @@ type Pack struct {
 const packVersion = 1
 
 // packKey appends a pack's id to a prefix. A pack has several keys, and the prefix says which one this is.
-func packKey(prefix []byte, id event.PackID) []byte {
+func packKey(prefix []byte, id command.PackID) []byte {
 	return append(binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(prefix, id.Term), id.Number), id.Cluster...)
 }
 
 // parsePackKey reads what packKey appended.
-func parsePackKey(b []byte) event.PackID {
-	return event.PackID{Term: binary.BigEndian.Uint64(b), Number: binary.BigEndian.Uint64(b[8:]), Cluster: string(b[16:])}
+func parsePackKey(b []byte) command.PackID {
+	return command.PackID{Term: binary.BigEndian.Uint64(b), Number: binary.BigEndian.Uint64(b[8:]), Cluster: string(b[16:])}
 }
 
 // PackKey is the key of a pack. Its value is empty after the pack was forgotten.
-func PackKey(id event.PackID) []byte { return packKey([]byte{keyPack}, id) }
+func PackKey(id command.PackID) []byte { return packKey([]byte{keyPack}, id) }
 
 // Encode returns the stored form.
 //
@@ -58,7 +59,7 @@ func (p *Pack) Encode() []byte {
 }
 
 // DecodePack reads a stored pack. It returns nil for an empty value.
-func DecodePack(id event.PackID, b []byte) (*Pack, error) {
+func DecodePack(id command.PackID, b []byte) (*Pack, error) {
 	if len(b) == 0 {
 		return nil, nil
 	}
@@ -73,7 +74,7 @@ func DecodePack(id event.PackID, b []byte) (*Pack, error) {
 }
 
 // PacksAfter returns the packs that follow a pack in the order of their keys, at most limit. The zero id is before all.
-func PacksAfter(txn *badger.Txn, after event.PackID, limit int) (packs []Pack, err error) {
+func PacksAfter(txn *badger.Txn, after command.PackID, limit int) (packs []Pack, err error) {
 	// The key with a zero byte appended is the next possible key.
 	err = badgerdb.ScanFrom(txn, []byte{keyPack}, append(PackKey(after), 0), func(key, value []byte) (bool, error) {
 		p, err := DecodePack(parsePackKey(key[1:]), value)
@@ -87,7 +88,7 @@ func PacksAfter(txn *badger.Txn, after event.PackID, limit int) (packs []Pack, e
 
 // PackMembers calls f with the runs whose pointers lead to a pack, in the pack's order. The stored list has the runs that came with
 // the pack. Some can have been deleted or moved to another pack since, so each pointer is checked.
-func PackMembers(txn *badger.Txn, id event.PackID, f func(StreamID, *Pointer) error) error {
+func PackMembers(txn *badger.Txn, id command.PackID, f func(StreamID, *Pointer) error) error {
 	list, _, err := badgerdb.LookUp(txn, packKey([]byte{keyPackRuns}, id))
 	if err != nil {
 		return err
@@ -122,7 +123,7 @@ func (o *Overlay) AddPack(p *Pack, runs []StreamID) {
 
 // ForgetPack removes a pack. Its keys get empty values, because Badger can bring a deleted key back. They are really deleted
 // only if the cluster forgets the ids of deleted runs (ForgetAfterMs).
-func (o *Overlay) ForgetPack(id event.PackID) {
+func (o *Overlay) ForgetPack(id command.PackID) {
 	for _, key := range [][]byte{PackKey(id), packKey([]byte{keyPackRuns}, id)} {
 		if o.SetPair(key, nil); o.Meta.Retention.ForgetAfterMs != nil {
 			o.remove(key)
@@ -131,7 +132,7 @@ func (o *Overlay) ForgetPack(id event.PackID) {
 }
 
 // CopiesKey is the key that says that this node can still have copies of a pack's runs.
-func CopiesKey(lastEnd event.Time, id event.PackID) []byte {
+func CopiesKey(lastEnd event.Time, id command.PackID) []byte {
 	return packKey(binary.BigEndian.AppendUint64([]byte{keyCopies}, uint64(lastEnd)), id)
 }
 
@@ -151,6 +152,6 @@ func PacksWithCopies(txn *badger.Txn, after *Pack, until event.Time, limit int) 
 
 // DamagedPack returns the error for a pack with wrong content. It does not wrap cause, because [ErrDamaged] would stop
 // the node.
-func DamagedPack(id event.PackID, cause any) error {
+func DamagedPack(id command.PackID, cause any) error {
 	return fmt.Errorf("%w: pack %s of cluster %s: %v", event.ErrArchiveDamaged, id.Name(), id.Cluster, cause)
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/dgraph-io/badger/v4"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/event/encoding"
 	"github.com/runlog/runlog/fsm/badgerdb"
 )
@@ -26,7 +27,7 @@ const (
 
 // Block is a range of a pack that is read with one request. Equal values have equal bytes, so it can be a cache's key.
 type Block struct {
-	Pack         event.PackID
+	Pack         command.PackID
 	Offset, Size int64
 	Hash         uint64
 }

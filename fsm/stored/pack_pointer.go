@@ -9,6 +9,7 @@ import (
 	"github.com/dgraph-io/badger/v4"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/event/encoding"
 	"github.com/runlog/runlog/fsm/badgerdb"
 )
@@ -22,8 +23,8 @@ import (
 // Pointer says where an archived run is: in which pack, an object in the bucket, and in which of its blocks. If a run has one, its
 // records on this node are only a copy.
 type Pointer struct {
-	Pack event.PackID
-	event.PackedRun
+	Pack command.PackID
+	command.PackedRun
 	// Deleted says that the run is deleted, but forks, the streams that begin with its records, still read it. The pointer then
 	// has no Summary, which is what lists show of a run.
 	Deleted bool
@@ -72,11 +73,11 @@ func DecodePointer(sid StreamID, b []byte) (*Pointer, error) {
 	if v := d.Byte(); v != pointerVersion {
 		return nil, unknownVersion("a pointer", v, pointerVersion)
 	}
-	p := &Pointer{Pack: event.PackID{Cluster: d.Text(), Term: d.Uvarint(), Number: d.Uvarint()}, Deleted: d.Flag()}
+	p := &Pointer{Pack: command.PackID{Cluster: d.Text(), Term: d.Uvarint(), Number: d.Uvarint()}, Deleted: d.Flag()}
 	p.SID, p.Chain, p.Offset = event.SID(sid), d.Uint64(), d.Uvarint()
 	// Count takes the least size of an element: two uvarints and the hash.
 	for range d.Count(10) {
-		p.Blocks = append(p.Blocks, event.PackBlock{Records: d.Uvarint(), Size: d.Uvarint(), Hash: d.Uint64()})
+		p.Blocks = append(p.Blocks, command.PackBlock{Records: d.Uvarint(), Size: d.Uvarint(), Hash: d.Uint64()})
 	}
 	p.Summary = d.Bytes()
 	if err := d.done("pointer"); err != nil {

@@ -41,7 +41,7 @@ type Producer struct {
 type Remembered struct {
 	First event.Offset
 	Tail  event.Offset
-	Body  uint64 // see [event.HashBody]
+	Body  uint64 // see [command.HashBody]
 }
 
 // Next returns the producer after one more append. ref has the producer's id, epoch and sequence number from the request. p is

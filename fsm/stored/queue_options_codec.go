@@ -1,10 +1,13 @@
 package stored
 
-import "github.com/runlog/runlog/event"
+import (
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
+)
 
 // This file has the stored form of the last part of a run's head. An [event.Job] has the run's options for the queue, such as its
-// priority. An [event.GivenBack] lists the hosts that have given the run back, because their code does not fit its step records.
-// Both are fields of the run's [event.Dispatch], which is all that decides which host gets the run, and when.
+// priority. An [command.GivenBack] lists the hosts that have given the run back, because their code does not fit its step records.
+// Both are fields of the run's [command.Dispatch], which is all that decides which host gets the run, and when.
 
 // A head of [headVersionJob] ends with these bits, and then with a value for each set bit except jobKeepsWaiting: see
 // [encodeJob]. The bits are stored, so their order must stay.
@@ -21,9 +24,9 @@ const (
 var priorities = []event.Priority{event.PriorityLow, event.PriorityNormal, event.PriorityHigh}
 
 // hasJob reports whether a dispatch needs [headVersionJob].
-func hasJob(dispatch *event.Dispatch) bool { return dispatch != nil && jobBits(dispatch) != 0 }
+func hasJob(dispatch *command.Dispatch) bool { return dispatch != nil && jobBits(dispatch) != 0 }
 
-func jobBits(dispatch *event.Dispatch) (bits uint64) {
+func jobBits(dispatch *command.Dispatch) (bits uint64) {
 	if dispatch.KeepWaiting {
 		bits |= jobKeepsWaiting
 	}
@@ -33,7 +36,7 @@ func jobBits(dispatch *event.Dispatch) (bits uint64) {
 	if dispatch.ScheduledAt != 0 {
 		bits |= jobIsScheduled
 	}
-	if dispatch.GivenBack != (event.GivenBack{}) {
+	if dispatch.GivenBack != (command.GivenBack{}) {
 		bits |= jobWasGivenBack
 	}
 	return bits
@@ -44,7 +47,7 @@ func jobBits(dispatch *event.Dispatch) (bits uint64) {
 // Layout: bits uvarint (keepWaiting, has a priority, is scheduled, was given back); [priority u8 (0 low, 1 normal, 2
 // high)]; [scheduledAt varint]; [instances bytes; epoch uvarint; message str; since varint; failed flag].
 // instances is GivenBack.By, the ids of the hosts.
-func encodeJob(e *Encoder, dispatch *event.Dispatch) {
+func encodeJob(e *Encoder, dispatch *command.Dispatch) {
 	bits := jobBits(dispatch)
 	e.Uvarint(bits)
 	if bits&jobHasPriority != 0 {
@@ -62,7 +65,7 @@ func encodeJob(e *Encoder, dispatch *event.Dispatch) {
 	}
 }
 
-func decodeJob(d *Decoder, dispatch *event.Dispatch) {
+func decodeJob(d *Decoder, dispatch *command.Dispatch) {
 	bits := d.Uvarint()
 	// A head has this part only if a bit is set.
 	if bits == 0 || bits >= jobBitsEnd {
@@ -76,8 +79,8 @@ func decodeJob(d *Decoder, dispatch *event.Dispatch) {
 		dispatch.ScheduledAt = event.Time(d.Varint())
 	}
 	if bits&jobWasGivenBack != 0 {
-		dispatch.GivenBack = event.GivenBack{
-			By: event.Refusers(d.Text()), Epoch: event.Epoch(d.Uvarint()), Message: d.Text(), Since: event.Time(d.Varint()), Failed: d.Flag(),
+		dispatch.GivenBack = command.GivenBack{
+			By: command.Refusers(d.Text()), Epoch: event.Epoch(d.Uvarint()), Message: d.Text(), Since: event.Time(d.Varint()), Failed: d.Flag(),
 		}
 		if dispatch.GivenBack.By == "" {
 			d.Fail()

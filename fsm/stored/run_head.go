@@ -4,6 +4,7 @@ import (
 	"bytes"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/event/encoding"
 )
 
@@ -69,7 +70,7 @@ type Head struct {
 	Earlier []event.EpochHolder
 
 	// Dispatch is the run's state in the scheduler: which host gets it, and when. It is nil for most runs, and never changed in place.
-	Dispatch *event.Dispatch
+	Dispatch *command.Dispatch
 	// Origin says who has created the run, and which run it retries. Without access control, it is nil for most runs. It is never
 	// changed in place.
 	Origin *Origin
@@ -83,7 +84,7 @@ type Head struct {
 	Recorded event.RecordedTimes
 	// Error is the beginning of the error of a failed or lost run, for lists. Only a tagged head has it. It is never changed in place.
 	Error *event.RunError
-	// Tagged says that the head is stored with tagged fields, as those of all runs from [event.LevelSafeDefaults] on are.
+	// Tagged says that the head is stored with tagged fields, as those of all runs from [command.LevelSafeDefaults] on are.
 	Tagged bool
 }
 
@@ -196,7 +197,7 @@ func decodeSpan(b []byte) (event.Span, error) {
 }
 
 // Opened applies the settings of the request that has created or acquired the run through Durable Streams.
-func (r *Run) Opened(c *event.OpenRunStream) {
+func (r *Run) Opened(c *command.OpenRunStream) {
 	if c.TakeoverMs != nil {
 		r.TakeoverMs = c.TakeoverMs
 	}

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/event/encoding"
 )
 
@@ -50,12 +51,12 @@ func DecodeHead(b []byte) (Head, error) {
 type flatHead struct {
 	*Head
 	origin   Origin
-	dispatch event.Dispatch
+	dispatch command.Dispatch
 	runError event.RunError
 }
 
 func (h *flatHead) fields(t *encoding.Tagged) {
-	t.Since(byte(event.LevelSafeDefaults))
+	t.Since(byte(command.LevelSafeDefaults))
 	h.logFields(t)
 	h.leaseFields(t)
 	h.origin.fields(t)
@@ -122,7 +123,7 @@ func (o *Origin) fields(t *encoding.Tagged) {
 	encoding.Text(t, 43, &o.FirstBy.Sub)
 }
 
-func queueFields(t *encoding.Tagged, d *event.Dispatch) {
+func queueFields(t *encoding.Tagged, d *command.Dispatch) {
 	encoding.Text(t, 44, &d.Agent)
 	encoding.Text(t, 45, &d.Limit.Key)
 	encoding.Int(t, 46, &d.Limit.Max)
@@ -144,7 +145,7 @@ func queueFields(t *encoding.Tagged, d *event.Dispatch) {
 	encoding.Int(t, 62, &d.ScheduledAt)
 }
 
-func takeoverFields(t *encoding.Tagged, d *event.Dispatch) {
+func takeoverFields(t *encoding.Tagged, d *command.Dispatch) {
 	t.Flag(63, &d.TakenOver)
 	t.Flag(64, &d.HasSteps)
 	encoding.Int(t, 65, &d.Deaths)
@@ -161,7 +162,7 @@ func takeoverFields(t *encoding.Tagged, d *event.Dispatch) {
 	t.Flag(76, &d.GivenBack.Failed)
 }
 
-func endingFields(t *encoding.Tagged, e *event.Ending) {
+func endingFields(t *encoding.Tagged, e *command.Ending) {
 	encoding.Int(t, 77, &e.Timeout.Ms)
 	encoding.Int(t, 78, &e.Timeout.At)
 	encoding.Int(t, 79, &e.CallTimeout.Ms)

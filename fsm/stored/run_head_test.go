@@ -10,6 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 )
 
 func TestHeadRoundTrip(t *testing.T) {
@@ -17,17 +18,17 @@ func TestHeadRoundTrip(t *testing.T) {
 	roundTrip(t, func(t *rapid.T) *Head {
 		h := draw[Head](t, "head")
 		if d := h.Dispatch; d != nil {
-			d.Slot, d.Stop, d.Await.Message = d.Slot%(event.SlotLeft+1), d.Stop%(event.StopExpiry+1), d.Await.Message && !d.Await.Retry
-			if d.TakenOver = d.TakenOver || d.Streak != (event.Streak{}); d.Streak == (event.Streak{}) { // these come with a takeover
+			d.Slot, d.Stop, d.Await.Message = d.Slot%(command.SlotLeft+1), d.Stop%(event.StopExpiry+1), d.Await.Message && !d.Await.Retry
+			if d.TakenOver = d.TakenOver || d.Streak != (command.Streak{}); d.Streak == (command.Streak{}) { // these come with a takeover
 				d.LateDeaths, d.Owed = 0, 0
 			}
 			d.HoldsQueue = d.HoldsQueue && h.Tagged
 			if d.GivenBack.By == "" {
-				d.GivenBack = event.GivenBack{}
+				d.GivenBack = command.GivenBack{}
 			}
 			d.Priority = rapid.SampledFrom(append([]event.Priority{""}, priorities...)).Draw(t, "priority")
 			d.CallerStatus = rapid.SampledFrom([]event.Status{"", event.StatusCompleted, event.StatusLost}).Draw(t, "caller")
-			if d.Turn = rapid.SampledFrom([]event.Turn{event.TurnCome, event.TurnQueued, event.TurnSkipped, event.TurnPassed}).Draw(t, "turn"); d.Turn != event.TurnQueued {
+			if d.Turn = rapid.SampledFrom([]command.Turn{command.TurnCome, command.TurnQueued, command.TurnSkipped, command.TurnPassed}).Draw(t, "turn"); d.Turn != command.TurnQueued {
 				d.NewestAsker = StreamID{}
 			}
 		}

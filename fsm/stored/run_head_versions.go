@@ -5,7 +5,7 @@ import (
 	"github.com/runlog/runlog/event/encoding"
 )
 
-// This file has the forms of a head from before [event.LevelSafeDefaults]. They are still written for the runs of that time,
+// This file has the forms of a head from before [command.LevelSafeDefaults]. They are still written for the runs of that time,
 // because a head's bytes are a part of the state hash, which a replay of their log must not change.
 
 // The first byte of a stored head is its version. Up to 9, each adds fields to the one before. An "ending" is the part of a
@@ -15,12 +15,12 @@ const (
 	headDeleted = 0 // replaces the head of a deleted run
 	HeadVersion = 3 // the oldest version that can be read. A run that needs no later one still gets it
 
-	headVersionRetained = 4 // of a run with a retention of its own, from event.LevelRetention on
-	headVersionTaken    = 5 // of a run with earlier holders, from event.LevelAccess on
-	headVersionWaiting  = 6 // of a run with a dispatch, from event.LevelClaims on
-	headVersionOrigin   = 7 // of a run with an origin, from event.LevelRetries on
-	headVersionEnding   = 8 // of a run with an event.Ending, from event.LevelEndings on
-	headVersionJob      = 9 // of a run with an event.Job, from event.LevelJobs on
+	headVersionRetained = 4 // of a run with a retention of its own, from command.LevelRetention on
+	headVersionTaken    = 5 // of a run with earlier holders, from command.LevelAccess on
+	headVersionWaiting  = 6 // of a run with a dispatch, from command.LevelClaims on
+	headVersionOrigin   = 7 // of a run with an origin, from command.LevelRetries on
+	headVersionEnding   = 8 // of a run with an command.Ending, from command.LevelEndings on
+	headVersionJob      = 9 // of a run with an event.Job, from command.LevelJobs on
 
 	headVersionTagged = 10 // the last version: see run_head_codec.go
 )

@@ -6,6 +6,7 @@ import (
 	"github.com/dgraph-io/badger/v4"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/event/encoding"
 	"github.com/runlog/runlog/fsm/badgerdb"
 )
@@ -15,13 +16,13 @@ import (
 type Schedule struct {
 	ID event.ScheduleID
 	event.SchedulePlan
-	Owner  event.ScheduleOwner
+	Owner  command.ScheduleOwner
 	Paused bool
 	ScheduleProgress
 }
 
 // ScheduleProgress changes each time the schedule is due. It has a key of its own, so that the settings, whose input can be
-// large, need not be written again. Its times are times of day: see [event.Clock].
+// large, need not be written again. Its times are times of day: see [command.Clock].
 type ScheduleProgress struct {
 	// Next is the first time that was neither used nor skipped. If it is 0, the leader must compute the first one after Since.
 	Next event.Time
@@ -36,7 +37,7 @@ type ScheduleProgress struct {
 
 const (
 	scheduleVersion       = 1
-	scheduleVersionLonger = 2 // settings end with RetainMs, and progress with Skipped, from event.LevelChanges on
+	scheduleVersionLonger = 2 // settings end with RetainMs, and progress with Skipped, from command.LevelChanges on
 )
 
 // The last byte of a schedule's keys. No id has these bytes, so the keys are in the order of the ids.
@@ -58,7 +59,7 @@ func ScheduleKeys(id event.ScheduleID) (settings, progress []byte) {
 // In version 2, the settings end with retainMs varint, and the progress with the number of skipped times uvarint.
 func (s *Schedule) EncodeSettings() []byte {
 	var e Encoder
-	e.B = s.Append([]byte{scheduleVersion}) // Append comes from the embedded plan, and writes only that
+	e.B = command.AppendSchedulePlan([]byte{scheduleVersion}, &s.SchedulePlan)
 	e.Text(string(s.Owner.Key))
 	e.Flag(s.Owner.Revocable)
 	e.Flag(s.Paused)
@@ -101,8 +102,8 @@ func (res *Resident) loadSchedules(txn *badger.Txn) error {
 		// The two keys of a schedule are neighbours: first the settings, then the progress. Any other order means that one is lost.
 		switch id, part := event.ScheduleID(key[1:len(key)-1]), key[len(key)-1]; {
 		case part == scheduleSettings && s == nil:
-			s = &Schedule{ID: id, SchedulePlan: event.ReadSchedulePlan(&d.Reader)}
-			s.Owner, s.Paused = event.ScheduleOwner{Key: event.KeyID(d.Text()), Revocable: d.Flag()}, d.Flag()
+			s = &Schedule{ID: id, SchedulePlan: command.ReadSchedulePlan(&d.Reader)}
+			s.Owner, s.Paused = command.ScheduleOwner{Key: event.KeyID(d.Text()), Revocable: d.Flag()}, d.Flag()
 			if v == scheduleVersionLonger {
 				s.RetainMs = new(d.Varint())
 			}

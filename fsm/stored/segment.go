@@ -30,7 +30,7 @@ import (
 const (
 	segmentPlain      = 1
 	segmentCompressed = 2
-	segmentFramed     = 3 // only from event.LevelConversations on
+	segmentFramed     = 3 // only from command.LevelConversations on
 )
 
 // maxSegmentBytes bounds a segment unless it holds a single record.

@@ -2,6 +2,7 @@ package stored
 
 import (
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/event/encoding"
 )
 
@@ -135,7 +136,7 @@ func DecodeStream(b []byte) (*Stream, error) {
 }
 
 // Generation tells the stream from earlier ones with the same name.
-func (s *Stream) Generation() event.Generation { return event.Generation(s.SID.String()) }
+func (s *Stream) Generation() command.Generation { return command.Generation(s.SID.String()) }
 
 // Clocks are the two clocks by which a stream can expire: Now for its end time, and Uptime for its TTL. See [Meta].
 type Clocks struct {
@@ -169,8 +170,8 @@ func (s *Stream) Due(c Clocks) int64 {
 }
 
 // View returns the stream as readers see it.
-func (s *Stream) View(c Clocks) event.Stream {
-	v := event.Stream{
+func (s *Stream) View(c Clocks) command.Stream {
+	v := command.Stream{
 		Name: s.Name, Generation: s.Generation(), ContentType: s.ContentType, Tail: s.Tail, Closed: s.Closed,
 		TTLSeconds: s.TtlSeconds, ExpiresAt: s.ExpiresAt, Gone: s.Gone, LastSeq: s.LastSeq,
 	}
@@ -179,8 +180,8 @@ func (s *Stream) View(c Clocks) event.Stream {
 	}
 	if b := s.Fork; b != nil {
 		at := b.At
-		v.Fork = &event.Fork{
-			Source: b.Source, OfRun: b.OfRun, Generation: event.Generation(b.SID.String()), At: &at, Requested: b.Requested, Sub: b.Sub,
+		v.Fork = &command.Fork{
+			Source: b.Source, OfRun: b.OfRun, Generation: command.Generation(b.SID.String()), At: &at, Requested: b.Requested, Sub: b.Sub,
 		}
 	}
 	return v

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/event/encoding"
 )
 
@@ -19,8 +20,8 @@ import (
 // It is kept completely in memory. It is changed under the state machine's lock, and encoded for storage at each change.
 type Subscription struct {
 	SID       StreamID
-	ID        event.SubscriptionID
-	Config    event.SubscriptionConfig
+	ID        command.SubscriptionID
+	Config    command.SubscriptionConfig
 	Base      string
 	CreatedAt event.Time
 	CreateKey event.IdempotencyKey
@@ -47,7 +48,7 @@ type Link struct {
 const (
 	subscriptionVersion = 1
 
-	subscriptionVersionOwned = 2 // of a subscription with an owner, from event.LevelAccess on
+	subscriptionVersionOwned = 2 // of a subscription with an owner, from command.LevelAccess on
 )
 
 // Forgotten is the value that overwrites a deleted subscription, link, schedule or access key. Their encodings begin with a
@@ -76,7 +77,7 @@ func (s *Subscription) Encode() []byte {
 		e.Text(string(s.Owner))
 	}
 	e.Raw(s.SID[:])
-	config := event.AppendSubscriptionConfig(nil, &s.Config)
+	config := command.AppendSubscriptionConfig(nil, &s.Config)
 	e.Uvarint(uint64(len(config)))
 	e.Raw(config)
 	e.Text(s.Base)
@@ -91,7 +92,7 @@ func (s *Subscription) Encode() []byte {
 	return e.B
 }
 
-func decodeSubscription(id event.SubscriptionID, b []byte) (*Subscription, error) {
+func decodeSubscription(id command.SubscriptionID, b []byte) (*Subscription, error) {
 	d := Decoder{encoding.Read(b)}
 	s := &Subscription{ID: id, Links: make(map[event.StreamName]*Link)}
 	switch v := d.Byte(); v {
@@ -102,7 +103,7 @@ func decodeSubscription(id event.SubscriptionID, b []byte) (*Subscription, error
 		return nil, unknownVersion("a subscription", v, subscriptionVersionOwned)
 	}
 	copy(s.SID[:], d.Take(16))
-	config, err := event.DecodeSubscriptionConfig(d.Bytes())
+	config, err := command.DecodeSubscriptionConfig(d.Bytes())
 	if err != nil {
 		return nil, fmt.Errorf("%w: %v", ErrDamaged, err)
 	}
@@ -144,7 +145,7 @@ func decodeLink(b []byte) (*Link, error) {
 }
 
 // SetConfig replaces the configuration.
-func (s *Subscription) SetConfig(c event.SubscriptionConfig) {
+func (s *Subscription) SetConfig(c command.SubscriptionConfig) {
 	s.Config = c
 	s.pattern = Segments(c.Pattern)
 }
@@ -206,14 +207,14 @@ func (s *Subscription) Pending() (first event.StreamName, ok bool) {
 }
 
 // View returns the subscription as readers see it.
-func (s *Subscription) View() *event.Subscription {
-	v := &event.Subscription{
+func (s *Subscription) View() *command.Subscription {
+	v := &command.Subscription{
 		ID: s.ID, Config: s.Config, CreatedAt: s.CreatedAt, Base: s.Base, Generation: s.Generation, WakeID: s.WakeID,
 		Trigger: s.Trigger, Holder: s.Holder, Failing: s.Failing, Owner: s.Owner,
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.Links)) {
 		l := s.Links[name]
-		v.Streams = append(v.Streams, event.SubscribedStream{Name: name, Explicit: l.Explicit, Acked: l.Acked, Tail: l.Tail})
+		v.Streams = append(v.Streams, command.SubscribedStream{Name: name, Explicit: l.Explicit, Acked: l.Acked, Tail: l.Tail})
 	}
 	return v
 }
@@ -222,19 +223,19 @@ func (s *Subscription) View() *event.Subscription {
 // until the first subscription is created.
 type Subscriptions struct {
 	List []*Subscription
-	Keys *event.SigningKeys
+	Keys *command.SigningKeys
 }
 
 // Find returns the subscription of that id, or nil.
-func (s *Subscriptions) Find(id event.SubscriptionID) *Subscription {
+func (s *Subscriptions) Find(id command.SubscriptionID) *Subscription {
 	if i, ok := s.index(id); ok {
 		return s.List[i]
 	}
 	return nil
 }
 
-func (s *Subscriptions) index(id event.SubscriptionID) (int, bool) {
-	return slices.BinarySearchFunc(s.List, id, func(a *Subscription, id event.SubscriptionID) int { return strings.Compare(string(a.ID), string(id)) })
+func (s *Subscriptions) index(id command.SubscriptionID) (int, bool) {
+	return slices.BinarySearchFunc(s.List, id, func(a *Subscription, id command.SubscriptionID) int { return strings.Compare(string(a.ID), string(id)) })
 }
 
 // Insert adds a new subscription.
@@ -244,14 +245,14 @@ func (s *Subscriptions) Insert(sub *Subscription) {
 }
 
 // Remove takes a subscription out.
-func (s *Subscriptions) Remove(id event.SubscriptionID) {
+func (s *Subscriptions) Remove(id command.SubscriptionID) {
 	if i, ok := s.index(id); ok {
 		s.List = slices.Delete(s.List, i, i+1)
 	}
 }
 
 // BadAck says what is wrong with an acknowledgement; empty: nothing.
-func (s *Subscription) BadAck(ack event.Ack) string {
+func (s *Subscription) BadAck(ack command.Ack) string {
 	l := s.Links[ack.Stream]
 	switch {
 	case l == nil:

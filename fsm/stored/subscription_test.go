@@ -6,6 +6,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 )
 
 func TestSubscriptionRoundTrip(t *testing.T) {
@@ -18,7 +19,7 @@ func TestSubscriptionRoundTrip(t *testing.T) {
 			Trigger: draw[event.StreamName](t, "trigger"), Holder: draw[string](t, "holder"), Deadline: draw[int64](t, "deadline"),
 			Failing: draw[bool](t, "failing"), Links: map[event.StreamName]*Link{},
 		}
-		c := draw[event.SubscriptionConfig](t, "config")
+		c := draw[command.SubscriptionConfig](t, "config")
 		if len(c.Streams) == 0 {
 			c.Streams = nil
 		}

@@ -42,10 +42,10 @@ type ThreadHead struct {
 
 const (
 	threadVersion           = 1
-	threadVersionMetadata   = 2 // only clusters of event.LevelRetries have it
-	threadVersionForgetting = 3 // only clusters of event.LevelChanges have it
-	threadVersionReviews    = 4 // only clusters of event.LevelConversations have it
-	threadVersionNeeds      = 5 // only clusters of event.LevelSafeDefaults have it
+	threadVersionMetadata   = 2 // only clusters of command.LevelRetries have it
+	threadVersionForgetting = 3 // only clusters of command.LevelChanges have it
+	threadVersionReviews    = 4 // only clusters of command.LevelConversations have it
+	threadVersionNeeds      = 5 // only clusters of command.LevelSafeDefaults have it
 )
 
 // version returns the oldest version that has all fields in use.

@@ -8,6 +8,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 )
 
 func TestTimeoutsKnowWhatIsDue(t *testing.T) {
@@ -17,7 +18,7 @@ func TestTimeoutsKnowWhatIsDue(t *testing.T) {
 		for range rapid.IntRange(0, 60).Draw(t, "changes") {
 			r := &Run{Head: Head{Status: event.StatusRunning, LogHead: LogHead{SID: NewStreamID(1, rapid.IntRange(0, 20).Draw(t, "run"))}}}
 			want[r.SID] = event.Time(rapid.IntRange(0, 9).Draw(t, "deadline"))
-			r.ChangeDispatch(func(d *event.Dispatch) { d.Timeout = event.Timeout{Ms: 1, At: want[r.SID]} })
+			r.ChangeDispatch(func(d *command.Dispatch) { d.Timeout = command.Timeout{Ms: 1, At: want[r.SID]} })
 			timeouts.update(r)
 		}
 		now := event.Time(rapid.IntRange(0, 9).Draw(t, "now"))
@@ -36,8 +37,8 @@ func TestTimeoutsKnowWhatIsDue(t *testing.T) {
 func TestHeadKeepsItsEnding(t *testing.T) {
 	t.Parallel()
 	for _, origin := range []*Origin{nil, {First: "first"}} {
-		r := &Run{Head: Head{ID: "r", Status: event.StatusWaiting, Origin: origin, Dispatch: &event.Dispatch{Await: event.Await{Caller: true}, Ending: event.Ending{
-			Timeout: event.Timeout{Ms: 1, At: 2}, CallTimeout: event.Timeout{Ms: 3, At: 4}, Stop: event.StopExpiry, Work: "w", Asks: true, ExpiresAt: 5,
+		r := &Run{Head: Head{ID: "r", Status: event.StatusWaiting, Origin: origin, Dispatch: &command.Dispatch{Await: command.Await{Caller: true}, Ending: command.Ending{
+			Timeout: command.Timeout{Ms: 1, At: 2}, CallTimeout: command.Timeout{Ms: 3, At: 4}, Stop: event.StopExpiry, Work: "w", Asks: true, ExpiresAt: 5,
 			DeferOn: event.EveryEnd, CallerStatus: event.StatusLost, Cleanups: 6, Forced: true,
 		}}}}
 		if got, err := DecodeHead(r.EncodeHead()); err != nil || !reflect.DeepEqual(got, r.Head) {

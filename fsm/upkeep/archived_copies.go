@@ -6,7 +6,7 @@ import (
 
 	"github.com/dgraph-io/badger/v4"
 
-	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/badgerdb"
 	"github.com/runlog/runlog/fsm/stored"
 )
@@ -24,7 +24,7 @@ var copyKinds = [...]byte{stored.KeyUnmerged, stored.KeySegment, stored.KeyMerge
 
 // DropCopies does one step of removing this node's copies of runs in a pack: segments, used ids and checkpoints. It
 // returns how many of the runs are done. It skips runs that have left the pack. It is fastest if the runs are sorted.
-func (c *Chores) DropCopies(pack event.PackID, runs []stored.StreamID) (done int, err error) {
+func (c *Chores) DropCopies(pack command.PackID, runs []stored.StreamID) (done int, err error) {
 	batch := removalBatch{store: c.Store.DB}
 	err = batch.store.View(func(txn *badger.Txn) error {
 		finder := newCopyFinder(txn)
@@ -75,7 +75,7 @@ func (f *copyFinder) close() {
 }
 
 // add adds the keys of a run to the batch, until it is full.
-func (f *copyFinder) add(batch *removalBatch, pack event.PackID, s stored.StreamID) error {
+func (f *copyFinder) add(batch *removalBatch, pack command.PackID, s stored.StreamID) error {
 	value, _, err := f.pointers.LookUp(stored.LogKey(stored.KeyPointer, s))
 	if err != nil {
 		return err

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 )
 
 // This file applies a caller's grants to queues: which runs its claims can get, and how it may queue new runs.
@@ -73,7 +74,7 @@ func runsIn(permissions []permission, thread event.ThreadID) []string {
 }
 
 // Writable returns those of the runs that the caller may write.
-func (c *Caller) Writable(ctx context.Context, runs []event.LeaseView) (list []event.LeaseView, err error) {
+func (c *Caller) Writable(ctx context.Context, runs []command.LeaseView) (list []command.LeaseView, err error) {
 	for _, v := range runs {
 		switch err := c.Run(ctx, event.MayWrite, v.Run); {
 		case err == nil:
@@ -87,7 +88,7 @@ func (c *Caller) Writable(ctx context.Context, runs []event.LeaseView) (list []e
 }
 
 // claimRuns checks the runs that the leader has picked within the caller's reach.
-func (c *Caller) claimRuns(ctx context.Context, cmd *event.ClaimRuns) error {
+func (c *Caller) claimRuns(ctx context.Context, cmd *command.ClaimRuns) error {
 	for _, p := range cmd.Picks {
 		if err := c.Acquire(ctx, p.Run); err != nil {
 			return err
@@ -104,7 +105,7 @@ func (c *Caller) claimRuns(ctx context.Context, cmd *event.ClaimRuns) error {
 // frontend has not chosen it, so only the key and its creator must allow it. c.fixed.limitFrom is the index of the first
 // permission that must allow the limit: 1 in that case, and 0 if the request has chosen it. priorityFrom is the same for the
 // priority.
-func checkQueueing(c *Caller, cmd *event.CreateRun) error {
+func checkQueueing(c *Caller, cmd *command.CreateRun) error {
 	for i, p := range c.permissions {
 		choosesLimit := cmd.Limit.Key != "" && i >= c.fixed.limitFrom
 		choosesPriority := cmd.Priority != "" && i >= c.fixed.priorityFrom

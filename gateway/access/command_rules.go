@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 )
 
 // This file says what each command needs. The caller is the sender of the request. Its credential has grants, and a grant allows
@@ -18,7 +19,7 @@ import (
 //
 // The result is the command to propose: with the epoch that the caller's grant prescribes, with the key that will own a
 // subscription, and with marks on untrusted messages.
-func (c *Caller) Command(ctx context.Context, cmd event.Command) (event.Command, error) {
+func (c *Caller) Command(ctx context.Context, cmd command.Command) (command.Command, error) {
 	if c == nil {
 		return cmd, nil // the node has no access control
 	}
@@ -27,56 +28,56 @@ func (c *Caller) Command(ctx context.Context, cmd event.Command) (event.Command,
 	}
 	switch cmd := cmd.(type) {
 	// Users create, change and stop runs.
-	case event.CreateRun:
+	case command.CreateRun:
 		return checkCreateCommand(ctx, c, cmd)
-	case *event.OpenRunStream:
+	case *command.OpenRunStream:
 		return cmd, c.openRunStream(ctx, cmd)
-	case event.PatchRun:
+	case command.PatchRun:
 		return c.patchRun(ctx, cmd)
-	case event.DeleteRun:
+	case command.DeleteRun:
 		return cmd, c.Run(ctx, event.MayDelete, cmd.Run)
-	case event.PatchThread:
+	case command.PatchThread:
 		return cmd, c.Thread(event.MayCreate, cmd.Thread)
-	case event.DeleteThread:
+	case command.DeleteThread:
 		return cmd, c.Thread(event.MayDelete, cmd.Thread)
-	case event.CancelWithInterrupts:
+	case command.CancelWithInterrupts:
 		return cmd, c.Run(ctx, event.MayCreate, cmd.Run) // a cancel needs only create, so that a frontend can stop the runs that it has started
-	case event.CancelRun:
+	case command.CancelRun:
 		return cmd, c.Run(ctx, event.MayCreate, cmd.Run)
 
 	// Hosts write runs. checkWriteAtEpoch can change cmd, so a cmd that is no pointer is returned only afterwards.
-	case *event.Append:
+	case *command.Append:
 		return cmd, c.Append(ctx, &cmd.Batch)
-	case *event.AppendRunStream:
+	case *command.AppendRunStream:
 		return cmd, c.appendRunStream(ctx, cmd)
-	case event.AcquireLease:
+	case command.AcquireLease:
 		return cmd, c.Acquire(ctx, cmd.Run)
-	case *event.ClaimRuns:
+	case *command.ClaimRuns:
 		return cmd, c.claimRuns(ctx, cmd)
-	case event.ReleaseLease:
+	case command.ReleaseLease:
 		err := checkWriteAtEpoch(ctx, c, cmd.Run, &cmd.Epoch)
 		return cmd, err
-	case *event.ReleaseToWait:
+	case *command.ReleaseToWait:
 		return cmd, checkWriteAtEpoch(ctx, c, cmd.Run, &cmd.Epoch)
-	case event.GiveBack:
+	case command.GiveBack:
 		err := checkWriteAtEpoch(ctx, c, cmd.Run, &cmd.Epoch)
 		return cmd, err
-	case event.SetSlot:
+	case command.SetSlot:
 		err := checkWriteAtEpoch(ctx, c, cmd.Run, &cmd.Epoch)
 		return cmd, err
 
 	// Locks and plain streams.
-	case event.AcquireLock:
+	case command.AcquireLock:
 		return cmd, c.ID(event.MayWrite, string(cmd.Name))
-	case event.ReleaseLock:
+	case command.ReleaseLock:
 		return cmd, c.ID(event.MayWrite, string(cmd.Name))
-	case *event.CreateStream:
+	case *command.CreateStream:
 		return cmd, errors.Join(c.Stream(event.MayCreate, cmd.Name), c.Fork(ctx, cmd.Fork))
-	case *event.AppendStream:
+	case *command.AppendStream:
 		return cmd, c.Stream(event.MayWrite, cmd.Name)
-	case event.DeleteStream:
+	case command.DeleteStream:
 		return cmd, c.Stream(event.MayDelete, cmd.Name)
-	case event.TouchStream:
+	case command.TouchStream:
 		return cmd, c.Stream(event.MayRead, cmd.Name)
 	}
 	return c.control(cmd)
@@ -84,42 +85,42 @@ func (c *Caller) Command(ctx context.Context, cmd event.Command) (event.Command,
 
 // control checks commands about subscriptions, about schedules and about the cluster. A subscription reports changes of streams
 // to its consumer, with "wakes".
-func (c *Caller) control(cmd event.Command) (event.Command, error) {
+func (c *Caller) control(cmd command.Command) (command.Command, error) {
 	switch cmd := cmd.(type) {
-	case *event.Subscribe:
+	case *command.Subscribe:
 		// The subscription gets an owner only if a key other than a root key creates it.
 		if err := c.Subscribes(cmd.ID, &cmd.Config); err != nil || c.root || c.Key == "" {
 			return cmd, err
 		}
-		return &event.OwnedSubscribe{Subscribe: *cmd, Owner: c.Key}, nil
-	case *event.PutSchedule:
+		return &command.OwnedSubscribe{Subscribe: *cmd, Owner: c.Key}, nil
+	case *command.PutSchedule:
 		return cmd, checkPutSchedule(c, cmd)
-	case event.DeleteSchedule:
+	case command.DeleteSchedule:
 		return cmd, checkDeleteSchedule(c, cmd.ID)
-	case event.Unsubscribe:
+	case command.Unsubscribe:
 		return cmd, c.ID(event.MayCreate, string(cmd.ID))
-	case *event.LinkStreams:
+	case *command.LinkStreams:
 		if c.Ticket && len(cmd.Add) > 0 {
 			return cmd, errNeedsKey // the subscription would still report on the added streams after the ticket has expired
 		}
 		return cmd, errors.Join(c.ID(event.MayCreate, string(cmd.ID)), c.checkReads(cmd.Add))
-	case event.ClaimWake:
+	case command.ClaimWake:
 		return cmd, c.ID(event.MayWrite, string(cmd.ID))
-	case *event.AckWake:
+	case *command.AckWake:
 		// Only the consumer with the wake's token may acknowledge it. Anybody else gets the error below.
 		if c.hasWakeToken {
 			return cmd, nil
 		}
-	case event.SetRetention, event.SetAgent, event.PauseAgents:
+	case command.SetRetention, command.SetAgent, command.PauseAgents:
 		return cmd, c.Whole(event.MayOperate)
-	case *event.CreateKey, event.RotateKey, event.RevokeKey:
+	case *command.CreateKey, command.RotateKey, command.RevokeKey:
 		return cmd, c.Whole(event.MayKeys)
 	}
 	return cmd, lacksWhole(event.MayOperate)
 }
 
 // patchRun checks PATCH on a run. Changing the retention time also needs delete, because it decides when the run is purged.
-func (c *Caller) patchRun(ctx context.Context, cmd event.PatchRun) (event.Command, error) {
+func (c *Caller) patchRun(ctx context.Context, cmd command.PatchRun) (command.Command, error) {
 	// epoch is nil unless the caller's grant is limited to one epoch.
 	epoch, err := c.Write(ctx, cmd.Run)
 	if err == nil && cmd.Retain != nil {
@@ -136,7 +137,7 @@ func (c *Caller) patchRun(ctx context.Context, cmd event.PatchRun) (event.Comman
 }
 
 // Fork checks the source of a new stream.
-func (c *Caller) Fork(ctx context.Context, f *event.Fork) error {
+func (c *Caller) Fork(ctx context.Context, f *command.Fork) error {
 	switch {
 	case c == nil || f == nil:
 		return nil

@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/gateway/response"
 )
 
@@ -16,7 +17,7 @@ import (
 //   - A caller may have create without write, as a frontend does. checkFirstEvents then marks its messages as untrusted.
 
 // checkCreateCommand checks a CreateRun, and returns the command to propose.
-func checkCreateCommand(ctx context.Context, c *Caller, cmd event.CreateRun) (event.Command, error) {
+func checkCreateCommand(ctx context.Context, c *Caller, cmd command.CreateRun) (command.Command, error) {
 	var err error
 	if isChild := cmd.Caller != ""; isChild { // cmd.Caller is the run that calls the child, not the sender of the request
 		err = checkCreateChild(ctx, c, &cmd)
@@ -31,7 +32,7 @@ func checkCreateCommand(ctx context.Context, c *Caller, cmd event.CreateRun) (ev
 }
 
 // checkCreateChild checks the creation of a child run, and gives it the values that grants fix. The gateway has chosen its ids.
-func checkCreateChild(ctx context.Context, c *Caller, cmd *event.CreateRun) error {
+func checkCreateChild(ctx context.Context, c *Caller, cmd *command.CreateRun) error {
 	if err := checkWriteAtEpoch(ctx, c, cmd.Caller, &cmd.CallerEpoch); err != nil {
 		return err
 	}
@@ -47,7 +48,7 @@ func checkCreateChild(ctx context.Context, c *Caller, cmd *event.CreateRun) erro
 }
 
 // createRun checks POST /v1/runs. If the caller has chosen the run's id, it needs a grant for this id, too.
-func (c *Caller) createRun(cmd event.CreateRun) (event.CreateRun, error) {
+func (c *Caller) createRun(cmd command.CreateRun) (command.CreateRun, error) {
 	// covered checks a verb for the new run. If the node has chosen the id (c.generated), as it always does for a retry, a
 	// grant for the thread is enough.
 	covered := func(verb event.Verb) error { return c.ID(verb, string(cmd.Run)) }
@@ -91,7 +92,7 @@ func (c *Caller) createRun(cmd event.CreateRun) (event.CreateRun, error) {
 }
 
 // openRunStream checks PUT on a run.
-func (c *Caller) openRunStream(ctx context.Context, cmd *event.OpenRunStream) error {
+func (c *Caller) openRunStream(ctx context.Context, cmd *command.OpenRunStream) error {
 	// Find the run's thread: it is in the request's header, or else in RUN_STARTED, or else it has the id of the run.
 	thread := cmd.Thread
 	if events := cmd.Messages.Events; thread == "" && len(events) > 0 && events[0].Header.Type == event.TypeRunStarted {

@@ -6,6 +6,7 @@ import (
 	"errors"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/raftlog"
 )
 
@@ -42,7 +43,7 @@ func (c *Caller) Append(ctx context.Context, b *event.Batch) error {
 	return checkThreadEffects(ctx, c, b.Run, b.Events)
 }
 
-func (c *Caller) appendRunStream(ctx context.Context, cmd *event.AppendRunStream) error {
+func (c *Caller) appendRunStream(ctx context.Context, cmd *command.AppendRunStream) error {
 	epoch, err := c.Write(ctx, cmd.Run)
 	if err != nil {
 		return err

@@ -4,11 +4,12 @@ import (
 	"strings"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 )
 
 // Subscribes checks the creation of a subscription. The caller needs read for all that the subscription reports on, and write for
 // the stream that gets its wakes, if it has one.
-func (c *Caller) Subscribes(id event.SubscriptionID, cfg *event.SubscriptionConfig) error {
+func (c *Caller) Subscribes(id command.SubscriptionID, cfg *command.SubscriptionConfig) error {
 	if c == nil {
 		return nil
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/gin-gonic/gin"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 )
 
 // The field runs of a grant fixes values of the runs that its credential creates: agent, limit, priority, onBusy and
@@ -39,7 +40,7 @@ type fixedValues struct {
 // FixRun gives a new run the values that the caller's grants fix, or returns a [*Forbidden]. onBusy is as in the request, or
 // empty. The result is the onBusy that holds, which is empty if no grant fixes one either. FixRun also stores the values in the
 // request's [Caller] for later checks. A caller with such grants can create a run only after this call.
-func FixRun(c *gin.Context, cmd *event.CreateRun, onBusy string, findInterrupted Asker) (string, error) {
+func FixRun(c *gin.Context, cmd *command.CreateRun, onBusy string, findInterrupted Asker) (string, error) {
 	ctx := c.Request.Context()
 	who := creatorOf(c.Request)
 	if err := checkChosenAgent(who, cmd); err != nil {
@@ -75,13 +76,13 @@ func FixRun(c *gin.Context, cmd *event.CreateRun, onBusy string, findInterrupted
 	return f.values.OnBusy, nil
 }
 
-func resumesInterrupt(cmd *event.CreateRun) bool {
+func resumesInterrupt(cmd *command.CreateRun) bool {
 	return cmd.Started != nil && hasDecisions([]event.Event{*cmd.Started})
 }
 
 // checkChosenAgent lets a ticket without write start only an agent that one of its grants names. Such a ticket is that of a browser,
 // which must not reach an agent that is meant for servers or for other agents. Apply checks that a resumed run keeps its agent.
-func checkChosenAgent(who *Caller, cmd *event.CreateRun) error {
+func checkChosenAgent(who *Caller, cmd *command.CreateRun) error {
 	if !who.Ticket || cmd.Agent == "" || resumesInterrupt(cmd) || who.Thread(event.MayWrite, cmd.Thread) == nil {
 		return nil
 	}
@@ -102,7 +103,7 @@ func checkChosenAgent(who *Caller, cmd *event.CreateRun) error {
 
 // fixChild applies fixed values to a child run. They come from the grants with write on the thread of the calling run,
 // because those grants allow its host to create children.
-func fixChild(c *Caller, cmd *event.CreateRun) error {
+func fixChild(c *Caller, cmd *command.CreateRun) error {
 	thread := event.CallerThread(cmd.Thread)
 	choices := fixedRuns(c, event.MayWrite, thread)
 	// The retry of a child gets its values from the failed child.
@@ -119,8 +120,8 @@ func fixChild(c *Caller, cmd *event.CreateRun) error {
 }
 
 // checkFixedPatch rejects a change to metadata that the caller's grants fix.
-func checkFixedPatch(ctx context.Context, c *Caller, cmd *event.PatchRun) error {
-	if len(cmd.Patch) == 0 || !slices.ContainsFunc(c.permissions, func(p permission) bool { return event.AnyFixesRuns(p) }) {
+func checkFixedPatch(ctx context.Context, c *Caller, cmd *command.PatchRun) error {
+	if len(cmd.Patch) == 0 || !slices.ContainsFunc(c.permissions, func(p permission) bool { return command.AnyFixesRuns(p) }) {
 		return nil
 	}
 	thread, err := c.findThread(ctx, cmd.Run, func(event.ThreadID) bool { return true })
@@ -228,7 +229,7 @@ func joinValues(v event.FixedRuns, grant *event.FixedRuns) (_ event.FixedRuns, e
 	return v, err
 }
 
-func valuesOf(cmd *event.CreateRun, onBusy string) event.FixedRuns {
+func valuesOf(cmd *command.CreateRun, onBusy string) event.FixedRuns {
 	v := event.FixedRuns{OnBusy: onBusy, Priority: cmd.Priority, Metadata: cmd.Metadata}
 	if cmd.Agent != "" {
 		v.Agent = new(cmd.Agent)
@@ -241,7 +242,7 @@ func valuesOf(cmd *event.CreateRun, onBusy string) event.FixedRuns {
 
 // checkStart is for a caller whose grants fix values. It rejects options with which the new run would not simply wait
 // until a host claims it. Such a run could block its thread, or bypass its agent and its limit.
-func (f *fixedValues) checkStart(cmd *event.CreateRun) error {
+func (f *fixedValues) checkStart(cmd *command.CreateRun) error {
 	v := &f.values
 	waits := v.Agent != nil && *v.Agent != "" || v.Limit != nil || v.Priority != "" || v.OnBusy == "enqueue" || v.OnBusy == "interrupt"
 	switch {
@@ -260,7 +261,7 @@ func (f *fixedValues) checkStart(cmd *event.CreateRun) error {
 
 // clearInherited is for a run that resumes an interrupt. It removes the values that the run would inherit from the
 // interrupted run anyway, so that they cannot conflict with a grant.
-func clearInherited(cmd *event.CreateRun, interrupted *event.Run) {
+func clearInherited(cmd *command.CreateRun, interrupted *event.Run) {
 	if interrupted == nil {
 		return
 	}
@@ -294,7 +295,7 @@ func (f *fixedValues) inherit(interrupted *event.Run) {
 }
 
 // write copies the values into the command. It also clears those that are not set.
-func (f *fixedValues) write(cmd *event.CreateRun) {
+func (f *fixedValues) write(cmd *command.CreateRun) {
 	v := &f.values
 	cmd.Agent, cmd.Limit, cmd.Priority, cmd.Metadata = "", event.Limit{}, v.Priority, v.Metadata
 	if v.Agent != nil {

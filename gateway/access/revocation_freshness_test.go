@@ -12,6 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/gateway/response"
 )
 
@@ -75,7 +76,7 @@ func TestKeysRevokedWhileTheNodeWasStopped(t *testing.T) {
 		err := k.Serve(gc, "test", Anybody, func(c *gin.Context) error {
 			began = true
 			elected()
-			_, err := Of(c.Request.Context()).Command(c.Request.Context(), event.DeleteRun{Run: "acme:r"})
+			_, err := Of(c.Request.Context()).Command(c.Request.Context(), command.DeleteRun{Run: "acme:r"})
 			return err
 		})
 		if began != (c.read == nil) || !errors.Is(err, c.write) {

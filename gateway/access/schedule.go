@@ -1,10 +1,13 @@
 package access
 
-import "github.com/runlog/runlog/event"
+import (
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
+)
 
 // checkPutSchedule checks that the caller may store a schedule. It sets the schedule's owner, and the values that the
 // caller's grants fix. The caller needs an access key: a ticket is a short-lived credential, and the schedule would outlive it.
-func checkPutSchedule(c *Caller, cmd *event.PutSchedule) error {
+func checkPutSchedule(c *Caller, cmd *command.PutSchedule) error {
 	if c.Ticket {
 		return errNeedsKey
 	}
@@ -18,7 +21,7 @@ func checkPutSchedule(c *Caller, cmd *event.PutSchedule) error {
 			return err
 		}
 	}
-	cmd.Owner = event.ScheduleOwner{Key: c.Key, Revocable: !c.root}
+	cmd.Owner = command.ScheduleOwner{Key: c.Key, Revocable: !c.root}
 	// A grant can fix the agent, limit, priority and metadata of new runs: see fixed_values.go. That code works on a command
 	// for one run. So build a sample run from the plan, apply the grants to it, and copy the result back. The threads of
 	// the schedule's runs begin with its id and a slash.
@@ -27,7 +30,7 @@ func checkPutSchedule(c *Caller, cmd *event.PutSchedule) error {
 	if choices == nil {
 		return nil
 	}
-	run := event.CreateRun{Agent: p.Agent, Limit: p.Limit, Metadata: p.Metadata, Job: event.Job{Priority: p.Priority}}
+	run := command.CreateRun{Agent: p.Agent, Limit: p.Limit, Metadata: p.Metadata, Job: event.Job{Priority: p.Priority}}
 	// choose picks grants whose fixed values agree with each other and with the run. 0 starts at the caller's first permission.
 	fixed, err := choose(choices, 0, fixedValues{values: valuesOf(&run, "")})
 	if err != nil {

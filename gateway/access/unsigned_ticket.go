@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 )
 
 // A ticket is a short-lived credential that an app's server gets for a browser. Its grants are its permissions. A node without
@@ -19,7 +20,7 @@ const OpenTicket = "open"
 // as their agent and their limit. The ticket then carries the grants, as "open." and their JSON in base64. So a
 // frontend's runs get the same values as on a secure node. The ticket is not signed, and protects nothing.
 func openTicket(grants []event.Grant) (string, error) {
-	if !event.AnyFixesRuns(grants) {
+	if !command.AnyFixesRuns(grants) {
 		return OpenTicket, nil
 	}
 	raw, err := json.Marshal(grants)

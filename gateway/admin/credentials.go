@@ -8,6 +8,7 @@ import (
 	"github.com/tidwall/gjson"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/gateway/access"
 	"github.com/runlog/runlog/gateway/request"
 	"github.com/runlog/runlog/gateway/response"
@@ -155,7 +156,7 @@ func (api *API) createKey(c *gin.Context) error {
 		return err
 	}
 	secret, who := event.NewAccessKey(), access.Of(c.Request.Context())
-	cmd := &event.CreateKey{ID: secret.ID, Public: secret.Public(), Name: o.Text("name", event.MaxKeyName), Grants: grantsOf(o)}
+	cmd := &command.CreateKey{ID: secret.ID, Public: secret.Public(), Name: o.Text("name", event.MaxKeyName), Grants: grantsOf(o)}
 	if ms := o.Number("expiresInMs", 1, event.MaxRetainMs); ms != nil {
 		at := event.Time(time.Now().UnixMilli() + *ms)
 		cmd.ExpiresAt = &at
@@ -175,7 +176,7 @@ func (api *API) createKey(c *gin.Context) error {
 }
 
 // write proposes a change to the keys, and waits until this node has it.
-func (api *API) write(c *gin.Context, cmd event.Command) error {
+func (api *API) write(c *gin.Context, cmd command.Command) error {
 	res, err := api.Log.Write(c, cmd)
 	if err != nil {
 		return err
@@ -219,7 +220,7 @@ func (api *API) rotateKey(c *gin.Context) error {
 	}
 	secret := event.NewAccessKey()
 	secret.ID = id
-	cmd := event.RotateKey{ID: id, Public: secret.Public()}
+	cmd := command.RotateKey{ID: id, Public: secret.Public()}
 	if grace > 0 {
 		cmd.OldUntil = event.Time(time.Now().UnixMilli() + grace)
 	}
@@ -236,7 +237,7 @@ func (api *API) revokeKey(c *gin.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := api.write(c, event.RevokeKey{ID: id}); err != nil {
+	if err := api.write(c, command.RevokeKey{ID: id}); err != nil {
 		return err
 	}
 	c.Writer.WriteHeader(http.StatusNoContent)

@@ -6,6 +6,7 @@ import (
 	"github.com/gin-gonic/gin"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/gateway/access"
 	"github.com/runlog/runlog/gateway/request"
 	"github.com/runlog/runlog/gateway/response"
@@ -52,7 +53,7 @@ func (api *API) setRetention(c *gin.Context) error {
 	}
 	// The audit log records this request also if it succeeds. It changes no object with an id.
 	access.Audited(c, "")
-	if _, err := api.Log.Write(c, event.SetRetention{Retention: r}); err != nil {
+	if _, err := api.Log.Write(c, command.SetRetention{Retention: r}); err != nil {
 		return err
 	}
 	return response.Value(c, http.StatusOK, r)

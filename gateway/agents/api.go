@@ -6,6 +6,7 @@ import (
 	"github.com/gin-gonic/gin"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/gateway/access"
 	"github.com/runlog/runlog/gateway/replica"
 	"github.com/runlog/runlog/gateway/request"
@@ -22,7 +23,7 @@ type API struct {
 // Reader is the part of a node's own state that has the settings.
 type Reader interface {
 	// Agents returns the settings of all agents. The result is never nil.
-	Agents() *event.Agents
+	Agents() *command.Agents
 }
 
 // Routes registers the handlers of this package.
@@ -54,7 +55,7 @@ func (api *API) pauseAll(c *gin.Context) error {
 		return o.Err
 	}
 	access.Audited(c, "") // the audit log records the request, even if it succeeds
-	if _, err := api.Log.Write(c, event.PauseAgents{Paused: paused}); err != nil {
+	if _, err := api.Log.Write(c, command.PauseAgents{Paused: paused}); err != nil {
 		return err
 	}
 	return response.Value(c, http.StatusOK, struct {
@@ -74,7 +75,7 @@ func (api *API) set(c *gin.Context, name event.AgentName) error {
 	}
 	before := api.Reader.Agents().Named[name]
 	access.Audited(c, string(name))
-	if _, err := api.Log.Write(c, event.SetAgent{Agent: name, AgentPatch: patch}); err != nil {
+	if _, err := api.Log.Write(c, command.SetAgent{Agent: name, AgentPatch: patch}); err != nil {
 		return err
 	}
 	return response.Value(c, http.StatusOK, struct {

@@ -8,6 +8,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/gateway/access"
 	"github.com/runlog/runlog/gateway/flow"
 	"github.com/runlog/runlog/gateway/leases"
@@ -19,7 +20,7 @@ import (
 // Appender is the part of a replicated log that takes many appends at once. raftlog.Node implements it.
 type Appender interface {
 	// AppendAll proposes appends; see [raftlog.Node.AppendAll].
-	AppendAll(ctx context.Context, appends []*event.Append, onResults func([]raftlog.Answer))
+	AppendAll(ctx context.Context, appends []*command.Append, onResults func([]raftlog.Answer))
 }
 
 // Config is what appends need from a node. Every field is required, except where it says what nil means.
@@ -36,7 +37,7 @@ type Config struct {
 	Problems *prometheus.CounterVec // counts the errors of the lines of streams, by code
 	// NeedsReview reports whether a line of a stream must be compared with its thread, for example because it resumes an
 	// interrupt. Such a line goes through Log instead of Appender. It can be nil.
-	NeedsReview func(context.Context, *event.Append) bool
+	NeedsReview func(context.Context, *command.Append) bool
 }
 
 // API serves appends to runs.
@@ -72,7 +73,7 @@ func (api *API) parseEvents(b *event.Batch, events []byte) (err error) {
 		return err
 	}
 	if b.Producer != nil {
-		b.BodyHash = event.HashBody(b.Events)
+		b.BodyHash = command.HashBody(b.Events)
 	}
 	api.Sizes.Observe(float64(len(b.Events)))
 	return nil

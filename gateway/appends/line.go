@@ -7,6 +7,7 @@ import (
 	"github.com/tidwall/gjson"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/gateway/replica"
 	"github.com/runlog/runlog/gateway/request"
 	"github.com/runlog/runlog/gateway/response"
@@ -14,7 +15,7 @@ import (
 
 // line is one append in the NDJSON body of POST /v1/append. Each line gets one line in the response.
 type line struct {
-	event.Append
+	command.Append
 	idField []byte // identifies the line in its response: `"id":"a"`, or `"line":3` for a line without an id
 	size    int    // the length of the line as it was sent
 	free    func() // releases the buffer into which a long line was read; nil for other lines
@@ -109,7 +110,7 @@ func (l *line) appendProblem(dst []byte, p *response.Problem) []byte {
 }
 
 // appendResult appends the response to a line that was written.
-func (l *line) appendResult(dst []byte, r *event.Result, expiresInMs int64) []byte {
+func (l *line) appendResult(dst []byte, r *command.Result, expiresInMs int64) []byte {
 	dst = append(append(dst, '{'), l.idField...)
 	dst = appendResultFields(append(dst, ','), &r.Appended, expiresInMs)
 	dst = replica.AppendToken(append(dst, `,"token":"`...), r.Index)

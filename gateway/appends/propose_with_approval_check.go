@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/raftlog"
 )
 
@@ -69,7 +70,7 @@ func (s *stream) proposeTogether(lines []*line) {
 	if len(lines) == 0 {
 		return
 	}
-	appends := make([]*event.Append, len(lines))
+	appends := make([]*command.Append, len(lines))
 	for i, l := range lines {
 		appends[i] = &l.Append
 	}

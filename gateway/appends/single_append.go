@@ -7,6 +7,7 @@ import (
 	"github.com/gin-gonic/gin"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/gateway/internal/createhint"
 	"github.com/runlog/runlog/gateway/replica"
 	"github.com/runlog/runlog/gateway/request"
@@ -18,7 +19,7 @@ func (api *API) postEvents(c *gin.Context) error {
 	// This tells the connection that the response comes soon, so that it uses a cheaper way to notice a disconnect. The
 	// returned function undoes that.
 	defer request.AnswersSoon(c)()
-	cmd := new(event.Append)
+	cmd := new(command.Append)
 	if err := api.batchHeaders(c, &cmd.Batch); err != nil {
 		return err
 	}
@@ -67,7 +68,7 @@ func (api *API) batchHeaders(c *gin.Context, b *event.Batch) error {
 
 // appendResultFields appends the JSON fields of the response to an accepted append. expiresInMs is the remaining time of the
 // lease, or -1 if it is not known.
-func appendResultFields(dst []byte, a *event.Appended, expiresInMs int64) []byte {
+func appendResultFields(dst []byte, a *command.Appended, expiresInMs int64) []byte {
 	dst = append(dst, `"firstOffset":`...)
 	dst = response.AppendOffset(dst, a.FirstOffset)
 	dst = append(dst, `,"tail":`...)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/gateway/access"
 	"github.com/runlog/runlog/gateway/flow"
 	"github.com/runlog/runlog/gateway/internal/hosthistory"
@@ -33,11 +34,11 @@ type API struct {
 // implement it. All methods can be called from any goroutine.
 type Node interface {
 	// Take asks the leader which runs a claim gets; see [raftlog.Claims.Take].
-	Take(ctx context.Context, c event.Claim, wait time.Duration) (raftlog.Picked, error)
+	Take(ctx context.Context, c command.Claim, wait time.Duration) (raftlog.Picked, error)
 	// Withdraw tells the leader that a claim takes no more runs.
 	Withdraw(ctx context.Context, key event.IdempotencyKey)
 	// CancelledRuns returns the open runs of a holder whose cancel was requested, according to this node's state.
-	CancelledRuns(holder event.HolderID) ([]event.LeaseView, error)
+	CancelledRuns(holder event.HolderID) ([]command.LeaseView, error)
 	// WatchCancels subscribes to changes of CancelledRuns.
 	WatchCancels(holder event.HolderID) flow.Watch
 	// Service asks the leader, for each agent, how many live hosts it has, and how long its oldest ready run has waited.
@@ -45,7 +46,7 @@ type Node interface {
 	// RunsByAgent counts the open runs of each agent in this node's state. The caller owns the result.
 	RunsByAgent() (map[event.AgentName]*event.AgentStatus, error)
 	// Agents returns the settings of all agents.
-	Agents() *event.Agents
+	Agents() *command.Agents
 }
 
 // Reader reads from this node's own state what a host needs to begin a claimed run, such as its input and its step records.

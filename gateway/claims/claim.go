@@ -8,6 +8,7 @@ import (
 	"github.com/gin-gonic/gin"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/gateway/replica"
 	"github.com/runlog/runlog/raftlog"
 )
@@ -25,7 +26,7 @@ const maxTries = 5
 
 // claimOutcome is what a request has got: runs, or leases whose takeover the host must confirm.
 type claimOutcome struct {
-	event.ClaimResult
+	command.ClaimResult
 	index       uint64        // a log entry that this node must apply before it reads the runs for the response
 	waited      time.Duration // the leases began at least this long after the request
 	unconfirmed confirmationRequest
@@ -91,11 +92,11 @@ func (api *API) awaitRuns(c *gin.Context, r *claimRequest) (got claimOutcome, er
 	}
 }
 
-func (api *API) acquire(c *gin.Context, cmd event.ClaimRuns, picks []event.Pick) (event.ClaimResult, error) {
+func (api *API) acquire(c *gin.Context, cmd command.ClaimRuns, picks []command.Pick) (command.ClaimResult, error) {
 	cmd.Picks = picks
 	result, err := api.Log.Write(c, &cmd)
 	if err != nil {
-		return event.ClaimResult{}, err
+		return command.ClaimResult{}, err
 	}
 	return *result.Claim, nil
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/gin-gonic/gin"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/gateway/access"
 	"github.com/runlog/runlog/gateway/internal/summary"
 	"github.com/runlog/runlog/gateway/request"
@@ -15,8 +16,8 @@ import (
 
 // claimRequest is one parsed POST /v1/claims.
 type claimRequest struct {
-	claim   event.Claim     // for the leader, which picks the runs
-	command event.ClaimRuns // for the log, to acquire them. It has no picks yet
+	claim   command.Claim     // for the leader, which picks the runs
+	command command.ClaimRuns // for the log, to acquire them. It has no picks yet
 	wait    time.Duration
 
 	// The response gives each run its history: the messages of its conversation.
@@ -37,21 +38,21 @@ func (api *API) parse(c *gin.Context) (*claimRequest, error) {
 		return nil, err
 	}
 	// A takeover window (takeoverMs) is how long a run waits for another host after it has lost this one.
-	cmd := event.ClaimRuns{
+	cmd := command.ClaimRuns{
 		Holder: event.HolderID(o.Required("holder")), Agent: event.AgentName(o.ID("agent")),
 		LeaseMs:      o.NumberOr("leaseMs", request.DefaultLeaseMs, api.MinLease.Milliseconds(), request.MaxLeaseMs),
-		TakeoverMs:   o.NumberOr("takeoverMs", event.DefaultReleaseWindowMs, 0, request.MaxTakeoverMs),
-		MaxTakeovers: int(o.NumberOr("maxTakeovers", event.DefaultMaxTakeovers, 0, maxTakeovers)),
+		TakeoverMs:   o.NumberOr("takeoverMs", command.DefaultReleaseWindowMs, 0, request.MaxTakeoverMs),
+		MaxTakeovers: int(o.NumberOr("maxTakeovers", command.DefaultMaxTakeovers, 0, maxTakeovers)),
 	}
-	prefix, most := o.Text("prefix", event.MaxIDBytes), o.NumberOr("max", 1, 0, event.MaxClaimedRuns)
+	prefix, most := o.Text("prefix", event.MaxIDBytes), o.NumberOr("max", 1, 0, command.MaxClaimedRuns)
 	wait := time.Duration(o.NumberOr("waitMs", 0, 0, request.MaxWaitMs)) * time.Millisecond
 	if o.Err != nil {
 		return nil, o.Err
 	}
 	q := request.NewQuery(c.Request)
 	// instance is a random id of the host's process. With leaves, this process says that it takes no more runs.
-	instance, leaves := event.InstanceOf(q.ID("instance")), q.Flag("leaves", false)
-	if leaves && (instance == event.Instance{} || most > 0) {
+	instance, leaves := command.InstanceOf(q.ID("instance")), q.Flag("leaves", false)
+	if leaves && (instance == command.Instance{} || most > 0) {
 		q.Fail("leaves", "needs an instance, and max 0")
 	}
 	messageBytes := q.Count("messageBytes", math.MaxInt, 0, beginningsBytes) // no response has more for its runs
@@ -70,7 +71,7 @@ func (api *API) parse(c *gin.Context) (*claimRequest, error) {
 	if cmd.Key, err = request.LeaseKey(c, fmt.Sprintf("claim %q %q %#v", cmd.Holder, cmd.Agent, reach)); err != nil {
 		return nil, err
 	}
-	claim := event.Claim{
+	claim := command.Claim{
 		Holder: cmd.Holder, Agent: cmd.Agent, Instance: instance, Reach: reach, Max: int(most), LeaseMs: cmd.LeaseMs, Key: cmd.Key, TakeoverMs: cmd.TakeoverMs,
 		Leaves: leaves,
 	}

@@ -6,7 +6,7 @@ import (
 
 	"github.com/gin-gonic/gin"
 
-	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/gateway/request"
 )
 
@@ -36,8 +36,8 @@ func (api *API) giveBack(c *gin.Context) error {
 	if o.Err != nil {
 		return o.Err
 	}
-	message = strings.ToValidUTF8(message[:min(len(message), event.MaxDivergenceBytes)], "")
-	if _, err := api.Log.Write(c, event.GiveBack{Run: id, Epoch: epoch, Instance: event.InstanceOf(instance), Message: message}); err != nil {
+	message = strings.ToValidUTF8(message[:min(len(message), command.MaxDivergenceBytes)], "")
+	if _, err := api.Log.Write(c, command.GiveBack{Run: id, Epoch: epoch, Instance: command.InstanceOf(instance), Message: message}); err != nil {
 		return err
 	}
 	c.Writer.WriteHeader(http.StatusNoContent)

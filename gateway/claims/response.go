@@ -7,6 +7,7 @@ import (
 	"github.com/gin-gonic/gin"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/gateway/flow"
 	"github.com/runlog/runlog/gateway/response"
 	"github.com/runlog/runlog/internal/rawjson"
@@ -14,7 +15,7 @@ import (
 
 // claimedRun is one run in the response to a claim. The fields from Input on are its beginning: see run_beginning.go.
 type claimedRun struct {
-	event.Claimed
+	command.Claimed
 	ExpiresInMs int64           `json:"expiresInMs"`
 	Input       json.RawMessage `json:"input,omitempty"`
 	Messages    json.RawMessage `json:"-"`                  // see encodeResponse

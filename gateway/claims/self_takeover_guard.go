@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 )
 
 // A host that was cut off or paused still works on runs whose leases have expired. It also keeps claiming further runs. If
@@ -35,12 +36,12 @@ type confirmationRequest struct {
 }
 
 // needsConfirmation reports whether the host must see these picks before it gets them, and returns what to send to it.
-func (r *claimRequest) needsConfirmation(expired []event.Pick) (toConfirm confirmationRequest, needed bool) {
+func (r *claimRequest) needsConfirmation(expired []command.Pick) (toConfirm confirmationRequest, needed bool) {
 	// Without ?confirmed, the host does not want to be asked. A host that does begins with ?confirmed=none.
 	if r.confirmed == "" || len(expired) == 0 {
 		return toConfirm, false
 	}
-	byRun := func(a, b event.Pick) int { return strings.Compare(string(a.Run), string(b.Run)) }
+	byRun := func(a, b command.Pick) int { return strings.Compare(string(a.Run), string(b.Run)) }
 	hash := sha256.New()
 	for _, p := range slices.SortedFunc(slices.Values(expired), byRun) {
 		toConfirm.Expired = append(toConfirm.Expired, expiredLease{p.Run, p.Epoch})

@@ -9,6 +9,7 @@ import (
 	"github.com/gin-gonic/gin"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/gateway/access"
 	"github.com/runlog/runlog/gateway/flow"
 	"github.com/runlog/runlog/gateway/replica"
@@ -58,11 +59,11 @@ func (g acquirer) terms(o *request.Object) (holder event.HolderID, leaseMs int64
 // acquire proposes an acquisition. While the lease is held by somebody else, it waits and tries again, until the wait time is
 // over. watch wakes it at each change, also at each append of the holder. So it first asks isFree, which reads this node's state,
 // and proposes again only if the lease is free.
-func (g acquirer) acquire(c *gin.Context, cmd event.Command, wait time.Duration, watch flow.Watch, isFree func() bool) (event.Result, error) {
+func (g acquirer) acquire(c *gin.Context, cmd command.Command, wait time.Duration, watch flow.Watch, isFree func() bool) (command.Result, error) {
 	if wait == 0 {
 		return g.log.Write(c, cmd)
 	}
-	var res event.Result
+	var res command.Result
 	var refused error
 	err := g.live.Poll(c, watch, wait, func() (bool, error) {
 		if refused != nil && !isFree() {

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/gateway/access"
 	"github.com/runlog/runlog/gateway/replica"
 	"github.com/runlog/runlog/gateway/request"
@@ -35,7 +36,7 @@ type renewedRun struct {
 type holderAPI struct {
 	leases interface {
 		renewer
-		HolderRuns(holder event.HolderID) ([]event.LeaseView, error)
+		HolderRuns(holder event.HolderID) ([]command.LeaseView, error)
 	}
 	replica  *replica.State
 	log      replica.Log
@@ -172,13 +173,13 @@ func (api *holderAPI) releaseLeases(c *gin.Context) error {
 
 // release releases leases at the epochs that were read. A result without a run means that the release was
 // rejected.
-func (api *holderAPI) release(ctx context.Context, runs []event.LeaseView, takeoverMs *int64) ([]event.Result, error) {
-	results := make([]event.Result, len(runs))
+func (api *holderAPI) release(ctx context.Context, runs []command.LeaseView, takeoverMs *int64) ([]command.Result, error) {
+	results := make([]command.Result, len(runs))
 	var group errgroup.Group
 	group.SetLimit(releasesAtOnce)
 	for i, v := range runs {
 		group.Go(func() error {
-			res, err := api.log.Propose(ctx, event.ReleaseLease{Run: v.Run, Epoch: v.Epoch, TakeoverMs: takeoverMs})
+			res, err := api.log.Propose(ctx, command.ReleaseLease{Run: v.Run, Epoch: v.Epoch, TakeoverMs: takeoverMs})
 			if err != nil {
 				return err
 			}

@@ -7,6 +7,7 @@ import (
 	"github.com/gin-gonic/gin"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/gateway/access"
 	"github.com/runlog/runlog/gateway/flow"
 	"github.com/runlog/runlog/gateway/replica"
@@ -43,14 +44,14 @@ func (api *cancelAPI) cancelRun(c *gin.Context) error {
 	if err != nil {
 		return err
 	}
-	cmd := event.CancelRun{Run: id, Reason: o.Text("reason", maxReasonBytes), WithinMs: event.DefaultCancelWithinMs}
+	cmd := command.CancelRun{Run: id, Reason: o.Text("reason", maxReasonBytes), WithinMs: event.DefaultCancelWithinMs}
 	if n := o.Number("withinMs", 0, maxWithinMs); n != nil {
 		cmd.WithinMs = *n
 	}
-	var write event.Command = cmd
+	var write command.Command = cmd
 	// With questions: true, the cancel also cancels the run's pending interrupts.
 	if o.Flag("questions", false) {
-		write = event.CancelWithInterrupts(cmd)
+		write = command.CancelWithInterrupts(cmd)
 	}
 	if o.Err != nil {
 		return o.Err

@@ -9,6 +9,7 @@ import (
 	"github.com/gin-gonic/gin"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/gateway/access"
 	"github.com/runlog/runlog/gateway/flow"
 	"github.com/runlog/runlog/gateway/request"
@@ -27,10 +28,10 @@ type Node interface {
 	LockRemaining(name event.LockName) (time.Duration, bool)
 	// HolderRuns returns the open runs that holder has leased and not released, according to this node's
 	// state.
-	HolderRuns(holder event.HolderID) ([]event.LeaseView, error)
+	HolderRuns(holder event.HolderID) ([]command.LeaseView, error)
 	// Lock returns the holder of a lock according to this node's state. It returns false if nobody has the
 	// lock.
-	Lock(name event.LockName) (event.LeaseView, bool)
+	Lock(name event.LockName) (command.LeaseView, bool)
 	// WatchLock subscribes to changes of a lock.
 	WatchLock(name event.LockName) flow.Watch
 }
@@ -61,7 +62,7 @@ func (api *leaseAPI) acquireLease(c *gin.Context) error {
 	if err != nil {
 		return err
 	}
-	cmd := event.AcquireLease{Run: id}
+	cmd := command.AcquireLease{Run: id}
 	wait, err := api.parseAcquire(c, &cmd)
 	if err != nil {
 		return err
@@ -94,7 +95,7 @@ func (api *leaseAPI) acquireLease(c *gin.Context) error {
 }
 
 // parseAcquire reads an acquisition's body into cmd.
-func (api *leaseAPI) parseAcquire(c *gin.Context, cmd *event.AcquireLease) (wait time.Duration, err error) {
+func (api *leaseAPI) parseAcquire(c *gin.Context, cmd *command.AcquireLease) (wait time.Duration, err error) {
 	if cmd.Key, err = request.LeaseKey(c, "lease "+string(cmd.Run)); err != nil {
 		return 0, err
 	}
@@ -137,7 +138,7 @@ func (api *leaseAPI) releaseLease(c *gin.Context) error {
 	if err != nil {
 		return err
 	}
-	cmd := event.ReleaseLease{Run: id, Epoch: epoch}
+	cmd := command.ReleaseLease{Run: id, Epoch: epoch}
 	q := request.NewQuery(c.Request)
 	if n := q.Number("takeoverMs"); n != nil {
 		if *n > request.MaxTakeoverMs {

@@ -7,6 +7,7 @@ import (
 	"github.com/gin-gonic/gin"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/gateway/access"
 	"github.com/runlog/runlog/gateway/flow"
 	"github.com/runlog/runlog/gateway/request"
@@ -18,7 +19,7 @@ type lockAPI struct {
 	acquirer
 	leases interface {
 		LockRemaining(name event.LockName) (time.Duration, bool)
-		Lock(name event.LockName) (event.LeaseView, bool)
+		Lock(name event.LockName) (command.LeaseView, bool)
 		WatchLock(name event.LockName) flow.Watch
 	}
 }
@@ -49,7 +50,7 @@ func (api *lockAPI) acquireLock(c *gin.Context) error {
 	if err != nil {
 		return err
 	}
-	cmd := event.AcquireLock{Name: name, Key: key}
+	cmd := command.AcquireLock{Name: name, Key: key}
 	var wait time.Duration
 	// terms reads from the body who wants the lock, for how long, and how long the request may wait for it.
 	cmd.Holder, cmd.LeaseMs, wait = api.terms(o)
@@ -99,7 +100,7 @@ func (api *lockAPI) releaseLock(c *gin.Context) error {
 	if err != nil {
 		return err
 	}
-	if _, err := api.log.Write(c, event.ReleaseLock{Name: name, Epoch: epoch}); err != nil {
+	if _, err := api.log.Write(c, command.ReleaseLock{Name: name, Epoch: epoch}); err != nil {
 		return err
 	}
 	c.Writer.WriteHeader(http.StatusNoContent)

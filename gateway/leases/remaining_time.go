@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 )
 
 // Clock adds to responses how long a lease still lasts. Only the leader knows this.
@@ -41,7 +42,7 @@ func (l Clock) Show(run *event.Run) {
 
 // RenewedBy returns the remaining time in ms of the lease that an append renewed. It is -1 if there is no
 // lease or this node does not know the time.
-func (l Clock) RenewedBy(b *event.Batch, a *event.Appended) int64 {
+func (l Clock) RenewedBy(b *event.Batch, a *command.Appended) int64 {
 	if l.Leases == nil || b.Epoch == nil || a.Duplicate {
 		return -1
 	}

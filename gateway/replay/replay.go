@@ -12,6 +12,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/alignment"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/gateway/access"
 	"github.com/runlog/runlog/gateway/flow"
 	"github.com/runlog/runlog/gateway/replica"
@@ -226,7 +227,7 @@ func (r *replay) flush(ctx context.Context) error {
 			return nil
 		}
 		tail := r.align.Tail()
-		cmd := &event.Append{Batch: event.Batch{Run: r.run, Epoch: r.epoch, Expect: &tail, Events: events}}
+		cmd := &command.Append{Batch: event.Batch{Run: r.run, Epoch: r.epoch, Expect: &tail, Events: events}}
 		res, err := r.api.Log.Propose(ctx, cmd)
 		var invalid *event.InvalidEvent
 		switch {
@@ -260,7 +261,7 @@ func (r *replay) flush(ctx context.Context) error {
 	}
 }
 
-func (r *replay) confirm(res *event.Result, n int) {
+func (r *replay) confirm(res *command.Result, n int) {
 	r.align.Confirm(n)
 	r.api.Sizes.Observe(float64(n))
 	r.index, r.misses, r.failingSince = res.Index, 0, time.Time{}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/gateway/request"
 	"github.com/runlog/runlog/gateway/response"
 )
@@ -45,13 +46,13 @@ type State struct {
 	Runs interface {
 		Run(ctx context.Context, id event.RunID) (event.Run, error)
 		RunHead(ctx context.Context, id event.RunID) (event.Run, error)
-		Roster() *event.Roster
-		Clock() event.Clock
+		Roster() *command.Roster
+		Clock() command.Clock
 		Applied() uint64
 	}
 	// Streams is nil on a node that serves no streams.
 	Streams interface {
-		Stream(ctx context.Context, name event.StreamName) (event.Stream, error)
+		Stream(ctx context.Context, name event.StreamName) (command.Stream, error)
 	}
 	Wait      time.Duration // how long a read waits at most
 	Addresses Addresses     // nil: responses do not name the leader
@@ -179,7 +180,7 @@ func unavailableIfTimedOut(ctx context.Context, err error) error {
 //
 // If that fails, it falls back to the run from the result, because the write has succeeded. It returns only the errors of
 // the archive and of the memory budget.
-func (s *State) Written(ctx context.Context, res event.Result) (*event.Run, error) {
+func (s *State) Written(ctx context.Context, res command.Result) (*event.Run, error) {
 	run := res.Run
 	if run == nil || !run.Ended || s.Reach(ctx, res.Index) != nil {
 		return run, nil

@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 )
 
 // localWrites records how far this node's state must be, so that clients see what they wrote through this
@@ -28,14 +29,14 @@ func (w *localWrites) bucket(id event.RunID) *atomic.Uint64 {
 }
 
 // record records a write that was applied at index.
-func (w *localWrites) record(cmd event.Command, index uint64) {
+func (w *localWrites) record(cmd command.Command, index uint64) {
 	raise(&w.last, index)
 	if id := runOf(cmd); id != "" {
 		raise(w.bucket(id), index)
 	} else {
 		raise(&w.wide, index)
 	}
-	if c, ok := cmd.(event.CreateRun); ok && c.Append != nil {
+	if c, ok := cmd.(command.CreateRun); ok && c.Append != nil {
 		raise(w.bucket(c.Caller), index)
 	}
 }
@@ -60,34 +61,34 @@ func raise(v *atomic.Uint64, index uint64) {
 }
 
 // runOf returns the only run that a command can change, or "" if it can change others.
-func runOf(cmd event.Command) event.RunID {
+func runOf(cmd command.Command) event.RunID {
 	switch c := cmd.(type) {
-	case *event.Append:
+	case *command.Append:
 		// A run can take over the messages of runs that are queued behind it in its thread. Such an append also ends those runs.
 		if event.AnyTakes(c.Events) {
 			return ""
 		}
 		return c.Run
-	case event.CreateRun:
+	case command.CreateRun:
 		if c.Interrupt || c.Enqueue || c.Retry { // it can end or wake other runs of its thread, or return an existing retry
 			return ""
 		}
 		return c.Run
-	case event.PatchRun:
+	case command.PatchRun:
 		return c.Run
-	case event.DeleteRun:
+	case command.DeleteRun:
 		return c.Run
-	case event.AcquireLease:
+	case command.AcquireLease:
 		return c.Run
-	case event.ReleaseLease:
+	case command.ReleaseLease:
 		return c.Run
-	case *event.ReleaseToWait:
+	case *command.ReleaseToWait:
 		return c.Run
-	case event.SetSlot:
+	case command.SetSlot:
 		return c.Run
-	case *event.OpenRunStream:
+	case *command.OpenRunStream:
 		return c.Run
-	case *event.AppendRunStream:
+	case *command.AppendRunStream:
 		if event.AnyTakes(c.Messages.Events) {
 			return ""
 		}

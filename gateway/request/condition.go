@@ -8,6 +8,7 @@ import (
 	"github.com/gin-gonic/gin"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/gateway/response"
 )
 
@@ -24,9 +25,9 @@ const maxETags = 64
 
 // ReadCondition reads the three headers. The result does not say which run or stream it is about: the caller must set that.
 // The function version parses an ETag without its quotes. It is nil for an object that has no ETag.
-func ReadCondition(h http.Header, version func(etag string) (event.StreamVersion, bool)) (event.Condition, error) {
+func ReadCondition(h http.Header, version func(etag string) (command.StreamVersion, bool)) (command.Condition, error) {
 	tail, err := NumberHeader(h, "Expected-Offset")
-	c := event.Condition{Tail: (*event.Offset)(tail), Exists: h["If-Match"] != nil}
+	c := command.Condition{Tail: (*event.Offset)(tail), Exists: h["If-Match"] != nil}
 	if err != nil {
 		return c, err
 	}
@@ -36,7 +37,7 @@ func ReadCondition(h http.Header, version func(etag string) (event.StreamVersion
 	}
 	// An If-None-Match that can match nothing excludes nothing, so it is dropped. An If-Match that can match nothing fails.
 	if canMatch {
-		c.Unless = &event.Exclusion{Versions: excluded}
+		c.Unless = &command.Exclusion{Versions: excluded}
 	}
 	c.Versions, canMatch, err = readVersions(h, "If-Match", version)
 	if err == nil && c.Exists && !canMatch {
@@ -47,7 +48,7 @@ func ReadCondition(h http.Header, version func(etag string) (event.StreamVersion
 
 // readVersions reads the ETags in the header with this name. canMatch says that the header is *, or that it has an ETag that
 // the function version understands. For *, versions is nil.
-func readVersions(h http.Header, name string, version func(string) (event.StreamVersion, bool)) (versions []event.StreamVersion, canMatch bool, err error) {
+func readVersions(h http.Header, name string, version func(string) (command.StreamVersion, bool)) (versions []command.StreamVersion, canMatch bool, err error) {
 	list := strings.Join(h[name], ",")
 	if strings.Count(list, ",") >= maxETags {
 		return nil, false, response.Invalid("header", name, "has too many ETags")
@@ -82,17 +83,17 @@ func RefuseCondition(r *http.Request) error {
 type conditionKey struct{}
 
 // SetCondition makes each command of the request depend on a condition.
-func SetCondition(c *gin.Context, condition event.Condition) {
+func SetCondition(c *gin.Context, condition command.Condition) {
 	c.Request = c.Request.WithContext(context.WithValue(c.Request.Context(), conditionKey{}, condition))
 }
 
 // WithCondition returns the command under the condition of its request, if that has one.
-func WithCondition(ctx context.Context, cmd event.Command) event.Command {
-	if condition, ok := ctx.Value(conditionKey{}).(event.Condition); ok {
-		if creation, ok := cmd.(event.CreateRun); ok && condition.Run == "" {
+func WithCondition(ctx context.Context, cmd command.Command) command.Command {
+	if condition, ok := ctx.Value(conditionKey{}).(command.Condition); ok {
+		if creation, ok := cmd.(command.CreateRun); ok && condition.Run == "" {
 			condition.Run = creation.Run // its id is not in the path
 		}
-		return &event.Conditional{If: condition, Command: cmd}
+		return &command.Conditional{If: condition, Command: cmd}
 	}
 	return cmd
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/gateway/internal/names"
 	"github.com/runlog/runlog/gateway/response"
 )
@@ -44,16 +45,16 @@ func IdempotencyKey(h http.Header) (string, error) {
 }
 
 // Producer reads what makes an append safe to repeat: the producer headers, or else its Idempotency-Key. It returns nil if the
-// request has neither. Below [event.LevelSafeDefaults], other nodes could not apply a key, so it is ignored.
+// request has neither. Below [command.LevelSafeDefaults], other nodes could not apply a key, so it is ignored.
 func Producer(h http.Header, level event.Level) (*event.Producer, error) {
-	if numbered, err := producerHeaders(h); numbered != nil || err != nil || level < event.LevelSafeDefaults {
+	if numbered, err := producerHeaders(h); numbered != nil || err != nil || level < command.LevelSafeDefaults {
 		return numbered, err
 	}
 	key, err := IdempotencyKey(h)
 	if key == "" || err != nil {
 		return nil, err
 	}
-	return &event.Producer{Key: event.HashKey("append", key)}, nil
+	return &event.Producer{Key: command.HashKey("append", key)}, nil
 }
 
 // producerHeaders reads the three producer headers of Durable Streams. A request has all three or none.

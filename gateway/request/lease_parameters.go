@@ -6,6 +6,7 @@ import (
 	"github.com/gin-gonic/gin"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/gateway/response"
 )
 
@@ -28,7 +29,7 @@ func LeaseKey(c *gin.Context, scope string) (event.IdempotencyKey, error) {
 	if key == "" {
 		key = rand.Text()
 	}
-	return event.HashKey(scope, key), err
+	return command.HashKey(scope, key), err
 }
 
 // RequiredEpoch reads the Run-Epoch header. It is an error if the header is missing.

@@ -11,6 +11,7 @@ import (
 	"github.com/tidwall/gjson"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/gateway/access"
 	"github.com/runlog/runlog/gateway/flow"
 	"github.com/runlog/runlog/gateway/internal/hosthistory"
@@ -42,7 +43,7 @@ type Reader interface {
 	// FoldThread computes projections from a thread's runs in order. The caller owns the folds.
 	FoldThread(ctx context.Context, id event.ThreadID, head event.RunID, kinds ...projection.Kind) (projection.ThreadFold, error)
 	// Clock estimates the log's clock at this moment.
-	Clock() event.Clock
+	Clock() command.Clock
 	// Run returns the run as it is now.
 	Run(ctx context.Context, id event.RunID) (event.Run, error)
 	// RunHead is Run without the values from the terminal event. It never waits for the archive.
@@ -68,7 +69,7 @@ type Reader interface {
 	// The caller owns the fold.
 	Fold(ctx context.Context, id event.RunID, kind projection.Kind, at *event.Offset, scope event.Scope) (f projection.Fold, offset event.Offset, err error)
 	// Roster returns the level that all members support.
-	Roster() *event.Roster
+	Roster() *command.Roster
 }
 
 // Routes registers the handlers of this package.
@@ -311,7 +312,7 @@ func (api *API) patchRun(c *gin.Context) error {
 		if _, err := api.Reader.Run(ctx, id); response.IsArchive(err) || errors.Is(err, response.ErrOverloaded) {
 			return nil, err
 		}
-		res, err := api.Log.Write(c, event.PatchRun{Run: id, Epoch: (*event.Epoch)(epoch), Patch: patch, Retain: retain})
+		res, err := api.Log.Write(c, command.PatchRun{Run: id, Epoch: (*event.Epoch)(epoch), Patch: patch, Retain: retain})
 		if err != nil {
 			return nil, err
 		}
@@ -331,7 +332,7 @@ func (api *API) deleteRun(c *gin.Context) error {
 		return err
 	}
 	access.Audited(c, string(id)) // the audit log records this request even if it succeeds
-	if _, err := api.Log.Write(c, event.DeleteRun{Run: id}); err != nil {
+	if _, err := api.Log.Write(c, command.DeleteRun{Run: id}); err != nil {
 		return err
 	}
 	c.Writer.WriteHeader(http.StatusNoContent)
@@ -339,10 +340,10 @@ func (api *API) deleteRun(c *gin.Context) error {
 }
 
 // retainPatch returns the change of a run's own retention time, or nil if the request has none.
-func retainPatch(o *request.Object) *event.RetainPatch {
+func retainPatch(o *request.Object) *command.RetainPatch {
 	if !o.Sent("retainMs") {
 		return nil
 	}
 	// Term reads a retention time: milliseconds, or -1 for ever.
-	return &event.RetainPatch{Ms: o.Term("retainMs")}
+	return &command.RetainPatch{Ms: o.Term("retainMs")}
 }

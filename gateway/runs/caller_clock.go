@@ -4,6 +4,7 @@ import (
 	"github.com/gin-gonic/gin"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/gateway/request"
 	"github.com/runlog/runlog/gateway/response"
 )
@@ -13,7 +14,7 @@ const nowHeader = "Runlog-Now"
 
 // addCallerClock passes the caller's time to Apply. A client computes startAt from its own clock, such as "now plus one
 // hour". If that clock is behind, the run would start early, and with the client's time Apply can prevent that.
-func addCallerClock(c *gin.Context, cmd *event.CreateRun) error {
+func addCallerClock(c *gin.Context, cmd *command.CreateRun) error {
 	sentAt, err := request.NumberHeader(c.Request.Header, nowHeader)
 	switch {
 	case err != nil || sentAt == nil || cmd.StartAt == 0:

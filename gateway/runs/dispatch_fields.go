@@ -2,12 +2,13 @@ package runs
 
 import (
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/gateway/request"
 )
 
 // parseDispatch reads the fields that say which hosts get a new run, and when. started says whether the run gets its
 // RUN_STARTED. now is the log's time.
-func parseDispatch(o *request.Object, cmd *event.CreateRun, started bool, now event.Time) {
+func parseDispatch(o *request.Object, cmd *command.CreateRun, started bool, now event.Time) {
 	// The default depends on the credential, too: see [isNextTurn].
 	busy := o.OneOf("onBusy", "", "allow", "reject", "enqueue", "interrupt")
 	cmd.RejectBusy, cmd.Enqueue, cmd.Interrupt = busy == "reject", busy == "enqueue", busy == "interrupt"
@@ -34,7 +35,7 @@ func parseDispatch(o *request.Object, cmd *event.CreateRun, started bool, now ev
 // The run must be meant for a host that claims it. Otherwise its creator appends the events, which a queued run would refuse. The
 // packages always name one of the fields that show this. A run with a parent has chosen its place in the conversation, and one
 // with a start time would hold up the queue until then.
-func isNextTurn(o *request.Object, cmd *event.CreateRun) bool {
+func isNextTurn(o *request.Object, cmd *command.CreateRun) bool {
 	if cmd.Holder != "" || cmd.Parent != "" || cmd.StartAt != 0 {
 		return false
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/oklog/ulid/v2"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/gateway/access"
 )
 
@@ -15,7 +16,7 @@ import (
 // See [access.Caller.KeyScope].
 
 // nameRun sets the id of a run that the request does not name.
-func (api *API) nameRun(ctx context.Context, cmd *event.CreateRun, key string) error {
+func (api *API) nameRun(ctx context.Context, cmd *command.CreateRun, key string) error {
 	who := access.Of(ctx)
 	prefix := who.RunPrefix(cmd.Thread)
 	cmd.Run = NewID(prefix, key)
@@ -31,7 +32,7 @@ func (api *API) nameRun(ctx context.Context, cmd *event.CreateRun, key string) e
 	return nil
 }
 
-// scopedID returns the id for a key in its scope. A run from before [event.LevelEndings] has the id without a scope. This node
+// scopedID returns the id for a key in its scope. A run from before [command.LevelEndings] has the id without a scope. This node
 // has all such runs, because it has a later level.
 func (api *API) scopedID(ctx context.Context, prefix string, thread event.ThreadID, key string) (event.RunID, error) {
 	who, unscoped := access.Of(ctx), NewID(prefix, key)
@@ -53,7 +54,7 @@ func (api *API) scopedID(ctx context.Context, prefix string, thread event.Thread
 
 // keyedID returns the prefix, followed by a hash of prefix, scope and key in the form of a ULID.
 func keyedID(prefix, scope, key string) event.RunID {
-	id := ulid.ULID(event.HashKey("run id"+prefix+scope, key))
+	id := ulid.ULID(command.HashKey("run id"+prefix+scope, key))
 	id[0] &= 0x7f // the ULID then begins with a digit from 0 to 3
 	return event.RunID(prefix + id.String())
 }

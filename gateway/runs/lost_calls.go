@@ -5,12 +5,13 @@ import (
 	"errors"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/projection"
 )
 
 // flagLostCalls applies [event.Event.FlagLostCalls] to the input of a new run. An app that keeps its own history sends the whole chat
 // with each message. Its old messages lose nothing, because the conversation ignores a message that it has already.
-func (api *API) flagLostCalls(ctx context.Context, cmd *event.CreateRun) error {
+func (api *API) flagLostCalls(ctx context.Context, cmd *command.CreateRun) error {
 	flagged := *cmd.Started
 	flagged.FlagLostCalls(nil)
 	// Most inputs have no such message, and need no read. A new branch has no old messages.

@@ -48,7 +48,7 @@ func (api *API) projectionBody(ctx context.Context, read projectionRead) ([]byte
 	}
 	defer release()
 	// With ?summarized, the newest summary replaces the messages that it covers. The rules for that have changed with
-	// event.LevelConversations, and a run that began earlier keeps the old ones.
+	// command.LevelConversations, and a run that began earlier keeps the old ones.
 	hasNewRules := api.Reader.Roster().HadConversations(read.run.StartedAt)
 	conversation := part.summary.Of(branch, hasNewRules)
 	// If the conversation is still too long, the response has no messages, and next says what the host must summarize first.

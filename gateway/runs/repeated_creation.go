@@ -10,6 +10,7 @@ import (
 	"github.com/tidwall/gjson"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/internal/rawjson"
 )
 
@@ -20,7 +21,7 @@ import (
 // So a first creation pays nothing for it, and it also holds for the runs of older releases.
 
 // checkRepeated returns a [event.KeyConflict] if cmd has another input or names another agent than the run of res.
-func (api *API) checkRepeated(ctx context.Context, cmd *event.CreateRun, res event.Result) error {
+func (api *API) checkRepeated(ctx context.Context, cmd *command.CreateRun, res command.Result) error {
 	if cmd.Started == nil {
 		return nil
 	}

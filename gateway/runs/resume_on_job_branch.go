@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/gateway/access"
 )
 
@@ -15,7 +16,7 @@ import (
 // returnToJob checks whether a new run resumes an interrupt of such a job. If so, it sets cmd.Parent to the job's newest run, and
 // returns true. The run's input can have several decisions. The interrupt of the first approval identifies the job, or else that
 // of the first decision.
-func (api *API) returnToJob(ctx context.Context, cmd *event.CreateRun, started *event.Event) (moved bool, err error) {
+func (api *API) returnToJob(ctx context.Context, cmd *command.CreateRun, started *event.Event) (moved bool, err error) {
 	dialogue := started.Header.Dialogue
 	// Nothing is to do if the request names a parent, or has no decisions (Answers). A caller that may not create runs in the
 	// thread is rejected later.

@@ -7,6 +7,7 @@ import (
 	"github.com/gin-gonic/gin"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/gateway/access"
 	"github.com/runlog/runlog/gateway/flow"
 	"github.com/runlog/runlog/gateway/replica"
@@ -56,7 +57,7 @@ type retryPlans struct {
 }
 
 // plan checks the caller's permissions, and builds the command that retries the run of the request's path.
-func (p retryPlans) plan(c *gin.Context, note event.RetryNote) (cmd event.CreateRun, plan event.RetryPlan, isWriter bool, err error) {
+func (p retryPlans) plan(c *gin.Context, note event.RetryNote) (cmd command.CreateRun, plan event.RetryPlan, isWriter bool, err error) {
 	id, err := request.RunID(c)
 	if err != nil {
 		return cmd, plan, false, err
@@ -108,7 +109,7 @@ func readRetry(c *gin.Context) (note event.RetryNote, err error) {
 
 // noteOfExisting returns the note of a retry that existed before the request. It rejects a request for something that this
 // retry does not do.
-func (api *API) noteOfExisting(ctx context.Context, found event.Result, requested event.RetryNote) (note event.RetryNote, err error) {
+func (api *API) noteOfExisting(ctx context.Context, found command.Result, requested event.RetryNote) (note event.RetryNote, err error) {
 	// Wait until this node has applied the write that has found the retry.
 	if err := api.State.Reach(ctx, found.Index); err != nil {
 		return note, err

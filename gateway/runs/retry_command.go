@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/gateway/flow"
 	"github.com/runlog/runlog/gateway/response"
 )
@@ -22,25 +23,25 @@ type RetryPlanner interface {
 
 // Retry returns the command that continues a failed run. The new id has the same prefix as that of the failed run, so the
 // same grants cover it. It skips no later run of the thread, because nobody would learn which messages to send again.
-func Retry(ctx context.Context, planner RetryPlanner, folds *flow.Folds, failed *event.Run, force bool) (cmd event.CreateRun, err error) {
+func Retry(ctx context.Context, planner RetryPlanner, folds *flow.Folds, failed *event.Run, force bool) (cmd command.CreateRun, err error) {
 	cmd, _, err = retryWith(ctx, planner, folds, failed, event.RetryNote{Forced: force})
 	return cmd, err
 }
 
 // RetryKept is [Retry] with [event.RetryNote.RetryKept]: the "kept failures" of [retryWith] run again, too.
-func RetryKept(ctx context.Context, planner RetryPlanner, folds *flow.Folds, failed *event.Run, force bool) (cmd event.CreateRun, err error) {
+func RetryKept(ctx context.Context, planner RetryPlanner, folds *flow.Folds, failed *event.Run, force bool) (cmd command.CreateRun, err error) {
 	cmd, _, err = retryWith(ctx, planner, folds, failed, event.RetryNote{Forced: force, RetryKept: true})
 	return cmd, err
 }
 
 // retryWith builds the command for a retry with the options in note. The plan's Doubts.Failed are the "kept failures": the failed
 // steps that the retry does not run again, although the log does not show whether the agent has handled them.
-func retryWith(ctx context.Context, planner RetryPlanner, folds *flow.Folds, failed *event.Run, note event.RetryNote) (cmd event.CreateRun, plan event.RetryPlan, err error) {
+func retryWith(ctx context.Context, planner RetryPlanner, folds *flow.Folds, failed *event.Run, note event.RetryNote) (cmd command.CreateRun, plan event.RetryPlan, err error) {
 	// The note stores the rules for what a retry runs again, so that each of its hosts gets the same step records.
 	note.ByCause, note.ByCancel = true, true
 	// The prefix ends with the last ":" or "/": for "acme:jobs/7", it is "acme:jobs/".
 	prefix := string(failed.RunID[:strings.LastIndexAny(string(failed.RunID), ":/")+1])
-	cmd = event.CreateRun{Run: NewID(prefix, ""), Thread: failed.ThreadID, Parent: failed.RunID, Grammar: event.GrammarStrict, Retry: true, Force: note.Forced}
+	cmd = command.CreateRun{Run: NewID(prefix, ""), Thread: failed.ThreadID, Parent: failed.RunID, Grammar: event.GrammarStrict, Retry: true, Force: note.Forced}
 	if len(cmd.Run) > event.MaxIDBytes {
 		return cmd, plan, response.Invalid("path", "runId", "leaves no room for the id of a retry after its last : or /")
 	}

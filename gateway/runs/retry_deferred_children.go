@@ -8,6 +8,7 @@ import (
 	"github.com/tidwall/gjson"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 )
 
 // A deferred child waits for the end of its caller, for example to clean up. When a failed run is retried, the retry needs
@@ -21,7 +22,7 @@ type ChildReader interface {
 
 // copyDeferred adds the deferred children of the failed run to the command that creates its retry. It leaves out a child that
 // somebody had cancelled before the failure. retry.Parent is the failed run.
-func copyDeferred(ctx context.Context, reader ChildReader, retry *event.CreateRun) error {
+func copyDeferred(ctx context.Context, reader ChildReader, retry *command.CreateRun) error {
 	for q := (event.RunQuery{Caller: retry.Parent, Ascending: true, Limit: event.MaxRunLimit}); ; {
 		children, next, err := reader.Runs(ctx, q)
 		if err != nil {
@@ -66,25 +67,25 @@ func ReadStart(ctx context.Context, reader ChildReader, child event.RunID) (star
 }
 
 // Event builds the RUN_STARTED event of a child.
-func (s Start) Event(child *event.CreateRun) (*event.Event, error) {
+func (s Start) Event(child *command.CreateRun) (*event.Event, error) {
 	if s.Unset == nil {
 		return Started(child, s.Input)
 	}
 	return startedWith(child, s.Input, slices.Concat([]byte(`{"`+event.UnsetKey+`":`), s.Unset, []byte("}")))
 }
 
-func addCopy(ctx context.Context, reader ChildReader, retry *event.CreateRun, child *event.Run) error {
+func addCopy(ctx context.Context, reader ChildReader, retry *command.CreateRun, child *event.Run) error {
 	start, err := ReadStart(ctx, reader, child.RunID)
 	if err != nil {
 		return err
 	}
 	// The copy gets a thread of its own, whose id is derived from the retry and the original child. It is also the copy's run id.
 	thread := event.DeferredCopy(retry.Run, child.RunID).Thread(retry.Thread)
-	started, err := start.Event(&event.CreateRun{Run: event.RunID(thread), Thread: thread})
+	started, err := start.Event(&command.CreateRun{Run: event.RunID(thread), Thread: thread})
 	if err != nil {
 		return err
 	}
-	copied := event.DeferredChild{Run: event.RunID(thread), Started: *started, Agent: child.Agent, TimeoutMs: child.TimeoutMs, On: child.DeferOn}
+	copied := command.DeferredChild{Run: event.RunID(thread), Started: *started, Agent: child.Agent, TimeoutMs: child.TimeoutMs, On: child.DeferOn}
 	if child.Limit != nil {
 		copied.Limit = *child.Limit
 	}

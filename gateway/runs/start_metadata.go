@@ -7,6 +7,7 @@ import (
 	"github.com/tidwall/gjson"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/gateway/access"
 )
 
@@ -23,7 +24,7 @@ import (
 const trustedEditsKey = "runlog.trustedEdits"
 
 // marksOf returns the metadata for the RUN_STARTED of a new run, or nil.
-func marksOf(r *http.Request, cmd *event.CreateRun, input []byte, independent bool) []byte {
+func marksOf(r *http.Request, cmd *command.CreateRun, input []byte, independent bool) []byte {
 	marks := make(map[string]bool)
 	if hasTrustedEdits(r, cmd, input) {
 		marks[trustedEditsKey] = true
@@ -40,7 +41,7 @@ func marksOf(r *http.Request, cmd *event.CreateRun, input []byte, independent bo
 
 // hasTrustedEdits reports whether a request has editedArgs that a server has chosen itself. The credential must have write,
 // and there must be no sign that the server only passes on the decisions of its frontend.
-func hasTrustedEdits(r *http.Request, cmd *event.CreateRun, input []byte) bool {
+func hasTrustedEdits(r *http.Request, cmd *command.CreateRun, input []byte) bool {
 	hasEdit := false
 	for _, decision := range gjson.GetBytes(input, "resume").Array() {
 		// The function submit of the JavaScript package marks the decisions that it passes on from a frontend.
@@ -65,6 +66,6 @@ func isEdit(payload gjson.Result) bool {
 
 // looksLikeEdit decides what a new branch is if its request lacks the field independent. An edit cancels the thread's open runs or
 // its open interrupts, or has the messages of the AI SDK's chat.
-func looksLikeEdit(cmd *event.CreateRun, input []byte) bool {
+func looksLikeEdit(cmd *command.CreateRun, input []byte) bool {
 	return cmd.Interrupt || gjson.GetBytes(input, "resume.0").Exists() || gjson.GetBytes(input, "messages.#(metadata.ai-sdk)").Exists()
 }

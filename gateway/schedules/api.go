@@ -8,6 +8,7 @@ import (
 	"github.com/gin-gonic/gin"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/gateway/access"
 	"github.com/runlog/runlog/gateway/flow"
 	"github.com/runlog/runlog/gateway/replica"
@@ -137,7 +138,7 @@ func (api *API) remove(c *gin.Context) error {
 		return err
 	}
 	access.Audited(c, string(id))
-	if _, err := api.Log.Write(c, event.DeleteSchedule{ID: id}); err != nil {
+	if _, err := api.Log.Write(c, command.DeleteSchedule{ID: id}); err != nil {
 		return err
 	}
 	c.Status(http.StatusNoContent)

@@ -7,6 +7,7 @@ import (
 	"github.com/tidwall/gjson"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/gateway/request"
 	"github.com/runlog/runlog/gateway/response"
 	"github.com/runlog/runlog/gateway/runs"
@@ -19,9 +20,9 @@ import (
 const maxTextBytes = 512
 
 // parseSchedule reads the request object. It rejects all that would fail later, when nobody gets the error.
-func parseSchedule(id event.ScheduleID, o *request.Object) (*event.PutSchedule, error) {
+func parseSchedule(id event.ScheduleID, o *request.Object) (*command.PutSchedule, error) {
 	// o keeps the first error of all these reads in o.Err. Term reads milliseconds, or -1 for "for ever".
-	cmd := &event.PutSchedule{ID: id, Plan: event.SchedulePlan{
+	cmd := &command.PutSchedule{ID: id, Plan: event.SchedulePlan{
 		Cron: o.Text("cron", maxTextBytes), Zone: "UTC",
 		Input: o.Raw("input", gjson.Result.IsObject, "an object"), Metadata: o.Raw("metadata", gjson.Result.IsObject, "an object"),
 		Agent: event.AgentName(o.ID("agent")), Limit: runs.LimitOf(o), TimeoutMs: runs.TimeoutOf(o),
@@ -57,7 +58,7 @@ func checkRun(id event.ScheduleID, p *event.SchedulePlan) error {
 		return &event.TooLarge{What: "metadata bytes", Limit: event.MaxMetadataBytes}
 	}
 	// Build a sample run of the schedule, and check its RUN_STARTED with the grammar that Apply uses.
-	run, err := p.Run(id, 0)
+	run, err := command.ScheduledRun(p, id, 0)
 	if err != nil {
 		return response.Invalid("body", "input", "cannot be part of an event: "+err.Error())
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/tidwall/gjson"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/gateway/access"
 	"github.com/runlog/runlog/gateway/flow"
 	"github.com/runlog/runlog/gateway/request"
@@ -24,13 +25,13 @@ type Node interface {
 	// SkippedMs returns the sum of the skips up to a time of the log.
 	SkippedMs(at event.Time) int64
 	// Clock returns the log's clock.
-	Clock() event.Clock
+	Clock() command.Clock
 	// Leases returns the open runs that have a lease or can get one, and the locks.
-	Leases() (views []event.LeaseView, unreadable []error)
+	Leases() (views []command.LeaseView, unreadable []error)
 	// HasOverdueTimeout reports whether the time of a run, a call or a child's interrupt is over.
 	HasOverdueTimeout() bool
 	// DueSchedules returns the commands for the schedules whose time has come.
-	DueSchedules(limit int) (due []event.Command, unusable []error)
+	DueSchedules(limit int) (due []command.Command, unusable []error)
 }
 
 // API serves the test clock, with which a test moves the time of a temporary node forward, so that it need not wait for a long

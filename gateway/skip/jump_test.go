@@ -8,32 +8,33 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/internal/sleep"
 )
 
 // quietNode has runs that never change.
 type quietNode struct {
 	Node
-	views []event.LeaseView
+	views []command.LeaseView
 }
 
-func (n quietNode) Leases() ([]event.LeaseView, []error)      { return n.views, nil }
-func (quietNode) Clock() event.Clock                          { return event.Clock{} }
-func (quietNode) HasOverdueTimeout() bool                     { return false }
-func (quietNode) DueSchedules(int) ([]event.Command, []error) { return nil, nil }
+func (n quietNode) Leases() ([]command.LeaseView, []error)      { return n.views, nil }
+func (quietNode) Clock() command.Clock                          { return command.Clock{} }
+func (quietNode) HasOverdueTimeout() bool                       { return false }
+func (quietNode) DueSchedules(int) ([]command.Command, []error) { return nil, nil }
 
 func TestHowLongASkipWaits(t *testing.T) {
 	t.Parallel()
-	held, ready := event.LeaseView{Run: "held", State: event.LeaseStateHeld}, event.LeaseView{Run: "ready"}
+	held, ready := command.LeaseView{Run: "held", State: event.LeaseStateHeld}, command.LeaseView{Run: "ready"}
 	ready.Offer.Order = 1
 	for name, c := range map[string]struct {
-		views      []event.LeaseView
+		views      []command.LeaseView
 		step, want time.Duration
 		working    int
 	}{
-		"a slow step":          {[]event.LeaseView{held}, 8 * time.Second, 8 * time.Second, 0},
-		"an endless step":      {[]event.LeaseView{held}, time.Hour, maxIdleWait, 1},
-		"a run without a host": {[]event.LeaseView{held, ready}, 0, maxWaitWithHost, 0},
+		"a slow step":          {[]command.LeaseView{held}, 8 * time.Second, 8 * time.Second, 0},
+		"an endless step":      {[]command.LeaseView{held}, time.Hour, maxIdleWait, 1},
+		"a run without a host": {[]command.LeaseView{held, ready}, 0, maxWaitWithHost, 0},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			api, began := New(quietNode{views: c.views}, nil), time.Now()

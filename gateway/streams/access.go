@@ -6,6 +6,7 @@ import (
 	"github.com/gin-gonic/gin"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/gateway/access"
 )
 
@@ -41,7 +42,7 @@ func allow(c *gin.Context, s stream) error {
 // allowControl checks that the caller may do something with a subscription. action is the path after the subscription's id.
 // A read needs read, claiming a wake needs write, and any other change needs create. It is not called for consumers that
 // were woken: they have the wake's own token instead of a credential. See [wakeAPI.wakeCommand].
-func allowControl(c *gin.Context, id event.SubscriptionID, action string) error {
+func allowControl(c *gin.Context, id command.SubscriptionID, action string) error {
 	who, err := access.Authenticate(c)
 	if err != nil {
 		return err
@@ -56,13 +57,13 @@ func allowControl(c *gin.Context, id event.SubscriptionID, action string) error 
 	// The request creates the subscription. Its body is not read yet, so an empty configuration is checked here. The real
 	// one is checked with the command.
 	if verb == event.MayCreate && action == "" && c.Request.Method == http.MethodPut {
-		return who.Subscribes(id, &event.SubscriptionConfig{})
+		return who.Subscribes(id, &command.SubscriptionConfig{})
 	}
 	return who.ID(verb, string(id))
 }
 
 // readable returns the streams of a subscription that the caller may see.
-func readable(c *gin.Context, all []event.SubscribedStream) (views []subscribedView) {
+func readable(c *gin.Context, all []command.SubscribedStream) (views []subscribedView) {
 	who := access.Of(c.Request.Context())
 	for i := range all {
 		if who.Stream(event.MayRead, all[i].Name) == nil {

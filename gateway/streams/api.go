@@ -11,6 +11,7 @@ import (
 	"github.com/gin-gonic/gin"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/gateway/access"
 	"github.com/runlog/runlog/gateway/internal/createhint"
 	"github.com/runlog/runlog/gateway/replica"
@@ -185,7 +186,7 @@ func explainBodyError(err error) error {
 }
 
 // setStreamHeaders sets the headers that describe a stream and its tail.
-func setStreamHeaders(c *gin.Context, s *event.Stream) {
+func setStreamHeaders(c *gin.Context, s *command.Stream) {
 	h := c.Writer.Header()
 	h["Content-Type"] = []string{s.ContentType}
 	h["Stream-Next-Offset"] = []string{formatOffset(s.Tail)}

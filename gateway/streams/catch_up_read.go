@@ -6,6 +6,7 @@ import (
 	"github.com/gin-gonic/gin"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/gateway/flow"
 )
 
@@ -16,7 +17,7 @@ const maxCatchUp = 64 << 10
 // published client reads only one response and expects all messages in it.
 //
 // If the response cannot be completed, the connection is cut, so that it does not look complete.
-func (r *reads) writeToTail(c *gin.Context, s stream, head *event.Stream, from event.Offset, page *event.StreamPage) error {
+func (r *reads) writeToTail(c *gin.Context, s stream, head *command.Stream, from event.Offset, page *command.StreamPage) error {
 	end := min(page.Tail, from+maxCatchUp)
 	if !r.setMessageHeaders(c, head, from, end, page) {
 		return nil
@@ -52,10 +53,10 @@ func (r *reads) writeToTail(c *gin.Context, s stream, head *event.Stream, from e
 }
 
 // writePart writes some of a response's messages. first and last tell whether they begin or end the response.
-func (r *reads) writePart(c *gin.Context, head *event.Stream, messages []event.Record, first, last bool) error {
+func (r *reads) writePart(c *gin.Context, head *command.Stream, messages []event.Record, first, last bool) error {
 	buf := flow.NewChunk()
 	defer flow.FreeChunk(buf)
-	isJSON := head.ContentType == event.JSONContentType // all parts together are one JSON array
+	isJSON := head.ContentType == command.JSONContentType // all parts together are one JSON array
 	if isJSON && first {
 		*buf = append(*buf, '[')
 	}

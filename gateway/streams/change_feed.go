@@ -5,6 +5,7 @@ import (
 	"net/http"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/gateway/access"
 	"github.com/runlog/runlog/gateway/flow"
 	"github.com/runlog/runlog/gateway/replica"
@@ -34,30 +35,30 @@ func (s changesStream) first(ctx context.Context) (event.Offset, error) {
 }
 
 // create, append and delete reject the request, because only the cluster writes this stream.
-func (s changesStream) create(context.Context, *createRequest) (event.Stream, bool, uint64, error) {
-	return event.Stream{}, false, 0, response.ErrNoMethod
+func (s changesStream) create(context.Context, *createRequest) (command.Stream, bool, uint64, error) {
+	return command.Stream{}, false, 0, response.ErrNoMethod
 }
 
-func (s changesStream) append(context.Context, *appendRequest) (event.StreamResult, uint64, error) {
-	return event.StreamResult{}, 0, response.ErrNoMethod
+func (s changesStream) append(context.Context, *appendRequest) (command.StreamResult, uint64, error) {
+	return command.StreamResult{}, 0, response.ErrNoMethod
 }
 
 func (s changesStream) delete(context.Context, http.Header) (uint64, error) {
 	return 0, response.ErrNoMethod
 }
 
-func (s changesStream) head(ctx context.Context) (event.Stream, error) {
+func (s changesStream) head(ctx context.Context) (command.Stream, error) {
 	_, tail, err := s.log.Bounds(ctx)
 	// A generation tells a stream from a deleted one with its name. This stream is never deleted, so its generation is constant.
-	return event.Stream{Name: changesName, Generation: event.Generation(changesName), ContentType: event.JSONContentType, Tail: tail}, err
+	return command.Stream{Name: changesName, Generation: command.Generation(changesName), ContentType: command.JSONContentType, Tail: tail}, err
 }
 
-func (s changesStream) read(ctx context.Context, from event.Offset, maxMessages, maxBytes int) (event.StreamPage, error) {
+func (s changesStream) read(ctx context.Context, from event.Offset, maxMessages, maxBytes int) (command.StreamPage, error) {
 	changes, err := s.log.Visible(ctx, from, min(maxMessages, maxChanges))
 	if err != nil {
-		return event.StreamPage{}, err
+		return command.StreamPage{}, err
 	}
-	page := event.StreamPage{Tail: changes.Tail, Generation: event.Generation(changesName)}
+	page := command.StreamPage{Tail: changes.Tail, Generation: command.Generation(changesName)}
 	// A caller that may not read everything gets only some changes. So its next offset cannot be computed from the number of
 	// messages, and the page names it. For other callers, Next stays 0, which means "after the last message".
 	if !access.Of(ctx).Everything(event.MayRead) {
@@ -81,6 +82,6 @@ func (s changesStream) read(ctx context.Context, from event.Offset, maxMessages,
 }
 
 // touch need not record a read, because this stream does not expire.
-func (s changesStream) touch(context.Context, *event.Stream) error { return nil }
+func (s changesStream) touch(context.Context, *command.Stream) error { return nil }
 
 func (s changesStream) watch() flow.Watch { return s.log.Watch() }

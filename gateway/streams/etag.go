@@ -11,6 +11,7 @@ import (
 	"github.com/gin-gonic/gin"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/gateway/replica"
 	"github.com/runlog/runlog/gateway/request"
 )
@@ -29,7 +30,7 @@ type etags struct {
 
 // of returns the ETag for a read from start. The generation separates streams that had the same name one
 // after the other. closed is included because a close without a message changes the response but not the end.
-func (e etags) of(s *event.Stream, start, end event.Offset, closed bool) string {
+func (e etags) of(s *command.Stream, start, end event.Offset, closed bool) string {
 	tag := `"` + e.replica.ETagPrefix() + string(s.Generation) + ":" + e.clusterDigits() + start.String() + ":" + end.String()
 	if closed {
 		tag += ":c"
@@ -49,18 +50,18 @@ var etagForm = regexp.MustCompile(`^(.+):(\d{20})?\d+:(\d+)(:c)?$`)
 
 // versionOf returns how far the reader with an ETag knows its stream. An ETag from another cluster, or from before a restore,
 // says nothing.
-func (e etags) versionOf(etag string) (event.StreamVersion, bool) {
+func (e etags) versionOf(etag string) (command.StreamVersion, bool) {
 	etag, current := strings.CutPrefix(etag, e.replica.ETagPrefix())
 	parts := etagForm.FindStringSubmatch(etag)
 	if parts == nil || !current {
-		return event.StreamVersion{}, false
+		return command.StreamVersion{}, false
 	}
 	generation, cluster, endDigits, closedMark := parts[1], parts[2], parts[3], parts[4]
 	if cluster != "" && cluster != e.clusterDigits() {
-		return event.StreamVersion{}, false
+		return command.StreamVersion{}, false
 	}
 	end, ok := request.ParseNumber(endDigits)
-	return event.StreamVersion{Generation: event.Generation(generation), Tail: event.Offset(end), Closed: closedMark != ""}, ok
+	return command.StreamVersion{Generation: command.Generation(generation), Tail: event.Offset(end), Closed: closedMark != ""}, ok
 }
 
 // setCondition makes a write depend on its If-Match, If-None-Match and Expected-Offset.
@@ -77,7 +78,7 @@ func (api *API) setCondition(c *gin.Context, s stream) (err error) {
 		api.knowsEra.Store(true)
 	}
 	// A runStream is a run that is served as the stream runs/<id>. A plainStream is an ordinary stream of Durable Streams.
-	var condition event.Condition
+	var condition command.Condition
 	switch s := s.(type) {
 	case plainStream:
 		condition, err = request.ReadCondition(c.Request.Header, api.reads.etags.versionOf)
@@ -93,7 +94,7 @@ func (api *API) setCondition(c *gin.Context, s stream) (err error) {
 // conditionOfRun reads the condition of a write to a run. Apply compares only the tail and the closed flag of a run. So this
 // function compares the generations, and drops the ETags of other runs that had the same id. No other run can get the id
 // between this check and the write, because a deleted run keeps its id for more than a day.
-func (api *API) conditionOfRun(r *http.Request, s runStream) (event.Condition, error) {
+func (api *API) conditionOfRun(r *http.Request, s runStream) (command.Condition, error) {
 	c, err := request.ReadCondition(r.Header, api.reads.etags.versionOf)
 	// c.Versions has the ETags of If-Match, and c.Unless those of If-None-Match. c.Exists says that If-Match was sent.
 	excludesETags := c.Unless != nil && c.Unless.Versions != nil
@@ -124,10 +125,10 @@ func (api *API) conditionOfRun(r *http.Request, s runStream) (event.Condition, e
 }
 
 // versionsOf returns the versions that belong to a run, without their generation.
-func versionsOf(run *event.Run, all []event.StreamVersion) (own []event.StreamVersion) {
+func versionsOf(run *event.Run, all []command.StreamVersion) (own []command.StreamVersion) {
 	for _, v := range all {
 		if v.Generation == generationOf(run) {
-			own = append(own, event.StreamVersion{Tail: v.Tail, Closed: v.Closed})
+			own = append(own, command.StreamVersion{Tail: v.Tail, Closed: v.Closed})
 		}
 	}
 	return own

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/gateway/flow"
 	"github.com/runlog/runlog/gateway/request"
 	"github.com/runlog/runlog/gateway/response"
@@ -76,11 +77,11 @@ func nameIn(path string) (event.StreamName, error) {
 }
 
 // command returns the fork as a command describes it. Its At is the requested offset, to which the sub-offset is not added yet.
-func (f *forkPoint) command() *event.Fork {
+func (f *forkPoint) command() *command.Fork {
 	if f == nil {
 		return nil
 	}
-	fork := &event.Fork{Source: f.source, At: f.at, Requested: f.at, Sub: f.sub}
+	fork := &command.Fork{Source: f.source, At: f.at, Requested: f.at, Sub: f.sub}
 	if id, ok := strings.CutPrefix(string(f.source), runPrefix); ok {
 		fork.Source, fork.OfRun = event.StreamName(id), true
 	}
@@ -94,9 +95,9 @@ const beyondAll = event.MaxOffset
 // type. If the fork begins inside a message of bytes, prefix is the part of that message that belongs to the fork.
 //
 // It rejects nothing. If it cannot find the position, Apply rejects the fork, unless the fork already exists.
-func (s *plainStreams) branch(ctx context.Context, f *forkPoint) (fork *event.Fork, contentType string, prefix []byte, err error) {
+func (s *plainStreams) branch(ctx context.Context, f *forkPoint) (fork *command.Fork, contentType string, prefix []byte, err error) {
 	if fork = f.command(); fork.OfRun {
-		contentType = event.JSONContentType
+		contentType = command.JSONContentType
 	} else {
 		if err := s.replica.Freshen(ctx); err != nil {
 			return nil, "", nil, err
@@ -116,7 +117,7 @@ func (s *plainStreams) branch(ctx context.Context, f *forkPoint) (fork *event.Fo
 	}
 	switch {
 	case f.sub == 0:
-	case contentType == event.JSONContentType:
+	case contentType == command.JSONContentType:
 		at := min(*f.at+event.Offset(f.sub), beyondAll)
 		fork.At = &at
 	default:
@@ -127,7 +128,7 @@ func (s *plainStreams) branch(ctx context.Context, f *forkPoint) (fork *event.Fo
 
 // divide finds the message that contains the byte at fork.Sub after fork.Requested. It sets fork.At to that message and
 // returns the part of the message before the byte.
-func (s *plainStreams) divide(ctx context.Context, fork *event.Fork) ([]byte, error) {
+func (s *plainStreams) divide(ctx context.Context, fork *command.Fork) ([]byte, error) {
 	at, left := *fork.Requested, fork.Sub
 	fork.At = &at // the changes of at below also change the command
 	for left > 0 {

@@ -13,7 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/gateway/flow"
 	"github.com/runlog/runlog/internal/test/tier"
 )
@@ -30,28 +30,28 @@ type platform struct {
 	begun, open atomic.Int64
 }
 
-func (p *platform) ReadyWebhooks() (all []event.Subscription) {
+func (p *platform) ReadyWebhooks() (all []command.Subscription) {
 	for i := range p.count {
-		config := event.SubscriptionConfig{URL: "https://receiver.test", LeaseMs: 30_000, Ready: new(event.ReadyRuns)}
-		all = append(all, event.Subscription{ID: event.SubscriptionID(fmt.Sprint(i)), Config: config})
+		config := command.SubscriptionConfig{URL: "https://receiver.test", LeaseMs: 30_000, Ready: new(command.ReadyRuns)}
+		all = append(all, command.Subscription{ID: command.SubscriptionID(fmt.Sprint(i)), Config: config})
 	}
 	return all
 }
-func (p *platform) Unserved(event.ReadyRuns) bool          { return p.unserved.Load() }
-func (p *platform) Leads() bool                            { return true }
-func (p *platform) WokenWebhooks() []event.Subscription    { return nil }
-func (p *platform) SigningKeys() (event.SigningKeys, bool) { return event.SigningKeys{}, true }
-func (p *platform) WatchSubscriptions() flow.Watch         { return p }
-func (p *platform) C() <-chan struct{}                     { return nil }
-func (p *platform) Close()                                 {}
+func (p *platform) Unserved(command.ReadyRuns) bool          { return p.unserved.Load() }
+func (p *platform) Leads() bool                              { return true }
+func (p *platform) WokenWebhooks() []command.Subscription    { return nil }
+func (p *platform) SigningKeys() (command.SigningKeys, bool) { return command.SigningKeys{}, true }
+func (p *platform) WatchSubscriptions() flow.Watch           { return p }
+func (p *platform) C() <-chan struct{}                       { return nil }
+func (p *platform) Close()                                   {}
 
-func (p *platform) Unclaimed(event.ReadyRuns) (uint64, bool) {
+func (p *platform) Unclaimed(command.ReadyRuns) (uint64, bool) {
 	hosts := p.full.Load()
 	return hosts, hosts > 0
 }
 
-func (p *platform) Propose(context.Context, event.Command) (event.Result, error) {
-	return event.Result{}, nil
+func (p *platform) Propose(context.Context, command.Command) (command.Result, error) {
+	return command.Result{}, nil
 }
 
 func (p *platform) RoundTrip(r *http.Request) (*http.Response, error) {

@@ -6,6 +6,7 @@ import (
 	"github.com/gin-gonic/gin"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/gateway/access"
 	"github.com/runlog/runlog/gateway/request"
 	"github.com/runlog/runlog/gateway/response"
@@ -30,7 +31,7 @@ func (p *plainStreams) list(c *gin.Context) error {
 	if err == nil {
 		err = p.replica.Freshen(ctx)
 	}
-	var found []event.Stream
+	var found []command.Stream
 	if err == nil && visible != nil {
 		found, err = p.state.Streams(ctx, prefix, event.StreamName(cursor), limit+1, visible)
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm"
 	"github.com/runlog/runlog/gateway/flow"
 	"github.com/runlog/runlog/gateway/replica"
@@ -21,10 +22,10 @@ func (k kept) WatchStream(name event.StreamName) flow.Watch { return k.Machine.W
 // machineLog is a log whose state machine applies each command at once.
 type machineLog struct{ m *fsm.Machine }
 
-func (l machineLog) Propose(_ context.Context, c event.Command) (event.Result, error) {
+func (l machineLog) Propose(_ context.Context, c command.Command) (command.Result, error) {
 	index := l.m.Applied() + 1
-	entry := event.AppendEntry(nil, event.Entry{Time: event.Time(index), Commands: []event.Command{c}})
-	return l.m.Apply(&raft.Log{Index: index, Term: 1, Type: raft.LogCommand, Data: entry}).([]event.Result)[0], nil
+	entry := command.AppendEntry(nil, command.Entry{Time: event.Time(index), Commands: []command.Command{c}})
+	return l.m.Apply(&raft.Log{Index: index, Term: 1, Type: raft.LogCommand, Data: entry}).([]command.Result)[0], nil
 }
 
 // A read extends the life of a stream with a TTL, but only after a noticeable part of the TTL.

@@ -9,28 +9,28 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/internal/freeport"
 )
 
 // fakeSubscriptions is a leader with one subscription, which has a wake.
 type fakeSubscriptions struct {
 	Subscriptions
-	woken event.Subscription
+	woken command.Subscription
 }
 
-func (f *fakeSubscriptions) WokenWebhooks() []event.Subscription {
-	return []event.Subscription{f.woken}
+func (f *fakeSubscriptions) WokenWebhooks() []command.Subscription {
+	return []command.Subscription{f.woken}
 }
-func (f *fakeSubscriptions) SigningKeys() (event.SigningKeys, bool) {
-	return event.SigningKeys{}, true
+func (f *fakeSubscriptions) SigningKeys() (command.SigningKeys, bool) {
+	return command.SigningKeys{}, true
 }
 func (f *fakeSubscriptions) Leads() bool { return true }
 
 // posting returns the webhook sender of a node with one woken subscription. The node's log accepts nothing.
 func posting(url string, log *strings.Builder) (*Webhooks, *fakeSubscriptions) {
-	f := &fakeSubscriptions{woken: event.Subscription{ID: "s", WakeID: "first",
-		Config: event.SubscriptionConfig{Type: event.SubscriptionWebhook, URL: url}}}
+	f := &fakeSubscriptions{woken: command.Subscription{ID: "s", WakeID: "first",
+		Config: command.SubscriptionConfig{Type: command.SubscriptionWebhook, URL: url}}}
 	targets := WebhookTargets{Allow: []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}}
 	return NewWebhooks(f, nil, targets, slog.New(slog.NewTextHandler(log, nil))), f
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/gin-gonic/gin"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/gateway/flow"
 	"github.com/runlog/runlog/gateway/request"
 	"github.com/runlog/runlog/gateway/response"
@@ -106,13 +107,13 @@ func (api *API) get(c *gin.Context, s stream) error {
 }
 
 // respondAtTail responds to a read with offset=now. The response has no message, only the tail's offset.
-func respondAtTail(c *gin.Context, head *event.Stream) error {
+func respondAtTail(c *gin.Context, head *command.Stream) error {
 	setStreamHeaders(c, head)
 	h := c.Writer.Header()
 	h["Cache-Control"] = noStore
 	h["Stream-Up-To-Date"] = isTrue
 	c.Writer.WriteHeader(http.StatusOK)
-	if head.ContentType == event.JSONContentType {
+	if head.ContentType == command.JSONContentType {
 		_, _ = c.Writer.WriteString("[]")
 	}
 	return nil
@@ -131,7 +132,7 @@ const pageBytes = 1 << 20
 
 // readPiece reads at most the given number of bytes, and less if other responses use much memory. Call free when
 // the data is written.
-func (r *reads) readPiece(ctx context.Context, s stream, from event.Offset, most int) (page event.StreamPage, free func(), err error) {
+func (r *reads) readPiece(ctx context.Context, s stream, from event.Offset, most int) (page command.StreamPage, free func(), err error) {
 	most, free = r.live.Piece(most)
 	page, err = s.read(ctx, from, flow.ChunkRecords, most)
 	if err != nil {
@@ -142,7 +143,7 @@ func (r *reads) readPiece(ctx context.Context, s stream, from event.Offset, most
 }
 
 // catchUp responds to a read that is not live.
-func (r *reads) catchUp(c *gin.Context, s stream, head *event.Stream, q readQuery) error {
+func (r *reads) catchUp(c *gin.Context, s stream, head *command.Stream, q readQuery) error {
 	page, free, err := r.readPiece(c.Request.Context(), s, q.from, pageBytes)
 	if err != nil {
 		return err
@@ -157,7 +158,7 @@ func (r *reads) catchUp(c *gin.Context, s stream, head *event.Stream, q readQuer
 }
 
 // writeMessages responds with a page of messages.
-func (r *reads) writeMessages(c *gin.Context, head *event.Stream, from event.Offset, page *event.StreamPage) error {
+func (r *reads) writeMessages(c *gin.Context, head *command.Stream, from event.Offset, page *command.StreamPage) error {
 	if !r.setMessageHeaders(c, head, from, page.After(from), page) {
 		return nil
 	}
@@ -165,7 +166,7 @@ func (r *reads) writeMessages(c *gin.Context, head *event.Stream, from event.Off
 	for i := range page.Messages {
 		size += len(page.Messages[i].Raw)
 	}
-	if head.ContentType == event.JSONContentType {
+	if head.ContentType == command.JSONContentType {
 		size += len("[]") + max(0, len(page.Messages)-1)
 	}
 	c.Writer.Header()["Content-Length"] = []string{strconv.Itoa(size)}
@@ -178,7 +179,7 @@ func (r *reads) writeMessages(c *gin.Context, head *event.Stream, from event.Off
 
 // setMessageHeaders sets the headers of a response with the messages between two offsets. If the reader already has
 // this response, it sends 304 and returns false.
-func (r *reads) setMessageHeaders(c *gin.Context, head *event.Stream, from, end event.Offset, page *event.StreamPage) bool {
+func (r *reads) setMessageHeaders(c *gin.Context, head *command.Stream, from, end event.Offset, page *command.StreamPage) bool {
 	atTail := end == page.Tail
 	closed := atTail && page.Closed
 	h := c.Writer.Header()
@@ -215,7 +216,7 @@ var (
 
 // appendMessages appends messages as one body: a JSON array, or the bytes of all messages.
 func appendMessages(dst []byte, contentType string, messages []event.Record) []byte {
-	isJSON := contentType == event.JSONContentType
+	isJSON := contentType == command.JSONContentType
 	if isJSON {
 		dst = append(dst, '[')
 	}
@@ -235,12 +236,12 @@ func appendMessages(dst []byte, contentType string, messages []event.Record) []b
 //
 // A message that is appended together with a close is always visible before the close. So the response has the
 // message, and never only the end.
-func (r *reads) poll(c *gin.Context, s stream, head *event.Stream, q readQuery) error {
+func (r *reads) poll(c *gin.Context, s stream, head *command.Stream, q readQuery) error {
 	defer flow.RestoreDeadline(c)
 	cursor := newCursor(q.cursor, time.Now())
 	watch := s.watch()
 	defer watch.Close()
-	var page event.StreamPage
+	var page command.StreamPage
 	var free func()
 	err := r.live.Poll(c, watch, r.longPoll, func() (found bool, err error) {
 		if page, free, err = r.readPiece(c.Request.Context(), s, q.from, pageBytes); err != nil {

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 )
 
 // A subscription to ready runs starts serverless hosts. The leader sends its webhook, a "wake", when such runs have no host,
@@ -35,7 +35,7 @@ type demand struct {
 // Runs without any host always need a wake. Runs whose hosts are full need one only if an earlier wake is still open. That
 // shows that the receiver works on runs before it responds, so the open wakes count its hosts, and maxHandlers limits them.
 // If a receiver responds at once, nothing would limit the number of hosts that it starts.
-func demandOf(subs Subscriptions, runs event.ReadyRuns, openDeliveries int) (_ demand, ok bool) {
+func demandOf(subs Subscriptions, runs command.ReadyRuns, openDeliveries int) (_ demand, ok bool) {
 	if subs.Unserved(runs) { // a run is ready, and no host for it is alive
 		return demand{}, true
 	}
@@ -53,12 +53,12 @@ type readyWake struct {
 }
 
 // readyWakes are not in the log, because only the leader knows which hosts are alive. A new leader begins new ones.
-type readyWakes map[event.SubscriptionID]readyWake
+type readyWakes map[command.SubscriptionID]readyWake
 
 // poll returns the subscriptions that have a wake now, and the time until the next poll. A wake lasts for the lease time of
 // its subscription. If the runs still need a host after that, a new wake begins. countOpen counts a subscription's
 // deliveries that have no response yet.
-func (wakes *readyWakes) poll(subs Subscriptions, countOpen func(event.SubscriptionID) int) (woken []event.Subscription, pause time.Duration) {
+func (wakes *readyWakes) poll(subs Subscriptions, countOpen func(command.SubscriptionID) int) (woken []command.Subscription, pause time.Duration) {
 	// A restore pauses all agents, and no wake may be sent for paused runs. Leads says that this node is the leader and has applied
 	// all entries of earlier terms, so also that pause. It is read first, so that all further reads see the pause.
 	leads := subs.Leads()
@@ -108,10 +108,10 @@ const (
 // invocations has the cancel functions of the open deliveries of wakes for ready runs, the oldest first. An open delivery
 // does not delay the next wake of its subscription, because its host may have died, or may only be finishing its steps.
 // The elements are pointers, because functions cannot be compared.
-type invocations map[event.SubscriptionID][]*context.CancelFunc
+type invocations map[command.SubscriptionID][]*context.CancelFunc
 
 // begin returns the context of a delivery, and the function that forgets it.
-func (all invocations) begin(ctx context.Context, id event.SubscriptionID) (context.Context, func()) {
+func (all invocations) begin(ctx context.Context, id command.SubscriptionID) (context.Context, func()) {
 	if open := all[id]; len(open) == maxInvocations {
 		(*open[0])()
 		all[id] = open[1:]

@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 )
 
 // readyHook is a leader with one subscription to ready runs.
@@ -15,11 +15,11 @@ type readyHook struct {
 	unserved bool
 }
 
-func (h *readyHook) ReadyWebhooks() []event.Subscription {
-	return []event.Subscription{{ID: "s", Config: event.SubscriptionConfig{LeaseMs: 30_000, Ready: new(event.ReadyRuns)}}}
+func (h *readyHook) ReadyWebhooks() []command.Subscription {
+	return []command.Subscription{{ID: "s", Config: command.SubscriptionConfig{LeaseMs: 30_000, Ready: new(command.ReadyRuns)}}}
 }
-func (h *readyHook) Unserved(event.ReadyRuns) bool { return h.unserved }
-func (h *readyHook) Leads() bool                   { return true }
+func (h *readyHook) Unserved(command.ReadyRuns) bool { return h.unserved }
+func (h *readyHook) Leads() bool                     { return true }
 
 func TestReadyRunsWakeOncePerLease(t *testing.T) {
 	t.Parallel()
@@ -30,7 +30,7 @@ func TestReadyRunsWakeOncePerLease(t *testing.T) {
 			var ids []string
 			hook.unserved = unserved
 			for end := time.Now().Add(d); time.Now().Before(end); {
-				woken, pause := wakes.poll(hook, func(event.SubscriptionID) int { return 0 })
+				woken, pause := wakes.poll(hook, func(command.SubscriptionID) int { return 0 })
 				for _, s := range woken {
 					ids = append(ids, s.WakeID)
 				}

@@ -15,6 +15,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/gateway/access"
 	"github.com/runlog/runlog/gateway/flow"
 	"github.com/runlog/runlog/gateway/replica"
@@ -44,7 +45,7 @@ type runStream struct {
 	records bool
 	// generation tells this run from others that had its id. head sets it, and read puts it into each page. It holds for the
 	// whole request, because a read ends when its run is deleted. It is a pointer, because runStream is passed by value.
-	generation *event.Generation
+	generation *command.Generation
 }
 
 // runStreams gives access to all runs as streams.
@@ -154,11 +155,11 @@ func msHeader(h http.Header, name string, least, most int64) (*int64, error) {
 }
 
 // runMessages reads the body of a write. Runs accept only JSON.
-func runMessages(contentType string, body []byte) (m event.RunMessages, err error) {
-	if contentType != event.JSONContentType && (contentType != "" || len(body) > 0) {
-		return m, &event.ContentTypeConflict{ContentType: event.JSONContentType}
+func runMessages(contentType string, body []byte) (m command.RunMessages, err error) {
+	if contentType != command.JSONContentType && (contentType != "" || len(body) > 0) {
+		return m, &event.ContentTypeConflict{ContentType: command.JSONContentType}
 	}
-	messages, err := splitBody(event.JSONContentType, body)
+	messages, err := splitBody(command.JSONContentType, body)
 	if err != nil || len(messages) == 0 {
 		return m, err
 	}
@@ -173,7 +174,7 @@ func runMessages(contentType string, body []byte) (m event.RunMessages, err erro
 }
 
 // propose submits a command, and puts the run's epoch into the response's header Run-Epoch.
-func (s runStream) propose(ctx context.Context, c event.Command) (event.Result, error) {
+func (s runStream) propose(ctx context.Context, c command.Command) (command.Result, error) {
 	r, err := s.log.Submit(ctx, c)
 	if r.Run != nil && r.Run.Epoch > 0 {
 		s.out["Run-Epoch"] = []string{fmt.Sprint(r.Run.Epoch)}
@@ -181,56 +182,56 @@ func (s runStream) propose(ctx context.Context, c event.Command) (event.Result, 
 	return r, err
 }
 
-func (s runStream) create(ctx context.Context, r *createRequest) (event.Stream, bool, uint64, error) {
+func (s runStream) create(ctx context.Context, r *createRequest) (command.Stream, bool, uint64, error) {
 	w, err := s.writer(r.header)
 	switch {
 	case err != nil:
-		return event.Stream{}, false, 0, err
+		return command.Stream{}, false, 0, err
 	case r.ttlSeconds != nil || r.expiresAt != nil:
-		return event.Stream{}, false, 0, response.Invalid("header", "Stream-TTL", "and Stream-Expires-At are not for runs: a run ends with its terminal event")
+		return command.Stream{}, false, 0, response.Invalid("header", "Stream-TTL", "and Stream-Expires-At are not for runs: a run ends with its terminal event")
 	case r.fork != nil:
-		return event.Stream{}, false, 0, response.Invalid("header", "Stream-Forked-From", "makes a plain stream, whose name must not begin with runs/")
+		return command.Stream{}, false, 0, response.Invalid("header", "Stream-Forked-From", "makes a plain stream, whose name must not begin with runs/")
 	}
 	thread, named, err := request.Header(r.header, "Run-Thread")
 	if err == nil && named {
 		err = request.CheckID("header", "Run-Thread", thread)
 	}
 	if err != nil {
-		return event.Stream{}, false, 0, err
+		return command.Stream{}, false, 0, err
 	}
-	c := &event.OpenRunStream{Run: s.id, Thread: event.ThreadID(thread), Epoch: w.epoch, Holder: w.holder, LeaseMs: w.leaseMs, TakeoverMs: w.takeoverMs, Closed: r.closed, Records: s.records}
+	c := &command.OpenRunStream{Run: s.id, Thread: event.ThreadID(thread), Epoch: w.epoch, Holder: w.holder, LeaseMs: w.leaseMs, TakeoverMs: w.takeoverMs, Closed: r.closed, Records: s.records}
 	if c.Holder != "" && c.LeaseMs == 0 {
 		c.LeaseMs = request.DefaultLeaseMs
 	}
 	if c.Messages, err = runMessages(r.contentType, r.body); err != nil {
-		return event.Stream{}, false, 0, err
+		return command.Stream{}, false, 0, err
 	}
 	_, _ = rand.Read(c.Key[:]) // a new idempotency key: if the log repeats the command, it gets the first result again
 	res, err := s.propose(ctx, c)
 	if err != nil {
-		return event.Stream{}, false, res.Index, err
+		return command.Stream{}, false, res.Index, err
 	}
 	return s.view(res.Run), res.Created, res.Index, nil
 }
 
-func (s runStream) append(ctx context.Context, r *appendRequest) (event.StreamResult, uint64, error) {
+func (s runStream) append(ctx context.Context, r *appendRequest) (command.StreamResult, uint64, error) {
 	w, err := s.writer(r.header)
 	if err != nil {
-		return event.StreamResult{}, 0, err
+		return command.StreamResult{}, 0, err
 	}
-	c := &event.AppendRunStream{
+	c := &command.AppendRunStream{
 		Run: s.id, Epoch: w.epoch, Holder: w.holder, LeaseMs: w.leaseMs, Close: r.close, Seq: r.seq, Producer: r.producer,
 	}
 	if c.Messages, err = runMessages(r.contentType, r.body); err != nil {
-		return event.StreamResult{}, 0, err
+		return command.StreamResult{}, 0, err
 	}
 	if len(r.body) > 0 && len(c.Messages.Events) == 0 {
-		return event.StreamResult{}, 0, response.Invalid("body", "", "is an empty array; an append holds at least one message")
+		return command.StreamResult{}, 0, response.Invalid("body", "", "is an empty array; an append holds at least one message")
 	}
 	s.sizes.Observe(float64(len(c.Messages.Events)))
 	res, err := s.propose(ctx, c)
 	if err != nil {
-		return event.StreamResult{}, res.Index, err
+		return command.StreamResult{}, res.Index, err
 	}
 	result := *res.Stream
 	result.Stream = s.view(res.Run)
@@ -251,28 +252,28 @@ func (s runStream) delete(ctx context.Context, h http.Header) (uint64, error) {
 			return 0, &event.Fenced{Epoch: event.Epoch(*epoch), CurrentEpoch: run.Epoch}
 		}
 	}
-	res, err := s.propose(ctx, event.DeleteRun{Run: s.id})
+	res, err := s.propose(ctx, command.DeleteRun{Run: s.id})
 	return res.Index, err
 }
 
 // view returns the run as a stream. The stream is closed when the run has ended, no matter what its writers
 // closed.
-func (s runStream) view(run *event.Run) event.Stream {
-	return event.Stream{
-		Name: event.StreamName(runPrefix + string(s.id)), Generation: generationOf(run), ContentType: event.JSONContentType,
+func (s runStream) view(run *event.Run) command.Stream {
+	return command.Stream{
+		Name: event.StreamName(runPrefix + string(s.id)), Generation: generationOf(run), ContentType: command.JSONContentType,
 		Tail: run.Tail, Closed: run.Ended,
 	}
 }
 
 // generationOf contains the run's start, because another run can get its id after a restore or when the id is forgotten.
-func generationOf(run *event.Run) event.Generation {
-	return event.Generation("run:" + url.PathEscape(string(run.RunID)) + ":" + strconv.FormatInt(int64(run.StartedAt), 36))
+func generationOf(run *event.Run) command.Generation {
+	return command.Generation("run:" + url.PathEscape(string(run.RunID)) + ":" + strconv.FormatInt(int64(run.StartedAt), 36))
 }
 
-func (s runStream) head(ctx context.Context) (event.Stream, error) {
+func (s runStream) head(ctx context.Context) (command.Stream, error) {
 	run, err := s.runs.RunHead(ctx, s.id)
 	if err != nil {
-		return event.Stream{}, err
+		return command.Stream{}, err
 	}
 	if run.Epoch > 0 {
 		s.out["Run-Epoch"] = []string{fmt.Sprint(run.Epoch)}
@@ -282,12 +283,12 @@ func (s runStream) head(ctx context.Context) (event.Stream, error) {
 	return v, nil
 }
 
-func (s runStream) read(ctx context.Context, from event.Offset, maxMessages, maxBytes int) (event.StreamPage, error) {
+func (s runStream) read(ctx context.Context, from event.Offset, maxMessages, maxBytes int) (command.StreamPage, error) {
 	p, err := s.messages.RunMessages(ctx, s.id, from, maxMessages, maxBytes)
-	return event.StreamPage{Messages: p.Records, Tail: p.Tail, Closed: p.Ended, Generation: *s.generation}, err
+	return command.StreamPage{Messages: p.Records, Tail: p.Tail, Closed: p.Ended, Generation: *s.generation}, err
 }
 
 // touch need not record a read, because a run has no TTL that a read could extend.
-func (s runStream) touch(context.Context, *event.Stream) error { return nil }
+func (s runStream) touch(context.Context, *command.Stream) error { return nil }
 
 func (s runStream) watch() flow.Watch { return s.runs.Watch(s.id) }

@@ -7,6 +7,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/gateway/flow"
 	"github.com/runlog/runlog/gateway/replica"
 	"github.com/runlog/runlog/gateway/request"
@@ -23,18 +24,18 @@ import (
 type stream interface {
 	// create creates the stream, or returns an existing one with the same properties. created is true only if
 	// this request created it.
-	create(ctx context.Context, r *createRequest) (s event.Stream, created bool, index uint64, err error)
+	create(ctx context.Context, r *createRequest) (s command.Stream, created bool, index uint64, err error)
 	// append appends messages, closes the stream, or does both in one step.
-	append(ctx context.Context, r *appendRequest) (res event.StreamResult, index uint64, err error)
+	append(ctx context.Context, r *appendRequest) (res command.StreamResult, index uint64, err error)
 	// delete deletes it.
 	delete(ctx context.Context, h http.Header) (index uint64, err error)
 
 	// head and read use this node's own state. The handlers have made sure that it is fresh. read returns at
 	// least one message, unless from is the tail.
-	head(ctx context.Context) (event.Stream, error)
-	read(ctx context.Context, from event.Offset, maxMessages, maxBytes int) (event.StreamPage, error)
+	head(ctx context.Context) (command.Stream, error)
+	read(ctx context.Context, from event.Offset, maxMessages, maxBytes int) (command.StreamPage, error)
 	// touch records that s was read, because a read extends the life of a stream with a TTL.
-	touch(ctx context.Context, s *event.Stream) error
+	touch(ctx context.Context, s *command.Stream) error
 	watch() flow.Watch
 }
 
@@ -80,7 +81,7 @@ func splitBody(contentType string, body []byte) ([][]byte, error) {
 	if len(body) == 0 {
 		return nil, nil
 	}
-	if contentType == event.JSONContentType {
+	if contentType == command.JSONContentType {
 		text, err := request.JSONText(body)
 		if err != nil {
 			return nil, err
@@ -124,7 +125,7 @@ type streams struct {
 func (l *streams) find(name event.StreamName) (stream, error) {
 	if id, ok := strings.CutPrefix(string(name), runPrefix); ok && l.runs != nil {
 		// generation is filled in later by head. It tells this run from others that had its id.
-		return runStream{runStreams: l.runs, id: event.RunID(id), generation: new(event.Generation)}, nil
+		return runStream{runStreams: l.runs, id: event.RunID(id), generation: new(command.Generation)}, nil
 	}
 	if name == changesName && l.changes != nil {
 		return changesStream{*l.changes}, nil

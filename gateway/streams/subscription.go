@@ -12,6 +12,7 @@ import (
 	"github.com/gin-gonic/gin"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/gateway/flow"
 	"github.com/runlog/runlog/gateway/internal/names"
 	"github.com/runlog/runlog/gateway/replica"
@@ -27,19 +28,19 @@ import (
 // committed log.
 type Subscriptions interface {
 	// Subscription returns a subscription. If it does not exist, the error is event.ErrSubscriptionNotFound.
-	Subscription(ctx context.Context, id event.SubscriptionID) (event.Subscription, error)
+	Subscription(ctx context.Context, id command.SubscriptionID) (command.Subscription, error)
 	// WokenWebhooks returns the webhook subscriptions with a wake that is not over.
-	WokenWebhooks() []event.Subscription
+	WokenWebhooks() []command.Subscription
 	// ReadyWebhooks returns the subscriptions to ready runs.
-	ReadyWebhooks() []event.Subscription
+	ReadyWebhooks() []command.Subscription
 	// Unserved reports whether one of these runs is ready, and no host for it is alive. Only the leader knows this.
-	Unserved(runs event.ReadyRuns) bool
+	Unserved(runs command.ReadyRuns) bool
 	// Unclaimed reports whether one of these runs is ready, and no host has room for it. newestHost is a counter that grows
 	// when a further host for that run gets its first run. Only the leader knows this.
-	Unclaimed(runs event.ReadyRuns) (newestHost uint64, ok bool)
+	Unclaimed(runs command.ReadyRuns) (newestHost uint64, ok bool)
 	WatchSubscriptions() flow.Watch
 	// SigningKeys returns the cluster's keys. ok is false before the first subscription.
-	SigningKeys() (keys event.SigningKeys, ok bool)
+	SigningKeys() (keys command.SigningKeys, ok bool)
 	// Leads reports whether this node is the leader, and has applied the entries before its term. Only the leader sends webhooks.
 	Leads() bool
 }
@@ -97,13 +98,13 @@ func (api *subscriptionAPI) dispatch(c *gin.Context) error {
 		if err != nil || event.CheckID("subscription", id) != nil {
 			return badControl("the subscription's id cannot be used")
 		}
-		return api.subscription(c, event.SubscriptionID(id), parts[2:])
+		return api.subscription(c, command.SubscriptionID(id), parts[2:])
 	}
 	return response.ErrNoRoute
 }
 
 // subscription serves the routes of one subscription. path is the part after its id.
-func (api *subscriptionAPI) subscription(c *gin.Context, id event.SubscriptionID, path []string) error {
+func (api *subscriptionAPI) subscription(c *gin.Context, id command.SubscriptionID, path []string) error {
 	method, action := c.Request.Method, strings.Join(path, "/")
 	// These three actions carry the token of a wake instead of a credential. Their handlers check it.
 	if action != "ack" && action != "callback" && action != "release" {
@@ -121,7 +122,7 @@ func (api *subscriptionAPI) subscription(c *gin.Context, id event.SubscriptionID
 	case "GET /":
 		return api.getSubscription(c, id)
 	case "DELETE /":
-		return api.writeNoContent(c, event.Unsubscribe{ID: id})
+		return api.writeNoContent(c, command.Unsubscribe{ID: id})
 	case "POST /streams":
 		return api.addStreams(c, id)
 	case "POST /claim":
@@ -138,16 +139,16 @@ func (api *subscriptionAPI) subscription(c *gin.Context, id event.SubscriptionID
 	return response.ErrNoRoute
 }
 
-func (api *subscriptionAPI) removeStream(c *gin.Context, id event.SubscriptionID, escapedName string) error {
+func (api *subscriptionAPI) removeStream(c *gin.Context, id command.SubscriptionID, escapedName string) error {
 	name, err := url.PathUnescape(escapedName)
 	if err != nil {
 		return badControl("the stream's name is not percent-encoded correctly")
 	}
-	return api.writeNoContent(c, &event.LinkStreams{ID: id, Remove: []event.StreamName{relative(name)}})
+	return api.writeNoContent(c, &command.LinkStreams{ID: id, Remove: []event.StreamName{relative(name)}})
 }
 
 // writeNoContent proposes a command and responds without a body.
-func (s *subscriptionState) writeNoContent(c *gin.Context, cmd event.Command) error {
+func (s *subscriptionState) writeNoContent(c *gin.Context, cmd command.Command) error {
 	if _, err := s.log.Write(c, cmd); err != nil {
 		return err
 	}
@@ -155,7 +156,7 @@ func (s *subscriptionState) writeNoContent(c *gin.Context, cmd event.Command) er
 	return nil
 }
 
-func (api *subscriptionAPI) subscribe(c *gin.Context, id event.SubscriptionID) error {
+func (api *subscriptionAPI) subscribe(c *gin.Context, id command.SubscriptionID) error {
 	cfg, err := api.readSubscription(c)
 	if err != nil {
 		return err
@@ -169,7 +170,7 @@ func (api *subscriptionAPI) subscribe(c *gin.Context, id event.SubscriptionID) e
 			return err
 		}
 	}
-	cmd := &event.Subscribe{ID: id, Config: cfg, Base: baseURL(c.Request)}
+	cmd := &command.Subscribe{ID: id, Config: cfg, Base: baseURL(c.Request)}
 	// Apply must not use random numbers, so the command brings them: the cluster's keys for signing webhooks and tokens,
 	// in case this is its first subscription, and the idempotency key of the command.
 	for _, b := range [][]byte{cmd.Keys.Seed[:], cmd.Keys.Token[:], cmd.Key[:]} {
@@ -190,7 +191,7 @@ func (api *subscriptionAPI) subscribe(c *gin.Context, id event.SubscriptionID) e
 	return api.showSubscription(c, status, res.Subscription)
 }
 
-func (api *subscriptionAPI) getSubscription(c *gin.Context, id event.SubscriptionID) error {
+func (api *subscriptionAPI) getSubscription(c *gin.Context, id command.SubscriptionID) error {
 	s, err := api.readFresh(c, id)
 	if err != nil {
 		return err
@@ -199,14 +200,14 @@ func (api *subscriptionAPI) getSubscription(c *gin.Context, id event.Subscriptio
 }
 
 // readFresh reads the newest state of a subscription.
-func (s *subscriptionState) readFresh(c *gin.Context, id event.SubscriptionID) (event.Subscription, error) {
+func (s *subscriptionState) readFresh(c *gin.Context, id command.SubscriptionID) (command.Subscription, error) {
 	if err := s.replica.Freshen(c.Request.Context()); err != nil {
-		return event.Subscription{}, err
+		return command.Subscription{}, err
 	}
 	return s.subscriptions.Subscription(c.Request.Context(), id)
 }
 
-func (api *subscriptionAPI) addStreams(c *gin.Context, id event.SubscriptionID) error {
+func (api *subscriptionAPI) addStreams(c *gin.Context, id command.SubscriptionID) error {
 	o, err := request.ReadObject(c)
 	if err != nil {
 		return badControl(err.Error())
@@ -221,11 +222,11 @@ func (api *subscriptionAPI) addStreams(c *gin.Context, id event.SubscriptionID) 
 	if s, err := api.readFresh(c, id); err == nil && s.Config.Ready != nil {
 		return badControl("a subscription to ready runs cannot have streams")
 	}
-	return api.writeNoContent(c, &event.LinkStreams{ID: id, Add: added})
+	return api.writeNoContent(c, &command.LinkStreams{ID: id, Add: added})
 }
 
 // showSubscription responds with a subscription. It lists only the streams that the caller may read.
-func (api *subscriptionAPI) showSubscription(c *gin.Context, status int, s *event.Subscription) error {
+func (api *subscriptionAPI) showSubscription(c *gin.Context, status int, s *command.Subscription) error {
 	v := subscriptionView{
 		ID: s.ID, SubscriptionID: s.ID, Type: s.Config.Type, Pattern: s.Config.Pattern, WakeStream: s.Config.WakeStream,
 		LeaseMs: s.Config.LeaseMs, Description: s.Config.Description, CreatedAt: time.UnixMilli(int64(s.CreatedAt)).UTC().Format(time.RFC3339Nano), Status: "active",
@@ -234,7 +235,7 @@ func (api *subscriptionAPI) showSubscription(c *gin.Context, status int, s *even
 	if s.Failing {
 		v.Status = "failed"
 	}
-	if keys, ok := api.subscriptions.SigningKeys(); ok && s.Config.Type == event.SubscriptionWebhook {
+	if keys, ok := api.subscriptions.SigningKeys(); ok && s.Config.Type == command.SubscriptionWebhook {
 		v.Webhook = &webhookView{URL: s.Config.URL, Signing: signingView{Alg: "ed25519", KeyID: newSigner(keys).keyID, JWKS: baseURL(c.Request) + "/v1/stream/" + controlPrefix + "/jwks.json"}}
 	}
 	return response.Value(c, status, v)
@@ -242,18 +243,18 @@ func (api *subscriptionAPI) showSubscription(c *gin.Context, status int, s *even
 
 // subscriptionView is the JSON form of a subscription. The protocol defines the names.
 type subscriptionView struct {
-	ID             event.SubscriptionID   `json:"id"`
-	SubscriptionID event.SubscriptionID   `json:"subscription_id"`
-	Type           event.SubscriptionType `json:"type"`
-	Pattern        string                 `json:"pattern,omitempty"`
-	Streams        []subscribedView       `json:"streams"`
-	Ready          *event.ReadyRuns       `json:"ready,omitempty"`
-	Webhook        *webhookView           `json:"webhook,omitempty"`
-	WakeStream     event.StreamName       `json:"wake_stream,omitempty"`
-	LeaseMs        int64                  `json:"lease_ttl_ms"`
-	CreatedAt      string                 `json:"created_at"` // RFC 3339
-	Status         string                 `json:"status"`
-	Description    string                 `json:"description,omitempty"`
+	ID             command.SubscriptionID   `json:"id"`
+	SubscriptionID command.SubscriptionID   `json:"subscription_id"`
+	Type           command.SubscriptionType `json:"type"`
+	Pattern        string                   `json:"pattern,omitempty"`
+	Streams        []subscribedView         `json:"streams"`
+	Ready          *command.ReadyRuns       `json:"ready,omitempty"`
+	Webhook        *webhookView             `json:"webhook,omitempty"`
+	WakeStream     event.StreamName         `json:"wake_stream,omitempty"`
+	LeaseMs        int64                    `json:"lease_ttl_ms"`
+	CreatedAt      string                   `json:"created_at"` // RFC 3339
+	Status         string                   `json:"status"`
+	Description    string                   `json:"description,omitempty"`
 }
 
 type webhookView struct {
@@ -275,7 +276,7 @@ type subscribedView struct {
 	Pending  bool             `json:"has_pending"`
 }
 
-func subscribedOf(s *event.SubscribedStream) subscribedView {
+func subscribedOf(s *command.SubscribedStream) subscribedView {
 	v := subscribedView{Path: s.Name, LinkType: "glob", Acked: formatOffset(s.Acked), Tail: formatOffset(s.Tail), Pending: s.Pending()}
 	if s.Explicit {
 		v.LinkType = "explicit"

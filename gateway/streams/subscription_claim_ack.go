@@ -10,6 +10,7 @@ import (
 	"github.com/tidwall/gjson"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/gateway/access"
 	"github.com/runlog/runlog/gateway/request"
 	"github.com/runlog/runlog/gateway/response"
@@ -25,7 +26,7 @@ const maxWorkerBytes = event.MaxIDBytes
 type wakeAPI struct{ subscriptionState }
 
 // claim makes a worker the holder of a wake. The subscription must be of type pull-wake.
-func (api *wakeAPI) claim(c *gin.Context, id event.SubscriptionID) error {
+func (api *wakeAPI) claim(c *gin.Context, id command.SubscriptionID) error {
 	o, err := request.ReadObject(c)
 	if err != nil {
 		return badControl(err.Error())
@@ -37,7 +38,7 @@ func (api *wakeAPI) claim(c *gin.Context, id event.SubscriptionID) error {
 	if err := api.requirePullWake(c, id); err != nil {
 		return err
 	}
-	res, err := api.log.Write(c, event.ClaimWake{ID: id, Worker: worker})
+	res, err := api.log.Write(c, command.ClaimWake{ID: id, Worker: worker})
 	if err != nil {
 		return err
 	}
@@ -62,9 +63,9 @@ type claimedView struct {
 }
 
 // requirePullWake returns an error unless the subscription is of type pull-wake.
-func (api *wakeAPI) requirePullWake(c *gin.Context, id event.SubscriptionID) error {
+func (api *wakeAPI) requirePullWake(c *gin.Context, id command.SubscriptionID) error {
 	s, err := api.readFresh(c, id)
-	if err == nil && s.Config.Type != event.SubscriptionPullWake {
+	if err == nil && s.Config.Type != command.SubscriptionPullWake {
 		err = badControl("the subscription is not pull-wake")
 	}
 	return err
@@ -72,7 +73,7 @@ func (api *wakeAPI) requirePullWake(c *gin.Context, id event.SubscriptionID) err
 
 // ack acknowledges messages, and ends the wake if the consumer is done. action is the end of the path: "ack" for workers of a
 // pull-wake subscription, and "callback" for consumers of webhooks.
-func (api *wakeAPI) ack(c *gin.Context, id event.SubscriptionID, action string) error {
+func (api *wakeAPI) ack(c *gin.Context, id command.SubscriptionID, action string) error {
 	cmd, o, err := api.wakeCommand(c, id, action == "ack")
 	if err != nil {
 		return err
@@ -92,7 +93,7 @@ func (api *wakeAPI) ack(c *gin.Context, id event.SubscriptionID, action string) 
 }
 
 // release ends the wake and acknowledges nothing.
-func (api *wakeAPI) release(c *gin.Context, id event.SubscriptionID) error {
+func (api *wakeAPI) release(c *gin.Context, id command.SubscriptionID) error {
 	cmd, _, err := api.wakeCommand(c, id, true)
 	if err != nil {
 		return err
@@ -103,7 +104,7 @@ func (api *wakeAPI) release(c *gin.Context, id event.SubscriptionID) error {
 
 // wakeCommand checks the token of a woken consumer and reads which wake the request is about. It also returns the request's
 // body. If the parameter pull is true, the subscription must be of type pull-wake.
-func (api *wakeAPI) wakeCommand(c *gin.Context, id event.SubscriptionID, pull bool) (*event.AckWake, *request.Object, error) {
+func (api *wakeAPI) wakeCommand(c *gin.Context, id command.SubscriptionID, pull bool) (*command.AckWake, *request.Object, error) {
 	scheme, token, _ := strings.Cut(c.GetHeader("Authorization"), " ")
 	if token = strings.TrimSpace(token); !strings.EqualFold(scheme, "Bearer") || token == "" {
 		return nil, nil, &controlError{code: "TOKEN_INVALID", message: "Authorization must hold the wake's token"}
@@ -121,7 +122,7 @@ func (api *wakeAPI) wakeCommand(c *gin.Context, id event.SubscriptionID, pull bo
 	switch {
 	case err != nil:
 		return nil, nil, err
-	case pull && s.Config.Type != event.SubscriptionPullWake:
+	case pull && s.Config.Type != command.SubscriptionPullWake:
 		return nil, nil, badControl("the subscription is not pull-wake")
 	}
 	keys, _ := api.subscriptions.SigningKeys()
@@ -129,7 +130,7 @@ func (api *wakeAPI) wakeCommand(c *gin.Context, id event.SubscriptionID, pull bo
 	if err != nil {
 		return nil, nil, err
 	}
-	cmd := &event.AckWake{ID: id, WakeID: o.Text("wake_id", event.MaxIDBytes)}
+	cmd := &command.AckWake{ID: id, WakeID: o.Text("wake_id", event.MaxIDBytes)}
 	if n := o.Natural("generation"); n != nil {
 		cmd.Generation = *n
 	}
@@ -145,7 +146,7 @@ func (api *wakeAPI) wakeCommand(c *gin.Context, id event.SubscriptionID, pull bo
 }
 
 // admit lets a request with a valid token act as the woken consumer, on a node with access control.
-func (api *wakeAPI) admit(c *gin.Context, id event.SubscriptionID, token string) error {
+func (api *wakeAPI) admit(c *gin.Context, id command.SubscriptionID, token string) error {
 	if err := api.replica.Freshen(c.Request.Context()); err != nil {
 		return err
 	}
@@ -166,7 +167,7 @@ func (api *wakeAPI) admit(c *gin.Context, id event.SubscriptionID, token string)
 }
 
 // readAcks reads the acknowledgements in a body.
-func readAcks(o *request.Object) (acks []event.Ack, err error) {
+func readAcks(o *request.Object) (acks []command.Ack, err error) {
 	list, ok := o.Get("acks")
 	if !ok {
 		return nil, nil
@@ -184,7 +185,7 @@ func readAcks(o *request.Object) (acks []event.Ack, err error) {
 			err = &controlError{code: "INVALID_OFFSET", message: "an acknowledged offset is not a valid stream offset"}
 			return false
 		}
-		acks = append(acks, event.Ack{Stream: relative(name), Offset: offset})
+		acks = append(acks, command.Ack{Stream: relative(name), Offset: offset})
 		return true
 	})
 	return acks, err

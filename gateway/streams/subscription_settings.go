@@ -7,6 +7,7 @@ import (
 	"github.com/tidwall/gjson"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/gateway/request"
 )
 
@@ -21,22 +22,22 @@ const (
 // URL, and "pull-wake" writes to the stream wake_stream, which workers read.
 //
 // Names of streams lose their slashes at the start and end (relative). badControl makes the error for an invalid request.
-func (api *subscriptionAPI) readSubscription(c *gin.Context) (cfg event.SubscriptionConfig, err error) {
+func (api *subscriptionAPI) readSubscription(c *gin.Context) (cfg command.SubscriptionConfig, err error) {
 	o, err := request.ReadObject(c)
 	if err != nil {
 		return cfg, badControl(err.Error())
 	}
-	cfg.Type = event.SubscriptionType(o.Text("type", 16))
+	cfg.Type = command.SubscriptionType(o.Text("type", 16))
 	cfg.Pattern = string(relative(o.Text("pattern", event.MaxStreamNameBytes)))
 	cfg.Description = o.Text("description", maxDescriptionBytes)
 	cfg.WakeStream = relative(o.Text("wake_stream", event.MaxStreamNameBytes))
 	cfg.LeaseMs = defaultWakeLeaseMs
-	if ms := o.Number("lease_ttl_ms", event.MinWakeLeaseMs, event.MaxWakeLeaseMs); ms != nil {
+	if ms := o.Number("lease_ttl_ms", command.MinWakeLeaseMs, command.MaxWakeLeaseMs); ms != nil {
 		cfg.LeaseMs = *ms
 	}
 	o.Nested("ready", func(ready *request.Object) {
 		ready.Only([]string{"agent", "prefix"})
-		cfg.Ready = &event.ReadyRuns{Agent: event.AgentName(ready.ID("agent")), Prefix: ready.Text("prefix", event.MaxIDBytes)}
+		cfg.Ready = &command.ReadyRuns{Agent: event.AgentName(ready.ID("agent")), Prefix: ready.Text("prefix", event.MaxIDBytes)}
 	})
 	if o.Err != nil {
 		return cfg, badControl(o.Err.Error())
@@ -47,11 +48,11 @@ func (api *subscriptionAPI) readSubscription(c *gin.Context) (cfg event.Subscrip
 	switch streams := cfg.Pattern != "" || len(cfg.Streams) > 0; {
 	case !streams && cfg.Ready == nil:
 		return cfg, badControl("pattern or streams is required")
-	case cfg.Ready != nil && (streams || cfg.Type != event.SubscriptionWebhook):
+	case cfg.Ready != nil && (streams || cfg.Type != command.SubscriptionWebhook):
 		return cfg, badControl(`ready needs the type "webhook", and neither pattern nor streams`)
 	}
 	switch cfg.Type {
-	case event.SubscriptionWebhook:
+	case command.SubscriptionWebhook:
 		hook, _ := o.Get("webhook")
 		if cfg.URL = hook.Get("url").Str; cfg.URL == "" || len(cfg.URL) > maxWebhookURLBytes {
 			return cfg, badControl("a webhook subscription needs webhook.url")
@@ -60,7 +61,7 @@ func (api *subscriptionAPI) readSubscription(c *gin.Context) (cfg event.Subscrip
 		if err := api.targets.checkURL(cfg.URL); err != nil {
 			return cfg, &controlError{code: "WEBHOOK_URL_REJECTED", message: err.Error()}
 		}
-	case event.SubscriptionPullWake:
+	case command.SubscriptionPullWake:
 		if cfg.WakeStream == "" {
 			return cfg, badControl("a pull-wake subscription needs wake_stream")
 		}
@@ -71,7 +72,7 @@ func (api *subscriptionAPI) readSubscription(c *gin.Context) (cfg event.Subscrip
 }
 
 // watchesOnlyChanges reports whether a subscription names nothing but "_runs", the stream that lists the changes of runs.
-func watchesOnlyChanges(cfg *event.SubscriptionConfig) bool {
+func watchesOnlyChanges(cfg *command.SubscriptionConfig) bool {
 	other := func(name event.StreamName) bool { return name != "" && name != changesName }
 	return cfg.Ready == nil && !other(event.StreamName(cfg.Pattern)) && !slices.ContainsFunc(cfg.Streams, other)
 }

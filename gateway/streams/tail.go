@@ -12,6 +12,7 @@ import (
 	"github.com/gin-gonic/gin"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/gateway/flow"
 	"github.com/runlog/runlog/gateway/response"
 	"github.com/runlog/runlog/internal/sse"
@@ -30,7 +31,7 @@ type tail struct {
 	flow.Writer
 	reads  *reads
 	s      stream
-	state  *event.Stream
+	state  *command.Stream
 	from   event.Offset
 	cursor cursor
 
@@ -40,7 +41,7 @@ type tail struct {
 }
 
 // tail responds to a read with live=sse.
-func (r *reads) tail(c *gin.Context, s stream, v *event.Stream, q readQuery) error {
+func (r *reads) tail(c *gin.Context, s stream, v *command.Stream, q readQuery) error {
 	end, err := r.live.Admit(c)
 	if err != nil {
 		return err
@@ -99,10 +100,10 @@ func (t *tail) run(ctx context.Context) error {
 }
 
 // pump sends the next part of the stream, or tells the reader that the stream has ended.
-func (t *tail) pump(ctx context.Context) (event.StreamPage, error) {
+func (t *tail) pump(ctx context.Context) (command.StreamPage, error) {
 	page, free, err := t.reads.readPiece(ctx, t.s, t.from, flow.ChunkBytes)
 	if errors.Is(err, event.ErrOffsetOutOfRange) {
-		return event.StreamPage{Tail: t.from}, t.open() // this node has replaced its state, as in a repair, and has not caught up yet
+		return command.StreamPage{Tail: t.from}, t.open() // this node has replaced its state, as in a repair, and has not caught up yet
 	}
 	if err != nil {
 		return page, err
@@ -137,11 +138,11 @@ func (t *tail) pump(ctx context.Context) (event.StreamPage, error) {
 }
 
 // send writes messages and then the reader's new position.
-func (t *tail) send(messages []event.Record, page *event.StreamPage) error {
+func (t *tail) send(messages []event.Record, page *command.StreamPage) error {
 	buf := flow.NewChunk()
 	defer flow.FreeChunk(buf)
 	// A single large JSON message is not copied. It is sent in parts from a shared copy, between "[" and "]".
-	if len(messages) == 1 && len(messages[0].Raw) > flow.ChunkBytes && t.state.ContentType == event.JSONContentType {
+	if len(messages) == 1 && len(messages[0].Raw) > flow.ChunkBytes && t.state.ContentType == command.JSONContentType {
 		m := messages[0]
 		// All readers of this message use the same key: its offset and the stream's generation.
 		raw, free := t.Live.Share(m.Offset.String()+" stream "+string(page.Generation), m.Raw)
@@ -158,7 +159,7 @@ func (t *tail) send(messages []event.Record, page *event.StreamPage) error {
 
 // encodes reports whether the stream's bytes must be encoded as text for server-sent events.
 func (t *tail) encodes() bool {
-	return t.state.ContentType != event.JSONContentType && !strings.HasPrefix(t.state.ContentType, "text/")
+	return t.state.ContentType != command.JSONContentType && !strings.HasPrefix(t.state.ContentType, "text/")
 }
 
 // appendData appends the "data" event for some messages: a JSON array, their text, or their bytes in base64.
@@ -174,7 +175,7 @@ func (t *tail) appendData(dst []byte, messages []event.Record) []byte {
 }
 
 // appendControl appends the "control" event with the reader's position.
-func (t *tail) appendControl(dst []byte, page *event.StreamPage) []byte {
+func (t *tail) appendControl(dst []byte, page *command.StreamPage) []byte {
 	dst = append(sse.BeginText(sse.AppendName(dst, "control")), `{"streamNextOffset":"`...)
 	dst = append(appendOffset(dst, t.from), '"')
 	atTail := t.from == page.Tail

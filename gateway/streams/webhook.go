@@ -15,7 +15,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/gateway/access"
 	"github.com/runlog/runlog/gateway/replica"
 )
@@ -46,9 +46,9 @@ type Webhooks struct {
 	client        *http.Client
 
 	mu         sync.Mutex
-	deliveries map[event.SubscriptionID]*delivery // for each subscription that has a wake now
-	running    map[string]int                     // how many requests for streams are open, by tenant
-	invoked    invocations                        // the open requests for ready runs
+	deliveries map[command.SubscriptionID]*delivery // for each subscription that has a wake now
+	running    map[string]int                       // how many requests for streams are open, by tenant
+	invoked    invocations                          // the open requests for ready runs
 }
 
 // delivery is the state of sending a subscription's current wake.
@@ -68,7 +68,7 @@ type delivery struct {
 func NewWebhooks(subscriptions Subscriptions, log replica.Proposer, targets WebhookTargets, logger *slog.Logger) *Webhooks {
 	return &Webhooks{
 		subscriptions: subscriptions, log: replica.Log{Proposer: log}, targets: targets, logger: logger,
-		client: targets.client(), deliveries: make(map[event.SubscriptionID]*delivery), running: make(map[string]int), invoked: make(invocations),
+		client: targets.client(), deliveries: make(map[command.SubscriptionID]*delivery), running: make(map[string]int), invoked: make(invocations),
 	}
 }
 
@@ -85,7 +85,7 @@ func (w *Webhooks) Deliver(ctx context.Context) {
 	for {
 		changed := watch.C()
 		// Forget the wakes whose hosts have done their work and left. If more runs are ready, the poll begins a new wake.
-		maps.DeleteFunc(readyRunWakes, func(id event.SubscriptionID, _ readyWake) bool { return w.hasWorked(id) })
+		maps.DeleteFunc(readyRunWakes, func(id command.SubscriptionID, _ readyWake) bool { return w.hasWorked(id) })
 		// Wakes for ready runs are not in the log, so poll computes them. It also returns the pause until the next poll.
 		wokenForRuns, pause := readyRunWakes.poll(w.subscriptions, w.openInvocations)
 		tick.Reset(pause)
@@ -110,14 +110,14 @@ func (w *Webhooks) Deliver(ctx context.Context) {
 
 // hasWorked reports whether the receiver has responded to the present wake that its host has worked on runs and has left. A host
 // can come and go between two polls, so the poll alone could miss it.
-func (w *Webhooks) hasWorked(id event.SubscriptionID) bool {
+func (w *Webhooks) hasWorked(id command.SubscriptionID) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.deliveries[id] != nil && w.deliveries[id].worked
 }
 
 // openInvocations returns how many wakes for ready runs have no response yet.
-func (w *Webhooks) openInvocations(id event.SubscriptionID) int {
+func (w *Webhooks) openInvocations(id command.SubscriptionID) int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return len(w.invoked[id])
@@ -125,11 +125,11 @@ func (w *Webhooks) openInvocations(id event.SubscriptionID) int {
 
 // due marks the wakes that must be sent now as busy, and returns their subscriptions. The caller must call post for each of them.
 // due also forgets finished wakes. ready has the wakes for ready runs, and due itself reads those for streams from the state.
-func (w *Webhooks) due(ready ...event.Subscription) (due []event.Subscription) {
+func (w *Webhooks) due(ready ...command.Subscription) (due []command.Subscription) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	leads, now := w.subscriptions.Leads(), time.Now()
-	known := make(map[event.SubscriptionID]*delivery)
+	known := make(map[command.SubscriptionID]*delivery)
 	for _, s := range append(ready, w.subscriptions.WokenWebhooks()...) {
 		d, forRuns := w.deliveries[s.ID], s.Config.Ready != nil
 		switch {
@@ -185,13 +185,13 @@ func (d *delivery) fail(now time.Time) {
 
 // wakeNotice is the body of a webhook.
 type wakeNotice struct {
-	Subscription event.SubscriptionID `json:"subscription_id"`
-	WakeID       string               `json:"wake_id"`
-	Generation   uint64               `json:"generation"`
-	Streams      []subscribedView     `json:"streams"`
-	CallbackURL  string               `json:"callback_url,omitempty"`
-	Token        string               `json:"callback_token,omitempty"`
-	Ready        *event.ReadyRuns     `json:"ready,omitempty"`
+	Subscription command.SubscriptionID `json:"subscription_id"`
+	WakeID       string                 `json:"wake_id"`
+	Generation   uint64                 `json:"generation"`
+	Streams      []subscribedView       `json:"streams"`
+	CallbackURL  string                 `json:"callback_url,omitempty"`
+	Token        string                 `json:"callback_token,omitempty"`
+	Ready        *command.ReadyRuns     `json:"ready,omitempty"`
 }
 
 // wakeResponse is the body of a receiver's response.
@@ -202,7 +202,7 @@ type wakeResponse struct {
 
 // begin returns the context for the request of a wake that is due. end cancels it, and removes the request from the open ones.
 // Call begin without w.mu, and end with w.mu held.
-func (w *Webhooks) begin(ctx context.Context, s *event.Subscription) (_ context.Context, end func()) {
+func (w *Webhooks) begin(ctx context.Context, s *command.Subscription) (_ context.Context, end func()) {
 	if s.Config.Ready != nil {
 		w.mu.Lock()
 		defer w.mu.Unlock()
@@ -219,7 +219,7 @@ func (w *Webhooks) begin(ctx context.Context, s *event.Subscription) (_ context.
 }
 
 // post sends one wake and records the result.
-func (w *Webhooks) post(ctx context.Context, s event.Subscription) {
+func (w *Webhooks) post(ctx context.Context, s command.Subscription) {
 	sending, end := w.begin(ctx, &s)
 	received, err := w.send(sending, s)
 	w.mu.Lock()
@@ -242,13 +242,13 @@ func (w *Webhooks) post(ctx context.Context, s event.Subscription) {
 	}
 	// The log stores only whether the last delivery has failed. So write to it only when that changes.
 	if s.Failing != (err != nil) {
-		w.propose(ctx, event.NoteWebhook{ID: s.ID, Failing: err != nil})
+		w.propose(ctx, command.NoteWebhook{ID: s.ID, Failing: err != nil})
 	}
 	// The receiver has responded with done: true. That acknowledges all messages that the webhook has announced.
 	if received.Done && s.Config.Ready == nil {
-		ack := &event.AckWake{ID: s.ID, Generation: s.Generation, WakeID: s.WakeID, Done: true}
+		ack := &command.AckWake{ID: s.ID, Generation: s.Generation, WakeID: s.WakeID, Done: true}
 		for _, l := range s.Streams {
-			ack.Acks = append(ack.Acks, event.Ack{Stream: l.Name, Offset: max(l.Tail, l.Acked)})
+			ack.Acks = append(ack.Acks, command.Ack{Stream: l.Name, Offset: max(l.Tail, l.Acked)})
 		}
 		w.propose(ctx, ack)
 	}
@@ -260,7 +260,7 @@ func retryDelay(failed int) time.Duration {
 	return time.Duration(float64(d) * (0.8 + 0.4*rand.Float64()))
 }
 
-func (w *Webhooks) propose(ctx context.Context, cmd event.Command) {
+func (w *Webhooks) propose(ctx context.Context, cmd command.Command) {
 	res, err := w.log.Propose(ctx, cmd)
 	switch {
 	case err != nil && ctx.Err() == nil:
@@ -271,7 +271,7 @@ func (w *Webhooks) propose(ctx context.Context, cmd event.Command) {
 }
 
 // send sends the webhook and reads the response.
-func (w *Webhooks) send(ctx context.Context, s event.Subscription) (result wakeResponse, err error) {
+func (w *Webhooks) send(ctx context.Context, s command.Subscription) (result wakeResponse, err error) {
 	// targets has the addresses to which webhooks may go, so that a subscriber cannot reach the internal network.
 	if err := w.targets.checkURL(s.Config.URL); err != nil {
 		return result, err // it was allowed when the subscription was created, with other settings

@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/gateway/flow"
 )
 
@@ -18,15 +18,15 @@ type failingHook struct {
 	leads bool
 }
 
-func (h *failingHook) Subscription(context.Context, event.SubscriptionID) (event.Subscription, error) {
-	return event.Subscription{}, errors.New("not asked for")
+func (h *failingHook) Subscription(context.Context, command.SubscriptionID) (command.Subscription, error) {
+	return command.Subscription{}, errors.New("not asked for")
 }
-func (h *failingHook) WokenWebhooks() []event.Subscription {
-	return []event.Subscription{{ID: "s", WakeID: "w", Failing: true}}
+func (h *failingHook) WokenWebhooks() []command.Subscription {
+	return []command.Subscription{{ID: "s", WakeID: "w", Failing: true}}
 }
-func (h *failingHook) WatchSubscriptions() flow.Watch         { return nil }
-func (h *failingHook) SigningKeys() (event.SigningKeys, bool) { return event.SigningKeys{}, false }
-func (h *failingHook) Leads() bool                            { return h.leads }
+func (h *failingHook) WatchSubscriptions() flow.Watch           { return nil }
+func (h *failingHook) SigningKeys() (command.SigningKeys, bool) { return command.SigningKeys{}, false }
+func (h *failingHook) Leads() bool                              { return h.leads }
 
 // A new leader continues the retry schedule of a receiver that has failed for a long time.
 func TestScheduleOutlivesTheLeader(t *testing.T) {

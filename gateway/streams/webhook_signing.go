@@ -14,7 +14,7 @@ import (
 
 	"github.com/gin-gonic/gin"
 
-	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/gateway/access"
 	"github.com/runlog/runlog/internal/rawjson"
 )
@@ -29,7 +29,7 @@ type signer struct {
 	keyID string // "ds_" and the thumbprint of the key (RFC 7638)
 }
 
-func newSigner(keys event.SigningKeys) signer {
+func newSigner(keys command.SigningKeys) signer {
 	s := signer{key: ed25519.NewKeyFromSeed(keys.Seed[:])}
 	s.x = base64.RawURLEncoding.EncodeToString(s.key.Public().(ed25519.PublicKey))
 	thumbprint := sha256.Sum256([]byte(`{"crv":"Ed25519","kty":"OKP","x":"` + s.x + `"}`))
@@ -85,9 +85,9 @@ const wakeTokenLife = time.Hour
 // wakeClaims is the content of a wake's token. Generation is the number of the wake in its subscription. The state machine
 // decides whether the wake is still the current one.
 type wakeClaims struct {
-	Subscription event.SubscriptionID `json:"sub"`
-	Generation   uint64               `json:"gen"`
-	Expires      int64                `json:"exp"` // seconds since 1970
+	Subscription command.SubscriptionID `json:"sub"`
+	Generation   uint64                 `json:"gen"`
+	Expires      int64                  `json:"exp"` // seconds since 1970
 	// Tokens of older versions lack the next fields. WakeID tells apart the wakes of a deleted subscription and of a new one
 	// with the same id, because both count their generations from 1.
 	WakeID string `json:"wake,omitempty"`
@@ -96,7 +96,7 @@ type wakeClaims struct {
 
 // wakeToken returns the token for the consumer of a wake: the claims and their HMAC-SHA-256. All nodes have
 // the cluster's key, so each node can check it.
-func wakeToken(keys event.SigningKeys, s *event.Subscription, sponsor access.Sponsor, now time.Time) string {
+func wakeToken(keys command.SigningKeys, s *command.Subscription, sponsor access.Sponsor, now time.Time) string {
 	claims, err := json.Marshal(wakeClaims{s.ID, s.Generation, now.Add(wakeTokenLife).Unix(), s.WakeID, sponsor})
 	if err != nil {
 		panic(fmt.Sprintf("gateway: encode a token: %v", err))
@@ -105,14 +105,14 @@ func wakeToken(keys event.SigningKeys, s *event.Subscription, sponsor access.Spo
 	return payload + "." + base64.RawURLEncoding.EncodeToString(tokenSum(keys, payload))
 }
 
-func tokenSum(keys event.SigningKeys, payload string) []byte {
+func tokenSum(keys command.SigningKeys, payload string) []byte {
 	m := hmac.New(sha256.New, keys.Token[:])
 	m.Write([]byte(payload))
 	return m.Sum(nil)
 }
 
 // checkWakeToken checks a token and returns its claims.
-func checkWakeToken(keys event.SigningKeys, id event.SubscriptionID, token string, now time.Time) (*wakeClaims, error) {
+func checkWakeToken(keys command.SigningKeys, id command.SubscriptionID, token string, now time.Time) (*wakeClaims, error) {
 	invalid := &controlError{code: "TOKEN_INVALID", message: "the token does not belong to this subscription"}
 	payload, sum, ok := strings.Cut(token, ".")
 	got, err := base64.RawURLEncoding.DecodeString(sum)

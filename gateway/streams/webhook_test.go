@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/gateway/access"
 )
 
@@ -111,10 +111,10 @@ func TestWebhooksUseHTTPOnlyInAllowedNetworks(t *testing.T) {
 
 func TestWakeTokens(t *testing.T) {
 	t.Parallel()
-	keys := event.SigningKeys{Token: [32]byte{7}}
+	keys := command.SigningKeys{Token: [32]byte{7}}
 	now := time.Unix(1_700_000_000, 0)
-	tokenOf := func(keys event.SigningKeys, id event.SubscriptionID) string {
-		return wakeToken(keys, &event.Subscription{ID: id, Generation: 3}, access.Sponsor{}, now)
+	tokenOf := func(keys command.SigningKeys, id command.SubscriptionID) string {
+		return wakeToken(keys, &command.Subscription{ID: id, Generation: 3}, access.Sponsor{}, now)
 	}
 	good := tokenOf(keys, "u")
 	if payload, _, _ := strings.Cut(good, "."); payload != base64.RawURLEncoding.EncodeToString([]byte(`{"sub":"u","gen":3,"exp":1700003600}`)) {
@@ -126,7 +126,7 @@ func TestWakeTokens(t *testing.T) {
 	payload, sum, _ := strings.Cut(good, ".")
 	for what, token := range map[string]string{
 		"empty": "", "no sum": payload, "cut": good[:len(good)-1], "another payload": "e30." + sum, "not base64": "*." + sum,
-		"another key": tokenOf(event.SigningKeys{}, "u"), "another subscription": tokenOf(keys, "v"),
+		"another key": tokenOf(command.SigningKeys{}, "u"), "another subscription": tokenOf(keys, "v"),
 	} {
 		var e *controlError
 		if _, err := checkWakeToken(keys, "u", token, now); !errors.As(err, &e) || e.code != "TOKEN_INVALID" {
@@ -141,7 +141,7 @@ func TestWakeTokens(t *testing.T) {
 
 func TestWebhookSignature(t *testing.T) {
 	t.Parallel()
-	s := newSigner(event.SigningKeys{Seed: [32]byte{1}})
+	s := newSigner(command.SigningKeys{Seed: [32]byte{1}})
 	body := []byte(`{"a":1}`)
 	fields := strings.Split(s.sign(body, time.Unix(1_700_000_000, 0)), ",")
 	if len(fields) != 3 || fields[0] != "t=1700000000" || fields[1] != "kid="+s.keyID {

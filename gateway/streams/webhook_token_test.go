@@ -9,13 +9,13 @@ import (
 	"testing"
 	"time"
 
-	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 )
 
 // signingHook is a node that has signing keys.
 type signingHook struct{ Subscriptions }
 
-func (signingHook) SigningKeys() (event.SigningKeys, bool) { return event.SigningKeys{}, true }
+func (signingHook) SigningKeys() (command.SigningKeys, bool) { return command.SigningKeys{}, true }
 
 // The token in a webhook names its wake and the key that owns the subscription, so that it ends with them.
 func TestWebhookTokenNamesItsOwner(t *testing.T) {
@@ -30,11 +30,11 @@ func TestWebhookTokenNamesItsOwner(t *testing.T) {
 	}))
 	defer receiver.Close()
 	loopback := WebhookTargets{Allow: []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}}
-	s := event.Subscription{ID: "s", WakeID: "w", Owner: "owner", Config: event.SubscriptionConfig{URL: receiver.URL}}
+	s := command.Subscription{ID: "s", WakeID: "w", Owner: "owner", Config: command.SubscriptionConfig{URL: receiver.URL}}
 	if _, err := NewWebhooks(signingHook{}, nil, loopback, slog.New(slog.DiscardHandler)).send(t.Context(), s); err != nil {
 		t.Fatal(err)
 	}
-	claims, err := checkWakeToken(event.SigningKeys{}, "s", (<-notices).Token, time.Now())
+	claims, err := checkWakeToken(command.SigningKeys{}, "s", (<-notices).Token, time.Now())
 	if err != nil || claims.WakeID != "w" || claims.Key != "owner" || claims.Half != nil {
 		t.Errorf("%+v, %v", claims, err)
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/gateway/response"
 )
 
@@ -19,7 +20,7 @@ func (api *API) failBeforeSteps(ctx context.Context, run *event.Run, undoneIn ev
 	if err != nil {
 		return err
 	}
-	res, err := api.Log.Submit(ctx, &event.Append{Batch: event.Batch{Run: run.RunID, Epoch: &run.Epoch, Events: []event.Event{end}}})
+	res, err := api.Log.Submit(ctx, &command.Append{Batch: event.Batch{Run: run.RunID, Epoch: &run.Epoch, Events: []event.Event{end}}})
 	if err != nil {
 		return err
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/gin-gonic/gin"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/gateway/access"
 	"github.com/runlog/runlog/gateway/attachment"
 	"github.com/runlog/runlog/gateway/flow"
@@ -88,7 +89,7 @@ type Reader interface {
 	// not change it, and calls release when it has read it.
 	ThreadTranscript(ctx context.Context, id event.ThreadID, before event.ThreadCursor) (transcript projection.Fold, release func(), err error)
 	// Roster returns the replicated data about the cluster, such as its level: the version that all members support.
-	Roster() *event.Roster
+	Roster() *command.Roster
 }
 
 // Records reads the events of a run; see [tail.Reader].

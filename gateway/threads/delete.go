@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/gateway/access"
 	"github.com/runlog/runlog/gateway/replica"
 	"github.com/runlog/runlog/gateway/response"
@@ -44,7 +45,7 @@ func (api *API) deleteThread(c *gin.Context) error {
 	if d.cancel || d.children || d.undecided {
 		err = d.run(c)
 	} else {
-		_, err = api.Log.Write(c, event.DeleteThread{Thread: r.id})
+		_, err = api.Log.Write(c, command.DeleteThread{Thread: r.id})
 	}
 	if err == nil {
 		c.Writer.WriteHeader(http.StatusNoContent)
@@ -197,7 +198,7 @@ func (d deletion) cancelRun(ctx context.Context, r *event.Run) error {
 	case len(deferred) == 0:
 		err = endRun(ctx, d.api.Log, r.RunID)
 	case !r.CancelRequested:
-		_, err = d.api.Log.Propose(ctx, event.CancelRun{Run: r.RunID, Reason: "deleted", WithinMs: event.DefaultCancelWithinMs})
+		_, err = d.api.Log.Propose(ctx, command.CancelRun{Run: r.RunID, Reason: "deleted", WithinMs: event.DefaultCancelWithinMs})
 	}
 	return err
 }
@@ -206,13 +207,13 @@ func (d deletion) cancelRun(ctx context.Context, r *event.Run) error {
 // run has ended, or it has so many open messages and calls that the leader must close them in its own time. The next round
 // sees which.
 func endRun(ctx context.Context, log replica.Log, id event.RunID) error {
-	res, err := log.Propose(ctx, event.CancelRun{Run: id, Reason: "deleted"})
+	res, err := log.Propose(ctx, command.CancelRun{Run: id, Reason: "deleted"})
 	if err != nil || res.Refusal != nil || res.Run.Ended {
 		return err
 	}
 	// EnforceCancel is normally proposed by the leader, and no grant allows it. So it goes to the inner Proposer, which checks
 	// no access. The cancel above has checked the caller.
-	_, err = log.Proposer.Propose(ctx, event.EnforceCancel{Run: id, Epoch: res.Run.Epoch, Tail: res.Run.Tail, MaxBytes: event.MaxClosingAtOnce})
+	_, err = log.Proposer.Propose(ctx, command.EnforceCancel{Run: id, Epoch: res.Run.Epoch, Tail: res.Run.Tail, MaxBytes: command.MaxClosingAtOnce})
 	return err
 }
 
@@ -221,12 +222,12 @@ func (d deletion) deleteThreads(c *gin.Context, tree *threadTree) error {
 	descendants := slices.Clone(tree.generations[1:])
 	slices.Reverse(descendants)
 	err := eachThread(c.Request.Context(), descendants, func(ctx context.Context, thread event.ThreadID) error {
-		_, err := d.api.Log.Submit(ctx, event.DeleteThread{Thread: thread})
+		_, err := d.api.Log.Submit(ctx, command.DeleteThread{Thread: thread})
 		return err
 	})
 	if err == nil {
 		// Unlike Submit, Write adds a token to the response, with which the client sees the deletion on any node.
-		_, err = d.api.Log.Write(c, event.DeleteThread{Thread: d.root})
+		_, err = d.api.Log.Write(c, command.DeleteThread{Thread: d.root})
 	}
 	return err
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/tidwall/gjson"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/gateway/request"
 	"github.com/runlog/runlog/gateway/response"
 )
@@ -29,7 +30,7 @@ func (api *API) patchThread(c *gin.Context) error {
 	if o.Err != nil {
 		return o.Err
 	}
-	res, err := api.Log.Write(c, event.PatchThread{Thread: id, Patch: patch})
+	res, err := api.Log.Write(c, command.PatchThread{Thread: id, Patch: patch})
 	if err != nil {
 		return err
 	}

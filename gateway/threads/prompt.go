@@ -62,7 +62,7 @@ func (q *promptQuery) build(ctx context.Context, runs Records, cache replyCache)
 	options := read.packing.PromptOptions()
 	options.Answers, options.LeftOut = originals, q.leftOut
 	options.ChatFilesOnly = options.ChatFilesOnly || !q.allFiles
-	// The newer rules apply if the run in ?head began at [event.LevelConversations] or later.
+	// The newer rules apply if the run in ?head began at [command.LevelConversations] or later.
 	// After a summary, runlog adds a short reply of its own, which the conversion must expect.
 	options.AfterSummary = read.hasNewerRules() && len(read.beforeSummary) > 0
 	return q.encode(export.Convert(read.Messages, q.format, options), read), nil

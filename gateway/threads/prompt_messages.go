@@ -38,7 +38,7 @@ type promptRead struct {
 	lastReply     string                 // the id of the last reply before the summary
 }
 
-// hasNewerRules reports whether the head began at [event.LevelConversations] or later. A binary file then counts for maxChars with
+// hasNewerRules reports whether the head began at [command.LevelConversations] or later. A binary file then counts for maxChars with
 // an estimate instead of its characters, and the reasoning of original replies counts, too.
 func (read *promptRead) hasNewerRules() bool { return read.packing.Weighed }
 
@@ -52,7 +52,7 @@ func (q *promptQuery) read(ctx context.Context, runs Records) (*promptRead, erro
 		return nil, &event.OffsetOutOfRange{Offset: q.at, Tail: head.Tail}
 	}
 	read := &promptRead{packing: projection.Packing{MaxChars: q.maxChars, Format: projection.EnvelopeFormat(q.format)}}
-	// These choose rules by the cluster's level at the head's start. OlderRun: it began before event.LevelLifetimes.
+	// These choose rules by the cluster's level at the head's start. OlderRun: it began before command.LevelLifetimes.
 	read.packing.OlderRun = !q.roster().HadLifetimes(head.StartedAt)
 	read.packing.Weighed = q.roster().HadConversations(head.StartedAt)
 	rules, err := hosthistory.RulesOf(ctx, runs, q.roster(), &head)

@@ -20,7 +20,7 @@ import (
 //
 // A signature covers all messages before its reply. If a summary has since replaced some of them, the signature is invalid.
 //
-// The "newer rules" apply if r3 began at [event.LevelConversations] or later. Other runs keep the "older rules".
+// The "newer rules" apply if r3 began at [command.LevelConversations] or later. Other runs keep the "older rules".
 
 // So many runs are read at once, because each can wait for the archive.
 const parallelRuns = 8

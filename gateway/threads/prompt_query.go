@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/gateway/attachment"
 	"github.com/runlog/runlog/gateway/internal/summary"
 	"github.com/runlog/runlog/projection"
@@ -28,7 +29,7 @@ type promptQuery struct {
 	toolErrors  bool            // whether the results of failed tools have the original errors
 	mark        attachment.Mark // if set, this placeholder and a digest replace each attached file
 	known       string          // a token that says which messages the reader has from an earlier response
-	roster      func() *event.Roster
+	roster      func() *command.Roster
 }
 
 // attachmentPosition matches an element of ?leftOut, such as 0a1b2c3d.0: the beginning of the SHA-256 of a message's id, a
@@ -36,7 +37,7 @@ type promptQuery struct {
 var attachmentPosition = regexp.MustCompile(`^[0-9a-f]{8}\.\d+$`)
 
 // promptQueryOf reads the parameters of a request, and reports invalid ones to r.q.
-func promptQueryOf(r *threadRequest, roster func() *event.Roster) *promptQuery {
+func promptQueryOf(r *threadRequest, roster func() *command.Roster) *promptQuery {
 	q := &promptQuery{thread: r.id, roster: roster, leftOut: map[string]bool{}}
 	q.head = r.head()
 	q.model = r.q.Text("model")

@@ -9,6 +9,7 @@ import (
 	"github.com/tidwall/gjson"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/gateway/access"
 	"github.com/runlog/runlog/gateway/request"
 	"github.com/runlog/runlog/gateway/runs"
@@ -27,7 +28,7 @@ import (
 type callRequest struct {
 	key     string
 	start   runs.Start
-	child   event.CreateRun
+	child   command.CreateRun
 	refused error // why there is no child
 }
 
@@ -138,13 +139,13 @@ func (c *callRequest) removeMetadata(o *request.Object) {
 }
 
 // childOf returns what all children of a run have in common. With CallerEpoch, Apply refuses a host that has lost the caller.
-func childOf(caller *event.Run) event.CreateRun {
-	return event.CreateRun{Grammar: event.GrammarStrict, Caller: caller.RunID, CallerEpoch: caller.Epoch, RetainMs: caller.RetainMs}
+func childOf(caller *event.Run) command.CreateRun {
+	return command.CreateRun{Grammar: event.GrammarStrict, Caller: caller.RunID, CallerEpoch: caller.Epoch, RetainMs: caller.RetainMs}
 }
 
 // setThread gives the child its thread, and all that follows from it: its id, its key and its RUN_STARTED.
 func (c *callRequest) setThread(thread event.ThreadID) {
-	c.child.Run, c.child.Thread, c.child.Key = event.RunID(thread), thread, event.HashKey("call", string(thread))
+	c.child.Run, c.child.Thread, c.child.Key = event.RunID(thread), thread, command.HashKey("call", string(thread))
 	if len(thread) <= event.MaxIDBytes {
 		if c.child.Started, c.refused = c.start.Event(&c.child); c.refused == nil {
 			c.child.Started.FlagLostCalls(nil)

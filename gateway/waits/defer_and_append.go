@@ -10,6 +10,7 @@ import (
 	"github.com/gin-gonic/gin"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/gateway/replica"
 	"github.com/runlog/runlog/gateway/request"
 	"github.com/runlog/runlog/gateway/response"
@@ -93,7 +94,7 @@ func (api *API) parseRecords(c *gin.Context, writer host, events []byte) (_ *eve
 	if err := request.CheckBatch(b.Events); err != nil {
 		return nil, err
 	}
-	b.BodyHash = event.HashBody(b.Events)
+	b.BodyHash = command.HashBody(b.Events)
 	return b, request.CheckNewEvents(b.Events, 0)
 }
 
@@ -124,9 +125,9 @@ func (api *API) createLast(c *gin.Context, caller *event.Run, calls []callReques
 		return nil, err
 	}
 	last.child.Append = records
-	var cmd event.Command = last.child
+	var cmd command.Command = last.child
 	if exists {
-		cmd = &event.Append{Batch: *records}
+		cmd = &command.Append{Batch: *records}
 	}
 	res, err := api.Log.Submit(ctx, cmd)
 	replica.SetToken(c, res.Index)

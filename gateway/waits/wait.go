@@ -10,6 +10,7 @@ import (
 	"github.com/tidwall/gjson"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/gateway/request"
 	"github.com/runlog/runlog/internal/rawjson"
 )
@@ -40,7 +41,7 @@ func (api *API) wait(c *gin.Context) error {
 	if waitMs != nil {
 		return api.poll(c, h, message, keys, time.Duration(*waitMs)*time.Millisecond)
 	}
-	cmd := &event.ReleaseToWait{Run: h.run, Epoch: h.epoch, Until: until, Message: message}
+	cmd := &command.ReleaseToWait{Run: h.run, Epoch: h.epoch, Until: until, Message: message}
 	for _, key := range keys {
 		cmd.Calls = append(cmd.Calls, event.CallOf(key))
 	}
@@ -112,7 +113,7 @@ func (api *API) setSlot(c *gin.Context) error {
 	if err != nil {
 		return err
 	}
-	res, err := api.Log.Write(c, event.SetSlot{Run: h.run, Epoch: h.epoch, Yield: c.Request.Method == http.MethodDelete})
+	res, err := api.Log.Write(c, command.SetSlot{Run: h.run, Epoch: h.epoch, Yield: c.Request.Method == http.MethodDelete})
 	if err != nil {
 		return err
 	}

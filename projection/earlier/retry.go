@@ -34,7 +34,7 @@ func PlanRetry(log Log, chain []*Run, id event.RunID, note event.RetryNote) (pla
 	}
 	plan.Leftover = history.leftover()
 	plan.Input = history.inputOfRetry(id, chain[len(chain)-1].ID)
-	if note.ByCancel { // set from [event.LevelCancelCauses] on
+	if note.ByCancel { // set from [command.LevelCancelCauses] on
 		plan.Doubts = history.plan.report.doubts       // the steps whose outcome stays only by a guess
 		plan.Continued = history.plan.report.continued // the steps that run again, or go on
 	}

@@ -108,7 +108,7 @@ func (history *chainHistory) undoFailures(r *Run, stalled bool) {
 	history.records = slices.DeleteFunc(history.records, func(rec *retryRecord) bool { return rec.undone })
 }
 
-// causesOfException returns the steps whose failures have made the agent throw. Retries from before [event.LevelEndings] lack
+// causesOfException returns the steps whose failures have made the agent throw. Retries from before [command.LevelEndings] lack
 // ByCause, and look for none.
 func (history *chainHistory) causesOfException(agent *scope, stalled bool) []*stepCall {
 	if !history.note.ByCause || history.thrown == nil {

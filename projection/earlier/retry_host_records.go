@@ -49,7 +49,7 @@ func (history *chainHistory) excerpt(log Log) (*excerpt, error) {
 func (history *chainHistory) contentForRetry(retry *Run, i int, content []byte) []byte {
 	rec := history.records[i]
 	content = withoutUsage(content)
-	// A retry from before [event.LevelCancelCauses] lacks ByCancel. It must keep the records with which it began.
+	// A retry from before [command.LevelCancelCauses] lacks ByCancel. It must keep the records with which it began.
 	if history.note.ByCancel {
 		// A host replays with the delays of the earlier host, but a retry gets no times. So the record carries its delay.
 		content = withElapsedMs(content, rec.elapsedMs)

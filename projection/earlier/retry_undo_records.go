@@ -20,7 +20,7 @@ import (
 
 // undoPlan marks the records of failed runs as undone or optional.
 type undoPlan struct {
-	note       event.RetryNote // of the retry. ByCause is false if that is from before [event.LevelEndings]
+	note       event.RetryNote // of the retry. ByCause is false if that is from before [command.LevelEndings]
 	lackedHost bool            // the run has ended only because it had no host
 	report     undoReport
 }

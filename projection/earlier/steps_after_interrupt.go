@@ -48,7 +48,7 @@ type Run struct {
 	TimedOut bool
 	// Forced says that the run is a retry with force.
 	Forced bool
-	// KeepsOutcomes says that the run began at [event.LevelSafeDefaults] or later. Only such a run gets [event.EarlierStep.Kept].
+	// KeepsOutcomes says that the run began at [command.LevelSafeDefaults] or later. Only such a run gets [event.EarlierStep.Kept].
 	KeepsOutcomes bool
 }
 

@@ -26,7 +26,7 @@ const noSignature = "c2tpcF90aG91Z2h0X3NpZ25hdHVyZV92YWxpZGF0b3I="
 // writeGemini returns the system instruction and the contents for Gemini.
 //
 // alternate is [Options.Alternate]: placeholder messages make the user begin and the roles alternate. It also turns on
-// noSignature. It is false for runs that began before event.LevelLifetimes, because their prompts must not change.
+// noSignature. It is false for runs that began before command.LevelLifetimes, because their prompts must not change.
 func writeGemini(groups []messageGroup, alternate bool) (system string, out []json.RawMessage) {
 	var (
 		instructions []string

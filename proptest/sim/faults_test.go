@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/internal/test/fabric"
 	"github.com/runlog/runlog/internal/test/testcluster"
 	"github.com/runlog/runlog/raftlog"
@@ -120,7 +121,7 @@ func (s *simulation) limitRuns() {
 		s.t.Fatal(err)
 	}
 	if s.forgets() { // the API accepts no time that fits into a seed
-		forget := event.SetRetention{Retention: event.Retention{MaxRuns: &kept, ForgetAfterMs: new(int64(2000))}}
+		forget := command.SetRetention{Retention: event.Retention{MaxRuns: &kept, ForgetAfterMs: new(int64(2000))}}
 		if _, err := s.cluster.Node(s.cluster.Leader()).Propose(s.ctx, forget); err != nil {
 			s.t.Fatal(err)
 		}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 )
 
 // period is a time in which a setting of the operator was in force.
@@ -175,7 +176,7 @@ func (s *simulation) deploy(d dice) {
 	}
 	lasts := pick(d, time.Second, s.window()+4*time.Second, s.window()+4*time.Second)
 	if s.nodes == 1 && d.chance(0.3) { // a run that was released has a longer window
-		lasts = millis(event.DefaultReleaseWindowMs) + 5*time.Second
+		lasts = millis(command.DefaultReleaseWindowMs) + 5*time.Second
 	}
 	next := newVersion()
 	s.during(pauses, func() {

@@ -5,7 +5,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 )
 
 // Growth counts how much the log has grown since the last snapshot, and says when the next one is due. Its methods
@@ -48,5 +48,5 @@ func sizeOf(l *raft.Log) int64 {
 	if l.Type != raft.LogCommand {
 		return int64(len(l.Data))
 	}
-	return int64(event.EntrySize(l.Data))
+	return int64(command.EntrySize(l.Data))
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 )
 
 // faultyLog is a LogStore with faults that a test can switch on.
@@ -46,7 +47,7 @@ func (f *faultyLog) DeleteRange(min, max uint64) error {
 }
 
 func entryLog(index uint64, raw string) *raft.Log {
-	data := event.AppendEntry(nil, event.Entry{Time: 1, Commands: []event.Command{&event.Append{Batch: event.Batch{Run: "r", Events: []event.Event{{Raw: []byte(raw)}}}}}})
+	data := command.AppendEntry(nil, command.Entry{Time: 1, Commands: []command.Command{&command.Append{Batch: event.Batch{Run: "r", Events: []event.Event{{Raw: []byte(raw)}}}}}})
 	return &raft.Log{Index: index, Term: 1, Type: raft.LogCommand, Data: data}
 }
 

@@ -2,6 +2,7 @@ package lease
 
 import (
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/event/slots"
 )
 
@@ -14,7 +15,7 @@ import (
 // agents has the settings of agents, the slots that each agent uses, and the window pauses that follow from both. It is a part of
 // [readyRuns].
 type agents struct {
-	settings *event.Agents
+	settings *command.Agents
 	slots    slots.Count
 
 	pauseOfAll       windowPause                      // lasts while all agents are paused
@@ -26,10 +27,10 @@ type agents struct {
 func (a *agents) gate() *slots.Gate { return a.slots.Gate(a.settings) }
 
 // Agents returns the settings of agents that the Lessor follows, or nil.
-func (l *Lessor) Agents() *event.Agents { return l.readyRuns.settings }
+func (l *Lessor) Agents() *command.Agents { return l.readyRuns.settings }
 
 // configure applies new settings.
-func (rr *readyRuns) configure(settings *event.Agents, level event.Level) {
+func (rr *readyRuns) configure(settings *command.Agents, level event.Level) {
 	rr.settings, rr.slots.Level = settings, level
 	rr.windowPauses.pauseWhile(&rr.pauseOfAll, settings.Paused)
 	rr.windowPauses.pauseWhile(&rr.pauseOfUnoffered, settings.Of("").Paused)

@@ -8,27 +8,28 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 )
 
 type settings = map[event.AgentName]event.AgentSettings
 
-func (s *stage) set(named settings) { s.configure(&event.Agents{Named: named}) }
+func (s *stage) set(named settings) { s.configure(&command.Agents{Named: named}) }
 
-func (s *stage) configure(a *event.Agents) { s.configureAt(event.LevelCurrent, a) }
+func (s *stage) configure(a *command.Agents) { s.configureAt(event.LevelCurrent, a) }
 
-func (s *stage) configureAt(level event.Level, a *event.Agents) {
-	s.Changed(views(event.LeaseView{Ended: true, Agents: a, Level: level}))
+func (s *stage) configureAt(level event.Level, a *command.Agents) {
+	s.Changed(views(command.LeaseView{Ended: true, Agents: a, Level: level}))
 }
 
 func (s *stage) enterFor(agent event.AgentName, most int) *Waiter {
 	s.claims++
-	return s.Claims().Enter(event.Claim{
-		Holder: "h", Agent: agent, Reach: everything, Max: most, LeaseMs: 3000, Key: event.HashKey("claim", fmt.Sprint(s.claims)),
+	return s.Claims().Enter(command.Claim{
+		Holder: "h", Agent: agent, Reach: everything, Max: most, LeaseMs: 3000, Key: command.HashKey("claim", fmt.Sprint(s.claims)),
 	})
 }
 
 // call creates a child, and returns its id.
-func (s *stage) call(caller event.RunID, key string, d event.Dispatch) event.RunID {
+func (s *stage) call(caller event.RunID, key string, d command.Dispatch) event.RunID {
 	d.Caller = caller
 	child := event.RunID(event.CallOf(key).Thread(event.ThreadID(caller)))
 	s.offer(child, &d)
@@ -37,7 +38,7 @@ func (s *stage) call(caller event.RunID, key string, d event.Dispatch) event.Run
 
 func TestWindowsDoNotCountWhileASettingHoldsRunsBack(t *testing.T) {
 	t.Parallel()
-	for name, a := range map[string]*event.Agents{
+	for name, a := range map[string]*command.Agents{
 		"pause":        {Named: settings{"": {Paused: true}}},
 		"pause of all": {Paused: true},
 		"keepWaiting":  {Named: settings{"": {KeepWaiting: true}}},
@@ -50,7 +51,7 @@ func TestWindowsDoNotCountWhileASettingHoldsRunsBack(t *testing.T) {
 		s.offer("new", nil)
 		s.configure(a)
 		s.change("no window", windowOf(window(0)))
-		s.change("given up", func(v *event.LeaseView) { v.State, v.TakeoverMs = event.LeaseStateReleased, window(0) })
+		s.change("given up", func(v *command.LeaseView) { v.State, v.TakeoverMs = event.LeaseStateReleased, window(0) })
 		if s.pass(time.Minute); !s.Idle() {
 			t.Errorf("%s: the lessor counts time", name)
 		}
@@ -67,9 +68,9 @@ func TestPausedAgentGetsNoRuns(t *testing.T) {
 	t.Parallel()
 	s := newStage()
 	s.set(settings{"a": {Paused: true}})
-	s.offer("paused", &event.Dispatch{Agent: "a"})
+	s.offer("paused", &command.Dispatch{Agent: "a"})
 	s.offer("other", nil)
-	if s.Claims().Unserved(event.ReadyRuns{Agent: "a"}) {
+	if s.Claims().Unserved(command.ReadyRuns{Agent: "a"}) {
 		t.Error("a host would be woken")
 	}
 	waiting := s.enterFor("a", 10)
@@ -88,7 +89,7 @@ func TestWindowDoesNotCountBehindTheConcurrency(t *testing.T) {
 	s.offer("a:first", nil)
 	s.offer("b:second", nil)
 	want(t, "claimed", s.take(s.enter("h", "", 10)), "a:first")
-	s.change("a:first", func(v *event.LeaseView) { v.LeaseMs = 600_000 })
+	s.change("a:first", func(v *command.LeaseView) { v.LeaseMs = 600_000 })
 	s.pass(time.Minute)
 	s.end("a:first")
 	s.pass(900 * time.Millisecond)
@@ -104,11 +105,11 @@ func TestOneChildAtATimeUsesTheSlotOfItsCaller(t *testing.T) {
 	s.offer("caller", nil)
 	s.offer("older", nil)
 	want(t, "at first", s.take(s.enterFor("", 10)), "caller")
-	first, second := s.call("caller", "1", event.Dispatch{}), s.call("caller", "2", event.Dispatch{})
+	first, second := s.call("caller", "1", command.Dispatch{}), s.call("caller", "2", command.Dispatch{})
 	want(t, "after the calls", s.take(s.enterFor("", 10)), first)
-	between := s.call(first, "1", event.Dispatch{Agent: "other"})
+	between := s.call(first, "1", command.Dispatch{Agent: "other"})
 	want(t, "another agent", s.take(s.enterFor("other", 10)), between)
-	deep := s.call(between, "1", event.Dispatch{})
+	deep := s.call(between, "1", command.Dispatch{})
 	want(t, "a call back", s.take(s.enterFor("", 10)), deep)
 	waiting := s.enterFor("", 10)
 	for _, id := range []event.RunID{deep, between, first} {
@@ -124,10 +125,10 @@ func TestBacklogs(t *testing.T) {
 	s := newStage()
 	s.set(settings{"paused": {Paused: true}, "two": {Concurrency: 2}, "": {KeepWaiting: true}})
 	for i := range 3 {
-		s.offer(event.RunID(fmt.Sprint("p", i)), &event.Dispatch{Agent: "paused"})
-		s.offer(event.RunID(fmt.Sprint("t", i)), &event.Dispatch{Agent: "two"})
+		s.offer(event.RunID(fmt.Sprint("p", i)), &command.Dispatch{Agent: "paused"})
+		s.offer(event.RunID(fmt.Sprint("t", i)), &command.Dispatch{Agent: "two"})
 		s.offer(event.RunID(fmt.Sprint("mine:", i)), nil)
-		s.offer(event.RunID(fmt.Sprint("other:", i)), &event.Dispatch{Limit: event.Limit{Key: "k", Max: 2}})
+		s.offer(event.RunID(fmt.Sprint("other:", i)), &command.Dispatch{Limit: event.Limit{Key: "k", Max: 2}})
 	}
 	for _, holder := range []event.HolderID{"a", "a", "b"} {
 		s.take(s.enter(holder, "mine:", 0))

@@ -1,6 +1,9 @@
 package lease
 
-import "github.com/runlog/runlog/event"
+import (
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
+)
 
 // This file tells metrics and autoscaling how many runs wait for a host, and whether more hosts are needed. A run is ready if a
 // claim could get it. An [offer] stands for one run. A slot is a unit of concurrency: an agent can have a maximum number of
@@ -107,7 +110,7 @@ func (rr *readyRuns) backlog(agent event.AgentName, unserved func(*offer) bool) 
 // Unserved reports whether one of the selected runs is ready, while every host that claims it is dead or has said that it takes
 // no more runs. The check is fast if one live host claims all selected runs. If the hosts claim only parts of them (longer
 // prefixes than runs.Prefix), it may have to check each ready run.
-func (cs *Claims) Unserved(runs event.ReadyRuns) bool {
+func (cs *Claims) Unserved(runs command.ReadyRuns) bool {
 	if cs.windowPauses.coverAll(runs, cs.windowPauses.now()) {
 		return false
 	}
@@ -120,7 +123,7 @@ func (cs *Claims) Unserved(runs event.ReadyRuns) bool {
 //
 // Hosts are numbered in the order in which they get their first run. newestHost is the highest number among the hosts that claim
 // the ready run. So a caller that has started a further host sees newestHost grow when that host has begun to work.
-func (cs *Claims) Unclaimed(runs event.ReadyRuns) (newestHost uint64, ok bool) {
+func (cs *Claims) Unclaimed(runs command.ReadyRuns) (newestHost uint64, ok bool) {
 	o := cs.readyRuns.search(runs.Agent, []event.Reach{{Threads: runs.Prefix}}, func(o *offer) bool { return len(o.givenBackBy()) == 0 }).first()
 	if o == nil {
 		return 0, false

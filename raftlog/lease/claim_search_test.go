@@ -9,14 +9,15 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/internal/test/tier"
 )
 
 // fairPicks returns what a claim must get. It looks at all runs for each pick, and adds its turn to served.
-func fairPicks(all map[event.RunID]event.LeaseView, c event.Claim, concurrency int, served *servings) (picks []event.RunID) {
+func fairPicks(all map[event.RunID]command.LeaseView, c command.Claim, concurrency int, served *servings) (picks []event.RunID) {
 	for len(picks) < c.Max {
 		onHosts, ofTenant, ofLimit := 0, map[string]int{}, map[event.LimitKey]int{}
-		var ready []event.LeaseView
+		var ready []command.LeaseView
 		for _, v := range all {
 			switch {
 			case v.Ended:
@@ -28,21 +29,21 @@ func fairPicks(all map[event.RunID]event.LeaseView, c event.Claim, concurrency i
 				ready = append(ready, v)
 			}
 		}
-		slices.SortFunc(ready, func(a, b event.LeaseView) int {
+		slices.SortFunc(ready, func(a, b command.LeaseView) int {
 			return cmp.Or(b.Offer.Dispatch.Priority.Rank()-a.Offer.Dispatch.Priority.Rank(), cmp.Compare(a.Offer.Order, b.Offer.Order))
 		})
-		var next []event.LeaseView // of each tenant
+		var next []command.LeaseView // of each tenant
 		for _, v := range ready {
 			d, tenant := v.Offer.Dispatch, event.Tenant(v.Offer.Thread)
 			fits := !d.Limited() || ofLimit[d.Limit.In(v.Offer.Thread)] < d.Limit.Max
-			if fits && !slices.ContainsFunc(next, func(n event.LeaseView) bool { return event.Tenant(n.Offer.Thread) == tenant }) {
+			if fits && !slices.ContainsFunc(next, func(n command.LeaseView) bool { return event.Tenant(n.Offer.Thread) == tenant }) {
 				next = append(next, v)
 			}
 		}
 		if len(next) == 0 || concurrency > 0 && onHosts >= concurrency {
 			break
 		}
-		first := slices.MinFunc(next, func(a, b event.LeaseView) int {
+		first := slices.MinFunc(next, func(a, b command.LeaseView) int {
 			x, y := event.Tenant(a.Offer.Thread), event.Tenant(b.Offer.Thread)
 			return cmp.Or(ofTenant[x]-ofTenant[y], served.last[x]-served.last[y], cmp.Compare(a.Offer.Order, b.Offer.Order))
 		})
@@ -59,7 +60,7 @@ type servings struct {
 }
 
 // arrive is called before a run of that thread begins to wait.
-func (s *servings) arrive(all map[event.RunID]event.LeaseView, thread event.ThreadID) {
+func (s *servings) arrive(all map[event.RunID]command.LeaseView, thread event.ThreadID) {
 	tenant := event.Tenant(thread)
 	for _, v := range all {
 		if !v.Ended && v.State != event.LeaseStateHeld && event.Tenant(v.Offer.Thread) == tenant {
@@ -86,7 +87,7 @@ func TestClaimsGetRunsInFairOrder(t *testing.T) {
 		t.Repeat(map[string]func(*rapid.T){
 			"create": func(t *rapid.T) {
 				for range rapid.IntRange(1, 8).Draw(t, "runs") {
-					d := &event.Dispatch{Limit: limits.Draw(t, "limit"), Job: event.Job{Priority: priorities.Draw(t, "priority")}}
+					d := &command.Dispatch{Limit: limits.Draw(t, "limit"), Job: event.Job{Priority: priorities.Draw(t, "priority")}}
 					thread := threads.Draw(t, "thread")
 					served.arrive(s.runs, thread)
 					s.offerIn(thread, event.RunID(fmt.Sprint("r", len(s.runs))), d)
@@ -94,9 +95,9 @@ func TestClaimsGetRunsInFairOrder(t *testing.T) {
 			},
 			"claim": func(t *rapid.T) {
 				s.claims++
-				c := event.Claim{
+				c := command.Claim{
 					Holder: "h", Reach: rapid.SliceOfN(reaches, 1, 2).Draw(t, "reach"), Max: rapid.IntRange(1, 6).Draw(t, "max"),
-					Key: event.HashKey("claim", fmt.Sprint(s.claims)),
+					Key: command.HashKey("claim", fmt.Sprint(s.claims)),
 				}
 				fair := fairPicks(s.runs, c, concurrency, served)
 				if got := s.take(s.Claims().Enter(c)); !slices.Equal(got, fair) {
@@ -129,7 +130,7 @@ func TestClaimsGetRunsInFairOrder(t *testing.T) {
 func TestClaimWithAPrefixPassesOverOtherLimits(t *testing.T) { // not parallel, because it counts all allocations
 	s := newStage()
 	for i := range 5000 {
-		s.offer(event.RunID(fmt.Sprint("acme:batch/", i)), &event.Dispatch{Limit: event.Limit{Key: fmt.Sprint(i), Max: 1}})
+		s.offer(event.RunID(fmt.Sprint("acme:batch/", i)), &command.Dispatch{Limit: event.Limit{Key: fmt.Sprint(i), Max: 1}})
 	}
 	for _, prefix := range []string{"acme:a", "acme:batch/x", "acme:chat/"} {
 		if n := testing.AllocsPerRun(10, func() { want(t, prefix, s.take(s.enter("h", prefix, 1))) }); n > 500 {

@@ -2,6 +2,7 @@ package lease
 
 import (
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/event/slots"
 )
 
@@ -14,11 +15,11 @@ import (
 
 // offer is a run that claims can get, now or after its present host.
 type offer struct {
-	node                     // its entry in the trees that claims search. The name is the run's thread
-	item     *leaseItem      // the state and the deadlines of its lease
-	dispatch *event.Dispatch // its agent, its limit, and all else that decides which host gets it, and when
-	since    event.Time      // the time of the run's last change
-	lease    *leaseOwner     // while its lease is held or has expired
+	node                       // its entry in the trees that claims search. The name is the run's thread
+	item     *leaseItem        // the state and the deadlines of its lease
+	dispatch *command.Dispatch // its agent, its limit, and all else that decides which host gets it, and when
+	since    event.Time        // the time of the run's last change
+	lease    *leaseOwner       // while its lease is held or has expired
 
 	enqueued bool        // it is in a tree
 	company  int32       // noDeath while its host is not known to have died. companyUnknown if the number is not known
@@ -60,7 +61,7 @@ func (it *leaseItem) promised() *Waiter {
 func (l *Lessor) Claims() *Claims { return l.claims }
 
 // offerMatches reports whether the view changes nothing that matters to claims.
-func (it *leaseItem) offerMatches(v *event.LeaseView) bool {
+func (it *leaseItem) offerMatches(v *command.LeaseView) bool {
 	if it.offer == nil {
 		return v.Offer.Order == 0 && it.parked == nil
 	}
@@ -69,7 +70,7 @@ func (it *leaseItem) offerMatches(v *event.LeaseView) bool {
 }
 
 // retract removes an item's offer, before the item changes to v. It returns the company for the next offer.
-func (l *Lessor) retract(it *leaseItem, v *event.LeaseView) (company int32) {
+func (l *Lessor) retract(it *leaseItem, v *command.LeaseView) (company int32) {
 	// If the run waits for the end of a pause of its takeover window (it.parked), it no longer does.
 	l.windowPauses.unpark(it)
 	o := it.offer
@@ -94,7 +95,7 @@ func (l *Lessor) retract(it *leaseItem, v *event.LeaseView) (company int32) {
 }
 
 // offer makes an item's offer, if claims can get its run.
-func (l *Lessor) offer(it *leaseItem, v *event.LeaseView, company int32) {
+func (l *Lessor) offer(it *leaseItem, v *command.LeaseView, company int32) {
 	if v.Offer.Order == 0 {
 		return
 	}

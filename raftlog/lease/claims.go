@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/event/slots"
 )
 
@@ -23,13 +24,13 @@ const promiseTime = 2 * time.Second
 
 // Waiter is a claim that the leader has received: the request of a host for ready runs.
 type Waiter struct {
-	claim      event.Claim
+	claim      command.Claim
 	host       hostID
 	present    []*presence   // what the claim keeps alive. nil after [Claims.Leave]
 	queueEntry *list.Element // nil: it waits no longer
 	done       chan struct{}
-	picks      []event.Pick
-	expired    []event.Pick        // those of the picks that are takeovers
+	picks      []command.Pick
+	expired    []command.Pick      // those of the picks that are takeovers
 	promised   map[*offer]struct{} // the picked runs that have not changed since
 	until      time.Duration       // when the promise ends, by the clock windowPauses.now
 	// reserved counts the runs that are being created for it: see [Claims.Reserve].
@@ -37,10 +38,10 @@ type Waiter struct {
 }
 
 // Claim returns the request.
-func (w *Waiter) Claim() event.Claim { return w.claim }
+func (w *Waiter) Claim() command.Claim { return w.claim }
 
 // Expired returns the picks that would take over an expired lease. The old host can still be at work.
-func (w *Waiter) Expired() []event.Pick { return w.expired }
+func (w *Waiter) Expired() []command.Pick { return w.expired }
 
 // Done is closed when the claim has picks or new runs, or when it was withdrawn or replaced by a retry.
 func (w *Waiter) Done() <-chan struct{} { return w.done }
@@ -66,7 +67,7 @@ func newClaims(ready *readyRuns, pauses *windowPauses) *Claims {
 
 // Enter begins a claim. The caller must call Leave. A retry, which has the same key, gets the runs of the earlier attempt. It
 // also ends that attempt if it still waits.
-func (cs *Claims) Enter(c event.Claim) *Waiter {
+func (cs *Claims) Enter(c command.Claim) *Waiter {
 	w := &Waiter{claim: c, host: hostOf(&c), done: make(chan struct{})}
 	// This is the first claim that the leader sees from this host. Only a claim shows whether a host belongs to one tenant, so
 	// the runs that the host holds already can be listed under that tenant only now.
@@ -128,7 +129,7 @@ func (cs *Claims) endWaitsOfLeftHosts(agent event.AgentName) {
 }
 
 // Leave ends a claim, and returns its picks.
-func (cs *Claims) Leave(w *Waiter) []event.Pick {
+func (cs *Claims) Leave(w *Waiter) []command.Pick {
 	if len(w.picks) > 0 {
 		// This numbers a host at its first run, so that callers of [Claims.Unclaimed] see that a new host has begun to work.
 		cs.windowPauses.recordFirstRun(w.present)
@@ -158,7 +159,7 @@ func (cs *Claims) HasRuns(key event.IdempotencyKey) bool { return len(cs.readyRu
 //
 // The new run overtakes no older one, because a claim waits only while it can take none of the ready runs. Reserve returns
 // nil for an agent with a concurrency limit, because only picks count in the agent's slots at once.
-func (cs *Claims) Reserve(c *event.CreateRun, keysChanged uint64) (chosen *Waiter) {
+func (cs *Claims) Reserve(c *command.CreateRun, keysChanged uint64) (chosen *Waiter) {
 	queue, settings := cs.waiting[c.Agent], cs.readyRuns.settings.Of(c.Agent)
 	if queue == nil || settings.Paused || settings.Concurrency > 0 {
 		return nil
@@ -193,7 +194,7 @@ func (cs *Claims) Settle(w *Waiter, over bool) {
 // pick adds a run to the claim's picks. If the run's host has died, Company counts the runs on that host that are equally
 // suspected of the crash.
 func (w *Waiter) pick(o *offer) {
-	p := event.Pick{Run: o.item.id, Epoch: o.item.epoch, Company: int(max(0, o.company))}
+	p := command.Pick{Run: o.item.id, Epoch: o.item.epoch, Company: int(max(0, o.company))}
 	w.picks = append(w.picks, p)
 	if o.item.state == event.LeaseStateLapsed && o.lease.key != w.claim.Key { // a retry keeps the epoch
 		w.expired = append(w.expired, p)

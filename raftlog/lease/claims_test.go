@@ -9,39 +9,40 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/internal/test/tier"
 )
 
 // stage is a Lessor, and a state machine that agrees with all its picks and verdicts.
 type stage struct {
 	*Lessor
-	runs   map[event.RunID]event.LeaseView
+	runs   map[event.RunID]command.LeaseView
 	claims int
 	lost   []event.RunID
 
 	diverged []event.RunID
 }
 
-func newStage() *stage { return &stage{Lessor: New(), runs: map[event.RunID]event.LeaseView{}} }
+func newStage() *stage { return &stage{Lessor: New(), runs: map[event.RunID]command.LeaseView{}} }
 
-func (s *stage) change(id event.RunID, change func(*event.LeaseView)) {
+func (s *stage) change(id event.RunID, change func(*command.LeaseView)) {
 	s.runs[id] = with(s.runs[id], change)
 	s.Changed(views(s.runs[id]))
 }
 
 // offer creates a run with a window of one second, in a thread of the same name.
-func (s *stage) offer(id event.RunID, d *event.Dispatch) { s.offerIn(event.ThreadID(id), id, d) }
+func (s *stage) offer(id event.RunID, d *command.Dispatch) { s.offerIn(event.ThreadID(id), id, d) }
 
-func (s *stage) offerIn(thread event.ThreadID, id event.RunID, d *event.Dispatch) {
-	s.change(id, func(v *event.LeaseView) {
-		*v = event.LeaseView{Run: id, Tail: 1, TakeoverMs: window(1000), Offer: event.Offer{Thread: thread, Order: uint64(len(s.runs) + 1), Dispatch: d}}
+func (s *stage) offerIn(thread event.ThreadID, id event.RunID, d *command.Dispatch) {
+	s.change(id, func(v *command.LeaseView) {
+		*v = command.LeaseView{Run: id, Tail: 1, TakeoverMs: window(1000), Offer: command.Offer{Thread: thread, Order: uint64(len(s.runs) + 1), Dispatch: d}}
 	})
 }
 
 func (s *stage) enter(holder event.HolderID, prefix string, most int) *Waiter {
 	s.claims++
-	return s.Claims().Enter(event.Claim{
-		Holder: holder, Reach: []event.Reach{{Threads: prefix}}, Max: most, LeaseMs: 3000, Key: event.HashKey("claim", fmt.Sprint(s.claims)),
+	return s.Claims().Enter(command.Claim{
+		Holder: holder, Reach: []event.Reach{{Threads: prefix}}, Max: most, LeaseMs: 3000, Key: command.HashKey("claim", fmt.Sprint(s.claims)),
 	})
 }
 
@@ -49,9 +50,9 @@ func (s *stage) enter(holder event.HolderID, prefix string, most int) *Waiter {
 func (s *stage) take(w *Waiter) (got []event.RunID) {
 	for _, p := range s.Claims().Leave(w) {
 		got = append(got, p.Run)
-		s.change(p.Run, func(v *event.LeaseView) {
+		s.change(p.Run, func(v *command.LeaseView) {
 			if d := v.Offer.Dispatch.OrZero(); v.State == event.LeaseStateLapsed {
-				d.TakenOver, d.Suspicion = true, d.AfterDeath(p.Company).AfterTakeover(p.Company, event.DefaultMaxTakeovers, 0)
+				d.TakenOver, d.Suspicion = true, d.AfterDeath(p.Company).AfterTakeover(p.Company, command.DefaultMaxTakeovers, 0)
 				v.Offer.Dispatch = &d
 			}
 			v.Epoch, v.State, v.Holder, v.LeaseMs, v.Offer.Key = v.Epoch+1, event.LeaseStateHeld, w.claim.Holder, w.claim.LeaseMs, w.claim.Key
@@ -60,7 +61,7 @@ func (s *stage) take(w *Waiter) (got []event.RunID) {
 	return got
 }
 
-func (s *stage) end(id event.RunID) { s.change(id, func(v *event.LeaseView) { v.Ended = true }) }
+func (s *stage) end(id event.RunID) { s.change(id, func(v *command.LeaseView) { v.Ended = true }) }
 
 // pass lets time pass in steps of 100 ms.
 func (s *stage) pass(d time.Duration) {
@@ -68,12 +69,12 @@ func (s *stage) pass(d time.Duration) {
 		s.Advance(100*time.Millisecond, true)
 		for _, verdict := range s.Due(1 << 20) {
 			switch c := verdict.(type) {
-			case event.ExpireLease:
+			case command.ExpireLease:
 				s.change(c.Run, lapsed)
-			case event.ExpireRun:
+			case command.ExpireRun:
 				s.lost = append(s.lost, c.Run)
 				s.end(c.Run)
-			case event.FailGivenBack:
+			case command.FailGivenBack:
 				s.diverged = append(s.diverged, c.Run)
 				s.end(c.Run)
 			}
@@ -93,10 +94,10 @@ func TestWaitingClaimsTakeTurns(t *testing.T) {
 	t.Parallel()
 	s := newStage()
 	a, b, other := s.enter("a", "", 10), s.enter("b", "", 10), s.enter("c", "x", 10)
-	var burst []event.LeaseView
+	var burst []command.LeaseView
 	for i := range 5 {
 		id := event.RunID(fmt.Sprint("r", i))
-		s.runs[id] = event.LeaseView{Run: id, Offer: event.Offer{Thread: "t", Order: uint64(i + 1)}}
+		s.runs[id] = command.LeaseView{Run: id, Offer: command.Offer{Thread: "t", Order: uint64(i + 1)}}
 		burst = append(burst, s.runs[id])
 	}
 	s.Changed(burst)
@@ -142,7 +143,7 @@ func TestLeasesWithoutAKeyAreNotListed(t *testing.T) {
 	t.Parallel()
 	s := newStage()
 	s.offer("r", nil)
-	s.change("r", func(v *event.LeaseView) { v.Epoch, v.State, v.Holder = 1, event.LeaseStateHeld, "h" })
+	s.change("r", func(v *command.LeaseView) { v.Epoch, v.State, v.Holder = 1, event.LeaseStateHeld, "h" })
 	if len(s.readyRuns.byKey) > 0 {
 		t.Errorf("listed: %v", s.readyRuns.byKey)
 	}
@@ -169,7 +170,7 @@ func TestWindowCountsOnlyWithoutAHost(t *testing.T) {
 
 func TestWindowDoesNotCountBehindALimit(t *testing.T) {
 	t.Parallel()
-	s, limited := newStage(), &event.Dispatch{Limit: event.Limit{Key: "k", Max: 1}}
+	s, limited := newStage(), &command.Dispatch{Limit: event.Limit{Key: "k", Max: 1}}
 	s.offer("first", limited)
 	s.offer("second", limited)
 	s.offer("free", nil)
@@ -191,16 +192,16 @@ func TestWindowDoesNotCountBehindALimit(t *testing.T) {
 func TestStartTimes(t *testing.T) {
 	t.Parallel()
 	s := newStage()
-	s.offer("r", &event.Dispatch{StartAt: 5000, Await: event.Await{Until: 5000}})
+	s.offer("r", &command.Dispatch{StartAt: 5000, Await: command.Await{Until: 5000}})
 	s.pass(time.Minute)
 	if next, _ := s.NextStart(); !s.Idle() || next != 5000 || len(s.Starts(4999, 1)) > 0 {
 		t.Fatalf("idle: %v, next start: %d", s.Idle(), next)
 	}
 	due := s.Starts(5000, 1)
-	if len(due) != 1 || due[0] != (event.StartRun{Run: "r"}) {
+	if len(due) != 1 || due[0] != (command.StartRun{Run: "r"}) {
 		t.Fatalf("due: %v", due)
 	}
-	s.change("r", func(v *event.LeaseView) { v.Offer.Dispatch = &event.Dispatch{StartAt: 5000} })
+	s.change("r", func(v *command.LeaseView) { v.Offer.Dispatch = &command.Dispatch{StartAt: 5000} })
 	s.Answered(due[0], time.Second)
 	s.pass(900 * time.Millisecond)
 	want(t, "lost within the window", s.lost)
@@ -219,7 +220,7 @@ func TestDeathsCountOnlyAgainstThePoisonRun(t *testing.T) {
 		for i := range count {
 			s.offer(event.RunID(fmt.Sprint("r", i)), nil)
 		}
-		for deaths := 0; s.runs[poison].Offer.Dispatch.OrZero().Strikes <= event.DefaultMaxTakeovers; {
+		for deaths := 0; s.runs[poison].Offer.Dispatch.OrZero().Strikes <= command.DefaultMaxTakeovers; {
 			got := s.take(s.enter("host", "", 1000))
 			if len(got) == 0 || deaths > 15 {
 				t.Fatalf("after %d deaths, the host gets %v", deaths, got)
@@ -267,7 +268,7 @@ func TestCrashesAfterProgressDoNotFailANeighbour(t *testing.T) {
 	s.offer("healthy", nil)
 	for range 2 {
 		want(t, "at first", s.take(s.enter("host", "", 10)), "crashes", "healthy")
-		s.change("crashes", func(v *event.LeaseView) { v.Offer.Dispatch = &event.Dispatch{TakenOver: true} })
+		s.change("crashes", func(v *command.LeaseView) { v.Offer.Dispatch = &command.Dispatch{TakenOver: true} })
 		s.pass(3 * time.Second)
 	}
 	want(t, "after two deaths", s.take(s.enter("host", "", 10)), "healthy")
@@ -279,7 +280,7 @@ func TestCrashesAfterProgressDoNotFailANeighbour(t *testing.T) {
 func BenchmarkClaim(b *testing.B) {
 	for _, waiting := range []int{0, 100_000} {
 		b.Run(fmt.Sprint("waiting=", waiting), func(b *testing.B) {
-			s, limited := newStage(), &event.Dispatch{Limit: event.Limit{Key: "k", Max: 1}}
+			s, limited := newStage(), &command.Dispatch{Limit: event.Limit{Key: "k", Max: 1}}
 			for i := range waiting / 2 {
 				s.offer(event.RunID(fmt.Sprint("mine-blocked", i)), limited)
 				s.offer(event.RunID(fmt.Sprint("other", i)), nil)
@@ -298,14 +299,14 @@ func TestAHostThatLeaves(t *testing.T) {
 	s := newStage()
 	enter := func(instance string, most int, leaves bool) *Waiter {
 		s.claims++
-		return s.Claims().Enter(event.Claim{
-			Holder: "h", Instance: event.InstanceOf(instance), Reach: everything, Max: most, LeaseMs: 3000, Leaves: leaves,
-			Key: event.HashKey("claim", fmt.Sprint(s.claims)),
+		return s.Claims().Enter(command.Claim{
+			Holder: "h", Instance: command.InstanceOf(instance), Reach: everything, Max: most, LeaseMs: 3000, Leaves: leaves,
+			Key: command.HashKey("claim", fmt.Sprint(s.claims)),
 		})
 	}
 	wantWake := func(when string, wanted bool) {
 		t.Helper()
-		if got := s.Claims().Unserved(event.ReadyRuns{}); got != wanted {
+		if got := s.Claims().Unserved(command.ReadyRuns{}); got != wanted {
 			t.Fatalf("%s: unserved is %v", when, got)
 		}
 	}
@@ -325,9 +326,9 @@ func TestAHostThatLeaves(t *testing.T) {
 	s.take(enter("third", 0, false))
 	wantWake("with a new host", false)
 
-	s.change("r", func(v *event.LeaseView) {
-		v.Offer.Dispatch = new(event.Dispatch)
-		v.Offer.Dispatch.GivenBack = event.GivenBack{}.After(&event.GiveBack{Instance: event.InstanceOf("third")}, 0)
+	s.change("r", func(v *command.LeaseView) {
+		v.Offer.Dispatch = new(command.Dispatch)
+		v.Offer.Dispatch.GivenBack = command.GivenBack{}.After(&command.GiveBack{Instance: command.InstanceOf("third")}, 0)
 	})
 	s.take(enter("third", 0, true))
 	wantWake("for a run that the last host has given back", false)
@@ -345,20 +346,20 @@ func TestRunsForWhichNoHostHasRoom(t *testing.T) {
 		most     int
 		isNew    bool
 	}{{"first", 1, true}, {"first", 1, false}, {"second", 0, false}, {"second", 1, true}} {
-		s.take(s.Claims().Enter(event.Claim{
-			Holder: "h", Instance: event.InstanceOf(c.instance), Reach: everything, Max: c.most, LeaseMs: 3000, Key: event.HashKey("claim", fmt.Sprint(i)),
+		s.take(s.Claims().Enter(command.Claim{
+			Holder: "h", Instance: command.InstanceOf(c.instance), Reach: everything, Max: c.most, LeaseMs: 3000, Key: command.HashKey("claim", fmt.Sprint(i)),
 		}))
-		newest, ok := s.Claims().Unclaimed(event.ReadyRuns{})
+		newest, ok := s.Claims().Unclaimed(command.ReadyRuns{})
 		if !ok || (newest > before) != c.isNew {
 			t.Fatalf("claim %d: unclaimed is %v, and the newest host goes from %d to %d", i, ok, before, newest)
 		}
 		before = newest
 	}
-	s.change("d", func(v *event.LeaseView) {
-		v.Offer.Dispatch = new(event.Dispatch)
-		v.Offer.Dispatch.GivenBack = event.GivenBack{}.After(&event.GiveBack{Instance: event.InstanceOf("first")}, 0)
+	s.change("d", func(v *command.LeaseView) {
+		v.Offer.Dispatch = new(command.Dispatch)
+		v.Offer.Dispatch.GivenBack = command.GivenBack{}.After(&command.GiveBack{Instance: command.InstanceOf("first")}, 0)
 	})
-	if _, ok := s.Claims().Unclaimed(event.ReadyRuns{}); ok {
+	if _, ok := s.Claims().Unclaimed(command.ReadyRuns{}); ok {
 		t.Error("a run that was given back asks for a further host")
 	}
 }

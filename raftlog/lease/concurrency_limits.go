@@ -1,6 +1,9 @@
 package lease
 
-import "github.com/runlog/runlog/event"
+import (
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
+)
 
 // This file keeps ready runs away from claims while their concurrency limit is full.
 //
@@ -39,7 +42,7 @@ func (o *offer) needsSlot() bool {
 // hasSlot reports whether the run counts in a limit. A run with a lease does not count while it has yielded its slot, for example
 // because it only waits for its children.
 func (o *offer) hasSlot() bool {
-	return o.dispatch.Limited() && !o.needsSlot() && o.dispatch.SlotWith(o.item.state) != event.SlotYielded
+	return o.dispatch.Limited() && !o.needsSlot() && o.dispatch.SlotWith(o.item.state) != command.SlotYielded
 }
 
 // joinCohort adds a ready run that needs a slot to its cohort.

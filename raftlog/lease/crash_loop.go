@@ -1,10 +1,13 @@
 package lease
 
-import "github.com/runlog/runlog/event"
+import (
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
+)
 
 // This file finds the runs that crash their hosts. Say a host has 16 runs, and one of them uses up its memory:
 //
-//  1. The host dies. All 16 become suspects: their [event.Suspicion] counts one of its Deaths.
+//  1. The host dies. All 16 become suspects: their [command.Suspicion] counts one of its Deaths.
 //  2. The next host gets all 16, and dies, too. Each had a "company" of 16: so many runs could have been the cause.
 //  3. So a host now gets only 4 of them at once (AtOnce). One of these hosts dies, with a company of 4.
 //  4. These 4 get a host each. The next death has a company of 1, and counts against the guilty run (Strikes).
@@ -24,15 +27,15 @@ type holders map[hostID]*holder
 
 // holder has the runs of one host, each with the suspicion with which it counts there.
 type holder struct {
-	runs     map[*offer]event.Suspicion
+	runs     map[*offer]command.Suspicion
 	suspects int
 	atOnce   map[int]int // how many of the suspects have each AtOnce
 }
 
-func (hs holders) add(id hostID, o *offer, s event.Suspicion) {
+func (hs holders) add(id hostID, o *offer, s command.Suspicion) {
 	h := hs[id]
 	if h == nil {
-		h = &holder{runs: make(map[*offer]event.Suspicion), atOnce: make(map[int]int)}
+		h = &holder{runs: make(map[*offer]command.Suspicion), atOnce: make(map[int]int)}
 		hs[id] = h
 	}
 	h.runs[o] = s
@@ -62,7 +65,7 @@ func (hs holders) remove(id hostID, o *offer) (suspect bool) {
 }
 
 // admits reports whether a host may get one more run with that suspicion.
-func (hs holders) admits(id hostID, s event.Suspicion) bool {
+func (hs holders) admits(id hostID, s command.Suspicion) bool {
 	h := hs[id]
 	if h == nil || s.Deaths == 0 {
 		return true
@@ -106,7 +109,7 @@ func (hs holders) recordDeath(id hostID) {
 }
 
 // suspicion returns what the run's suspicion will be when a claim has got it.
-func (o *offer) suspicion() event.Suspicion {
+func (o *offer) suspicion() command.Suspicion {
 	s := o.dispatch.OrZero().Suspicion
 	if o.item.state == event.LeaseStateLapsed { // its lease has expired, so the next claim records one more death
 		return s.AfterDeath(int(max(0, o.company))) // AfterDeath takes 0 for an unknown company

@@ -10,6 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/internal/test/tier"
 )
 
@@ -50,7 +51,7 @@ func (h *oneHost) work() {
 	claim := h.enter(h.name(), "", 1000)
 	h.pass(time.Second)
 	for _, id := range h.take(claim) {
-		if h.running[id] = 0; h.runs[id].Offer.Dispatch.OrZero().Strikes > event.DefaultMaxTakeovers {
+		if h.running[id] = 0; h.runs[id].Offer.Dispatch.OrZero().Strikes > command.DefaultMaxTakeovers {
 			h.failed = append(h.failed, id)
 			h.finish(id)
 		}
@@ -121,7 +122,7 @@ func TestSlowCrashesFailOnlyThePoisonRun(t *testing.T) {
 		for _, id := range runs {
 			switch b := (behaviour{works: seconds.Draw(t, "works"), kills: id == poison}); {
 			case id == child:
-				h.does[h.call("caller", "k", event.Dispatch{})] = b
+				h.does[h.call("caller", "k", command.Dispatch{})] = b
 			case id == "caller" && poison == child:
 				h.add(id, behaviour{child: child})
 			default:
@@ -137,7 +138,7 @@ func TestSlowCrashesFailOnlyThePoisonRun(t *testing.T) {
 // The lease of the caller would expire first, because its last renewal has let the child in.
 func TestTheLikelyCauseGetsTheNextHostFirst(t *testing.T) {
 	t.Parallel()
-	s, alone := newStage(), &event.Dispatch{TakenOver: true, Suspicion: event.Suspicion{Deaths: 2, AtOnce: 1}}
+	s, alone := newStage(), &command.Dispatch{TakenOver: true, Suspicion: command.Suspicion{Deaths: 2, AtOnce: 1}}
 	s.offer("caller", alone)
 	s.offer("child", alone)
 	want(t, "at first", s.take(s.enter("a", "", 10)), "caller")

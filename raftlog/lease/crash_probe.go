@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 )
 
 // A suspect is a run that may have crashed a host, and suspects are kept apart (crash_loop.go). But one can wait for another: for
@@ -14,7 +15,7 @@ import (
 // like any other. If the host then dies with several suspects, that is one of the run's LateDeaths, and its next probe lasts 6 s.
 // So in the end, even a slow crash happens during a probe.
 //
-// A run's [event.Suspicion] has two more counts. Deaths is how many hosts have died with the run, and one makes it a suspect.
+// A run's [command.Suspicion] has two more counts. Deaths is how many hosts have died with the run, and one makes it a suspect.
 // Strikes is how many of these deaths count against it, because the host had no other equally likely cause.
 //
 // An [offer] is a run that claims can get, now or after its present host. Its item has the state of its lease.
@@ -26,9 +27,9 @@ const firstProbe = 3 * time.Second
 func (o *offer) passedProbe() bool { return o.item.probed && o.dispatch.OrZero().Deaths > 0 }
 
 // suspicionOnHost returns the suspicion with which a run counts on its present host.
-func (o *offer) suspicionOnHost() event.Suspicion {
+func (o *offer) suspicionOnHost() command.Suspicion {
 	if o.passedProbe() {
-		return event.Suspicion{}
+		return command.Suspicion{}
 	}
 	return o.dispatch.OrZero().Suspicion
 }

@@ -10,11 +10,12 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/internal/test/tier"
 )
 
-func (s *stage) setSlot(id event.RunID, slot event.SlotState) {
-	s.change(id, func(v *event.LeaseView) {
+func (s *stage) setSlot(id event.RunID, slot command.SlotState) {
+	s.change(id, func(v *command.LeaseView) {
 		d := *v.Offer.Dispatch
 		d.Slot = slot
 		v.Offer.Dispatch = &d
@@ -31,8 +32,8 @@ type callers struct {
 
 var callingAgents = []event.AgentName{"a", "b", "c"}
 
-func (c *callers) anyDispatch() event.Dispatch {
-	return event.Dispatch{
+func (c *callers) anyDispatch() command.Dispatch {
+	return command.Dispatch{
 		Agent: rapid.SampledFrom(callingAgents).Draw(c.t, "agent"),
 		Limit: rapid.SampledFrom([]event.Limit{{Key: "k", Max: 1}, {}, {Key: "k", Max: 2}, {Key: "l", Max: 1}}).Draw(c.t, "limit"),
 		Job:   event.Job{Priority: rapid.SampledFrom([]event.Priority{"", event.PriorityHigh}).Draw(c.t, "priority")},
@@ -58,24 +59,24 @@ func (c *callers) awaitsChild(id event.RunID) bool {
 }
 
 // nextSlot returns the slot that the host of a run gets if it asks now.
-func (c *callers) nextSlot(id event.RunID) event.SlotState {
+func (c *callers) nextSlot(id event.RunID) command.SlotState {
 	d := c.runs[id].Offer.Dispatch
 	taken := c.where(func(other event.RunID) bool {
 		v := c.runs[other]
-		return v.State.HasSlot() && v.Offer.Dispatch.Limit.Key == d.Limit.Key && v.Offer.Dispatch.Slot == event.SlotTaken
+		return v.State.HasSlot() && v.Offer.Dispatch.Limit.Key == d.Limit.Key && v.Offer.Dispatch.Slot == command.SlotTaken
 	})
 	switch {
 	case d.Limited() && c.awaitsChild(id):
-		return event.SlotYielded
-	case d.Slot != event.SlotTaken && len(taken) >= d.Limit.Max:
-		return event.SlotWanted
+		return command.SlotYielded
+	case d.Slot != command.SlotTaken && len(taken) >= d.Limit.Max:
+		return command.SlotWanted
 	}
-	return event.SlotTaken
+	return command.SlotTaken
 }
 
 func (c *callers) canGoOn(id event.RunID) bool {
 	slot := c.runs[id].Offer.Dispatch.Slot
-	return c.hasHost(id) && (slot != c.nextSlot(id) || slot == event.SlotTaken && !c.awaitsChild(id))
+	return c.hasHost(id) && (slot != c.nextSlot(id) || slot == command.SlotTaken && !c.awaitsChild(id))
 }
 
 func (c *callers) goOn(id event.RunID) {
@@ -100,20 +101,20 @@ func (c *callers) claim() {
 		for {
 			c.claims++
 			holder := fmt.Sprint("h", c.claims)
-			got := c.take(c.Claims().Enter(event.Claim{
-				Holder: event.HolderID(holder), Agent: name, Reach: everything, Max: 1, LeaseMs: 3000, Key: event.HashKey("claim", holder),
+			got := c.take(c.Claims().Enter(command.Claim{
+				Holder: event.HolderID(holder), Agent: name, Reach: everything, Max: 1, LeaseMs: 3000, Key: command.HashKey("claim", holder),
 			}))
 			if len(got) == 0 {
 				break
 			}
-			c.setSlot(got[0], event.SlotTaken)
+			c.setSlot(got[0], command.SlotTaken)
 		}
 	}
 }
 
 func (c *callers) killHost(id event.RunID) {
-	if c.change(id, lapsed); c.runs[id].Offer.Dispatch.Slot != event.SlotTaken {
-		c.setSlot(id, event.SlotLeft)
+	if c.change(id, lapsed); c.runs[id].Offer.Dispatch.Slot != command.SlotTaken {
+		c.setSlot(id, command.SlotLeft)
 	}
 }
 
@@ -152,15 +153,15 @@ func TestWaitingClaimEndsADeadlock(t *testing.T) {
 	s := newStage()
 	s.set(settings{"a": {Concurrency: 1}, "b": {Concurrency: 1}})
 	for _, name := range []event.AgentName{"a", "b"} {
-		s.offer(event.RunID(name), &event.Dispatch{Agent: name})
+		s.offer(event.RunID(name), &command.Dispatch{Agent: name})
 		s.take(s.enterFor(name, 1))
 	}
-	child := s.call("a", "k", event.Dispatch{Agent: "b"})
+	child := s.call("a", "k", command.Dispatch{Agent: "b"})
 	waiting := s.enterFor("b", 10)
 	if s.pass(100 * time.Millisecond); len(waiting.picks) > 0 {
 		t.Fatalf("while the run of b works, the claim gets %v", waiting.picks)
 	}
-	s.call("b", "k", event.Dispatch{Agent: "a"})
+	s.call("b", "k", command.Dispatch{Agent: "a"})
 	s.pass(100 * time.Millisecond)
 	want(t, "when both wait", s.take(waiting), child)
 	want(t, "while that child works", s.take(s.enterFor("a", 10)))
@@ -171,20 +172,20 @@ func TestRunThatKeepsAWantedLimitGetsAHost(t *testing.T) {
 	t.Parallel()
 	limit := event.Limit{Key: "k", Max: 1}
 	for name, wait := range map[string]func(*stage){
-		"for a child of another agent": func(s *stage) { s.call("caller", "2", event.Dispatch{Agent: "other", Limit: limit}) },
-		"for its own place":            func(s *stage) { s.setSlot("caller", event.SlotWanted) },
+		"for a child of another agent": func(s *stage) { s.call("caller", "2", command.Dispatch{Agent: "other", Limit: limit}) },
+		"for its own place":            func(s *stage) { s.setSlot("caller", command.SlotWanted) },
 	} {
 		s := newStage()
-		s.offer("caller", &event.Dispatch{Limit: limit})
+		s.offer("caller", &command.Dispatch{Limit: limit})
 		s.take(s.enter("alive", "", 1))
-		s.setSlot("caller", event.SlotYielded)
-		s.offer("unwanted", &event.Dispatch{Limit: event.Limit{Key: "another", Max: 1}})
-		s.offer("keeper", &event.Dispatch{Limit: limit})
+		s.setSlot("caller", command.SlotYielded)
+		s.offer("unwanted", &command.Dispatch{Limit: event.Limit{Key: "another", Max: 1}})
+		s.offer("keeper", &command.Dispatch{Limit: limit})
 		for _, id := range s.take(s.enter("dead", "", 2)) {
 			s.change(id, lapsed)
 		}
 		s.set(settings{"": {Concurrency: 1}})
-		stranger := s.call("stranger", "1", event.Dispatch{Agent: "other", Limit: limit})
+		stranger := s.call("stranger", "1", command.Dispatch{Agent: "other", Limit: limit})
 		want(t, "while the caller works", s.take(s.enterFor("", 10)))
 		s.end(stranger)
 
@@ -196,26 +197,26 @@ func TestRunThatKeepsAWantedLimitGetsAHost(t *testing.T) {
 }
 
 // behindSlotHolders returns a stage on which a caller has the only slot, and two runs keep the limit that its child needs.
-func behindSlotHolders(level event.Level, child event.Dispatch) *stage {
+func behindSlotHolders(level event.Level, child command.Dispatch) *stage {
 	s := newStage()
 	s.offer("caller", nil)
 	s.take(s.enter("alive", "", 1))
 	for _, id := range []event.RunID{"first", "second"} {
-		s.offer(id, &event.Dispatch{Limit: event.Limit{Key: "k", Max: 2}})
+		s.offer(id, &command.Dispatch{Limit: event.Limit{Key: "k", Max: 2}})
 	}
 	for _, id := range s.take(s.enter("dead", "", 2)) {
 		s.change(id, lapsed)
 	}
-	s.configureAt(level, &event.Agents{Named: settings{"": {Concurrency: 1}}})
+	s.configureAt(level, &command.Agents{Named: settings{"": {Concurrency: 1}}})
 	s.call("caller", "1", child)
 	return s
 }
 
 func TestKeepersExceedTheConcurrencyOnlyAsNeeded(t *testing.T) {
 	t.Parallel()
-	s := behindSlotHolders(event.LevelCurrent, event.Dispatch{Agent: "other", Limit: event.Limit{Key: "k", Max: 3}})
+	s := behindSlotHolders(event.LevelCurrent, command.Dispatch{Agent: "other", Limit: event.Limit{Key: "k", Max: 3}})
 	want(t, "if the limit has a place", s.take(s.enterFor("", 10)))
-	s = behindSlotHolders(event.LevelCurrent, event.Dispatch{Agent: "other", Limit: event.Limit{Key: "k", Max: 1}})
+	s = behindSlotHolders(event.LevelCurrent, command.Dispatch{Agent: "other", Limit: event.Limit{Key: "k", Max: 1}})
 	want(t, "if it has none", s.take(s.enterFor("", 10)), "first")
 	s.end("first")
 	want(t, "if it still has none", s.take(s.enterFor("", 10)), "second")
@@ -225,18 +226,18 @@ func TestKeepersExceedTheConcurrencyOnlyAsNeeded(t *testing.T) {
 func TestPicksFollowTheLevel(t *testing.T) {
 	t.Parallel()
 	limit := event.Limit{Key: "k", Max: 2}
-	s := behindSlotHolders(event.LevelLifetimes-1, event.Dispatch{Limit: limit})
+	s := behindSlotHolders(command.LevelLifetimes-1, command.Dispatch{Limit: limit})
 	want(t, "for a child of the same agent", s.take(s.enterFor("", 10)), "first")
-	s = behindSlotHolders(event.LevelLifetimes-1, event.Dispatch{Agent: "other", Limit: limit})
+	s = behindSlotHolders(command.LevelLifetimes-1, command.Dispatch{Agent: "other", Limit: limit})
 	want(t, "for a child of another agent", s.take(s.enterFor("", 10)))
 	waiting := s.enterFor("", 10)
-	s.configureAt(event.LevelLifetimes, s.Agents())
+	s.configureAt(command.LevelLifetimes, s.Agents())
 	want(t, "after the upgrade", s.take(waiting), "first")
 }
 
 func TestNewLeaderEndsADeadlock(t *testing.T) {
 	t.Parallel()
-	s := behindSlotHolders(event.LevelCurrent, event.Dispatch{Agent: "other", Limit: event.Limit{Key: "k", Max: 2}})
-	s.Restart(slices.AppendSeq(views(event.LeaseView{Ended: true, Agents: s.Agents(), Level: event.LevelCurrent}), maps.Values(s.runs)))
+	s := behindSlotHolders(event.LevelCurrent, command.Dispatch{Agent: "other", Limit: event.Limit{Key: "k", Max: 2}})
+	s.Restart(slices.AppendSeq(views(command.LeaseView{Ended: true, Agents: s.Agents(), Level: event.LevelCurrent}), maps.Values(s.runs)))
 	want(t, "after the election", s.take(s.enterFor("", 10)), "first")
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 )
 
 // When a deadline has passed, the Lessor returns a verdict, such as the command to let a lease expire. The leader proposes it, and
@@ -13,18 +14,18 @@ import (
 // l.deadlines is a heap of these items. An item's key is the time of its next verdict on l.now, the Lessor's own clock of
 // "counted" time. l.undecided counts the verdicts without a result, so that [Lessor.Idle] is false until they have one.
 
-// Due returns at most limit verdicts that are due now, earliest first: [event.ExpireLease], [event.ExpireRun],
-// [event.EnforceCancel] and [event.ExpireLock], and then [event.FailGivenBack]. The caller must set the field MaxBytes in those
+// Due returns at most limit verdicts that are due now, earliest first: [command.ExpireLease], [command.ExpireRun],
+// [command.EnforceCancel] and [command.ExpireLock], and then [command.FailGivenBack]. The caller must set the field MaxBytes in those
 // that have it. A verdict is not returned again before Answered is called for it.
-func (l *Lessor) Due(limit int) []event.Command { return l.due(limit, l.now) }
+func (l *Lessor) Due(limit int) []command.Command { return l.due(limit, l.now) }
 
 // DueAnyway is like Due, but returns only verdicts that need no counted time: cancels of runs without a holder. These have the
 // deadline 0.
-func (l *Lessor) DueAnyway(limit int) []event.Command { return l.due(limit, 0) }
+func (l *Lessor) DueAnyway(limit int) []command.Command { return l.due(limit, 0) }
 
 // due returns verdicts whose time is not after now.
-func (l *Lessor) due(limit int, now time.Duration) []event.Command {
-	var due []event.Command
+func (l *Lessor) due(limit int, now time.Duration) []command.Command {
+	var due []command.Command
 	for len(due) < limit && len(l.deadlines) > 0 && l.deadlines[0].key <= now {
 		it := l.deadlines[0]
 		verdict, at, ok := it.nextVerdict()
@@ -39,8 +40,8 @@ func (l *Lessor) due(limit int, now time.Duration) []event.Command {
 		default:
 			// A held run with a takeover window of 0 normally ends as soon as its lease expires. But if its window would be
 			// paused, for example because a host for it is alive, only the lease expires, and the run can be taken over.
-			if verdict == event.KindExpireRun && it.state == event.LeaseStateHeld && l.wouldPause(it) {
-				verdict = event.KindExpireLease
+			if verdict == command.KindExpireRun && it.state == event.LeaseStateHeld && l.wouldPause(it) {
+				verdict = command.KindExpireLease
 			}
 			heap.Pop(&l.deadlines)
 			it.pending = true
@@ -54,23 +55,23 @@ func (l *Lessor) due(limit int, now time.Duration) []event.Command {
 }
 
 // putOff delays a verdict that is due, if there is a reason. It reports whether it has done so.
-func (l *Lessor) putOff(it *leaseItem, verdict event.Kind) bool {
+func (l *Lessor) putOff(it *leaseItem, verdict command.Kind) bool {
 	switch verdict {
-	case event.KindExpireRun: // the takeover window can be paused
+	case command.KindExpireRun: // the takeover window can be paused
 		return l.postpone(it)
-	case event.KindExpireLease: // runs that are more likely to have crashed the same host go first
+	case command.KindExpireLease: // runs that are more likely to have crashed the same host go first
 		return l.readyRuns.holders.deferExpiry(it)
 	}
 	return false
 }
 
-// Starts is [Lessor.Due] for sleeping runs. It returns at most limit [event.StartRun] verdicts, for the runs whose time has come at
+// Starts is [Lessor.Due] for sleeping runs. It returns at most limit [command.StartRun] verdicts, for the runs whose time has come at
 // the log time now.
-func (l *Lessor) Starts(now event.Time, limit int) (due []event.Command) {
+func (l *Lessor) Starts(now event.Time, limit int) (due []command.Command) {
 	for len(due) < limit && len(l.sleepers) > 0 && l.sleepers[0].key <= ms(int64(now)) {
 		it := heap.Pop(&l.sleepers).(*leaseItem)
 		it.pending = true
-		due = append(due, it.command(event.KindStartRun))
+		due = append(due, it.command(command.KindStartRun))
 	}
 	l.undecided += len(due)
 	return due
@@ -86,7 +87,7 @@ func (l *Lessor) NextStart() (event.Time, bool) {
 
 // Answered says that a verdict has been applied or has failed. Call Changed with its changes first. If nothing
 // has changed, the verdict is due again after the given time.
-func (l *Lessor) Answered(verdict event.Command, again time.Duration) {
+func (l *Lessor) Answered(verdict command.Command, again time.Duration) {
 	l.undecided = max(0, l.undecided-1)
 	it := l.items[nameOf(verdict)]
 	if it == nil || !it.pending {

@@ -3,7 +3,7 @@ package lease
 import (
 	"time"
 
-	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 )
 
 // A host gives a run back if it cannot continue it, and does not get that run again. This file fails such a run when no
@@ -23,7 +23,7 @@ type givenBackCheck struct {
 }
 
 // givenBackBy returns the hosts that have given the run back.
-func (o *offer) givenBackBy() event.Refusers {
+func (o *offer) givenBackBy() command.Refusers {
 	if o.dispatch == nil {
 		return ""
 	}
@@ -47,7 +47,7 @@ func (l *Lessor) watchGivenBack(o *offer, gracePeriod time.Duration) {
 
 // dueGivenBack runs the checks whose time has come. For each run without a remaining host, it appends to due a verdict, which is
 // a command that fails the run. It stops when due has limit commands. Each check that is still valid is planned again.
-func (l *Lessor) dueGivenBack(due []event.Command, limit int, now time.Duration) []event.Command {
+func (l *Lessor) dueGivenBack(due []command.Command, limit int, now time.Duration) []command.Command {
 	for len(due) < limit && len(l.givenBackChecks) > 0 && l.givenBackChecks[0].at <= now {
 		next, it := l.givenBackChecks[0], l.givenBackChecks[0].offer.item
 		l.givenBackChecks[0] = givenBackCheck{} // so that the array does not keep the offer alive
@@ -59,7 +59,7 @@ func (l *Lessor) dueGivenBack(due []event.Command, limit int, now time.Duration)
 		if next.notBefore <= now && !it.pending && l.noHostIsLeft(it.offer) {
 			l.unschedule(it)
 			it.pending = true
-			due = append(due, it.command(event.KindFailGivenBack))
+			due = append(due, it.command(command.KindFailGivenBack))
 		}
 		next.at = l.start() + givenBackCheckEvery
 		l.givenBackChecks = append(l.givenBackChecks, next)

@@ -8,14 +8,15 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 )
 
 // enterAs begins a claim of one process. All of them have the same name as holders.
 func (s *stage) enterAs(instance, prefix string, most int) *Waiter {
 	s.claims++
-	return s.Claims().Enter(event.Claim{
-		Holder: "h", Instance: event.InstanceOf(instance), Reach: []event.Reach{{Threads: prefix}}, Max: most, LeaseMs: 3000,
-		Key: event.HashKey("claim", fmt.Sprint(s.claims)),
+	return s.Claims().Enter(command.Claim{
+		Holder: "h", Instance: command.InstanceOf(instance), Reach: []event.Reach{{Threads: prefix}}, Max: most, LeaseMs: 3000,
+		Key: command.HashKey("claim", fmt.Sprint(s.claims)),
 	})
 }
 
@@ -25,9 +26,9 @@ func givenBack(t *testing.T) (*stage, *Waiter) {
 	s := newStage()
 	s.offer("r", nil)
 	want(t, "the first claim", s.take(s.enterAs("old", "", 1)), "r")
-	s.change("r", func(v *event.LeaseView) {
-		back := event.GivenBack{}.After(&event.GiveBack{Epoch: v.Epoch, Instance: event.InstanceOf("old")}, 0)
-		v.State, v.TakeoverMs, v.Offer.Dispatch = event.LeaseStateReleased, window(60_000), &event.Dispatch{GivenBack: back}
+	s.change("r", func(v *command.LeaseView) {
+		back := command.GivenBack{}.After(&command.GiveBack{Epoch: v.Epoch, Instance: command.InstanceOf("old")}, 0)
+		v.State, v.TakeoverMs, v.Offer.Dispatch = event.LeaseStateReleased, window(60_000), &command.Dispatch{GivenBack: back}
 	})
 	return s, s.enterAs("old", "", 1)
 }
@@ -75,7 +76,7 @@ func TestARunThatAnotherHostHasFollowedOutlastsAGapWithoutHosts(t *testing.T) {
 
 func TestARunThatWasGivenBackOutlastsAPauseAndAnElection(t *testing.T) {
 	s, _ := givenBack(t)
-	s.Changed([]event.LeaseView{{Ended: true, Agents: &event.Agents{Paused: true}}})
+	s.Changed([]command.LeaseView{{Ended: true, Agents: &command.Agents{Paused: true}}})
 	s.pass(time.Minute)
 	want(t, "in the pause", s.diverged)
 	s.Restart(slices.Collect(maps.Values(s.runs)))

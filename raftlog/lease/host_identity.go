@@ -1,6 +1,9 @@
 package lease
 
-import "github.com/runlog/runlog/event"
+import (
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
+)
 
 // This file decides which host has a run. The leader needs that to find the runs that crash their hosts (crash_loop.go).
 // A host asks for runs with a claim, in which it gives itself a name: the holder. A tenant is the part of a thread's id up to
@@ -15,7 +18,7 @@ type hostID struct {
 
 // hostOf returns the host that has sent a claim. c.Reach lists the threads that the claim asks for, by their ids or by prefixes.
 // The host has a tenant only if all of these belong to that tenant.
-func hostOf(c *event.Claim) hostID {
+func hostOf(c *command.Claim) hostID {
 	id := hostID{holder: c.Holder}
 	for i, r := range c.Reach {
 		if i > 0 && event.Tenant(r.Threads) != id.tenant {
@@ -38,7 +41,7 @@ func (o *offer) host() hostID {
 // recordHost records whether the run's new host serves only the run's tenant. It is called when the leader first sees an epoch
 // of the run's lease, before the run returns to [readyRuns]. v describes the lease in that epoch. picked is the waiting claim
 // for which this leader has chosen the run, or nil.
-func (cs *Claims) recordHost(it *leaseItem, v *event.LeaseView, picked *Waiter) {
+func (cs *Claims) recordHost(it *leaseItem, v *command.LeaseView, picked *Waiter) {
 	// Order is 0 if no claim can get the run.
 	if v.Offer.Order == 0 || v.State != event.LeaseStateHeld {
 		return

@@ -6,12 +6,13 @@ import (
 	"testing"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 )
 
 func loneSuspects(ids ...event.RunID) *stage {
 	s := newStage()
 	for _, id := range ids {
-		s.offer(id, &event.Dispatch{TakenOver: true, Suspicion: event.Suspicion{Deaths: 2, AtOnce: 1}})
+		s.offer(id, &command.Dispatch{TakenOver: true, Suspicion: command.Suspicion{Deaths: 2, AtOnce: 1}})
 	}
 	return s
 }
@@ -44,7 +45,7 @@ func TestSharedHostKeepsTheSuspectsOfAllTenantsApart(t *testing.T) {
 	t.Parallel()
 	for _, reach := range [][]event.Reach{everything, {{Threads: "acme:"}, {Threads: "beta:"}}} {
 		s := loneSuspects("beta:1", "acme:1")
-		claim := event.Claim{Holder: "h", Reach: reach, Max: 10, LeaseMs: 3000, Key: event.IdempotencyKey{1}}
+		claim := command.Claim{Holder: "h", Reach: reach, Max: 10, LeaseMs: 3000, Key: event.IdempotencyKey{1}}
 		want(t, "the first claim", s.take(s.Claims().Enter(claim)), "beta:1")
 		claim.Key[0]++
 		want(t, "the second claim", s.take(s.Claims().Enter(claim)))
@@ -57,7 +58,7 @@ func TestRunWithoutAPickDiesWithTheHostOfItsTenant(t *testing.T) {
 	s.offer("acme:picked", nil)
 	s.take(s.enter("h", "acme:", 1))
 	s.offer("acme:new", nil)
-	s.change("acme:new", func(v *event.LeaseView) { v.Epoch, v.State, v.Holder = 1, event.LeaseStateHeld, "h" })
+	s.change("acme:new", func(v *command.LeaseView) { v.Epoch, v.State, v.Holder = 1, event.LeaseStateHeld, "h" })
 	s.change("acme:new", lapsed)
 	if picks := s.Claims().Leave(s.enter("next", "acme:", 1)); len(picks) != 1 || picks[0].Company != 2 {
 		t.Errorf("picks: %+v", picks)

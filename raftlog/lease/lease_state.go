@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 )
 
 // leaseItem is the lease of one run or lock, with its deadlines. All times are on the Lessor's clock.
@@ -49,7 +50,7 @@ func ms(n int64) time.Duration { return time.Duration(n) * time.Millisecond }
 
 // newItem returns an item whose lease, window and time for a cancel start at now. Each lasts at least minTime. A new leader sets
 // minTime, because the holders must first find that leader before they can renew.
-func newItem(v *event.LeaseView, now, minTime time.Duration) *leaseItem {
+func newItem(v *command.LeaseView, now, minTime time.Duration) *leaseItem {
 	it := &leaseItem{name: name{v.Run, v.Lock}, since: now, index: -1}
 	it.set(v)
 	it.leaseEnd = now + max(ms(it.leaseMs), minTime)
@@ -62,13 +63,13 @@ func newItem(v *event.LeaseView, now, minTime time.Duration) *leaseItem {
 	return it
 }
 
-func (it *leaseItem) set(v *event.LeaseView) {
+func (it *leaseItem) set(v *command.LeaseView) {
 	it.epoch, it.tail, it.leaseMs, it.state, it.windowMs = v.Epoch, v.Tail, v.LeaseMs, v.State, v.TakeoverMs
 	it.cancelRequested, it.cancelWithinMs = v.CancelRequested, v.CancelWithinMs
 }
 
 // change applies a new view, which is what the state machine reports about the run or lock after a change.
-func (it *leaseItem) change(v *event.LeaseView, now time.Duration) {
+func (it *leaseItem) change(v *command.LeaseView, now time.Duration) {
 	was := *it
 	it.set(v)
 	it.changedWhilePending = it.pending

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 )
 
 // This file has the leader's table of leases, and keeps it equal to the log. Say a host acquires a run with a lease of 10 s and a
@@ -53,7 +54,7 @@ func New() *Lessor {
 // Restart starts a leader term. views has all runs and locks that can need a verdict, and the settings of agents.
 // Each run and lock gets its full time from now on, at least two seconds, because the new leader does not know how much time
 // has already passed. The claims of the last term are forgotten.
-func (l *Lessor) Restart(views []event.LeaseView) {
+func (l *Lessor) Restart(views []command.LeaseView) {
 	*l = Lessor{now: l.now, items: make(map[name]*leaseItem, len(views)), windowPauses: newWindowPauses(l.start)}
 	l.readyRuns = newReadyRuns(l.windowPauses)
 	l.claims = newClaims(l.readyRuns, l.windowPauses)
@@ -98,7 +99,7 @@ func (l *Lessor) start() time.Duration { return l.now + l.ahead }
 
 // Changed applies changes from the log, in their order. If a run has changed several times, its last view is
 // enough.
-func (l *Lessor) Changed(views []event.LeaseView) {
+func (l *Lessor) Changed(views []command.LeaseView) {
 	for i := range views {
 		l.change(&views[i])
 	}
@@ -108,7 +109,7 @@ func (l *Lessor) Changed(views []event.LeaseView) {
 }
 
 // change applies the new view of one run or lock, or new settings of agents.
-func (l *Lessor) change(v *event.LeaseView) {
+func (l *Lessor) change(v *command.LeaseView) {
 	if v.Agents != nil {
 		l.readyRuns.configure(v.Agents, v.Level)
 		return
@@ -135,7 +136,7 @@ func (l *Lessor) change(v *event.LeaseView) {
 	l.schedule(it)
 }
 
-func (l *Lessor) addItem(v *event.LeaseView) *leaseItem {
+func (l *Lessor) addItem(v *command.LeaseView) *leaseItem {
 	it := newItem(v, l.start(), 0) // 0: no minimum time, which only a change of leader needs
 	l.items[it.name] = it
 	// recordHost notes in the item whether the run's host serves only one tenant.
@@ -145,14 +146,14 @@ func (l *Lessor) addItem(v *event.LeaseView) *leaseItem {
 	return it
 }
 
-func (l *Lessor) removeItem(it *leaseItem, v *event.LeaseView) {
+func (l *Lessor) removeItem(it *leaseItem, v *command.LeaseView) {
 	l.retract(it, v)
 	l.unschedule(it)
 	delete(l.items, it.name)
 }
 
 // changeItemAndOffer applies a view that matters to claims. It retracts the run's offer, changes the item, and makes a new offer.
-func (l *Lessor) changeItemAndOffer(it *leaseItem, v *event.LeaseView) {
+func (l *Lessor) changeItemAndOffer(it *leaseItem, v *command.LeaseView) {
 	// pickedBy is the claim for which the leader has picked the run, or nil. company says how many runs could have caused the
 	// death of its host (crash_loop.go). The new offer keeps that number.
 	slept, pickedBy := it.sleeps(), it.promised()

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 )
 
 const second = time.Second
@@ -15,55 +16,55 @@ const second = time.Second
 func window(ms int64) *int64 { return &ms }
 
 // held returns a run with a lease of 10 s and no takeover window.
-func held(run event.RunID) event.LeaseView {
-	return event.LeaseView{
+func held(run event.RunID) command.LeaseView {
+	return command.LeaseView{
 		Run: run, Epoch: 1, Tail: 4, Holder: "h", LeaseMs: 10_000, State: event.LeaseStateHeld,
 		TakeoverMs: window(0), Renewed: true,
 	}
 }
 
-func with(v event.LeaseView, change func(*event.LeaseView)) event.LeaseView {
+func with(v command.LeaseView, change func(*command.LeaseView)) command.LeaseView {
 	change(&v)
 	return v
 }
 
-func released(v *event.LeaseView) { v.State, v.Renewed = event.LeaseStateReleased, false }
-func lapsed(v *event.LeaseView)   { v.State, v.Renewed = event.LeaseStateLapsed, false }
-func cancelled(v *event.LeaseView) {
+func released(v *command.LeaseView) { v.State, v.Renewed = event.LeaseStateReleased, false }
+func lapsed(v *command.LeaseView)   { v.State, v.Renewed = event.LeaseStateLapsed, false }
+func cancelled(v *command.LeaseView) {
 	v.CancelRequested, v.CancelWithinMs, v.Renewed = true, 3000, false
 }
-func appended(v *event.LeaseView) { v.Tail++ }
+func appended(v *command.LeaseView) { v.Tail++ }
 
-func windowOf(ms *int64) func(*event.LeaseView) {
-	return func(v *event.LeaseView) { v.TakeoverMs = ms }
+func windowOf(ms *int64) func(*command.LeaseView) {
+	return func(v *command.LeaseView) { v.TakeoverMs = ms }
 }
 
 // step is one event for a Lessor. After it exactly the verdicts in want are due.
 type step struct {
 	pass     time.Duration // sound time
 	stall    time.Duration // time that does not count
-	changed  []event.LeaseView
+	changed  []command.LeaseView
 	renew    int64 // ms; 0: no renewal
 	standBy  int64 // ms; 0: no standby
-	finished event.Command
-	want     []event.Command
+	finished command.Command
+	want     []command.Command
 }
 
 var (
-	lapse   = event.ExpireLease{Run: "r", Epoch: 1, Tail: 4}
-	expire  = event.ExpireRun{Run: "r", Epoch: 1, Tail: 4}
-	enforce = event.EnforceCancel{Run: "r", Epoch: 1, Tail: 4}
+	lapse   = command.ExpireLease{Run: "r", Epoch: 1, Tail: 4}
+	expire  = command.ExpireRun{Run: "r", Epoch: 1, Tail: 4}
+	enforce = command.EnforceCancel{Run: "r", Epoch: 1, Tail: 4}
 )
 
-func views(v ...event.LeaseView) []event.LeaseView    { return v }
-func verdicts(c ...event.Command) []event.Command     { return c }
-func pass(d time.Duration, c ...event.Command) step   { return step{pass: d, want: c} }
-func sees(v event.LeaseView, c ...event.Command) step { return step{changed: views(v), want: c} }
+func views(v ...command.LeaseView) []command.LeaseView    { return v }
+func verdicts(c ...command.Command) []command.Command     { return c }
+func pass(d time.Duration, c ...command.Command) step     { return step{pass: d, want: c} }
+func sees(v command.LeaseView, c ...command.Command) step { return step{changed: views(v), want: c} }
 
 func TestVerdicts(t *testing.T) {
 	t.Parallel()
 	r := held("r")
-	lock := event.LeaseView{Run: "r", Lock: true, Epoch: 1, LeaseMs: 5000, State: event.LeaseStateHeld, Renewed: true}
+	lock := command.LeaseView{Run: "r", Lock: true, Epoch: 1, LeaseMs: 5000, State: event.LeaseStateHeld, Renewed: true}
 	for name, steps := range map[string][]step{
 		"window 0: ends as soon as the lease lapsed": {sees(r), pass(10*second - 1), pass(1, expire), pass(second)},
 		"a window: lapses, then ends": {
@@ -81,38 +82,38 @@ func TestVerdicts(t *testing.T) {
 			{changed: views(with(with(r, windowOf(nil)), lapsed)), finished: lapse}, pass(time.Hour),
 		},
 		"an append renews": {sees(r), pass(9 * second), sees(with(r, appended)), pass(10*second - 1),
-			pass(1, event.ExpireRun{Run: "r", Epoch: 1, Tail: 5})},
+			pass(1, command.ExpireRun{Run: "r", Epoch: 1, Tail: 5})},
 		"a change that is no renewal does not": {sees(r), pass(9 * second),
-			sees(with(r, func(v *event.LeaseView) { v.Renewed = false })), pass(second, expire)},
+			sees(with(r, func(v *command.LeaseView) { v.Renewed = false })), pass(second, expire)},
 		"a renewal renews":                       {sees(r), pass(9 * second), {renew: 10_000}, pass(10*second - 1), pass(1, expire)},
 		"a renewal may shorten":                  {sees(r), {renew: 1000}, pass(second, expire)},
 		"an append does not shorten":             {sees(r), {renew: 60_000}, sees(with(r, appended)), pass(59 * second)},
 		"gaps are added":                         {sees(r), {stall: time.Hour}, pass(10*second - 1), {stall: second}, pass(1, expire)},
 		"gaps are added to windows":              {sees(with(with(r, released), windowOf(window(1000)))), {stall: time.Hour}, pass(second, expire)},
-		"an acquisition is a new lease":          {sees(r), pass(9 * second), sees(with(r, func(v *event.LeaseView) { v.Epoch++ })), pass(9 * second)},
+		"an acquisition is a new lease":          {sees(r), pass(9 * second), sees(with(r, func(v *command.LeaseView) { v.Epoch++ })), pass(9 * second)},
 		"a released run has its window":          {sees(r), pass(9 * second), sees(with(with(r, released), windowOf(window(2000)))), pass(2*second - 1), pass(1, expire)},
 		"a released run with window 0 ends":      {sees(r), sees(with(r, released), expire)},
 		"released, never ending":                 {sees(with(with(r, windowOf(nil)), released)), pass(time.Hour)},
-		"never leased, with a window":            {sees(event.LeaseView{Run: "r", TakeoverMs: window(2000)}), pass(2*second - 1), pass(1, event.ExpireRun{Run: "r"})},
-		"never leased, appends change nothing":   {sees(event.LeaseView{Run: "r", TakeoverMs: window(2000)}), pass(second), sees(event.LeaseView{Run: "r", Tail: 1, TakeoverMs: window(2000), Renewed: true}), pass(second, event.ExpireRun{Run: "r", Tail: 1})},
-		"ended":                                  {sees(r), sees(with(r, func(v *event.LeaseView) { v.Ended = true })), pass(time.Hour)},
+		"never leased, with a window":            {sees(command.LeaseView{Run: "r", TakeoverMs: window(2000)}), pass(2*second - 1), pass(1, command.ExpireRun{Run: "r"})},
+		"never leased, appends change nothing":   {sees(command.LeaseView{Run: "r", TakeoverMs: window(2000)}), pass(second), sees(command.LeaseView{Run: "r", Tail: 1, TakeoverMs: window(2000), Renewed: true}), pass(second, command.ExpireRun{Run: "r", Tail: 1})},
+		"ended":                                  {sees(r), sees(with(r, func(v *command.LeaseView) { v.Ended = true })), pass(time.Hour)},
 		"a cancel is enforced after withinMs":    {sees(r), sees(with(r, cancelled)), pass(3*second - 1), pass(1, enforce)},
 		"a renewal does not put a cancel off":    {sees(r), sees(with(r, cancelled)), pass(2 * second), {renew: 60_000}, pass(second, enforce)},
 		"a cancel seen again is not a new one":   {sees(with(r, cancelled)), pass(2 * second), sees(with(r, cancelled)), pass(second, enforce)},
-		"cancelled and lapsed":                   {sees(with(r, func(v *event.LeaseView) { cancelled(v); v.CancelWithinMs = 60_000 })), pass(10*second, enforce)},
+		"cancelled and lapsed":                   {sees(with(r, func(v *command.LeaseView) { cancelled(v); v.CancelWithinMs = 60_000 })), pass(10*second, enforce)},
 		"cancelled and nobody holds the lease":   {sees(with(with(r, windowOf(window(9000))), lapsed)), sees(with(with(with(r, windowOf(window(9000))), lapsed), cancelled), enforce)},
-		"a lapsed holder revives by an append":   {sees(with(with(r, windowOf(window(5000))), lapsed)), pass(4 * second), sees(with(with(r, windowOf(window(5000))), appended)), pass(10*second, event.ExpireLease{Run: "r", Epoch: 1, Tail: 5})},
+		"a lapsed holder revives by an append":   {sees(with(with(r, windowOf(window(5000))), lapsed)), pass(4 * second), sees(with(with(r, windowOf(window(5000))), appended)), pass(10*second, command.ExpireLease{Run: "r", Epoch: 1, Tail: 5})},
 		"a lapsed holder's renewal holds an end": {sees(with(with(r, windowOf(window(5000))), lapsed)), pass(4 * second), {renew: 10_000}, pass(10*second - 1), pass(1, expire)},
-		"a lock lapses":                          {sees(lock), pass(5*second - 1), pass(1, event.ExpireLock{Name: "r", Epoch: 1})},
-		"a free lock is forgotten":               {sees(lock), sees(event.LeaseView{Run: "r", Lock: true, Ended: true}), pass(time.Hour)},
-		"a lock and a run of one name":           {sees(lock), sees(r), pass(5*second, event.ExpireLock{Name: "r", Epoch: 1}), pass(5*second, expire)},
+		"a lock lapses":                          {sees(lock), pass(5*second - 1), pass(1, command.ExpireLock{Name: "r", Epoch: 1})},
+		"a free lock is forgotten":               {sees(lock), sees(command.LeaseView{Run: "r", Lock: true, Ended: true}), pass(time.Hour)},
+		"a lock and a run of one name":           {sees(lock), sees(r), pass(5*second, command.ExpireLock{Name: "r", Epoch: 1}), pass(5*second, expire)},
 		"a stale verdict, after an append": {
 			sees(r), pass(10*second, expire), {changed: views(with(r, appended)), finished: expire}, pass(10*second - 1),
-			pass(1, event.ExpireRun{Run: "r", Epoch: 1, Tail: 5}),
+			pass(1, command.ExpireRun{Run: "r", Epoch: 1, Tail: 5}),
 		},
 		"an append while it is judged: not judged again before the answer": {
 			sees(r), pass(10*second, expire), sees(with(r, appended)), pass(20 * second),
-			{finished: expire, want: verdicts(event.ExpireRun{Run: "r", Epoch: 1, Tail: 5})},
+			{finished: expire, want: verdicts(command.ExpireRun{Run: "r", Epoch: 1, Tail: 5})},
 		},
 		"an unanswered question is put again": {sees(r), pass(10*second, expire), pass(time.Hour), {finished: expire}, pass(second - 1), pass(1, expire)},
 	} {
@@ -144,11 +145,11 @@ func TestVerdicts(t *testing.T) {
 
 func TestRestartGivesFullTerms(t *testing.T) {
 	t.Parallel()
-	short := with(held("short"), func(v *event.LeaseView) { v.LeaseMs = 100 })
+	short := with(held("short"), func(v *command.LeaseView) { v.LeaseMs = 100 })
 	long := held("long")
 	open := with(with(held("window"), released), windowOf(window(0)))
-	asked := with(with(held("asked"), cancelled), func(v *event.LeaseView) { v.CancelWithinMs = 0 })
-	ended := with(held("ended"), func(v *event.LeaseView) { v.Ended = true })
+	asked := with(with(held("asked"), cancelled), func(v *command.LeaseView) { v.CancelWithinMs = 0 })
+	ended := with(held("ended"), func(v *command.LeaseView) { v.Ended = true })
 	l := New()
 	l.Restart(views(held("gone")))
 	l.Advance(9*second, true)
@@ -171,8 +172,8 @@ func TestRenewals(t *testing.T) {
 	t.Parallel()
 	l := New()
 	l.Changed(views(held("r"), with(held("lapsed"), lapsed), with(held("released"), released),
-		with(held("asked"), cancelled), event.LeaseView{Run: "never", TakeoverMs: window(1000)},
-		with(held("late"), func(v *event.LeaseView) { v.LeaseMs = 1 })))
+		with(held("asked"), cancelled), command.LeaseView{Run: "never", TakeoverMs: window(1000)},
+		with(held("late"), func(v *command.LeaseView) { v.LeaseMs = 1 })))
 	l.Changed(views(with(with(held("lapsed"), lapsed), windowOf(window(60_000)))))
 	l.Advance(2*time.Millisecond, true)
 	if due := l.Due(1); len(due) != 1 { // one of two: "late" or "released"
@@ -208,7 +209,7 @@ func TestRenewals(t *testing.T) {
 func TestLocksAreNotRevivedAndRemain(t *testing.T) {
 	t.Parallel()
 	l := New()
-	v := event.LeaseView{Run: "k", Lock: true, Epoch: 7, LeaseMs: 4000, State: event.LeaseStateHeld}
+	v := command.LeaseView{Run: "k", Lock: true, Epoch: 7, LeaseMs: 4000, State: event.LeaseStateHeld}
 	l.Changed(views(v, held("r")))
 	l.Advance(second, true)
 	if left, ok := l.RemainingLock("k"); left != 3*second || !ok {
@@ -246,11 +247,11 @@ func TestDueIsLimitedAndOrdered(t *testing.T) {
 	t.Parallel()
 	l := New()
 	for i := range 10 {
-		l.Changed(views(with(held(event.RunID(fmt.Sprint(i))), func(v *event.LeaseView) { v.LeaseMs = int64(1000 * (10 - i)) })))
+		l.Changed(views(with(held(event.RunID(fmt.Sprint(i))), func(v *command.LeaseView) { v.LeaseMs = int64(1000 * (10 - i)) })))
 	}
 	l.Advance(time.Hour, true)
 	first, rest := l.Due(3), l.Due(100)
-	if len(first) != 3 || len(rest) != 7 || first[0].(event.ExpireRun).Run != "9" || rest[6].(event.ExpireRun).Run != "0" {
+	if len(first) != 3 || len(rest) != 7 || first[0].(command.ExpireRun).Run != "9" || rest[6].(command.ExpireRun).Run != "0" {
 		t.Errorf("%v, then %v", first, rest)
 	}
 	if !l.Pending("9") {
@@ -314,7 +315,7 @@ func TestHeard(t *testing.T) {
 	t.Parallel()
 	r := with(held("r"), windowOf(window(5000)))
 	for name, c := range map[string]struct {
-		view  event.LeaseView
+		view  command.LeaseView
 		epoch event.Epoch
 		after time.Duration // when the holder is heard
 		want  time.Duration // when the next verdict is due
@@ -323,7 +324,7 @@ func TestHeard(t *testing.T) {
 		"another epoch":          {r, 2, 9 * second, 10 * second},
 		"lapsed":                 {with(r, lapsed), 1, 4 * second, 14 * second},
 		"released":               {with(r, released), 1, 4 * second, 5 * second},
-		"a longer lease already": {with(r, func(v *event.LeaseView) { v.LeaseMs = 60_000 }), 1, 0, 60 * second},
+		"a longer lease already": {with(r, func(v *command.LeaseView) { v.LeaseMs = 60_000 }), 1, 0, 60 * second},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -363,9 +364,9 @@ func TestDueAnyway(t *testing.T) {
 func TestExpiring(t *testing.T) {
 	t.Parallel()
 	l := New()
-	l.Restart([]event.LeaseView{
-		with(held("short"), func(v *event.LeaseView) { v.LeaseMs, v.Epoch = 2000, 7 }),
-		with(held("long"), func(v *event.LeaseView) { v.LeaseMs = 60_000 }),
+	l.Restart([]command.LeaseView{
+		with(held("short"), func(v *command.LeaseView) { v.LeaseMs, v.Epoch = 2000, 7 }),
+		with(held("long"), func(v *command.LeaseView) { v.LeaseMs = 60_000 }),
 		with(held("lapsed"), lapsed), with(held("released"), released),
 	})
 	l.Advance(500*time.Millisecond, true)

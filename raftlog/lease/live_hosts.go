@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 )
 
 // This file learns which hosts are alive from their claims, their requests for runs. A host is alive while it has an open claim, and
@@ -52,16 +53,16 @@ type presence struct {
 	claims   int           // how many of its claims are open. While there is one, until is forever
 	minUntil time.Duration // the claims that have ended keep the host alive until then
 
-	reach     event.Reach                  // of a group
-	instances map[event.Instance]*presence // of a group: its single hosts
-	left      bool                         // of an instance: it has said that it takes no more runs
+	reach     event.Reach                    // of a group
+	instances map[command.Instance]*presence // of a group: its single hosts
+	left      bool                           // of an instance: it has said that it takes no more runs
 	// number counts the presences in the order in which they have got their first run, from 1. 0: it has got no run. A caller of
 	// [Claims.Unclaimed] sees by a higher number that a new host has begun to work.
 	number uint64
 }
 
 // arrive records that a claim has begun, and returns what depart needs.
-func (ps *windowPauses) arrive(c *event.Claim) []*presence {
+func (ps *windowPauses) arrive(c *command.Claim) []*presence {
 	if ps.size() >= ps.sweepAt {
 		ps.sweep()
 	}
@@ -96,16 +97,16 @@ func (ps *windowPauses) ensureGroup(agent event.AgentName, r event.Reach) *prese
 			return p
 		}
 	}
-	p := &presence{reach: r, instances: make(map[event.Instance]*presence)}
+	p := &presence{reach: r, instances: make(map[command.Instance]*presence)}
 	ps.groups[target] = append(ps.groups[target], p)
 	return p
 }
 
 // leave records that an instance takes no more runs. It still pauses windows for its lease time, because the next host needs
 // time to start. A serverless host is a new instance each time, so leave also forgets the dead instances.
-func (ps *windowPauses) leave(group *presence, instance event.Instance) {
+func (ps *windowPauses) leave(group *presence, instance command.Instance) {
 	before := len(group.instances)
-	maps.DeleteFunc(group.instances, func(other event.Instance, p *presence) bool { return other != instance && p.until < ps.now() })
+	maps.DeleteFunc(group.instances, func(other command.Instance, p *presence) bool { return other != instance && p.until < ps.now() })
 	ps.instances -= before - len(group.instances)
 	group.instances[instance].left = true
 }
@@ -148,7 +149,7 @@ func (ps *windowPauses) sweep() {
 		dead := true
 		for _, p := range list {
 			dead = dead && p.until < ps.now() && len(p.parked) == 0
-			maps.DeleteFunc(p.instances, func(_ event.Instance, p *presence) bool { return p.until < ps.now() })
+			maps.DeleteFunc(p.instances, func(_ command.Instance, p *presence) bool { return p.until < ps.now() })
 			ps.instances += len(p.instances)
 		}
 		if dead {

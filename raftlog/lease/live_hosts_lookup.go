@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 )
 
 // This file finds the hosts that could claim a run. Hosts that claim the same runs form a group, and each of their processes is an
@@ -75,7 +76,7 @@ func (ps *windowPauses) unserved() func(*offer) bool {
 }
 
 // coverAll reports whether a single group claims all of these runs, and has an instance that is alive and has not left.
-func (ps *windowPauses) coverAll(runs event.ReadyRuns, now time.Duration) bool {
+func (ps *windowPauses) coverAll(runs command.ReadyRuns, now time.Duration) bool {
 	for n := range len(runs.Prefix) + 1 {
 		for _, p := range ps.groups[claimTarget{agent: runs.Agent, threads: runs.Prefix[:n]}] {
 			// A reach can also demand a prefix of the runs' ids (Reach.Runs). That must be no narrower than the tenant of the

@@ -10,13 +10,14 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 )
 
 // modelRun is one run in a simple model of the Lessor, which counts the remaining times down.
 type modelRun struct {
-	view                             event.LeaseView
+	view                             command.LeaseView
 	leaseLeft, windowLeft, askedLeft time.Duration
-	pending                          event.Command
+	pending                          command.Command
 	moved                            bool // something was applied while pending
 	wait                             time.Duration
 }
@@ -38,7 +39,7 @@ func (m *model) pass(d time.Duration) {
 // apply tells both the model and the Lessor that a run changed. renewed and fresh describe the change.
 func (m *model) apply(r *modelRun, fresh, renewed bool) {
 	r.view.Renewed = renewed
-	m.l.Changed([]event.LeaseView{r.view})
+	m.l.Changed([]command.LeaseView{r.view})
 	r.wait = 0
 	r.moved = r.pending != nil
 	if r.view.State == event.LeaseStateHeld {
@@ -54,8 +55,8 @@ func (m *model) apply(r *modelRun, fresh, renewed bool) {
 }
 
 // due returns the verdicts that a scan over all runs finds.
-func (m *model) due() []event.Command {
-	var due []event.Command
+func (m *model) due() []command.Command {
+	var due []command.Command
 	for id, r := range m.runs {
 		v := &r.view
 		isHeld, window := v.State == event.LeaseStateHeld, v.TakeoverMs
@@ -65,12 +66,12 @@ func (m *model) due() []event.Command {
 		switch {
 		case v.CancelRequested:
 			if !isHeld || r.leaseLeft <= 0 || r.askedLeft <= 0 {
-				due = append(due, event.EnforceCancel{Run: id, Epoch: v.Epoch, Tail: v.Tail})
+				due = append(due, command.EnforceCancel{Run: id, Epoch: v.Epoch, Tail: v.Tail})
 			}
 		case isHeld && r.leaseLeft <= 0 && (window == nil || *window > 0):
-			due = append(due, event.ExpireLease{Run: id, Epoch: v.Epoch, Tail: v.Tail})
+			due = append(due, command.ExpireLease{Run: id, Epoch: v.Epoch, Tail: v.Tail})
 		case isHeld && r.leaseLeft <= 0, !isHeld && window != nil && r.windowLeft <= 0:
-			due = append(due, event.ExpireRun{Run: id, Epoch: v.Epoch, Tail: v.Tail})
+			due = append(due, command.ExpireRun{Run: id, Epoch: v.Epoch, Tail: v.Tail})
 		}
 	}
 	return due
@@ -94,7 +95,7 @@ var (
 	passing = rapid.SampledFrom([]time.Duration{0, 50 * time.Millisecond, 400 * time.Millisecond, second, 3 * second})
 )
 
-func order(a, b event.Command) int {
+func order(a, b command.Command) int {
 	return compare(fmt.Sprintf("%T %v", a, a), fmt.Sprintf("%T %v", b, b))
 }
 
@@ -139,19 +140,19 @@ func (m *model) applyVerdict(t *rapid.T) {
 	verdict, lost := r.pending, rapid.Bool().Draw(t, "lost")
 	valid := false
 	switch c := verdict.(type) {
-	case event.ExpireLease:
+	case command.ExpireLease:
 		if valid = !lost && c.Epoch == r.view.Epoch && c.Tail == r.view.Tail && r.view.State == event.LeaseStateHeld; valid {
 			r.view.State = event.LeaseStateLapsed
 			m.apply(r, true, false)
 		}
-	case event.ExpireRun:
+	case command.ExpireRun:
 		valid = !lost && c.Epoch == r.view.Epoch && c.Tail == r.view.Tail
-	case event.EnforceCancel:
+	case command.EnforceCancel:
 		valid = !lost && c.Epoch == r.view.Epoch && c.Tail == r.view.Tail && r.view.CancelRequested
 	}
-	if _, lapse := verdict.(event.ExpireLease); valid && !lapse {
+	if _, lapse := verdict.(command.ExpireLease); valid && !lapse {
 		r.view.Ended = true
-		m.l.Changed([]event.LeaseView{r.view})
+		m.l.Changed([]command.LeaseView{r.view})
 		delete(m.runs, r.view.Run)
 	}
 	m.l.Answered(verdict, second)
@@ -201,7 +202,7 @@ func TestLessorAgainstModel(t *testing.T) {
 				if m.runs[id] != nil {
 					t.Skip("exists")
 				}
-				r := &modelRun{view: event.LeaseView{Run: id, TakeoverMs: windows.Draw(t, "window")}}
+				r := &modelRun{view: command.LeaseView{Run: id, TakeoverMs: windows.Draw(t, "window")}}
 				if r.view.TakeoverMs == nil { // without hosts that claim, an offer changes no verdict
 					r.view.Offer.Order = uint64(id[0])
 				}
@@ -245,7 +246,7 @@ func TestLessorAgainstModel(t *testing.T) {
 			"end": func(t *rapid.T) {
 				r := m.pick(t)
 				r.view.Ended = true
-				m.l.Changed([]event.LeaseView{r.view})
+				m.l.Changed([]command.LeaseView{r.view})
 				delete(m.runs, r.view.Run)
 			},
 			"pass": func(t *rapid.T) {
@@ -257,7 +258,7 @@ func TestLessorAgainstModel(t *testing.T) {
 			"renew": m.renew,
 			"judge": m.applyVerdict,
 			"restart": func(t *rapid.T) {
-				var all []event.LeaseView
+				var all []command.LeaseView
 				for _, r := range m.runs {
 					all = append(all, r.view)
 					r.leaseLeft = max(ms(r.view.LeaseMs), 2*second)

@@ -18,7 +18,7 @@ import (
 // id of its thread. recount sets how it counts in the slots of its agent.
 
 // readyRuns knows which runs are ready, and which hosts have runs. It is only in the leader's memory. It is computed from what
-// the state machine reports about runs ([event.LeaseView]), the settings of agents, and the claims.
+// the state machine reports about runs ([command.LeaseView]), the settings of agents, and the claims.
 type readyRuns struct {
 	agents                                         // their settings and slots
 	byAgent      map[event.AgentName]*tenantQueues // the trees of the enqueued runs

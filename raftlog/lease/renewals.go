@@ -20,7 +20,7 @@ type Renewal struct {
 	Left time.Duration
 	// CancelRequested is true if the holder should end the run.
 	CancelRequested bool
-	// Write means that the renewal is valid only when a [event.ReviveLease] has been applied. This is necessary
+	// Write means that the renewal is valid only when a [command.ReviveLease] has been applied. This is necessary
 	// if the lease had expired, or if it is longer than the log says. A new leader would not know this.
 	Write bool
 }

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 )
 
 // serveOne lets the next run get a host and end.
@@ -33,7 +34,7 @@ func TestRunThatGetsAHostWithoutAPickUsesATurn(t *testing.T) {
 	for _, id := range []event.RunID{"a:1", "a:2", "b:1"} {
 		s.offer(id, nil)
 	}
-	s.change("a:1", func(v *event.LeaseView) { v.Epoch, v.State, v.Holder = 1, event.LeaseStateHeld, "h" })
+	s.change("a:1", func(v *command.LeaseView) { v.Epoch, v.State, v.Holder = 1, event.LeaseStateHeld, "h" })
 	s.end("a:1")
 	want(t, "the next claim", s.take(s.enter("h", "", 1)), "b:1")
 }
@@ -41,7 +42,7 @@ func TestRunThatGetsAHostWithoutAPickUsesATurn(t *testing.T) {
 // Each new run of the known tenant files its only cohort again. That must not cost it its turn.
 func TestNewTenantsDoNotKeepAKnownOneWaiting(t *testing.T) {
 	t.Parallel()
-	s, limited := newStage(), &event.Dispatch{Limit: event.Limit{Key: "k", Max: 1}}
+	s, limited := newStage(), &command.Dispatch{Limit: event.Limit{Key: "k", Max: 1}}
 	s.offer("known:first", limited)
 	s.serveOne()
 	s.offer("ahead:1", nil)
@@ -59,7 +60,7 @@ func TestTurnsOfIdleAgentsAreForgotten(t *testing.T) {
 	t.Parallel()
 	s := newStage()
 	for n := range 3 * idleAgents {
-		s.offer("r", &event.Dispatch{Agent: event.AgentName(fmt.Sprint(n))})
+		s.offer("r", &command.Dispatch{Agent: event.AgentName(fmt.Sprint(n))})
 		s.end("r")
 	}
 	if n := len(s.readyRuns.turns.agents); n > idleAgents {

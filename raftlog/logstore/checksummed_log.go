@@ -11,7 +11,7 @@ import (
 	"github.com/hashicorp/raft-wal/types"
 	bolterrors "go.etcd.io/bbolt/errors"
 
-	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/raftlog/damage"
 )
 
@@ -37,7 +37,7 @@ func sealOf(l *raft.Log) []byte {
 	b := binary.BigEndian.AppendUint64(make([]byte, 0, 32), l.Index)
 	b = binary.BigEndian.AppendUint64(b, l.Term)
 	b = append(b, byte(l.Type))
-	// A command entry begins with a version byte and its own 4-byte checksum of the rest (event.SealEntry). So the seal needs to
+	// A command entry begins with a version byte and its own 4-byte checksum of the rest (command.SealEntry). So the seal needs to
 	// cover only these 5 bytes.
 	data := l.Data
 	if l.Type == raft.LogCommand {
@@ -181,5 +181,5 @@ func CheckCommand(l *raft.Log) error {
 	if l.Type != raft.LogCommand {
 		return nil
 	}
-	return event.CheckEntry(l.Data)
+	return command.CheckEntry(l.Data)
 }

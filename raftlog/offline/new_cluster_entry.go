@@ -3,7 +3,7 @@ package offline
 import (
 	"github.com/hashicorp/raft"
 
-	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/raftlog/logstore"
 )
 
@@ -12,9 +12,9 @@ import (
 //
 // The entry first raises the level, the version of the rules. That is safe even for an old state, because each new member is
 // prepared by a build that supports this level.
-func newClusterEntry(clusterID string, more ...event.Command) *raft.Log {
-	commands := append([]event.Command{event.RaiseLevel{Level: event.LevelLifetimes}, event.Refound{ClusterID: clusterID}}, more...)
-	return &raft.Log{Type: raft.LogCommand, Data: event.AppendEntry(nil, event.Entry{Commands: commands})}
+func newClusterEntry(clusterID string, more ...command.Command) *raft.Log {
+	commands := append([]command.Command{command.RaiseLevel{Level: command.LevelLifetimes}, command.Refound{ClusterID: clusterID}}, more...)
+	return &raft.Log{Type: raft.LogCommand, Data: command.AppendEntry(nil, command.Entry{Commands: commands})}
 }
 
 // appendEntries appends entries of one term after last, and makes this term the current one.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/raftlog/datadir"
 	"github.com/runlog/runlog/raftlog/logstore"
 	"github.com/runlog/runlog/raftlog/snapshot"
@@ -58,12 +58,12 @@ func Seed(cfg SeedConfig) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, s.Close()) }()
-	var more []event.Command
+	var more []command.Command
 	if cfg.ForgetKeys {
-		more = append(more, event.ForgetKeys{})
+		more = append(more, command.ForgetKeys{})
 	}
 	if cfg.Paused {
-		more = append(more, event.PauseAgents{Paused: true})
+		more = append(more, command.PauseAgents{Paused: true})
 	}
 	// The new cluster's first entry comes directly after the restored state, in the next term.
 	return appendEntries(s, cfg.Index, cfg.Term+1, newClusterEntry(cfg.ClusterID, more...))

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm"
 	"github.com/runlog/runlog/internal/sleep"
 )
@@ -108,7 +108,7 @@ func (s *session) audit(ctx context.Context) (listed int, err error) {
 // auditPacks marks the cluster's own packs as damaged if a listing lacks them. It reads the state before the listing,
 // because a pack is uploaded before it is committed.
 func (s *session) auditPacks(ctx context.Context) (listed int, err error) {
-	missing := make(map[string]event.PackID)
+	missing := make(map[string]command.PackID)
 	sizes := make(map[string]int64)
 	err = s.State.EachPack(ctx, func(pack fsm.Pack) error {
 		// Expect only the packs that still have runs (RetiredAt is 0), and that this cluster has written itself. An inherited

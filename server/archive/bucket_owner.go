@@ -11,7 +11,7 @@ import (
 	"strings"
 	"sync/atomic"
 
-	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm"
 	"github.com/runlog/runlog/server/archive/backup"
 	"github.com/runlog/runlog/server/archive/bucket"
@@ -208,7 +208,7 @@ func (l *leader) replaceOwner(ctx context.Context, found []byte) error {
 	// Commit a new token if this leader has no committed one yet. Also do so if an operator's permission to take over is set: the
 	// commit clears it, so that it cannot apply to a later conflict.
 	if s := l.State.Archive(); s.TakeOver || !s.Knows(tokenIn(l.owner.object())) {
-		claim := event.ClaimArchive{Token: rand.Text()}
+		claim := command.ClaimArchive{Token: rand.Text()}
 		// The state keeps only some tokens. Until the write below succeeds, it must not forget the one that is in the bucket.
 		if s.Knows(tokenIn(found)) {
 			claim.Found = tokenIn(found)

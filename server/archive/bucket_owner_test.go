@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/internal/test/await"
 	"github.com/runlog/runlog/internal/test/faultybucket"
 	"github.com/runlog/runlog/server"
@@ -166,7 +167,7 @@ func TestFollowerRestartsWithWrongArchive(t *testing.T) {
 func TestNodeJoinsClusterThatIsOnWithoutBucket(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := start(t, faultybucket.New(), never, func(_ int, cfg *server.Config) { cfg.Archive.Store = nil })
-		_, err := c.Node(0).Propose(t.Context(), event.SetArchive{Enabled: new(true)})
+		_, err := c.Node(0).Propose(t.Context(), command.SetArchive{Enabled: new(true)})
 		must(t, err)
 		c.awaitProblem(event.CodeArchiveMismatch)
 		must(t, c.Node(0).Archive.Admit(t.Context(), "n2", "n2"))

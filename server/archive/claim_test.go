@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/internal/test/faultybucket"
 	"github.com/runlog/runlog/server/archive/backup"
 )
@@ -15,7 +15,7 @@ import (
 type slowLeader struct{ *loneLeader }
 
 func (l slowLeader) ReadIndex(ctx context.Context) error {
-	_, err := l.Propose(ctx, &event.ForgetPacks{})
+	_, err := l.Propose(ctx, &command.ForgetPacks{})
 	return err
 }
 

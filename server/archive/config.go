@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm"
 	"github.com/runlog/runlog/internal/diskspace"
 	"github.com/runlog/runlog/server/archive/backup"
@@ -48,7 +48,7 @@ func (c Config) withDefaults() Config {
 // Log is the node's replicated log. raftlog.Node implements it, and describes the methods.
 type Log interface {
 	Lead(ctx context.Context, work func(ctx context.Context, term uint64))
-	Propose(ctx context.Context, cmd event.Command) (event.Result, error)
+	Propose(ctx context.Context, cmd command.Command) (command.Result, error)
 	ReadIndex(ctx context.Context) error
 	Peers() (map[string]string, error)
 	Ask(ctx context.Context, addr string, request []byte) ([]byte, error)

@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm"
 )
 
@@ -23,7 +24,7 @@ func (s *session) repairDamaged(ctx context.Context) error {
 	return unread.first
 }
 
-func (s *session) repairPack(ctx context.Context, id event.PackID) error {
+func (s *session) repairPack(ctx context.Context, id command.PackID) error {
 	err := s.checkPack(ctx, id)
 	switch {
 	case errors.Is(err, event.ErrArchiveDamaged):
@@ -38,7 +39,7 @@ func (s *session) repairPack(ctx context.Context, id event.PackID) error {
 }
 
 // checkPack compares a pack in the bucket with its checksum in the state. It also returns nil if the state has no such pack.
-func (s *session) checkPack(ctx context.Context, id event.PackID) error {
+func (s *session) checkPack(ctx context.Context, id command.PackID) error {
 	pack, err := s.State.Pack(id)
 	if pack == nil { // the read has failed, or the state has no such pack
 		return err

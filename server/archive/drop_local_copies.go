@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm"
 	"github.com/runlog/runlog/internal/sleep"
 )
@@ -46,7 +47,7 @@ func (n *node) dropLocalCopies(ctx context.Context) {
 }
 
 // dropDue drops the copies that are old enough. It returns the damaged packs, and when more copies are due.
-func (n *node) dropDue(ctx context.Context) (damaged []event.PackID, next time.Time, err error) {
+func (n *node) dropDue(ctx context.Context) (damaged []command.PackID, next time.Time, err error) {
 	now := n.Now()
 	if damaged, err = n.State.DropLocalCopies(ctx, now); err == nil {
 		next, err = n.State.NextDrop(ctx, now)

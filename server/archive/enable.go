@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 )
 
 // This file switches the archive on and off. Before it is switched on, and before a node joins, the leader checks that the nodes
@@ -23,7 +24,7 @@ func (a *Archive) Set(ctx context.Context, change event.ArchiveChange) error {
 			return err
 		}
 	}
-	result, err := a.Log.Propose(ctx, event.SetArchive(change))
+	result, err := a.Log.Propose(ctx, command.SetArchive(change))
 	if err != nil {
 		return err
 	}

@@ -11,7 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm"
 	"github.com/runlog/runlog/internal/sleep"
 	"github.com/runlog/runlog/server/archive/backup"
@@ -61,16 +61,16 @@ type leader struct {
 	withoutTables atomic.Int64 // runs that are being packed and are not yet in the archive's SQL tables
 
 	mu        sync.Mutex
-	damaged   map[event.PackID]struct{}
+	damaged   map[command.PackID]struct{}
 	newDamage chan struct{} // capacity 1
 }
 
 func newLeader(n *node, term uint64) *leader {
 	l := &leader{
 		node: n, term: term, cluster: n.State.ClusterID(), owner: owner{lock: newContextLock()}, problems: jobErrors{logger: n.logger},
-		damaged: make(map[event.PackID]struct{}), newDamage: make(chan struct{}, 1), auditWanted: make(chan chan struct{}),
+		damaged: make(map[command.PackID]struct{}), newDamage: make(chan struct{}, 1), auditWanted: make(chan chan struct{}),
 		retryRound: make(chan struct{}, 1), erasures: erasureQueue{arrived: make(chan struct{}, 1)},
-		unindexed: unindexedPacks{added: make(chan struct{}, 1), ids: make(map[event.PackID]bool)},
+		unindexed: unindexedPacks{added: make(chan struct{}, 1), ids: make(map[command.PackID]bool)},
 	}
 	if n.Store != nil {
 		l.folder = bucket.Sub(n.Store, l.cluster)
@@ -152,7 +152,7 @@ func (l *leader) confirmTerm(ctx context.Context) error {
 }
 
 // commit proposes a command and waits until this node has applied it.
-func (l *leader) commit(ctx context.Context, cmd event.Command) error {
+func (l *leader) commit(ctx context.Context, cmd command.Command) error {
 	result, err := l.Log.Propose(ctx, cmd)
 	if err == nil && result.Refusal != nil {
 		err = result.Refusal
@@ -167,7 +167,7 @@ func (l *leader) commit(ctx context.Context, cmd event.Command) error {
 }
 
 // markDamaged marks a pack as damaged, because it seems to be missing or changed. The session checks it, and saves what it can.
-func (l *leader) markDamaged(id event.PackID) {
+func (l *leader) markDamaged(id command.PackID) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if _, known := l.damaged[id]; known {
@@ -179,13 +179,13 @@ func (l *leader) markDamaged(id event.PackID) {
 }
 
 // clearDamaged clears the mark of a pack that is not damaged, or is no longer needed.
-func (l *leader) clearDamaged(id event.PackID) {
+func (l *leader) clearDamaged(id command.PackID) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	delete(l.damaged, id)
 }
 
-func (l *leader) isDamaged(id event.PackID) bool {
+func (l *leader) isDamaged(id command.PackID) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	_, damaged := l.damaged[id]
@@ -193,15 +193,15 @@ func (l *leader) isDamaged(id event.PackID) bool {
 }
 
 // damagedPacks returns the damaged packs that still have runs, oldest first.
-func (l *leader) damagedPacks() []event.PackID {
+func (l *leader) damagedPacks() []command.PackID {
 	l.mu.Lock()
 	ids := slices.Collect(maps.Keys(l.damaged))
 	l.mu.Unlock()
-	ids = slices.DeleteFunc(ids, func(id event.PackID) bool {
+	ids = slices.DeleteFunc(ids, func(id command.PackID) bool {
 		pack, err := l.State.Pack(id)
 		return err == nil && (pack == nil || pack.RetiredAt != 0) // a retired pack has no runs any more
 	})
-	slices.SortFunc(ids, func(a, b event.PackID) int { return cmp.Compare(a.Number, b.Number) })
+	slices.SortFunc(ids, func(a, b command.PackID) int { return cmp.Compare(a.Number, b.Number) })
 	return ids
 }
 

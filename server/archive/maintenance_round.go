@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm"
 	"github.com/runlog/runlog/internal/sleep"
 )
@@ -45,7 +46,7 @@ type rounds struct {
 	compare, repair, rewrite, base, erase bool
 	secondBaseAllowed                     bool // this round may still write a second base, if a deletion is overdue
 
-	stale []event.PackID // packs that this round must still rewrite
+	stale []command.PackID // packs that this round must still rewrite
 }
 
 func newRounds(s *session) *rounds { return &rounds{session: s, next: time.Now().Add(s.RoundEvery)} }
@@ -242,7 +243,7 @@ func (s *session) forgetErasures(ctx context.Context, stale []fsm.Pack, erased u
 		staleSince = min(cmp.Or(staleSince, pack.StaleSince), pack.StaleSince)
 	}
 	if through := s.State.Archive().Erasable(erased, staleSince); through != 0 {
-		return s.commit(ctx, &event.ForgetPacks{ErasedThrough: through})
+		return s.commit(ctx, &command.ForgetPacks{ErasedThrough: through})
 	}
 	return nil
 }
@@ -250,7 +251,7 @@ func (s *session) forgetErasures(ctx context.Context, stale []fsm.Pack, erased u
 // forget deletes retired packs with their tables and indexes, and then removes them from the state. Inherited packs are not deleted.
 func (s *session) forget(ctx context.Context, packs []fsm.Pack) error {
 	var keys []string
-	cmd := new(event.ForgetPacks)
+	cmd := new(command.ForgetPacks)
 	for _, pack := range packs {
 		cmd.Packs = append(cmd.Packs, pack.ID)
 		if !s.inherited(&pack) {

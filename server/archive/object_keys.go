@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 )
 
 // Keys in the folder of a cluster.
@@ -16,10 +16,10 @@ const (
 )
 
 // packKey returns the key of a pack in the folder of the cluster that wrote it.
-func packKey(id event.PackID) string { return packFolder + id.Name() }
+func packKey(id command.PackID) string { return packFolder + id.Name() }
 
 // packPath returns the key of a pack in the whole store.
-func packPath(id event.PackID) string { return id.Cluster + "/" + packKey(id) }
+func packPath(id command.PackID) string { return id.Cluster + "/" + packKey(id) }
 
 // termOf returns the term of the leader that wrote a pack or a file of a table. Their keys end with <term>-<number> and
 // <term>-<number>.parquet. ok is false if no leader writes such a key.

@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm"
 	"github.com/runlog/runlog/fsm/index"
 	"github.com/runlog/runlog/server/archive/tables"
@@ -59,7 +60,7 @@ func (s *session) awaitProposedPacks(ctx context.Context) error {
 		return nil
 	}
 	// This command changes nothing. It is only a barrier in the log.
-	err := s.commit(ctx, &event.ForgetPacks{})
+	err := s.commit(ctx, &command.ForgetPacks{})
 	s.packOutcomeUnknown.Store(err != nil)
 	return err
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/parquet-go/parquet-go"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm"
 	"github.com/runlog/runlog/internal/diskspace"
 	"github.com/runlog/runlog/internal/test/await"
@@ -39,9 +40,9 @@ func newLoneLeader(t testing.TB, store bucket.Store) *loneLeader {
 	t.Cleanup(func() { l.must(state.Close()) })
 	a.Node = Node{Dir: t.TempDir(), Log: l, State: state}
 	l.session = &session{leader: &leader{node: &a.node}}
-	l.apply(event.LeaderStart{Term: 1, ClusterID: "c"})
-	l.apply(event.RaiseLevel{Level: event.LevelCurrent})
-	l.apply(event.SetArchive{Enabled: new(true)})
+	l.apply(command.LeaderStart{Term: 1, ClusterID: "c"})
+	l.apply(command.RaiseLevel{Level: event.LevelCurrent})
+	l.apply(command.SetArchive{Enabled: new(true)})
 	l.session = newSession(newLeader(&a.node, 1))
 	return l
 }
@@ -55,13 +56,13 @@ func (l *loneLeader) must(err error) {
 
 func (l *loneLeader) ReadIndex(context.Context) error { return nil }
 
-func (l *loneLeader) Propose(_ context.Context, cmd event.Command) (event.Result, error) {
+func (l *loneLeader) Propose(_ context.Context, cmd command.Command) (command.Result, error) {
 	l.index++
-	data := event.AppendEntry(nil, event.Entry{Time: 1_700_000_000_000, Commands: []event.Command{cmd}})
-	return l.State.ApplyBatch([]*raft.Log{{Index: l.index, Term: 1, Data: data}})[0].([]event.Result)[0], nil
+	data := command.AppendEntry(nil, command.Entry{Time: 1_700_000_000_000, Commands: []command.Command{cmd}})
+	return l.State.ApplyBatch([]*raft.Log{{Index: l.index, Term: 1, Data: data}})[0].([]command.Result)[0], nil
 }
 
-func (l *loneLeader) apply(cmd event.Command) {
+func (l *loneLeader) apply(cmd command.Command) {
 	l.t.Helper()
 	l.must(l.commit(l.t.Context(), cmd))
 }
@@ -75,7 +76,7 @@ func (l *loneLeader) add(id string, events ...string) {
 		l.must(err)
 		batch.Events = append(batch.Events, e)
 	}
-	l.apply(&event.Append{Batch: batch})
+	l.apply(&command.Append{Batch: batch})
 }
 
 // end writes a run with one message, which has a number of random parts of a size.
@@ -130,8 +131,8 @@ func (l *loneLeader) expectRows(b *faultybucket.Bucket, table string, want ...st
 // deleteForked deletes a run that a fork keeps.
 func (l *loneLeader) deleteForked(id string) {
 	l.t.Helper()
-	l.apply(&event.CreateStream{Name: event.StreamName("fork-" + id), Fork: &event.Fork{Source: event.StreamName(id), OfRun: true}})
-	l.apply(event.DeleteRun{Run: event.RunID(id)})
+	l.apply(&command.CreateStream{Name: event.StreamName("fork-" + id), Fork: &command.Fork{Source: event.StreamName(id), OfRun: true}})
+	l.apply(command.DeleteRun{Run: event.RunID(id)})
 }
 
 // watchedStore shows a test each pack before it is uploaded.
@@ -151,7 +152,9 @@ func TestRunsChangeDuringTheUpload(t *testing.T) {
 	t.Parallel()
 	store := &watchedStore{Bucket: faultybucket.New()}
 	l := newLoneLeader(t, store)
-	patch := func(id event.RunID, n int) { l.apply(event.PatchRun{Run: id, Patch: fmt.Appendf(nil, `{"n":%d}`, n)}) }
+	patch := func(id event.RunID, n int) {
+		l.apply(command.PatchRun{Run: id, Patch: fmt.Appendf(nil, `{"n":%d}`, n)})
+	}
 
 	l.end("a", 1, 10)
 	l.end("b", 1, 10)
@@ -167,7 +170,7 @@ func TestRunsChangeDuringTheUpload(t *testing.T) {
 
 	l.end("c", 1, 10)
 	l.end("d", 1, 10)
-	store.beforePack = func(io.Reader) { l.apply(event.DeleteRun{Run: "c"}) }
+	store.beforePack = func(io.Reader) { l.apply(command.DeleteRun{Run: "c"}) }
 	l.packAll()
 	l.expectRows(store.Bucket, "runs", `a{"n":3}`, "d")
 	l.expectRows(store.Bucket, "messages", "a", "d")

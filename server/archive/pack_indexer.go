@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm"
 	"github.com/runlog/runlog/fsm/index"
 	"github.com/runlog/runlog/internal/sleep"
@@ -29,10 +30,10 @@ type unindexedPacks struct {
 	added chan struct{} // capacity 1
 
 	mu  sync.Mutex
-	ids map[event.PackID]bool
+	ids map[command.PackID]bool
 }
 
-func (u *unindexedPacks) add(id event.PackID) {
+func (u *unindexedPacks) add(id command.PackID) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	u.ids[id] = true
@@ -40,11 +41,11 @@ func (u *unindexedPacks) add(id event.PackID) {
 }
 
 // drain removes all packs and returns them, the newest first.
-func (u *unindexedPacks) drain() []event.PackID {
+func (u *unindexedPacks) drain() []command.PackID {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	defer clear(u.ids)
-	return slices.SortedFunc(maps.Keys(u.ids), func(a, b event.PackID) int {
+	return slices.SortedFunc(maps.Keys(u.ids), func(a, b command.PackID) int {
 		return cmp.Or(cmp.Compare(b.Term, a.Term), cmp.Compare(b.Number, a.Number))
 	})
 }
@@ -100,7 +101,7 @@ func (s packIndexer) indexQueued(ctx context.Context) (failure error) {
 }
 
 // indexPack writes the tables and the catalog of a pack, unless it has an intact catalog.
-func (s packIndexer) indexPack(ctx context.Context, id event.PackID) error {
+func (s packIndexer) indexPack(ctx context.Context, id command.PackID) error {
 	// The lock s.writing keeps this apart from the upload of a pack, and from the comparison with a listing of the bucket.
 	return s.writing.do(ctx, func() error {
 		pack, err := s.State.Pack(id)
@@ -166,7 +167,7 @@ func newCatalog() *index.Builder { return index.NewBuilder(func() error { return
 
 // putDraftedIndex writes the catalog of a pack that was just committed. d is the pack as it was built before its upload, with
 // its catalog. If the write fails, or a run has changed since the draft, the [packIndexer] does it.
-func (s *session) putDraftedIndex(ctx context.Context, id event.PackID, d *draft) {
+func (s *session) putDraftedIndex(ctx context.Context, id command.PackID, d *draft) {
 	// The draft's catalog is right if the pack's runs are still as they were when the draft read them (d.rows.runs).
 	runs, err := s.State.PackRuns(ctx, id)
 	runs = slices.DeleteFunc(runs, func(r fsm.ArchiveRun) bool { return r.Deleted })
@@ -176,7 +177,7 @@ func (s *session) putDraftedIndex(ctx context.Context, id event.PackID, d *draft
 	s.unindexed.add(id)
 }
 
-func (s *session) putIndex(ctx context.Context, id event.PackID, catalog *index.Builder) error {
+func (s *session) putIndex(ctx context.Context, id command.PackID, catalog *index.Builder) error {
 	data, err := catalog.Finish()
 	if err != nil {
 		return err

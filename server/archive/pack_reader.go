@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm"
 	"github.com/runlog/runlog/internal/remotewait"
 	"github.com/runlog/runlog/server/archive/bucket"
@@ -48,8 +49,8 @@ type reader struct {
 	store     bucket.Store    // can be nil
 	logger    *slog.Logger
 	requests  *semaphore.Weighted
-	damaged   chan event.PackID // packs that this node found damaged, for the leader
-	unindexed chan event.PackID // the same for missing or damaged search index files; pack_search_index.go fills it
+	damaged   chan command.PackID // packs that this node found damaged, for the leader
+	unindexed chan command.PackID // the same for missing or damaged search index files; pack_search_index.go fills it
 	fetching  sync.WaitGroup
 
 	mu       sync.Mutex
@@ -72,7 +73,7 @@ type fetch struct {
 func newReader(ctx context.Context, store bucket.Store, cacheBytes int, logger *slog.Logger) *reader {
 	return &reader{
 		ctx: ctx, store: store, logger: logger, requests: semaphore.NewWeighted(maxRequestBytes),
-		damaged: make(chan event.PackID, 256), unindexed: make(chan event.PackID, 256),
+		damaged: make(chan command.PackID, 256), unindexed: make(chan command.PackID, 256),
 		cache: newBlockCache(cacheBytes), fetches: make(map[fsm.Block]*fetch),
 	}
 }
@@ -211,7 +212,7 @@ func (r *reader) recentFailure() error {
 }
 
 // reportDamaged tells the leader of a damaged pack.
-func (r *reader) reportDamaged(id event.PackID) {
+func (r *reader) reportDamaged(id command.PackID) {
 	select {
 	case r.damaged <- id:
 	default: // the next read reports it again
@@ -219,7 +220,7 @@ func (r *reader) reportDamaged(id event.PackID) {
 }
 
 // OpenPack returns the bytes of a whole pack, without checking them.
-func (r *reader) OpenPack(ctx context.Context, id event.PackID) (io.ReadCloser, error) {
+func (r *reader) OpenPack(ctx context.Context, id command.PackID) (io.ReadCloser, error) {
 	if r.store == nil {
 		return nil, errNoStore
 	}
@@ -235,7 +236,7 @@ func (r *reader) OpenPack(ctx context.Context, id event.PackID) (io.ReadCloser, 
 //
 // Each cluster has a folder in the bucket, with its packs and an object named "owner". If both the pack and that object are
 // missing, the node probably uses the wrong location. That is no damage, and another node can serve the read.
-func (r *reader) readError(ctx context.Context, id event.PackID, err error) error {
+func (r *reader) readError(ctx context.Context, id command.PackID, err error) error {
 	if errors.Is(err, bucket.ErrNotFound) {
 		folder := bucket.Sub(r.store, id.Cluster)
 		if owner, err := readOwner(ctx, folder); owner == nil && err == nil {

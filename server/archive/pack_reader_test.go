@@ -13,6 +13,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm"
 	"github.com/runlog/runlog/internal/test/faultybucket"
 )
@@ -21,14 +22,14 @@ import (
 type testPack struct {
 	*reader
 	bucket *faultybucket.Bucket
-	id     event.PackID
+	id     command.PackID
 	data   []byte
 }
 
 func withReader(t *testing.T, cacheBytes int, f func(*testing.T, *testPack)) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		p := &testPack{bucket: faultybucket.New(), id: event.PackID{Cluster: "c", Term: 1, Number: 2}}
+		p := &testPack{bucket: faultybucket.New(), id: command.PackID{Cluster: "c", Term: 1, Number: 2}}
 		for i := range 1000 {
 			p.data = append(p.data, byte(i), byte(i>>8), 'a', 'b')
 		}

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm"
 )
 
@@ -51,7 +52,7 @@ func (r *rounds) rewriteStale(ctx context.Context) error {
 		}
 	}
 	var unread unreadPacks
-	var left []event.PackID
+	var left []command.PackID
 	for _, id := range r.stale {
 		// An unreadable pack is kept for the next call. Any other error ends the loop.
 		if err := r.session.rewrite(ctx, id); unread.skip(err) != nil {
@@ -94,7 +95,7 @@ func (s *session) copyInherited(ctx context.Context, interrupted func() bool) er
 
 // rewrite moves the runs of a pack to a new one. They come from this node's copies or from the pack. A run that is damaged in
 // the pack and has no copy stays there, so that it can be read again if an operator brings the object back.
-func (s *session) rewrite(ctx context.Context, id event.PackID) error {
+func (s *session) rewrite(ctx context.Context, id command.PackID) error {
 	return s.writing.do(ctx, func() error {
 		pack, err := s.State.Pack(id)
 		if pack == nil || pack.RetiredAt != 0 {

@@ -5,7 +5,7 @@ import (
 	"context"
 	"errors"
 
-	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm"
 	"github.com/runlog/runlog/fsm/index"
 	"github.com/runlog/runlog/server/archive/bucket"
@@ -26,7 +26,7 @@ const indexWeight = 8 << 20
 
 // ReadIndex implements [fsm.IndexSource]. For a catalog that is missing or damaged, it returns nil, and puts the pack into
 // r.unindexed. Another goroutine reports it from there to the leader, which writes the catalog again.
-func (r *reader) ReadIndex(ctx context.Context, id event.PackID) (*index.Catalog, error) {
+func (r *reader) ReadIndex(ctx context.Context, id command.PackID) (*index.Catalog, error) {
 	cat, err := r.readIndex(ctx, id)
 	if cat == nil && err == nil {
 		select {
@@ -38,7 +38,7 @@ func (r *reader) ReadIndex(ctx context.Context, id event.PackID) (*index.Catalog
 }
 
 // readIndex returns nil for a catalog that is missing or damaged.
-func (r *reader) readIndex(ctx context.Context, id event.PackID) (*index.Catalog, error) {
+func (r *reader) readIndex(ctx context.Context, id command.PackID) (*index.Catalog, error) {
 	if r.store == nil {
 		return nil, errNoStore
 	}
@@ -75,7 +75,7 @@ func (r *reader) readIndex(ctx context.Context, id event.PackID) (*index.Catalog
 
 // fetchIndex downloads a catalog in a goroutine, and sends the result on the returned channel. It holds r.mu, so that no download
 // begins after the reader was closed.
-func (r *reader) fetchIndex(ctx context.Context, id event.PackID) <-chan fetch {
+func (r *reader) fetchIndex(ctx context.Context, id command.PackID) <-chan fetch {
 	done := make(chan fetch, 1)
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm"
 	"github.com/runlog/runlog/internal/sleep"
 )
@@ -32,7 +33,7 @@ func (s *session) packEndedRuns(ctx context.Context) {
 		case state.SetAt != setAt || reached(due):
 			setAt, due = state.SetAt, time.Time{}
 			err = s.packUntil(ctx, s.State.LogTime())
-		case state.WaitingRuns >= event.MaxPackRuns:
+		case state.WaitingRuns >= command.MaxPackRuns:
 			// With the time 0, only full packs are written.
 			err = s.packUntil(ctx, 0)
 		}
@@ -47,7 +48,7 @@ func (s *session) packEndedRuns(ctx context.Context) {
 		sleep.For(ctx, checkEvery)
 		s.awaitUntil(ctx, due, func(state *fsm.ArchiveState) bool {
 			settingSent := state.SetAt != setAt
-			packIsFull := err == nil && state.WaitingRuns >= event.MaxPackRuns // after an error, the backoff comes first
+			packIsFull := err == nil && state.WaitingRuns >= command.MaxPackRuns // after an error, the backoff comes first
 			firstRunWaits := due.IsZero() && state.WaitingRuns > 0
 			return settingSent || packIsFull || firstRunWaits
 		})
@@ -57,9 +58,9 @@ func (s *session) packEndedRuns(ctx context.Context) {
 // packUntil packs the runs that had ended at a time, oldest first, and more as long as they fill packs.
 func (s *session) packUntil(ctx context.Context, end event.Time) error {
 	for {
-		runs, err := s.State.WaitingRuns(ctx, event.MaxPackRuns)
+		runs, err := s.State.WaitingRuns(ctx, command.MaxPackRuns)
 		// Stop if even the oldest waiting run has ended after that time, and the waiting runs do not fill a pack.
-		if err != nil || len(runs) == 0 || runs[0].EndedAt > end && len(runs) < event.MaxPackRuns {
+		if err != nil || len(runs) == 0 || runs[0].EndedAt > end && len(runs) < command.MaxPackRuns {
 			return err
 		}
 		if err := s.writing.do(ctx, func() error { return s.packFirst(ctx, runs) }); err != nil {
@@ -126,7 +127,7 @@ func (s *session) publish(ctx context.Context, d *draft, replaced *fsm.Pack) (er
 	// least the applied log index. So a second cluster that was started from copies of this one's disks hardly ever uses the same
 	// name.
 	s.lastPack = max(s.lastPack+1, s.State.Applied())
-	id := event.PackID{Cluster: s.cluster, Term: s.term, Number: s.lastPack}
+	id := command.PackID{Cluster: s.cluster, Term: s.term, Number: s.lastPack}
 	cmd, err := d.writer.Finish(id)
 	if err != nil {
 		return err

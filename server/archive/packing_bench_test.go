@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/server/archive/bucket"
 )
 
@@ -25,7 +25,7 @@ func BenchmarkPack(b *testing.B) {
 	b.ReportAllocs()
 	for b.Loop() {
 		b.StopTimer()
-		for range event.MaxPackRuns {
+		for range command.MaxPackRuns {
 			l.end(fmt.Sprint("run-", l.index), 21, 200)
 		}
 		_, err := l.State.WaitingRuns(b.Context(), 1) // waits for the flush
@@ -36,7 +36,7 @@ func BenchmarkPack(b *testing.B) {
 		l.packAll()
 		used += processorTime(b) - before
 	}
-	b.ReportMetric(float64(used.Microseconds())/float64(b.N*event.MaxPackRuns), "cpu-µs/run")
+	b.ReportMetric(float64(used.Microseconds())/float64(b.N*command.MaxPackRuns), "cpu-µs/run")
 }
 
 func processorTime(b *testing.B) time.Duration {

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm"
 	"github.com/runlog/runlog/internal/test/await"
 	"github.com/runlog/runlog/internal/test/faultybucket"
@@ -31,11 +32,11 @@ func TestFullPackMovesAtOnce(t *testing.T) {
 		node := c.Node(c.Leader())
 		for w := range writers {
 			writing.Go(func() {
-				for i := range event.MaxPackRuns/writers + 1 {
+				for i := range command.MaxPackRuns/writers + 1 {
 					id := event.RunID(fmt.Sprint(w, "-", i))
-					for _, cmd := range []event.Command{
-						event.CreateRun{Run: id, Thread: event.ThreadID(id), Grammar: event.GrammarLenient},
-						&event.Append{Batch: event.Batch{Run: id, Events: []event.Event{runError}}},
+					for _, cmd := range []command.Command{
+						command.CreateRun{Run: id, Thread: event.ThreadID(id), Grammar: event.GrammarLenient},
+						&command.Append{Batch: event.Batch{Run: id, Events: []event.Event{runError}}},
 					} {
 						if r, err := node.Propose(t.Context(), cmd); err != nil || r.Refusal != nil {
 							t.Error(err, r.Refusal)
@@ -46,7 +47,7 @@ func TestFullPackMovesAtOnce(t *testing.T) {
 		}
 		writing.Wait()
 		await.Pass(2 * time.Second)
-		if s := c.status(); s.Packs != 1 || s.ArchivedRuns != event.MaxPackRuns || s.WaitingRuns != writers {
+		if s := c.status(); s.Packs != 1 || s.ArchivedRuns != command.MaxPackRuns || s.WaitingRuns != writers {
 			t.Errorf("%+v, want one full pack", s)
 		}
 		c.awaitPacked()
@@ -61,7 +62,7 @@ func TestRestoredClusterCopiesPacks(t *testing.T) {
 			old.on(0)
 			old.awaitDropped()
 		}
-		var first event.PackID // the first to be copied
+		var first command.PackID // the first to be copied
 		must(t, old.Node(old.Leader()).State.EachPack(t.Context(), func(p fsm.Pack) error { first = cmp.Or(first, p.ID); return nil }))
 		old.delete("deleted")
 		old.awaitStatus("backup", func(s event.ArchiveStatus) bool { return s.BackupLagMs == 0 })

@@ -7,6 +7,7 @@ import (
 	"fmt"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/internal/sleep"
 )
 
@@ -26,9 +27,9 @@ type request struct {
 	// when it has acted on that change.
 	Follow uint64 `json:"follow,omitempty"`
 	// Damaged tells the leader of a pack that a node could not read. A pack is an object in the bucket with archived runs.
-	Damaged *event.PackID `json:"damaged,omitempty"`
+	Damaged *command.PackID `json:"damaged,omitempty"`
 	// Unindexed tells the leader of a pack whose catalog of the search index a node could not read.
-	Unindexed *event.PackID `json:"unindexed,omitempty"`
+	Unindexed *command.PackID `json:"unindexed,omitempty"`
 	// Erasure asks the leader about deleted content.
 	Erasure *erasureRequest `json:"erasure,omitempty"`
 }

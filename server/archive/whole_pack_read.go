@@ -4,7 +4,7 @@ import (
 	"context"
 	"sync"
 
-	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm"
 	"github.com/runlog/runlog/server/archive/bucket"
 )
@@ -17,10 +17,10 @@ import (
 // cache to the clients.
 type prefetchedPack func() ([]byte, error)
 
-type prefetchKey struct{ id event.PackID }
+type prefetchKey struct{ id command.PackID }
 
 // withWholePack returns a context in which the first read of a block of the pack downloads all of it.
-func (r *reader) withWholePack(ctx context.Context, id event.PackID) context.Context {
+func (r *reader) withWholePack(ctx context.Context, id command.PackID) context.Context {
 	return context.WithValue(ctx, prefetchKey{id}, prefetchedPack(sync.OnceValues(func() ([]byte, error) {
 		data, err := bucket.Read(ctx, r.store, packPath(id), 0, bucket.ToEnd)
 		if err != nil {

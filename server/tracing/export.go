@@ -11,6 +11,7 @@ import (
 	resource "go.opentelemetry.io/proto/otlp/resource/v1"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/internal/sleep"
 	"github.com/runlog/runlog/projection/runtrace"
 )
@@ -27,7 +28,7 @@ type State interface {
 	StepRecords(ctx context.Context, id event.RunID, from event.Offset, maxRecords, maxBytes int) (event.StepRecordPage, error)
 	// Asker returns the run that has raised the interrupt, or nil.
 	Asker(ctx context.Context, thread event.ThreadID, interruptID string) (*event.Run, error)
-	Clock() event.Clock
+	Clock() command.Clock
 }
 
 // Runs says how a node exports the runs that end. All fields except Texts are required.

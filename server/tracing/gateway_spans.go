@@ -10,6 +10,7 @@ import (
 	api "go.opentelemetry.io/otel/trace"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/gateway"
 	"github.com/runlog/runlog/raftlog"
 )
@@ -35,7 +36,7 @@ type tracedLog struct {
 }
 
 // Propose implements gateway.Log.
-func (l tracedLog) Propose(ctx context.Context, cmd event.Command) (event.Result, error) {
+func (l tracedLog) Propose(ctx context.Context, cmd command.Command) (command.Result, error) {
 	if !api.SpanFromContext(ctx).IsRecording() {
 		return l.Log.Propose(ctx, cmd)
 	}
@@ -48,7 +49,7 @@ func (l tracedLog) Propose(ctx context.Context, cmd event.Command) (event.Result
 	case result.Refusal != nil:
 		span.SetStatus(codes.Error, "refused: "+result.Refusal.Error())
 	default:
-		if a, ok := cmd.(*event.Append); ok && result.Appended.Tail > result.Appended.FirstOffset {
+		if a, ok := cmd.(*command.Append); ok && result.Appended.Tail > result.Appended.FirstOffset {
 			span.SetAttributes(attribute.String("runlog.run", string(a.Run)),
 				attribute.Int64("runlog.offset", int64(result.Appended.FirstOffset)), attribute.Int64("runlog.tail", int64(result.Appended.Tail)))
 			l.t.wrote(ctx, a.Run, result.Appended)
@@ -59,7 +60,7 @@ func (l tracedLog) Propose(ctx context.Context, cmd event.Command) (event.Result
 
 // wrote tells this node and the others that a traced request wrote events. Each node then adds its reads of these events to the
 // trace.
-func (t *Tracer) wrote(ctx context.Context, run event.RunID, a event.Appended) {
+func (t *Tracer) wrote(ctx context.Context, run event.RunID, a command.Appended) {
 	carrier := propagation.MapCarrier{}
 	header.Inject(ctx, carrier) // writes the span of ctx as a traceparent header
 	w := raftlog.Traced{Run: string(run), From: uint64(a.FirstOffset), To: uint64(a.Tail), Parent: carrier.Get("traceparent")}

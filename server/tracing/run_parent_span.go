@@ -8,6 +8,7 @@ import (
 	api "go.opentelemetry.io/otel/trace"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/event/scan"
 	"github.com/runlog/runlog/gateway"
 	"github.com/runlog/runlog/internal/traceparent"
@@ -83,15 +84,15 @@ type parentSettingLog struct {
 }
 
 // Propose implements gateway.Log.
-func (l parentSettingLog) Propose(ctx context.Context, cmd event.Command) (event.Result, error) {
-	if c, ok := cmd.(event.CreateRun); ok && !c.Retry {
+func (l parentSettingLog) Propose(ctx context.Context, cmd command.Command) (command.Result, error) {
+	if c, ok := cmd.(command.CreateRun); ok && !c.Retry {
 		c.Metadata = withParent(c.Metadata, l.parentFor(ctx, &c))
 		cmd = c
 	}
 	result, err := l.Log.Propose(ctx, cmd)
 	wroteFirstEvent := err == nil && result.Refusal == nil && result.Appended.FirstOffset == 0 && !result.Appended.Duplicate
 	// An append without an epoch that writes the first event has created its run.
-	if a, ok := cmd.(*event.Append); ok && a.Epoch == nil && wroteFirstEvent {
+	if a, ok := cmd.(*command.Append); ok && a.Epoch == nil && wroteFirstEvent {
 		l.setParentLater(ctx, a.Run, result.Index)
 	}
 	return result, err
@@ -99,7 +100,7 @@ func (l parentSettingLog) Propose(ctx context.Context, cmd event.Command) (event
 
 // parentFor chooses the parent of a new run. A child stays in the trace of its caller, also after an interrupt. Other runs
 // belong to their request. If that has no trace, a resuming run continues the trace of the interrupted run.
-func (l parentSettingLog) parentFor(ctx context.Context, c *event.CreateRun) traceparent.Parent {
+func (l parentSettingLog) parentFor(ctx context.Context, c *command.CreateRun) traceparent.Parent {
 	if p, ok := l.sampler.belowCaller(ctx, l.runs, c.Caller); ok {
 		return p
 	}
@@ -119,7 +120,7 @@ func (l parentSettingLog) parentFor(ctx context.Context, c *event.CreateRun) tra
 }
 
 // interruptedRun returns the run that a new run resumes. After an error it is nil, because a trace must not fail a request.
-func (l parentSettingLog) interruptedRun(ctx context.Context, c *event.CreateRun) *event.Run {
+func (l parentSettingLog) interruptedRun(ctx context.Context, c *command.CreateRun) *event.Run {
 	// Dialogue.Answers are the interrupts that the run's RUN_STARTED resumes, and Asker returns the run that has raised one.
 	if c.Started == nil || c.Started.Header.Dialogue == nil || len(c.Started.Header.Dialogue.Decisions) == 0 {
 		return nil
@@ -140,7 +141,7 @@ func (l parentSettingLog) setParentLater(ctx context.Context, id event.RunID, in
 	}
 	run, err := l.runs.RunHead(ctx, id)
 	if _, known := traceparent.In(run.Metadata); err == nil && !known && run.CallerRunID == "" {
-		_, _ = l.Log.Propose(ctx, event.PatchRun{Run: id, Patch: withParent(nil, sender)}) // after an error, the run has its own trace
+		_, _ = l.Log.Propose(ctx, command.PatchRun{Run: id, Patch: withParent(nil, sender)}) // after an error, the run has its own trace
 	}
 }
 

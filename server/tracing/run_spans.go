@@ -8,6 +8,7 @@ import (
 	otlp "go.opentelemetry.io/proto/otlp/trace/v1"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/internal/traceparent"
 	"github.com/runlog/runlog/projection/runtrace"
 )
@@ -145,7 +146,7 @@ func (r *runReader) callingStep(ctx context.Context, child *event.Run) (span tra
 	return span, ok
 }
 
-func encodeSpans(trace [16]byte, spans []runtrace.Span, clock event.Clock) []*otlp.Span {
+func encodeSpans(trace [16]byte, spans []runtrace.Span, clock command.Clock) []*otlp.Span {
 	// The cluster's clock can be ahead of the time of day, by AheadMs. Spans need the time of day, in nanoseconds.
 	nanos := func(t event.Time) uint64 { return uint64(int64(t)-clock.AheadMs) * 1e6 }
 	encoded := make([]*otlp.Span, len(spans))

@@ -19,6 +19,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/gateway"
 )
 
@@ -28,8 +29,8 @@ type fakeNode struct {
 	gateway.Reader
 }
 
-func (fakeNode) Propose(context.Context, event.Command) (event.Result, error) {
-	return event.Result{Appended: event.Appended{FirstOffset: 7, Tail: 8}}, nil
+func (fakeNode) Propose(context.Context, command.Command) (command.Result, error) {
+	return command.Result{Appended: command.Appended{FirstOffset: 7, Tail: 8}}, nil
 }
 
 func (fakeNode) Records(context.Context, event.RunID, event.Offset, int, int) (event.Page, error) {
@@ -56,7 +57,7 @@ func TestFromAppendToTail(t *testing.T) {
 		}
 	}
 	server := writer.Handler(http.HandlerFunc(func(_ http.ResponseWriter, req *http.Request) {
-		if _, err := w.Log.Propose(req.Context(), &event.Append{Batch: event.Batch{Run: "r"}}); err != nil {
+		if _, err := w.Log.Propose(req.Context(), &command.Append{Batch: event.Batch{Run: "r"}}); err != nil {
 			t.Error(err)
 		}
 	}))

@@ -43,7 +43,7 @@ var ours = map[string][]string{
 // parts says which packages of this module one below another of ours may import, where that is less than its top folder may: so the
 // parts of fsm, raftlog and gateway have an order, too, and know nothing of the node, or the API, that is made of them.
 var parts = map[string][]string{
-	"server/archive/backup": {"event", "fsm", "fsm/index", "fsm/stored", "raftlog/applied", "raftlog/datadir", "server/archive/bucket", "server/archive/tables", "internal/tempfile"},
+	"server/archive/backup": {"event", "event/command", "fsm", "fsm/index", "fsm/stored", "raftlog/applied", "raftlog/datadir", "server/archive/bucket", "server/archive/tables", "internal/tempfile"},
 	"server/archive/bucket": {"internal/durable"},
 	"server/archive/tables": {"event", "event/scan", "projection", "internal/rawjson"},
 
@@ -51,8 +51,9 @@ var parts = map[string][]string{
 	"client/internal/ssereader": {"event"},
 
 	"event/alignment": {"event", "event/scan"},
+	"event/command":   {"event", "event/encoding", "event/scan", "internal/rawjson"},
 	"event/encoding":  {},
-	"event/slots":     {"event"},
+	"event/slots":     {"event", "event/command"},
 	"event/scan":      {},
 
 	"projection/export":  {"event", "event/scan"},
@@ -67,16 +68,16 @@ var parts = map[string][]string{
 	"projection/steptree": {"event", "event/scan", "projection/failedstep", "projection/spending"},
 
 	"fsm/badgerdb": {},
-	"fsm/index":    {"event", "event/encoding", "projection/words", "internal/durable"},
-	"fsm/upkeep":   {"event", "fsm/badgerdb", "fsm/stored"},
-	"fsm/stored":   {"event", "event/encoding", "event/slots", "projection", "fsm/badgerdb", "internal/durable", "internal/memory"},
+	"fsm/index":    {"event", "event/command", "event/encoding", "projection/words", "internal/durable"},
+	"fsm/upkeep":   {"event", "event/command", "fsm/badgerdb", "fsm/stored"},
+	"fsm/stored":   {"event", "event/command", "event/encoding", "event/slots", "projection", "fsm/badgerdb", "internal/durable", "internal/memory"},
 
-	"fsm/internal/state":       {"event", "fsm/badgerdb", "fsm/stored", "internal/memory"},
-	"fsm/internal/rules":       {"event", "projection", "fsm/badgerdb", "fsm/stored", "fsm/internal/state"},
-	"fsm/internal/read":        {"event", "projection", "projection/spending", "fsm/badgerdb", "fsm/index", "fsm/stored", "fsm/upkeep", "fsm/internal/state", "internal/timetable", "internal/memory"},
-	"fsm/internal/project":     {"event", "projection", "projection/earlier", "projection/privatelist", "fsm/stored", "fsm/internal/read", "fsm/internal/state", "internal/memory"},
-	"fsm/internal/search":      {"event", "projection", "projection/spending", "projection/words", "fsm/index", "fsm/stored", "fsm/internal/read", "fsm/internal/state", "internal/memory", "internal/modelcall", "internal/prices", "internal/timetable"},
-	"fsm/internal/machinetest": {"event", "fsm", "fsm/internal/state"},
+	"fsm/internal/state":       {"event", "event/command", "fsm/badgerdb", "fsm/stored", "internal/memory"},
+	"fsm/internal/rules":       {"event", "event/command", "projection", "fsm/badgerdb", "fsm/stored", "fsm/internal/state"},
+	"fsm/internal/read":        {"event", "event/command", "projection", "projection/spending", "fsm/badgerdb", "fsm/index", "fsm/stored", "fsm/upkeep", "fsm/internal/state", "internal/timetable", "internal/memory"},
+	"fsm/internal/project":     {"event", "event/command", "projection", "projection/earlier", "projection/privatelist", "fsm/stored", "fsm/internal/read", "fsm/internal/state", "internal/memory"},
+	"fsm/internal/search":      {"event", "event/command", "projection", "projection/spending", "projection/words", "fsm/index", "fsm/stored", "fsm/internal/read", "fsm/internal/state", "internal/memory", "internal/modelcall", "internal/prices", "internal/timetable"},
+	"fsm/internal/machinetest": {"event", "event/command", "fsm", "fsm/internal/state"},
 
 	"raftlog/telemetry": {},
 	"raftlog/transport": {"raftlog/telemetry", "internal/firstbyte"},
@@ -84,20 +85,20 @@ var parts = map[string][]string{
 	"raftlog/peer":      {},
 	"raftlog/damage":    {"fsm/stored", "internal/durable"},
 	"raftlog/datadir":   {"internal/durable"},
-	"raftlog/logstore":  {"event", "internal/durable", "raftlog/telemetry", "raftlog/damage"},
-	"raftlog/guard":     {"event", "internal/watchdog", "raftlog/damage", "raftlog/logstore"},
+	"raftlog/logstore":  {"event/command", "internal/durable", "raftlog/telemetry", "raftlog/damage"},
+	"raftlog/guard":     {"event", "event/command", "internal/watchdog", "raftlog/damage", "raftlog/logstore"},
 	"raftlog/snapshot":  {"internal/durable", "raftlog/damage"},
 	"raftlog/trimming":  {},
 	"raftlog/applied":   {},
 	"raftlog/startup":   {"raftlog/damage", "raftlog/logstore", "raftlog/snapshot"},
-	"raftlog/offline":   {"event", "raftlog/damage", "raftlog/datadir", "raftlog/logstore", "raftlog/snapshot", "raftlog/startup"},
+	"raftlog/offline":   {"event/command", "raftlog/damage", "raftlog/datadir", "raftlog/logstore", "raftlog/snapshot", "raftlog/startup"},
 	"raftlog/repair":    {"internal/durable", "raftlog/damage", "raftlog/datadir", "raftlog/logstore", "raftlog/snapshot", "raftlog/startup"},
 
 	"cmd/runlog/internal/acphost/process":     {"event", "client", "cmd/runlog/internal/acphost", "cmd/runlog/internal/acphost/front", "internal/address"},
 	"cmd/runlog/internal/acphost/front":       {},
 	"cmd/runlog/internal/acphost/translation": {"event", "internal/jsonrpc", "internal/rawjson"},
 
-	"server/tracing": {"event", "event/scan", "projection/runtrace", "gateway", "raftlog", "internal/traceparent"},
+	"server/tracing": {"event", "event/command", "event/scan", "projection/runtrace", "gateway", "raftlog", "internal/traceparent"},
 
 	"server/secure/pki": {"event", "server/secure", "internal/durable"},
 
@@ -108,27 +109,27 @@ var parts = map[string][]string{
 	"gateway/internal/inspect":     {"gateway/request"},
 	"gateway/internal/manual":      {"docs", "js", "python"},
 	"gateway/internal/markdown":    {"event", "projection", "projection/export"},
-	"gateway/internal/review":      {"event", "gateway/flow", "gateway/replica"},
+	"gateway/internal/review":      {"event", "event/command", "gateway/flow", "gateway/replica"},
 	"gateway/internal/names":       {"gateway/response"},
-	"gateway/internal/hosthistory": {"event", "projection", "gateway/access", "internal/memory"},
+	"gateway/internal/hosthistory": {"event", "event/command", "projection", "gateway/access", "internal/memory"},
 	"gateway/internal/summary":     {"event", "projection", "gateway/response", "gateway/request", "internal/memory"},
 
 	"gateway/response": {"event", "raftlog", "internal/rawjson"},
 	"gateway/flow":     {"gateway/response", "internal/remotewait", "internal/memory", "internal/socket", "internal/sse", "event", "internal/rawjson"},
-	"gateway/request":  {"event", "event/scan", "gateway/internal/names", "gateway/response", "gateway/flow", "internal/remotewait", "internal/socket"},
-	"gateway/access":   {"event", "internal/rawjson", "event/scan", "projection", "raftlog", "gateway/response", "gateway/flow", "gateway/request"},
-	"gateway/replica":  {"event", "gateway/access", "gateway/response", "gateway/flow", "gateway/request"},
-	"gateway/agents":   {"event", "gateway/access", "gateway/response", "gateway/request", "gateway/replica"},
-	"gateway/appends":  {"event", "event/scan", "gateway/internal/createhint", "raftlog", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica", "gateway/leases"},
-	"gateway/leases":   {"event", "raftlog", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica"},
-	"gateway/replay":   {"event", "gateway/internal/createhint", "event/alignment", "raftlog", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica"},
-	"gateway/streams":  {"event", "gateway/internal/createhint", "gateway/internal/names", "raftlog", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica", "internal/rawjson", "internal/sse"},
-	"gateway/runs":     {"event", "gateway/internal/hosthistory", "gateway/internal/markdown", "gateway/internal/summary", "gateway/attachment", "gateway/known", "projection", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica", "gateway/leases", "internal/rawjson"},
-	"gateway/tail":     {"event", "event/scan", "gateway/attachment", "projection", "projection/privatelist", "projection/steptree", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica", "internal/memory", "internal/rawjson", "internal/sse"},
-	"gateway/threads":  {"event", "gateway/internal/hosthistory", "gateway/internal/markdown", "gateway/internal/summary", "gateway/attachment", "gateway/known", "projection", "projection/export", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica", "gateway/leases", "gateway/runs", "gateway/tail", "internal/memory", "internal/rawjson", "internal/sse"},
-	"gateway/skip":     {"event", "gateway/access", "gateway/response", "gateway/flow", "gateway/request"},
+	"gateway/request":  {"event", "event/command", "event/scan", "gateway/internal/names", "gateway/response", "gateway/flow", "internal/remotewait", "internal/socket"},
+	"gateway/access":   {"event", "event/command", "internal/rawjson", "event/scan", "projection", "raftlog", "gateway/response", "gateway/flow", "gateway/request"},
+	"gateway/replica":  {"event", "event/command", "gateway/access", "gateway/response", "gateway/flow", "gateway/request"},
+	"gateway/agents":   {"event", "event/command", "gateway/access", "gateway/response", "gateway/request", "gateway/replica"},
+	"gateway/appends":  {"event", "event/command", "event/scan", "gateway/internal/createhint", "raftlog", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica", "gateway/leases"},
+	"gateway/leases":   {"event", "event/command", "raftlog", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica"},
+	"gateway/replay":   {"event", "event/command", "gateway/internal/createhint", "event/alignment", "raftlog", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica"},
+	"gateway/streams":  {"event", "event/command", "gateway/internal/createhint", "gateway/internal/names", "raftlog", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica", "internal/rawjson", "internal/sse"},
+	"gateway/runs":     {"event", "event/command", "gateway/internal/hosthistory", "gateway/internal/markdown", "gateway/internal/summary", "gateway/attachment", "gateway/known", "projection", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica", "gateway/leases", "internal/rawjson"},
+	"gateway/tail":     {"event", "event/command", "event/scan", "gateway/attachment", "projection", "projection/privatelist", "projection/steptree", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica", "internal/memory", "internal/rawjson", "internal/sse"},
+	"gateway/threads":  {"event", "event/command", "gateway/internal/hosthistory", "gateway/internal/markdown", "gateway/internal/summary", "gateway/attachment", "gateway/known", "projection", "projection/export", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica", "gateway/leases", "gateway/runs", "gateway/tail", "internal/memory", "internal/rawjson", "internal/sse"},
+	"gateway/skip":     {"event", "event/command", "gateway/access", "gateway/response", "gateway/flow", "gateway/request"},
 	"gateway/search":   {"event", "projection/words", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica", "internal/timetable"},
-	"gateway/admin":    {"event", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica"},
+	"gateway/admin":    {"event", "event/command", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica"},
 	"gateway/web":      {"docs", "js", "python", "gateway/ui", "internal/version", "gateway/internal/manual", "gateway/access", "gateway/response", "gateway/request"},
 }
 
@@ -247,6 +248,9 @@ func checkFile(t *testing.T, folder, path string, used map[string]bool) error {
 			}
 			if strings.HasPrefix(folder, "internal/") { // no table can allow more
 				allowed = strings.HasPrefix(rest, "internal/") && !free(rest)
+			}
+			if rest == commandFolder && top(folder) == "client" { // programs get only package event
+				allowed = false
 			}
 			if !allowed || importsUpwards(folder, rest) { // no table can allow that either
 				t.Errorf("%s imports %s", path, rest)

@@ -47,21 +47,21 @@ func TestCheckTestsTheManualAfterAChangedPage(t *testing.T) {
 func TestCheckNamesFilesWithoutTest(t *testing.T) {
 	t.Parallel()
 	for changed, hasTest := range map[string]bool{
-		"event/doc.go":                   true,
-		"event/testdata/entries/new.hex": true,
-		"js/src/steps/new.js":            true,
-		"python/src/runlog/_client.py":   true,
-		"docs/README.md":                 true,
-		"docs/markdown_table_writer.go":  true,
-		"event/new/new.go":               false,
-		"test/crash/kill_test.go":        true,
-		"proptest/recorded_runs_test.go": false,
-		"js/src/new/new.js":              false,
-		"gateway/ui/new.js":              false,
-		"test/apps/new.js":               false,
-		"python/src/runlog/_new.py":      false,
-		"scripts/zones.sh":               false,
-		"Makefile":                       false,
+		"event/doc.go":                           true,
+		"event/command/testdata/entries/new.hex": true,
+		"js/src/steps/new.js":                    true,
+		"python/src/runlog/_client.py":           true,
+		"docs/README.md":                         true,
+		"docs/markdown_table_writer.go":          true,
+		"event/new/new.go":                       false,
+		"test/crash/kill_test.go":                true,
+		"proptest/recorded_runs_test.go":         false,
+		"js/src/new/new.js":                      false,
+		"gateway/ui/new.js":                      false,
+		"test/apps/new.js":                       false,
+		"python/src/runlog/_new.py":              false,
+		"scripts/zones.sh":                       false,
+		"Makefile":                               false,
 	} {
 		out, err := check(t, changed, "eval() { true; }") // no planned command runs
 		named := strings.Contains(out, "== found no test for "+changed+": run ")

@@ -9,7 +9,10 @@ import (
 	"testing"
 )
 
-const rulesFolder = "fsm/internal/rules"
+const (
+	rulesFolder   = "fsm/internal/rules"
+	commandFolder = "event/command"
+)
 
 // impurePackages give other results on another node. So do the packages below them.
 var impurePackages = []string{"time", "os", "math/rand", "crypto/rand", "hash/maphash", "net", "runtime", "syscall", module + "internal/sleep"}
@@ -45,6 +48,21 @@ func TestRules(t *testing.T) {
 	if !slices.Equal(exported, []string{"Apply"}) {
 		t.Errorf("the rules export the functions %v, want only Apply", exported)
 	}
+}
+
+// TestCommandsArePure: Apply decodes commands and calls their methods, so they are as pure as the rules.
+func TestCommandsArePure(t *testing.T) {
+	t.Parallel()
+	eachFile(t, func(folder, path string) error {
+		if folder != commandFolder || strings.HasSuffix(path, "_test.go") {
+			return nil
+		}
+		f, err := parser.ParseFile(token.NewFileSet(), path, nil, parser.SkipObjectResolution)
+		if err == nil {
+			checkPure(t, path, f)
+		}
+		return err
+	})
 }
 
 func checkPure(t *testing.T, path string, f *ast.File) {

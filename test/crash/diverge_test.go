@@ -10,7 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm"
 	"github.com/runlog/runlog/internal/test/await"
 	"github.com/runlog/runlog/raftlog/datadir"
@@ -66,7 +66,7 @@ func applyWrongly(t *testing.T, dir string, terms datadir.TermHistory) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	wrong := event.AppendEntry(nil, event.Entry{Commands: []event.Command{event.ReleaseLock{Name: "nobody's"}}})
+	wrong := command.AppendEntry(nil, command.Entry{Commands: []command.Command{command.ReleaseLock{Name: "nobody's"}}})
 	entry := &raft.Log{Index: m.Applied() + 1, Term: 1, Type: raft.LogCommand, Data: wrong}
 	for _, start := range terms {
 		if start.After.Index < entry.Index {

@@ -29,7 +29,7 @@ var switches = []struct{ file, was, is string }{
 	{"raftlog/lease/window_extension.go", "p := l.windowPauses.ofHosts(o); p != nil", `p := l.windowPauses.ofHosts(o); p != nil && !off("a live host stops the window")`},
 	{"raftlog/lease/crash_probe.go", "if o == nil || it.probed ||", `if o == nil || it.probed || off("a suspect that lives gives way") ||`},
 	{"fsm/internal/state/retention.go", "stays := n.stays\n", `stays := n.stays; if off("retention keeps evidence") { stays = n.stayedBeforeEndings }` + "\n"},
-	{"fsm/internal/rules/run_retention.go", "if tx.level < event.LevelEndings {", `if tx.level < event.LevelEndings || off("retention keeps evidence") {`},
+	{"fsm/internal/rules/run_retention.go", "if tx.level < command.LevelEndings {", `if tx.level < command.LevelEndings || off("retention keeps evidence") {`},
 	{"fsm/internal/rules/run_patch.go", "tx.announce(event.ChangeUpdated, r)", `if !off("a patch is a change") { tx.announce(event.ChangeUpdated, r) }`},
 	{"raftlog/lease/lessor.go", "if sound && elapsed > 0 {", `if (sound || off("lessor ignores gaps")) && elapsed > 0 {`},
 	{"gateway/flow/stale_node.go", "if stale() {", `if stale() && !off("a stale node dismisses readers") {`},

@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm"
 	"github.com/runlog/runlog/fsm/internal/state"
 )
@@ -68,7 +69,7 @@ func OpenWith(t TB, cfg fsm.Config) *Machine {
 func OpenCurrent(t TB) *Machine {
 	t.Helper()
 	m := Open(t, "")
-	m.Do(event.RaiseLevel{Level: event.LevelCurrent})
+	m.Do(command.RaiseLevel{Level: event.LevelCurrent})
 	return m
 }
 
@@ -90,17 +91,17 @@ func (m *Machine) Crash(t TB) {
 }
 
 // Do applies commands as the next entry. Its time is 1000 plus its index.
-func (m *Machine) Do(commands ...event.Command) []event.Result { return m.DoLater(0, commands...) }
+func (m *Machine) Do(commands ...command.Command) []command.Result { return m.DoLater(0, commands...) }
 
 // DoLater is [Machine.Do] with a time that is ms later.
-func (m *Machine) DoLater(ms uint64, commands ...event.Command) []event.Result {
+func (m *Machine) DoLater(ms uint64, commands ...command.Command) []command.Result {
 	index := m.Applied() + 1
-	data := event.AppendEntry(nil, event.Entry{Time: event.Time(1000 + index + ms), Commands: commands})
-	return m.Apply(&raft.Log{Index: index, Term: 1, Type: raft.LogCommand, Data: data}).([]event.Result)
+	data := command.AppendEntry(nil, command.Entry{Time: event.Time(1000 + index + ms), Commands: commands})
+	return m.Apply(&raft.Log{Index: index, Term: 1, Type: raft.LogCommand, Data: data}).([]command.Result)
 }
 
 // Must is [Machine.Do] for commands that must not be refused.
-func (m *Machine) Must(t TB, commands ...event.Command) {
+func (m *Machine) Must(t TB, commands ...command.Command) {
 	t.Helper()
 	for _, r := range m.Do(commands...) {
 		if r.Refusal != nil {
@@ -153,9 +154,9 @@ func Event(t TB, raw string) event.Event {
 }
 
 // Append returns the command that appends events to a run.
-func Append(t TB, run event.RunID, raws ...string) *event.Append {
+func Append(t TB, run event.RunID, raws ...string) *command.Append {
 	t.Helper()
-	a := &event.Append{Batch: event.Batch{Run: run}}
+	a := &command.Append{Batch: event.Batch{Run: run}}
 	for _, raw := range raws {
 		a.Events = append(a.Events, Event(t, raw))
 	}

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/internal/read"
 	"github.com/runlog/runlog/fsm/internal/state"
 	"github.com/runlog/runlog/fsm/stored"
@@ -118,7 +119,7 @@ func doubtfulApprovals(ctx context.Context, s *state.State, thread event.ThreadI
 			return t.Review(), nil, replacedBy(i)
 		case decisions[i.ID].Permits && i.Status == event.InterruptPending:
 			a := approval{Interrupt: i, isOvertaken: i.AskedBy != newest}
-			if s.Roster.Load().Level >= event.LevelSafeDefaults {
+			if s.Roster.Load().Level >= command.LevelSafeDefaults {
 				a.addDoubts(decisions[i.ID], parent)
 			}
 			if a.isOvertaken || a.mayBeOffBranch || a.mayMeanFormer {
@@ -215,7 +216,7 @@ func (rd *ProjectionReader) reviewCalls(ctx context.Context, history, later []*s
 // level 17, the new call replaces it, which a review notices. So the review is then repeated with those rules.
 func (rd *ProjectionReader) reviewByBothRules(ctx context.Context, runs []*state.RunRead, review func(transcript projection.Fold) error) error {
 	present := projection.KindTranscript
-	if rd.state.Roster.Load().Level < event.LevelSafeDefaults { // the hosts of the deciding run get the older ids
+	if rd.state.Roster.Load().Level < command.LevelSafeDefaults { // the hosts of the deciding run get the older ids
 		present = projection.KindLevel18Transcript
 	}
 	for _, kind := range []projection.Kind{present, projection.KindLevel17Transcript} {

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/internal/machinetest"
 	"github.com/runlog/runlog/projection"
 )
@@ -15,7 +16,7 @@ func TestALargeBranchIsKeptForItsHostAndItsReaders(t *testing.T) {
 	m := machinetest.Open(t, "")
 	defer m.Close(t)
 	for i, id := range []event.RunID{"a", "b"} {
-		m.Do(event.CreateRun{Run: id, Thread: "t"}, machinetest.Append(t, id, turnOf(i, 9<<20, true)...))
+		m.Do(command.CreateRun{Run: id, Thread: "t"}, machinetest.Append(t, id, turnOf(i, 9<<20, true)...))
 	}
 	read := func(at event.Offset) projection.Fold {
 		branch, release, err := m.BranchTranscript(t.Context(), "b", at)

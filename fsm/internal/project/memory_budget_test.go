@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/internal/machinetest"
 	"github.com/runlog/runlog/internal/memory"
 	"github.com/runlog/runlog/projection"
@@ -20,7 +21,7 @@ func TestLargeReadsReserveMemory(t *testing.T) {
 	defer m.Close(t)
 	const size, kind = 2 * memory.SmallBytes, projection.KindTranscript
 	for i, id := range []event.RunID{"a", "b"} {
-		m.Do(event.CreateRun{Run: id, Thread: "t"}, machinetest.Append(t, id, turnOf(i, size, true)...))
+		m.Do(command.CreateRun{Run: id, Thread: "t"}, machinetest.Append(t, id, turnOf(i, size, true)...))
 	}
 	released := func(_ any, release func(), err error) error {
 		if err == nil {

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/internal/machinetest"
 	"github.com/runlog/runlog/fsm/internal/project"
 	"github.com/runlog/runlog/fsm/internal/state"
@@ -25,7 +26,7 @@ func TestFirstReadOfAThreadMakesFewLookupsForEachRun(t *testing.T) {
 	const runs = 200
 	for i := range runs {
 		id := event.RunID(fmt.Sprint("r", i))
-		m.Do(event.CreateRun{Run: id, Thread: "t"}, machinetest.Append(t, id, machinetest.Started, machinetest.Finished))
+		m.Do(command.CreateRun{Run: id, Thread: "t"}, machinetest.Append(t, id, machinetest.Started, machinetest.Finished))
 	}
 	m.FlushNow(t)
 	offered := make(state.Tasks, 10*runs) // the flusher's own queue would drop some checkpoints by chance

@@ -13,6 +13,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/internal/machinetest"
 	"github.com/runlog/runlog/fsm/internal/project"
 	"github.com/runlog/runlog/fsm/internal/state"
@@ -74,7 +75,7 @@ func TestThreadFoldIsTheFoldOfItsRuns(t *testing.T) {
 			switch rapid.IntRange(0, 5).Draw(t, "step") {
 			case 0, 1, 2:
 				id := event.RunID(fmt.Sprintf("r%d", i))
-				c := event.CreateRun{Run: id, Thread: "t"}
+				c := command.CreateRun{Run: id, Thread: "t"}
 				if len(runs) > 0 && rapid.Bool().Draw(t, "child") {
 					c.Parent = rapid.SampledFrom(runs).Draw(t, "parent")
 				}
@@ -88,7 +89,7 @@ func TestThreadFoldIsTheFoldOfItsRuns(t *testing.T) {
 						m.Do(machinetest.Append(t, id, fmt.Sprintf(`{"type":"CUSTOM","name":"n","value":%d}`, i), `{"type":"RUN_ERROR","message":"lost"}`))
 						open[id] = false
 					} else {
-						m.Do(event.DeleteRun{Run: id})
+						m.Do(command.DeleteRun{Run: id})
 						runs = slices.DeleteFunc(runs, func(r event.RunID) bool { return r == id })
 					}
 				}
@@ -189,7 +190,7 @@ func TestThreadIsNotFoldedAgain(t *testing.T) {
 	defer m.Close(t)
 	const runs = 400
 	for i := range runs {
-		m.Do(event.CreateRun{Run: event.RunID(fmt.Sprintf("r%d", i)), Thread: "t"},
+		m.Do(command.CreateRun{Run: event.RunID(fmt.Sprintf("r%d", i)), Thread: "t"},
 			machinetest.Append(t, event.RunID(fmt.Sprintf("r%d", i)), turnOf(i, 100, true)...))
 	}
 	m.FlushNow(t)
@@ -234,7 +235,7 @@ func TestDeletedRunLeavesNoThreadCheckpoint(t *testing.T) {
 	defer m.Close(t)
 	for i := range 3 {
 		id := event.RunID(fmt.Sprintf("r%d", i))
-		m.Do(event.CreateRun{Run: id, Thread: "t"}, machinetest.Append(t, id, turnOf(i, 5000, true)...))
+		m.Do(command.CreateRun{Run: id, Thread: "t"}, machinetest.Append(t, id, turnOf(i, 5000, true)...))
 	}
 	m.FlushNow(t)
 	if _, err := m.FoldThread(t.Context(), "t", "", projection.KindTranscript); err != nil {
@@ -249,7 +250,7 @@ func TestDeletedRunLeavesNoThreadCheckpoint(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer project.CloseAll(early)
-	m.Do(event.DeleteRun{Run: "r0"})
+	m.Do(command.DeleteRun{Run: "r0"})
 	m.FlushNow(t)
 	s := m.State
 	c := upkeep.New(upkeep.Host{Store: s.Store, Log: slog.Default(), Level: s.Level, Flushed: s.FlushedIndex, RenewView: s.RenewView, Fatal: s.Fatal})
@@ -284,10 +285,10 @@ func TestHeadOfAThread(t *testing.T) {
 		{"o", "t", "unknown"}, {"o2", "t", "o"}, {"x", "u", ""}, {"y", "t", "x"}, {"self", "t", "self"},
 		{"gone", "t", "a"}, {"left", "t", "gone"},
 	} {
-		m.Do(event.CreateRun{Run: r.id, Thread: event.ThreadID(r.thread), Parent: r.parent},
+		m.Do(command.CreateRun{Run: r.id, Thread: event.ThreadID(r.thread), Parent: r.parent},
 			machinetest.Append(t, r.id, machinetest.Started, `{"type":"RUN_FINISHED"}`))
 	}
-	m.Do(event.DeleteRun{Run: "gone"})
+	m.Do(command.DeleteRun{Run: "gone"})
 	for _, c := range []struct{ head, runs, missing event.RunID }{
 		{"a", "a", ""}, {"b", "a b", ""}, {"c", "a b2 c", ""},
 		{"o2", "o o2", "unknown"}, {"y", "y", "x"}, {"self", "self", "self"}, {"left", "left", "gone"},
@@ -321,7 +322,7 @@ func BenchmarkFoldThread(b *testing.B) {
 			defer m.Close(b)
 			for i := range runs {
 				id := event.RunID(fmt.Sprintf("r%d", i))
-				m.Do(event.CreateRun{Run: id, Thread: "t"}, machinetest.Append(b, id, turnOf(i, 1000, true)...))
+				m.Do(command.CreateRun{Run: id, Thread: "t"}, machinetest.Append(b, id, turnOf(i, 1000, true)...))
 			}
 			m.FlushNow(b)
 			b.ReportAllocs()

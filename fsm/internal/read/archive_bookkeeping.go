@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/internal/state"
 	"github.com/runlog/runlog/fsm/stored"
 )
@@ -113,7 +114,7 @@ const packsAtOnce = 1000
 // EachPack calls f with all packs, in the order of their ids. This includes retired packs, which have no runs any more. It stops
 // at f's first error. f runs while no view is open, so it can take long, and can change the state.
 func (rd *ArchiveReader) EachPack(ctx context.Context, f func(stored.Pack) error) error {
-	for after := (event.PackID{}); ; {
+	for after := (command.PackID{}); ; {
 		var packs []stored.Pack
 		err := rd.viewFlushed(ctx, func(v *stored.View) (err error) {
 			packs, err = stored.PacksAfter(v.Txn, after, packsAtOnce)
@@ -129,7 +130,7 @@ func (rd *ArchiveReader) EachPack(ctx context.Context, f func(stored.Pack) error
 }
 
 // Pack returns a pack, or nil if the state does not have it.
-func (rd *ArchiveReader) Pack(id event.PackID) (*stored.Pack, error) {
+func (rd *ArchiveReader) Pack(id command.PackID) (*stored.Pack, error) {
 	value, err := rd.state.CurrentPair(stored.PackKey(id))
 	if err != nil {
 		return nil, err
@@ -139,7 +140,7 @@ func (rd *ArchiveReader) Pack(id event.PackID) (*stored.Pack, error) {
 }
 
 // PackRuns returns the runs that point to a pack, in the pack's order.
-func (rd *ArchiveReader) PackRuns(ctx context.Context, id event.PackID) (runs []ArchiveRun, err error) {
+func (rd *ArchiveReader) PackRuns(ctx context.Context, id command.PackID) (runs []ArchiveRun, err error) {
 	err = rd.viewFlushed(ctx, func(v *stored.View) error {
 		var sids []stored.StreamID
 		err := stored.PackMembers(v.Txn, id, func(sid stored.StreamID, p *stored.Pointer) error {
@@ -164,7 +165,7 @@ func (rd *ArchiveReader) PackRuns(ctx context.Context, id event.PackID) (runs []
 }
 
 // PackBlocks returns the blocks of the runs that point to a pack.
-func (rd *ArchiveReader) PackBlocks(ctx context.Context, id event.PackID) (blocks []stored.Block, err error) {
+func (rd *ArchiveReader) PackBlocks(ctx context.Context, id command.PackID) (blocks []stored.Block, err error) {
 	err = rd.viewFlushed(ctx, func(v *stored.View) error {
 		return stored.PackMembers(v.Txn, id, func(_ stored.StreamID, p *stored.Pointer) error {
 			for at, tail := event.Offset(0), p.Tail(); at < tail; {

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/internal/machinetest"
 	"github.com/runlog/runlog/fsm/internal/read"
 )
@@ -17,7 +18,7 @@ func TestWaitingRunsAreOldestFirst(t *testing.T) {
 	t.Parallel()
 	m := machinetest.Open(t, "")
 	defer m.Close(t)
-	var starts, ends []event.Command
+	var starts, ends []command.Command
 	for i := range read.IndexedAtOnce + 5 {
 		run := event.RunID(fmt.Sprint("r", i))
 		starts, ends = append(starts, machinetest.Append(t, run, machinetest.Started)), append(ends, machinetest.Append(t, run, machinetest.Finished))
@@ -29,8 +30,8 @@ func TestWaitingRunsAreOldestFirst(t *testing.T) {
 	if runs := waiting(t, m); runs != nil {
 		t.Errorf("before the archive is on: %v", runs)
 	}
-	m.Do(event.SetArchive{Enabled: new(true)})
-	m.Do(ends[0], event.DeleteRun{Run: "r7"})
+	m.Do(command.SetArchive{Enabled: new(true)})
+	m.Do(ends[0], command.DeleteRun{Run: "r7"})
 	var got []event.RunID
 	for _, r := range waiting(t, m) {
 		got = append(got, r.ID)
@@ -42,7 +43,7 @@ func TestWaitingRunsAreOldestFirst(t *testing.T) {
 
 func waiting(t machinetest.TB, m *machinetest.Machine) []read.ArchiveRun {
 	t.Helper()
-	runs, err := m.WaitingRuns(context.Background(), event.MaxPackRuns)
+	runs, err := m.WaitingRuns(context.Background(), command.MaxPackRuns)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/internal/state"
 	"github.com/runlog/runlog/fsm/stored"
 	"github.com/runlog/runlog/fsm/upkeep"
@@ -31,7 +32,7 @@ func NewDeadlines(s *state.State, ended *upkeep.EndedIndex) Deadlines {
 //
 // If a stream's command had no effect, the stream is returned again a second later. A run that cannot be read is reported
 // in unreadable and does not affect the others.
-func (d *Deadlines) Overdue(limit int) (due []event.Command, unreadable []error) {
+func (d *Deadlines) Overdue(limit int) (due []command.Command, unreadable []error) {
 	timeouts, unreadable := d.overdueTimeouts(limit)
 	purges, purgeErrs := d.search.overdueRuns(limit)
 	forgets, forgetErrs := d.forget.overdueIDs(limit)
@@ -48,7 +49,7 @@ func (d *Deadlines) HasOverdueTimeout() bool {
 
 // overdueTimeouts returns the commands for at most limit runs whose timeout is over. It reads the head of each run first. If
 // a head is unreadable, no command is proposed, because applying that command would stop every node.
-func (d *Deadlines) overdueTimeouts(limit int) (due []event.Command, unreadable []error) {
+func (d *Deadlines) overdueTimeouts(limit int) (due []command.Command, unreadable []error) {
 	s := d.state
 	s.Mu.RLock()
 	runs := s.OpenRuns.Timeouts.Due(s.ClocksNow().Now, limit)
@@ -57,7 +58,7 @@ func (d *Deadlines) overdueTimeouts(limit int) (due []event.Command, unreadable 
 		err := s.Lookup(func() error {
 			r, err := s.RunOf(sid)
 			if err == nil {
-				due = append(due, event.TimeOut{Run: r.ID})
+				due = append(due, command.TimeOut{Run: r.ID})
 			}
 			return err
 		})
@@ -70,13 +71,13 @@ func (d *Deadlines) overdueTimeouts(limit int) (due []event.Command, unreadable 
 
 // OverdueWakes returns the commands that end overdue wakes. A wake tells the consumer of a subscription that there are new
 // messages, and the consumer holds it with a lease. The wake is overdue if that lease was not renewed in time.
-func (d *Deadlines) OverdueWakes() (due []event.ExpireWake) {
+func (d *Deadlines) OverdueWakes() (due []command.ExpireWake) {
 	d.state.Mu.RLock()
 	defer d.state.Mu.RUnlock()
 	now := d.state.ClocksNow().Uptime
 	for _, s := range d.state.Subs.List {
 		if s.Deadline > 0 && s.Deadline <= now {
-			due = append(due, event.ExpireWake{ID: s.ID, Generation: s.Generation})
+			due = append(due, command.ExpireWake{ID: s.ID, Generation: s.Generation})
 		}
 	}
 	return due
@@ -87,7 +88,7 @@ func (d *Deadlines) OverdueWakes() (due []event.ExpireWake) {
 //
 // Each use of a stream moves its TTL, but not its position in the heap. So a new leader can find very many streams at the top
 // that are not over yet. Therefore it takes them in batches, and does not hold the lock while it checks them.
-func (d *Deadlines) overdueStreams(limit int) (due []event.Command) {
+func (d *Deadlines) overdueStreams(limit int) (due []command.Command) {
 	for _, byTime := range []bool{false, true} {
 		for left := limit; left > 0; {
 			batch := d.takeExpiries(byTime, min(left, maxChecked))
@@ -127,7 +128,7 @@ func (d *Deadlines) takeExpiries(byTime bool, most int) expiryBatch {
 
 // checkExpiries returns the commands for streams whose time is over. It puts all existing streams back into the heap with their
 // next deadline.
-func (d *Deadlines) checkExpiries(batch expiryBatch) (due []event.Command) {
+func (d *Deadlines) checkExpiries(batch expiryBatch) (due []command.Command) {
 	s := d.state
 	var back []stored.Expiry
 	for _, x := range batch.taken {
@@ -139,7 +140,7 @@ func (d *Deadlines) checkExpiries(batch expiryBatch) (due []event.Command) {
 				return err // deleted in the meantime; damage is found when the stream is read
 			// The stream is checked again soon, in case the command is lost.
 			case st.Overdue(c):
-				due = append(due, event.ExpireStream{Name: st.Name, Generation: st.Generation()})
+				due = append(due, command.ExpireStream{Name: st.Name, Generation: st.Generation()})
 				x.At = batch.now + stored.RetryMs
 			// The stream is not over yet, so it goes back with its current deadline.
 			default:

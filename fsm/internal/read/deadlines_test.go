@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/internal/machinetest"
 	"github.com/runlog/runlog/fsm/internal/read"
 )
@@ -18,18 +19,18 @@ func TestOverdueAmongTouchedStreams(t *testing.T) {
 	m := machinetest.Open(t, "")
 	defer m.Close(t)
 	const all, over, ttl, second = 3 * read.MostSeen, 50, 1000, 1000
-	at := func(seconds uint64, commands []event.Command) []event.Result {
+	at := func(seconds uint64, commands []command.Command) []command.Result {
 		return m.DoLater(seconds*second, commands...)
 	}
-	var create, touch []event.Command
+	var create, touch []command.Command
 	for i := range all {
-		create = append(create, &event.CreateStream{Name: event.StreamName(fmt.Sprintf("s%d", i)), TTLSeconds: new(int64(ttl))})
+		create = append(create, &command.CreateStream{Name: event.StreamName(fmt.Sprintf("s%d", i)), TTLSeconds: new(int64(ttl))})
 	}
 	for _, r := range at(0, create)[:all-over] {
-		touch = append(touch, event.TouchStream{Name: r.Stream.Stream.Name, Generation: r.Stream.Stream.Generation})
+		touch = append(touch, command.TouchStream{Name: r.Stream.Stream.Name, Generation: r.Stream.Stream.Generation})
 	}
 	at(ttl/2, touch)
-	at(ttl+ttl/4, []event.Command{event.TouchStream{Name: "none"}})
+	at(ttl+ttl/4, []command.Command{command.TouchStream{Name: "none"}})
 	if due, _ := m.Overdue(all); len(due) != over {
 		t.Errorf("%d streams are overdue, %d are found", over, len(due))
 	}

@@ -5,6 +5,7 @@ import (
 	"sync"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/internal/state"
 	"github.com/runlog/runlog/fsm/stored"
 )
@@ -31,7 +32,7 @@ type forgetSearch struct {
 }
 
 // overdueIDs returns at most limit verdicts about ids, and as many about threads.
-func (s *forgetSearch) overdueIDs(limit int) (due []event.Command, unreadable []error) {
+func (s *forgetSearch) overdueIDs(limit int) (due []command.Command, unreadable []error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	meta, flushed, view := s.open()
@@ -92,13 +93,13 @@ type forgetStep struct {
 	tombstones *stored.Tombstones
 	limit      int
 
-	due  []event.Command
+	due  []command.Command
 	wake event.Time // when the next pass must begin. The step lowers it, and it then becomes forgetSearch.nextPassAt
 }
 
 // propose adds a verdict. It also requests another pass, because the verdict can be lost, and because other ids can have
 // waited for this one.
-func (p *forgetStep) propose(c event.Command) { p.due, p.wake = append(p.due, c), p.meta.Now }
+func (p *forgetStep) propose(c command.Command) { p.due, p.wake = append(p.due, c), p.meta.Now }
 
 // names checks the ids of runs from a key on, and adds verdicts to p.due. It returns the key at which the next step continues.
 // The step ends after maxChecked ids, or after p.limit tombstones that are due.
@@ -119,7 +120,7 @@ func (p *forgetStep) names(from []byte) (next []byte, err error) {
 		dueSeen++
 		free, err := p.isFree(id)
 		if p.wake = min(p.wake, p.meta.Now+event.Time(searchAgain.Milliseconds())); free {
-			p.propose(event.ForgetRun{Run: id})
+			p.propose(command.ForgetRun{Run: id})
 		}
 		return true, err
 	})
@@ -150,7 +151,7 @@ func (p *forgetStep) isFree(id event.RunID) (free bool, err error) {
 // the next step continues. "Place" in the names below means such a position.
 func (p *forgetStep) threads(from []byte) (next []byte, err error) {
 	// Apply checks MaxForgottenPositions positions for one verdict, and usually keeps the last of them: see [stored.Meta.DuePlaces].
-	const perVerdict = event.MaxForgottenPositions - 1
+	const perVerdict = command.MaxForgottenPositions - 1
 	seen, verdictsLeft := 0, p.limit
 	return p.tombstones.EachThread(from, func(thread stored.Fingerprint, head *stored.ThreadHead) (bool, error) {
 		if seen++; seen > maxChecked || verdictsLeft == 0 {
@@ -165,7 +166,7 @@ func (p *forgetStep) threads(from []byte) (next []byte, err error) {
 			return p.tombstones.Place(stored.Place{Thread: thread, Ordinal: n})
 		})
 		for p.wake = min(p.wake, at); due > 0 && err == nil; due, verdictsLeft = due-perVerdict, verdictsLeft-1 {
-			p.propose(event.ForgetPositions{Thread: thread})
+			p.propose(command.ForgetPositions{Thread: thread})
 		}
 		// at is not in the future if more positions are due than this step may cover. The step then stops, and the next one
 		// continues with this thread.

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/internal/state"
 	"github.com/runlog/runlog/fsm/stored"
 )
@@ -27,7 +28,7 @@ func NewLeaseReader(s *state.State, w *state.Watches) LeaseReader { return Lease
 //
 // There can be many runs, so the results are not all from the same moment. Changes in the meantime are also reported to
 // fsm.Machine.OnLease.
-func (rd *LeaseReader) Leases() (views []event.LeaseView, unreadable []error) {
+func (rd *LeaseReader) Leases() (views []command.LeaseView, unreadable []error) {
 	rd.state.Mu.RLock()
 	open := slices.Clone(rd.state.OpenRuns.Order)
 	if a := rd.state.Agents.Load(); a.Paused || len(a.Named) > 0 {
@@ -53,7 +54,7 @@ func (rd *LeaseReader) Leases() (views []event.LeaseView, unreadable []error) {
 }
 
 // leaseOf returns the lease of an open run. If the run has ended, it returns the zero view.
-func (rd *LeaseReader) leaseOf(o *stored.OpenRun) (v event.LeaseView, err error) {
+func (rd *LeaseReader) leaseOf(o *stored.OpenRun) (v command.LeaseView, err error) {
 	// Lookup calls the function under the state's read lock. It calls it again if data must first be loaded from the disk.
 	err = rd.state.Lookup(func() error {
 		if o.Gone {
@@ -80,12 +81,12 @@ func (rd *LeaseReader) ClosingBytes(ctx context.Context, id event.RunID, status 
 }
 
 // Lock returns the holder of a lock. If there is none, ok is false.
-func (rd *LeaseReader) Lock(name event.LockName) (view event.LeaseView, ok bool) {
+func (rd *LeaseReader) Lock(name event.LockName) (view command.LeaseView, ok bool) {
 	rd.state.Mu.RLock()
 	defer rd.state.Mu.RUnlock()
 	l := rd.state.Locks[name]
 	if l == nil {
-		return event.LeaseView{}, false
+		return command.LeaseView{}, false
 	}
 	return stored.LockView(name, l), true
 }
@@ -96,12 +97,12 @@ func (rd *LeaseReader) WatchLock(name event.LockName) *state.Watch {
 }
 
 // HolderRuns returns the open runs of a holder whose leases were not released.
-func (rd *LeaseReader) HolderRuns(holder event.HolderID) ([]event.LeaseView, error) {
+func (rd *LeaseReader) HolderRuns(holder event.HolderID) ([]command.LeaseView, error) {
 	return rd.holderRuns(holder, func(o *stored.OpenRuns) []*stored.OpenRun { return o.Matching(&event.RunQuery{Holder: holder}, nil) })
 }
 
 // CancelledRuns is [LeaseReader.HolderRuns] for the runs with a requested cancel.
-func (rd *LeaseReader) CancelledRuns(holder event.HolderID) ([]event.LeaseView, error) {
+func (rd *LeaseReader) CancelledRuns(holder event.HolderID) ([]command.LeaseView, error) {
 	return rd.holderRuns(holder, func(o *stored.OpenRuns) []*stored.OpenRun { return o.Cancelled(holder) })
 }
 
@@ -110,7 +111,7 @@ func (rd *LeaseReader) WatchCancels(holder event.HolderID) *state.Watch {
 	return rd.watches.Watch(state.WatchedHolder(holder))
 }
 
-func (rd *LeaseReader) holderRuns(holder event.HolderID, find func(*stored.OpenRuns) []*stored.OpenRun) (runs []event.LeaseView, err error) {
+func (rd *LeaseReader) holderRuns(holder event.HolderID, find func(*stored.OpenRuns) []*stored.OpenRun) (runs []command.LeaseView, err error) {
 	var open []*stored.OpenRun
 	err = rd.state.Lookup(func() error {
 		open = find(&rd.state.OpenRuns)

@@ -11,6 +11,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/index"
 	"github.com/runlog/runlog/fsm/internal/state"
 	"github.com/runlog/runlog/fsm/stored"
@@ -27,7 +28,7 @@ type PackWriter struct {
 	state *state.State
 	w     io.Writer
 	sum   hash.Hash
-	pack  event.ArchiveRuns
+	pack  command.ArchiveRuns
 	err   error // why the content cannot be used
 
 	folded       func(*FoldedRun) error // can be nil
@@ -79,10 +80,10 @@ func (p *PackWriter) Add(ctx context.Context, sid event.SID) error {
 	if p.err != nil {
 		return p.err
 	}
-	if p.Len() == event.MaxPackRuns {
-		return fmt.Errorf("fsm: a pack has at most %d runs", event.MaxPackRuns)
+	if p.Len() == command.MaxPackRuns {
+		return fmt.Errorf("fsm: a pack has at most %d runs", command.MaxPackRuns)
 	}
-	packed := event.PackedRun{SID: sid, Offset: p.pack.Size}
+	packed := command.PackedRun{SID: sid, Offset: p.pack.Size}
 	ended, err := p.writeRun(ctx, &packed)
 	if err == nil {
 		p.pack.Runs, p.pack.LastEnd = append(p.pack.Runs, packed), max(p.pack.LastEnd, ended)
@@ -95,7 +96,7 @@ func (p *PackWriter) Add(ctx context.Context, sid event.SID) error {
 }
 
 // Finish returns the command for the pack, after its content was stored under this id.
-func (p *PackWriter) Finish(id event.PackID) (*event.ArchiveRuns, error) {
+func (p *PackWriter) Finish(id command.PackID) (*command.ArchiveRuns, error) {
 	if p.err != nil {
 		return nil, p.err
 	}
@@ -113,7 +114,7 @@ func (p *PackWriter) write(data []byte) {
 }
 
 // writeRun writes the blocks of a run and fills in packed. It reads each event only once. It returns the run's end, or 0 for a deleted run.
-func (p *PackWriter) writeRun(ctx context.Context, packed *event.PackedRun) (ended event.Time, err error) {
+func (p *PackWriter) writeRun(ctx context.Context, packed *command.PackedRun) (ended event.Time, err error) {
 	src, archived, err := p.open(stored.StreamID(packed.SID))
 	if err != nil {
 		return 0, err
@@ -140,7 +141,7 @@ func (p *PackWriter) writeRun(ctx context.Context, packed *event.PackedRun) (end
 		tally := whole.Tally()
 		tally.Started = nil // the summary in a pointer has no such field. The one in the search index has it
 		// A node of level 18 cannot read a summary with this mark.
-		tally.TokensIncomplete = tally.TokensIncomplete && p.state.Level() >= event.LevelSafeDefaults
+		tally.TokensIncomplete = tally.TokensIncomplete && p.state.Level() >= command.LevelSafeDefaults
 		packed.Summary = tally.Encode()
 	}
 	// A run without an id is deleted, and only forks keep it. It gets no row in the index, and no projections.
@@ -165,10 +166,10 @@ func (p *PackWriter) writeRun(ctx context.Context, packed *event.PackedRun) (end
 }
 
 // writeBlocks writes the blocks of a run and adds them to packed. It calls each with all records.
-func (p *PackWriter) writeBlocks(ctx context.Context, src *state.RunRead, packed *event.PackedRun, each func(event.Record) bool) (err error) {
+func (p *PackWriter) writeBlocks(ctx context.Context, src *state.RunRead, packed *command.PackedRun, each func(event.Record) bool) (err error) {
 	put := func(records uint64, data []byte) error {
 		p.write(data)
-		packed.Blocks = append(packed.Blocks, event.PackBlock{Records: records, Size: uint64(len(data)), Hash: xxhash.Sum64(data)})
+		packed.Blocks = append(packed.Blocks, command.PackBlock{Records: records, Size: uint64(len(data)), Hash: xxhash.Sum64(data)})
 		return errors.Join(p.err, ctx.Err())
 	}
 	// This node has the run's events, so the blocks are made from them.

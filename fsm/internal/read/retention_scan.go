@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/golang-lru/v2/simplelru"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/badgerdb"
 	"github.com/runlog/runlog/fsm/internal/state"
 	"github.com/runlog/runlog/fsm/stored"
@@ -47,7 +48,7 @@ type purgeScan struct {
 	retained  uint64 // the number of ended runs under the cluster's retention
 
 	checked    int // entries
-	due        []event.Command
+	due        []command.Command
 	unreadable []error
 	stale      [][]byte // outdated entries
 
@@ -56,7 +57,7 @@ type purgeScan struct {
 
 // overdueRuns returns at most limit verdicts about runs whose retention time is over, the oldest first. unreadable
 // contains the errors for runs that could not be checked.
-func (s *retentionSearch) overdueRuns(limit int) (due []event.Command, unreadable []error) {
+func (s *retentionSearch) overdueRuns(limit int) (due []command.Command, unreadable []error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	p, st := s.newPurgeScan(limit)

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/internal/state"
 	"github.com/runlog/runlog/fsm/stored"
 )
@@ -64,7 +65,7 @@ func (p *purgeScan) checkEntry(key []byte, id event.RunID, newer uint64) (entryO
 	if err != nil || !over {
 		return entryStays, err
 	}
-	p.due = append(p.due, event.PurgeRun{Run: id, Newer: newer})
+	p.due = append(p.due, command.PurgeRun{Run: id, Newer: newer})
 	return entryDue, nil
 }
 

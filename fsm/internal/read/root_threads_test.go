@@ -14,6 +14,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/badgerdb"
 	"github.com/runlog/runlog/fsm/internal/machinetest"
 	"github.com/runlog/runlog/fsm/internal/read"
@@ -21,16 +22,16 @@ import (
 	"github.com/runlog/runlog/internal/test/tier"
 )
 
-func createRun(t machinetest.TB, run event.RunID, thread event.ThreadID) event.CreateRun {
-	return event.CreateRun{Run: run, Thread: thread, Started: new(machinetest.Event(t, machinetest.Started))}
+func createRun(t machinetest.TB, run event.RunID, thread event.ThreadID) command.CreateRun {
+	return command.CreateRun{Run: run, Thread: thread, Started: new(machinetest.Event(t, machinetest.Started))}
 }
 
 // startCaller creates a run with the id of its thread, and leases it.
 func startCaller(t machinetest.TB, m *machinetest.Machine, id event.RunID) {
-	m.Must(t, createRun(t, id, event.ThreadID(id)), event.AcquireLease{Run: id, Holder: "host", LeaseMs: 60_000})
+	m.Must(t, createRun(t, id, event.ThreadID(id)), command.AcquireLease{Run: id, Holder: "host", LeaseMs: 60_000})
 }
 
-func callChild(t machinetest.TB, caller event.RunID, n int) event.CreateRun {
+func callChild(t machinetest.TB, caller event.RunID, n int) command.CreateRun {
 	thread := event.CallOf(fmt.Sprint(n)).Thread(event.ThreadID(caller))
 	c := createRun(t, event.RunID(thread), thread)
 	c.Caller, c.CallerEpoch = caller, 1
@@ -95,7 +96,7 @@ func TestThreadsWithoutChildren(t *testing.T) {
 		defer m.Close(t)
 		startCaller(t, m, "a")
 		runs, children := []event.RunID{"none"}, map[event.ThreadID]bool{}
-		child := func(t *rapid.T) event.CreateRun { return callChild(t, "a", rapid.IntRange(0, 3).Draw(t, "call")) }
+		child := func(t *rapid.T) command.CreateRun { return callChild(t, "a", rapid.IntRange(0, 3).Draw(t, "call")) }
 		t.Repeat(map[string]func(*rapid.T){
 			"call": func(t *rapid.T) {
 				if c := child(t); m.Do(c)[0].Created {
@@ -111,7 +112,7 @@ func TestThreadsWithoutChildren(t *testing.T) {
 				m.Do(machinetest.Append(t, rapid.SampledFrom(runs).Draw(t, "run"), machinetest.Finished))
 			},
 			"delete": func(t *rapid.T) {
-				if id := rapid.SampledFrom(runs).Draw(t, "run"); m.Do(event.DeleteRun{Run: id})[0].Refusal == nil {
+				if id := rapid.SampledFrom(runs).Draw(t, "run"); m.Do(command.DeleteRun{Run: id})[0].Refusal == nil {
 					delete(children, event.ThreadID(id))
 				}
 			},
@@ -164,7 +165,7 @@ func TestCostOfAPageWithoutChildren(t *testing.T) {
 	tier.Large(t)
 	m := machinetest.Open(t, t.TempDir())
 	defer m.Close(t)
-	m.Must(t, event.RaiseLevel{Level: event.LevelCurrent})
+	m.Must(t, command.RaiseLevel{Level: event.LevelCurrent})
 	startCaller(t, m, "acme:chat")
 	for n := range read.MaxSkippedThreads + 1 { // so that the list with the prefix looks up ids
 		run := event.RunID(fmt.Sprint("other:", n))
@@ -215,7 +216,7 @@ func TestRootThreadsAfterAnEarlierVersion(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	m := machinetest.Open(t, dir)
-	m.Must(t, event.RaiseLevel{Level: event.LevelCurrent})
+	m.Must(t, command.RaiseLevel{Level: event.LevelCurrent})
 	startCaller(t, m, "a")
 	m.FlushNow(t)
 	for indexRoots(t, m, 1000) {

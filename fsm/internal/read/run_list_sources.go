@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/badgerdb"
 	"github.com/runlog/runlog/fsm/internal/state"
 	"github.com/runlog/runlog/fsm/stored"
@@ -123,7 +124,7 @@ func (l *lister) takeSnapshot(s *state.State, q *event.RunQuery, few fewRuns) er
 }
 
 // choose selects the smallest list that contains all runs that the query can match.
-func (l *lister) choose(open *stored.OpenRuns, agents *event.Agents, q *event.RunQuery) {
+func (l *lister) choose(open *stored.OpenRuns, agents *command.Agents, q *event.RunQuery) {
 	switch {
 	case l.listed: // the candidates are known already
 	case q.ThreadID != "":

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/internal/machinetest"
 	"github.com/runlog/runlog/fsm/internal/read"
 	"github.com/runlog/runlog/internal/test/tier"
@@ -22,10 +23,10 @@ func TestPrefixAmongManyRuns(t *testing.T) {
 	var want []event.RunID
 	create := func(prefix string, n int) {
 		for first := 0; first < n; first += 500 {
-			var group []event.Command
+			var group []command.Command
 			for i := first; i < min(n, first+500); i++ {
 				id := event.RunID(fmt.Sprintf("%s%d-%d", prefix, len(want), i))
-				group = append(group, event.CreateRun{Run: id, Thread: event.ThreadID(fmt.Sprint("of-", prefix, i/2)), Started: new(machinetest.Event(t, machinetest.Started))})
+				group = append(group, command.CreateRun{Run: id, Thread: event.ThreadID(fmt.Sprint("of-", prefix, i/2)), Started: new(machinetest.Event(t, machinetest.Started))})
 				if i%3 == 0 {
 					group = append(group, machinetest.Append(t, id, machinetest.Finished))
 				}

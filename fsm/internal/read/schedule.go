@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/internal/state"
 	"github.com/runlog/runlog/fsm/stored"
 	"github.com/runlog/runlog/internal/timetable"
@@ -95,7 +96,7 @@ func (rd ScheduleReader) showSchedule(s *stored.Schedule, now event.Time) event.
 
 // DueSchedules returns the commands for at most limit schedules whose next time has come or is not known yet. Only leaders call
 // it. A schedule whose zone this node lacks is reported in unusable, once a minute, and does not affect the others.
-func (rd ScheduleReader) DueSchedules(limit int) (due []event.Command, unusable []error) {
+func (rd ScheduleReader) DueSchedules(limit int) (due []command.Command, unusable []error) {
 	rd.checkNextTimes(limit)
 	found, now := rd.findDue(limit)
 	for _, s := range found {
@@ -150,17 +151,17 @@ func (rd ScheduleReader) findDue(limit int) (found []*stored.Schedule, now event
 
 // fireCommand returns the command that brings a schedule up to now. If several times have come, for example during an outage,
 // they get only one run, for the latest of them.
-func fireCommand(s *stored.Schedule, now time.Time) (*event.FireSchedule, error) {
+func fireCommand(s *stored.Schedule, now time.Time) (*command.FireSchedule, error) {
 	table, next, err := timesOf(s)
 	if err != nil {
 		return nil, err
 	}
-	c := &event.FireSchedule{ID: s.ID, Version: s.Version, Next: toEventTime(next)}
+	c := &command.FireSchedule{ID: s.ID, Version: s.Version, Next: toEventTime(next)}
 	// No time has come yet, so the command only stores the next time.
 	if next.After(now) {
 		return c, nil
 	}
-	run, err := s.Run(s.ID, toEventTime(table.Latest(next, now)))
+	run, err := command.ScheduledRun(&s.SchedulePlan, s.ID, toEventTime(table.Latest(next, now)))
 	// In a secure cluster, the run is created in the name of the access key that has set the schedule.
 	if s.Owner.Key != "" {
 		run.Sender = &event.Sender{Creator: event.Creator{Key: s.Owner.Key}, Writes: true}

@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/internal/state"
 	"github.com/runlog/runlog/fsm/stored"
 )
@@ -22,7 +23,7 @@ func NewStreamReader(s *state.State, w *state.Watches) StreamReader { return Str
 
 // Stream returns the current state of the plain stream with that name. The error is event.ErrStreamNotFound if there is
 // none or its time is over, and event.ErrStreamGone if it was deleted while forks read it.
-func (rd *StreamReader) Stream(_ context.Context, name event.StreamName) (v event.Stream, err error) {
+func (rd *StreamReader) Stream(_ context.Context, name event.StreamName) (v command.Stream, err error) {
 	err = rd.state.Lookup(func() error {
 		s, err := readableStream(rd.state, name)
 		if err == nil {
@@ -43,7 +44,7 @@ func (rd *StreamReader) WatchStream(name event.StreamName) *state.Watch {
 // maxBytes are reached. But if there is a message, it returns at least one. At the tail the page is empty. After the
 // tail the error is an *event.OffsetOutOfRange. The other errors are those of [StreamReader.Stream]. The messages are
 // from one moment. Their bytes must not be changed.
-func (rd *StreamReader) Messages(ctx context.Context, name event.StreamName, from event.Offset, maxMessages, maxBytes int) (event.StreamPage, error) {
+func (rd *StreamReader) Messages(ctx context.Context, name event.StreamName, from event.Offset, maxMessages, maxBytes int) (command.StreamPage, error) {
 	for tries := 0; ; tries++ {
 		page, err := rd.messages(ctx, name, from, maxMessages, maxBytes)
 		// If the stream was deleted during the read, the next try finds it deleted, or finds a new stream with its name.
@@ -54,17 +55,17 @@ func (rd *StreamReader) Messages(ctx context.Context, name event.StreamName, fro
 	}
 }
 
-func (rd *StreamReader) messages(ctx context.Context, name event.StreamName, from event.Offset, maxMessages, maxBytes int) (event.StreamPage, error) {
+func (rd *StreamReader) messages(ctx context.Context, name event.StreamName, from event.Offset, maxMessages, maxBytes int) (command.StreamPage, error) {
 	// s is a copy of the stream's state. parts reads its messages, also those that a fork has from its sources.
 	s, parts, err := rd.state.ReadStream(func() (*stored.Stream, error) { return readableStream(rd.state, name) })
 	if err != nil {
-		return event.StreamPage{}, rd.state.StopIfDamaged(err)
+		return command.StreamPage{}, rd.state.StopIfDamaged(err)
 	}
 	defer parts.Close()
 	if from > s.Tail {
-		return event.StreamPage{}, &event.OffsetOutOfRange{Offset: from, Tail: s.Tail}
+		return command.StreamPage{}, &event.OffsetOutOfRange{Offset: from, Tail: s.Tail}
 	}
-	page := event.StreamPage{Tail: s.Tail, Closed: s.Closed, Generation: s.Generation()}
+	page := command.StreamPage{Tail: s.Tail, Closed: s.Closed, Generation: s.Generation()}
 	err = parts.Each(ctx, from, func(r event.Record) bool {
 		page.Messages = append(page.Messages, r)
 		maxMessages--

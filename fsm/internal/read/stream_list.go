@@ -7,13 +7,14 @@ import (
 	"strings"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/badgerdb"
 	"github.com/runlog/runlog/fsm/stored"
 )
 
 // Streams returns at most limit plain streams, which are the streams that are not runs, sorted by name. Their names begin with
 // prefix, come after the name after, and are accepted by visible. The list includes deleted streams that forks still read.
-func (rd *StreamReader) Streams(ctx context.Context, prefix string, after event.StreamName, limit int, visible func(name string) bool) (page []event.Stream, err error) {
+func (rd *StreamReader) Streams(ctx context.Context, prefix string, after event.StreamName, limit int, visible func(name string) bool) (page []command.Stream, err error) {
 	// Some names belong to streams that are deleted or expired. So further names are fetched until the page is full.
 	for len(page) < limit {
 		names, err := rd.names(ctx, prefix, after, limit-len(page), visible)

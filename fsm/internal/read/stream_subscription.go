@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/internal/state"
 	"github.com/runlog/runlog/fsm/stored"
 )
@@ -24,27 +25,27 @@ func NewSubscriptionReader(s *state.State, w *state.Watches) SubscriptionReader 
 }
 
 // Subscription returns a subscription, or event.ErrSubscriptionNotFound.
-func (rd *SubscriptionReader) Subscription(_ context.Context, id event.SubscriptionID) (event.Subscription, error) {
+func (rd *SubscriptionReader) Subscription(_ context.Context, id command.SubscriptionID) (command.Subscription, error) {
 	rd.state.Mu.RLock()
 	defer rd.state.Mu.RUnlock()
 	s := rd.state.Subs.Find(id)
 	if s == nil {
-		return event.Subscription{}, event.ErrSubscriptionNotFound
+		return command.Subscription{}, event.ErrSubscriptionNotFound
 	}
 	return *s.View(), nil
 }
 
 // WokenWebhooks returns the webhook subscriptions with a current wake, which is a notice of new messages for their consumer.
 // There are none while all agents are paused.
-func (rd *SubscriptionReader) WokenWebhooks() []event.Subscription {
+func (rd *SubscriptionReader) WokenWebhooks() []command.Subscription {
 	rd.state.Mu.RLock()
 	defer rd.state.Mu.RUnlock()
 	if rd.state.Agents.Load().Paused {
 		return nil
 	}
-	var woken []event.Subscription
+	var woken []command.Subscription
 	for _, s := range rd.state.Subs.List {
-		if s.Config.Type == event.SubscriptionWebhook && s.WakeID != "" {
+		if s.Config.Type == command.SubscriptionWebhook && s.WakeID != "" {
 			woken = append(woken, *s.View())
 		}
 	}
@@ -52,7 +53,7 @@ func (rd *SubscriptionReader) WokenWebhooks() []event.Subscription {
 }
 
 // ReadyWebhooks returns the webhook subscriptions that watch for ready runs instead of streams, except those for paused agents.
-func (rd *SubscriptionReader) ReadyWebhooks() (all []event.Subscription) {
+func (rd *SubscriptionReader) ReadyWebhooks() (all []command.Subscription) {
 	rd.state.Mu.RLock()
 	defer rd.state.Mu.RUnlock()
 	for _, s := range rd.state.Subs.List {
@@ -64,7 +65,7 @@ func (rd *SubscriptionReader) ReadyWebhooks() (all []event.Subscription) {
 }
 
 // SigningKeys returns the cluster's keys for subscriptions. Before the first subscription, ok is false.
-func (rd *SubscriptionReader) SigningKeys() (keys event.SigningKeys, ok bool) {
+func (rd *SubscriptionReader) SigningKeys() (keys command.SigningKeys, ok bool) {
 	rd.state.Mu.RLock()
 	defer rd.state.Mu.RUnlock()
 	return stored.OrZero(rd.state.Subs.Keys), rd.state.Subs.Keys != nil

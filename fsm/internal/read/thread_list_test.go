@@ -12,6 +12,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/badgerdb"
 	"github.com/runlog/runlog/fsm/internal/machinetest"
 	"github.com/runlog/runlog/fsm/internal/read"
@@ -62,7 +63,7 @@ func TestThreadsWithPrefix(t *testing.T) {
 			"create": func(t *rapid.T) {
 				id := event.RunID(fmt.Sprintf("%s%d", rapid.SampledFrom([]string{"a:", "a", "b:"}).Draw(t, "tenant"), len(runs)))
 				thread := event.ThreadID(rapid.SampledFrom([]string{string(id), "a:t", "a:u", "a", "a:1", "b:0", "b:t"}).Draw(t, "thread"))
-				m.Do(event.CreateRun{Run: id, Thread: thread, Started: new(machinetest.Event(t, machinetest.Started))})
+				m.Do(command.CreateRun{Run: id, Thread: thread, Started: new(machinetest.Event(t, machinetest.Started))})
 				runs = append(runs, id)
 			},
 			"end": func(t *rapid.T) {
@@ -72,7 +73,7 @@ func TestThreadsWithPrefix(t *testing.T) {
 			},
 			"delete": func(t *rapid.T) {
 				if len(runs) > 0 {
-					m.Do(event.DeleteRun{Run: rapid.SampledFrom(runs).Draw(t, "run")})
+					m.Do(command.DeleteRun{Run: rapid.SampledFrom(runs).Draw(t, "run")})
 				}
 			},
 			"flush": func(t *rapid.T) { m.FlushNow(t) },
@@ -111,13 +112,13 @@ func TestPrefixAmongManyThreads(t *testing.T) {
 	const tenants = 2 * (read.MaxSkippedThreads + 100)
 	everywhere(t, func(m *machinetest.Machine) {
 		for i := 0; i < tenants; {
-			var group []event.Command
+			var group []command.Command
 			for range 500 {
 				id := event.RunID(fmt.Sprintf("other:%d", i))
 				if i%(tenants/10) == 0 {
 					id = event.RunID(fmt.Sprintf("acme:%d", i))
 				}
-				group = append(group, event.CreateRun{Run: id, Thread: event.ThreadID(id + "-thread"), Started: new(machinetest.Event(t, machinetest.Started))})
+				group = append(group, command.CreateRun{Run: id, Thread: event.ThreadID(id + "-thread"), Started: new(machinetest.Event(t, machinetest.Started))})
 				if i++; i%2 == 0 {
 					group = append(group, machinetest.Append(t, id, machinetest.Finished))
 				}
@@ -156,7 +157,7 @@ func TestThreadsOfEarlierVersion(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	create := func(m *machinetest.Machine, thread event.ThreadID) {
-		m.Do(event.CreateRun{Run: event.RunID("run of " + thread), Thread: thread, Started: new(machinetest.Event(t, machinetest.Started))})
+		m.Do(command.CreateRun{Run: event.RunID("run of " + thread), Thread: thread, Started: new(machinetest.Event(t, machinetest.Started))})
 		m.FlushNow(t)
 	}
 	index := func(m *machinetest.Machine) {

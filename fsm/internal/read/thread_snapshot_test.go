@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/internal/machinetest"
 	"github.com/runlog/runlog/fsm/internal/read"
 	"github.com/runlog/runlog/fsm/upkeep"
@@ -29,7 +30,7 @@ func TestThreadDeletedWhileRead(t *testing.T) {
 	}
 	defer thread.Close()
 
-	m.Must(t, event.DeleteRun{Run: "r"})
+	m.Must(t, command.DeleteRun{Run: "r"})
 	m.FlushNow(t)
 	c := upkeep.New(upkeep.Host{Store: s.Store, Log: slog.Default(), Level: s.Level, Flushed: s.FlushedIndex, RenewView: s.RenewView, Fatal: s.Fatal})
 	for c.Step(c.SweepDoomed) {

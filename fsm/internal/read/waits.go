@@ -49,7 +49,7 @@ func (rd *WaitReader) Called(_ context.Context, thread event.ThreadID) (id event
 }
 
 // FirstOfWork returns the first run of the work to which a run belongs. A work is one run together with the runs that resume or
-// retry it. first is empty if that run is deleted, or if the work began before [event.LevelEndings].
+// retry it. first is empty if that run is deleted, or if the work began before [command.LevelEndings].
 func (rd *WaitReader) FirstOfWork(_ context.Context, id event.RunID) (first event.RunID, err error) {
 	err = rd.state.Lookup(func() error {
 		r, err := rd.state.FindRun(id)

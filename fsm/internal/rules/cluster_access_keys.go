@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/stored"
 )
 
@@ -14,7 +15,7 @@ import (
 // halves for a time: the current one first, and then the replaced ones that are still valid.
 
 // createKey adds a key. A key that was revoked cannot create another one, also if the request was already on its way.
-func createKey(tx *transaction, c *event.CreateKey) event.Result {
+func createKey(tx *transaction, c *command.CreateKey) command.Result {
 	keys := tx.state.AccessKeys
 	switch {
 	case keys.Find(c.ID) != nil:
@@ -28,17 +29,17 @@ func createKey(tx *transaction, c *event.CreateKey) event.Result {
 		ID: c.ID, Name: c.Name, Grants: c.Grants, Creator: c.Creator, CreatedAt: tx.now, ExpiresAt: clonePointer(c.ExpiresAt),
 		Halves: []event.KeyHalf{{Public: c.Public}},
 	})
-	return event.Result{Created: true}
+	return command.Result{Created: true}
 }
 
 // countKeys returns how many keys count in the limit of a creator. These are the keys that this creator has made. Below
-// [event.LevelEndings], all keys of the cluster share one limit.
+// [command.LevelEndings], all keys of the cluster share one limit.
 func countKeys(tx *transaction, creator event.KeyID) int {
-	return tx.state.AccessKeys.Count(func(k *event.Key) bool { return tx.level < event.LevelEndings || k.Creator == creator })
+	return tx.state.AccessKeys.Count(func(k *event.Key) bool { return tx.level < command.LevelEndings || k.Creator == creator })
 }
 
 // rotateKey replaces the current public half of a key. The old half stays valid until c.OldUntil, if that is set.
-func rotateKey(tx *transaction, c *event.RotateKey) event.Result {
+func rotateKey(tx *transaction, c *command.RotateKey) command.Result {
 	old := tx.state.AccessKeys.Find(c.ID)
 	if old == nil {
 		return refuse(event.ErrKeyNotFound)
@@ -57,11 +58,11 @@ func rotateKey(tx *transaction, c *event.RotateKey) event.Result {
 		}
 	}
 	storeKey(tx, &k)
-	return event.Result{}
+	return command.Result{}
 }
 
 // revokeKey removes a key, the keys that it has created, and the subscriptions and schedules of all these keys.
-func revokeKey(tx *transaction, id event.KeyID) event.Result {
+func revokeKey(tx *transaction, id event.KeyID) command.Result {
 	revoked := make(map[event.KeyID]bool)
 	for _, k := range tx.state.AccessKeys.All() {
 		if k.ID == id || k.Creator == id {
@@ -72,17 +73,17 @@ func revokeKey(tx *transaction, id event.KeyID) event.Result {
 	revokeSubscriptions(tx, func(owner event.KeyID) bool { return revoked[owner] })
 	// This removes each schedule whose key does not exist any more.
 	revokeSchedules(tx)
-	return event.Result{}
+	return command.Result{}
 }
 
 // forgetKeys removes all keys.
-func forgetKeys(tx *transaction) event.Result {
+func forgetKeys(tx *transaction) command.Result {
 	for _, k := range tx.state.AccessKeys.All() {
 		forgetKey(tx, k.ID)
 	}
 	revokeSubscriptions(tx, func(owner event.KeyID) bool { return owner != "" })
 	revokeSchedules(tx)
-	return event.Result{}
+	return command.Result{}
 }
 
 func revokeSubscriptions(tx *transaction, revoked func(owner event.KeyID) bool) {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/stored"
 )
 
@@ -14,7 +15,7 @@ import (
 // tx.effect, tx.effects and archiveChanged add a change to the state hash, which the nodes compare.
 
 // setArchive changes the setting of the archive.
-func setArchive(tx *transaction, c *event.SetArchive) event.Result {
+func setArchive(tx *transaction, c *command.SetArchive) command.Result {
 	a := writableArchive(tx)
 	if c.Enabled != nil {
 		a.Enabled = *c.Enabled
@@ -32,35 +33,35 @@ func setArchive(tx *transaction, c *event.SetArchive) event.Result {
 
 // claimArchive records a token with which the leader will mark the bucket folder as this cluster's. c.Found is the token that
 // the folder has now, which must not be forgotten to make room for the new one.
-func claimArchive(tx *transaction, c *event.ClaimArchive) event.Result {
+func claimArchive(tx *transaction, c *command.ClaimArchive) command.Result {
 	writableArchive(tx).Claim(c.Token, c.Found)
 	return archiveChanged(tx)
 }
 
 // archiveRuns adds a pack, and lets its runs point to it. Only the current leader's packs are accepted, because a leader
 // deletes the unknown objects of earlier terms.
-func archiveRuns(tx *transaction, c *event.ArchiveRuns) (event.Result, error) {
+func archiveRuns(tx *transaction, c *command.ArchiveRuns) (command.Result, error) {
 	meta := &tx.changes.Meta
 	existing, err := findPack(tx, c.Pack)
 	switch {
 	case err != nil:
-		return event.Result{}, err
+		return command.Result{}, err
 	case existing != nil && existing.SHA256 == c.SHA256:
-		return event.Result{}, nil // a retry of the command
+		return command.Result{}, nil // a retry of the command
 	// The id belongs to another pack, the archive was never enabled, or the pack is from another cluster or leader term.
 	case existing != nil, !tx.state.Archive.Used, c.Pack.Cluster != meta.ClusterID, c.Pack.Term != meta.LeaderTerm:
 		return refuse(event.ErrStaleVerdict), nil
 	}
 	before, err := readPackedRuns(tx, c.Runs)
 	if err != nil {
-		return event.Result{}, err
+		return command.Result{}, err
 	}
 	pack := &stored.Pack{ID: c.Pack, Size: c.Size, SHA256: c.SHA256, LastEnd: c.LastEnd}
 	var movedRuns []stored.StreamID
 	for i := range c.Runs {
 		moved, err := moveRun(tx, c.Pack, &c.Runs[i], before)
 		if err != nil {
-			return event.Result{}, err
+			return command.Result{}, err
 		}
 		if moved {
 			movedRuns = append(movedRuns, stored.StreamID(c.Runs[i].SID))
@@ -92,7 +93,7 @@ type packedRuns struct {
 
 // readPackedRuns reads the pointers and heads of all runs in bulk, because Apply handles no append in the meantime. It puts
 // nothing into the cache, where it would replace runs that are in use.
-func readPackedRuns(tx *transaction, runs []event.PackedRun) (p packedRuns, err error) {
+func readPackedRuns(tx *transaction, runs []command.PackedRun) (p packedRuns, err error) {
 	sids := make([]stored.StreamID, len(runs))
 	for i := range runs {
 		sids[i] = stored.StreamID(runs[i].SID)
@@ -121,7 +122,7 @@ func readPackedRuns(tx *transaction, runs []event.PackedRun) (p packedRuns, err 
 
 // moveRun lets a run point to a new pack. It returns false if the run is deleted, or the pack does not have all of it. The
 // tail and the chain, which is the rolling hash of the run's records, show whether the pack has the same records.
-func moveRun(tx *transaction, pack event.PackID, packed *event.PackedRun, before packedRuns) (bool, error) {
+func moveRun(tx *transaction, pack command.PackID, packed *command.PackedRun, before packedRuns) (bool, error) {
 	sid := stored.StreamID(packed.SID)
 	p := &stored.Pointer{Pack: pack, PackedRun: *packed}
 	value, inMemory := tx.state.MemoryPair(stored.LogKey(stored.KeyPointer, sid))
@@ -158,12 +159,12 @@ func moveRun(tx *transaction, pack event.PackID, packed *event.PackedRun, before
 
 // forgetPacks removes the retired packs that the leader has deleted from the bucket. The state also lists the deletions of runs
 // whose content the archive may still have ("erasures"). forgetPacks removes those up to the log index c.ErasedThrough.
-func forgetPacks(tx *transaction, c *event.ForgetPacks) (event.Result, error) {
+func forgetPacks(tx *transaction, c *command.ForgetPacks) (command.Result, error) {
 	a := writableArchive(tx)
 	for _, id := range c.Packs {
 		p, err := findPack(tx, id)
 		if err != nil {
-			return event.Result{}, fmt.Errorf("pack %s: %w", id.Name(), err)
+			return command.Result{}, fmt.Errorf("pack %s: %w", id.Name(), err)
 		}
 		if p != nil && p.Runs == 0 {
 			tx.changes.ForgetPack(id)

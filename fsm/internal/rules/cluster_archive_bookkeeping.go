@@ -3,7 +3,7 @@ package rules
 import (
 	"fmt"
 
-	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/badgerdb"
 	"github.com/runlog/runlog/fsm/stored"
 )
@@ -27,9 +27,9 @@ func writableArchive(tx *transaction) *stored.Archive {
 }
 
 // archiveChanged adds the archive's state to the state hash.
-func archiveChanged(tx *transaction) event.Result {
+func archiveChanged(tx *transaction) command.Result {
 	tx.effects.Write(tx.state.Archive.Encode())
-	return event.Result{}
+	return command.Result{}
 }
 
 // findPair returns the value of a key that is written with [stored.Overlay.SetPair]: from the overlays, or else from Badger.
@@ -43,7 +43,7 @@ func findPair(tx *transaction, key []byte) ([]byte, error) {
 }
 
 // findPack returns a pack, or nil.
-func findPack(tx *transaction, id event.PackID) (*stored.Pack, error) {
+func findPack(tx *transaction, id command.PackID) (*stored.Pack, error) {
 	value, err := findPair(tx, stored.PackKey(id))
 	if err != nil {
 		return nil, err
@@ -71,7 +71,7 @@ func setPointer(tx *transaction, p *stored.Pointer) {
 }
 
 // changePack calls change with a pack that a pointer names, and stores the result.
-func changePack(tx *transaction, id event.PackID, change func(*stored.Pack)) error {
+func changePack(tx *transaction, id command.PackID, change func(*stored.Pack)) error {
 	p, err := findPack(tx, id)
 	if err != nil {
 		return err
@@ -87,7 +87,7 @@ func changePack(tx *transaction, id event.PackID, change func(*stored.Pack)) err
 }
 
 // outdatePack marks a pack for rewriting. StaleSince is the time from which its content is outdated, or 0.
-func outdatePack(tx *transaction, id event.PackID) error {
+func outdatePack(tx *transaction, id command.PackID) error {
 	return changePack(tx, id, func(p *stored.Pack) {
 		if p.StaleSince == 0 {
 			p.StaleSince = tx.now
@@ -97,7 +97,7 @@ func outdatePack(tx *transaction, id event.PackID) error {
 
 // leavePack subtracts a run from its pack. If other runs stay, the pack must be rewritten: it still has this run's
 // content, and a later deletion of the run would not find it there.
-func leavePack(tx *transaction, id event.PackID) error {
+func leavePack(tx *transaction, id command.PackID) error {
 	return changePack(tx, id, func(p *stored.Pack) {
 		if p.StaleSince == 0 {
 			p.StaleSince = tx.now

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/stored"
 )
 
@@ -14,7 +15,7 @@ import (
 // level.
 
 // leaderStart applies the first command of a new leader. A leader proposes it before all other commands.
-func leaderStart(tx *transaction, c *event.LeaderStart) event.Result {
+func leaderStart(tx *transaction, c *command.LeaderStart) command.Result {
 	mt := &tx.changes.Meta
 	mt.LeaderTerm = c.Term
 	if mt.ClusterID == "" {
@@ -28,18 +29,18 @@ func leaderStart(tx *transaction, c *event.LeaderStart) event.Result {
 	if tx.state.Roster.Load().Refounded {
 		beginEra(tx)
 	}
-	return event.Result{}
+	return command.Result{}
 }
 
 // setMember stores the address and the role of a member.
-func setMember(tx *transaction, c *event.SetMember) event.Result {
+func setMember(tx *transaction, c *command.SetMember) command.Result {
 	r := *tx.state.Roster.Load()
 	r.Members = append(without(r.Members, c.ID), c.ClusterMember)
-	slices.SortFunc(r.Members, func(x, y event.ClusterMember) int { return strings.Compare(x.ID, y.ID) })
+	slices.SortFunc(r.Members, func(x, y command.ClusterMember) int { return strings.Compare(x.ID, y.ID) })
 	return storeRoster(tx, &r)
 }
 
-func dropMember(tx *transaction, c *event.DropMember) event.Result {
+func dropMember(tx *transaction, c *command.DropMember) command.Result {
 	r := *tx.state.Roster.Load()
 	r.Members = without(r.Members, c.ID)
 	return storeRoster(tx, &r)
@@ -47,23 +48,23 @@ func dropMember(tx *transaction, c *event.DropMember) event.Result {
 
 // raiseLevel raises the cluster's level, which is the version of the rules that all nodes use. For a level that this build
 // does not know, it returns an error, which stops the node: the build could misread the entries that follow.
-func raiseLevel(tx *transaction, c *event.RaiseLevel) (event.Result, error) {
+func raiseLevel(tx *transaction, c *command.RaiseLevel) (command.Result, error) {
 	if c.Level > event.LevelCurrent {
-		return event.Result{}, fmt.Errorf("the cluster has reached level %d and this build knows levels up to %d: run a newer build", c.Level, event.LevelCurrent)
+		return command.Result{}, fmt.Errorf("the cluster has reached level %d and this build knows levels up to %d: run a newer build", c.Level, event.LevelCurrent)
 	}
 	r := *tx.state.Roster.Load()
 	// Two levels need data that older runs lack, so reaching them migrates these runs. tx.level is raised first, so that the
 	// migration follows the new rules.
-	if r.Level < event.LevelClaims && c.Level >= event.LevelClaims {
+	if r.Level < command.LevelClaims && c.Level >= command.LevelClaims {
 		tx.level = c.Level
 		if err := markOlderHosted(tx); err != nil {
-			return event.Result{}, err
+			return command.Result{}, err
 		}
 	}
-	if r.Level < event.LevelEndings && c.Level >= event.LevelEndings {
+	if r.Level < command.LevelEndings && c.Level >= command.LevelEndings {
 		tx.level = c.Level
 		if err := markOlderInterrupted(tx); err != nil {
-			return event.Result{}, err
+			return command.Result{}, err
 		}
 	}
 	recordUpgradeTimes(&r, c.Level, tx.now)
@@ -75,20 +76,20 @@ func raiseLevel(tx *transaction, c *event.RaiseLevel) (event.Result, error) {
 
 // recordUpgradeTimes records when a roster reaches the levels whose rules apply only to what begins after the upgrade. A cluster
 // below LevelSteps has had no step records, and records no time.
-func recordUpgradeTimes(r *event.Roster, to event.Level, now event.Time) {
+func recordUpgradeTimes(r *command.Roster, to event.Level, now event.Time) {
 	record := func(level event.Level, at *event.Time) {
-		if r.Level >= event.LevelSteps && r.Level < level && to >= level {
+		if r.Level >= command.LevelSteps && r.Level < level && to >= level {
 			*at = now
 		}
 	}
-	record(event.LevelLifetimes, &r.UpgradedAt)
-	record(event.LevelConversations, &r.ConversationsAt)
-	record(event.LevelSnapshotOrder, &r.SnapshotOrderAt)
-	record(event.LevelOutcomes, &r.OutcomesAt)
-	record(event.LevelSafeDefaults, &r.SafeDefaultsAt)
+	record(command.LevelLifetimes, &r.UpgradedAt)
+	record(command.LevelConversations, &r.ConversationsAt)
+	record(command.LevelSnapshotOrder, &r.SnapshotOrderAt)
+	record(command.LevelOutcomes, &r.OutcomesAt)
+	record(command.LevelSafeDefaults, &r.SafeDefaultsAt)
 }
 
-// markOlderHosted sets [event.Dispatch.Hosted] for the open runs from before [event.LevelClaims]. The flag says that a host
+// markOlderHosted sets [command.Dispatch.Hosted] for the open runs from before [command.LevelClaims]. The flag says that a host
 // with a lease wrote the run's first event, so that no claim may get the run. The heads of older runs do not say who wrote
 // that event, so this function reads it.
 func markOlderHosted(tx *transaction) error {
@@ -121,21 +122,21 @@ func markOlderHosted(tx *transaction) error {
 }
 
 // storeRoster stores a changed copy of the roster.
-func storeRoster(tx *transaction, r *event.Roster) event.Result {
+func storeRoster(tx *transaction, r *command.Roster) command.Result {
 	tx.state.SetRoster(r)
 	encoded := stored.EncodeRoster(r)
 	tx.changes.SetRoster(r, len(encoded))
 	tx.effects.Write(encoded)
-	return event.Result{}
+	return command.Result{}
 }
 
 // without returns a copy of members without the given one.
-func without(members []event.ClusterMember, id string) []event.ClusterMember {
-	return slices.DeleteFunc(slices.Clone(members), func(m event.ClusterMember) bool { return m.ID == id })
+func without(members []command.ClusterMember, id string) []command.ClusterMember {
+	return slices.DeleteFunc(slices.Clone(members), func(m command.ClusterMember) bool { return m.ID == id })
 }
 
 // setClock stores how far the log's time is ahead of the time of day.
-func setClock(tx *transaction, c *event.SetClock) event.Result {
+func setClock(tx *transaction, c *command.SetClock) command.Result {
 	// The log's time never goes back. So if it is further ahead than before, the time of day has gone back.
 	back := c.AheadMs > tx.changes.Meta.AheadMs
 	tx.changes.Meta.AheadMs = c.AheadMs
@@ -143,5 +144,5 @@ func setClock(tx *transaction, c *event.SetClock) event.Result {
 	if back {
 		rewindSchedules(tx)
 	}
-	return event.Result{}
+	return command.Result{}
 }

@@ -2,6 +2,7 @@ package rules
 
 import (
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/internal/state"
 	"github.com/runlog/runlog/fsm/stored"
 )
@@ -11,12 +12,12 @@ import (
 
 // acquireLock gives a lock to a holder with a new epoch, unless another holder has it. A holder that acquires its own lock
 // again gets a new epoch, too.
-func acquireLock(tx *transaction, c *event.AcquireLock) event.Result {
+func acquireLock(tx *transaction, c *command.AcquireLock) command.Result {
 	if l := tx.state.Locks[c.Name]; l != nil {
 		switch {
 		// A retry of the request that has acquired the lock, with the same idempotency key. It gets the same epoch.
 		case c.Key != event.IdempotencyKey{} && c.Key == l.Key:
-			return event.Result{LockEpoch: l.Epoch}
+			return command.Result{LockEpoch: l.Epoch}
 		case l.Holder != c.Holder:
 			return refuse(&event.LeaseHeld{Holder: l.Holder})
 		}
@@ -25,26 +26,26 @@ func acquireLock(tx *transaction, c *event.AcquireLock) event.Result {
 	l := &stored.Lock{Epoch: tx.changes.Meta.LockEpoch, Holder: c.Holder, LeaseMs: c.LeaseMs, Key: c.Key}
 	tx.state.Locks[c.Name] = l
 	lockChanged(tx, c.Name, l)
-	return event.Result{LockEpoch: l.Epoch}
+	return command.Result{LockEpoch: l.Epoch}
 }
 
 // releaseLock frees a lock that its holder has released.
-func releaseLock(tx *transaction, c *event.ReleaseLock) event.Result {
+func releaseLock(tx *transaction, c *command.ReleaseLock) command.Result {
 	l := tx.state.Locks[c.Name]
 	if l == nil || l.Epoch != c.Epoch {
 		return refuse(&event.Fenced{Epoch: c.Epoch, CurrentEpoch: stored.OrZero(l).Epoch})
 	}
 	freeLock(tx, c.Name)
-	return event.Result{}
+	return command.Result{}
 }
 
 // lapseLock frees a lock whose holder did not renew it in time.
-func lapseLock(tx *transaction, c *event.ExpireLock) event.Result {
+func lapseLock(tx *transaction, c *command.ExpireLock) command.Result {
 	if l := tx.state.Locks[c.Name]; l == nil || l.Epoch != c.Epoch {
 		return refuse(event.ErrStaleVerdict)
 	}
 	freeLock(tx, c.Name)
-	return event.Result{}
+	return command.Result{}
 }
 
 func freeLock(tx *transaction, name event.LockName) {

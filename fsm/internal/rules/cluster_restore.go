@@ -7,6 +7,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 )
 
 // The rules for a cluster that is created from a backup. Clients can still have offsets and epochs from after the
@@ -14,11 +15,11 @@ import (
 
 // adoptRestoredState gives a new cluster id to a state that came from a backup, and removes the old members from the roster,
 // which is the replicated data about the cluster itself.
-func adoptRestoredState(tx *transaction, c *event.Refound) event.Result {
+func adoptRestoredState(tx *transaction, c *command.Refound) command.Result {
 	roster := *tx.state.Roster.Load()
 	roster.Members = nil
-	// This flag makes the first leader of the new cluster call beginEra. Eras exist only from event.LevelChanges on.
-	roster.Refounded = roster.Level >= event.LevelChanges
+	// This flag makes the first leader of the new cluster call beginEra. Eras exist only from command.LevelChanges on.
+	roster.Refounded = roster.Level >= command.LevelChanges
 	tx.changes.Meta.ClusterID = c.ClusterID
 	tx.effects.WriteString(c.ClusterID)
 	suspendRetention(tx) // otherwise the restored runs could be purged at once
@@ -44,7 +45,7 @@ func beginEra(tx *transaction) {
 	roster := *tx.state.Roster.Load()
 	roster.Refounded = false
 	era := event.Era{Number: roster.Era().Number + step, Index: tx.index}
-	if roster.Level >= event.LevelLifetimes {
+	if roster.Level >= command.LevelLifetimes {
 		era.Began = tx.now
 	}
 	roster.Eras = append(slices.Clip(roster.Eras), era)

@@ -4,19 +4,20 @@ import (
 	"fmt"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 )
 
 // applyCommand applies a command. position is its index in the entry. An error means damage. A refusal is part of the
 // result.
-func applyCommand(tx *transaction, position int, c event.Command) (event.Result, error) {
+func applyCommand(tx *transaction, position int, c command.Command) (command.Result, error) {
 	switch c := c.(type) {
-	case *event.Conditional:
+	case *command.Conditional:
 		return applyConditional(tx, position, c)
 
 	// Runs and their events.
-	case *event.Append:
+	case *command.Append:
 		return applyAppend(tx, position, &c.Batch)
-	case event.CreateRun:
+	case command.CreateRun:
 		if c.Retry {
 			return retryRun(tx, position, &c)
 		}
@@ -24,145 +25,145 @@ func applyCommand(tx *transaction, position int, c event.Command) (event.Result,
 			return deferWithRecords(tx, position, &c)
 		}
 		return createRun(tx, position, &c)
-	case event.PatchRun:
+	case command.PatchRun:
 		return patchRun(tx, &c)
-	case event.DeleteRun:
+	case command.DeleteRun:
 		return deleteRun(tx, &c)
-	case event.PatchThread:
+	case command.PatchThread:
 		return patchThread(tx, &c)
-	case event.DeleteThread:
+	case command.DeleteThread:
 		return deleteThread(tx, &c)
-	case *event.OpenRunStream:
+	case *command.OpenRunStream:
 		return openRunStream(tx, position, c)
-	case *event.AppendRunStream:
+	case *command.AppendRunStream:
 		return appendRunStream(tx, c)
 
 	// Leases of runs, and runs that the cluster ends.
-	case event.AcquireLease:
+	case command.AcquireLease:
 		return acquireLease(tx, &c)
-	case event.ReviveLease:
+	case command.ReviveLease:
 		return reviveLease(tx, &c)
-	case event.ReleaseLease:
+	case command.ReleaseLease:
 		return releaseLease(tx, &c)
-	case event.ExpireLease:
+	case command.ExpireLease:
 		return lapseLease(tx, &c)
-	case event.ExpireRun:
+	case command.ExpireRun:
 		return expireRun(tx, &c)
-	case event.CancelRun:
+	case command.CancelRun:
 		return cancelRun(tx, &c)
-	case event.CancelWithInterrupts:
+	case command.CancelWithInterrupts:
 		return cancelWithQuestions(tx, &c)
-	case event.EnforceCancel:
+	case command.EnforceCancel:
 		return enforceCancel(tx, &c)
-	case event.TimeOut:
+	case command.TimeOut:
 		return timeOut(tx, &c)
 
 	// Runs that wait.
-	case *event.ClaimRuns:
+	case *command.ClaimRuns:
 		return claimRuns(tx, c)
-	case *event.ClaimNewRuns:
+	case *command.ClaimNewRuns:
 		return claimNewRuns(tx, c)
-	case event.StartRun:
+	case command.StartRun:
 		return startRun(tx, &c)
-	case *event.ReleaseToWait:
+	case *command.ReleaseToWait:
 		return releaseToWait(tx, c)
-	case event.GiveBack:
+	case command.GiveBack:
 		return giveBack(tx, &c)
-	case event.FailGivenBack:
+	case command.FailGivenBack:
 		return failGivenBack(tx, &c)
-	case event.SetSlot:
+	case command.SetSlot:
 		return setPlace(tx, &c)
-	case event.SetAgent:
+	case command.SetAgent:
 		return setAgent(tx, &c)
-	case event.PauseAgents:
+	case command.PauseAgents:
 		return pauseAgents(tx, &c)
 
-	case *event.PutSchedule:
+	case *command.PutSchedule:
 		return putSchedule(tx, c), nil
-	case event.DeleteSchedule:
+	case command.DeleteSchedule:
 		return deleteSchedule(tx, c.ID), nil
-	case *event.FireSchedule:
+	case *command.FireSchedule:
 		return fireSchedule(tx, position, c)
 
-	case event.AcquireLock:
+	case command.AcquireLock:
 		return acquireLock(tx, &c), nil
-	case event.ReleaseLock:
+	case command.ReleaseLock:
 		return releaseLock(tx, &c), nil
-	case event.ExpireLock:
+	case command.ExpireLock:
 		return lapseLock(tx, &c), nil
 
-	case *event.CreateStream:
+	case *command.CreateStream:
 		return createStream(tx, position, c)
-	case *event.AppendStream:
+	case *command.AppendStream:
 		return appendStream(tx, c)
-	case event.DeleteStream:
+	case command.DeleteStream:
 		return deleteStream(tx, &c)
-	case event.TouchStream:
+	case command.TouchStream:
 		return touchStream(tx, &c)
-	case event.ExpireStream:
+	case command.ExpireStream:
 		return expireStream(tx, &c)
 
-	case *event.Subscribe:
+	case *command.Subscribe:
 		return subscribe(tx, position, c, "")
-	case *event.OwnedSubscribe:
+	case *command.OwnedSubscribe:
 		return subscribe(tx, position, &c.Subscribe, c.Owner)
-	case event.Unsubscribe:
+	case command.Unsubscribe:
 		return unsubscribe(tx, c.ID), nil
-	case *event.LinkStreams:
+	case *command.LinkStreams:
 		return linkStreams(tx, c)
-	case event.ClaimWake:
+	case command.ClaimWake:
 		return claimWake(tx, &c)
-	case *event.AckWake:
+	case *command.AckWake:
 		return ackWake(tx, c)
-	case event.ExpireWake:
+	case command.ExpireWake:
 		return lapseWake(tx, &c)
-	case event.NoteWebhook:
+	case command.NoteWebhook:
 		return recordWebhookStatus(tx, &c), nil
 
-	case *event.CreateKey:
+	case *command.CreateKey:
 		return createKey(tx, c), nil
-	case event.RotateKey:
+	case command.RotateKey:
 		return rotateKey(tx, &c), nil
-	case event.RevokeKey:
+	case command.RevokeKey:
 		return revokeKey(tx, c.ID), nil
-	case event.ForgetKeys:
+	case command.ForgetKeys:
 		return forgetKeys(tx), nil
 
-	case event.SetRetention:
+	case command.SetRetention:
 		return setRetention(tx, &c), nil
-	case event.PurgeRun:
+	case command.PurgeRun:
 		return purgeRun(tx, &c)
-	case event.ForgetRun:
+	case command.ForgetRun:
 		return forgetRun(tx, c.Run)
-	case event.ForgetPositions:
+	case command.ForgetPositions:
 		return forgetPlaces(tx, c.Thread)
 
-	case event.SetArchive:
+	case command.SetArchive:
 		return setArchive(tx, &c), nil
-	case event.ClaimArchive:
+	case command.ClaimArchive:
 		return claimArchive(tx, &c), nil
-	case *event.ArchiveRuns:
+	case *command.ArchiveRuns:
 		return archiveRuns(tx, c)
-	case *event.ForgetPacks:
+	case *command.ForgetPacks:
 		return forgetPacks(tx, c)
 
-	case event.LeaderStart:
+	case command.LeaderStart:
 		return leaderStart(tx, &c), nil
-	case event.SetClock:
+	case command.SetClock:
 		return setClock(tx, &c), nil
-	case event.SetMember:
+	case command.SetMember:
 		return setMember(tx, &c), nil
-	case event.DropMember:
+	case command.DropMember:
 		return dropMember(tx, &c), nil
-	case event.RaiseLevel:
+	case command.RaiseLevel:
 		return raiseLevel(tx, &c)
-	case event.Refound:
+	case command.Refound:
 		return adoptRestoredState(tx, &c), nil
 	}
-	return event.Result{}, fmt.Errorf("no rule for command %s", c.Kind())
+	return command.Result{}, fmt.Errorf("no rule for command %s", c.Kind())
 }
 
 // refuse returns the result of a refused command. err must be an [event.Refusal].
-func refuse(err error) event.Result {
-	return event.Result{Refusal: err.(event.Refusal)}
+func refuse(err error) command.Result {
+	return command.Result{Refusal: err.(event.Refusal)}
 }

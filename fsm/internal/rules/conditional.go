@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/stored"
 )
 
@@ -11,15 +12,15 @@ import (
 // implement If-Match, If-None-Match and an expected tail.
 
 // applyConditional applies a command unless its condition is false. position is the command's index in its log entry.
-func applyConditional(tx *transaction, position int, c *event.Conditional) (event.Result, error) {
+func applyConditional(tx *transaction, position int, c *command.Conditional) (command.Result, error) {
 	if refusal, err := checkCondition(tx, c); refusal != nil || err != nil {
-		return event.Result{Refusal: refusal}, err
+		return command.Result{Refusal: refusal}, err
 	}
 	return applyCommand(tx, position, c.Command)
 }
 
 // checkCondition returns a refusal if the condition is false. It lets a repeated request pass, because that writes nothing.
-func checkCondition(tx *transaction, c *event.Conditional) (event.Refusal, error) {
+func checkCondition(tx *transaction, c *command.Conditional) (event.Refusal, error) {
 	s, err := subjectOf(tx, c)
 	// The subject does not exist. That fails a condition that requires it to exist or to have events. Other conditions hold.
 	if missing, ok := errors.AsType[event.Refusal](err); ok {
@@ -46,25 +47,25 @@ func checkCondition(tx *transaction, c *event.Conditional) (event.Refusal, error
 // subject is the run or stream of a condition. It is empty for a schedule.
 type subject struct {
 	log       *stored.LogHead
-	version   event.StreamVersion
+	version   command.StreamVersion
 	createKey event.IdempotencyKey
 }
 
 // subjectOf finds what a condition is about. If that does not exist, the error is a refusal.
-func subjectOf(tx *transaction, c *event.Conditional) (subject, error) {
+func subjectOf(tx *transaction, c *command.Conditional) (subject, error) {
 	switch {
 	case c.If.Run != "":
 		r, err := findRun(tx, c.If.Run)
 		if err != nil {
 			return subject{}, err
 		}
-		return subject{&r.LogHead, event.StreamVersion{Tail: r.Tail, Closed: r.Ended()}, r.CreateKey}, nil
+		return subject{&r.LogHead, command.StreamVersion{Tail: r.Tail, Closed: r.Ended()}, r.CreateKey}, nil
 	case c.If.Stream != "":
 		s, err := findStream(tx, c.If.Stream)
 		if err != nil {
 			return subject{}, err
 		}
-		return subject{&s.LogHead, event.StreamVersion{Generation: s.Generation(), Tail: s.Tail, Closed: s.Closed}, s.CreateKey}, nil
+		return subject{&s.LogHead, command.StreamVersion{Generation: s.Generation(), Tail: s.Tail, Closed: s.Closed}, s.CreateKey}, nil
 	// A condition that names neither a run nor a stream is about the schedule of its command.
 	case tx.state.Schedules.Find(scheduleIDOf(c.Command)) == nil:
 		return subject{}, event.ErrScheduleNotFound
@@ -73,37 +74,37 @@ func subjectOf(tx *transaction, c *event.Conditional) (subject, error) {
 }
 
 // producerOf returns the producer of an append, or nil.
-func producerOf(c event.Command) *event.Producer {
+func producerOf(c command.Command) *event.Producer {
 	switch c := c.(type) {
-	case *event.Append:
+	case *command.Append:
 		return c.Producer
-	case *event.AppendStream:
+	case *command.AppendStream:
 		return c.Producer
-	case *event.AppendRunStream:
+	case *command.AppendRunStream:
 		return c.Producer
 	}
 	return nil
 }
 
 // createKeyOf returns the key of a command that creates a run or stream, or the zero key.
-func createKeyOf(c event.Command) event.IdempotencyKey {
+func createKeyOf(c command.Command) event.IdempotencyKey {
 	switch c := c.(type) {
-	case event.CreateRun:
+	case command.CreateRun:
 		return c.Key
-	case *event.CreateStream:
+	case *command.CreateStream:
 		return c.Key
-	case *event.OpenRunStream:
+	case *command.OpenRunStream:
 		return c.Key
 	}
 	return event.IdempotencyKey{}
 }
 
 // scheduleIDOf returns the schedule that a client's command changes, or "".
-func scheduleIDOf(c event.Command) event.ScheduleID {
+func scheduleIDOf(c command.Command) event.ScheduleID {
 	switch c := c.(type) {
-	case *event.PutSchedule:
+	case *command.PutSchedule:
 		return c.ID
-	case event.DeleteSchedule:
+	case command.DeleteSchedule:
 		return c.ID
 	}
 	return ""

@@ -5,13 +5,14 @@ import (
 	"fmt"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/internal/state"
 )
 
 // Entry is a committed entry of the Raft log.
 type Entry struct {
 	Index, Term uint64
-	event.Entry
+	command.Entry
 	// Frames has, for each event that the log stores compressed, these compressed bytes. The state can keep them instead of the
 	// plain event. No decision may depend on Frames. The Raw of these events is valid only during Apply.
 	Frames map[*event.Event][]byte
@@ -19,9 +20,9 @@ type Entry struct {
 
 // Outcome says what an entry has done, and who must learn of it.
 type Outcome struct {
-	Results []event.Result // one for each command
+	Results []command.Result // one for each command
 	Wake    state.WakeList
-	Leases  []event.LeaseView // the changes for the lessor, the loop on the leader that expires leases
+	Leases  []command.LeaseView // the changes for the lessor, the loop on the leader that expires leases
 }
 
 // Apply applies an entry to the state. It must be called within [state.State.Change]. Without a lessor, the outcome has no
@@ -35,7 +36,7 @@ func Apply(s *state.State, e Entry, hasLessor bool) Outcome {
 
 // applyEntry applies the commands of the entry. At the end it updates the state hash, and the counts by which missing
 // data is detected.
-func applyEntry(tx *transaction, e Entry) []event.Result {
+func applyEntry(tx *transaction, e Entry) []command.Result {
 	// mt has the clocks and counts of the whole state. Now is the log's time, which never goes back. Uptime counts only the
 	// time during which the cluster had a leader.
 	mt := &tx.changes.Meta
@@ -48,7 +49,7 @@ func applyEntry(tx *transaction, e Entry) []event.Result {
 	// The new state hash covers the previous one, this entry's index and time, and what each rule adds to tx.effects.
 	tx.effects.Reset()
 	tx.effect(mt.StateHash, e.Index, uint64(mt.Now))
-	results := make([]event.Result, len(e.Commands))
+	results := make([]command.Result, len(e.Commands))
 	// A new run's internal id contains the position of its command. If a command creates further runs, these take the
 	// positions after the last command.
 	tx.freePosition = len(e.Commands)
@@ -84,9 +85,9 @@ func applyEntry(tx *transaction, e Entry) []event.Result {
 
 // beginsTerm reports whether the entry is the first one of a new leader. The time before it does not count, because
 // there was no leader.
-func beginsTerm(e event.Entry) bool {
+func beginsTerm(e command.Entry) bool {
 	for _, c := range e.Commands {
-		if _, ok := c.(event.LeaderStart); ok {
+		if _, ok := c.(command.LeaderStart); ok {
 			return true
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"maps"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/internal/state"
 	"github.com/runlog/runlog/fsm/stored"
 )
@@ -15,39 +16,39 @@ import (
 // a setting changes, and a host can acquire a run without a claim. So Apply checks pauses and keepWaiting, too.
 
 // setAgent changes the settings of one agent.
-func setAgent(tx *transaction, c *event.SetAgent) (event.Result, error) {
+func setAgent(tx *transaction, c *command.SetAgent) (command.Result, error) {
 	was := tx.state.Agents.Load()
-	next := &event.Agents{Paused: was.Paused, Named: make(map[event.AgentName]event.AgentSettings, len(was.Named)+1)}
+	next := &command.Agents{Paused: was.Paused, Named: make(map[event.AgentName]event.AgentSettings, len(was.Named)+1)}
 	maps.Copy(next.Named, was.Named)
 	if s := was.Named[c.Agent].Patched(c.AgentPatch); s == (event.AgentSettings{}) {
 		delete(next.Named, c.Agent)
 	} else {
 		next.Named[c.Agent] = s
 	}
-	if len(next.Named) > event.MaxAgents {
-		return refuse(&event.TooLarge{What: "agents with settings", Limit: event.MaxAgents}), nil
+	if len(next.Named) > command.MaxAgents {
+		return refuse(&event.TooLarge{What: "agents with settings", Limit: command.MaxAgents}), nil
 	}
 	storeAgents(tx, next)
 	// Runs become ready only if this change has ended the agent's pause.
 	if !was.Of(c.Agent).Paused || next.Of(c.Agent).Paused {
-		return event.Result{}, nil
+		return command.Result{}, nil
 	}
-	return event.Result{}, announceResumed(tx, was)
+	return command.Result{}, announceResumed(tx, was)
 }
 
 // pauseAgents begins or ends the pause of all agents.
-func pauseAgents(tx *transaction, c *event.PauseAgents) (event.Result, error) {
+func pauseAgents(tx *transaction, c *command.PauseAgents) (command.Result, error) {
 	was := tx.state.Agents.Load()
-	storeAgents(tx, &event.Agents{Paused: c.Paused, Named: was.Named})
+	storeAgents(tx, &command.Agents{Paused: c.Paused, Named: was.Named})
 	if !was.Paused || c.Paused {
-		return event.Result{}, nil
+		return command.Result{}, nil
 	}
 	tx.touch(state.WatchedSubscriptions) // the webhooks of subscriptions were not delivered during the pause
-	return event.Result{}, announceResumed(tx, was)
+	return command.Result{}, announceResumed(tx, was)
 }
 
 // storeAgents stores new settings, and passes them to the lessor, which is the leader's manager of leases and claims.
-func storeAgents(tx *transaction, a *event.Agents) {
+func storeAgents(tx *transaction, a *command.Agents) {
 	tx.state.Agents.Store(a)
 	encoded := stored.EncodeAgents(a)
 	tx.changes.SetAgents(a, len(encoded))
@@ -63,8 +64,8 @@ func notifyLessorOfAgents(tx *transaction) {
 
 // announceResumed is called after a pause has ended. It reports the oldest runs that are ready again in the change feed. was has
 // the previous settings.
-func announceResumed(tx *transaction, was *event.Agents) error {
-	for _, o := range tx.state.OpenRuns.Resumed(was, tx.state.Agents.Load(), event.MaxAnnouncedAtResume) {
+func announceResumed(tx *transaction, was *command.Agents) error {
+	for _, o := range tx.state.OpenRuns.Resumed(was, tx.state.Agents.Load(), command.MaxAnnouncedAtResume) {
 		r, err := tx.state.RunOf(o.SID)
 		if err != nil {
 			return err
@@ -102,6 +103,6 @@ func inheritJob(tx *transaction, child, caller *stored.Run) {
 		from.KeepWaiting = true
 	}
 	if from != (event.Job{}) {
-		child.ChangeDispatch(func(d *event.Dispatch) { d.Job = d.Inheriting(from) })
+		child.ChangeDispatch(func(d *command.Dispatch) { d.Job = d.Inheriting(from) })
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/internal/state"
 	"github.com/runlog/runlog/fsm/stored"
 )
@@ -14,7 +15,7 @@ import (
 
 // callChanged notes that a thread has a new child, or that its interrupts have changed.
 func callChanged(tx *transaction, thread event.ThreadID) {
-	if tx.level < event.LevelEndings || !event.IsCallThread(thread) {
+	if tx.level < command.LevelEndings || !event.IsCallThread(thread) {
 		return
 	}
 	if isNoted := len(tx.calls) > 0 && tx.calls[len(tx.calls)-1] == thread; !isNoted {
@@ -67,7 +68,7 @@ func reconcileCall(tx *transaction, call event.ThreadID) error {
 
 // endAbandoned cancels an open call that has neither an open run nor a pending interrupt, because nothing could end it later.
 func endAbandoned(tx *transaction, call event.ThreadID) error {
-	if tx.level < event.LevelLifetimes || len(liveRuns(tx, call)) > 0 {
+	if tx.level < command.LevelLifetimes || len(liveRuns(tx, call)) > 0 {
 		return nil
 	}
 	// r is the run that decides the call's result: the child, or the last run that has resumed or retried it.

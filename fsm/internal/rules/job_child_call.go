@@ -2,6 +2,7 @@ package rules
 
 import (
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/internal/state"
 	"github.com/runlog/runlog/fsm/stored"
 )
@@ -13,7 +14,7 @@ import (
 // a step of an earlier run finds the same child, and the end of a child concerns all open runs of the caller's thread.
 
 // checkCall checks that the caller may create another child. It returns the caller, or nil if the new run is not a child.
-func checkCall(tx *transaction, c *event.CreateRun) (*stored.Run, event.Refusal, error) {
+func checkCall(tx *transaction, c *command.CreateRun) (*stored.Run, event.Refusal, error) {
 	if c.Caller == "" {
 		return nil, nil, nil
 	}
@@ -35,13 +36,13 @@ func recordCall(tx *transaction, caller, child *stored.Run) error {
 	}
 	caller = writableRun(tx, caller)
 	// Claims get the caller only after its newest child: see [stored.Head.ClaimOrder].
-	caller.ChangeDispatch(func(d *event.Dispatch) { d.NewestChild = child.SID.Order() })
+	caller.ChangeDispatch(func(d *command.Dispatch) { d.NewestChild = child.SID.Order() })
 	runChanged(tx, caller)
 	tx.reportLease(caller, withoutRenewal) // tells the leader's loop that orders the claims
 	// Note the call for [reconcileCalls].
 	callChanged(tx, child.Thread)
 	// The child of a cancelled caller is cancelled, too. From LevelEndings on, reconcileCalls does that at the end of the command.
-	if caller.CancelRequested && tx.level < event.LevelEndings {
+	if caller.CancelRequested && tx.level < command.LevelEndings {
 		_, err := requestCancel(tx, child, caller.CancelWithinMs)
 		return err
 	}
@@ -67,9 +68,9 @@ func wakeCallers(tx *transaction, r *stored.Run) error {
 	if r.Caller() == "" && decidingRun != nil { // the end of that run wakes the callers, not that of r
 		return nil
 	}
-	return wakeInThread(tx, event.CallerThread(r.Thread), func(o *stored.OpenRun) (remainingWait event.Await) {
+	return wakeInThread(tx, event.CallerThread(r.Thread), func(o *stored.OpenRun) (remainingWait command.Await) {
 		if o.Await().Calls {
-			return event.Await{}
+			return command.Await{}
 		}
 		return o.Await()
 	})
@@ -85,5 +86,5 @@ func canEndCall(tx *transaction, r *stored.Run) bool {
 	}
 	// r is no child. But any run in a child's thread can have replaced the child's interrupt, and that can end the call. Clusters
 	// below LevelChanges ignore this.
-	return tx.level >= event.LevelChanges && event.IsCallThread(r.Thread)
+	return tx.level >= command.LevelChanges && event.IsCallThread(r.Thread)
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/stored"
 )
 
@@ -23,7 +24,7 @@ func continueCall(tx *transaction, r *stored.Run, interruptedSID stored.StreamID
 	if d.Caller == "" {
 		joinCall(&d, interrupted.Dispatch.OrZero())
 	}
-	if d.Work == "" && tx.level >= event.LevelEndings {
+	if d.Work == "" && tx.level >= command.LevelEndings {
 		d.Work = interrupted.Work()
 	}
 	if d != r.Dispatch.OrZero() {
@@ -37,7 +38,7 @@ func continueCall(tx *transaction, r *stored.Run, interruptedSID stored.StreamID
 // example, a user writes into the child's thread, and the agent replies and raises the interrupt again. replaced can be nil.
 func continueCallAfterReplace(tx *transaction, r *stored.Run, replaced *stored.Interrupt) error {
 	// Only a pending interrupt in the thread of a call matters.
-	if tx.level < event.LevelLifetimes || replaced == nil || replaced.Status != event.InterruptPending || !event.IsCallThread(r.Thread) {
+	if tx.level < command.LevelLifetimes || replaced == nil || replaced.Status != event.InterruptPending || !event.IsCallThread(r.Thread) {
 		return nil
 	}
 	interrupted, err := tx.state.RunOf(replaced.AskedBy) // the run that has raised the replaced interrupt
@@ -50,13 +51,13 @@ func continueCallAfterReplace(tx *transaction, r *stored.Run, replaced *stored.I
 	}
 	// r ends now with its interrupt. It takes the child's agent, limit, job options and caller, so that the run that resumes r
 	// inherits them.
-	r.ChangeDispatch(func(d *event.Dispatch) { inheritFrom(d, *interrupted.Dispatch) })
+	r.ChangeDispatch(func(d *command.Dispatch) { inheritFrom(d, *interrupted.Dispatch) })
 	runChanged(tx, r)
 	return continueCall(tx, r, interrupted.SID)
 }
 
 // joinCall copies the caller and the other fields of a call from another run's dispatch, where d has none yet.
-func joinCall(d *event.Dispatch, from event.Dispatch) {
+func joinCall(d *command.Dispatch, from command.Dispatch) {
 	d.Caller, d.CallTimeout = cmp.Or(d.Caller, from.Caller), cmp.Or(d.CallTimeout, from.CallTimeout)
 	d.DeferOn, d.CallerStatus = cmp.Or(d.DeferOn, from.DeferOn), cmp.Or(d.CallerStatus, from.CallerStatus)
 }

@@ -2,6 +2,7 @@ package rules
 
 import (
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/stored"
 )
 
@@ -10,12 +11,12 @@ import (
 
 // recordHostDeath is for a run that a claim gets after the death of its host. p.Company is the number of runs on that host that are
 // equally suspect, including this one.
-func recordHostDeath(tx *transaction, r *stored.Run, c *event.ClaimRuns, p event.Pick) (hasTooManyStrikes bool) {
+func recordHostDeath(tx *transaction, r *stored.Run, c *command.ClaimRuns, p command.Pick) (hasTooManyStrikes bool) {
 	d := r.Dispatch.OrZero()
 	d.TakenOver, d.Suspicion = true, d.AfterDeath(p.Company)
 	// From LevelEndings on, Apply also counts deaths that are less than an hour apart, even with progress between them. That
 	// finds a run that finishes a few steps on each host, and then crashes it.
-	if tx.level >= event.LevelEndings {
+	if tx.level >= command.LevelEndings {
 		d.Suspicion = d.AfterTakeover(p.Company, c.MaxTakeovers, tx.now)
 	}
 	r.SetDispatch(d)
@@ -37,8 +38,8 @@ func recordProgress(tx *transaction, r *stored.Run, events []event.Event) {
 
 // afterEvents returns the dispatch of a run that was taken over, after its new host has written events. Below LevelEndings, one
 // step clears the suspicion, even an interrupted one. From then on, only finished steps do, and several can be needed.
-func afterEvents(tx *transaction, d *event.Dispatch, events []event.Event) event.Dispatch {
-	if tx.level < event.LevelEndings {
+func afterEvents(tx *transaction, d *command.Dispatch, events []event.Event) command.Dispatch {
+	if tx.level < command.LevelEndings {
 		return d.AfterEvents(events)
 	}
 	return d.AfterProgress(events, tx.now)

@@ -5,6 +5,7 @@ import (
 	"math"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/internal/state"
 	"github.com/runlog/runlog/fsm/stored"
 )
@@ -16,7 +17,7 @@ import (
 // A retry of a failed caller gets copies of its deferred children.
 
 // checkDefer limits the number and the size of a run's deferred children, because a retry of the run must copy them all.
-func checkDefer(tx *transaction, c *event.CreateRun) event.Refusal {
+func checkDefer(tx *transaction, c *command.CreateRun) event.Refusal {
 	// DeferOn is 0 for a run that is not deferred. Started is the new run's RUN_STARTED, which has its input.
 	if c.DeferOn == 0 || c.Started == nil {
 		return nil
@@ -32,10 +33,10 @@ func checkDefer(tx *transaction, c *event.CreateRun) event.Refusal {
 
 // deferWithRecords creates a deferred child, and appends the records of its step to the caller. The producer of the append
 // recognises a repetition of the whole command.
-func deferWithRecords(tx *transaction, position int, c *event.CreateRun) (event.Result, error) {
+func deferWithRecords(tx *transaction, position int, c *command.CreateRun) (command.Result, error) {
 	caller, refusal, err := existingRun(tx, c.Caller)
 	if refusal != nil || err != nil {
-		return event.Result{Refusal: refusal}, err
+		return command.Result{Refusal: refusal}, err
 	}
 	c.RetainMs = caller.RetainMs // the gateway has read it without a quorum
 	return appendWith(tx, caller, c.Append, func() (event.Refusal, error) {
@@ -65,7 +66,7 @@ func startDeferred(tx *transaction, r *stored.Run) error {
 		// Each child records how its caller has ended. If DeferOn has that status, the child waits no longer, and the timeout of
 		// its call begins now.
 		if d.CallerStatus = r.Status; d.DeferOn.Has(r.Status) {
-			d.Await, d.CallTimeout = event.Await{}, d.CallTimeout.Begun(tx.now)
+			d.Await, d.CallTimeout = command.Await{}, d.CallTimeout.Begun(tx.now)
 			advanceDispatch(tx, child, d)
 			started++
 		} else if err := skipDeferred(tx, child, d); err != nil {
@@ -75,7 +76,7 @@ func startDeferred(tx *transaction, r *stored.Run) error {
 	// Children that start because r has failed, was lost or was cancelled are its "cleanups". They may undo r's work. So once a
 	// host has got one of them, a retry of r needs force: see [checkCopies].
 	if started > 0 && r.Status != event.StatusCompleted && r.Status != event.StatusWaiting {
-		r.ChangeDispatch(func(d *event.Dispatch) { d.Cleanups = started })
+		r.ChangeDispatch(func(d *command.Dispatch) { d.Cleanups = started })
 		runChanged(tx, r)
 	}
 	return nil
@@ -83,10 +84,10 @@ func startDeferred(tx *transaction, r *stored.Run) error {
 
 // skipDeferred cancels a deferred child that no host has seen, and stores d as its dispatch. math.MaxUint64 means that the
 // events that end the child can have any size.
-func skipDeferred(tx *transaction, child *stored.Run, d event.Dispatch) error {
+func skipDeferred(tx *transaction, child *stored.Run, d command.Dispatch) error {
 	child = writableRun(tx, child)
 	// At is the deadline of the child's call. 0 means that there is none.
-	d.Turn, d.CallTimeout.At = event.TurnSkipped, 0
+	d.Turn, d.CallTimeout.At = command.TurnSkipped, 0
 	child.SetDispatch(d)
 	_, err := endByCluster(tx, child, event.StatusCancelled, math.MaxUint64)
 	return err
@@ -94,7 +95,7 @@ func skipDeferred(tx *transaction, child *stored.Run, d event.Dispatch) error {
 
 // checkCopies refuses a retry if the cleanup of the failed run has begun, unless the retry is forced. It also refuses if the id for a
 // copy of a deferred child is in use.
-func checkCopies(tx *transaction, c *event.CreateRun, retried *stored.Run) (event.Refusal, error) {
+func checkCopies(tx *transaction, c *command.CreateRun, retried *stored.Run) (event.Refusal, error) {
 	if retried != nil && !c.Force && state.CleanedUp(tx.state, retried) {
 		return &event.NotRetryable{Reason: event.RetryCleanedUp}, nil
 	}
@@ -109,7 +110,7 @@ func checkCopies(tx *transaction, c *event.CreateRun, retried *stored.Run) (even
 
 // createDeferredCopies creates the copies of the deferred children for a new retry. It first skips the failed run's deferred children that
 // have not started, because they must not clean up while the retry runs.
-func createDeferredCopies(tx *transaction, retry, failed *stored.Run, copies []event.DeferredChild) error {
+func createDeferredCopies(tx *transaction, retry, failed *stored.Run, copies []command.DeferredChild) error {
 	for _, o := range tx.state.OpenRuns.UnstartedCleanups(failed.ID) {
 		child, err := tx.state.RunOf(o.SID)
 		if err == nil {
@@ -119,12 +120,12 @@ func createDeferredCopies(tx *transaction, retry, failed *stored.Run, copies []e
 			return err
 		}
 		failed = writableRun(tx, failed)
-		failed.ChangeDispatch(func(d *event.Dispatch) { d.Cleanups-- })
+		failed.ChangeDispatch(func(d *command.Dispatch) { d.Cleanups-- })
 		runChanged(tx, failed)
 	}
 	for i := range copies {
 		c := &copies[i]
-		child := event.CreateRun{
+		child := command.CreateRun{
 			Run: c.Run, Thread: event.ThreadID(c.Run), Started: &c.Started, Agent: c.Agent, Limit: c.Limit, TimeoutMs: c.TimeoutMs, DeferOn: c.On,
 			Caller: retry.ID, RetainMs: retry.RetainMs, Sender: &event.Sender{Creator: retry.Author()},
 		}

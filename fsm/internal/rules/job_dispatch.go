@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/stored"
 )
 
@@ -12,12 +13,12 @@ import (
 
 // planRun decides which hosts can get a new run, and what it waits for. The run must not be in the state yet. checkEvents has
 // accepted its first events.
-func planRun(tx *transaction, r *stored.Run, c *event.CreateRun, events []event.Event) error {
+func planRun(tx *transaction, r *stored.Run, c *command.CreateRun, events []event.Event) error {
 	// A dispatch is for a run that a claim will get: it has no holder, and only its RUN_STARTED.
 	if c.Holder != "" || len(events) != 1 {
 		return nil
 	}
-	d := event.Dispatch{Agent: c.Agent, Limit: c.Limit, StartAt: startTime(tx, c), Caller: c.Caller, Job: c.Job}
+	d := command.Dispatch{Agent: c.Agent, Limit: c.Limit, StartAt: startTime(tx, c), Caller: c.Caller, Job: c.Job}
 	if err := inheritDispatch(tx, &d, r.Thread, events[0].Header.Dialogue); err != nil {
 		return err
 	}
@@ -30,7 +31,7 @@ func planRun(tx *transaction, r *stored.Run, c *event.CreateRun, events []event.
 			return err
 		}
 		// When the run gets its turn, the interrupts of runs that are newer than NewestAsker are cancelled.
-		d.Turn, d.NewestAsker = event.TurnQueued, newest
+		d.Turn, d.NewestAsker = command.TurnQueued, newest
 	} else {
 		// The run has its turn at once. It waits only for its start time, if that has not come yet.
 		d.Await = d.AwaitStart(tx.now)
@@ -40,7 +41,7 @@ func planRun(tx *transaction, r *stored.Run, c *event.CreateRun, events []event.
 }
 
 // inheritDispatch lets a run that resumes an interrupt inherit from the interrupted run. refs.Answers are its decisions.
-func inheritDispatch(tx *transaction, d *event.Dispatch, thread event.ThreadID, refs *event.Dialogue) error {
+func inheritDispatch(tx *transaction, d *command.Dispatch, thread event.ThreadID, refs *event.Dialogue) error {
 	if refs == nil || len(refs.Decisions) == 0 {
 		return nil
 	}
@@ -58,7 +59,7 @@ func inheritDispatch(tx *transaction, d *event.Dispatch, thread event.ThreadID, 
 
 // inheritFrom copies four parts of another run's dispatch, where d has none of its own: the agent, the concurrency limit, the job
 // options (such as the priority), and the caller, which waits for the run as its child.
-func inheritFrom(d *event.Dispatch, from event.Dispatch) {
+func inheritFrom(d *command.Dispatch, from command.Dispatch) {
 	d.Agent, d.Limit = cmp.Or(d.Agent, from.Agent), cmp.Or(d.Limit, from.Limit)
 	d.Job = d.Inheriting(from.Job)
 	joinCall(d, from) // the caller, and the other fields of the call
@@ -69,7 +70,7 @@ func updateDispatchAfterEvents(tx *transaction, r *stored.Run, first event.Offse
 	acquiredAfterCreation := r.Epoch > 0 && r.CreateEpoch == 0
 	switch {
 	// A host has acquired the empty run, and writes its first event. The run belongs to that host, so no claim may get it.
-	case first == 0 && acquiredAfterCreation && tx.level >= event.LevelClaims:
+	case first == 0 && acquiredAfterCreation && tx.level >= command.LevelClaims:
 		markHosted(tx, r)
 	// The run had only its RUN_STARTED, so claims could get it. Now a writer without a lease continues it. The lessor, which
 	// assigns runs on the leader, must stop offering it.
@@ -82,6 +83,6 @@ func updateDispatchAfterEvents(tx *transaction, r *stored.Run, first event.Offse
 }
 
 func markHosted(tx *transaction, r *stored.Run) {
-	r.ChangeDispatch(func(d *event.Dispatch) { d.Hosted = true })
+	r.ChangeDispatch(func(d *command.Dispatch) { d.Hosted = true })
 	runChanged(tx, r)
 }

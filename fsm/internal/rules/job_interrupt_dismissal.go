@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/stored"
 )
 
@@ -36,7 +37,7 @@ func resumes(e *event.Event, interrupt string) bool {
 //
 // If the interrupted run is a child, its caller still waits for a result. r then gives that result, so d, its new dispatch, inherits
 // from the child's.
-func dismissInterrupts(tx *transaction, r *stored.Run, d *event.Dispatch) error {
+func dismissInterrupts(tx *transaction, r *stored.Run, d *command.Dispatch) error {
 	pending, err := pendingInterrupts(tx, r.Thread)
 	if err != nil || len(pending) == 0 {
 		return err

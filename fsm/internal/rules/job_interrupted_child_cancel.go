@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/stored"
 )
 
@@ -12,7 +13,7 @@ import (
 // "call" is the thread of a child, and AskedBy the run that has raised an interrupt.
 
 // markInterrupted brings the children in a call's thread in line with the thread's interrupts. For each child, it records
-// whether it has a pending interrupt ([event.Ending.Asks]), and when the first of them expires ([event.Ending.ExpiresAt]).
+// whether it has a pending interrupt ([command.Ending.Asks]), and when the first of them expires ([command.Ending.ExpiresAt]).
 func markInterrupted(tx *transaction, call event.ThreadID) error {
 	pending, err := pendingInterrupts(tx, call)
 	if err != nil {
@@ -41,7 +42,7 @@ func markInterrupted(tx *transaction, call event.ThreadID) error {
 			continue
 		}
 		if d.Asks != isInterrupted || d.ExpiresAt != expiresAt {
-			changeChild(tx, r, func(d *event.Dispatch) { d.Asks, d.ExpiresAt = isInterrupted, expiresAt })
+			changeChild(tx, r, func(d *command.Dispatch) { d.Asks, d.ExpiresAt = isInterrupted, expiresAt })
 		}
 	}
 	return nil
@@ -76,12 +77,12 @@ func closeInterrupts(tx *transaction, r *stored.Run, why event.Stop) error {
 	}
 	r = writableRun(tx, r)
 	r.UpdatedAt = tx.now
-	changeChild(tx, r, func(d *event.Dispatch) { d.Stop, d.Asks, d.ExpiresAt = why, false, 0 })
+	changeChild(tx, r, func(d *command.Dispatch) { d.Stop, d.Asks, d.ExpiresAt = why, false, 0 })
 	return wakeCallers(tx, r)
 }
 
 // changeChild changes the dispatch of a child, which can have ended.
-func changeChild(tx *transaction, r *stored.Run, change func(*event.Dispatch)) {
+func changeChild(tx *transaction, r *stored.Run, change func(*command.Dispatch)) {
 	r = writableRun(tx, r)
 	r.ChangeDispatch(change)
 	if r.Ended() {
@@ -96,7 +97,7 @@ func changeChild(tx *transaction, r *stored.Run, change func(*event.Dispatch)) {
 	tx.touchRun(r)
 }
 
-// markOlderInterrupted finds the children that have raised interrupts before [event.LevelEndings], so that cancels and
+// markOlderInterrupted finds the children that have raised interrupts before [command.LevelEndings], so that cancels and
 // expiries reach them.
 func markOlderInterrupted(tx *transaction) error {
 	raisedBy := make(map[stored.InterruptKey]stored.StreamID)

@@ -2,6 +2,7 @@ package rules
 
 import (
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/stored"
 )
 
@@ -22,7 +23,7 @@ func checkReady(tx *transaction, r *stored.Run, agent event.AgentName) event.Ref
 	return nil
 }
 
-// checkWaiting refuses to work on a run that waits for its thread, a time, a message or a call. [event.Dispatch.Deferred]
+// checkWaiting refuses to work on a run that waits for its thread, a time, a message or a call. [command.Dispatch.Deferred]
 // reports all these waits.
 func checkWaiting(r *stored.Run) event.Refusal {
 	if !r.Dispatch.Deferred() {
@@ -32,7 +33,7 @@ func checkWaiting(r *stored.Run) event.Refusal {
 }
 
 // startRun ends the wait of a run whose time has come.
-func startRun(tx *transaction, c *event.StartRun) (event.Result, error) {
+func startRun(tx *transaction, c *command.StartRun) (command.Result, error) {
 	r, refusal, err := existingRun(tx, c.Run)
 	if refusal != nil || err != nil || r.Ended() {
 		return refuse(event.ErrStaleVerdict), err
@@ -41,13 +42,13 @@ func startRun(tx *transaction, c *event.StartRun) (event.Result, error) {
 	if until := r.Dispatch.OrZero().Await.Until; until == 0 || until > tx.now {
 		return refuse(event.ErrStaleVerdict), nil
 	}
-	shortenWait(tx, r, event.Await{})
-	return event.Result{}, nil
+	shortenWait(tx, r, command.Await{})
+	return command.Result{}, nil
 }
 
 // advanceDispatch stores the dispatch d, in which the run has one reason less to wait. If the run is ready now, it announces that.
 // r must come from [writableRun].
-func advanceDispatch(tx *transaction, r *stored.Run, d event.Dispatch) {
+func advanceDispatch(tx *transaction, r *stored.Run, d command.Dispatch) {
 	r.SetDispatch(d)
 	r.UpdatedAt = tx.now
 	leaseChanged(tx, r, withoutRenewal)

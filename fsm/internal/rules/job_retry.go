@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/internal/state"
 	"github.com/runlog/runlog/fsm/stored"
 )
@@ -18,23 +19,23 @@ import (
 
 // retryRun creates the run that continues the failed run c.Parent. If the newest run of the thread is already such a retry, it returns
 // that run instead. So a failed run has at most one retry. position is the index of the command in its log entry.
-func retryRun(tx *transaction, position int, c *event.CreateRun) (event.Result, error) {
+func retryRun(tx *transaction, position int, c *command.CreateRun) (command.Result, error) {
 	failed, refusal, err := existingRun(tx, c.Parent)
 	switch {
 	case refusal != nil || err != nil:
-		return event.Result{Refusal: refusal}, err
+		return command.Result{Refusal: refusal}, err
 	case !failed.Failed() || failed.Thread != c.Thread:
 		return refuse(&event.NotRetryable{Reason: event.RetryStatus}), nil
 	}
 	after, err := state.FindAfterFailure(tx.state, failed, tx.level, idleRuns(tx, c))
 	switch {
 	case err != nil:
-		return event.Result{}, err
+		return command.Result{}, err
 	// A later turn of the conversation has begun.
 	case after.MovedOn:
 		return refuse(&event.NotRetryable{Reason: event.RetryMovedOn}), nil
 	case after.Retry != nil:
-		return event.Result{Run: after.Retry.View()}, nil
+		return command.Result{Run: after.Retry.View()}, nil
 	}
 	// Only "not found" means that the new id is free. The id of a deleted run stays in use.
 	if _, refusal, err := existingRun(tx, c.Run); err != nil || refusal == nil || refusal.Code() != event.CodeRunNotFound {
@@ -55,8 +56,8 @@ func retryRun(tx *transaction, position int, c *event.CreateRun) (event.Result, 
 
 // idleRuns returns a function that reports whether a forced retry may pass a run. The node that proposed the retry has listed the idle
 // runs in its first event. The result is nil if the retry may pass no runs.
-func idleRuns(tx *transaction, c *event.CreateRun) func(event.RunID) bool {
-	if tx.level < event.LevelIdleRuns || !c.Force || c.Started == nil {
+func idleRuns(tx *transaction, c *command.CreateRun) func(event.RunID) bool {
+	if tx.level < command.LevelIdleRuns || !c.Force || c.Started == nil {
 		return nil
 	}
 	idle := event.PassedBy(c.Started.Raw)
@@ -64,14 +65,14 @@ func idleRuns(tx *transaction, c *event.CreateRun) func(event.RunID) bool {
 }
 
 // inheritSettings gives a retry the settings of the failed run.
-func inheritSettings(c *event.CreateRun, failed *stored.Run) {
+func inheritSettings(c *command.CreateRun, failed *stored.Run) {
 	d := failed.Dispatch.OrZero()
 	c.Agent, c.Limit, c.RetainMs, c.Metadata = d.Agent, d.Limit, failed.RetainMs, failed.Metadata
 	// TakeoverMs is how long a run may be without a host. A run that was created by its host can have none, or 0. But the retry
 	// begins without a host, so it needs time to get one.
 	c.TakeoverMs = failed.TakeoverMs
 	if stored.OrZero(c.TakeoverMs) == 0 {
-		c.TakeoverMs = new(int64(event.DefaultReleaseWindowMs))
+		c.TakeoverMs = new(int64(command.DefaultReleaseWindowMs))
 	}
 	if !failed.Strict {
 		c.Grammar = event.GrammarLenient
@@ -84,7 +85,7 @@ func delayUntilRetryEnds(tx *transaction, r *stored.Run) {
 		return
 	}
 	r = writableRun(tx, r)
-	r.ChangeDispatch(func(d *event.Dispatch) { d.Await = event.Await{Retry: true} })
+	r.ChangeDispatch(func(d *command.Dispatch) { d.Await = command.Await{Retry: true} })
 	leaseChanged(tx, r, withoutRenewal)
 }
 
@@ -96,7 +97,7 @@ func markPassed(tx *transaction, runs []event.RunID) error {
 			return err
 		}
 		r = writableRun(tx, r)
-		r.ChangeDispatch(func(d *event.Dispatch) { d.Turn = event.TurnPassed })
+		r.ChangeDispatch(func(d *command.Dispatch) { d.Turn = command.TurnPassed })
 		runChanged(tx, r)
 	}
 	return nil

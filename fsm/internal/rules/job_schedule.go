@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/internal/state"
 	"github.com/runlog/runlog/fsm/stored"
 )
@@ -17,7 +18,7 @@ import (
 // key that has created or last replaced it.
 
 // putSchedule creates or replaces a schedule.
-func putSchedule(tx *transaction, c *event.PutSchedule) event.Result {
+func putSchedule(tx *transaction, c *command.PutSchedule) command.Result {
 	if ownerRevoked(tx, c.Owner) { // the request was already on its way
 		return refuse(event.ErrKeyNotFound)
 	}
@@ -38,24 +39,24 @@ func putSchedule(tx *transaction, c *event.PutSchedule) event.Result {
 	case old == nil || !s.SameTimes(&old.SchedulePlan):
 		s.Next, s.Since = 0, tx.clock().TimeOfDay()
 	// Nothing changes.
-	case s.Equal(&old.SchedulePlan) && s.Owner == old.Owner && s.Paused == old.Paused:
-		return event.Result{}
+	case command.EqualPlans(&s.SchedulePlan, &old.SchedulePlan) && s.Owner == old.Owner && s.Paused == old.Paused:
+		return command.Result{}
 	}
 	// The old input or metadata is user data that is still in the files. Clusters below LevelChanges record no erasure for it.
-	if old != nil && (replaces(s.Input, old.Input) || replaces(s.Metadata, old.Metadata)) && tx.level >= event.LevelChanges {
+	if old != nil && (replaces(s.Input, old.Input) || replaces(s.Metadata, old.Metadata)) && tx.level >= command.LevelChanges {
 		recordErasure(tx)
 	}
 	key, _ := stored.ScheduleKeys(s.ID)
 	setPair(tx, key, s.EncodeSettings())
 	storeProgress(tx, s)
-	return event.Result{Created: old == nil}
+	return command.Result{Created: old == nil}
 }
 
 // replaces reports whether content overwrites other content, which must then be erased from the disk.
 func replaces(content, old []byte) bool { return len(old) > 0 && !bytes.Equal(content, old) }
 
 // deleteSchedule removes a schedule. Its input is user data, like that of a run, so it must also be erased from the files on disk.
-func deleteSchedule(tx *transaction, id event.ScheduleID) event.Result {
+func deleteSchedule(tx *transaction, id event.ScheduleID) command.Result {
 	if tx.state.Schedules.Find(id) != nil {
 		tx.state.Schedules.Remove(id)
 		settings, progress := stored.ScheduleKeys(id)
@@ -63,12 +64,12 @@ func deleteSchedule(tx *transaction, id event.ScheduleID) event.Result {
 		setPair(tx, progress, stored.Forgotten)
 		recordErasure(tx)
 	}
-	return event.Result{}
+	return command.Result{}
 }
 
 // fireSchedule moves a schedule on to its next time, and creates the run for the present one unless it must be skipped.
 // position is the index of the command in its entry, which becomes a part of the run's internal id.
-func fireSchedule(tx *transaction, position int, c *event.FireSchedule) (event.Result, error) {
+func fireSchedule(tx *transaction, position int, c *command.FireSchedule) (command.Result, error) {
 	now := tx.clock().TimeOfDay()
 	old := tx.state.Schedules.Find(c.ID)
 	// The verdict is outdated if the schedule was deleted or changed since, all agents are paused, or the time has not come.
@@ -82,17 +83,17 @@ func fireSchedule(tx *transaction, position int, c *event.FireSchedule) (event.R
 		// The run's id can be in use, for example after the clocks were wrong. Then this scheduled time has already had its run.
 		created, err := createRun(tx, position, c.Run)
 		if err != nil {
-			return event.Result{}, err
+			return command.Result{}, err
 		}
 		if created.Run != nil && created.Run.ScheduledAt == c.Run.ScheduledAt {
 			s.LastRun = c.Run.Run
 		}
 		s.Skipped = 0
-	} else if c.Run != nil && tx.level >= event.LevelChanges {
+	} else if c.Run != nil && tx.level >= command.LevelChanges {
 		s.Skipped++ // the number of times in a row that got no run
 	}
 	storeProgress(tx, s)
-	return event.Result{}, nil
+	return command.Result{}, nil
 }
 
 // skipsTime reports whether the schedule must create no run now, because its owner's access key has expired or its last run is still
@@ -104,7 +105,7 @@ func skipsTime(tx *transaction, s *stored.Schedule, now event.Time) bool {
 }
 
 // ownerRevoked reports whether the access key that owns a schedule is gone. A root key is not revocable, and is not in the state.
-func ownerRevoked(tx *transaction, o event.ScheduleOwner) bool {
+func ownerRevoked(tx *transaction, o command.ScheduleOwner) bool {
 	return o.Revocable && tx.state.AccessKeys.Find(o.Key) == nil
 }
 

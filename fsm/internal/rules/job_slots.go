@@ -2,6 +2,7 @@ package rules
 
 import (
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/stored"
 )
 
@@ -32,8 +33,8 @@ func hasFreeSlot(tx *transaction, r *stored.Run) bool {
 	}
 	// A host steals the run from a holder without the slot. It gets the run only if the run could take its slot back at once.
 	// SlotWith is the run's state from the table above, except that an expired lease that still counts is always SlotTaken.
-	if hasYielded := d.SlotWith(r.Lease) != event.SlotTaken; hasYielded && tx.level >= event.LevelEndings {
-		return open.PlaceAfterYield(r) == event.SlotTaken
+	if hasYielded := d.SlotWith(r.Lease) != command.SlotTaken; hasYielded && tx.level >= command.LevelEndings {
+		return open.PlaceAfterYield(r) == command.SlotTaken
 	}
 	// The new host gets the slot of the previous one.
 	return true
@@ -43,12 +44,12 @@ func hasFreeSlot(tx *transaction, r *stored.Run) bool {
 // because its host died. r must come from [writableRun].
 func leaveSlot(tx *transaction, r *stored.Run) error {
 	was := r.Dispatch.OrZero().Slot
-	if was == event.SlotTaken || tx.level < event.LevelEndings {
+	if was == command.SlotTaken || tx.level < command.LevelEndings {
 		return nil
 	}
-	r.ChangeDispatch(func(d *event.Dispatch) { d.Slot = event.SlotLeft })
+	r.ChangeDispatch(func(d *command.Dispatch) { d.Slot = command.SlotLeft })
 	tx.state.OpenRuns.Change(r) // updates the counts of used slots
-	if hadReservation := was == event.SlotWanted; hadReservation {
+	if hadReservation := was == command.SlotWanted; hadReservation {
 		return passSlotOn(tx, r)
 	}
 	return nil

@@ -2,6 +2,7 @@ package rules
 
 import (
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/internal/state"
 	"github.com/runlog/runlog/fsm/stored"
 )
@@ -69,7 +70,7 @@ func stopOfWork(tx *transaction, caller, child *stored.Run) (_ event.Stop, err e
 // resumes the child's interrupt, and is stopped because the caller is cancelled. The caller is deleted. Then the resuming run
 // ends, and the interrupt opens again. Now only the resuming run still records the stop.
 func stopOfResumingRun(tx *transaction, interrupted *stored.Run) (why event.Stop, err error) {
-	if tx.level < event.LevelJobs || !interrupted.Ended() {
+	if tx.level < command.LevelJobs || !interrupted.Ended() {
 		return event.StopNone, nil
 	}
 	for r := interrupted; r != nil && err == nil; r, _, err = state.FindNext(tx.state, r) {

@@ -2,6 +2,7 @@ package rules
 
 import (
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/stored"
 )
 
@@ -14,7 +15,7 @@ import (
 // cancelChildren passes the cancel or the timeout of r on to its descendants.
 func cancelChildren(tx *transaction, r *stored.Run, withinMs int64) error {
 	switch {
-	case tx.level < event.LevelEndings:
+	case tx.level < command.LevelEndings:
 		return cancelOpenChildren(tx, r, withinMs)
 	case r.Dispatch.QueuedOrSkipped(): // r has continued no call
 		return nil
@@ -50,7 +51,7 @@ func stopRun(tx *transaction, r *stored.Run, why event.Stop, withinMs int64) err
 	return stopCalls(tx, r.Thread, r.Work(), why, withinMs)
 }
 
-// cancelOpenChildren is the rule of clusters below [event.LevelEndings]. It cancels the open runs that r has called. A retry
+// cancelOpenChildren is the rule of clusters below [command.LevelEndings]. It cancels the open runs that r has called. A retry
 // continues the calls of the failed runs before it.
 func cancelOpenChildren(tx *transaction, r *stored.Run, withinMs int64) error {
 	if id := r.RetryOf(); id != "" {

@@ -4,6 +4,7 @@ import (
 	"math"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/stored"
 )
 
@@ -28,7 +29,7 @@ func takeInbox(tx *transaction, r *stored.Run, events []event.Event) (event.Refu
 func checkTakes(tx *transaction, r *stored.Run, events []event.Event) (taken []*stored.Run, refusal event.Refusal, err error) {
 	for i := range events {
 		n, ok := event.Takes(&events[i])
-		if !ok || tx.level < event.LevelClaims {
+		if !ok || tx.level < command.LevelClaims {
 			continue
 		}
 		// n is the position in the thread of the run that this event takes. It must be the oldest run of the inbox that the
@@ -51,7 +52,9 @@ func checkTakes(tx *transaction, r *stored.Run, events []event.Event) (taken []*
 func endTaken(tx *transaction, r *stored.Run, taken []*stored.Run) error {
 	for _, queued := range taken {
 		queued = writableRun(tx, queued)
-		queued.ChangeDispatch(func(d *event.Dispatch) { d.Turn, d.NewestAsker, d.TakenBy = event.TurnSkipped, stored.StreamID{}, r.ID })
+		queued.ChangeDispatch(func(d *command.Dispatch) {
+			d.Turn, d.NewestAsker, d.TakenBy = command.TurnSkipped, stored.StreamID{}, r.ID
+		})
 		// MaxUint64 puts no limit on the size of the events that end the run.
 		if _, err := endByCluster(tx, queued, event.StatusCompleted, math.MaxUint64); err != nil {
 			return err
@@ -62,12 +65,12 @@ func endTaken(tx *transaction, r *stored.Run, taken []*stored.Run) error {
 
 // queueChanged wakes the runs of a thread that wait for a message, and have one now.
 func queueChanged(tx *transaction, thread event.ThreadID) error {
-	return wakeInThread(tx, thread, func(o *stored.OpenRun) event.Await { return afterInbox(tx, o.SID, o.Await()) })
+	return wakeInThread(tx, thread, func(o *stored.OpenRun) command.Await { return afterInbox(tx, o.SID, o.Await()) })
 }
 
 // afterInbox returns what a run still waits for, given its current inbox. If a message is there, the wait is over. A queued run with
 // a start time enters the inbox at that time, but no command marks that moment. So the wait gets that time as its deadline.
-func afterInbox(tx *transaction, sid stored.StreamID, await event.Await) event.Await {
+func afterInbox(tx *transaction, sid stored.StreamID, await command.Await) command.Await {
 	if !await.Message {
 		return await
 	}
@@ -76,7 +79,7 @@ func afterInbox(tx *transaction, sid stored.StreamID, await event.Await) event.A
 		// No queued run will enter the inbox.
 	case opens <= tx.now:
 		// A message is there, so nothing is left to wait for.
-		return event.Await{}
+		return command.Await{}
 	case await.Until == 0 || opens < await.Until:
 		// A message will be there before the present deadline, or the wait has no deadline.
 		await.Until = opens

@@ -4,25 +4,26 @@ import (
 	"slices"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/stored"
 )
 
 // The rules for the queue of a thread. A new run can wait until the older runs of its thread have ended. It is then queued
-// ([event.TurnQueued]), and "gets its turn" when it is the oldest run in line. The command that ends the run before it also gives it its
+// ([command.TurnQueued]), and "gets its turn" when it is the oldest run in line. The command that ends the run before it also gives it its
 // turn, so the oldest run in line is never queued.
 
 // runsInLine returns the open runs of a thread for which a later enqueued run waits, the oldest first. A reminder for next week is
 // not among them, unless it was enqueued itself.
 func runsInLine(tx *transaction, thread event.ThreadID) []*stored.OpenRun {
 	open := tx.state.OpenRuns.InThread(thread)
-	if !slices.ContainsFunc(open, (*stored.OpenRun).WaitsOutsideQueue) || tx.level < event.LevelSafeDefaults {
+	if !slices.ContainsFunc(open, (*stored.OpenRun).WaitsOutsideQueue) || tx.level < command.LevelSafeDefaults {
 		return open
 	}
 	return slices.DeleteFunc(slices.Clone(open), (*stored.OpenRun).WaitsOutsideQueue)
 }
 
 // checkQueue refuses a run for which the queue of its thread has no room. The option Interrupt makes room: see [interruptThread].
-func checkQueue(tx *transaction, c *event.CreateRun) event.Refusal {
+func checkQueue(tx *transaction, c *command.CreateRun) event.Refusal {
 	if c.Enqueue && !c.Interrupt && len(tx.state.OpenRuns.Queued(c.Thread)) >= event.MaxQueuedRuns {
 		return &event.QueueFull{Limit: event.MaxQueuedRuns}
 	}
@@ -65,9 +66,9 @@ func passTurnOn(tx *transaction, thread event.ThreadID) error {
 		return err
 	}
 	// Only a queued run needs NewestAsker. From now on r waits for its start time, if that is still ahead.
-	d.Turn, d.NewestAsker, d.Await = event.TurnCome, stored.StreamID{}, d.AwaitStart(tx.now)
+	d.Turn, d.NewestAsker, d.Await = command.TurnCome, stored.StreamID{}, d.AwaitStart(tx.now)
 	if waitsForLaterRetry(tx, open) {
-		d.Await = event.Await{Retry: true}
+		d.Await = command.Await{Retry: true}
 	}
 	// Store d, and announce r if it is ready now.
 	advanceDispatch(tx, writableRun(tx, r), d)
@@ -81,5 +82,5 @@ func awaitedRetryHasEnded(tx *transaction, open []*stored.OpenRun) bool {
 
 // waitsForLaterRetry reports whether the oldest open run must wait for a retry that was created after it, and is not queued itself.
 func waitsForLaterRetry(tx *transaction, open []*stored.OpenRun) bool {
-	return tx.level >= event.LevelEndings && slices.ContainsFunc(open[1:], func(o *stored.OpenRun) bool { return o.Retry && !o.Queued() })
+	return tx.level >= command.LevelEndings && slices.ContainsFunc(open[1:], func(o *stored.OpenRun) bool { return o.Retry && !o.Queued() })
 }

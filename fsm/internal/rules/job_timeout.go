@@ -4,6 +4,7 @@ import (
 	"math"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/stored"
 )
 
@@ -14,18 +15,18 @@ import (
 // from a cancel: the cluster always writes the terminal event, and the run fails.
 
 // planTimeouts gives a new run its timeouts. A retry gets those of the failed run, and their time begins again.
-func planTimeouts(tx *transaction, d *event.Dispatch, c *event.CreateRun, retried *stored.Run) {
+func planTimeouts(tx *transaction, d *command.Dispatch, c *command.CreateRun, retried *stored.Run) {
 	switch {
 	case retried != nil:
 		failed := retried.Dispatch.OrZero()
-		d.Timeout, d.CallTimeout = event.Timeout{Ms: failed.Timeout.Ms}, failed.CallTimeout.Begun(tx.now)
+		d.Timeout, d.CallTimeout = command.Timeout{Ms: failed.Timeout.Ms}, failed.CallTimeout.Begun(tx.now)
 	case c.Caller == "":
 		d.Timeout.Ms = c.TimeoutMs
 	// A deferred child starts after its caller has ended, and its time begins only then.
 	case c.DeferOn != 0:
 		d.CallTimeout.Ms = c.TimeoutMs
 	default:
-		d.CallTimeout = event.Timeout{Ms: c.TimeoutMs}.Begun(tx.now)
+		d.CallTimeout = command.Timeout{Ms: c.TimeoutMs}.Begun(tx.now)
 	}
 }
 
@@ -33,13 +34,13 @@ func planTimeouts(tx *transaction, d *event.Dispatch, c *event.CreateRun, retrie
 // r must be the active overlay's copy: see [writableRun].
 func beginTimeout(tx *transaction, r *stored.Run) {
 	if d := r.Dispatch; d != nil && d.Timeout.Ms > 0 && d.Timeout.At == 0 {
-		r.ChangeDispatch(func(d *event.Dispatch) { d.Timeout = d.Timeout.Begun(tx.now) })
+		r.ChangeDispatch(func(d *command.Dispatch) { d.Timeout = d.Timeout.Begun(tx.now) })
 		runChanged(tx, r)
 	}
 }
 
 // timeOut stops a run whose deadline has come.
-func timeOut(tx *transaction, c *event.TimeOut) (event.Result, error) {
+func timeOut(tx *transaction, c *command.TimeOut) (command.Result, error) {
 	r, refusal, err := existingRun(tx, c.Run)
 	// The verdict is outdated if the run is gone, or is no longer overdue.
 	if refusal != nil || err != nil || overdue(tx, r) == event.StopNone {
@@ -50,9 +51,9 @@ func timeOut(tx *transaction, c *event.TimeOut) (event.Result, error) {
 	// because the clock can have been corrected, and then stops the child.
 	if r.Ended() {
 		callChanged(tx, r.Thread)
-		return event.Result{}, nil
+		return command.Result{}, nil
 	}
-	return event.Result{}, stopRun(tx, r, event.StopTimeout, event.DefaultCancelWithinMs)
+	return command.Result{}, stopRun(tx, r, event.StopTimeout, event.DefaultCancelWithinMs)
 }
 
 // overdue returns why the cluster must stop a run by now.
@@ -85,7 +86,7 @@ func takeOverCalls(tx *transaction, retry *stored.Run) error {
 			case r.Dispatch.TimedOut() && !r.Ended():
 				_, err = endByCluster(tx, r, event.StatusFailed, math.MaxUint64)
 			case r.Dispatch.CallTimeout.Ms > 0:
-				changeChild(tx, r, func(d *event.Dispatch) { d.CallTimeout = d.CallTimeout.Begun(tx.now) })
+				changeChild(tx, r, func(d *command.Dispatch) { d.CallTimeout = d.CallTimeout.Begun(tx.now) })
 			}
 			return err
 		})

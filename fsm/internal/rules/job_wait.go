@@ -2,6 +2,7 @@ package rules
 
 import (
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/internal/state"
 	"github.com/runlog/runlog/fsm/stored"
 )
@@ -11,33 +12,33 @@ import (
 // stored names call a "place".
 
 // releaseToWait lets a run wait without a host. The wait is the same state as that of a new run before its start time.
-func releaseToWait(tx *transaction, c *event.ReleaseToWait) (event.Result, error) {
+func releaseToWait(tx *transaction, c *command.ReleaseToWait) (command.Result, error) {
 	r, refusal, err := heldRun(tx, c.Run, c.Epoch)
 	switch {
 	case refusal != nil || err != nil:
-		return event.Result{Refusal: refusal}, err
+		return command.Result{Refusal: refusal}, err
 	case r.Lease == event.LeaseStateReleased: // the command is repeated
-		return event.Result{Run: r.View()}, nil
+		return command.Result{Run: r.View()}, nil
 	// The run was not created for a claim, so no host would get it after the wait.
 	case !r.Offered():
 		return refuse(&event.InvalidEvent{Reason: "no claim gets this run, so its host must keep it"}), nil
 	}
-	await := event.Await{Until: c.Until, Message: c.Message, Calls: len(c.Calls) > 0}
+	await := command.Await{Until: c.Until, Message: c.Message, Calls: len(c.Calls) > 0}
 	over, err := isWaitOver(tx, r, c)
 	if err != nil {
-		return event.Result{}, err
+		return command.Result{}, err
 	}
 	// Readers learn of the wait from a CUSTOM event, which the cluster appends. As in any append, walkEvents checks it against the
 	// run's grammar, and advanceRun stores the progress that results.
 	events := []event.Event{event.WaitingEvent(await.Wait())}
 	walk, refusal, err := walkEvents(tx, r, events)
 	if refusal != nil || err != nil {
-		return event.Result{Refusal: refusal}, err
+		return command.Result{Refusal: refusal}, err
 	}
 	r = writableRun(tx, r)
 	addEvent(tx, r, events[0].Raw)
 	if err := advanceRun(tx, r, walk, events); err != nil {
-		return event.Result{}, err
+		return command.Result{}, err
 	}
 	r.UpdatedAt = tx.now
 	// If the wait is already over, the run is released for the next host. A cancelled run must not wait either.
@@ -45,16 +46,16 @@ func releaseToWait(tx *transaction, c *event.ReleaseToWait) (event.Result, error
 		err = releaseRun(tx, r, nil)
 	} else {
 		// A queued message that is due later can end the wait earlier, so afterInbox may shorten it.
-		r.ChangeDispatch(func(d *event.Dispatch) { d.Await = afterInbox(tx, r.SID, await) })
+		r.ChangeDispatch(func(d *command.Dispatch) { d.Await = afterInbox(tx, r.SID, await) })
 		err = leaveHost(tx, r, nil, event.ChangeSleeping)
 	}
 	leaseChanged(tx, r, false) // false: the lease was not renewed
 	// The cancelled run has no host now, so it ends at once. The cluster must then write END events for all that is still open.
 	// If these would be too large for this command, the leader ends the run later.
 	if r.CancelRequested && err == nil {
-		_, err = endByCluster(tx, r, event.StatusCancelled, event.MaxClosingAtOnce)
+		_, err = endByCluster(tx, r, event.StatusCancelled, command.MaxClosingAtOnce)
 	}
-	return event.Result{Run: r.View()}, err
+	return command.Result{Run: r.View()}, err
 }
 
 // heldRun returns an open run for a command of the host with that epoch.
@@ -72,7 +73,7 @@ func heldRun(tx *transaction, id event.RunID, epoch event.Epoch) (*stored.Run, e
 }
 
 // isWaitOver reports whether something has happened already that would end a wait.
-func isWaitOver(tx *transaction, r *stored.Run, c *event.ReleaseToWait) (bool, error) {
+func isWaitOver(tx *transaction, r *stored.Run, c *command.ReleaseToWait) (bool, error) {
 	// The time has come, or the command names nothing to wait for.
 	if c.Until != 0 && c.Until <= tx.now || c.Until == 0 && !c.Message && len(c.Calls) == 0 {
 		return true, nil
@@ -90,7 +91,7 @@ func isWaitOver(tx *transaction, r *stored.Run, c *event.ReleaseToWait) (bool, e
 }
 
 // shortenWait replaces the wait of a run by what is left of it. If nothing is left, the run wakes.
-func shortenWait(tx *transaction, r *stored.Run, left event.Await) {
+func shortenWait(tx *transaction, r *stored.Run, left command.Await) {
 	d := *r.Dispatch
 	d.Await = left
 	advanceDispatch(tx, writableRun(tx, r), d)
@@ -98,7 +99,7 @@ func shortenWait(tx *transaction, r *stored.Run, left event.Await) {
 
 // wakeInThread updates the wait of each open run in a thread. The function left returns what a run still waits for.
 // wakeInThread also notifies the hosts that wait in this thread without having released their runs.
-func wakeInThread(tx *transaction, thread event.ThreadID, left func(*stored.OpenRun) event.Await) error {
+func wakeInThread(tx *transaction, thread event.ThreadID, left func(*stored.OpenRun) command.Await) error {
 	open := tx.state.OpenRuns.InThread(thread)
 	if len(open) == 0 {
 		return nil
@@ -120,38 +121,38 @@ func wakeInThread(tx *transaction, thread event.ThreadID, left func(*stored.Open
 
 // setPlace lets a run give up its slot in a concurrency limit while its host keeps the run, and take the slot back later.
 // Otherwise a run that waits for a child with the same limit could wait for ever.
-func setPlace(tx *transaction, c *event.SetSlot) (event.Result, error) {
+func setPlace(tx *transaction, c *command.SetSlot) (command.Result, error) {
 	r, refusal, err := heldRun(tx, c.Run, c.Epoch)
 	if refusal != nil || err != nil {
-		return event.Result{Refusal: refusal}, err
+		return command.Result{Refusal: refusal}, err
 	}
 	// Nothing changes if the run has no limit, its lease is neither held nor expired (!Placed), or it takes back a slot that it
 	// already has.
-	if !r.Dispatch.Limited() || !r.Lease.HasSlot() || !c.Yield && r.Dispatch.Slot == event.SlotTaken {
-		return event.Result{Run: r.View()}, nil
+	if !r.Dispatch.Limited() || !r.Lease.HasSlot() || !c.Yield && r.Dispatch.Slot == command.SlotTaken {
+		return command.Result{Run: r.View()}, nil
 	}
-	slot := event.SlotYielded
+	slot := command.SlotYielded
 	if !c.Yield {
 		slot = tx.state.OpenRuns.PlaceAfterYield(r)
 	}
 	r = writableRun(tx, r)
-	r.ChangeDispatch(func(d *event.Dispatch) { d.Slot = slot })
+	r.ChangeDispatch(func(d *command.Dispatch) { d.Slot = slot })
 	// The command shows that the host is alive, so an expired lease is live again.
 	reviveRun(tx, r)
 	leaseChanged(tx, r, true) // true: the lease counts as renewed
 	v := r.View()
 	switch slot {
-	case event.SlotYielded:
+	case command.SlotYielded:
 		err = passSlotOn(tx, r)
 	// The limit is full. The run gets the next free slot, and the result tells its host to wait.
-	case event.SlotWanted:
+	case command.SlotWanted:
 		v.Wait = &event.Wait{For: event.WaitLimit}
 	}
-	return event.Result{Run: v}, err
+	return command.Result{Run: v}, err
 }
 
 // startTime returns the log's time at which a new run can start, or 0.
-func startTime(tx *transaction, c *event.CreateRun) event.Time {
+func startTime(tx *transaction, c *command.CreateRun) event.Time {
 	if c.StartAt == 0 {
 		return 0
 	}

@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/stored"
 )
 
@@ -12,7 +13,7 @@ import (
 // applyAppend decides about one batch. The checks have a fixed order: unknown run, epoch, duplicate, ended, waiting,
 // expected offset, producer gap, grammar, inbox. It changes nothing before all checks have passed. position is that of the
 // command in its log entry. If the batch creates a run, it becomes a part of the run's internal id.
-func applyAppend(tx *transaction, position int, b *event.Batch) (event.Result, error) {
+func applyAppend(tx *transaction, position int, b *event.Batch) (command.Result, error) {
 	r, err := findRun(tx, b.Run)
 	switch {
 	case errors.Is(err, event.ErrRunNotFound):
@@ -20,7 +21,7 @@ func applyAppend(tx *transaction, position int, b *event.Batch) (event.Result, e
 	case errors.Is(err, event.ErrRunDeleted):
 		return refuse(err), nil
 	case err != nil:
-		return event.Result{}, err
+		return command.Result{}, err
 	}
 	// The batch can take the messages of queued runs. takeInbox checks that, and then ends those runs.
 	return appendWith(tx, r, b, func() (event.Refusal, error) { return takeInbox(tx, r, b.Events) })
@@ -28,23 +29,23 @@ func applyAppend(tx *transaction, position int, b *event.Batch) (event.Result, e
 
 // appendWith appends a batch to the run r, together with a change of other runs. It calls change when the batch is no duplicate
 // and has passed all checks. If change refuses, it must have changed nothing, and the batch is not written either.
-func appendWith(tx *transaction, r *stored.Run, b *event.Batch, change func() (event.Refusal, error)) (event.Result, error) {
+func appendWith(tx *transaction, r *stored.Run, b *event.Batch, change func() (event.Refusal, error)) (command.Result, error) {
 	if refusal := checkEpoch(r, b.Epoch); refusal != nil {
-		return event.Result{Refusal: refusal}, nil
+		return command.Result{Refusal: refusal}, nil
 	}
 	// A producer numbers its appends. p says whether this one is a retry, or skips a number. It is nil without a producer.
 	p, refusal, err := checkProducer(tx, &r.LogHead, b.Producer)
 	if refusal != nil || err != nil {
-		return event.Result{Refusal: refusal}, err
+		return command.Result{Refusal: refusal}, err
 	}
 	if p.repeated() {
 		return p.duplicate(r, b), nil
 	}
 	if refusal := checkPosition(r, b); refusal != nil {
-		return event.Result{Refusal: refusal}, nil
+		return command.Result{Refusal: refusal}, nil
 	}
 	if refusal := p.checkGap(); refusal != nil {
-		return event.Result{Refusal: refusal}, nil
+		return command.Result{Refusal: refusal}, nil
 	}
 	// The grammar is the set of rules for the order of events. walk is its state after the batch, such as the open messages.
 	walk, refusal, err := checkEvents(tx, r, b.Events, nil)
@@ -53,10 +54,10 @@ func appendWith(tx *transaction, r *stored.Run, b *event.Batch, change func() (e
 		refusal, err = checkLateEnd(tx, r, walk)
 	}
 	if refusal != nil || err != nil {
-		return event.Result{Refusal: refusal}, err
+		return command.Result{Refusal: refusal}, err
 	}
 	if refusal, err := change(); refusal != nil || err != nil {
-		return event.Result{Refusal: refusal}, err
+		return command.Result{Refusal: refusal}, err
 	}
 	return writeBatch(tx, writableRun(tx, r), b, p, walk)
 }
@@ -87,7 +88,7 @@ func checkEpoch(r *stored.Run, epoch *event.Epoch) event.Refusal {
 }
 
 // writeBatch stores a batch that has passed all checks. r must be the copy that [writableRun] returns.
-func writeBatch(tx *transaction, r *stored.Run, b *event.Batch, p *producerCheck, walk *event.Walk) (event.Result, error) {
+func writeBatch(tx *transaction, r *stored.Run, b *event.Batch, p *producerCheck, walk *event.Walk) (command.Result, error) {
 	first := r.Tail
 	for i := range b.Events {
 		e := &b.Events[i]
@@ -101,11 +102,11 @@ func writeBatch(tx *transaction, r *stored.Run, b *event.Batch, p *producerCheck
 	}
 	r.UpdatedAt = tx.now
 	if err := concludeEvents(tx, r, first, b.Events, walk, nil); err != nil {
-		return event.Result{}, err
+		return command.Result{}, err
 	}
 	if p != nil {
 		if err := storeProducer(tx, &r.LogHead, p, stored.Remembered{First: first, Tail: r.Tail, Body: b.BodyHash}); err != nil {
-			return event.Result{}, err
+			return command.Result{}, err
 		}
 	}
 	// An append renews the lease, also an expired one. The rest wakes readers, and adds the append to the state hash.
@@ -114,11 +115,11 @@ func writeBatch(tx *transaction, r *stored.Run, b *event.Batch, p *producerCheck
 	tx.reportLease(r, true)
 	tx.effects.Write(r.SID[:])
 	tx.effect(uint64(first), uint64(r.Tail), r.Chain, uint64(r.Epoch), r.Used, uint64(len(r.Open)), r.Producers)
-	return event.Result{Appended: event.Appended{FirstOffset: first, Tail: r.Tail, CancelRequested: r.CancelRequested}}, nil
+	return command.Result{Appended: command.Appended{FirstOffset: first, Tail: r.Tail, CancelRequested: r.CancelRequested}}, nil
 }
 
 // appendFirst appends to a run that does not exist. RUN_STARTED creates the run, without a lease.
-func appendFirst(tx *transaction, position int, b *event.Batch) (event.Result, error) {
+func appendFirst(tx *transaction, position int, b *event.Batch) (command.Result, error) {
 	if len(b.Events) == 0 || b.Events[0].Header.Type != event.TypeRunStarted {
 		return refuse(event.ErrRunNotFound), nil
 	}
@@ -148,21 +149,21 @@ func appendFirst(tx *transaction, position int, b *event.Batch) (event.Result, e
 	if b.Producer != nil {
 		p = &producerCheck{ref: b.Producer}
 		if refusal := p.checkGap(); refusal != nil {
-			return event.Result{Refusal: refusal}, nil
+			return command.Result{Refusal: refusal}, nil
 		}
 	}
 	r := newRun(tx, position, b.Run, thread, started.ParentRunID, true) // true: its events must follow the strict grammar
 	r.SetOrigin(b.Sender, nil)
 	walk, refusal, err := checkEvents(tx, r, b.Events, nil)
 	if refusal != nil || err != nil {
-		return event.Result{Refusal: refusal}, err
+		return command.Result{Refusal: refusal}, err
 	}
 	// If the batch has only RUN_STARTED, the run waits for a claim, and inherits the agent of a run that it resumes.
-	if err := planRun(tx, r, &event.CreateRun{}, b.Events); err != nil {
-		return event.Result{}, err
+	if err := planRun(tx, r, &command.CreateRun{}, b.Events); err != nil {
+		return command.Result{}, err
 	}
 	if err := addRun(tx, r); err != nil {
-		return event.Result{}, err
+		return command.Result{}, err
 	}
 	return writeBatch(tx, r, b, p, walk)
 }

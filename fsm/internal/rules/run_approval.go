@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/internal/state"
 	"github.com/runlog/runlog/fsm/stored"
 )
@@ -24,7 +25,7 @@ import (
 type threadInterrupts = map[stored.Fingerprint]*stored.Interrupt
 
 // checkApprovals refuses events that would let an approval count for another call or interrupt than the person saw. They have
-// passed checkDecisions already. Below [event.LevelConversations], it refuses nothing: no event has a review, and no interrupt
+// passed checkDecisions already. Below [command.LevelConversations], it refuses nothing: no event has a review, and no interrupt
 // has a call or an approval.
 func checkApprovals(tx *transaction, r *stored.Run, events []event.Event) (event.Refusal, error) {
 	for n := range events {
@@ -109,14 +110,14 @@ func hasApproval(all threadInterrupts, run stored.StreamID, call string) bool {
 }
 
 // blocksApproval reports whether an open run has started the call of an interrupt, or has given it a result. A run that has written
-// nothing since the interrupted run began is idle, and does not count from [event.LevelIdleRuns] on. Usually the writer of
+// nothing since the interrupted run began is idle, and does not count from [command.LevelIdleRuns] on. Usually the writer of
 // that run has died, and the interrupted run is a second attempt at the same reply.
 func blocksApproval(tx *transaction, run stored.StreamID, i *stored.Interrupt) (bool, error) {
 	r, err := tx.state.RunOf(run)
 	if err != nil {
 		return false, err
 	}
-	if has, err := hasCall(tx, r, i.Call); !has || tx.level < event.LevelIdleRuns {
+	if has, err := hasCall(tx, r, i.Call); !has || tx.level < command.LevelIdleRuns {
 		return has, err
 	}
 	return hasWrittenSince(tx, r, i.AskedBy)

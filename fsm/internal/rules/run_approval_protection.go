@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/stored"
 )
 
@@ -74,12 +75,12 @@ func approvedBy(all threadInterrupts, runs []*stored.OpenRun) (approved threadIn
 	return approved
 }
 
-// writesCall reports whether an event can change a tool call. From [event.LevelIdleRuns] on, an approval counts although an idle
+// writesCall reports whether an event can change a tool call. From [command.LevelIdleRuns] on, an approval counts although an idle
 // older run has started the call. That run could still add arguments, so TOOL_CALL_ARGS counts, too. Below that level, such an
 // approval is refused, so checking the start of a call is enough.
 func writesCall(tx *transaction, e *event.Event) bool {
 	t := e.Header.Type
-	return t == event.TypeToolCallStart || t == event.TypeToolCallChunk || t == event.TypeToolCallArgs && tx.level >= event.LevelIdleRuns
+	return t == event.TypeToolCallStart || t == event.TypeToolCallChunk || t == event.TypeToolCallArgs && tx.level >= command.LevelIdleRuns
 }
 
 // displaces reports whether an event of r writes the call of the approved interrupt i again, or raises another interrupt with its id.
@@ -109,7 +110,7 @@ func displaces(tx *transaction, r *stored.Run, e *event.Event, i *stored.Interru
 // interrupt first, and it is approved. If the older X, which is r, now raises its own, the approving run could execute X's c1.
 // The two mean the same call only if both repeat the interrupt of a third run.
 func meansOlderCall(tx *transaction, r *stored.Run, i *stored.Interrupt) (bool, error) {
-	if tx.level < event.LevelIdleRuns || !createdBefore(r.SID, i.AskedBy) {
+	if tx.level < command.LevelIdleRuns || !createdBefore(r.SID, i.AskedBy) {
 		return false, nil
 	}
 	interrupted, err := tx.state.RunOf(i.AskedBy)

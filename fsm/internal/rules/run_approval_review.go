@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/stored"
 )
 
@@ -14,7 +15,7 @@ import (
 // countCallLists counts the events that have a list of messages with tool calls. The count is part of a review, so such an event makes
 // the earlier reviews outdated.
 func countCallLists(tx *transaction, r *stored.Run, events []event.Event) error {
-	if tx.level < event.LevelConversations {
+	if tx.level < command.LevelConversations {
 		return nil
 	}
 	for n := range events {

@@ -4,11 +4,12 @@ import (
 	"slices"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/stored"
 )
 
 // A thread can hold independent jobs. Each is a branch that begins with a root: a run that is its own parent. These rules keep
-// the jobs from deciding about each other's interrupts. Runs from before [event.LevelSafeDefaults] lack the mark Independent.
+// the jobs from deciding about each other's interrupts. Runs from before [command.LevelSafeDefaults] lack the mark Independent.
 
 // inOtherJobs reports whether two runs of a thread belong to different jobs. It follows their branches back until they meet, or
 // until the newer one begins. A root that is not independent is an edit, which replaces all jobs before it.
@@ -53,7 +54,7 @@ func previousOnBranch(tx *transaction, r *stored.Run) (*stored.Run, error) {
 // checkNewRoots refuses an approval without a parent that would follow a root which is newer than its interrupt i. The review of
 // the approval checks its branch. But a root can be created after that review, and only its end would make the review outdated.
 func checkNewRoots(tx *transaction, r *stored.Run, i *stored.Interrupt, open []*stored.OpenRun) (event.Refusal, error) {
-	if tx.level < event.LevelSafeDefaults || r.Parent != "" {
+	if tx.level < command.LevelSafeDefaults || r.Parent != "" {
 		return nil, nil
 	}
 	for _, o := range slices.Backward(open) {

@@ -2,6 +2,7 @@ package rules
 
 import (
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/internal/state"
 	"github.com/runlog/runlog/fsm/stored"
 )
@@ -10,18 +11,18 @@ import (
 // verdict that ends it. A run that waits has no host, so it ends at once.
 
 // cancelRun applies a user's cancel.
-func cancelRun(tx *transaction, c *event.CancelRun) (event.Result, error) {
+func cancelRun(tx *transaction, c *command.CancelRun) (command.Result, error) {
 	r, refusal, err := existingRun(tx, c.Run)
 	switch {
 	case refusal != nil || err != nil:
-		return event.Result{Refusal: refusal}, err
+		return command.Result{Refusal: refusal}, err
 	case r.Ended():
 		return refuse(&event.RunEnded{TerminalOffset: r.Terminal}), nil
 	}
 	if r, err = requestCancel(tx, r, c.WithinMs); err != nil {
-		return event.Result{}, err
+		return command.Result{}, err
 	}
-	return event.Result{Run: r.View()}, nil
+	return command.Result{Run: r.View()}, nil
 }
 
 // requestCancel cancels an open run and its descendants, and returns it.
@@ -38,7 +39,7 @@ func requestStop(tx *transaction, r *stored.Run, why event.Stop, withinMs int64)
 	r.CancelRequested, r.CancelWithinMs = true, withinMs
 	r.UpdatedAt = tx.now
 	if why != event.StopNone {
-		r.ChangeDispatch(func(d *event.Dispatch) { d.Stop = why })
+		r.ChangeDispatch(func(d *command.Dispatch) { d.Stop = why })
 	}
 	if awaitsFirstTurn(r) {
 		skipTurn(r)
@@ -63,7 +64,7 @@ func awaitsFirstTurn(r *stored.Run) bool {
 // skipTurn records that r never gets its turn. The index of open runs is not told, so r never competes for a concurrency slot.
 func skipTurn(r *stored.Run) {
 	d := *r.Dispatch
-	d.Turn = event.TurnSkipped
+	d.Turn = command.TurnSkipped
 	d.NewestAsker = stored.StreamID{} // only a queued run has this
 	r.SetDispatch(d)
 }
@@ -71,14 +72,14 @@ func skipTurn(r *stored.Run) {
 // endIfWaiting ends a cancelled run that has no host. If its closing events are too large for this entry, it only ends the run's
 // wait, so that the lessor ends the run.
 func endIfWaiting(tx *transaction, r *stored.Run) error {
-	if tx.level >= event.LevelClaims && r.Waits() {
-		if _, err := endByCluster(tx, r, event.StatusCancelled, event.MaxClosingAtOnce); err != nil {
+	if tx.level >= command.LevelClaims && r.Waits() {
+		if _, err := endByCluster(tx, r, event.StatusCancelled, command.MaxClosingAtOnce); err != nil {
 			return err
 		}
 	}
 	// Deferred means that the run waits for its turn, or for what Await names, such as a time.
 	if stillWaits := r.Dispatch.Deferred() && !r.Ended(); stillWaits {
-		r.ChangeDispatch(func(d *event.Dispatch) { d.Await = event.Await{} })
+		r.ChangeDispatch(func(d *command.Dispatch) { d.Await = command.Await{} })
 		leaseChanged(tx, r, withoutRenewal)
 	}
 	return nil
@@ -86,7 +87,7 @@ func endIfWaiting(tx *transaction, r *stored.Run) error {
 
 // enforceCancel ends a run whose holder did not follow a cancel. Events that were written after the verdict do not stop
 // it: a host that continues to write has not followed the cancel.
-func enforceCancel(tx *transaction, c *event.EnforceCancel) (event.Result, error) {
+func enforceCancel(tx *transaction, c *command.EnforceCancel) (command.Result, error) {
 	r, refusal, err := existingRun(tx, c.Run)
 	if refusal != nil || err != nil || r.Epoch != c.Epoch || r.Ended() || !r.CancelRequested {
 		return refuse(event.ErrStaleVerdict), err

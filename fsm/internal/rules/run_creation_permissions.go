@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/stored"
 )
 
@@ -22,10 +23,10 @@ import (
 
 // checkCreator refuses a new run with which its creator would decide what only a host may decide. retried is the failed run that
 // the new one continues, or nil if the new run is no retry.
-func checkCreator(tx *transaction, c *event.CreateRun, retried *stored.Run) (event.Refusal, error) {
+func checkCreator(tx *transaction, c *command.CreateRun, retried *stored.Run) (event.Refusal, error) {
 	switch {
 	// The cluster can still have nodes of a version without these checks, and all nodes must decide alike.
-	case tx.level < event.LevelEndings:
+	case tx.level < command.LevelEndings:
 		return nil, nil
 	// A credential without write retries a run that is no child. That run can still be in a child's thread, and the retry
 	// inherits its agent. So it is checked like a new run with this agent.
@@ -35,8 +36,8 @@ func checkCreator(tx *transaction, c *event.CreateRun, retried *stored.Run) (eve
 	case c.Retry:
 		return nil, nil
 	// This is not about permissions. The gateway has derived the run's id by the rule of an older level, and the cluster was
-	// upgraded meanwhile. LeaseMs only carries the marker for that: see [event.UnscopedID].
-	case c.Holder == "" && c.LeaseMs == event.UnscopedID:
+	// upgraded meanwhile. LeaseMs only carries the marker for that: see [command.UnscopedID].
+	case c.Holder == "" && c.LeaseMs == command.UnscopedID:
 		return &event.StaleVerdict{}, nil
 	// A host creates a child.
 	case c.Caller != "":
@@ -64,7 +65,7 @@ func checkNewThread(tx *transaction, thread event.ThreadID) (event.Refusal, erro
 // checkDecisionSender checks a new run that resumes interrupts, for a credential without write. The data of a decision may reach
 // only the agent that has raised the interrupt. The whole run goes to one agent: that of its first decision. So if it also names
 // an interrupt of another agent, it may only cancel that one, without a payload.
-func checkDecisionSender(tx *transaction, c *event.CreateRun, decisions []event.DecisionRef) (event.Refusal, error) {
+func checkDecisionSender(tx *transaction, c *command.CreateRun, decisions []event.DecisionRef) (event.Refusal, error) {
 	// The first decision sets both: the agent that gets the new run, and whether the interrupted run is a child.
 	var agent event.AgentName
 	var continuesCall bool
@@ -88,7 +89,7 @@ func checkDecisionSender(tx *transaction, c *event.CreateRun, decisions []event.
 		case c.Agent != "" && c.Agent != agent, interrupted.Agent() != agent && !dismissed:
 			return needsWriter(c, interrupt.ID, "agent"), nil
 		// A run that only cancels a child's interrupt continues its call, too. So another agent would give the caller its result.
-		case tx.level >= event.LevelCallAgent && interrupted.Caller() != "" && interrupted.Agent() != agent:
+		case tx.level >= command.LevelCallAgent && interrupted.Caller() != "" && interrupted.Agent() != agent:
 			return needsWriter(c, interrupt.ID, "agent"), nil
 		// The run would continue a child, whose timeout only its caller may set.
 		case c.TimeoutMs != 0 && interrupted.Dispatch.OrZero().Caller != "":
@@ -111,7 +112,7 @@ func checkDecisionSender(tx *transaction, c *event.CreateRun, decisions []event.
 //   - cancel a deferred child;
 //   - have a timeout of its own;
 //   - name another agent than the child's.
-func checkMessageToChild(tx *transaction, c *event.CreateRun, agent event.AgentName) (event.Refusal, error) {
+func checkMessageToChild(tx *transaction, c *command.CreateRun, agent event.AgentName) (event.Refusal, error) {
 	if !c.Interrupt && agent == "" && c.TimeoutMs == 0 {
 		return nil, nil
 	}
@@ -134,6 +135,6 @@ func checkMessageToChild(tx *transaction, c *event.CreateRun, agent event.AgentN
 
 // needsWriter returns the refusal for a field of the request that only a credential with write may set. The refusal is named
 // after decisions, but serves for other requests, too. interruptID is then empty.
-func needsWriter(c *event.CreateRun, interruptID, field string) event.Refusal {
+func needsWriter(c *command.CreateRun, interruptID, field string) event.Refusal {
 	return &event.DecisionForbidden{InterruptID: interruptID, Member: field, Needs: event.Grant{May: []event.Verb{event.MayWrite}, Thread: c.Thread}}
 }

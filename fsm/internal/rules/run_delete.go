@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/internal/state"
 )
 
@@ -15,11 +16,11 @@ import (
 const deletedByUser = false
 
 // deleteRun deletes an ended run, unless an open run still needs it.
-func deleteRun(tx *transaction, c *event.DeleteRun) (event.Result, error) {
+func deleteRun(tx *transaction, c *command.DeleteRun) (command.Result, error) {
 	r, refusal, err := existingRun(tx, c.Run)
 	switch {
 	case refusal != nil || err != nil:
-		return event.Result{Refusal: refusal}, err
+		return command.Result{Refusal: refusal}, err
 	case !r.Ended():
 		return refuse(&event.RunActive{ActiveRunID: r.ID}), nil
 	}
@@ -31,7 +32,7 @@ func deleteRun(tx *transaction, c *event.DeleteRun) (event.Result, error) {
 	// r's interrupt, the approved call could be replaced meanwhile.
 	protects, err := state.ProtectsApproval(tx.state, r, tx.state.InterruptsOf)
 	if err != nil {
-		return event.Result{}, err
+		return command.Result{}, err
 	}
 	if protects {
 		oldestOpen := tx.state.OpenRuns.InThread(r.Thread)[0]
@@ -43,17 +44,17 @@ func deleteRun(tx *transaction, c *event.DeleteRun) (event.Result, error) {
 }
 
 // deleteThread deletes all runs of a thread, the oldest first, unless one is open.
-func deleteThread(tx *transaction, c *event.DeleteThread) (event.Result, error) {
+func deleteThread(tx *transaction, c *command.DeleteThread) (command.Result, error) {
 	if open, busy := tx.state.OpenRuns.Newest(c.Thread); busy {
 		return refuse(&event.RunActive{ActiveRunID: open}), nil
 	}
 	t, err := tx.state.FindThread(c.Thread)
 	if err != nil {
-		return event.Result{}, err
+		return command.Result{}, err
 	}
 	runs, err := newestRuns(tx, &t, t.Live) // Live counts the runs that the thread still has
 	if err != nil {
-		return event.Result{}, err
+		return command.Result{}, err
 	}
 	for _, sid := range slices.Backward(runs) {
 		r, err := tx.state.RunOf(sid)
@@ -61,8 +62,8 @@ func deleteThread(tx *transaction, c *event.DeleteThread) (event.Result, error) 
 			err = dropRun(tx, r, deletedByUser)
 		}
 		if err != nil && !errors.Is(err, event.ErrRunDeleted) {
-			return event.Result{}, err
+			return command.Result{}, err
 		}
 	}
-	return event.Result{}, nil
+	return command.Result{}, nil
 }

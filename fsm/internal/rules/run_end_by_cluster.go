@@ -5,6 +5,7 @@ import (
 	"math"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/stored"
 )
 
@@ -16,7 +17,7 @@ const anyClosingSize = math.MaxUint64
 
 // endByCluster writes the closing events and the terminal event. The size of one entry is limited, so a verdict allows maxBytes
 // for them. If they need more, because the run has begun further messages or calls since then, the verdict is refused.
-func endByCluster(tx *transaction, r *stored.Run, status event.Status, maxBytes uint64) (event.Result, error) {
+func endByCluster(tx *transaction, r *stored.Run, status event.Status, maxBytes uint64) (command.Result, error) {
 	if r.ClosingBytes(status, tx.level) > maxBytes {
 		return refuse(event.ErrStaleVerdict), nil
 	}
@@ -27,7 +28,7 @@ func endByCluster(tx *transaction, r *stored.Run, status event.Status, maxBytes 
 	closers, status := r.Closers(status, tx.level)
 	for _, e := range closers {
 		if reason := walk.Take(&e.Header); reason != "" {
-			return event.Result{}, errClosers(r, reason)
+			return command.Result{}, errClosers(r, reason)
 		}
 		addEvent(tx, r, e.Raw)
 	}
@@ -38,7 +39,7 @@ func endByCluster(tx *transaction, r *stored.Run, status event.Status, maxBytes 
 		r.Lease = event.LeaseStateLapsed
 	}
 	if err := advanceRun(tx, r, walk, closers); err != nil {
-		return event.Result{}, err
+		return command.Result{}, err
 	}
 	runChanged(tx, r)
 	tx.touchRun(r)
@@ -49,7 +50,7 @@ func endByCluster(tx *transaction, r *stored.Run, status event.Status, maxBytes 
 		v := &tx.leaseViews[n-1]
 		v.EndedBy, v.Offer.Dispatch = status, r.Dispatch // the dispatch says whether it has timed out
 	}
-	return event.Result{Appended: event.Appended{FirstOffset: first, Tail: r.Tail}, Run: r.View()}, nil
+	return command.Result{Appended: command.Appended{FirstOffset: first, Tail: r.Tail}, Run: r.View()}, nil
 }
 
 // errClosers returns the error for closing events that a run does not accept. This is a fault in runlog.

@@ -2,6 +2,7 @@ package rules
 
 import (
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/stored"
 )
 
@@ -30,7 +31,7 @@ func walkEvents(tx *transaction, r *stored.Run, events []event.Event) (*event.Wa
 	// Used says whether the run has had an id before. Reuse lets the run start such an id again, unless it is still open. Clusters
 	// below LevelAgentStreams forbid that.
 	w := event.NewWalk(r.Progress(), event.Rules{
-		Strict: r.Strict, Run: r.ID, Thread: r.Thread, Reuse: tx.level >= event.LevelAgentStreams,
+		Strict: r.Strict, Run: r.ID, Thread: r.Thread, Reuse: tx.level >= command.LevelAgentStreams,
 		Used: func(h event.IDHash) bool {
 			ids, err := tx.state.UsedIDs(r)
 			if err != nil {

@@ -2,6 +2,7 @@ package rules
 
 import (
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/internal/state"
 	"github.com/runlog/runlog/fsm/stored"
 )
@@ -14,7 +15,7 @@ import (
 // the old one.
 
 // forgetRun frees the id of a deleted run.
-func forgetRun(tx *transaction, id event.RunID) (event.Result, error) {
+func forgetRun(tx *transaction, id event.RunID) (command.Result, error) {
 	n, due, err := state.Forgettable(tx.state, id, tx.now)
 	if !due {
 		return refuse(event.ErrStaleVerdict), err
@@ -23,19 +24,19 @@ func forgetRun(tx *transaction, id event.RunID) (event.Result, error) {
 	tx.effects.Write(n.SID[:])
 	tx.effect(tx.changes.Meta.Forgetting.Cycle)
 	recordErasure(tx) // an id can name a person, so its copies in files must be erased later, too
-	return event.Result{}, nil
+	return command.Result{}, nil
 }
 
 // forgetPlaces removes the positions of deleted runs at the beginning of a thread. If nothing is left, it removes the thread.
 //
 // If the first run stays for ever, the thread keeps about 60 bytes for each later run that is deleted, but not its id.
-func forgetPlaces(tx *transaction, thread stored.Fingerprint) (event.Result, error) {
+func forgetPlaces(tx *transaction, thread stored.Fingerprint) (command.Result, error) {
 	head, err := tx.state.FindHead(thread)
 	if err != nil {
-		return event.Result{}, err
+		return command.Result{}, err
 	}
 	// due is the number of positions at the beginning whose time is over. It is 0 if the leader's verdict is outdated.
-	due, _, err := tx.changes.Meta.DuePlaces(&head, event.MaxForgottenPositions, func(n event.Ordinal) (stored.Placed, error) {
+	due, _, err := tx.changes.Meta.DuePlaces(&head, command.MaxForgottenPositions, func(n event.Ordinal) (stored.Placed, error) {
 		return tx.state.FindPosition(stored.Place{Thread: thread, Ordinal: n})
 	})
 	if due == 0 || err != nil {
@@ -45,5 +46,5 @@ func forgetPlaces(tx *transaction, thread stored.Fingerprint) (event.Result, err
 	tx.effects.Write(thread[:])
 	tx.effect(uint64(due), tx.changes.Meta.Forgetting.Cycle)
 	// The interrupts of deleted runs have left empty keys, which are removed now, too.
-	return event.Result{}, stored.ForgetInterrupts(tx.changes, thread, tx.state.Latest.Txn, tx.state.Overlays())
+	return command.Result{}, stored.ForgetInterrupts(tx.changes, thread, tx.state.Latest.Txn, tx.state.Overlays())
 }

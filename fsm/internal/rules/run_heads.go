@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/stored"
 )
 
@@ -33,7 +34,7 @@ func existingRun(tx *transaction, id event.RunID) (*stored.Run, event.Refusal, e
 func newRun(tx *transaction, position int, id event.RunID, thread event.ThreadID, parent event.RunID, strict bool) *stored.Run {
 	return &stored.Run{Head: stored.Head{
 		ID: id, Thread: thread, Parent: parent, LogHead: stored.LogHead{SID: stored.NewStreamID(tx.index, position)}, Strict: strict,
-		Status: event.StatusRunning, StartedAt: tx.now, UpdatedAt: tx.now, Tagged: tx.level >= event.LevelSafeDefaults,
+		Status: event.StatusRunning, StartedAt: tx.now, UpdatedAt: tx.now, Tagged: tx.level >= command.LevelSafeDefaults,
 	}}
 }
 

@@ -4,10 +4,11 @@ import (
 	"cmp"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/stored"
 )
 
-// A run that resumes an interrupt continues the work of the interrupted run. So from [event.LevelSafeDefaults] on, it inherits that
+// A run that resumes an interrupt continues the work of the interrupted run. So from [command.LevelSafeDefaults] on, it inherits that
 // run's metadata, retention time and timeout. Its own values win, unless its sender lacks write: whoever may only approve a dry run
 // must not make it a real one. job_dispatch.go has what it inherits for the queue.
 
@@ -21,7 +22,7 @@ type inheritance struct {
 // inheritanceOf returns what r inherits if these are its first events, or nil if it resumes nothing.
 func inheritanceOf(tx *transaction, r *stored.Run, events []event.Event) (*inheritance, error) {
 	d := events[0].Header.Dialogue
-	if d == nil || len(d.Decisions) == 0 || tx.level < event.LevelSafeDefaults || r.RetryOf() != "" { // a retry has inherited all this
+	if d == nil || len(d.Decisions) == 0 || tx.level < command.LevelSafeDefaults || r.RetryOf() != "" { // a retry has inherited all this
 		return nil, nil
 	}
 	var all inheritance
@@ -70,7 +71,7 @@ func inheritFromResumed(tx *transaction, r *stored.Run, events []event.Event, se
 		retainRun(tx, r, inherited.retainMs)
 	}
 	if inherited.timeoutMs > 0 && (r.Dispatch.OrZero().Timeout.Ms == 0 || !overrides) {
-		r.ChangeDispatch(func(d *event.Dispatch) { d.Timeout = event.Timeout{Ms: inherited.timeoutMs} })
+		r.ChangeDispatch(func(d *command.Dispatch) { d.Timeout = command.Timeout{Ms: inherited.timeoutMs} })
 	}
 	if r.Holder != "" {
 		beginTimeout(tx, r)

@@ -2,6 +2,7 @@ package rules
 
 import (
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/internal/state"
 	"github.com/runlog/runlog/fsm/stored"
 )
@@ -43,7 +44,7 @@ func recordInterrupts(tx *transaction, r *stored.Run, first event.Offset, events
 // recordDecisions closes the interrupts that e resumes. e is at offset at of r, and all has the interrupts of its thread t.
 func recordDecisions(tx *transaction, r *stored.Run, e *event.Event, at event.Offset, t *stored.ThreadChange, all map[stored.Fingerprint]*stored.Interrupt) error {
 	var decisions map[string]event.Decision
-	if tx.level >= event.LevelConversations {
+	if tx.level >= command.LevelConversations {
 		decisions = event.DecisionsOf(e.Raw)
 	}
 	for _, resume := range e.Header.Dialogue.Decisions {
@@ -74,12 +75,12 @@ func recordDecisions(tx *transaction, r *stored.Run, e *event.Event, at event.Of
 func recordRaisedInterrupts(tx *transaction, r *stored.Run, e *event.Event, at event.Offset, t *stored.ThreadChange, all map[stored.Fingerprint]*stored.Interrupt) error {
 	raised := e.Header.Dialogue.Raised
 	var toolCalls map[string]string
-	if tx.level >= event.LevelConversations {
+	if tx.level >= command.LevelConversations {
 		toolCalls = event.CallsOfInterrupts(e.Raw)
 	}
 	// The terms of an interrupt say until when, by whom and how it can be resumed.
 	var terms map[string]event.Terms
-	if len(raised) > 0 && tx.level >= event.LevelRetries {
+	if len(raised) > 0 && tx.level >= command.LevelRetries {
 		terms = event.TermsOfInterrupts(e.Raw)
 	}
 	for index, id := range raised {
@@ -89,10 +90,10 @@ func recordRaisedInterrupts(tx *transaction, r *stored.Run, e *event.Event, at e
 			return err
 		}
 		i := stored.Interrupt{ID: id, Terms: terms[id], Call: toolCalls[id], Asked: r.ID, AskedBy: r.SID, AskedAt: at, Index: uint64(index), Status: event.InterruptPending}
-		if tx.level < event.LevelLifetimes {
+		if tx.level < command.LevelLifetimes {
 			i.Terms.ExpectsApproval = false // older clusters do not know this term
 		}
-		if replaced != nil && tx.level >= event.LevelConversations {
+		if replaced != nil && tx.level >= command.LevelConversations {
 			carryOver(&i, replaced) // keeps the approval of the older interrupt
 		}
 		setInterrupt(tx, t, r.Thread, all, i)

@@ -2,6 +2,7 @@ package rules
 
 import (
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/internal/state"
 	"github.com/runlog/runlog/fsm/stored"
 )
@@ -12,20 +13,20 @@ import (
 //   - It is open, and has resumed interrupts. Normally these open again if the run does not succeed. Now they stay closed.
 
 // cancelWithQuestions applies that command. It starts no run, so no agent can mistake the cancel for a decision.
-func cancelWithQuestions(tx *transaction, c *event.CancelWithInterrupts) (event.Result, error) {
+func cancelWithQuestions(tx *transaction, c *command.CancelWithInterrupts) (command.Result, error) {
 	r, refusal, err := existingRun(tx, c.Run)
 	if refusal != nil || err != nil {
-		return event.Result{Refusal: refusal}, err
+		return command.Result{Refusal: refusal}, err
 	}
 	changed, err := closeForGood(tx, r)
 	if err != nil {
-		return event.Result{}, err
+		return command.Result{}, err
 	}
 	if r.Ended() && changed {
 		return cancelInterruptedRun(tx, r, c.WithinMs)
 	}
 	// The rest is an ordinary cancel. For an ended run without a pending interrupt, that is a refusal.
-	return cancelRun(tx, (*event.CancelRun)(c))
+	return cancelRun(tx, (*command.CancelRun)(c))
 }
 
 // closeForGood cancels the pending interrupts of an ended run. For an open run, it makes the run's decisions final, so that
@@ -62,22 +63,22 @@ func closeForGood(tx *transaction, r *stored.Run) (changed bool, err error) {
 
 // cancelInterruptedRun passes the cancel of an ended run on to its caller and its children. StopCaller is the stored reason for
 // every such cancel, as opposed to a timeout or an expiry.
-func cancelInterruptedRun(tx *transaction, r *stored.Run, withinMs int64) (event.Result, error) {
+func cancelInterruptedRun(tx *transaction, r *stored.Run, withinMs int64) (command.Result, error) {
 	// If r is a child, its caller must not wait for a decision that cannot come. closeInterrupts ends that call.
 	if isInterruptedChild := r.Asks(); isInterruptedChild {
 		if err := closeInterrupts(tx, r, event.StopCaller); err != nil {
-			return event.Result{}, err
+			return command.Result{}, err
 		}
 	}
 	tx.touchRun(r)
 	// The children belong to r's work: the whole chain of runs that resume or retry each other.
 	if err := stopCalls(tx, r.Thread, r.Work(), event.StopCaller, withinMs); err != nil {
-		return event.Result{}, err
+		return command.Result{}, err
 	}
 	// Read the run again, because the changes above can have made a new copy of it.
 	r, err := tx.state.RunOf(r.SID)
 	if err != nil {
-		return event.Result{}, err
+		return command.Result{}, err
 	}
-	return event.Result{Run: r.View()}, nil
+	return command.Result{Run: r.View()}, nil
 }

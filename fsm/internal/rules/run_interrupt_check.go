@@ -4,6 +4,7 @@ import (
 	"strconv"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/stored"
 )
 
@@ -77,7 +78,7 @@ func checkResumable(tx *transaction, r *stored.Run, started []byte, i *stored.In
 
 // repeatsDecision reports whether r is a retry that may bring its decision although the interrupt is closed.
 func repeatsDecision(tx *transaction, r *stored.Run, started []byte, i *stored.Interrupt) (bool, error) {
-	if tx.level < event.LevelEndings || r.RetryOf() == "" {
+	if tx.level < command.LevelEndings || r.RetryOf() == "" {
 		return false, nil
 	}
 	switch {

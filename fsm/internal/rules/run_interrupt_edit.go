@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/stored"
 )
 
@@ -14,7 +15,7 @@ import (
 // replacesInterruptedRun reports whether r, which has closed the interrupt i, is such an edit.
 func replacesInterruptedRun(tx *transaction, r *stored.Run, i *stored.Interrupt) (bool, error) {
 	switch {
-	case tx.level < event.LevelConversations, i.Status != event.InterruptCancelled:
+	case tx.level < command.LevelConversations, i.Status != event.InterruptCancelled:
 		return false, nil
 	case r.Parent == "": // r does not branch off
 		return false, nil

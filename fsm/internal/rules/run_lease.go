@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/stored"
 )
 
@@ -13,10 +14,10 @@ import (
 
 // acquireLease gives a run's lease to the holder that requests it. A steal succeeds even if another holder's lease is
 // live.
-func acquireLease(tx *transaction, c *event.AcquireLease) (event.Result, error) {
+func acquireLease(tx *transaction, c *command.AcquireLease) (command.Result, error) {
 	r, refusal, err := existingRun(tx, c.Run)
 	if refusal != nil || err != nil {
-		return event.Result{Refusal: refusal}, err
+		return command.Result{Refusal: refusal}, err
 	}
 	// A repeated request has raised the epoch itself, so its expected epoch no longer matches.
 	_, isRepeat := r.AcquiredBy(c.Key)
@@ -29,7 +30,7 @@ func acquireLease(tx *transaction, c *event.AcquireLease) (event.Result, error) 
 // grantLease gives a run's lease to a holder with a new epoch, unless another holder's lease is live or the run is not
 // ready. A repeated request gets the same epoch as the first time. So an epoch is never given to two requests, and a
 // request never gets two epochs.
-func grantLease(tx *transaction, r *stored.Run, c *event.AcquireLease) (event.Result, error) {
+func grantLease(tx *transaction, r *stored.Run, c *command.AcquireLease) (command.Result, error) {
 	if epoch, ok := r.AcquiredBy(c.Key); ok {
 		return repeatedResult(r, epoch), nil
 	}
@@ -48,23 +49,23 @@ func grantLease(tx *transaction, r *stored.Run, c *event.AcquireLease) (event.Re
 	r = writableRun(tx, r)
 	holdRun(tx, r, c.Holder, c.LeaseMs, c.Key)
 	leaseChanged(tx, r, withRenewal)
-	return event.Result{Run: r.View()}, nil
+	return command.Result{Run: r.View()}, nil
 }
 
 // repeatedResult returns the result for a repeated request that already got an epoch. If another host has acquired the run since
 // then, the result is Fenced, because the run's current epoch belongs to that host.
 // The epoch 0 means that the request has created the run without a lease. Such a request is never fenced.
-func repeatedResult(r *stored.Run, epoch event.Epoch) event.Result {
+func repeatedResult(r *stored.Run, epoch event.Epoch) command.Result {
 	if epoch != 0 && epoch != r.Epoch {
 		return refuse(&event.Fenced{Epoch: epoch, CurrentEpoch: r.Epoch})
 	}
-	return event.Result{Run: r.View()}
+	return command.Result{Run: r.View()}
 }
 
 // holdRun makes holder the run's holder, with the next epoch.
 func holdRun(tx *transaction, r *stored.Run, holder event.HolderID, leaseMs int64, key event.IdempotencyKey) {
 	// Record the previous holder, and keep the last MaxEarlier ones. The list is copied, because older copies of the run share it.
-	if r.Epoch > 0 && tx.level >= event.LevelAccess {
+	if r.Epoch > 0 && tx.level >= command.LevelAccess {
 		keep := r.Earlier[max(0, len(r.Earlier)-stored.MaxEarlier+1):]
 		r.Earlier = append(append([]event.EpochHolder(nil), keep...), event.EpochHolder{Epoch: r.Epoch, Holder: r.Holder})
 	}
@@ -77,8 +78,8 @@ func holdRun(tx *transaction, r *stored.Run, holder event.HolderID, leaseMs int6
 	}
 	r.WindowMs = nil // a takeover window from a release counts only until the next host
 	// The new host takes the run's concurrency slot.
-	if r.Dispatch != nil && r.Dispatch.Slot != event.SlotTaken {
-		r.ChangeDispatch(func(d *event.Dispatch) { d.Slot = event.SlotTaken })
+	if r.Dispatch != nil && r.Dispatch.Slot != command.SlotTaken {
+		r.ChangeDispatch(func(d *command.Dispatch) { d.Slot = command.SlotTaken })
 	}
 	r.UpdatedAt = tx.now
 	// Without a takeover window, the cluster would never end the run. A run with a lease gets at least the window 0.

@@ -2,6 +2,7 @@ package rules
 
 import (
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/stored"
 )
 
@@ -10,7 +11,7 @@ import (
 // which Apply checks again.
 
 // lapseLease lets other hosts acquire a run, because its holder did not renew the lease in time.
-func lapseLease(tx *transaction, c *event.ExpireLease) (event.Result, error) {
+func lapseLease(tx *transaction, c *command.ExpireLease) (command.Result, error) {
 	r, stale, err := findRunOfVerdict(tx, c.Run, c.Epoch, c.Tail)
 	if stale || err != nil || r.Lease != event.LeaseStateHeld {
 		return refuse(event.ErrStaleVerdict), err
@@ -21,15 +22,15 @@ func lapseLease(tx *transaction, c *event.ExpireLease) (event.Result, error) {
 	// If the run had given up its concurrency slot, the death of its host must not give it one back.
 	err = leaveSlot(tx, r)
 	leaseChanged(tx, r, withoutRenewal)
-	return event.Result{Run: r.View()}, err
+	return command.Result{Run: r.View()}, err
 }
 
 // reviveLease makes an expired lease live again or changes its length, because the holder has renewed it.
-func reviveLease(tx *transaction, c *event.ReviveLease) (event.Result, error) {
+func reviveLease(tx *transaction, c *command.ReviveLease) (command.Result, error) {
 	r, refusal, err := existingRun(tx, c.Run)
 	switch {
 	case refusal != nil || err != nil:
-		return event.Result{Refusal: refusal}, err
+		return command.Result{Refusal: refusal}, err
 	case c.Epoch != r.Epoch:
 		return refuse(&event.Fenced{Epoch: c.Epoch, CurrentEpoch: r.Epoch}), nil
 	case r.Ended():
@@ -44,11 +45,11 @@ func reviveLease(tx *transaction, c *event.ReviveLease) (event.Result, error) {
 		}
 		leaseChanged(tx, r, withRenewal)
 	}
-	return event.Result{Run: r.View()}, nil
+	return command.Result{Run: r.View()}, nil
 }
 
 // expireRun ends a run whose host is gone and that no other host has acquired.
-func expireRun(tx *transaction, c *event.ExpireRun) (event.Result, error) {
+func expireRun(tx *transaction, c *command.ExpireRun) (command.Result, error) {
 	r, stale, err := findRunOfVerdict(tx, c.Run, c.Epoch, c.Tail)
 	if stale || err != nil {
 		return refuse(event.ErrStaleVerdict), err
@@ -56,7 +57,7 @@ func expireRun(tx *transaction, c *event.ExpireRun) (event.Result, error) {
 	// Since the lessor decided, the run's agent has been paused, or has got the setting keepWaiting, with which its runs wait for a
 	// host without a limit. So only the lease expires, and the run stays open.
 	if keepsWaiting(tx, r) {
-		return lapseLease(tx, &event.ExpireLease{Run: c.Run, Epoch: c.Epoch, Tail: c.Tail})
+		return lapseLease(tx, &command.ExpireLease{Run: c.Run, Epoch: c.Epoch, Tail: c.Tail})
 	}
 	return endByCluster(tx, r, event.StatusLost, c.MaxBytes)
 }

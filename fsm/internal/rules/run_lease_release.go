@@ -2,6 +2,7 @@ package rules
 
 import (
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/stored"
 )
 
@@ -10,21 +11,21 @@ import (
 
 // releaseLease gives up a lease. It is no error if the run has ended: then nothing changes. A host that shuts down does
 // not need to know which of its runs have ended.
-func releaseLease(tx *transaction, c *event.ReleaseLease) (event.Result, error) {
+func releaseLease(tx *transaction, c *command.ReleaseLease) (command.Result, error) {
 	r, refusal, err := existingRun(tx, c.Run)
 	switch {
 	case refusal != nil || err != nil:
-		return event.Result{Refusal: refusal}, err
+		return command.Result{Refusal: refusal}, err
 	case c.Epoch != r.Epoch || r.Epoch == 0:
 		return refuse(&event.Fenced{Epoch: c.Epoch, CurrentEpoch: r.Epoch}), nil
 	case r.Ended() || r.Lease == event.LeaseStateReleased:
-		return event.Result{Run: r.View()}, nil
+		return command.Result{Run: r.View()}, nil
 	}
 	r = writableRun(tx, r)
 	r.UpdatedAt = tx.now
 	err = releaseRun(tx, r, c.TakeoverMs)
 	leaseChanged(tx, r, withoutRenewal)
-	return event.Result{Run: r.View()}, err
+	return command.Result{Run: r.View()}, err
 }
 
 // releaseRun leaves the run to another host. The takeover window is takeoverMs. If that is nil, it is the run's own window, but
@@ -35,7 +36,7 @@ func releaseRun(tx *transaction, r *stored.Run, takeoverMs *int64) error {
 
 // leaveHost is releaseRun with a choice of the change that the change feed reports.
 func leaveHost(tx *transaction, r *stored.Run, takeoverMs *int64, change event.ChangeKind) error {
-	window := max(stored.OrZero(r.TakeoverMs), event.DefaultReleaseWindowMs)
+	window := max(stored.OrZero(r.TakeoverMs), command.DefaultReleaseWindowMs)
 	if takeoverMs != nil {
 		window = *takeoverMs
 	}

@@ -10,7 +10,7 @@ import (
 // recordNeeds notes which earlier runs the events say that r needs: see [event.NeededRun]. It ignores a name that is no earlier run
 // of the thread, because retention has nothing to keep for it. r must come from [writableRun].
 func recordNeeds(tx *transaction, r *stored.Run, events []event.Event) error {
-	if !r.Tagged { // the run began below event.LevelSafeDefaults
+	if !r.Tagged { // the run began below command.LevelSafeDefaults
 		return nil
 	}
 	for i := range events {

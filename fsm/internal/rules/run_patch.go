@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/stored"
 	"github.com/runlog/runlog/projection"
 )
@@ -12,10 +13,10 @@ import (
 // The rules that change the metadata of runs and threads, and the retention time of a run.
 
 // patchRun merges a JSON merge patch (RFC 7396) into the run's metadata, changes how long it is kept, or both.
-func patchRun(tx *transaction, c *event.PatchRun) (event.Result, error) {
+func patchRun(tx *transaction, c *command.PatchRun) (command.Result, error) {
 	r, refusal, err := existingRun(tx, c.Run)
 	if refusal != nil || err != nil {
-		return event.Result{Refusal: refusal}, err
+		return command.Result{Refusal: refusal}, err
 	}
 	if c.Epoch != nil && *c.Epoch != r.Epoch {
 		return refuse(&event.Fenced{Epoch: *c.Epoch, CurrentEpoch: r.Epoch}), nil
@@ -29,13 +30,13 @@ func patchRun(tx *transaction, c *event.PatchRun) (event.Result, error) {
 	}
 	// A patch that changes nothing is not written, so the change feed does not report it. Entries from before this level
 	// have written it, and must replay with the same state.
-	if tx.level >= event.LevelChanges && sameMetadata(r.Metadata, merged) && (c.Retain == nil || sameRetention(r.RetainMs, c.Retain.Ms)) {
-		return event.Result{Run: r.View()}, nil
+	if tx.level >= command.LevelChanges && sameMetadata(r.Metadata, merged) && (c.Retain == nil || sameRetention(r.RetainMs, c.Retain.Ms)) {
+		return command.Result{Run: r.View()}, nil
 	}
 	// If the run is in the archive, the SQL tables there still have the old metadata. Mark them as outdated.
 	if !bytes.Equal(merged, r.Metadata) {
 		if err := archivedRunPatched(tx, r); err != nil {
-			return event.Result{}, err
+			return command.Result{}, err
 		}
 	}
 	r = writableRun(tx, r)
@@ -46,11 +47,11 @@ func patchRun(tx *transaction, c *event.PatchRun) (event.Result, error) {
 	r.UpdatedAt = tx.now
 	runChanged(tx, r)
 	tx.announce(event.ChangeUpdated, r)
-	return event.Result{Run: r.View()}, nil
+	return command.Result{Run: r.View()}, nil
 }
 
 // patchThread merges a JSON merge patch into the metadata of a thread.
-func patchThread(tx *transaction, c *event.PatchThread) (event.Result, error) {
+func patchThread(tx *transaction, c *command.PatchThread) (command.Result, error) {
 	// Live is the number of the thread's runs. A thread without runs does not exist.
 	head, err := tx.state.FindThread(c.Thread)
 	if err != nil || head.Live == 0 {
@@ -62,7 +63,7 @@ func patchThread(tx *transaction, c *event.PatchThread) (event.Result, error) {
 	}
 	t, err := writableThread(tx, c.Thread)
 	if err != nil {
-		return event.Result{}, err
+		return command.Result{}, err
 	}
 	t.Metadata = string(merged)
 	// Estimate what the metadata and its entries in the index of labels add to the next flush.
@@ -74,7 +75,7 @@ func patchThread(tx *transaction, c *event.PatchThread) (event.Result, error) {
 	if !sameMetadata([]byte(head.Metadata), merged) {
 		err = announceThread(tx, &head)
 	}
-	return event.Result{Metadata: t.Metadata}, err
+	return command.Result{Metadata: t.Metadata}, err
 }
 
 // announceThread reports a patch of a thread in the change feed. Each change names a run, so this one names the newest.

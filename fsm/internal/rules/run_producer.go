@@ -2,6 +2,7 @@ package rules
 
 import (
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/stored"
 )
 
@@ -51,19 +52,19 @@ func (p *producerCheck) repeated() bool {
 }
 
 // duplicate returns the result for a repeated batch: the same as for the first one.
-func (p *producerCheck) duplicate(r *stored.Run, b *event.Batch) event.Result {
+func (p *producerCheck) duplicate(r *stored.Run, b *event.Batch) command.Result {
 	was, ok := p.known.Lookup(p.ref.Seq)
 	switch {
 	// Only the last appends of a producer are stored. This one is older, so its offsets are no longer known.
 	case !ok:
-		return event.Result{Appended: event.Appended{Tail: r.Tail, Duplicate: true, Forgotten: true, CancelRequested: r.CancelRequested}}
+		return command.Result{Appended: command.Appended{Tail: r.Tail, Duplicate: true, Forgotten: true, CancelRequested: r.CancelRequested}}
 	// The same key or sequence number came with other events, so this is no retry.
 	case was.Body != b.BodyHash && p.keyed():
 		return refuse(&event.KeyConflict{})
 	case was.Body != b.BodyHash:
 		return refuse(&event.ProducerConflict{Seq: p.ref.Seq})
 	}
-	return event.Result{Appended: event.Appended{FirstOffset: was.First, Tail: was.Tail, Duplicate: true, CancelRequested: r.CancelRequested}}
+	return command.Result{Appended: command.Appended{FirstOffset: was.First, Tail: was.Tail, Duplicate: true, CancelRequested: r.CancelRequested}}
 }
 
 // keyed reports whether the request has an idempotency key instead of a producer's numbers.
@@ -104,14 +105,14 @@ func (p *producerCheck) checkGap() event.Refusal {
 }
 
 // streamResult returns the part of a Durable Streams result that is about a producer: its last accepted request.
-func (p *producerCheck) streamResult() *event.StreamResult {
+func (p *producerCheck) streamResult() *command.StreamResult {
 	switch {
 	case p == nil:
-		return &event.StreamResult{}
+		return &command.StreamResult{}
 	case p.repeated():
-		return &event.StreamResult{Duplicate: true, ProducerEpoch: p.known.Epoch, ProducerSeq: p.known.LastSeq}
+		return &command.StreamResult{Duplicate: true, ProducerEpoch: p.known.Epoch, ProducerSeq: p.known.LastSeq}
 	}
-	return &event.StreamResult{ProducerEpoch: p.ref.Epoch, ProducerSeq: p.ref.Seq}
+	return &command.StreamResult{ProducerEpoch: p.ref.Epoch, ProducerSeq: p.ref.Seq}
 }
 
 // checkSequence is checkGap for Durable Streams, which has its own refusal for a new producer epoch that does not begin with 0.

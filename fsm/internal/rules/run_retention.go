@@ -2,6 +2,7 @@ package rules
 
 import (
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/internal/state"
 	"github.com/runlog/runlog/fsm/stored"
 )
@@ -11,7 +12,7 @@ import (
 
 // setRetention changes how long ended runs are kept. It purges no runs itself. The leader proposes a command for each
 // run to purge.
-func setRetention(tx *transaction, c *event.SetRetention) event.Result {
+func setRetention(tx *transaction, c *command.SetRetention) command.Result {
 	mt := &tx.changes.Meta
 	// A deleted run leaves a tombstone, which keeps its id in use for ForgetAfterMs. Tombstones that older versions have written
 	// lack the time of the deletion. For them, the period begins at Forgetting.Since, when this setting is switched on.
@@ -26,7 +27,7 @@ func setRetention(tx *transaction, c *event.SetRetention) event.Result {
 	var e stored.Encoder
 	mt.Retention.Encode(&e)
 	tx.effects.Write(e.B)
-	return event.Result{}
+	return command.Result{}
 }
 
 // suspendRetention stops purging in a cluster that was created from a backup. Otherwise restored runs could be purged
@@ -39,7 +40,7 @@ func suspendRetention(tx *transaction) {
 }
 
 // purgeRun deletes a run whose retention time is over. It checks this itself. The leader's verdict only names the run.
-func purgeRun(tx *transaction, c *event.PurgeRun) (event.Result, error) {
+func purgeRun(tx *transaction, c *command.PurgeRun) (command.Result, error) {
 	r, refusal, err := existingRun(tx, c.Run)
 	if refusal != nil || err != nil {
 		return refuse(event.ErrStaleVerdict), err
@@ -47,7 +48,7 @@ func purgeRun(tx *transaction, c *event.PurgeRun) (event.Result, error) {
 	// c.Newer is the number of runs that ended later, as the leader has counted it. The limit on the number of runs needs it.
 	over, err := tx.state.RetentionExpired(r, tx.now, c.Newer, tx.state.InterruptsOf)
 	if err != nil {
-		return event.Result{}, err
+		return command.Result{}, err
 	}
 	if !over {
 		return refuse(event.ErrStaleVerdict), nil
@@ -60,23 +61,23 @@ func purgeRun(tx *transaction, c *event.PurgeRun) (event.Result, error) {
 // The run may have executed an approved tool and then failed, so that the interrupt is pending again. Its records are then the only
 // evidence that the tool has run, and without them a second approval could repeat the effect. So such interrupts are cancelled. If an
 // open run has already resumed one of them, the deletion is refused.
-func cancelInterruptsAndDropRun(tx *transaction, r *stored.Run, purged bool) (event.Result, error) {
-	if tx.level < event.LevelEndings {
-		return event.Result{}, dropRun(tx, r, purged)
+func cancelInterruptsAndDropRun(tx *transaction, r *stored.Run, purged bool) (command.Result, error) {
+	if tx.level < command.LevelEndings {
+		return command.Result{}, dropRun(tx, r, purged)
 	}
 	interrupts, resuming, err := state.InterruptsThatNeed(tx.state, r)
 	if err != nil {
-		return event.Result{}, err
+		return command.Result{}, err
 	}
 	if resuming != "" {
 		return refuse(&event.RunActive{ActiveRunID: resuming}), nil
 	}
 	if len(interrupts) > 0 {
 		if err := cancelUnprovable(tx, r.Thread, interrupts); err != nil {
-			return event.Result{}, err
+			return command.Result{}, err
 		}
 	}
-	return event.Result{}, dropRun(tx, r, purged)
+	return command.Result{}, dropRun(tx, r, purged)
 }
 
 // cancelUnprovable cancels the interrupts whose evidence [cancelInterruptsAndDropRun] deletes. It records no deciding run for them, so no run's

@@ -5,6 +5,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 )
 
 // The JSON that Apply writes into logs is part of the replicated state. So all nodes must write the same bytes,
@@ -31,7 +32,7 @@ func appendChange(dst []byte, c *event.Change) []byte {
 // wakeEvent tells the workers of a subscription that a stream has new messages. A subscription of the type pull-wake appends it to
 // another stream, its wake stream, which the workers read.
 type wakeEvent struct {
-	subscription event.SubscriptionID
+	subscription command.SubscriptionID
 	stream       event.StreamName
 	generation   uint64 // counts the wakes of the subscription
 	time         event.Time

@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/stored"
 )
 
@@ -13,7 +14,7 @@ import (
 
 // branchOff makes s a fork. It determines the offset at which s leaves its source. The refusal [event.ForkSource] says that the
 // source does not exist, or, with Gone, that it was deleted.
-func branchOff(tx *transaction, s *stored.Stream, c *event.Fork) (event.Refusal, error) {
+func branchOff(tx *transaction, s *stored.Stream, c *command.Fork) (event.Refusal, error) {
 	b := &stored.Branch{Source: c.Source, OfRun: c.OfRun, Requested: c.Requested, Sub: c.Sub}
 	var tail event.Offset
 	if c.OfRun {
@@ -27,9 +28,9 @@ func branchOff(tx *transaction, s *stored.Stream, c *event.Fork) (event.Refusal,
 			return nil, err
 		}
 		b.SID, tail = r.SID, r.Tail
-		inherit(s, &stored.Stream{ContentType: event.JSONContentType})
-		if s.ContentType != event.JSONContentType {
-			return &event.ContentTypeConflict{ContentType: event.JSONContentType}, nil
+		inherit(s, &stored.Stream{ContentType: command.JSONContentType})
+		if s.ContentType != command.JSONContentType {
+			return &event.ContentTypeConflict{ContentType: command.JSONContentType}, nil
 		}
 	} else {
 		from, err := findStream(tx, c.Source)
@@ -49,7 +50,7 @@ func branchOff(tx *transaction, s *stored.Stream, c *event.Fork) (event.Refusal,
 	}
 	// The proposing node has computed the offset for one generation of the source. If the name means another stream by now,
 	// that offset is outdated.
-	if c.Generation != "" && c.Generation != event.Generation(b.SID.String()) {
+	if c.Generation != "" && c.Generation != command.Generation(b.SID.String()) {
 		return &event.StaleVerdict{}, nil
 	}
 	// Without an offset in the command, the fork begins at the source's tail.

@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/internal/state"
 	"github.com/runlog/runlog/fsm/stored"
 )
@@ -29,16 +30,16 @@ func findStream(tx *transaction, name event.StreamName) (*stored.Stream, error) 
 }
 
 // refuseStream converts a refusal of [findStream] to a result. Other errors mean damage.
-func refuseStream(err error) (event.Result, error) {
+func refuseStream(err error) (command.Result, error) {
 	if errors.Is(err, event.ErrStreamNotFound) || errors.Is(err, event.ErrStreamGone) {
 		return refuse(err), nil
 	}
-	return event.Result{}, err
+	return command.Result{}, err
 }
 
 // streamResult returns the result with the stream's current state.
-func streamResult(tx *transaction, s *stored.Stream) event.Result {
-	return event.Result{Stream: &event.StreamResult{Stream: s.View(tx.clocks())}}
+func streamResult(tx *transaction, s *stored.Stream) command.Result {
+	return command.Result{Stream: &command.StreamResult{Stream: s.View(tx.clocks())}}
 }
 
 // addStream adds a new stream to the state.

@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/internal/state"
 	"github.com/runlog/runlog/fsm/stored"
 )
@@ -17,7 +18,7 @@ import (
 const defaultContentType = "application/octet-stream"
 
 // createStream creates a stream or finds the existing one. position is the command's position in its log entry.
-func createStream(tx *transaction, position int, c *event.CreateStream) (event.Result, error) {
+func createStream(tx *transaction, position int, c *command.CreateStream) (command.Result, error) {
 	s, err := tx.state.FindStream(c.Name)
 	// The leader has not deleted the overdue stream yet. Delete it now, which frees the name unless forks read the stream.
 	if err == nil && s.Overdue(tx.clocks()) {
@@ -29,7 +30,7 @@ func createStream(tx *transaction, position int, c *event.CreateStream) (event.R
 	case errors.Is(err, event.ErrStreamNotFound):
 		return createNewStream(tx, position, c)
 	case err != nil:
-		return event.Result{}, err
+		return command.Result{}, err
 	case s.Gone:
 		return refuse(event.ErrStreamGone), nil
 	}
@@ -46,7 +47,7 @@ func createStream(tx *transaction, position int, c *event.CreateStream) (event.R
 }
 
 // differs names the first difference between a creation and the existing stream. It returns "" if there is none.
-func differs(s *stored.Stream, c *event.CreateStream) string {
+func differs(s *stored.Stream, c *command.CreateStream) string {
 	// A request without a content type means the default. For a fork it means the type of the source, which s has inherited.
 	want := c.ContentType
 	if want == "" {
@@ -78,7 +79,7 @@ func differs(s *stored.Stream, c *event.CreateStream) string {
 
 // sameFork reports whether a request names the fork point of the existing stream. OfRun says that the source is a run. Requested
 // is the offset as the request has named it, and Sub a number of messages or bytes after that offset.
-func sameFork(b *stored.Branch, f *event.Fork) bool {
+func sameFork(b *stored.Branch, f *command.Fork) bool {
 	if b == nil || f == nil {
 		return b == nil && f == nil
 	}
@@ -94,7 +95,7 @@ func equal[T comparable](a, b *T) bool {
 }
 
 // createNewStream creates a stream with an unused name.
-func createNewStream(tx *transaction, position int, c *event.CreateStream) (event.Result, error) {
+func createNewStream(tx *transaction, position int, c *command.CreateStream) (command.Result, error) {
 	s := &stored.Stream{
 		LogHead: stored.LogHead{SID: stored.NewStreamID(tx.index, position)}, Name: c.Name, ContentType: c.ContentType, Closed: c.Closed,
 		TtlSeconds: c.TTLSeconds, ExpiresAt: c.ExpiresAt, Touched: tx.clocks().Uptime, CreateKey: c.Key,
@@ -102,7 +103,7 @@ func createNewStream(tx *transaction, position int, c *event.CreateStream) (even
 	if c.Fork != nil {
 		// branchOff sets s.Fork, and lets s inherit from its source.
 		if refusal, err := branchOff(tx, s, c.Fork); refusal != nil || err != nil {
-			return event.Result{Refusal: refusal}, err
+			return command.Result{Refusal: refusal}, err
 		}
 	}
 	if s.ContentType == "" {
@@ -117,7 +118,7 @@ func createNewStream(tx *transaction, position int, c *event.CreateStream) (even
 	}
 	streamChanged(tx, s) // adds s to the state hash, and wakes its readers
 	if err := notifySubscriptions(tx, s, 0); err != nil {
-		return event.Result{}, err
+		return command.Result{}, err
 	}
 	r := streamResult(tx, s)
 	r.Created = true
@@ -125,16 +126,16 @@ func createNewStream(tx *transaction, position int, c *event.CreateStream) (even
 }
 
 // deleteStream deletes a stream because a client requested it.
-func deleteStream(tx *transaction, c *event.DeleteStream) (event.Result, error) {
+func deleteStream(tx *transaction, c *command.DeleteStream) (command.Result, error) {
 	s, err := findStream(tx, c.Name)
 	if err != nil {
 		return refuseStream(err)
 	}
-	return event.Result{}, endStream(tx, s)
+	return command.Result{}, endStream(tx, s)
 }
 
 // touchStream restarts a stream's TTL, because the stream was read.
-func touchStream(tx *transaction, c *event.TouchStream) (event.Result, error) {
+func touchStream(tx *transaction, c *command.TouchStream) (command.Result, error) {
 	s, err := findStream(tx, c.Name)
 	if err != nil {
 		return refuseStream(err)
@@ -148,17 +149,17 @@ func touchStream(tx *transaction, c *event.TouchStream) (event.Result, error) {
 }
 
 // expireStream deletes a stream whose time is over. It checks this itself. The leader's verdict only names the stream.
-func expireStream(tx *transaction, c *event.ExpireStream) (event.Result, error) {
+func expireStream(tx *transaction, c *command.ExpireStream) (command.Result, error) {
 	s, err := tx.state.FindStream(c.Name)
 	switch {
 	case errors.Is(err, event.ErrStreamNotFound):
 		return refuse(event.ErrStaleVerdict), nil
 	case err != nil:
-		return event.Result{}, err
+		return command.Result{}, err
 	case s.Generation() != c.Generation || !s.Overdue(tx.clocks()):
 		return refuse(event.ErrStaleVerdict), nil
 	}
-	return event.Result{}, endStream(tx, s)
+	return command.Result{}, endStream(tx, s)
 }
 
 // endStream deletes a stream. If forks still read its messages, the messages stay, but nobody can read or write the
@@ -190,16 +191,16 @@ func endStream(tx *transaction, s *stored.Stream) error {
 // appendStream decides about one append or close. The checks have a fixed order: unknown stream, deleted stream,
 // outdated producer, duplicate, closed, content type, the producer's sequence, Stream-Seq. It changes nothing before
 // all checks have passed.
-func appendStream(tx *transaction, c *event.AppendStream) (event.Result, error) {
+func appendStream(tx *transaction, c *command.AppendStream) (command.Result, error) {
 	s, err := findStream(tx, c.Name)
 	if err != nil {
 		return refuseStream(err)
 	}
 	p, refusal, err := checkProducer(tx, &s.LogHead, c.Producer)
 	if refusal != nil || err != nil {
-		return event.Result{Refusal: refusal}, err
+		return command.Result{Refusal: refusal}, err
 	}
-	if refusal := p.checkStreamBody(func() uint64 { return event.HashMessages(c.Messages) }); refusal != nil {
+	if refusal := p.checkStreamBody(func() uint64 { return command.HashMessages(c.Messages) }); refusal != nil {
 		return refuse(refusal), nil
 	}
 	if p.repeated() {
@@ -216,7 +217,7 @@ func appendStream(tx *transaction, c *event.AppendStream) (event.Result, error) 
 		return refuse(&event.ContentTypeConflict{ContentType: s.ContentType}), nil
 	}
 	if refusal := p.checkSequence(); refusal != nil {
-		return event.Result{Refusal: refusal}, nil
+		return command.Result{Refusal: refusal}, nil
 	}
 	// Stream-Seq is a text that a writer can send. It must grow with each append, compared byte by byte.
 	if c.Seq != "" && s.LastSeq != "" && c.Seq <= s.LastSeq {
@@ -226,7 +227,7 @@ func appendStream(tx *transaction, c *event.AppendStream) (event.Result, error) 
 }
 
 // writeStream applies an accepted append or close. s must be the active overlay's copy. p is nil if c names no producer.
-func writeStream(tx *transaction, s *stored.Stream, c *event.AppendStream, p *producerCheck) (event.Result, error) {
+func writeStream(tx *transaction, s *stored.Stream, c *command.AppendStream, p *producerCheck) (command.Result, error) {
 	first := s.Tail
 	// A plain stream has no lease, so its records have the epoch 0.
 	for _, m := range c.Messages {
@@ -239,21 +240,21 @@ func writeStream(tx *transaction, s *stored.Stream, c *event.AppendStream, p *pr
 	s.Touched = tx.clocks().Uptime
 	if p != nil {
 		if err := storeProducer(tx, &s.LogHead, p, stored.Remembered{First: first, Tail: s.Tail, Body: p.streamBody}); err != nil {
-			return event.Result{}, err
+			return command.Result{}, err
 		}
 	}
 	streamChanged(tx, s)
 	if s.Tail > first {
 		if err := notifySubscriptions(tx, s, first); err != nil {
-			return event.Result{}, err
+			return command.Result{}, err
 		}
 	}
 	return appendResult(tx, s, p), nil
 }
 
 // appendResult returns the stream's current state and what was accepted from the producer.
-func appendResult(tx *transaction, s *stored.Stream, p *producerCheck) event.Result {
-	r := event.Result{Stream: p.streamResult()}
+func appendResult(tx *transaction, s *stored.Stream, p *producerCheck) command.Result {
+	r := command.Result{Stream: p.streamResult()}
 	r.Stream.Stream = s.View(tx.clocks())
 	return r
 }

@@ -2,6 +2,7 @@ package rules
 
 import (
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/stored"
 )
 
@@ -10,29 +11,29 @@ import (
 // appendRunStream decides about one append or close. The checks have a fixed order: unknown run, epoch, holder,
 // outdated producer, duplicate, ended, waiting, the producer's sequence, Stream-Seq, framing, grammar, inbox. It changes
 // nothing before all checks have passed.
-func appendRunStream(tx *transaction, c *event.AppendRunStream) (event.Result, error) {
+func appendRunStream(tx *transaction, c *command.AppendRunStream) (command.Result, error) {
 	r, refusal, err := existingRun(tx, c.Run)
 	if refusal == nil && err == nil {
 		refusal = mayWrite(r, c)
 	}
 	if refusal != nil || err != nil {
-		return event.Result{Refusal: refusal}, err
+		return command.Result{Refusal: refusal}, err
 	}
 	// producer is nil unless the request has a producer's numbers or an idempotency key.
 	producer, refusal, err := checkProducer(tx, &r.LogHead, c.Producer)
 	if refusal != nil || err != nil {
-		return event.Result{Refusal: refusal}, err
+		return command.Result{Refusal: refusal}, err
 	}
-	if refusal := producer.checkStreamBody(func() uint64 { return event.HashBody(c.Messages.Events) }); refusal != nil {
+	if refusal := producer.checkStreamBody(func() uint64 { return command.HashBody(c.Messages.Events) }); refusal != nil {
 		return refuse(refusal), nil
 	}
 	if producer.repeated() {
-		return event.Result{Run: r.View(), Stream: producer.streamResult()}, nil
+		return command.Result{Run: r.View(), Stream: producer.streamResult()}, nil
 	}
 	if r.Ended() {
 		// Closing an ended run again is no error.
 		if c.Close && len(c.Messages.Events) == 0 {
-			return event.Result{Run: r.View(), Stream: producer.streamResult()}, nil
+			return command.Result{Run: r.View(), Stream: producer.streamResult()}, nil
 		}
 		return refuse(&event.StreamClosed{Tail: r.Tail}), nil
 	}
@@ -41,7 +42,7 @@ func appendRunStream(tx *transaction, c *event.AppendRunStream) (event.Result, e
 		return refuse(refusal), nil
 	}
 	if refusal := producer.checkSequence(); refusal != nil {
-		return event.Result{Refusal: refusal}, nil
+		return command.Result{Refusal: refusal}, nil
 	}
 	// Stream-Seq is a text that a writer can send. It must grow with each append, compared byte by byte.
 	if last := r.Framing.StreamSeq; c.Seq != "" && last != "" && c.Seq <= last {
@@ -49,7 +50,7 @@ func appendRunStream(tx *transaction, c *event.AppendRunStream) (event.Result, e
 	}
 	grammar, refusal, err := admitMessages(tx, r, &c.Messages)
 	if refusal != nil || err != nil {
-		return event.Result{Refusal: refusal}, err
+		return command.Result{Refusal: refusal}, err
 	}
 	return writeMessages(tx, writableRun(tx, r), c, producer, grammar)
 }
@@ -57,7 +58,7 @@ func appendRunStream(tx *transaction, c *event.AppendRunStream) (event.Result, e
 // mayWrite refuses a request that does not come from the run's writer. The right epoch is enough. Without an epoch, the
 // holder's name must match, which is possible only until the lease is released. If the run was never leased, everybody
 // can write.
-func mayWrite(r *stored.Run, c *event.AppendRunStream) event.Refusal {
+func mayWrite(r *stored.Run, c *command.AppendRunStream) event.Refusal {
 	switch {
 	case c.Epoch != nil && *c.Epoch != r.Epoch:
 		return &event.Fenced{Epoch: *c.Epoch, CurrentEpoch: r.Epoch}
@@ -73,7 +74,7 @@ func mayWrite(r *stored.Run, c *event.AppendRunStream) event.Refusal {
 
 // admitMessages makes the checks of an append that depend on its events, and returns the state of the grammar after them. That
 // is nil if there are no events.
-func admitMessages(tx *transaction, r *stored.Run, m *event.RunMessages) (*event.Walk, event.Refusal, error) {
+func admitMessages(tx *transaction, r *stored.Run, m *command.RunMessages) (*event.Walk, event.Refusal, error) {
 	grammar, refusal, err := checkMessages(tx, r, m)
 	if refusal != nil || err != nil {
 		return nil, refusal, err
@@ -92,18 +93,18 @@ func admitMessages(tx *transaction, r *stored.Run, m *event.RunMessages) (*event
 }
 
 // writeMessages applies an accepted append or close. r must be the overlay's copy of the run, which may be changed.
-func writeMessages(tx *transaction, r *stored.Run, c *event.AppendRunStream, producer *producerCheck, grammar *event.Walk) (event.Result, error) {
+func writeMessages(tx *transaction, r *stored.Run, c *command.AppendRunStream, producer *producerCheck, grammar *event.Walk) (command.Result, error) {
 	first := r.Tail
 	addMessages(tx, r, &c.Messages)
 	r.UpdatedAt = tx.now
 	if grammar != nil {
 		if err := concludeEvents(tx, r, first, c.Messages.Events, grammar, nil); err != nil {
-			return event.Result{}, err
+			return command.Result{}, err
 		}
 	}
 	if producer != nil {
 		if err := storeProducer(tx, &r.LogHead, producer, stored.Remembered{First: first, Tail: r.Tail, Body: producer.streamBody}); err != nil {
-			return event.Result{}, err
+			return command.Result{}, err
 		}
 	}
 	if c.Seq != "" {
@@ -114,7 +115,7 @@ func writeMessages(tx *transaction, r *stored.Run, c *event.AppendRunStream, pro
 	isHeldOrExpired := r.Lease.HasSlot()
 	if c.Close && !r.Ended() && isHeldOrExpired {
 		if err := releaseRun(tx, r, nil); err != nil {
-			return event.Result{}, err
+			return command.Result{}, err
 		}
 	} else {
 		// An expired lease becomes live again, because no other host has acquired the run.
@@ -125,8 +126,8 @@ func writeMessages(tx *transaction, r *stored.Run, c *event.AppendRunStream, pro
 		r.LeaseMs = c.LeaseMs
 	}
 	leaseChanged(tx, r, isHeld) // the time of a held lease begins again
-	return event.Result{
-		Appended: event.Appended{FirstOffset: first, Tail: r.Tail, CancelRequested: r.CancelRequested},
+	return command.Result{
+		Appended: command.Appended{FirstOffset: first, Tail: r.Tail, CancelRequested: r.CancelRequested},
 		Run:      r.View(), Stream: producer.streamResult(),
 	}, nil
 }

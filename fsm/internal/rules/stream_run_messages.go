@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/stored"
 )
 
@@ -12,7 +13,7 @@ import (
 
 // checkMessages checks messages against the run's framing and its grammar. It returns the state of the grammar after them, or nil
 // if there are none.
-func checkMessages(tx *transaction, r *stored.Run, m *event.RunMessages) (*event.Walk, event.Refusal, error) {
+func checkMessages(tx *transaction, r *stored.Run, m *command.RunMessages) (*event.Walk, event.Refusal, error) {
 	if len(m.Events) == 0 {
 		return nil, nil, nil
 	}
@@ -33,7 +34,7 @@ func checkMessages(tx *transaction, r *stored.Run, m *event.RunMessages) (*event
 }
 
 // addMessages writes messages that have passed all checks.
-func addMessages(tx *transaction, r *stored.Run, m *event.RunMessages) {
+func addMessages(tx *transaction, r *stored.Run, m *command.RunMessages) {
 	for i := range m.Events {
 		if !m.Framed() {
 			addBareEvent(tx, r, m.Events[i].Raw)

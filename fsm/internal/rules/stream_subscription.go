@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/internal/state"
 	"github.com/runlog/runlog/fsm/stored"
 )
@@ -22,7 +23,7 @@ import (
 
 // subscribe creates a subscription or finds the existing one. owner is the key that creates it, or empty. position is that of the
 // command in its log entry, and becomes part of the subscription's internal id.
-func subscribe(tx *transaction, position int, c *event.Subscribe, owner event.KeyID) (event.Result, error) {
+func subscribe(tx *transaction, position int, c *command.Subscribe, owner event.KeyID) (command.Result, error) {
 	if owner != "" && tx.state.AccessKeys.Find(owner) == nil {
 		return refuse(event.ErrKeyNotFound), nil // revoked while the request was on its way
 	}
@@ -32,13 +33,13 @@ func subscribe(tx *transaction, position int, c *event.Subscribe, owner event.Ke
 		if !isRetry && !s.Config.Equal(&c.Config) {
 			return refuse(event.ErrSubscriptionExists), nil
 		}
-		return event.Result{Created: isRetry, Subscription: s.View()}, nil
+		return command.Result{Created: isRetry, Subscription: s.View()}, nil
 	}
-	if countSubscriptions(tx, c) >= event.MaxSubscriptions {
-		return refuse(&event.TooManySubscriptions{What: "subscriptions", Limit: event.MaxSubscriptions}), nil
+	if countSubscriptions(tx, c) >= command.MaxSubscriptions {
+		return refuse(&event.TooManySubscriptions{What: "subscriptions", Limit: command.MaxSubscriptions}), nil
 	}
-	if n := len(event.AppendSubscriptionConfig(nil, &c.Config)); n > event.MaxSubscriptionBytes {
-		return refuse(&event.TooLarge{What: "bytes of a subscription", Limit: event.MaxSubscriptionBytes}), nil
+	if n := len(command.AppendSubscriptionConfig(nil, &c.Config)); n > command.MaxSubscriptionBytes {
+		return refuse(&event.TooLarge{What: "bytes of a subscription", Limit: command.MaxSubscriptionBytes}), nil
 	}
 	// The first subscription of the cluster brings the signing keys for all. They are in the command, because Apply must not
 	// use random numbers.
@@ -55,19 +56,19 @@ func subscribe(tx *transaction, position int, c *event.Subscribe, owner event.Ke
 	tx.state.Subs.Insert(s)
 	for _, name := range c.Config.Streams {
 		if err := linkNow(tx, s, name); err != nil {
-			return event.Result{}, err
+			return command.Result{}, err
 		}
 	}
 	subscriptionChanged(tx, s)
-	return event.Result{Created: true, Subscription: s.View()}, nil
+	return command.Result{Created: true, Subscription: s.View()}, nil
 }
 
 // countSubscriptions returns how many subscriptions count in the same limit as a new one. These are the subscriptions of its
-// tenant. Below [event.LevelEndings], all subscriptions share one limit.
-func countSubscriptions(tx *transaction, c *event.Subscribe) (n int) {
+// tenant. Below [command.LevelEndings], all subscriptions share one limit.
+func countSubscriptions(tx *transaction, c *command.Subscribe) (n int) {
 	tenant := c.Config.Tenant(c.ID)
 	for _, s := range tx.state.Subs.List {
-		if tx.level < event.LevelEndings || s.Config.Tenant(s.ID) == tenant {
+		if tx.level < command.LevelEndings || s.Config.Tenant(s.ID) == tenant {
 			n++
 		}
 	}
@@ -75,10 +76,10 @@ func countSubscriptions(tx *transaction, c *event.Subscribe) (n int) {
 }
 
 // unsubscribe deletes a subscription. It is no error if the subscription does not exist.
-func unsubscribe(tx *transaction, id event.SubscriptionID) event.Result {
+func unsubscribe(tx *transaction, id command.SubscriptionID) command.Result {
 	s := tx.state.Subs.Find(id)
 	if s == nil {
-		return event.Result{}
+		return command.Result{}
 	}
 	// The stored links can stay. Their keys contain the subscription's internal id, which is never used again.
 	tx.state.Subs.Remove(id)
@@ -86,7 +87,7 @@ func unsubscribe(tx *transaction, id event.SubscriptionID) event.Result {
 	tx.effects.WriteString("unsubscribed")
 	tx.effects.Write(s.SID[:])
 	tx.touch(state.WatchedSubscriptions)
-	return event.Result{}
+	return command.Result{}
 }
 
 // linkNow subscribes to a stream from its current tail.
@@ -116,20 +117,20 @@ func linkNow(tx *transaction, s *stored.Subscription, name event.StreamName) err
 }
 
 // linkStreams adds and removes streams of a subscription. It does not remove streams that the pattern selects.
-func linkStreams(tx *transaction, c *event.LinkStreams) (event.Result, error) {
+func linkStreams(tx *transaction, c *command.LinkStreams) (command.Result, error) {
 	s := tx.state.Subs.Find(c.ID)
 	if s == nil {
 		return refuse(event.ErrSubscriptionNotFound), nil
 	}
-	if len(c.Add)+len(c.Remove) > event.MaxNamedStreams {
-		return refuse(&event.TooManySubscriptions{What: "streams named in one request", Limit: event.MaxNamedStreams}), nil
+	if len(c.Add)+len(c.Remove) > command.MaxNamedStreams {
+		return refuse(&event.TooManySubscriptions{What: "streams named in one request", Limit: command.MaxNamedStreams}), nil
 	}
-	if len(s.Links)+len(c.Add) > event.MaxSubscribedStreams {
-		return refuse(&event.TooManySubscriptions{What: "streams of one subscription", Limit: event.MaxSubscribedStreams}), nil
+	if len(s.Links)+len(c.Add) > command.MaxSubscribedStreams {
+		return refuse(&event.TooManySubscriptions{What: "streams of one subscription", Limit: command.MaxSubscribedStreams}), nil
 	}
 	for _, name := range c.Add {
 		if err := linkNow(tx, s, name); err != nil {
-			return event.Result{}, err
+			return command.Result{}, err
 		}
 	}
 	for _, name := range c.Remove {
@@ -143,7 +144,7 @@ func linkStreams(tx *transaction, c *event.LinkStreams) (event.Result, error) {
 			unlink(tx, s, name)
 		}
 	}
-	return event.Result{Subscription: s.View()}, nil
+	return command.Result{Subscription: s.View()}, nil
 }
 
 func unlink(tx *transaction, s *stored.Subscription, name event.StreamName) {
@@ -175,7 +176,7 @@ func notifySubscriptions(tx *transaction, s *stored.Stream, before event.Offset)
 	for _, sub := range tx.state.Subs.List {
 		l := sub.Links[s.Name]
 		if l == nil {
-			if !sub.Watches(s.Name) || len(sub.Links) >= event.MaxSubscribedStreams {
+			if !sub.Watches(s.Name) || len(sub.Links) >= command.MaxSubscribedStreams {
 				continue
 			}
 			l = &stored.Link{Acked: before}
@@ -210,11 +211,11 @@ func wakeSubscription(tx *transaction, s *stored.Subscription, trigger event.Str
 	s.WakeID = fmt.Sprintf("w_%x_%x", tx.index, s.Generation)
 	s.Trigger, s.Holder, s.Deadline = trigger, "", 0
 	// The lease of a webhook begins now. That of a worker begins with its claim.
-	if s.Config.Type == event.SubscriptionWebhook {
+	if s.Config.Type == command.SubscriptionWebhook {
 		s.Deadline = tx.clocks().Uptime + s.Config.LeaseMs
 	}
 	subscriptionChanged(tx, s)
-	if s.Config.Type == event.SubscriptionWebhook {
+	if s.Config.Type == command.SubscriptionWebhook {
 		return nil
 	}
 	to, err := findStream(tx, s.Config.WakeStream)
@@ -235,9 +236,9 @@ func wakeSubscription(tx *transaction, s *stored.Subscription, trigger event.Str
 }
 
 // claimWake gives the pending messages to a worker, unless another worker has them.
-func claimWake(tx *transaction, c *event.ClaimWake) (event.Result, error) {
+func claimWake(tx *transaction, c *command.ClaimWake) (command.Result, error) {
 	s := tx.state.Subs.Find(c.ID)
-	if s == nil || s.Config.Type != event.SubscriptionPullWake {
+	if s == nil || s.Config.Type != command.SubscriptionPullWake {
 		return refuse(event.ErrSubscriptionNotFound), nil
 	}
 	if s.Holder != "" {
@@ -252,17 +253,17 @@ func claimWake(tx *transaction, c *event.ClaimWake) (event.Result, error) {
 	// claimed it after the backup was made.
 	if s.WakeID == "" || s.Generation < tx.state.Roster.Load().Era().LostCount() {
 		if err := wakeSubscription(tx, s, first); err != nil {
-			return event.Result{}, err
+			return command.Result{}, err
 		}
 	}
 	s.Holder = c.Worker
 	s.Deadline = tx.clocks().Uptime + s.Config.LeaseMs
 	subscriptionChanged(tx, s)
-	return event.Result{Subscription: s.View()}, nil
+	return command.Result{Subscription: s.View()}, nil
 }
 
 // ackWake records what the woken consumer has processed. When the consumer is done, the wake ends.
-func ackWake(tx *transaction, c *event.AckWake) (event.Result, error) {
+func ackWake(tx *transaction, c *command.AckWake) (command.Result, error) {
 	s := tx.state.Subs.Find(c.ID)
 	if s == nil {
 		return refuse(event.ErrSubscriptionNotFound), nil
@@ -270,8 +271,8 @@ func ackWake(tx *transaction, c *event.AckWake) (event.Result, error) {
 	if s.WakeID == "" || c.Generation != s.Generation || c.WakeID != s.WakeID {
 		return refuse(&event.WakeFenced{Generation: s.Generation}), nil
 	}
-	if len(c.Acks) > event.MaxSubscribedStreams {
-		return refuse(&event.TooManySubscriptions{What: "acknowledgements", Limit: event.MaxSubscribedStreams}), nil
+	if len(c.Acks) > command.MaxSubscribedStreams {
+		return refuse(&event.TooManySubscriptions{What: "acknowledgements", Limit: command.MaxSubscribedStreams}), nil
 	}
 	for _, ack := range c.Acks {
 		if bad := s.BadAck(ack); bad != "" {
@@ -286,10 +287,10 @@ func ackWake(tx *transaction, c *event.AckWake) (event.Result, error) {
 	s.Deadline = tx.clocks().Uptime + s.Config.LeaseMs
 	if !c.Done {
 		subscriptionChanged(tx, s)
-		return event.Result{Subscription: s.View()}, nil
+		return command.Result{Subscription: s.View()}, nil
 	}
 	next, err := endWake(tx, s)
-	return event.Result{Subscription: s.View(), NextWake: next}, err
+	return command.Result{Subscription: s.View(), NextWake: next}, err
 }
 
 // endWake ends the current wake. If something is pending, it starts the next one.
@@ -304,17 +305,17 @@ func endWake(tx *transaction, s *stored.Subscription) (next bool, err error) {
 }
 
 // lapseWake ends a wake whose consumer did not renew its lease in time.
-func lapseWake(tx *transaction, c *event.ExpireWake) (event.Result, error) {
+func lapseWake(tx *transaction, c *command.ExpireWake) (command.Result, error) {
 	s := tx.state.Subs.Find(c.ID)
 	if s == nil || s.Generation != c.Generation || s.Deadline == 0 || tx.clocks().Uptime < s.Deadline {
 		return refuse(event.ErrStaleVerdict), nil
 	}
 	_, err := endWake(tx, s)
-	return event.Result{Subscription: s.View()}, err
+	return command.Result{Subscription: s.View()}, err
 }
 
 // recordWebhookStatus records whether a subscription's webhook can be reached.
-func recordWebhookStatus(tx *transaction, c *event.NoteWebhook) event.Result {
+func recordWebhookStatus(tx *transaction, c *command.NoteWebhook) command.Result {
 	s := tx.state.Subs.Find(c.ID)
 	if s == nil {
 		return refuse(event.ErrSubscriptionNotFound)
@@ -323,5 +324,5 @@ func recordWebhookStatus(tx *transaction, c *event.NoteWebhook) event.Result {
 		s.Failing = c.Failing
 		subscriptionChanged(tx, s)
 	}
-	return event.Result{Subscription: s.View()}
+	return command.Result{Subscription: s.View()}
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/internal/state"
 	"github.com/runlog/runlog/fsm/stored"
 )
@@ -34,9 +35,9 @@ type transaction struct {
 	interruptIndex map[event.ThreadID]interruptsByRun // interrupts of threads from which this entry has deleted runs
 
 	// Who must learn of the entry. The lessor is the loop on the leader that expires leases and assigns runs.
-	wake       state.WakeList    // the waiting readers
-	lessor     bool              // this node has a lessor
-	leaseViews []event.LeaseView // the changes for it
+	wake       state.WakeList      // the waiting readers
+	lessor     bool                // this node has a lessor
+	leaseViews []command.LeaseView // the changes for it
 }
 
 // begin returns the transaction of the entry at index. lessor says that there is a lessor to notify.
@@ -54,7 +55,7 @@ func (tx *transaction) effect(numbers ...uint64) {
 }
 
 // clock converts between the log's time and the time of day, at this entry.
-func (tx *transaction) clock() event.Clock { return state.ClockOf(&tx.changes.Meta) }
+func (tx *transaction) clock() command.Clock { return state.ClockOf(&tx.changes.Meta) }
 
 // clocks returns the log's time and the cluster's uptime at this entry. Streams, and the deadlines of subscriptions, expire by
 // these two clocks.

@@ -2,6 +2,7 @@ package rules
 
 import (
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/internal/state"
 	"github.com/runlog/runlog/fsm/stored"
 )
@@ -34,7 +35,7 @@ func (tx *transaction) touchAppended(r *stored.Run, events []event.Event) {
 func (tx *transaction) announce(kind event.ChangeKind, r *stored.Run) {
 	change := event.Change{Change: kind, RunID: r.ID, ThreadID: r.Thread, Epoch: r.Epoch, Holder: r.Holder, Tail: r.Tail, Time: tx.now}
 	isEdit := kind.IsEdit() // a deletion, a purge or a patch
-	if isEdit && tx.level < event.LevelChanges {
+	if isEdit && tx.level < command.LevelChanges {
 		return
 	}
 	if !isEdit {

@@ -9,7 +9,7 @@ import (
 )
 
 // AddErrors gives the failed and lost runs of a list their errors, if their heads lack them, as those from before
-// [event.LevelSafeDefaults] do. It never reads from the archive. The index keeps a row for each archived run, so such a run stays
+// [command.LevelSafeDefaults] do. It never reads from the archive. The index keeps a row for each archived run, so such a run stays
 // without its error only until the index has it.
 func (f *Finder) AddErrors(ctx context.Context, runs []event.Run) (err error) {
 	sc := f.newScan(nil)

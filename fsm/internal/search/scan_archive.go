@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/index"
 	"github.com/runlog/runlog/fsm/internal/state"
 	"github.com/runlog/runlog/fsm/stored"
@@ -18,7 +19,7 @@ import (
 type IndexSource interface {
 	// ReadIndex returns the catalog of a pack, or nil if it is missing or damaged. An error says that the archive does not
 	// respond. It must limit its time.
-	ReadIndex(ctx context.Context, id event.PackID) (*index.Catalog, error)
+	ReadIndex(ctx context.Context, id command.PackID) (*index.Catalog, error)
 }
 
 // A scan returns its results in pages. When a page has made pageRequests requests to the archive, it ends at the next place
@@ -40,9 +41,9 @@ type archiveScan struct {
 	requests int
 	down     bool // a request has failed, so the scan makes no more
 
-	packs map[event.PackID]*scannedCatalog // the catalogs that were read; nil for a pack without one
-	bytes int64                            // the size of these catalogs
-	last  *scannedCatalog                  // the catalog of the last run, which probably has the next run, too
+	packs map[command.PackID]*scannedCatalog // the catalogs that were read; nil for a pack without one
+	bytes int64                              // the size of these catalogs
+	last  *scannedCatalog                    // the catalog of the last run, which probably has the next run, too
 }
 
 // spent reports whether the page must end.
@@ -127,7 +128,7 @@ func pointerWithoutCopy(s *state.State, r *foundRun) (p *stored.Pointer, err err
 }
 
 // readPackCatalog returns nil if the catalog cannot be read from the archive.
-func (sc *scan) readPackCatalog(ctx context.Context, id event.PackID) (cat *scannedCatalog, err error) {
+func (sc *scan) readPackCatalog(ctx context.Context, id command.PackID) (cat *scannedCatalog, err error) {
 	a := &sc.archive
 	var st *stored.Store
 	if err := sc.finder.state.Locked(func() error { st = sc.finder.state.Store; return nil }); err != nil {
@@ -141,7 +142,7 @@ func (sc *scan) readPackCatalog(ctx context.Context, id event.PackID) (cat *scan
 		return nil, ctx.Err()
 	}
 	if a.packs == nil || a.bytes > maxPackCatalogBytes {
-		a.packs, a.bytes = make(map[event.PackID]*scannedCatalog), 0
+		a.packs, a.bytes = make(map[command.PackID]*scannedCatalog), 0
 	}
 	if read != nil {
 		cat, a.bytes = &scannedCatalog{Catalog: read}, a.bytes+read.Size()

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/internal/machinetest"
 	"github.com/runlog/runlog/fsm/internal/search"
 )
@@ -20,10 +21,10 @@ func TestUntilCursor(t *testing.T) {
 	const runs = 400
 	for i := 1; i <= runs; i++ { // in the entry with this index
 		id := event.RunID(fmt.Sprint("r", i))
-		m.Must(t, event.CreateRun{Run: id, Thread: "t"}, machinetest.Append(t, id, machinetest.Started, machinetest.Finished))
+		m.Must(t, command.CreateRun{Run: id, Thread: "t"}, machinetest.Append(t, id, machinetest.Started, machinetest.Finished))
 	}
 	for i := 50; i < 250; i++ {
-		m.Do(event.DeleteRun{Run: event.RunID(fmt.Sprint("r", i))})
+		m.Do(command.DeleteRun{Run: event.RunID(fmt.Sprint("r", i))})
 	}
 	m.FlushNow(t)
 	for i := uint64(1); i <= runs+1; i++ {

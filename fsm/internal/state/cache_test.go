@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/internal/machinetest"
 )
 
@@ -18,7 +19,7 @@ func TestScansLeaveTheCachesOfLiveRuns(t *testing.T) {
 	const withWord = `{"type":"RUN_STARTED","input":{"messages":[{"id":"q","role":"user","content":"word"}]}}`
 	for i := range 5 {
 		id := event.RunID(fmt.Sprint("r", i))
-		m.Must(t, event.CreateRun{Run: id, Thread: "t"}, machinetest.Append(t, id, withWord, machinetest.Finished))
+		m.Must(t, command.CreateRun{Run: id, Thread: "t"}, machinetest.Append(t, id, withWord, machinetest.Finished))
 	}
 	m.FlushNow(t)
 	m.State.Cache.Runs().Purge()

@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/stored"
 )
 
@@ -41,7 +42,7 @@ func followCall(s *State, r *stored.Run) (_ *stored.Run, ended bool, err error) 
 		}
 		// If r has resumed an interrupt and did not succeed, the interrupt has opened again. From LevelEndings on, the call
 		// follows a later run that resumes it once more. Without a later run, findResumingRun returns r itself.
-		if ReopensInterrupts(r) && s.Roster.Load().Level >= event.LevelEndings {
+		if ReopensInterrupts(r) && s.Roster.Load().Level >= command.LevelEndings {
 			next, _, err := findResumingRun(s, r)
 			if next == nil || err != nil {
 				return nil, true, err

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/stored"
 )
 
@@ -13,27 +14,27 @@ import (
 //   - Now is the log's time. It never goes back, but it can jump forward when a new leader begins.
 //   - Uptime counts the milliseconds during which the cluster had a leader. It never jumps.
 //
-// [stored.Clocks] has both. [event.Clock] has Now, and AheadMs, which says how far Now is ahead of the time of day.
+// [stored.Clocks] has both. [command.Clock] has Now, and AheadMs, which says how far Now is ahead of the time of day.
 
 // ClockLocked is [State.Clock] for a caller that holds Mu.
-func (s *State) ClockLocked() event.Clock {
+func (s *State) ClockLocked() command.Clock {
 	c := ClockOf(&s.Active.Meta)
 	c.Now = s.ClocksNow().Now
 	return c
 }
 
 // Clock estimates the log's clock at this moment: see [State.ClocksNow].
-func (s *State) Clock() event.Clock {
+func (s *State) Clock() command.Clock {
 	s.Mu.RLock()
 	defer s.Mu.RUnlock()
 	return s.ClockLocked()
 }
 
 // ClockOf returns the log's clock at the entry of mt. It reads no other clock, so Apply can use it.
-func ClockOf(mt *stored.Meta) event.Clock {
+func ClockOf(mt *stored.Meta) command.Clock {
 	// While one leader leads, Now and Uptime advance together. So Now minus Uptime grows only by the jumps ("leaps") of Now
 	// between leader terms.
-	return event.Clock{Now: mt.Now, AheadMs: mt.AheadMs, LeapsMs: int64(mt.Now) - mt.Uptime}
+	return command.Clock{Now: mt.Now, AheadMs: mt.AheadMs, LeapsMs: int64(mt.Now) - mt.Uptime}
 }
 
 // ClocksNow estimates the current values of the log's clocks: those of the last entry, plus the time since then. The

@@ -15,6 +15,7 @@ import (
 	"github.com/dgraph-io/badger/v4"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm"
 	"github.com/runlog/runlog/fsm/internal/machinetest"
 	"github.com/runlog/runlog/fsm/internal/state"
@@ -30,9 +31,9 @@ func historyRun(n uint64) event.RunID {
 func addHistory(t machinetest.TB, m *machinetest.Machine, from, to uint64) {
 	events := []event.Event{machinetest.Event(t, machinetest.Started), machinetest.Event(t, machinetest.Finished)}
 	for from < to {
-		var group []event.Command
+		var group []command.Command
 		for ; from < to && len(group) < 500; from++ {
-			group = append(group, &event.Append{Batch: event.Batch{Run: historyRun(from), Events: events}})
+			group = append(group, &command.Append{Batch: event.Batch{Run: historyRun(from), Events: events}})
 		}
 		m.Must(t, group...)
 	}

@@ -2,6 +2,7 @@ package state
 
 import (
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/stored"
 )
 
@@ -9,8 +10,8 @@ import (
 // state. This file builds the views by which it learns of runs and of the settings of agents.
 
 // LeaseView returns what the lessor must know about a run.
-func LeaseView(r *stored.Run) event.LeaseView {
-	v := event.LeaseView{
+func LeaseView(r *stored.Run) command.LeaseView {
+	v := command.LeaseView{
 		Run: r.ID, Ended: r.Ended(), Epoch: r.Epoch, Tail: r.Tail, Holder: r.Holder, LeaseMs: r.LeaseMs, State: r.Lease,
 		TakeoverMs: r.TakeoverMs, CancelRequested: r.CancelRequested, CancelWithinMs: r.CancelWithinMs,
 	}
@@ -24,7 +25,7 @@ func LeaseView(r *stored.Run) event.LeaseView {
 		v.TakeoverMs = nil // there is nothing to decide before its turn
 	// The run was created for a claim, so the lessor can offer it to hosts.
 	case r.Offered():
-		v.Offer = event.Offer{Thread: r.Thread, Order: r.ClaimOrder(), Since: r.UpdatedAt, Key: r.LeaseKey(), Dispatch: r.Dispatch}
+		v.Offer = command.Offer{Thread: r.Thread, Order: r.ClaimOrder(), Since: r.UpdatedAt, Key: r.LeaseKey(), Dispatch: r.Dispatch}
 		// With KeepWaiting, the run waits for a host without a time limit.
 		if r.Dispatch != nil && r.Dispatch.KeepWaiting {
 			v.TakeoverMs = nil
@@ -35,6 +36,6 @@ func LeaseView(r *stored.Run) event.LeaseView {
 
 // AgentsView returns the settings of agents as a change for the lessor. The view is about no run. Ended is set, so that the
 // lessor has no lease to watch for it.
-func AgentsView(s *State) event.LeaseView {
-	return event.LeaseView{Ended: true, Agents: s.Agents.Load(), Level: s.Level()}
+func AgentsView(s *State) command.LeaseView {
+	return command.LeaseView{Ended: true, Agents: s.Agents.Load(), Level: s.Level()}
 }

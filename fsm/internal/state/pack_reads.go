@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/stored"
 )
 
@@ -22,7 +23,7 @@ type PackSource interface {
 	// and then one by one.
 	ReadBlock(ctx context.Context, b stored.Block) ([]byte, error)
 	// OpenPack reads a whole pack, without the cache.
-	OpenPack(ctx context.Context, id event.PackID) (io.ReadCloser, error)
+	OpenPack(ctx context.Context, id command.PackID) (io.ReadCloser, error)
 }
 
 // noPacks is the source of a node without an archive.
@@ -32,7 +33,9 @@ var errNoPacks = errors.New("this node was started without an archive")
 
 func (noPacks) ReadBlock(context.Context, stored.Block) ([]byte, error) { return nil, errNoPacks }
 
-func (noPacks) OpenPack(context.Context, event.PackID) (io.ReadCloser, error) { return nil, errNoPacks }
+func (noPacks) OpenPack(context.Context, command.PackID) (io.ReadCloser, error) {
+	return nil, errNoPacks
+}
 
 // SourceError classifies an error of a [PackSource]. The result never wraps [stored.ErrDamaged], which stops the node.
 func SourceError(ctx context.Context, err error) error {

@@ -15,7 +15,7 @@ import (
 // interrupt to recognize it. So A must not be deleted while C waits. This file finds such approvals.
 
 // WaitingApproval returns the run that has approved an interrupt, if that run still waits behind another one (C in the example).
-// Otherwise it returns nil. Below [event.LevelConversations], it always returns nil.
+// Otherwise it returns nil. Below [command.LevelConversations], it always returns nil.
 func WaitingApproval(s *State, thread event.ThreadID, interrupt *stored.Interrupt) *stored.OpenRun {
 	approvingRun := s.OpenRuns.BySID[interrupt.ApprovedBy]
 	if approvingRun == nil || !canBeMisapplied(interrupt) {

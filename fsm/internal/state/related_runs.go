@@ -2,6 +2,7 @@ package state
 
 import (
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/stored"
 )
 
@@ -15,7 +16,7 @@ func FindNext(s *State, r *stored.Run) (_ *stored.Run, deleted bool, err error) 
 		var next *stored.Run
 		if next, err = findAt(s, r.Thread, n); next == nil {
 			deleted = true
-		} else if err == nil && next.Dispatch.OrZero().Turn != event.TurnSkipped && !next.Dispatch.Passed() {
+		} else if err == nil && next.Dispatch.OrZero().Turn != command.TurnSkipped && !next.Dispatch.Passed() {
 			return next, deleted, nil
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/stored"
 )
 
@@ -28,7 +29,7 @@ func (s *State) RetentionExpired(r *stored.Run, now event.Time, newer uint64, in
 	}
 	n := retentionCheck{state: s, interrupts: interrupts, now: now, timeOfDay: now - event.Time(meta.AheadMs)}
 	stays := n.stays
-	if s.Roster.Load().Level < event.LevelEndings {
+	if s.Roster.Load().Level < command.LevelEndings {
 		stays = n.stayedBeforeEndings
 	}
 	needed, err := stays(r, old)
@@ -93,7 +94,7 @@ func (n retentionCheck) stays(r *stored.Run, old bool) (bool, error) {
 	return n.neededByCaller(r)
 }
 
-// stayedBeforeEndings is the older rule of stays, for a cluster below [event.LevelEndings]. It keeps a child while its
+// stayedBeforeEndings is the older rule of stays, for a cluster below [command.LevelEndings]. It keeps a child while its
 // caller's thread has an open run, and a run with a pending interrupt until it is old.
 func (n retentionCheck) stayedBeforeEndings(r *stored.Run, old bool) (bool, error) {
 	if r.Caller() != "" && len(n.state.OpenRuns.InThread(event.CallerThread(r.Thread))) > 0 {
@@ -107,7 +108,7 @@ func (n retentionCheck) stayedBeforeEndings(r *stored.Run, old bool) (bool, erro
 
 // neededByWork reports whether r is the first run of a work that is not finished. Only that run has the original input.
 func (n retentionCheck) neededByWork(r *stored.Run) (bool, error) {
-	if n.state.Roster.Load().Level < event.LevelChanges { // older clusters do not have this rule
+	if n.state.Roster.Load().Level < command.LevelChanges { // older clusters do not have this rule
 		return false, nil
 	}
 	canBeContinued := r.Status == event.StatusWaiting || r.Failed() // by a resume, or by a retry
@@ -142,7 +143,7 @@ func (n retentionCheck) neededByCaller(r *stored.Run) (bool, error) {
 	for err == nil && caller != nil && caller.Failed() {
 		var after AfterFailure
 		// Without a function that finds idle runs (nil), each later turn counts.
-		if after, err = FindAfterFailure(n.state, caller, event.LevelEndings, nil); after.Retry == nil {
+		if after, err = FindAfterFailure(n.state, caller, command.LevelEndings, nil); after.Retry == nil {
 			return !after.MovedOn, err
 		}
 		caller = after.Retry

@@ -2,6 +2,7 @@ package state
 
 import (
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/stored"
 )
 
@@ -31,7 +32,7 @@ func FindAfterFailure(s *State, failed *stored.Run, level event.Level, isIdle fu
 	search := laterRunSearch{failed: failed, first: failed, level: level}
 	// If the retry of an earlier run has passed the failed run itself, the thread has continued without it.
 	search.MovedOn = failed.Dispatch.Passed()
-	if level >= event.LevelEndings {
+	if level >= command.LevelEndings {
 		var err error
 		if search.first, err = findFirst(s, failed); err != nil {
 			return search.AfterFailure, err
@@ -65,14 +66,14 @@ func (l *laterRunSearch) visit(s *State, n event.Ordinal, isIdle func(event.RunI
 	}
 	firstOfRun, err := findFirst(s, r)
 	// A run that was skipped, for example by a cancel while it was queued, has never had its turn, and does not count.
-	if err != nil || r.Dispatch.OrZero().Turn == event.TurnSkipped {
+	if err != nil || r.Dispatch.OrZero().Turn == command.TurnSkipped {
 		return err
 	}
 	switch {
 	case r.Dispatch.Passed(): // by an earlier retry, so r does not count
 	case r.Retries(l.failed) && l.Retry == nil:
 		l.Retry = r
-	case l.level < event.LevelEndings: // the old rule: each other run moves the thread on
+	case l.level < command.LevelEndings: // the old rule: each other run moves the thread on
 		l.MovedOn = true
 	// r is in the failed run's chain. If it came later, the failed run is not the newest attempt, and so not the one to continue.
 	case firstOfRun.Ordinal == l.first.Ordinal:

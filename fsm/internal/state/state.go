@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/stored"
 )
 
@@ -38,9 +39,9 @@ type State struct {
 	appliedAt time.Time // when the last entry was applied, by this node's clock
 
 	// These can be read without Mu. Roster and Agents are written under it.
-	Roster     atomic.Pointer[event.Roster] // the cluster's members and its level
-	Agents     atomic.Pointer[event.Agents] // the settings of each agent, such as a pause
-	AccessKeys *AccessKeys                  // has its own lock
+	Roster     atomic.Pointer[command.Roster] // the cluster's members and its level
+	Agents     atomic.Pointer[command.Agents] // the settings of each agent, such as a pause
+	AccessKeys *AccessKeys                    // has its own lock
 	// Deletions changes whenever deleted content may have reached this node's files: see fsm.Machine.Deletions. It is local to
 	// the node, so Apply never reads it.
 	Deletions atomic.Uint64
@@ -97,7 +98,7 @@ func (s *State) Adopt(st *stored.Store, res *stored.Resident, recentBytes int) {
 }
 
 // SetRoster replaces the roster. The caller must hold Mu exclusively.
-func (s *State) SetRoster(r *event.Roster) {
+func (s *State) SetRoster(r *command.Roster) {
 	s.Roster.Store(r)
 	s.OpenRuns.SetLevel(r.Level)
 }

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 )
 
 // setAgent changes the settings of an agent, whose name is percent-encoded.
@@ -16,7 +17,7 @@ func (h *harness) setAgent(name, settings string) httpResponse {
 // raceExpiry applies a verdict that the leader has made before a setting changed.
 func (h *harness) raceExpiry(id event.RunID) {
 	run := h.node.run(id)
-	h.node.apply(event.ExpireRun{Run: id, Epoch: run.Epoch, Tail: run.Tail, MaxBytes: 1 << 20})
+	h.node.apply(command.ExpireRun{Run: id, Epoch: run.Epoch, Tail: run.Tail, MaxBytes: 1 << 20})
 }
 
 func TestSettingsOfAgents(t *testing.T) {

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/gateway"
 )
 
@@ -24,7 +25,7 @@ func (s *appendStream) expect(run, text string) {
 
 func TestAppendStreamReviewSeesEarlierLines(t *testing.T) {
 	t.Parallel()
-	for _, level := range []event.Level{event.LevelLifetimes, event.LevelCurrent} {
+	for _, level := range []event.Level{command.LevelLifetimes, event.LevelCurrent} {
 		h := serve(t, newNode(t, level))
 		h.must(200, "POST", "/v1/runs/earlier/events", turnIn("t", "", turnEnds))
 		s := h.appendStream()

@@ -16,6 +16,7 @@ import (
 	"testing/synctest"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/gateway"
 	"github.com/runlog/runlog/internal/test/await"
 	"github.com/runlog/runlog/internal/test/tier"
@@ -297,7 +298,7 @@ type slowLog struct {
 	allow map[event.RunID]chan struct{}
 }
 
-func (l *slowLog) AppendAll(ctx context.Context, appends []*event.Append, onResults func([]raftlog.Answer)) {
+func (l *slowLog) AppendAll(ctx context.Context, appends []*command.Append, onResults func([]raftlog.Answer)) {
 	runs := map[event.RunID][]int{}
 	for i, a := range appends {
 		runs[a.Run] = append(runs[a.Run], i)
@@ -356,7 +357,7 @@ type gatedLog struct {
 	most    atomic.Int64
 }
 
-func (l *gatedLog) AppendAll(ctx context.Context, appends []*event.Append, onResults func([]raftlog.Answer)) {
+func (l *gatedLog) AppendAll(ctx context.Context, appends []*command.Append, onResults func([]raftlog.Answer)) {
 	n := l.waiting.Add(int64(len(appends)))
 	for old := l.most.Load(); old < n && !l.most.CompareAndSwap(old, n); old = l.most.Load() {
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/tidwall/gjson"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/gateway"
 	"github.com/runlog/runlog/internal/test/await"
 )
@@ -47,7 +48,7 @@ func TestApprovalCoversOnlyItsCall(t *testing.T) {
 	t.Parallel()
 	const snapshot = `{"type":"MESSAGES_SNAPSHOT","messages":[{"id":"c","role":"assistant","toolCalls":[` +
 		`{"id":"c","type":"function","function":{"name":"refund","arguments":"{}"}}]}]}`
-	for _, level := range []event.Level{event.LevelLifetimes, event.LevelCurrent} {
+	for _, level := range []event.Level{command.LevelLifetimes, event.LevelCurrent} {
 		h := serve(t, newNode(t, level))
 		for thread, later := range map[string]struct {
 			resume   string

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/gateway"
 	"github.com/runlog/runlog/gateway/access"
 )
@@ -17,9 +18,9 @@ import (
 // instantLog accepts everything at once, so that the benchmark measures only the gateway.
 type instantLog struct{ *testNode }
 
-func (instantLog) Propose(_ context.Context, cmd event.Command) (event.Result, error) {
-	n := len(cmd.(*event.Append).Events)
-	return event.Result{Appended: event.Appended{FirstOffset: 1, Tail: event.Offset(1 + n)}, Index: 123456}, nil
+func (instantLog) Propose(_ context.Context, cmd command.Command) (command.Result, error) {
+	n := len(cmd.(*command.Append).Events)
+	return command.Result{Appended: command.Appended{FirstOffset: 1, Tail: event.Offset(1 + n)}, Index: 123456}, nil
 }
 
 // discard is a ResponseWriter that drops everything.
@@ -56,7 +57,7 @@ func BenchmarkSecureAppendHandler(b *testing.B) {
 		b.Fatal(err)
 	}
 	n := newNode(b, event.LevelCurrent)
-	n.commit(&event.CreateKey{ID: key.ID, Public: key.Public(), Grants: grants})
+	n.commit(&command.CreateKey{ID: key.ID, Public: key.Public(), Grants: grants})
 	for name, credential := range map[string]string{"root": root.Text(), "key": key.Text(), "ticket": ticketOf(b, key, `[{"may":["write"],"run":"01J000000000000000000000"}]`)} {
 		b.Run(name, func(b *testing.B) {
 			benchmarkAppend(b, gateway.Config{
@@ -122,7 +123,7 @@ func BenchmarkThreadMessages(b *testing.B) {
 			}
 			batch.Events = append(batch.Events, e)
 		}
-		if res, err := n.Propose(b.Context(), &event.Append{Batch: batch}); err != nil || res.Refusal != nil {
+		if res, err := n.Propose(b.Context(), &command.Append{Batch: batch}); err != nil || res.Refusal != nil {
 			b.Fatal(err, res.Refusal)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/gateway"
 )
 
@@ -99,10 +100,10 @@ func TestChangesPassOverOthers(t *testing.T) {
 type subscribing struct{ *testNode }
 
 func (n subscribing) WatchSubscriptions() gateway.Watch { return n.Machine.WatchSubscriptions() }
-func (subscribing) Unserved(event.ReadyRuns) bool       { return false }
+func (subscribing) Unserved(command.ReadyRuns) bool     { return false }
 
-func (subscribing) Unclaimed(event.ReadyRuns) (uint64, bool) { return 0, false }
-func (subscribing) Leads() bool                              { return true }
+func (subscribing) Unclaimed(command.ReadyRuns) (uint64, bool) { return 0, false }
+func (subscribing) Leads() bool                                { return true }
 
 func TestSubscriptionToChanges(t *testing.T) {
 	t.Parallel()
@@ -115,6 +116,6 @@ func TestSubscriptionToChanges(t *testing.T) {
 	put(400, "new", `"streams":["_runs"]`)
 	put(400, "new", `"pattern":"_runs"`)
 	put(201, "new", `"streams":["_runs","other"]`)
-	h.node.commit(&event.Subscribe{ID: "old", Config: event.SubscriptionConfig{Type: event.SubscriptionPullWake, Pattern: "_runs", WakeStream: "wakes", LeaseMs: 30_000}})
+	h.node.commit(&command.Subscribe{ID: "old", Config: command.SubscriptionConfig{Type: command.SubscriptionPullWake, Pattern: "_runs", WakeStream: "wakes", LeaseMs: 30_000}})
 	put(200, "old", `"pattern":"_runs"`)
 }

@@ -10,13 +10,14 @@ import (
 	"github.com/tidwall/gjson"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/gateway"
 	"github.com/runlog/runlog/raftlog"
 	"github.com/runlog/runlog/raftlog/lease"
 )
 
 // Take stands for a leader that was just elected. It never waits.
-func (n *testNode) Take(_ context.Context, c event.Claim, _ time.Duration) (raftlog.Picked, error) {
+func (n *testNode) Take(_ context.Context, c command.Claim, _ time.Duration) (raftlog.Picked, error) {
 	l := lease.New()
 	views, _ := n.Leases()
 	l.Restart(views)

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/gateway"
 	"github.com/runlog/runlog/internal/test/await"
 )
@@ -24,11 +24,11 @@ type leaderless struct {
 	waits, ended chan struct{}
 }
 
-func (l *leaderless) Propose(ctx context.Context, _ event.Command) (event.Result, error) {
+func (l *leaderless) Propose(ctx context.Context, _ command.Command) (command.Result, error) {
 	l.waits <- struct{}{}
 	<-ctx.Done()
 	l.ended <- struct{}{}
-	return event.Result{}, context.Cause(ctx)
+	return command.Result{}, context.Cause(ctx)
 }
 
 // raw opens a connection, and returns a function that sends a request and reads the response's header and body.

@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/gateway"
 	"github.com/runlog/runlog/gateway/flow"
 	"github.com/runlog/runlog/internal/test/tier"
@@ -43,8 +44,8 @@ func (n *disturbedNode) RunMessages(ctx context.Context, id event.RunID, from ev
 	return disturbed(n, from == 0, func() (event.Page, error) { return n.testNode.RunMessages(ctx, id, from, most, bytes) })
 }
 
-func (n *disturbedNode) Messages(ctx context.Context, name event.StreamName, from event.Offset, most, bytes int) (event.StreamPage, error) {
-	return disturbed(n, from == 0, func() (event.StreamPage, error) { return n.testNode.Messages(ctx, name, from, most, bytes) })
+func (n *disturbedNode) Messages(ctx context.Context, name event.StreamName, from event.Offset, most, bytes int) (command.StreamPage, error) {
+	return disturbed(n, from == 0, func() (command.StreamPage, error) { return n.testNode.Messages(ctx, name, from, most, bytes) })
 }
 
 func (n *disturbedNode) ThreadRecords(ctx context.Context, id event.ThreadID, after event.ThreadCursor, most, bytes int) (event.ThreadRecordPage, error) {
@@ -145,7 +146,7 @@ func TestReadsAreCompleteOrAborted(t *testing.T) {
 	faults := map[string]func(*harness) error{
 		stop: func(h *harness) error { h.gw.Drain(); return nil },
 		deletion: func(h *harness) error {
-			for _, c := range []event.Command{event.DeleteRun{Run: "r"}, event.DeleteStream{Name: "json"}, event.DeleteStream{Name: "text"}} {
+			for _, c := range []command.Command{command.DeleteRun{Run: "r"}, command.DeleteStream{Name: "json"}, command.DeleteStream{Name: "text"}} {
 				h.node.apply(c)
 			}
 			return nil

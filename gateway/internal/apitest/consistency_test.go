@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/gateway"
 )
 
@@ -44,7 +45,7 @@ func TestReadsWithoutALeader(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				h.node.commit(&event.Append{Batch: event.Batch{Run: run, Events: events}})
+				h.node.commit(&command.Append{Batch: event.Batch{Run: run, Events: events}})
 			}
 		})
 		elect()

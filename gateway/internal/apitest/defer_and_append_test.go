@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/gateway"
 )
 
@@ -27,7 +28,7 @@ type quorumCounter struct {
 	rounds *atomic.Int64
 }
 
-func (l quorumCounter) Propose(ctx context.Context, cmd event.Command) (event.Result, error) {
+func (l quorumCounter) Propose(ctx context.Context, cmd command.Command) (command.Result, error) {
 	l.rounds.Add(1)
 	return l.Log.Propose(ctx, cmd)
 }

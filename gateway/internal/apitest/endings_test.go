@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/internal/test/tier"
 )
 
@@ -31,7 +32,7 @@ func (n *testNode) elapse(d time.Duration) {
 		n.t.Fatal(err)
 	}
 	n.skip(d)
-	n.commit(event.LeaderStart{Term: 1})
+	n.commit(command.LeaderStart{Term: 1})
 	due, unreadable := n.Overdue(100)
 	if len(unreadable) > 0 {
 		n.t.Fatal(unreadable)
@@ -54,7 +55,7 @@ func (h *harness) claimOne(agent string) string {
 		agent = fmt.Sprintf(`,"agent":%q`, agent)
 	}
 	got := h.claim(agent)
-	runs := decodeResponse[event.ClaimResult](h.t, got).Runs
+	runs := decodeResponse[command.ClaimResult](h.t, got).Runs
 	if len(runs) != 1 {
 		h.t.Fatalf("the claim has got %s", got)
 	}
@@ -84,7 +85,7 @@ func TestRunTimesOutAfterItsFirstHostHasGotIt(t *testing.T) {
 	h.host(200, 1, "a/calls", `{"calls":[{"key":"x","agent":"n"}]}`)
 	h.host(204, 1, "a/wait", `{"calls":["x"]}`)
 	h.node.elapse(59 * time.Minute)
-	if r := h.node.apply(event.TimeOut{Run: "a"}); r.Refusal == nil {
+	if r := h.node.apply(command.TimeOut{Run: "a"}); r.Refusal == nil {
 		t.Error("an early verdict was applied")
 	}
 	h.node.elapse(time.Minute)
@@ -103,7 +104,7 @@ func TestRunTimesOutAfterItsFirstHostHasGotIt(t *testing.T) {
 
 func TestTimedOutRunFailsWhateverItsHostDoes(t *testing.T) {
 	t.Parallel()
-	enforce := func(h *harness) { h.node.commit(event.EnforceCancel{Run: "a", Epoch: 1, MaxBytes: 1 << 20}) }
+	enforce := func(h *harness) { h.node.commit(command.EnforceCancel{Run: "a", Epoch: 1, MaxBytes: 1 << 20}) }
 	writes := func(terminal string) func(*harness) {
 		return func(h *harness) { h.problem(409, "run_ended", "POST", "/v1/runs/a/events", terminal, "Run-Epoch", "1") }
 	}
@@ -144,12 +145,12 @@ func TestTimeoutOfAWriterWithoutAClaim(t *testing.T) {
 
 func TestCancelReachesAnInterruptFromBeforeTheUpgrade(t *testing.T) {
 	t.Parallel()
-	h := serve(t, newNode(t, event.LevelRetries))
+	h := serve(t, newNode(t, command.LevelRetries))
 	h.enqueue("a", "t", "")
 	h.claimOne("")
 	h.host(200, 1, "a/calls", callX)
 	h.end(h.claimOne(""), raisesInterrupt)
-	h.node.commit(event.RaiseLevel{Level: event.LevelEndings})
+	h.node.commit(command.RaiseLevel{Level: command.LevelEndings})
 	h.must(202, "POST", "/v1/runs/a/cancel", "")
 	h.interruptIs(threadOfX, "cancelled")
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 )
 
 // A response that the client has already is not sent again, no matter which encoding the client got.
@@ -45,8 +46,8 @@ func TestETagsOfAForgottenRun(t *testing.T) {
 	for _, path := range []string{"/v1/runs/r/transcript", stream} {
 		tags[path] = h.must(200, "GET", path, "").header.Get("ETag")
 	}
-	for _, c := range []event.Command{
-		event.SetRetention{Retention: event.Retention{ForgetAfterMs: new(int64)}}, event.DeleteRun{Run: "r"}, event.ForgetRun{Run: "r"}, event.SetRetention{},
+	for _, c := range []command.Command{
+		command.SetRetention{Retention: event.Retention{ForgetAfterMs: new(int64)}}, command.DeleteRun{Run: "r"}, command.ForgetRun{Run: "r"}, command.SetRetention{},
 	} {
 		h.node.commit(c)
 	}
@@ -73,8 +74,8 @@ func TestETagsAfterARestore(t *testing.T) {
 		h.run("r")
 		h.must(201, "PUT", chat, "", asJSON...)
 		if h.node.skip(time.Duration(n) * time.Second); n > 0 {
-			h.node.commit(event.Refound{ClusterID: "restored"})
-			h.node.commit(event.LeaderStart{Term: 2})
+			h.node.commit(command.Refound{ClusterID: "restored"})
+			h.node.commit(command.LeaderStart{Term: 2})
 		}
 		h.append("r", custom(n))
 		h.must(204, "POST", chat, custom(n), asJSON...)
@@ -98,7 +99,7 @@ func TestETagsOfAnotherCluster(t *testing.T) {
 	var clusters []*harness
 	for n, id := range []string{"deleted", "new"} {
 		h := start(t)
-		h.node.commit(event.LeaderStart{Term: 1, ClusterID: id})
+		h.node.commit(command.LeaderStart{Term: 1, ClusterID: id})
 		h.must(201, "PUT", chat, custom(n), asJSON...)
 		h.run("r", custom(n))
 		clusters = append(clusters, h)

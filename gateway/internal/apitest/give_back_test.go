@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/gateway"
 )
 
@@ -14,7 +15,7 @@ func TestTenMinutesOfRefusalsFailARun(t *testing.T) {
 	h := start(t)
 	h.enqueue("a", "t", "")
 	giveBack := func(epoch int, instance string) {
-		h.node.commit(event.AcquireLease{Run: "a", Holder: "h", LeaseMs: 1000})
+		h.node.commit(command.AcquireLease{Run: "a", Holder: "h", LeaseMs: 1000})
 		h.host(204, epoch, "a/give-back", `{"instance":"`+instance+`","message":"no \"step\"`+strings.Repeat("é", 600)+`"}`)
 	}
 	pass := func(minutes event.Time) {
@@ -24,8 +25,8 @@ func TestTenMinutesOfRefusalsFailARun(t *testing.T) {
 	}
 	giveBack(1, "first")
 	h.host(204, 1, "a/give-back", `{"instance":"first","message":"again"}`)
-	h.node.commit(event.AcquireLease{Run: "a", Holder: "new", LeaseMs: 1000}) // this breaks the row
-	h.node.commit(event.ReleaseLease{Run: "a", Epoch: 2})
+	h.node.commit(command.AcquireLease{Run: "a", Holder: "new", LeaseMs: 1000}) // this breaks the row
+	h.node.commit(command.ReleaseLease{Run: "a", Epoch: 2})
 	pass(11)
 	giveBack(3, "second")
 	pass(9)

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/gateway"
 	"github.com/runlog/runlog/gateway/runs"
 )
@@ -83,8 +84,8 @@ func TestRepeatedRequestFindsARunWithAnUnscopedID(t *testing.T) {
 			const inThread = `,"threadId":"acme:1"`
 			first, alone := unscoped(c.prefix, "k", inThread), unscoped(c.prefixAlone, "alone", "")
 			deleted := event.RunID(unscoped(c.prefix, "deleted", inThread))
-			h.node.commit(event.CancelRun{Run: deleted})
-			h.node.commit(event.DeleteRun{Run: deleted})
+			h.node.commit(command.CancelRun{Run: deleted})
+			h.node.commit(command.DeleteRun{Run: deleted})
 
 			if h.keyed("k", "acme:1", c.as...) != first || h.keyed("alone", "", c.as...) != alone {
 				t.Error("a repetition has made a second run")

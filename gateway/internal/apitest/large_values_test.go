@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/gateway"
 	"github.com/runlog/runlog/gateway/flow"
 	"github.com/runlog/runlog/gateway/tail"
@@ -69,8 +70,8 @@ func TestLargeValuesHaveABudget(t *testing.T) {
 	metadata := []byte(`{"a":"` + strings.Repeat("x", 60<<10) + `"}`)
 	for n := range 40 {
 		id := fmt.Sprint("m", n)
-		h.node.commit(event.CreateRun{Run: event.RunID(id), Thread: event.ThreadID(id), Metadata: metadata})
-		h.node.commit(event.PatchThread{Thread: event.ThreadID(id), Patch: metadata})
+		h.node.commit(command.CreateRun{Run: event.RunID(id), Thread: event.ThreadID(id), Metadata: metadata})
+		h.node.commit(command.PatchThread{Thread: event.ThreadID(id), Patch: metadata})
 	}
 	h.largeResult()
 	h.flush()

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/gateway"
 	"github.com/runlog/runlog/raftlog"
 )
@@ -55,7 +56,7 @@ func (l *leasing) add(id, holder string) {
 func (l *leasing) expireLease() {
 	l.t.Helper()
 	run := l.run("r")
-	l.commit(event.ExpireLease{Run: "r", Epoch: run.Epoch, Tail: run.Tail})
+	l.commit(command.ExpireLease{Run: "r", Epoch: run.Epoch, Tail: run.Tail})
 }
 
 // runError ends a run, whatever it has left open.
@@ -155,7 +156,7 @@ func TestRenewAndRelease(t *testing.T) {
 	l.want(200, "PUT", "/v1/leases", `{"holder":"h","runs":[]}`, "", "runs", "[]")
 	l.want(409, "DELETE", leasePath, "", "Run-Epoch: 2", "code", `"fenced"`)
 	l.want(204, "DELETE", leasePath+"?takeoverMs=0", "", "Run-Epoch: 1")
-	if c := l.proposed[len(l.proposed)-1].(event.ReleaseLease); c.TakeoverMs == nil || *c.TakeoverMs != 0 {
+	if c := l.proposed[len(l.proposed)-1].(command.ReleaseLease); c.TakeoverMs == nil || *c.TakeoverMs != 0 {
 		t.Errorf("%+v", c)
 	}
 	l.err = raftlog.ErrUnavailable
@@ -175,7 +176,7 @@ func TestReleaseAllOfAHolder(t *testing.T) {
 		t.Errorf("%d %s %v", w.Code, got, w.Header())
 	}
 	for _, c := range l.proposed {
-		if r := c.(event.ReleaseLease); r.TakeoverMs == nil || *r.TakeoverMs != 7 {
+		if r := c.(command.ReleaseLease); r.TakeoverMs == nil || *r.TakeoverMs != 7 {
 			t.Errorf("%+v", r)
 		}
 	}
@@ -215,13 +216,13 @@ func TestCancelAndWhatAppendsSay(t *testing.T) {
 	l := startLeasing(t)
 	l.want(200, "POST", eventPath, custom(1), "Run-Epoch: 1", "expiresInMs", "900", "cancelRequested", "")
 	l.want(202, "POST", "/v1/runs/r/cancel", `{"reason":"stop","withinMs":5}`, "", "runId", `"r"`, "cancelRequested", "true")
-	if c := l.proposed[len(l.proposed)-1].(event.CancelRun); c != (event.CancelRun{Run: "r", Reason: "stop", WithinMs: 5}) {
+	if c := l.proposed[len(l.proposed)-1].(command.CancelRun); c != (command.CancelRun{Run: "r", Reason: "stop", WithinMs: 5}) {
 		t.Errorf("%+v", c)
 	}
 	l.want(200, "POST", eventPath, custom(1), "Run-Epoch: 1", "cancelRequested", "true")
 	l.want(200, "PUT", leasePath, "", "Run-Epoch: 1", "cancelRequested", "true")
 	l.want(202, "POST", "/v1/runs/r/cancel", "", "")
-	if c := l.proposed[len(l.proposed)-1].(event.CancelRun); c.WithinMs != 10_000 {
+	if c := l.proposed[len(l.proposed)-1].(command.CancelRun); c.WithinMs != 10_000 {
 		t.Errorf("%+v", c)
 	}
 	l.left = 0

@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm"
 	"github.com/runlog/runlog/gateway"
 	"github.com/runlog/runlog/internal/test/await"
@@ -26,19 +27,19 @@ type testNode struct {
 	t testing.TB
 
 	// A test sets these fields while no request is running.
-	err         error                                       // of Propose and Renew
-	disturb     func(event.Command) (apply bool, err error) // after an error, the command is applied only with apply
-	afterThread func()                                      // is called after each read of a thread's view
-	left        time.Duration                               // of every lease and lock; 0: unknown
+	err         error                                         // of Propose and Renew
+	disturb     func(command.Command) (apply bool, err error) // after an error, the command is applied only with apply
+	afterThread func()                                        // is called after each read of a thread's view
+	left        time.Duration                                 // of every lease and lock; 0: unknown
 	notReady    bool
 
 	readIndexes, transfers atomic.Int64
 
 	mu       sync.Mutex
 	now      event.Time
-	proposed []event.Command // all except appends
-	election chan struct{}   // not nil: there is no leader until it is closed
-	leader   *fsm.Machine    // not nil: this node has lagged, and the responses to writes come from here
+	proposed []command.Command // all except appends
+	election chan struct{}     // not nil: there is no leader until it is closed
+	leader   *fsm.Machine      // not nil: this node has lagged, and the responses to writes come from here
 	lagging  bool
 	missing  []*raft.Log // entries that only the leader has applied
 	watches  map[event.RunID]int
@@ -49,7 +50,7 @@ type testNode struct {
 func newNode(t testing.TB, level event.Level, change ...func(*fsm.Config)) *testNode {
 	t.Helper()
 	n := &testNode{Machine: openMachine(t, change...), t: t, now: 1_700_000_000_000, watches: map[event.RunID]int{}}
-	n.commit(event.RaiseLevel{Level: level})
+	n.commit(command.RaiseLevel{Level: level})
 	return n
 }
 
@@ -77,14 +78,14 @@ func (n *testNode) config() gateway.Config {
 }
 
 // apply writes a command to the log. Each entry is one millisecond after the last one.
-func (n *testNode) apply(c event.Command) event.Result {
+func (n *testNode) apply(c command.Command) command.Result {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.now++
 	first := cmp.Or(n.leader, n.Machine)
 	entry := &raft.Log{Index: first.Applied() + 1, Term: 1, Type: raft.LogCommand}
-	entry.Data = event.AppendEntry(nil, event.Entry{Time: n.now, Commands: []event.Command{event.AtLevel(c, first.Roster().Level)}})
-	result := first.Apply(entry).([]event.Result)[0]
+	entry.Data = command.AppendEntry(nil, command.Entry{Time: n.now, Commands: []command.Command{command.AtLevel(c, first.Roster().Level)}})
+	result := first.Apply(entry).([]command.Result)[0]
 	if n.leader != nil {
 		if n.missing = append(n.missing, entry); !n.lagging {
 			n.catchUp()
@@ -94,7 +95,7 @@ func (n *testNode) apply(c event.Command) event.Result {
 }
 
 // commit applies a command that does not come through the gateway. It must not be refused.
-func (n *testNode) commit(c event.Command) {
+func (n *testNode) commit(c command.Command) {
 	n.t.Helper()
 	if r := n.apply(c); r.Refusal != nil {
 		n.t.Errorf("%T: %v", c, r.Refusal)
@@ -105,7 +106,7 @@ func (n *testNode) commit(c event.Command) {
 func (n *testNode) expire(id event.RunID) {
 	n.t.Helper()
 	run := n.run(id)
-	n.commit(event.ExpireRun{Run: id, Epoch: run.Epoch, Tail: run.Tail, MaxBytes: 1 << 20})
+	n.commit(command.ExpireRun{Run: id, Epoch: run.Epoch, Tail: run.Tail, MaxBytes: 1 << 20})
 }
 
 func (n *testNode) run(id event.RunID) event.Run {
@@ -176,8 +177,8 @@ func (n *testNode) failure() error {
 	return n.err
 }
 
-func (n *testNode) Propose(_ context.Context, c event.Command) (event.Result, error) {
-	if _, isAppend := c.(*event.Append); !isAppend {
+func (n *testNode) Propose(_ context.Context, c command.Command) (command.Result, error) {
+	if _, isAppend := c.(*command.Append); !isAppend {
 		n.mu.Lock()
 		n.proposed = append(n.proposed, c)
 		n.mu.Unlock()
@@ -192,7 +193,7 @@ func (n *testNode) Propose(_ context.Context, c event.Command) (event.Result, er
 	if apply {
 		n.apply(c)
 	}
-	return event.Result{}, err
+	return command.Result{}, err
 }
 
 // AwaitFloor does not wait, so that tests can write runs at an older level.
@@ -228,7 +229,7 @@ func (n *testNode) WaitApplied(ctx context.Context, index uint64) error {
 // oneByOne is an [Appender] that proposes one append after the other.
 type oneByOne struct{ gateway.Log }
 
-func (l oneByOne) AppendAll(ctx context.Context, appends []*event.Append, onResults func([]raftlog.Answer)) {
+func (l oneByOne) AppendAll(ctx context.Context, appends []*command.Append, onResults func([]raftlog.Answer)) {
 	for i, a := range appends {
 		r, err := l.Propose(ctx, a)
 		onResults([]raftlog.Answer{{At: i, Result: r, Err: err}})
@@ -246,7 +247,7 @@ func (n *testNode) Renew(ctx context.Context, renewals []raftlog.Renewal) ([]raf
 				results[i].Refusal = err.(event.Refusal)
 				continue
 			}
-			lease, results[i].CancelRequested = event.LeaseView{Epoch: run.Epoch}, run.CancelRequested
+			lease, results[i].CancelRequested = command.LeaseView{Epoch: run.Epoch}, run.CancelRequested
 			if run.Lease != nil {
 				lease.LeaseMs = run.Lease.LeaseMs
 			}

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/gateway"
 	"github.com/runlog/runlog/gateway/attachment"
 	"github.com/runlog/runlog/projection"
@@ -102,7 +103,7 @@ func TestPromptSearchesAnEndedRunOnce(t *testing.T) {
 func TestCachesOfAForgottenRun(t *testing.T) {
 	t.Parallel()
 	h := start(t)
-	h.node.commit(event.SetRetention{Retention: event.Retention{ForgetAfterMs: new(int64)}})
+	h.node.commit(command.SetRetention{Retention: event.Retention{ForgetAfterMs: new(int64)}})
 	for _, head := range []string{"first", "again"} {
 		own := "own-" + head
 		h.append("r", userMessageIn("u-"+head, `"Q"`), storedReply("r-1-1", own), `{"type":"RUN_FINISHED","result":"`+own+`"}`)
@@ -119,7 +120,7 @@ func TestCachesOfAForgottenRun(t *testing.T) {
 		check(1) // from the caches
 		h.must(204, "DELETE", "/v1/runs/r", "")
 		check(0)
-		h.node.commit(event.ForgetRun{Run: "r"})
+		h.node.commit(command.ForgetRun{Run: "r"})
 	}
 }
 
@@ -190,14 +191,14 @@ func TestPromptCountsTheReasoningThatItSends(t *testing.T) {
 
 func TestAShortenedPromptRestoresNoThinking(t *testing.T) {
 	t.Parallel()
-	n := newNode(t, event.LevelLifetimes)
+	n := newNode(t, command.LevelLifetimes)
 	h := serve(t, n)
 	answer := `{"format":"anthropic","model":"m","messageId":"b-1-1","body":{"content":[` +
 		`{"type":"thinking","thinking":"hm","signature":"SIGNED"},{"type":"text","text":"Hi","note":"OWN"}]}}`
 	h.append("a", userMessageIn("a", `"`+strings.Repeat("long ", 1000)+`"`), finished())
 	h.append("b", userMessageIn("b", `"Q"`), said("b-1-1-1", "Hi"), stepRecord("model:x#1", answer), finished())
 	h.append("older", userMessageIn("c", `"Q"`))
-	n.commit(event.RaiseLevel{Level: event.LevelConversations})
+	n.commit(command.RaiseLevel{Level: command.LevelConversations})
 	h.append("newer", userMessageIn("d", `"Q"`))
 	for query, want := range map[string]bool{"newer&maxChars=2000": false, "newer&maxChars=20000": true, "older&maxChars=2000": true} {
 		got := string(h.get(promptPath + query + "&format=anthropic&model=m").body)

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 )
 
 func key(k string) []string {
@@ -69,7 +70,7 @@ func TestRepeatedCreationIsComparedOnANodeThatLags(t *testing.T) {
 		t.Fatal(err)
 	}
 	h.node.lag(func() {
-		h.node.commit(event.CreateRun{Run: "r", Thread: "r", Started: &first, Key: event.HashKey("create r ", "k")})
+		h.node.commit(command.CreateRun{Run: "r", Thread: "r", Started: &first, Key: command.HashKey("create r ", "k")})
 	})
 	h.problem(409, "key_conflict", "POST", "/v1/runs", `{"runId":"r","input":{"n":2}}`, key("k")...)
 }
@@ -123,7 +124,7 @@ func TestAppendOfDurableStreamsWithAKeyIsWrittenOnce(t *testing.T) {
 // Nodes of the last release can neither decode such an append nor apply it.
 func TestKeyOfAnAppendWaitsForItsLevel(t *testing.T) {
 	t.Parallel()
-	h := serve(t, newNode(t, event.LevelSafeDefaults-1))
+	h := serve(t, newNode(t, command.LevelSafeDefaults-1))
 	h.run("r")
 	for range 2 {
 		h.has(h.must(200, "POST", "/v1/runs/r/events", custom(1), key("k")...), "duplicate", "false")

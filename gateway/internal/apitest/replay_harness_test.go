@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/gateway/replay"
 	"github.com/runlog/runlog/internal/test/await"
 )
@@ -51,7 +52,7 @@ func (t *replayTest) store(events ...string) {
 		t.Error(err)
 	}
 	epoch := t.node.run("r").Epoch
-	t.node.commit(&event.Append{Batch: event.Batch{Run: "r", Epoch: &epoch, Events: parsed}})
+	t.node.commit(&command.Append{Batch: event.Batch{Run: "r", Epoch: &epoch, Events: parsed}})
 }
 
 // log returns the stored events, one per line.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/gateway"
 	"github.com/runlog/runlog/gateway/replay"
 	"github.com/runlog/runlog/gateway/replica"
@@ -133,7 +134,7 @@ func TestReplayDisturbed(t *testing.T) {
 	t.Parallel()
 	n := 0
 	rt := newReplayTest(t, takenOver[:2]...)
-	rt.node.disturb = func(c event.Command) (bool, error) {
+	rt.node.disturb = func(c command.Command) (bool, error) {
 		n++
 		switch n % 7 {
 		case 1:
@@ -145,7 +146,7 @@ func TestReplayDisturbed(t *testing.T) {
 		case 4:
 			return false, raftlog.ErrOverloaded
 		case 5: // another writer appends a part of the same events, and one more
-			rt.store(`{"type":"RAW","event":"other"}`, string(c.(*event.Append).Events[0].Raw))
+			rt.store(`{"type":"RAW","event":"other"}`, string(c.(*command.Append).Events[0].Raw))
 		}
 		return false, nil
 	}
@@ -172,7 +173,7 @@ func TestReplayDisturbed(t *testing.T) {
 func TestReplayWhileAnotherEndsTheRun(t *testing.T) {
 	t.Parallel()
 	rt := newReplayTest(t, takenOver[:2]...)
-	rt.node.disturb = func(c event.Command) (bool, error) {
+	rt.node.disturb = func(c command.Command) (bool, error) {
 		rt.node.disturb = nil
 		rt.node.commit(c) // the same events, sent by the first request
 		return false, nil
@@ -183,7 +184,7 @@ func TestReplayWhileAnotherEndsTheRun(t *testing.T) {
 	rt.wantLogWithout("none")
 
 	rt = newReplayTest(t, takenOver[:2]...)
-	rt.node.disturb = func(event.Command) (bool, error) {
+	rt.node.disturb = func(command.Command) (bool, error) {
 		rt.node.disturb = nil
 		rt.node.expire("r")
 		return false, nil
@@ -204,7 +205,7 @@ func TestReplayGivesUp(t *testing.T) {
 	t.Parallel()
 	rt := newReplayTest(t, takenOver[:2]...)
 	resourceOf[*replay.API](rt.h.gw).Patience = 100 * time.Millisecond
-	rt.node.disturb = func(event.Command) (bool, error) { return false, raftlog.ErrUnavailable }
+	rt.node.disturb = func(command.Command) (bool, error) { return false, raftlog.ErrUnavailable }
 	if a := rt.send(whole()); a.Status != 503 || a.Code != "unavailable" {
 		t.Fatalf("got %+v", a)
 	}
@@ -386,13 +387,13 @@ type forgetfulLog struct {
 	appended func()
 }
 
-func (l forgetfulLog) Propose(ctx context.Context, c event.Command) (event.Result, error) {
-	a, ok := c.(*event.Append)
+func (l forgetfulLog) Propose(ctx context.Context, c command.Command) (command.Result, error) {
+	a, ok := c.(*command.Append)
 	if !ok {
 		return l.Log.Propose(ctx, c)
 	}
 	l.appended()
-	return event.Result{Appended: event.Appended{FirstOffset: *a.Expect, Tail: *a.Expect + event.Offset(len(a.Events))}}, nil
+	return command.Result{Appended: command.Appended{FirstOffset: *a.Expect, Tail: *a.Expect + event.Offset(len(a.Events))}}, nil
 }
 
 // TestReplayMemoryIsBounded: a replay uses much less memory than the size of its body.

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 )
 
 // TestRetention: reads return the setting that was written. An invalid request changes nothing.
@@ -83,7 +84,7 @@ func TestThreadPurged(t *testing.T) {
 	}
 	for _, id := range []event.RunID{"a", "b"} {
 		h.must(200, "PATCH", "/v1/runs/"+string(id), `{"retainMs":0}`)
-		h.node.commit(event.PurgeRun{Run: id})
+		h.node.commit(command.PurgeRun{Run: id})
 	}
 	for _, r := range []httpResponse{
 		h.problem(410, "thread_purged", "GET", "/v1/threads/t/events?after=0.2&live=false", ""),
@@ -106,7 +107,7 @@ func TestCursorsIntoPurgedHistory(t *testing.T) {
 	h := start(t)
 	h.must(200, "POST", "/v1/runs/r/events", started()+"\n"+custom(1)+"\n"+finished())
 	h.must(200, "PATCH", "/v1/runs/r", `{"retainMs":0}`)
-	h.node.commit(event.PurgeRun{Run: "r"})
+	h.node.commit(command.PurgeRun{Run: "r"})
 	const sse, lines = "text/event-stream", "application/x-ndjson"
 	for _, c := range []struct{ method, path, body, accept, cursor string }{
 		{"GET", "/v1/runs/r", "", "", ""},
@@ -143,7 +144,7 @@ func TestCursorsIntoPurgedHistory(t *testing.T) {
 func TestReaderOfAForgottenThread(t *testing.T) {
 	t.Parallel()
 	h := start(t)
-	h.node.commit(event.SetRetention{Retention: event.Retention{ForgetAfterMs: new(int64)}})
+	h.node.commit(command.SetRetention{Retention: event.Retention{ForgetAfterMs: new(int64)}})
 	s, thread := h.sse("/v1/threads/t/events"), sha256.Sum256([]byte("t"))
 	var last event.Ordinal
 	for n, id := range []string{"a", "b", "c"} {
@@ -158,7 +159,7 @@ func TestReaderOfAForgottenThread(t *testing.T) {
 			t.Errorf("after %s comes %+v, want %+v", first.id, got, second)
 		}
 		last = at.Ordinal
-		h.node.commit(event.DeleteThread{Thread: "t"})
-		h.node.commit(event.ForgetPositions{Thread: [16]byte(thread[:])})
+		h.node.commit(command.DeleteThread{Thread: "t"})
+		h.node.commit(command.ForgetPositions{Thread: [16]byte(thread[:])})
 	}
 }

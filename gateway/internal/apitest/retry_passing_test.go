@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/internal/test/tier"
 )
 
@@ -95,11 +96,11 @@ func TestForcePassesNoRunThatHasDoneSomething(t *testing.T) {
 
 func TestPassingNeedsItsLevel(t *testing.T) {
 	t.Parallel()
-	h := serve(t, newNode(t, event.LevelConversations))
+	h := serve(t, newNode(t, command.LevelConversations))
 	h.hostedTurn("a", "", agentFailed)
 	h.hostedTurn("idle", "", finished())
 	h.hasMovedOn("a", withForce)
-	h.node.commit(event.RaiseLevel{Level: event.LevelIdleRuns})
+	h.node.commit(command.RaiseLevel{Level: command.LevelIdleRuns})
 	h.passes("a", `["idle"]`)
 }
 
@@ -118,7 +119,7 @@ func TestPassingNeedsTheChildrenOfTheRetry(t *testing.T) {
 		for _, fate := range []string{"kept", "deleted", "forgotten"} {
 			t.Run(name+"/"+fate, func(t *testing.T) {
 				h, key := start(t), event.StepKey("a", "call#1")
-				h.node.commit(event.SetRetention{Retention: event.Retention{ForgetAfterMs: new(int64(1))}})
+				h.node.commit(command.SetRetention{Retention: event.Retention{ForgetAfterMs: new(int64(1))}})
 				h.enqueue("a", "t", "")
 				h.claim("")
 				h.host(200, 1, "a/calls", fmt.Sprintf(`{"calls":[{"key":%q,"agent":"child"%s}]}`, key, c.option))
@@ -131,7 +132,7 @@ func TestPassingNeedsTheChildrenOfTheRetry(t *testing.T) {
 				}
 				if fate == "forgotten" {
 					h.node.skip(1e9)
-					h.node.commit(event.ForgetRun{Run: event.RunID(event.CallOf(key).Thread("t"))})
+					h.node.commit(command.ForgetRun{Run: event.RunID(event.CallOf(key).Thread("t"))})
 					h.problem(404, "run_not_found", "GET", "/v1/runs/"+childOf("t", key), "")
 				}
 				if c.isNeeded && fate != "kept" {

@@ -8,6 +8,7 @@ import (
 	"github.com/tidwall/gjson"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 )
 
 const agentFailed = `{"type":"RUN_ERROR","message":"The agent failed."}`
@@ -95,7 +96,7 @@ func TestRetryContinuesAFailedChild(t *testing.T) {
 	id := h.retry("a")
 	h.claim("")
 	h.has(h.host(200, 1, id+"/calls", calls), "calls.0.ended", "false")
-	child := decodeResponse[event.ClaimResult](t, h.claim(`,"agent":"child"`)).Runs[0]
+	child := decodeResponse[command.ClaimResult](t, h.claim(`,"agent":"child"`)).Runs[0]
 	if string(child.CallerRunID) != id || child.RetryOf != event.RunID(child.ThreadID) {
 		t.Errorf("%+v", child)
 	}
@@ -138,7 +139,7 @@ func TestRetryAfterALaterStepNeedsForce(t *testing.T) {
 	h.has(h.must(200, "POST", "/v1/runs/a/retry", ""), "runId", `"`+id+`"`)
 	h.claim("")
 	h.has(h.host(200, 1, id+"/calls", fmt.Sprintf(calls, key)), "calls.0.ended", "false")
-	again := url.PathEscape(string(decodeResponse[event.ClaimResult](t, h.claim(`,"agent":"child"`)).Runs[0].RunID))
+	again := url.PathEscape(string(decodeResponse[command.ClaimResult](t, h.claim(`,"agent":"child"`)).Runs[0].RunID))
 	h.has(h.get("/v1/runs/"+again+"/records?earlier=true&retried=true"),
 		"retried.#.event", `[{"begin":"ship#1"},{"begin":"refund#1","turn":1},{"step":"refund#1","value":1,"turn":2}]`, "retried.#.optional", "[true,true]")
 }

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 )
 
 // The run r as a stream, with both of its paths.
@@ -126,7 +126,7 @@ func TestOldEpochComesFirst(t *testing.T) {
 	n := h.node
 	h.put(201, runPath, list(started()), holder("a")...)
 	for range 2 { // the same holder again, with another epoch
-		if _, err := n.Propose(t.Context(), event.ExpireLease{Run: "r", Epoch: 1, Tail: 1}); err != nil {
+		if _, err := n.Propose(t.Context(), command.ExpireLease{Run: "r", Epoch: 1, Tail: 1}); err != nil {
 			t.Fatal(err)
 		}
 		h.put(200, runPath, "", holder("a")...)
@@ -183,14 +183,14 @@ func TestRunHolder(t *testing.T) {
 	lease := func() string {
 		return fmt.Sprint(h.get("/v1/runs/r").json(t, "lease").(map[string]any)["state"])
 	}
-	if _, err := n.Propose(t.Context(), event.ExpireLease{Run: "r", Epoch: 1, Tail: 1}); err != nil || lease() != "lapsed" {
+	if _, err := n.Propose(t.Context(), command.ExpireLease{Run: "r", Epoch: 1, Tail: 1}); err != nil || lease() != "lapsed" {
 		t.Fatal(err, lease())
 	}
 	h.post(204, runPath, list(custom(1)), holder("a")...)
 	if lease() != "held" {
 		t.Fatal("a POST does not renew: " + lease())
 	}
-	if _, err := n.Propose(t.Context(), event.ExpireLease{Run: "r", Epoch: 1, Tail: 2}); err != nil {
+	if _, err := n.Propose(t.Context(), command.ExpireLease{Run: "r", Epoch: 1, Tail: 2}); err != nil {
 		t.Fatal(err)
 	}
 	if r := h.put(200, runPath, "", holder("b")...); r.header.Get("Run-Epoch") != "2" {

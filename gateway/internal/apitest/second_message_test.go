@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 )
 
 const withMessage = `"threadId":"t","input":{"messages":[{"id":"m","role":"user","content":"Hello?"}]}`
@@ -59,7 +60,7 @@ func TestSecondMessageFollowsItsTicket(t *testing.T) {
 
 func TestSecondMessageWaitsForItsLevel(t *testing.T) {
 	t.Parallel()
-	h := serve(t, newNode(t, event.LevelSafeDefaults-1))
+	h := serve(t, newNode(t, command.LevelSafeDefaults-1))
 	h.must(201, "POST", "/v1/runs", `{"threadId":"t"}`)
 	if h.isQueued(withMessage + `,"agent":"a"`) {
 		t.Error("a cluster of the last release's level has queued a run")
@@ -88,7 +89,7 @@ func TestRunThatWaitsForItsStartBlocksOnlyIfItWasEnqueued(t *testing.T) {
 
 	// From its start on, it is an older open run like any other.
 	h.node.skip(tomorrow.Sub(time.UnixMilli(int64(h.node.Clock().Now))) + time.Minute)
-	h.node.commit(event.StartRun{Run: "reminder"})
+	h.node.commit(command.StartRun{Run: "reminder"})
 	h.append("b", finished())
 	h.has(h.get("/v1/runs/c"), "wait.for", `"thread"`)
 	h.append("reminder", finished())

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 )
 
 const shortPath = "/transcript?scope=branch&summarized=true"
@@ -60,7 +60,7 @@ func TestShortConversationOnAllRoutes(t *testing.T) {
 // Each route must give an open run the same after the upgrade.
 func TestOnlyRunsFromLevel14AreWeighed(t *testing.T) {
 	t.Parallel()
-	n := newNode(t, event.LevelLifetimes)
+	n := newNode(t, command.LevelLifetimes)
 	h := serve(t, n)
 	pdf := `[{"type":"document","source":{"type":"data","mimeType":"application/pdf","value":"BILL` + strings.Repeat("A", 40_000) + `"}}]`
 	h.append("a", userMessageIn("u1", `"Q"`), finished())
@@ -87,7 +87,7 @@ func TestOnlyRunsFromLevel14AreWeighed(t *testing.T) {
 	}
 	create("older")
 	check("older", false)
-	n.commit(event.RaiseLevel{Level: event.LevelConversations})
+	n.commit(command.RaiseLevel{Level: command.LevelConversations})
 	check("older", false)
 	create("newer")
 	check("newer", true)

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/internal/test/await"
 	"github.com/runlog/runlog/internal/test/tier"
 	"github.com/runlog/runlog/raftlog"
@@ -56,7 +57,7 @@ func TestRepeatedDeletionFinishesTheWork(t *testing.T) {
 		h.busyFamily()
 		h.must(202, "POST", "/v1/runs/a/cancel", `{"withinMs":60000}`)
 		var sent atomic.Int64
-		h.node.disturb = func(event.Command) (bool, error) {
+		h.node.disturb = func(command.Command) (bool, error) {
 			if sent.Add(1) > commands {
 				return false, raftlog.ErrUnavailable
 			}
@@ -83,7 +84,7 @@ func TestDeletionFindsLateChildren(t *testing.T) {
 	h.enqueue("a", "t", "")
 	h.claim("")
 	var called atomic.Bool
-	h.node.disturb = func(event.Command) (bool, error) {
+	h.node.disturb = func(command.Command) (bool, error) {
 		if !called.Swap(true) {
 			h.host(200, 1, "a/calls", callAndDefer)
 		}

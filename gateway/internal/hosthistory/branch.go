@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/projection"
 )
 
@@ -33,11 +34,11 @@ type Rules struct {
 	NamesWaitingCalls bool
 }
 
-// RulesOf returns the rules for a run. [event.LevelSnapshotOrder] has changed the order in which a transcript merges a
-// MESSAGES_SNAPSHOT, and [event.LevelOutcomes] and [event.LevelSafeDefaults] the rules for reused ids. A run that began before the
+// RulesOf returns the rules for a run. [command.LevelSnapshotOrder] has changed the order in which a transcript merges a
+// MESSAGES_SNAPSHOT, and [command.LevelOutcomes] and [command.LevelSafeDefaults] the rules for reused ids. A run that began before the
 // cluster had such a level keeps the old transcript as long as a host or a retry can continue it. A failed run can be retried, so it
 // does not count as over.
-func RulesOf(ctx context.Context, heads Heads, roster *event.Roster, run *event.Run) (Rules, error) {
+func RulesOf(ctx context.Context, heads Heads, roster *command.Roster, run *event.Run) (Rules, error) {
 	began := run.StartedAt
 	wasUpgraded := roster.OutcomesAt != 0 || roster.SafeDefaultsAt != 0
 	if run.FirstRunID != "" && wasUpgraded { // a retry continues the steps of its first run

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/projection"
 )
 
@@ -18,11 +19,11 @@ func (s startTimes) RunHead(_ context.Context, id event.RunID) (event.Run, error
 func TestRulesOfRunsAroundAnUpgrade(t *testing.T) {
 	t.Parallel()
 	const before, upgrade, after = 10, 20, 30
-	held := &event.Roster{Level: event.LevelOutcomes}
-	upgraded := &event.Roster{Level: event.LevelSafeDefaults, SafeDefaultsAt: upgrade}
+	held := &command.Roster{Level: command.LevelOutcomes}
+	upgraded := &command.Roster{Level: command.LevelSafeDefaults, SafeDefaultsAt: upgrade}
 	for _, c := range []struct {
 		name   string
-		roster *event.Roster
+		roster *command.Roster
 		run    event.Run
 		want   projection.Kind
 	}{
@@ -32,7 +33,7 @@ func TestRulesOfRunsAroundAnUpgrade(t *testing.T) {
 		{"its retry", upgraded, event.Run{StartedAt: after, FirstRunID: "old"}, projection.KindLevel18Transcript},
 		{"one that has completed", upgraded, event.Run{StartedAt: before, Status: event.StatusCompleted}, projection.KindTranscript},
 		{"a newer run", upgraded, event.Run{StartedAt: after}, projection.KindTranscript},
-		{"a new cluster", &event.Roster{Level: event.LevelSafeDefaults}, event.Run{StartedAt: before}, projection.KindTranscript},
+		{"a new cluster", &command.Roster{Level: command.LevelSafeDefaults}, event.Run{StartedAt: before}, projection.KindTranscript},
 	} {
 		rules, err := RulesOf(t.Context(), startTimes{"old": before}, c.roster, &c.run)
 		if err != nil || rules.Kind != c.want {

@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 )
 
 // Run A of a thread is open. Run B is queued behind it, and has a user's approval of a tool call. A could now change that call,
@@ -14,7 +15,7 @@ import (
 
 // reviewCallLists rejects an append whose messages change a call that a later run has approved. Otherwise it stamps the events
 // with the version of the thread that it has checked (an [event.Review]). Apply refuses them if that version is outdated.
-func (p *Proposer) reviewCallLists(ctx context.Context, cmd event.Command) error {
+func (p *Proposer) reviewCallLists(ctx context.Context, cmd command.Command) error {
 	run, events := appendedBy(cmd)
 	thread, err := p.threadAtRisk(ctx, run, events)
 	if thread == "" {
@@ -68,13 +69,13 @@ func (p *Proposer) threadAtRisk(ctx context.Context, run event.RunID, events []e
 }
 
 // appendedBy returns the events that a command adds to a run that may exist.
-func appendedBy(cmd event.Command) (event.RunID, []event.Event) {
+func appendedBy(cmd command.Command) (event.RunID, []event.Event) {
 	switch c := cmd.(type) {
-	case *event.Conditional:
+	case *command.Conditional:
 		return appendedBy(c.Command)
-	case *event.Append:
+	case *command.Append:
 		return c.Run, c.Events
-	case *event.AppendRunStream:
+	case *command.AppendRunStream:
 		return c.Run, c.Messages.Events
 	}
 	return "", nil

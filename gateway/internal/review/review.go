@@ -6,6 +6,7 @@ import (
 	"errors"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/gateway/flow"
 	"github.com/runlog/runlog/gateway/replica"
 )
@@ -46,13 +47,13 @@ type Proposer struct {
 const maxReviews = 16
 
 // Propose implements [replica.Proposer]. It reviews cmd again if Apply finds a review outdated or missing.
-func (p *Proposer) Propose(ctx context.Context, cmd event.Command) (event.Result, error) {
+func (p *Proposer) Propose(ctx context.Context, cmd command.Command) (command.Result, error) {
 	for range maxReviews {
 		if err := p.reviewDecisions(ctx, cmd); err != nil {
-			return event.Result{}, err
+			return command.Result{}, err
 		}
 		if err := p.reviewCallLists(ctx, cmd); err != nil {
-			return event.Result{}, err
+			return command.Result{}, err
 		}
 		res, err := p.Next.Propose(ctx, cmd)
 		if err != nil || !errors.Is(res.Refusal, event.ErrStaleReview) {
@@ -60,14 +61,14 @@ func (p *Proposer) Propose(ctx context.Context, cmd event.Command) (event.Result
 		}
 		// Apply has rejected the review. Before the next one, wait until this node has all committed entries.
 		if err := p.State.Freshen(ctx); err != nil {
-			return event.Result{}, err
+			return command.Result{}, err
 		}
 	}
-	return event.Result{Refusal: &event.StaleReview{}}, nil
+	return command.Result{Refusal: &event.StaleReview{}}, nil
 }
 
 // reviewDecisions checks the decisions of a command, and records the review in their event.
-func (p *Proposer) reviewDecisions(ctx context.Context, cmd event.Command) error {
+func (p *Proposer) reviewDecisions(ctx context.Context, cmd command.Command) error {
 	run, thread, started := decisionsOf(cmd)
 	if started == nil {
 		return nil
@@ -103,25 +104,25 @@ func (p *Proposer) admit(ctx context.Context, fold func(context.Context) error) 
 
 // Needed reports whether an append must go through [Proposer.Propose]. That is so if it has a decision to review, or if it lists
 // calls while an approval waits behind its run (threadAtRisk). If that is unknown, Propose reports the cause.
-func (p *Proposer) Needed(ctx context.Context, a *event.Append) bool {
+func (p *Proposer) Needed(ctx context.Context, a *command.Append) bool {
 	thread, err := p.threadAtRisk(ctx, a.Run, a.Events)
 	return err != nil || thread != "" || firstToReview(a.Events) != nil
 }
 
 // decisionsOf returns the event of a command whose decisions need a review, or nil. thread is empty for an append, whose run may exist.
-func decisionsOf(cmd event.Command) (run event.RunID, thread event.ThreadID, started *event.Event) {
+func decisionsOf(cmd command.Command) (run event.RunID, thread event.ThreadID, started *event.Event) {
 	switch c := cmd.(type) {
-	case *event.Conditional:
+	case *command.Conditional:
 		return decisionsOf(c.Command)
-	case *event.Append:
+	case *command.Append:
 		return c.Run, "", firstToReview(c.Events)
-	case *event.AppendRunStream:
+	case *command.AppendRunStream:
 		return c.Run, "", firstToReview(c.Messages.Events)
-	case *event.OpenRunStream:
+	case *command.OpenRunStream:
 		if started = firstToReview(c.Messages.Events); started != nil {
 			return c.Run, cmp.Or(c.Thread, c.Messages.Events[0].Header.ThreadID, event.ThreadID(c.Run)), started
 		}
-	case event.CreateRun:
+	case command.CreateRun:
 		if c.Started != nil && needsReview(c.Started) {
 			return c.Run, c.Thread, c.Started
 		}

@@ -43,7 +43,7 @@ func QueryOf(q *request.Query) Query {
 // Of returns the conversation that the request wants: the whole branch, or the short conversation. A branch is a run with its
 // chain of parents, and its first fold must be the transcript.
 //
-// [event.LevelConversations] has changed which reasoning stays and how characters count: see [projection.SummarizedBranch].
+// [command.LevelConversations] has changed which reasoning stays and how characters count: see [projection.SummarizedBranch].
 // newerRules says that the branch's last run began at that level or later. An older run keeps its rules, because the names of
 // its steps depend on its prompt.
 func (s Query) Of(branch projection.ThreadFold, newerRules bool) projection.ShortConversation {

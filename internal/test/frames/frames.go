@@ -9,6 +9,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 )
 
 // All tests share these. They are used under the lock, because a test in virtual time must not wait for their channels.
@@ -43,10 +44,10 @@ func Content(frame []byte, size int) ([]byte, error) {
 }
 
 // Compress returns the commands with each event of an append compressed that has at least minBytes.
-func Compress(minBytes int, commands ...event.Command) []event.Command {
+func Compress(minBytes int, commands ...command.Command) []command.Command {
 	commands = slices.Clone(commands)
 	for i, c := range commands {
-		a, ok := c.(*event.Append)
+		a, ok := c.(*command.Append)
 		if !ok || !slices.ContainsFunc(a.Events, func(e event.Event) bool { return len(e.Raw) >= minBytes }) {
 			continue
 		}

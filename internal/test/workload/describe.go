@@ -6,10 +6,11 @@ import (
 	"strings"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 )
 
 // Describe shows the fields that a command sets, for the message of a failed test.
-func Describe(c event.Command) string { return describe(reflect.ValueOf(c)) }
+func Describe(c command.Command) string { return describe(reflect.ValueOf(c)) }
 
 func describe(v reflect.Value) string {
 	v = reflect.Indirect(v)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 )
 
 const (
@@ -29,17 +30,17 @@ func parse(raws ...string) (events []event.Event) {
 // content draws events for the middle of a run. They do not always fit its grammar.
 func content(w *Workload) []string {
 	id := of(w, "a", "b")
-	if w.has(event.LevelSteps) && w.oneIn(4) {
+	if w.has(command.LevelSteps) && w.oneIn(4) {
 		return []string{`{"type":"RAW","source":"runlog.record","event":{"step":"s"` + sometimes(w, 3, `,"interrupted":true`) + `}}`}
 	}
-	if w.has(event.LevelConversations) && w.oneIn(8) { // nodes compress it for the log, and it can fill a segment
+	if w.has(command.LevelConversations) && w.oneIn(8) { // nodes compress it for the log, and it can fill a segment
 		file := `{"type":"CUSTOM","name":"file","value":"` + strings.Repeat(w.name(`a line\n`), of(w, 1000, 1000, 3000, 8000)) + `"}`
 		return append(sometimes(w, 2, content(w)), file)
 	}
 	if w.oneIn(30) { // more than a cancel closes at once
 		var raws []string
 		for range 20 {
-			raws = append(raws, `{"type":"TEXT_MESSAGE_START","messageId":"`+w.name(strings.Repeat("m", event.MaxClosingAtOnce/20))+`"}`)
+			raws = append(raws, `{"type":"TEXT_MESSAGE_START","messageId":"`+w.name(strings.Repeat("m", command.MaxClosingAtOnce/20))+`"}`)
 		}
 		return raws
 	}
@@ -68,10 +69,10 @@ func asking(w *Workload) string {
 		terms := sometimes(w, 3, `,"expiresAt":"`+time.UnixMilli(int64(w.soon())).UTC().Format(time.RFC3339Nano)+`"`)
 		if w.uses(senders, 4) {
 			terms += `,"metadata":{"runlog.needs":"write"}`
-		} else if w.has(event.LevelLifetimes) {
+		} else if w.has(command.LevelLifetimes) {
 			terms += sometimes(w, 4, `,"metadata":{"runlog.expects":"approval"}`)
 		}
-		if w.has(event.LevelConversations) {
+		if w.has(command.LevelConversations) {
 			terms += sometimes(w, 2, `,"toolCallId":"a"`)
 		}
 		all = append(all, `{"id":"`+id+`","reason":"r"`+terms+`}`)
@@ -84,10 +85,10 @@ func answering(w *Workload, thread event.ThreadID) string {
 	var all []string
 	for _, id := range append(questionIDs(w), sometimes(w, 30, []string{"q"})...) {
 		payload := `,"payload":1`
-		if w.has(event.LevelLifetimes) {
+		if w.has(command.LevelLifetimes) {
 			payload = of(w, payload, `,"payload":{"approved":true}`, `,"payload":{"approved":false}`)
 		}
-		if w.has(event.LevelConversations) {
+		if w.has(command.LevelConversations) {
 			payload += sometimes(w, 2, `,"metadata":{"runlog.askedBy":"r1"}`)
 		}
 		all = append(all, `{"interruptId":"`+id+`","status":"`+of(w, "resolved", "resolved", "cancelled")+`"`+sometimes(w, 2, payload)+`}`)

@@ -5,17 +5,18 @@ import (
 	"fmt"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 )
 
 // The moves of hosts.
 
-func appending(w *Workload, r event.Run, raws ...string) *event.Append {
-	c := &event.Append{Batch: event.Batch{Run: r.RunID, Events: parse(raws...), Expect: sometimes(w, 4, &r.Tail), Producer: w.producer()}}
+func appending(w *Workload, r event.Run, raws ...string) *command.Append {
+	c := &command.Append{Batch: event.Batch{Run: r.RunID, Events: parse(raws...), Expect: sometimes(w, 4, &r.Tail), Producer: w.producer()}}
 	if r.Epoch > 0 {
 		c.Epoch = &r.Epoch
 	}
 	if c.Producer != nil {
-		c.BodyHash = event.HashBody(c.Events)
+		c.BodyHash = command.HashBody(c.Events)
 	}
 	return c
 }
@@ -26,7 +27,7 @@ func appendTo(w *Workload, r event.Run, raws ...string) {
 		raws = append([]string{of(w, started, started, answering(w, r.ThreadID))}, sometimes(w, 2, raws)...)
 	}
 	if w.uses(runStreams, 3) {
-		w.send(&event.AppendRunStream{Run: r.RunID, Epoch: &r.Epoch, Messages: event.RunMessages{Events: parse(raws...)}})
+		w.send(&command.AppendRunStream{Run: r.RunID, Epoch: &r.Epoch, Messages: command.RunMessages{Events: parse(raws...)}})
 	} else {
 		w.send(appending(w, r, raws...))
 	}
@@ -43,8 +44,8 @@ func end(w *Workload)   { appendToAny(w, of(w, finished, finished, failed, faile
 func fail(w *Workload)  { appendToAny(w, failed) }
 func ask(w *Workload)   { appendToAny(w, asking(w)) }
 
-func acquisition(w *Workload, r event.Run) event.AcquireLease {
-	return event.AcquireLease{
+func acquisition(w *Workload, r event.Run) command.AcquireLease {
+	return command.AcquireLease{
 		Run: r.RunID, Holder: w.holder(), LeaseMs: 1000, Key: w.key(), IfEpoch: sometimes(w, 3, &r.Epoch),
 		Agent: r.Agent + sometimes[event.AgentName](w, 20, "a"), KnowsRetries: w.uses(retries, 1) && !w.oneIn(10),
 	}
@@ -66,8 +67,8 @@ func steal(w *Workload) {
 
 func changeLease(w *Workload) {
 	if r, ok := w.run(func(r event.Run) bool { return open(r) && r.Epoch > 0 }); ok {
-		w.sendOne(event.ReviveLease{Run: r.RunID, Epoch: r.Epoch, LeaseMs: of[int64](w, 0, 1000, 3000)},
-			event.ReleaseLease{Run: r.RunID, Epoch: r.Epoch, TakeoverMs: w.ms()})
+		w.sendOne(command.ReviveLease{Run: r.RunID, Epoch: r.Epoch, LeaseMs: of[int64](w, 0, 1000, 3000)},
+			command.ReleaseLease{Run: r.RunID, Epoch: r.Epoch, TakeoverMs: w.ms()})
 	}
 }
 
@@ -76,8 +77,8 @@ const Lock = "l"
 
 func lock(w *Workload) {
 	l, _ := w.state.Lock(Lock)
-	c := event.AcquireLock{Name: Lock, Holder: w.holder(), LeaseMs: 1000, Key: w.key()}
-	w.sendOne(c, c, event.ReleaseLock{Name: Lock, Epoch: l.Epoch}, event.ExpireLock{Name: Lock, Epoch: l.Epoch})
+	c := command.AcquireLock{Name: Lock, Holder: w.holder(), LeaseMs: 1000, Key: w.key()}
+	w.sendOne(c, c, command.ReleaseLock{Name: Lock, Epoch: l.Epoch}, command.ExpireLock{Name: Lock, Epoch: l.Epoch})
 }
 
 func callID(w *Workload) event.CallID { return event.CallOf(fmt.Sprint(w.rnd.IntN(4))) }
@@ -85,7 +86,7 @@ func callID(w *Workload) event.CallID { return event.CallOf(fmt.Sprint(w.rnd.Int
 func call(w *Workload) {
 	r, ok := w.run(held)
 	thread := callID(w).Thread(r.ThreadID)
-	if !ok || !w.has(event.LevelClaims) || len(thread) > event.MaxIDBytes {
+	if !ok || !w.has(command.LevelClaims) || len(thread) > event.MaxIDBytes {
 		return
 	}
 	if w.oneIn(20) { // a user chooses the ids of a call
@@ -94,7 +95,7 @@ func call(w *Workload) {
 		w.send(c)
 		return
 	}
-	c := event.CreateRun{
+	c := command.CreateRun{
 		Run: w.note(event.RunID(thread)), Thread: thread, Started: &parse(started)[0], Grammar: event.GrammarStrict,
 		Caller: r.RunID, CallerEpoch: r.Epoch, RetainMs: r.RetainMs,
 	}
@@ -106,7 +107,7 @@ func call(w *Workload) {
 		if w.uses(deferAppends, 2) {
 			c.Append = &event.Batch{Run: r.RunID, Epoch: &r.Epoch, Events: parse(deferRecords...)}
 			c.Append.Producer = &event.Producer{ID: "defers", Epoch: uint64(r.Epoch), Seq: of[uint64](w, 0, 0, 1)}
-			c.Append.BodyHash = event.HashBody(c.Append.Events)
+			c.Append.BodyHash = command.HashBody(c.Append.Events)
 		}
 	}
 	w.send(c)
@@ -125,7 +126,7 @@ func askInCall(w *Workload) {
 		return
 	}
 	if r.Ended {
-		reply := event.CreateRun{Run: w.newRun(), Thread: r.ThreadID, Started: &parse(started)[0], Agent: of(w, r.Agent, w.agent())}
+		reply := command.CreateRun{Run: w.newRun(), Thread: r.ThreadID, Started: &parse(started)[0], Agent: of(w, r.Agent, w.agent())}
 		w.send(reply)
 		r = event.Run{RunID: reply.Run, Tail: 1}
 	}
@@ -137,7 +138,7 @@ func wait(w *Workload) {
 	if !ok {
 		return
 	}
-	c := &event.ReleaseToWait{Run: r.RunID, Epoch: r.Epoch, Until: sometimes(w, 2, w.soon()), Message: w.oneIn(2)}
+	c := &command.ReleaseToWait{Run: r.RunID, Epoch: r.Epoch, Until: sometimes(w, 2, w.soon()), Message: w.oneIn(2)}
 	for range 2 {
 		if id := callID(w); w.head(event.RunID(id.Thread(r.ThreadID))).Status != "" || w.oneIn(20) {
 			c.Calls = append(c.Calls, id)
@@ -148,7 +149,7 @@ func wait(w *Workload) {
 
 func takeMessage(w *Workload) {
 	r, ok := w.run(held)
-	if !ok || !w.has(event.LevelSteps) {
+	if !ok || !w.has(command.LevelSteps) {
 		return
 	}
 	inbox, _ := w.state.Inbox(context.Background(), r.RunID) // an unknown run has none
@@ -163,12 +164,12 @@ func takeMessage(w *Workload) {
 
 func setPlace(w *Workload) {
 	if r, ok := w.run(func(r event.Run) bool { return open(r) && r.Epoch > 0 && r.Limit != nil }); ok {
-		w.send(event.SetSlot{Run: r.RunID, Epoch: r.Epoch, Yield: w.oneIn(2)})
+		w.send(command.SetSlot{Run: r.RunID, Epoch: r.Epoch, Yield: w.oneIn(2)})
 	}
 }
 
 func giveBack(w *Workload) {
 	if r, ok := w.run(held); ok {
-		w.send(event.GiveBack{Run: r.RunID, Epoch: r.Epoch, Instance: event.InstanceOf(string(w.holder())), Message: "no step"})
+		w.send(command.GiveBack{Run: r.RunID, Epoch: r.Epoch, Instance: command.InstanceOf(string(w.holder())), Message: "no step"})
 	}
 }

@@ -6,39 +6,40 @@ import (
 	"errors"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 )
 
 // The moves of the leader. It does not wait until a time is over, so Apply must reject many of its verdicts.
 
 func lapse(w *Workload) {
 	if r, ok := w.run(held); ok {
-		w.send(event.ExpireLease{Run: r.RunID, Epoch: r.Epoch, Tail: r.Tail})
+		w.send(command.ExpireLease{Run: r.RunID, Epoch: r.Epoch, Tail: r.Tail})
 	}
 }
 
 func expire(w *Workload) {
 	if r, ok := w.run(writable); ok {
-		w.send(event.ExpireRun{Run: r.RunID, Epoch: r.Epoch, Tail: r.Tail, MaxBytes: w.maxBytes()})
+		w.send(command.ExpireRun{Run: r.RunID, Epoch: r.Epoch, Tail: r.Tail, MaxBytes: w.maxBytes()})
 	}
 }
 
 func failGivenBack(w *Workload) {
 	if r, ok := w.run(func(r event.Run) bool { return open(r) && r.Lease != nil && r.Lease.State == event.LeaseStateReleased }); ok {
-		w.send(event.FailGivenBack{Run: r.RunID, Epoch: r.Epoch, Tail: r.Tail, MaxBytes: w.maxBytes()})
+		w.send(command.FailGivenBack{Run: r.RunID, Epoch: r.Epoch, Tail: r.Tail, MaxBytes: w.maxBytes()})
 	}
 }
 
 func enforceCancel(w *Workload) {
 	if r, ok := w.run(func(r event.Run) bool { return open(r) && r.CancelRequested }); ok {
-		w.send(event.EnforceCancel{Run: r.RunID, Epoch: r.Epoch, Tail: r.Tail, MaxBytes: w.maxBytes()})
+		w.send(command.EnforceCancel{Run: r.RunID, Epoch: r.Epoch, Tail: r.Tail, MaxBytes: w.maxBytes()})
 	}
 }
 
 func claim(w *Workload) {
-	c := &event.ClaimRuns{Holder: w.holder(), LeaseMs: 1000, TakeoverMs: 5000, MaxTakeovers: w.rnd.IntN(3), Key: event.IdempotencyKey{0, 1 + byte(w.rnd.IntN(50))}}
+	c := &command.ClaimRuns{Holder: w.holder(), LeaseMs: 1000, TakeoverMs: 5000, MaxTakeovers: w.rnd.IntN(3), Key: event.IdempotencyKey{0, 1 + byte(w.rnd.IntN(50))}}
 	for range of(w, 1, 1, 2) {
 		if r, ok := w.run(free); ok {
-			c.Agent, c.Picks = r.Agent, append(c.Picks, event.Pick{Run: r.RunID, Epoch: r.Epoch, Company: of(w, 0, 1, 1, 8)})
+			c.Agent, c.Picks = r.Agent, append(c.Picks, command.Pick{Run: r.RunID, Epoch: r.Epoch, Company: of(w, 0, 1, 1, 8)})
 		}
 	}
 	if len(c.Picks) > 0 {
@@ -49,12 +50,12 @@ func claim(w *Workload) {
 func createAndClaim(w *Workload) {
 	c, position := creation(w, w.thread(), started), len(w.commands)
 	w.send(c)
-	w.send(&event.ClaimNewRuns{Holder: w.holder(), Agent: c.Agent, LeaseMs: 1000, Key: w.key(), Runs: []event.NewRun{{Run: c.Run, Position: position}}})
+	w.send(&command.ClaimNewRuns{Holder: w.holder(), Agent: c.Agent, LeaseMs: 1000, Key: w.key(), Runs: []command.NewRun{{Run: c.Run, Position: position}}})
 }
 
 func start(w *Workload) {
 	if r, ok := w.run(func(r event.Run) bool { return r.Wait != nil && r.Wait.Until != 0 }); ok {
-		w.send(event.StartRun{Run: r.RunID})
+		w.send(command.StartRun{Run: r.RunID})
 	}
 }
 
@@ -63,13 +64,13 @@ func timeOut(w *Workload) {
 		return r.StoppedBy == event.StopNone && (open(r) && r.TimeoutAt != 0 || r.Status == event.StatusWaiting && r.CallerRunID != "")
 	}
 	if r, ok := w.run(canTimeOut); ok {
-		w.send(event.TimeOut{Run: r.RunID})
+		w.send(command.TimeOut{Run: r.RunID})
 	}
 }
 
 func purge(w *Workload) {
 	if r, ok := w.run(ended); ok {
-		w.send(event.PurgeRun{Run: r.RunID, Newer: w.rnd.Uint64N(4)})
+		w.send(command.PurgeRun{Run: r.RunID, Newer: w.rnd.Uint64N(4)})
 	}
 }
 
@@ -81,13 +82,13 @@ func forget(w *Workload) {
 			continue
 		}
 		thread = of(w, thread, thread, event.ThreadID(id))
-		if w.send(event.ForgetRun{Run: id}); w.oneIn(2) {
-			w.send(event.CreateRun{Run: id, Thread: thread, Holder: w.holder(), LeaseMs: 1000})
+		if w.send(command.ForgetRun{Run: id}); w.oneIn(2) {
+			w.send(command.CreateRun{Run: id, Thread: thread, Holder: w.holder(), LeaseMs: 1000})
 		}
 		break
 	}
 	hash := sha256.Sum256([]byte(thread))
-	w.send(event.ForgetPositions{Thread: [16]byte(hash[:])})
+	w.send(command.ForgetPositions{Thread: [16]byte(hash[:])})
 }
 
 func fire(w *Workload) {
@@ -96,7 +97,7 @@ func fire(w *Workload) {
 		panic(unusable[0])
 	}
 	for _, c := range due {
-		if run := c.(*event.FireSchedule).Run; run != nil {
+		if run := c.(*command.FireSchedule).Run; run != nil {
 			w.note(run.Run)
 		}
 		w.send(c)
@@ -104,7 +105,7 @@ func fire(w *Workload) {
 }
 
 func upload(w *Workload) {
-	var older *event.PackID
+	var older *command.PackID
 	if len(w.packs) > 0 && w.oneIn(2) {
 		older = new(of(w, newest(w.packs, 3)...))
 	}
@@ -114,4 +115,4 @@ func upload(w *Workload) {
 	}
 }
 
-func changeClock(w *Workload) { w.send(event.SetClock{AheadMs: of[int64](w, 0, 0, 1500, 60*minute)}) }
+func changeClock(w *Workload) { w.send(command.SetClock{AheadMs: of[int64](w, 0, 0, 1500, 60*minute)}) }

@@ -1,42 +1,45 @@
 package workload
 
-import "github.com/runlog/runlog/event"
+import (
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
+)
 
 // The moves of operators.
 
 func changeCluster(w *Workload) {
 	node := of(w, "n1", "n2")
 	w.sendOne(
-		event.LeaderStart{Term: w.state.LeaderTerm() + 1, ClusterID: w.name("c")},
-		event.SetMember{ClusterMember: event.ClusterMember{ID: node, DirID: "d", HTTP: "h:1", Voter: w.oneIn(2)}},
-		event.DropMember{ID: node},
-		event.RaiseLevel{Level: of(w, event.LevelMembers, w.state.Roster().Level)},
-		event.Refound{ClusterID: w.name("c")},
+		command.LeaderStart{Term: w.state.LeaderTerm() + 1, ClusterID: w.name("c")},
+		command.SetMember{ClusterMember: command.ClusterMember{ID: node, DirID: "d", HTTP: "h:1", Voter: w.oneIn(2)}},
+		command.DropMember{ID: node},
+		command.RaiseLevel{Level: of(w, command.LevelMembers, w.state.Roster().Level)},
+		command.Refound{ClusterID: w.name("c")},
 	)
 }
 
 func setRetention(w *Workload) {
-	w.send(event.SetRetention{Retention: event.Retention{MaxAgeMs: w.ms(), MaxRuns: sometimes(w, 2, new(int64(1)))}})
+	w.send(command.SetRetention{Retention: event.Retention{MaxAgeMs: w.ms(), MaxRuns: sometimes(w, 2, new(int64(1)))}})
 }
 
 func setForgetting(w *Workload) {
-	w.send(event.SetRetention{Retention: event.Retention{MaxAgeMs: w.ms(), ForgetAfterMs: new(of[int64](w, 0, 0, 300))}})
+	w.send(command.SetRetention{Retention: event.Retention{MaxAgeMs: w.ms(), ForgetAfterMs: new(of[int64](w, 0, 0, 300))}})
 }
 
 func changeArchive(w *Workload) {
 	w.sendOne(
-		event.SetArchive{Enabled: new(true)},
-		event.SetArchive{Enabled: sometimes(w, 2, new(false)), KeepLocalMs: w.ms(), TakeOver: w.oneIn(3)},
-		event.ClaimArchive{Token: of(w, "x", "y"), Found: of(w, "", "x")},
-		&event.ForgetPacks{Packs: newest(w.packs, 4), ErasedThrough: w.rnd.Uint64N(300)},
+		command.SetArchive{Enabled: new(true)},
+		command.SetArchive{Enabled: sometimes(w, 2, new(false)), KeepLocalMs: w.ms(), TakeOver: w.oneIn(3)},
+		command.ClaimArchive{Token: of(w, "x", "y"), Found: of(w, "", "x")},
+		&command.ForgetPacks{Packs: newest(w.packs, 4), ErasedThrough: w.rnd.Uint64N(300)},
 	)
 }
 
 func setAgent(w *Workload) {
-	c := event.SetAgent{Agent: w.agent(), AgentPatch: event.AgentPatch{
+	c := command.SetAgent{Agent: w.agent(), AgentPatch: event.AgentPatch{
 		Paused: new(w.oneIn(4)), Concurrency: sometimes(w, 2, new(of(w, 0, 0, 1, 3))), KeepWaiting: sometimes(w, 2, new(w.oneIn(2))),
 	}}
-	w.sendOne(c, c, event.PauseAgents{Paused: w.oneIn(4)})
+	w.sendOne(c, c, command.PauseAgents{Paused: w.oneIn(4)})
 }
 
 func (w *Workload) keyID() event.KeyID { return of[event.KeyID](w, "k", "l", "m") }
@@ -44,19 +47,19 @@ func (w *Workload) keyID() event.KeyID { return of[event.KeyID](w, "k", "l", "m"
 func changeKeys(w *Workload) {
 	id, public := w.keyID(), event.PublicKey{byte(w.rnd.IntN(9))}
 	grant := event.Grant{May: []event.Verb{event.MayCreate}, Thread: "t", Runs: of(w, nil, nil, &event.FixedRuns{OnBusy: "enqueue"}, &event.FixedRuns{Priority: event.PriorityLow})}
-	c := &event.CreateKey{ID: id, Creator: sometimes[event.KeyID](w, 3, "k"), Public: public, Grants: []event.Grant{grant}, ExpiresAt: sometimes(w, 2, new(w.soon()))}
-	rotate := event.RotateKey{ID: id, Public: public, OldUntil: of(w, 0, w.soon(), w.soon())}
-	w.sendOne(c, c, c, rotate, rotate, of[event.Command](w, event.RevokeKey{ID: id}, event.RevokeKey{ID: id}, event.ForgetKeys{}))
+	c := &command.CreateKey{ID: id, Creator: sometimes[event.KeyID](w, 3, "k"), Public: public, Grants: []event.Grant{grant}, ExpiresAt: sometimes(w, 2, new(w.soon()))}
+	rotate := command.RotateKey{ID: id, Public: public, OldUntil: of(w, 0, w.soon(), w.soon())}
+	w.sendOne(c, c, c, rotate, rotate, of[command.Command](w, command.RevokeKey{ID: id}, command.RevokeKey{ID: id}, command.ForgetKeys{}))
 }
 
 func changeSchedule(w *Workload) {
-	c := &event.PutSchedule{
+	c := &command.PutSchedule{
 		ID: of[event.ScheduleID](w, "s", "acme:s"), Paused: sometimes(w, 3, new(w.oneIn(3))),
 		Plan:  event.SchedulePlan{Cron: of(w, "@every 1s", "@every 1s", "@hourly"), Zone: "UTC", Agent: w.agent(), Input: sometimes(w, 4, []byte(`{}`))},
-		Owner: sometimes(w, 2, event.ScheduleOwner{Key: w.keyID(), Revocable: true}),
+		Owner: sometimes(w, 2, command.ScheduleOwner{Key: w.keyID(), Revocable: true}),
 	}
-	if w.has(event.LevelChanges) {
+	if w.has(command.LevelChanges) {
 		c.Plan.RetainMs = w.ms()
 	}
-	w.sendOne(c, c, c, event.DeleteSchedule{ID: c.ID})
+	w.sendOne(c, c, c, command.DeleteSchedule{ID: c.ID})
 }

@@ -5,30 +5,31 @@ import (
 	"encoding/json"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 )
 
 // The moves of those who create, resume, cancel and delete runs.
 
 func create(w *Workload) {
 	c := creation(w, w.thread(), started)
-	if c.Started != nil && w.has(event.LevelSafeDefaults) && w.oneIn(6) {
+	if c.Started != nil && w.has(command.LevelSafeDefaults) && w.oneIn(6) {
 		c.Parent, c.Started = c.Run, &parse(of(w, started, `{"type":"RUN_STARTED","metadata":{"runlog.independent":true}}`))[0]
 	}
 	w.sendIfNew(c.Run, c)
 }
 
 // sendIfNew sometimes sends a command twice, under the condition that its run does not exist.
-func (w *Workload) sendIfNew(run event.RunID, c event.Command) {
-	if w.has(event.LevelLifetimes) && w.uses(conditions, 2) {
-		c = &event.Conditional{If: event.Condition{Run: run, Unless: &event.Exclusion{}}, Command: c}
+func (w *Workload) sendIfNew(run event.RunID, c command.Command) {
+	if w.has(command.LevelLifetimes) && w.uses(conditions, 2) {
+		c = &command.Conditional{If: command.Condition{Run: run, Unless: &command.Exclusion{}}, Command: c}
 		w.send(c)
 	}
 	w.send(c)
 }
 
 // creation draws a run that has its host from the start, that is empty, or that waits for a claim.
-func creation(w *Workload, thread event.ThreadID, first string) event.CreateRun {
-	c := event.CreateRun{
+func creation(w *Workload, thread event.ThreadID, first string) command.CreateRun {
+	c := command.CreateRun{
 		Run: w.newRun(), Thread: thread, Started: &parse(first)[0], Key: w.key(), TakeoverMs: w.ms(), Sender: w.sender(),
 		Grammar: of(w, event.GrammarStrict, event.GrammarStrict, event.GrammarLenient), Metadata: sometimes(w, 6, []byte(`{"a":1}`)),
 	}
@@ -39,14 +40,14 @@ func creation(w *Workload, thread event.ThreadID, first string) event.CreateRun 
 	if w.uses(timeouts, 3) {
 		c.TimeoutMs = of[int64](w, 500, 3000)
 	}
-	if w.has(event.LevelSafeDefaults) && w.oneIn(10) {
+	if w.has(command.LevelSafeDefaults) && w.oneIn(10) {
 		c.Recorded = event.RecordedTimes{StartedAt: of(w, 0, 1, w.soon()), DurationMs: w.ms()}
 	}
 	switch w.rnd.IntN(12) {
 	case 0, 1:
 		c.Holder, c.LeaseMs, c.RejectBusy = w.holder(), 1000, w.oneIn(4)
 	case 2:
-		c.Started, c.LeaseMs = nil, sometimes[int64](w, 8, event.UnscopedID)
+		c.Started, c.LeaseMs = nil, sometimes[int64](w, 8, command.UnscopedID)
 	default:
 		chooseHosts(w, &c)
 		chooseTurn(w, &c)
@@ -54,7 +55,7 @@ func creation(w *Workload, thread event.ThreadID, first string) event.CreateRun 
 	return c
 }
 
-func chooseHosts(w *Workload, c *event.CreateRun) {
+func chooseHosts(w *Workload, c *command.CreateRun) {
 	if w.uses(claims, 2) || w.uses(senders, 2) || w.uses(jobs, 2) {
 		c.Agent = w.agent()
 	}
@@ -63,7 +64,7 @@ func chooseHosts(w *Workload, c *event.CreateRun) {
 	}
 }
 
-func chooseTurn(w *Workload, c *event.CreateRun) {
+func chooseTurn(w *Workload, c *command.CreateRun) {
 	if w.uses(queues, 1) {
 		c.Interrupt = w.oneIn(8)
 		c.Enqueue = !c.Interrupt && !w.oneIn(5)
@@ -89,7 +90,7 @@ func createByAppend(w *Workload) {
 
 func createAgain(w *Workload) {
 	if r, ok := w.run(open); ok {
-		w.send(event.CreateRun{
+		w.send(command.CreateRun{
 			Run: r.RunID, Thread: of(w, r.ThreadID, r.ThreadID, "t"), Holder: of(w, "", w.holder(), w.holder()), LeaseMs: 1000,
 			TakeoverMs: w.ms(), Key: w.key(), KnowsRetries: w.uses(retries, 2),
 		})
@@ -105,15 +106,15 @@ func answer(w *Workload) {
 // retry repeats the decisions of the failed run, as the gateway does.
 func retry(w *Workload) {
 	r, ok := w.run(func(r event.Run) bool { return r.Status == event.StatusFailed || r.Status == event.StatusLost })
-	if !ok || !w.has(event.LevelRetries) {
+	if !ok || !w.has(command.LevelRetries) {
 		return
 	}
 	first := cmp.Or(w.firstEvents[r.RunID], started)
-	c := event.CreateRun{
+	c := command.CreateRun{
 		Run: w.newRun(), Thread: r.ThreadID, Parent: r.RunID, Retry: true, Started: &parse(first)[0], Grammar: event.GrammarStrict,
 		Sender: w.sender(), Force: w.uses(deferrals, 2),
 	}
-	if c.Force && first == started && w.has(event.LevelIdleRuns) {
+	if c.Force && first == started && w.has(command.LevelIdleRuns) {
 		passed, _ := json.Marshal(newest(w.runs, 10)) // it is plain data
 		c.Started = &parse(`{"type":"RUN_STARTED","metadata":{"runlog.retry":{"passed":` + string(passed) + `}}}`)[0]
 	}
@@ -121,20 +122,20 @@ func retry(w *Workload) {
 		c.Run = r.RunID
 	}
 	if w.uses(deferrals, 4) {
-		c.Deferred = []event.DeferredChild{{Run: w.note(event.RunID(callID(w).Thread(r.ThreadID))), Started: parse(started)[0], On: event.EveryEnd}}
+		c.Deferred = []command.DeferredChild{{Run: w.note(event.RunID(callID(w).Thread(r.ThreadID))), Started: parse(started)[0], On: event.EveryEnd}}
 	}
 	w.send(c)
 }
 
 func cancel(w *Workload) {
-	if w.has(event.LevelChanges) && w.oneIn(3) {
+	if w.has(command.LevelChanges) && w.oneIn(3) {
 		if r, ok := w.run(exists); ok {
-			w.send(event.CancelWithInterrupts{Run: r.RunID, WithinMs: 700})
+			w.send(command.CancelWithInterrupts{Run: r.RunID, WithinMs: 700})
 		}
 		return
 	}
 	if r, ok := w.run(open); ok {
-		w.send(event.CancelRun{Run: r.RunID, WithinMs: of[int64](w, 0, 700)})
+		w.send(command.CancelRun{Run: r.RunID, WithinMs: of[int64](w, 0, 700)})
 	}
 }
 
@@ -144,17 +145,17 @@ func patch(w *Workload) {
 		return
 	}
 	change := []byte(of(w, `{"a":1}`, `{"a":null}`, `{"b":{"c":2}}`))
-	c := event.PatchRun{Run: r.RunID, Epoch: sometimes(w, 2, &r.Epoch), Patch: change}
+	c := command.PatchRun{Run: r.RunID, Epoch: sometimes(w, 2, &r.Epoch), Patch: change}
 	if w.uses(retention, 1) {
-		c.Patch, c.Retain = sometimes(w, 2, change), &event.RetainPatch{Ms: of(w, w.ms(), new(event.RetainForever))}
+		c.Patch, c.Retain = sometimes(w, 2, change), &command.RetainPatch{Ms: of(w, w.ms(), new(event.RetainForever))}
 	}
-	w.sendIf(event.Condition{Run: r.RunID}, event.StreamVersion{Tail: r.Tail, Closed: r.Ended},
-		of[event.Command](w, c, c, event.PatchThread{Thread: w.thread(), Patch: change}))
+	w.sendIf(command.Condition{Run: r.RunID}, command.StreamVersion{Tail: r.Tail, Closed: r.Ended},
+		of[command.Command](w, c, c, command.PatchThread{Thread: w.thread(), Patch: change}))
 }
 
 func deleteRun(w *Workload) {
 	if r, ok := w.run(ended); ok {
-		c := event.DeleteRun{Run: r.RunID}
-		w.sendOne(c, c, event.DeleteRun{Run: cmp.Or(r.CallerRunID, r.RetryOf, r.RunID)}, event.DeleteThread{Thread: r.ThreadID})
+		c := command.DeleteRun{Run: r.RunID}
+		w.sendOne(c, c, command.DeleteRun{Run: cmp.Or(r.CallerRunID, r.RetryOf, r.RunID)}, command.DeleteThread{Thread: r.ThreadID})
 	}
 }

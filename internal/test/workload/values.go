@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 )
 
 // Values come from small sets, so that they collide.
@@ -43,7 +44,7 @@ func (w *Workload) soon() event.Time {
 
 func (w *Workload) producer() *event.Producer {
 	if w.uses(appendKeys, 3) {
-		return &event.Producer{Key: event.HashKey("append", of(w, "a", "b", "c"))}
+		return &event.Producer{Key: command.HashKey("append", of(w, "a", "b", "c"))}
 	}
 	if !w.uses(producers, 2) {
 		return nil

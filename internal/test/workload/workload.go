@@ -6,21 +6,22 @@ import (
 	"slices"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 )
 
 // State is the state machine that gets the entries.
 type State interface {
-	Roster() *event.Roster
-	Clock() event.Clock
+	Roster() *command.Roster
+	Clock() command.Clock
 	LeaderTerm() uint64
 	RunHead(context.Context, event.RunID) (event.Run, error)
 	Inbox(context.Context, event.RunID) ([]event.InboxRun, error)
-	Stream(context.Context, event.StreamName) (event.Stream, error)
-	Subscription(context.Context, event.SubscriptionID) (event.Subscription, error)
-	Lock(event.LockName) (event.LeaseView, bool)
-	DueSchedules(limit int) ([]event.Command, []error)
+	Stream(context.Context, event.StreamName) (command.Stream, error)
+	Subscription(context.Context, command.SubscriptionID) (command.Subscription, error)
+	Lock(event.LockName) (command.LeaseView, bool)
+	DueSchedules(limit int) ([]command.Command, []error)
 	// Upload writes a pack with the runs that wait for the archive, or with those of an older pack. It returns nil without runs.
-	Upload(older *event.PackID) *event.ArchiveRuns
+	Upload(older *command.PackID) *command.ArchiveRuns
 }
 
 // Workload draws the entries of one log.
@@ -31,13 +32,13 @@ type Workload struct {
 	moves []move // a move that is here twice is drawn twice as often
 	with  map[*feature]bool
 
-	commands    []event.Command // for the next entry
-	sent, late  []event.Command
+	commands    []command.Command // for the next entry
+	sent, late  []command.Command
 	names       int           // how many were made
 	runs        []event.RunID // the oldest first; some were refused or deleted
 	firstEvents map[event.RunID]string
 	heads       map[event.RunID]*event.Run // read since the last entry
-	packs       []event.PackID
+	packs       []command.PackID
 }
 
 // A move sends some commands, or none if it does not fit the state.
@@ -47,34 +48,34 @@ type move func(*Workload)
 type feature struct{ level event.Level }
 
 var (
-	runs          = &feature{event.LevelRuns}
-	leases        = &feature{event.LevelRuns}
-	questions     = &feature{event.LevelRuns}
-	cancels       = &feature{event.LevelRuns}
-	deletions     = &feature{event.LevelRuns}
-	producers     = &feature{event.LevelRuns}
-	cluster       = &feature{event.LevelRuns}
-	runStreams    = &feature{event.LevelMembers}
-	streams       = &feature{event.LevelMembers}
-	subscriptions = &feature{event.LevelMembers}
-	retention     = &feature{event.LevelRetention}
-	access        = &feature{event.LevelAccess}
-	archive       = &feature{event.LevelArchive}
-	claims        = &feature{event.LevelClaims}
-	queues        = &feature{event.LevelClaims}
-	limits        = &feature{event.LevelClaims}
-	calls         = &feature{event.LevelClaims}
-	waits         = &feature{event.LevelClaims}
-	retries       = &feature{event.LevelRetries}
-	senders       = &feature{event.LevelRetries}
-	timeouts      = &feature{event.LevelEndings}
-	deferrals     = &feature{event.LevelEndings}
-	jobs          = &feature{event.LevelJobs}
-	schedules     = &feature{event.LevelJobs}
-	conditions    = &feature{event.LevelChanges}
-	forgetting    = &feature{event.LevelChanges}
-	appendKeys    = &feature{event.LevelSafeDefaults}
-	deferAppends  = &feature{event.LevelSafeDefaults}
+	runs          = &feature{command.LevelRuns}
+	leases        = &feature{command.LevelRuns}
+	questions     = &feature{command.LevelRuns}
+	cancels       = &feature{command.LevelRuns}
+	deletions     = &feature{command.LevelRuns}
+	producers     = &feature{command.LevelRuns}
+	cluster       = &feature{command.LevelRuns}
+	runStreams    = &feature{command.LevelMembers}
+	streams       = &feature{command.LevelMembers}
+	subscriptions = &feature{command.LevelMembers}
+	retention     = &feature{command.LevelRetention}
+	access        = &feature{command.LevelAccess}
+	archive       = &feature{command.LevelArchive}
+	claims        = &feature{command.LevelClaims}
+	queues        = &feature{command.LevelClaims}
+	limits        = &feature{command.LevelClaims}
+	calls         = &feature{command.LevelClaims}
+	waits         = &feature{command.LevelClaims}
+	retries       = &feature{command.LevelRetries}
+	senders       = &feature{command.LevelRetries}
+	timeouts      = &feature{command.LevelEndings}
+	deferrals     = &feature{command.LevelEndings}
+	jobs          = &feature{command.LevelJobs}
+	schedules     = &feature{command.LevelJobs}
+	conditions    = &feature{command.LevelChanges}
+	forgetting    = &feature{command.LevelChanges}
+	appendKeys    = &feature{command.LevelSafeDefaults}
+	deferAppends  = &feature{command.LevelSafeDefaults}
 )
 
 // features says in how many of ten logs a feature occurs, and which moves it adds. Other moves ask [Workload.uses].
@@ -129,7 +130,7 @@ func New(state State, seed uint64) *Workload {
 
 // Next draws an entry for the present state and its level. Each entry has a seed of its own, so that a test can leave entries
 // out when it shrinks a log.
-func (w *Workload) Next(seed uint64) event.Entry {
+func (w *Workload) Next(seed uint64) command.Entry {
 	w.rnd = rand.New(rand.NewPCG(w.seed, seed))
 	clear(w.heads)
 	for size := of(w, 1, 1, 1, 2, 3); len(w.commands) < size; {
@@ -149,14 +150,14 @@ func (w *Workload) Next(seed uint64) event.Entry {
 	if w.oneIn(60) {
 		pause = of[event.Time](w, 11*minute, 25*60*minute)
 	}
-	return event.Entry{Time: w.state.Clock().Now + pause, Commands: commands}
+	return command.Entry{Time: w.state.Clock().Now + pause, Commands: commands}
 }
 
 // fitting returns how many commands a leader puts into the next entry. Apply relies on this limit.
-func fitting(commands []event.Command) int {
+func fitting(commands []command.Command) int {
 	cost := 0
 	for n, c := range commands {
-		if cost += event.Cost(event.AppendCommand(nil, c)); cost > event.MaxEntryCost && n > 0 {
+		if cost += command.Cost(command.Encode(nil, c)); cost > command.MaxEntryCost && n > 0 {
 			return n
 		}
 	}
@@ -169,8 +170,8 @@ const minute = 60_000
 func (w *Workload) Runs() []event.RunID { return w.runs }
 
 // send adds a command to this entry or to a later one. Like a leader, it rejects a command above the level.
-func (w *Workload) send(c event.Command) {
-	c = event.AtLevel(c, w.state.Roster().Level)
+func (w *Workload) send(c command.Command) {
+	c = command.AtLevel(c, w.state.Roster().Level)
 	switch {
 	case !w.has(c.Kind().Level()):
 	case w.oneIn(15):
@@ -181,22 +182,22 @@ func (w *Workload) send(c event.Command) {
 }
 
 // sendIf sometimes sends a command under a condition. That is often true for a run or stream with this version.
-func (w *Workload) sendIf(subject event.Condition, v event.StreamVersion, c event.Command) {
+func (w *Workload) sendIf(subject command.Condition, v command.StreamVersion, c command.Command) {
 	if w.uses(conditions, 2) {
 		v.Tail += of[event.Offset](w, 0, 0, 1)
 		subject.Tail, subject.Exists = sometimes(w, 2, &v.Tail), w.oneIn(2)
 		if subject.Exists {
-			subject.Versions = sometimes(w, 2, []event.StreamVersion{v})
+			subject.Versions = sometimes(w, 2, []command.StreamVersion{v})
 		}
-		c = &event.Conditional{If: subject, Command: c}
+		c = &command.Conditional{If: subject, Command: c}
 	}
 	w.send(c)
 }
 
-func (w *Workload) sendOne(commands ...event.Command) { w.send(of(w, commands...)) }
+func (w *Workload) sendOne(commands ...command.Command) { w.send(of(w, commands...)) }
 
 func (w *Workload) has(level event.Level) bool {
-	return max(w.state.Roster().Level, event.LevelRuns) >= level
+	return max(w.state.Roster().Level, command.LevelRuns) >= level
 }
 
 // uses reports whether a command shall use a feature. If the log has the feature, one in n commands does.

@@ -7,7 +7,7 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/raftlog/applied"
 	"github.com/runlog/runlog/raftlog/datadir"
 	"github.com/runlog/runlog/server/archive/bucket"
@@ -45,7 +45,7 @@ func unusedUntil(log Log, origin, last uint64) (index uint64) {
 	_ = log.Read(origin+1, last, func(stored applied.Entry) error { // an error only ends the search
 		// An entry without data has changed the members, which is no write of a client.
 		if len(stored.Data) > 0 {
-			if e, err := event.DecodeEntry(stored.Data); err != nil || slices.ContainsFunc(e.Commands, isWrite) {
+			if e, err := command.DecodeEntry(stored.Data); err != nil || slices.ContainsFunc(e.Commands, isWrite) {
 				return errUsed
 			}
 		}

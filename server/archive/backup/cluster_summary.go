@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/raftlog/datadir"
 )
 
@@ -122,7 +123,7 @@ func (s *Summary) limitByBase(ctx context.Context, objects downloads, bases []ba
 
 // timesOf returns the times of the first entry and of the last write in a log object that was fetched. 0: there is none.
 func timesOf(decoder *logDecoder, objects downloads, o logName) (first, write event.Time, err error) {
-	err = eachDecoded(decoder, objects, o, func(_ uint64, e event.Entry) {
+	err = eachDecoded(decoder, objects, o, func(_ uint64, e command.Entry) {
 		if first == 0 {
 			first = e.Time
 		}
@@ -134,14 +135,14 @@ func timesOf(decoder *logDecoder, objects downloads, o logName) (first, write ev
 }
 
 // isWrite reports whether a command is a client's change of runs, threads or streams.
-func isWrite(c event.Command) bool {
+func isWrite(c command.Command) bool {
 	switch c := c.(type) {
-	case *event.Conditional:
+	case *command.Conditional:
 		return isWrite(c.Command)
-	case event.DeleteRun:
-		return c != event.DeleteRun{} // nodes write the empty command when they erase their files
-	case *event.Append, *event.CompressedAppend, event.CreateRun, event.PatchRun, event.CancelRun, event.CancelWithInterrupts, event.PatchThread, event.DeleteThread,
-		*event.CreateStream, *event.AppendStream, event.DeleteStream, *event.OpenRunStream, *event.AppendRunStream:
+	case command.DeleteRun:
+		return c != command.DeleteRun{} // nodes write the empty command when they erase their files
+	case *command.Append, *command.CompressedAppend, command.CreateRun, command.PatchRun, command.CancelRun, command.CancelWithInterrupts, command.PatchThread, command.DeleteThread,
+		*command.CreateStream, *command.AppendStream, command.DeleteStream, *command.OpenRunStream, *command.AppendRunStream:
 		return true
 	}
 	return false

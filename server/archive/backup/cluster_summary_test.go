@@ -8,6 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/internal/test/tier"
 	"github.com/runlog/runlog/raftlog/datadir"
 )
@@ -32,8 +33,8 @@ func (c *cluster) idle() {
 	pass(time.Hour)
 	c.elect()
 	c.start()
-	erasing := event.Entry{Time: event.Time(time.Now().UnixMilli()), Commands: []event.Command{event.DeleteRun{}}}
-	c.add(raft.LogCommand, event.AppendEntry(nil, erasing))
+	erasing := command.Entry{Time: event.Time(time.Now().UnixMilli()), Commands: []command.Command{command.DeleteRun{}}}
+	c.add(raft.LogCommand, command.AppendEntry(nil, erasing))
 	pass(2 * time.Second)
 }
 

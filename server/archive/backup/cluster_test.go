@@ -15,6 +15,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm"
 	"github.com/runlog/runlog/fsm/stored"
 	"github.com/runlog/runlog/internal/test/faultybucket"
@@ -58,7 +59,7 @@ func newCluster(t *testing.T, b *faultybucket.Bucket) *cluster {
 	})
 	c.add(raft.LogConfiguration, []byte("members"))
 	c.elect()
-	c.commit(event.RaiseLevel{Level: event.LevelCurrent})
+	c.commit(command.RaiseLevel{Level: event.LevelCurrent})
 	return c
 }
 
@@ -82,10 +83,10 @@ func (c *cluster) add(kind raft.LogType, data []byte) any {
 	return result
 }
 
-func (c *cluster) commit(command event.Command) {
+func (c *cluster) commit(cmd command.Command) {
 	c.t.Helper()
-	entry := event.Entry{Time: event.Time(time.Now().UnixMilli()), Commands: frames.Compress(0, command)}
-	if r := c.add(raft.LogCommand, event.AppendEntry(nil, entry)).([]event.Result)[0]; r.Refusal != nil {
+	entry := command.Entry{Time: event.Time(time.Now().UnixMilli()), Commands: frames.Compress(0, cmd)}
+	if r := c.add(raft.LogCommand, command.AppendEntry(nil, entry)).([]command.Result)[0]; r.Refusal != nil {
 		c.t.Fatal(r.Refusal)
 	}
 }
@@ -95,7 +96,7 @@ func (c *cluster) elect() {
 	c.stop()
 	c.term++
 	c.add(raft.LogNoop, nil)
-	c.commit(event.LeaderStart{Term: c.term, ClusterID: clusterID})
+	c.commit(command.LeaderStart{Term: c.term, ClusterID: clusterID})
 	c.Shipper = New(Config{Store: c.folder(), Log: applied.NewLog(c.log), State: c.state, Secure: c.secure, Dir: c.t.TempDir()})
 }
 
@@ -122,7 +123,7 @@ func (c *cluster) write(text string) event.RunID {
 		must(c.t, err)
 		b.Events = append(b.Events, e)
 	}
-	c.commit(&event.Append{Batch: b})
+	c.commit(&command.Append{Batch: b})
 	return b.Run
 }
 

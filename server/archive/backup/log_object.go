@@ -29,7 +29,7 @@ import (
 //	  skipped   uvarint   entries of Raft itself before this one
 //	  term      uvarint
 //	  length    uvarint   0: the entry changed the members
-//	  data                see [event.AppendEntry]
+//	  data                see [command.AppendEntry]
 const (
 	logMagic       = "RUNLOGL1"
 	logHeaderBytes = len(logMagic) + 4*8 + 1 + 2*8

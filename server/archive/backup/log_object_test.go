@@ -16,6 +16,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/internal/tempfile"
 	"github.com/runlog/runlog/raftlog/applied"
 	"github.com/runlog/runlog/raftlog/logstore"
@@ -141,13 +142,13 @@ func BenchmarkLogObject(b *testing.B) {
 			rnd, size := rand.New(rand.NewPCG(1, 0)), 0
 			var logs []*raft.Log
 			for i := range uint64(entries) {
-				var entry event.Entry
+				var entry command.Entry
 				for range batch {
 					e, err := event.ParseEvent(fmt.Appendf(nil, `{"type":"TEXT_MESSAGE_CONTENT","messageId":"m1","delta":"%x"}`, rnd.Uint64()))
 					must(b, err)
-					entry.Commands = append(entry.Commands, &event.Append{Batch: event.Batch{Run: event.RunID(fmt.Sprint("run-", rnd.IntN(1000))), Events: []event.Event{e}}})
+					entry.Commands = append(entry.Commands, &command.Append{Batch: event.Batch{Run: event.RunID(fmt.Sprint("run-", rnd.IntN(1000))), Events: []event.Event{e}}})
 				}
-				logs = append(logs, &raft.Log{Index: i + 1, Term: 1, Data: event.AppendEntry(nil, entry)})
+				logs = append(logs, &raft.Log{Index: i + 1, Term: 1, Data: command.AppendEntry(nil, entry)})
 				size += len(logs[i].Data)
 			}
 			stores, err := logstore.Open(b.TempDir(), logstore.WAL, slog.New(slog.DiscardHandler))

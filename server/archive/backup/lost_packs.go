@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm"
 	"github.com/runlog/runlog/server/archive/bucket"
 )
@@ -18,7 +18,7 @@ type LostPack struct {
 }
 
 // packPath returns the key of a pack in the archive.
-func packPath(id event.PackID) string { return id.Cluster + "/" + packFolder + id.Name() }
+func packPath(id command.PackID) string { return id.Cluster + "/" + packFolder + id.Name() }
 
 // livePacks returns the packs that have runs. A pack is retired when its last run leaves it, and the leader may then delete it.
 func livePacks(ctx context.Context, state *fsm.Machine) (packs []fsm.Pack, err error) {

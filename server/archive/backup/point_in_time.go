@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/raftlog/applied"
 )
 
@@ -47,7 +48,7 @@ func indexAt(ctx context.Context, objects downloads, listed listing, t event.Tim
 			continue
 		}
 		later := false
-		damage = eachDecoded(decoder, objects, o, func(at uint64, e event.Entry) {
+		damage = eachDecoded(decoder, objects, o, func(at uint64, e command.Entry) {
 			later = later || e.Time > t
 			if !later {
 				index = max(index, at)
@@ -101,7 +102,7 @@ func keysOf(logs []logName) []string {
 
 // eachDecoded checks a log object that was fetched, and calls f with its entries. An entry that changed the members has
 // neither a time nor commands.
-func eachDecoded(decoder *logDecoder, objects downloads, o logName, f func(index uint64, e event.Entry)) error {
+func eachDecoded(decoder *logDecoder, objects downloads, o logName, f func(index uint64, e command.Entry)) error {
 	if err := checkLogObject(objects, o); err != nil {
 		return err
 	}
@@ -111,9 +112,9 @@ func eachDecoded(decoder *logDecoder, objects downloads, o logName, f func(index
 	}
 	defer file.Close()
 	_, err = decoder.entries(file, func(stored applied.Entry) (err error) {
-		var e event.Entry
+		var e command.Entry
 		if len(stored.Data) > 0 {
-			if e, err = event.DecodeEntry(stored.Data); err != nil {
+			if e, err = command.DecodeEntry(stored.Data); err != nil {
 				return fmt.Errorf("entry %d of %s, which a newer version of runlog may have written: %w", stored.Index, o.key(), err)
 			}
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/stored"
 )
 
@@ -38,8 +39,8 @@ func TestIndexAtEachTime(t *testing.T) {
 			case 5:
 				c.add(raft.LogConfiguration, []byte("members"))
 			case 9:
-				start := event.LeaderStart{Term: c.term, ClusterID: clusterID}
-				c.add(raft.LogCommand, event.AppendEntry(nil, event.Entry{Time: began - 3_600_000, Commands: []event.Command{start}}))
+				start := command.LeaderStart{Term: c.term, ClusterID: clusterID}
+				c.add(raft.LogCommand, command.AppendEntry(nil, command.Entry{Time: began - 3_600_000, Commands: []command.Command{start}}))
 			case 4*searchedAtOnce - 10:
 				c.round()
 			}

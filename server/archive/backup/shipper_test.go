@@ -12,7 +12,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/internal/test/faultybucket"
 	"github.com/runlog/runlog/internal/test/tier"
 )
@@ -137,8 +137,8 @@ func TestErasure(t *testing.T) {
 				c.work(1)
 				c.write("the next log object waits for a second")
 				synctest.Wait()
-				c.commit(event.DeleteRun{Run: c.write(secret)})
-				c.commit(event.DeleteRun{Run: kept})
+				c.commit(command.DeleteRun{Run: c.write(secret)})
+				c.commit(command.DeleteRun{Run: kept})
 				deleted := c.index
 				must(t, c.WriteBase(t.Context()))
 				c.write("this entry shares a log object with the secret, but is not in the base")

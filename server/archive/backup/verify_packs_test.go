@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/internal/test/faultybucket"
 	"github.com/runlog/runlog/internal/test/tier"
 	"github.com/runlog/runlog/server/archive/tables"
@@ -22,11 +23,11 @@ func (c *cluster) pack(sid event.SID) string {
 	var content bytes.Buffer
 	w := c.state.NewPackWriter(&content)
 	must(c.t, w.Add(c.t.Context(), sid))
-	command, err := w.Finish(event.PackID{Cluster: clusterID, Term: c.term, Number: c.index})
+	cmd, err := w.Finish(command.PackID{Cluster: clusterID, Term: c.term, Number: c.index})
 	must(c.t, err)
-	key := path.Join(clusterID, packFolder, command.Pack.Name())
+	key := path.Join(clusterID, packFolder, cmd.Pack.Name())
 	c.bucket.SetObject(key, content.Bytes())
-	c.commit(command)
+	c.commit(cmd)
 	c.work(1)
 	return key
 }
@@ -34,7 +35,7 @@ func (c *cluster) pack(sid event.SID) string {
 // endedRun switches the archive on and writes a run.
 func (c *cluster) endedRun(text string) event.SID {
 	c.t.Helper()
-	c.commit(event.SetArchive{Enabled: new(true)})
+	c.commit(command.SetArchive{Enabled: new(true)})
 	c.start()
 	c.write(text)
 	waiting, err := c.state.WaitingRuns(c.t.Context(), 1)

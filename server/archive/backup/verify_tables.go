@@ -7,7 +7,7 @@ import (
 	"os"
 	"time"
 
-	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm"
 	"github.com/runlog/runlog/internal/sleep"
 	"github.com/runlog/runlog/server/archive/tables"
@@ -32,7 +32,7 @@ type tabledPack struct {
 
 // packsWithTables returns the packs of a state that should have table files.
 func (v *verifier) packsWithTables(ctx context.Context, state *fsm.Machine) (packs []tabledPack, err error) {
-	var newest event.PackID
+	var newest command.PackID
 	err = state.EachPack(ctx, func(p fsm.Pack) error {
 		if p.ID.Cluster != v.src.Cluster {
 			return nil

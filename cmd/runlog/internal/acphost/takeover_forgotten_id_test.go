@@ -10,14 +10,15 @@ import (
 
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/internal/test/testcluster"
 )
 
 // forget deletes an ended run and frees its id. Later runs have high epochs.
 func forget(t *testing.T, cluster *testcluster.Cluster, id event.RunID) {
 	t.Helper()
-	for _, c := range []event.Command{
-		event.SetRetention{Retention: event.Retention{ForgetAfterMs: new(int64)}}, event.DeleteRun{Run: id}, event.ForgetRun{Run: id},
+	for _, c := range []command.Command{
+		command.SetRetention{Retention: event.Retention{ForgetAfterMs: new(int64)}}, command.DeleteRun{Run: id}, command.ForgetRun{Run: id},
 	} {
 		if _, err := cluster.Node(cluster.Leader()).Propose(t.Context(), c); err != nil && !errors.Is(err, event.ErrStaleVerdict) {
 			t.Fatal(err)

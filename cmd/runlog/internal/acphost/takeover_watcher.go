@@ -6,6 +6,7 @@ import (
 
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/internal/sleep"
 )
 
@@ -129,7 +130,7 @@ func (w runWatcher) onEnded(c event.Change, s *session) {
 func (w runWatcher) listPeriodically() {
 	// The takeover window is how long a run waits for a host before the cluster ends it. With TakeoverMs 0, this host gives its
 	// own runs no window. But released runs and the runs of other hosts still wait, so the default window of a release is used.
-	window := time.Duration(cmp.Or(w.cfg.TakeoverMs, event.DefaultReleaseWindowMs)) * time.Millisecond
+	window := time.Duration(cmp.Or(w.cfg.TakeoverMs, command.DefaultReleaseWindowMs)) * time.Millisecond
 	every := min(max(window/attemptsInWindow, time.Second), maxAttemptPause)
 	for sleep.For(w.ctx, every) == nil {
 		w.handleRunsWithLease(event.LeaseStateLapsed)

@@ -10,7 +10,7 @@ import (
 
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/cmd/runlog/internal/cli"
-	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/internal/sleep"
 )
 
@@ -129,7 +129,7 @@ func (p *queuePoint) fields(i int) string {
 // slotOfAnotherTenant measures fairness. It fills all slots of a host with runs of the backlog, and creates a run of a new
 // tenant. Then it repeatedly ends a run and claims the next. It returns the number of the claim that gets the new tenant's run.
 func (h claimingHosts) slotOfAnotherTenant(ctx context.Context, slots int) (int, error) {
-	running, err := h.client.Claim(ctx, client.Claim{Holder: "full", Max: min(slots, event.MaxClaimedRuns)})
+	running, err := h.client.Claim(ctx, client.Claim{Holder: "full", Max: min(slots, command.MaxClaimedRuns)})
 	if err != nil {
 		return 0, err
 	}

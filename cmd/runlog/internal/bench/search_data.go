@@ -16,6 +16,7 @@ import (
 
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm"
 	"github.com/runlog/runlog/internal/freeport"
 	"github.com/runlog/runlog/internal/rawjson"
@@ -141,18 +142,18 @@ func (c *searchCmd) writeState(ctx context.Context, dir string, recorded [][]eve
 	defer func() { err = errors.Join(err, state.Close()) }()
 	// Go back one millisecond for each run, so that no run starts in the future.
 	began := event.Time(time.Now().UnixMilli() - int64(c.Runs))
-	commands := []event.Command{event.LeaderStart{Term: 1, ClusterID: datadir.NewID()}, event.RaiseLevel{Level: event.LevelCurrent}}
+	commands := []command.Command{command.LeaderStart{Term: 1, ClusterID: datadir.NewID()}, command.RaiseLevel{Level: event.LevelCurrent}}
 	for i := 0; i < c.Runs && ctx.Err() == nil; i++ {
 		events, err := withUniqueWords(recorded[i%len(recorded)], i)
 		if err != nil {
 			return 0, err
 		}
 		commands = append(commands,
-			event.CreateRun{Run: recordedID(i), Thread: event.ThreadID(fmt.Sprint("thread-", i/c.ThreadRuns)), Grammar: event.GrammarLenient},
-			&event.Append{Batch: event.Batch{Run: recordedID(i), Events: events}})
+			command.CreateRun{Run: recordedID(i), Thread: event.ThreadID(fmt.Sprint("thread-", i/c.ThreadRuns)), Grammar: event.GrammarLenient},
+			&command.Append{Batch: event.Batch{Run: recordedID(i), Events: events}})
 		if (i+1)%runsPerEntry == 0 || i+1 == c.Runs {
 			index++
-			applied.Entry{Index: index, Term: 1, Data: event.AppendEntry(nil, event.Entry{Time: began + event.Time(i), Commands: commands})}.ApplyTo(state)
+			applied.Entry{Index: index, Term: 1, Data: command.AppendEntry(nil, command.Entry{Time: began + event.Time(i), Commands: commands})}.ApplyTo(state)
 			commands = commands[:0]
 		}
 	}
