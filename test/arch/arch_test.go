@@ -73,7 +73,7 @@ var parts = map[string][]string{
 	"fsm/stored":   {"event", "event/command", "event/encoding", "event/slots", "projection", "fsm/badgerdb", "internal/durable", "internal/memory"},
 
 	"fsm/internal/state":       {"event", "event/command", "fsm/badgerdb", "fsm/stored", "internal/memory"},
-	"fsm/internal/rules":       {"event", "event/command", "projection", "fsm/badgerdb", "fsm/stored", "fsm/internal/state"},
+	"fsm/internal/rules":       {"event", "event/command", "event/scan", "projection", "fsm/badgerdb", "fsm/stored", "fsm/internal/state"},
 	"fsm/internal/read":        {"event", "event/command", "projection", "projection/spending", "fsm/badgerdb", "fsm/index", "fsm/stored", "fsm/upkeep", "fsm/internal/state", "internal/timetable", "internal/memory"},
 	"fsm/internal/project":     {"event", "event/command", "projection", "projection/earlier", "projection/privatelist", "fsm/stored", "fsm/internal/read", "fsm/internal/state", "internal/memory"},
 	"fsm/internal/search":      {"event", "event/command", "projection", "projection/spending", "projection/words", "fsm/index", "fsm/stored", "fsm/internal/read", "fsm/internal/state", "internal/memory", "internal/modelcall", "internal/prices", "internal/timetable"},

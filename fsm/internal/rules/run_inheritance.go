@@ -41,7 +41,7 @@ func inheritanceOf(tx *transaction, r *stored.Run, events []event.Event) (*inher
 		if err != nil {
 			return nil, err
 		}
-		all.metadata = event.InheritMetadata(all.metadata, from.Metadata, true)
+		all.metadata = withInheritedMetadata(all.metadata, from.Metadata, true)
 		all.retainMs, all.timeoutMs = cmp.Or(all.retainMs, from.RetainMs), cmp.Or(all.timeoutMs, from.Dispatch.OrZero().Timeout.Ms)
 	}
 	return &all, nil
@@ -53,7 +53,7 @@ func checkInheritance(tx *transaction, r *stored.Run, own []byte, events []event
 	if inherited == nil {
 		return nil, err
 	}
-	if max(len(inherited.metadata), len(event.InheritMetadata(own, inherited.metadata, mayOverride(sender)))) > event.MaxMetadataBytes {
+	if max(len(inherited.metadata), len(withInheritedMetadata(own, inherited.metadata, mayOverride(sender)))) > event.MaxMetadataBytes {
 		return &event.TooLarge{What: "metadata bytes, with those of the interrupted run", Limit: event.MaxMetadataBytes}, nil
 	}
 	return nil, nil
@@ -66,7 +66,7 @@ func inheritFromResumed(tx *transaction, r *stored.Run, events []event.Event, se
 		return err
 	}
 	overrides, ownMetadata, ownRetention := mayOverride(sender), r.Metadata, r.RetainMs
-	setMetadata(tx, r, event.InheritMetadata(r.Metadata, inherited.metadata, overrides))
+	setMetadata(tx, r, withInheritedMetadata(r.Metadata, inherited.metadata, overrides))
 	if inherited.retainMs != nil && (r.RetainMs == nil || !overrides) {
 		retainRun(tx, r, inherited.retainMs)
 	}

@@ -1,4 +1,4 @@
-package event
+package rules
 
 import (
 	"bytes"
@@ -8,9 +8,9 @@ import (
 	"github.com/runlog/runlog/event/scan"
 )
 
-// InheritMetadata returns an object with the fields of a run's own metadata and of the inherited one, in their original bytes. ownWins
-// decides if both have a field. Apply stores the result, so the rules must not change.
-func InheritMetadata(own, inherited []byte, ownWins bool) []byte {
+// withInheritedMetadata returns an object with the fields of a run's own metadata and of the inherited one, in their original
+// bytes. ownWins decides if both have a field. Apply stores the result, so the rules must not change.
+func withInheritedMetadata(own, inherited []byte, ownWins bool) []byte {
 	winners, others := slices.DeleteFunc(metadataFields(inherited), metadataField.describesRequest), metadataFields(own)
 	if len(winners) == 0 {
 		return own
@@ -44,7 +44,7 @@ func metadataFields(object []byte) (all []metadataField) {
 	return all
 }
 
-// describesRequest reports whether runlog itself has set a field, for one run only: see [Import].
+// describesRequest reports whether runlog itself has set a field, for one run only: see [event.Import].
 func (f metadataField) describesRequest() bool {
 	return strings.HasPrefix(f.name, "runlog.") || f.name == "import" && scan.Field(f.value, "digest") != nil
 }
